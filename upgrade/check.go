@@ -34,7 +34,8 @@ func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport
 	return o.clusterChecks.share(ctx, opt, o.checkAll)
 }
 
-// checkMachine runs the checks of the local machine only.
+// checkMachine runs the pre-upgrade checks of the local machine only. Unless the request is about a rollback, a fleet
+// member also checks that the application would notice if its binary became too old for the shared data.
 func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	v, err := o.observeOwn(ctx)
 	if err != nil {
@@ -127,7 +128,8 @@ func excludedMembers(v *decide.View) (ids []string) {
 	return ids
 }
 
-// noteExcluded appends "not counting" and the members in ids to the title of the check id, if that check passed.
+// noteExcluded appends "not counting" and the members in ids to the title of the check id, if that check passed. The
+// operator then sees that the result does not cover the members excluded from the upgrade.
 func noteExcluded(checks []Check, id string, ids []string) {
 	for i := range checks {
 		if k := &checks[i]; len(ids) > 0 && k.Result == Pass && k.ID == id {
@@ -136,7 +138,8 @@ func noteExcluded(checks []Check, id string, ids []string) {
 	}
 }
 
-// checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel.
+// checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel. opt.Head is set if
+// the request is about an archive that has yet to be uploaded, rather than the staged one.
 func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no other run is in progress", At: v.Now}
 	if w := v.Waiting(); v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {

@@ -37,7 +37,8 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 	return err
 }
 
-// excludeOwnFiles excludes the library's own files from the copies of the application's data.
+// excludeOwnFiles excludes the library's own files from the copies of the application's data. Those copies are made for
+// a rollback, and restoring one must not revert archives, binaries or the upgrade state.
 func (c Config) excludeOwnFiles(files *datafiles.Set) {
 	files.Exclude(c.StoreDir)
 	files.Exclude(c.FeedOptions.Dir)

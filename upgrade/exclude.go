@@ -10,8 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// exclude makes the run in progress continue without the members in opt.Forget. It writes the plan first, because
-// leaders of every library version obey the plan; the list in the run is only for display. Repeating it succeeds.
+// exclude makes the run in progress continue without the members in opt.Forget. It first writes them to the stored
+// plan, which leaders of every library version obey; the list in the run is only for display. If one of them is in its
+// turn, the run fails instead, because that machine might still restart. Repeating the call succeeds.
 func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOptions) error {
 	fresh := &v // the first try needs no new view
 	observe := func(ctx context.Context) (decide.View, error) {

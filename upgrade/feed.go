@@ -49,7 +49,8 @@ type Notice = api.Notice
 // update policy. It is never nil, even if no feed is configured.
 func (o *Orchestrator) Feed() api.Feed { return o.feed }
 
-// withFeed applies the environment and the defaults to Feed and FeedOptions.
+// withFeed returns c with the environment variables and defaults applied to its settings for automatic updates (Feed
+// and FeedOptions). It clears both if there is no release feed, or if the feed or upgrades are turned off.
 func (c Config) withFeed() Config {
 	variable, o := binfile.Variable(c.Started.Identity.Product, "FEED"), &c.FeedOptions
 	switch p := c.Started.Program; {

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// stageFully returns a run that was staged with FetchByWave to the staging state, so that all members fetch the release
-// now. It does nothing if the run has started or was replaced.
+// stageFully makes all members download the staged release now, although it was staged for each to download it shortly
+// before its turn (FetchByWave). It returns the run to the staging state, unless that has started or was replaced.
 func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status != tracking.Staging && v.Run.Status != tracking.Staged {
@@ -43,7 +43,8 @@ func fetchNote(v *decide.View, opt CheckOptions) string {
 	return "every member fetches the release before the start: it was staged without --fetch-by-wave"
 }
 
-// noteCheckedByWave rewrites the title of the members-own check to explain that the other members check later.
+// noteCheckedByWave retitles the check that all members have checked their own machines, for an upgrade in which they
+// download the release batch by batch, and so have not run their checks yet.
 func noteCheckedByWave(checks []Check) {
 	for i := range checks {
 		if checks[i].ID == api.CheckOwn {

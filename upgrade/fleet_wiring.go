@@ -39,7 +39,8 @@ func (c Config) validateFleet() error {
 }
 
 // wireFleet creates this server's fleet member, and sets c.Cluster and c.Tracking from c.Fleet. It returns the member
-// and the fleet settings for the record, or nils if c.Fleet is nil.
+// and the fleet settings for the record, or nils if c.Fleet is nil. asOld blocks this process's writes to the record
+// once it has started a successor process.
 func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil

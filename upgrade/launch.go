@@ -179,7 +179,8 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, l *decide.Laun
 }
 
 // newRun returns the initial value of the upgrade, retry or rollback that l requests, and the verified release to
-// install. A rollback has no release.
+// install. A rollback has no release. A retry, or a rollback that continues a failed one, copies the target and origin
+// of the failed run.
 func (o *Orchestrator) newRun(ctx context.Context, v *decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
 	old := v.Run
 	again := l.Retry || l.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version

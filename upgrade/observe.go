@@ -49,7 +49,9 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	return v, nil
 }
 
-// standing returns what this member reports about its replica and its leadership.
+// standing returns this member's condition for its reports: whether its replica has stopped applying the log or is
+// damaged, and how a new binary has fared as the leader. A non-empty result carries this process's ID, so that readers
+// ignore it after a restart.
 func (o *Orchestrator) standing() tracking.Standing {
 	s := tracking.Standing{Stalled: o.progress.Stalled(), Damaged: o.integrity.Damaged()}
 	if o.successor.Report(&s); s != (tracking.Standing{}) {
@@ -64,8 +66,9 @@ func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*trac
 	return o.record.Request(ctx, o.observe, edit)
 }
 
-// probeUnhealthy directly queries the members that the membership reports as unhealthy. It marks one as healthy in v if
-// counts accepts its report. See peer.Others.ProbeUnhealthy for the result.
+// probeUnhealthy directly queries the members that the membership reports as unhealthy, because it may not have noticed
+// their recovery yet. It marks one as healthy in v if counts returns true for its report, and returns the IDs of the
+// others that respond.
 func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, counts func(PeerReport) bool) []string {
 	return o.peers.ProbeUnhealthy(ctx, v, o.PeerReport, counts)
 }

@@ -219,8 +219,9 @@ func New(c Config) (*Orchestrator, error) {
 	return o, nil
 }
 
-// prepareHandOver returns the state that this process needs once it has handed its sockets to a successor. If c.Restart
-// is such a hand-over, prepareHandOver wraps it to maintain that state.
+// prepareHandOver sets up a restart by hand-over, in which this process passes its sockets to a new one and keeps
+// running to finish its work. It returns the object that tracks this process's stage in a hand-over and, if c.Restart
+// is such a method, wraps it to update that object.
 func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	self := oldproc.NewSelf(started)
 	if !c.Restart.Overlaps {

@@ -46,7 +46,8 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	return r, nil
 }
 
-// machineReport returns the fields of a PeerReport that seldom change. It does not call the Ready hook.
+// machineReport returns the seldom-changing part of the report that other members request from this one: localReport,
+// plus the state of the binary, journal and data on disk. It does not call the Ready hook.
 func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	s, r := o.started, o.localReport()
 	if broken := s.Journal.Now().Broken; broken != nil {

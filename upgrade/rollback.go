@@ -134,6 +134,7 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 	to := v.RollbackPlan().To
 	r := tracking.Run{Kind: tracking.KindRollback, From: v.VersionUndoneBy(to)}
 	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
+	// w is the journal's entry for the installation that a rollback of this machine would undo.
 	last, w := v.Run, o.started.Journal.Now().Target()
 	switch {
 	case !last.Started.IsZero() && v.RunVersion() == r.From && (r.From != to || last.Reason == ""):
@@ -144,7 +145,8 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 	return r
 }
 
-// refuseNoPrevious returns the refusal for a rollback that has no target.
+// refuseNoPrevious returns the refusal for a rollback that has no target. The reason is more specific if the binary
+// kept for a rollback is identical to the running one.
 func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v *decide.View, why string) *Refusal {
 	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
 		Message: "there is nothing to roll back to: " + why,

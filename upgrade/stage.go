@@ -102,6 +102,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 }
 
 // suggestOtherMember adds to a refusal the advice to upload to another fleet member, if this member may be the cause.
+// That is so if one of its checks has failed, or it does not run the fleet's target version yet.
 func suggestOtherMember(v *decide.View, err error) error {
 	no := new(Refusal)
 	if v.Fleet && !v.Standalone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
@@ -171,8 +172,9 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true, FetchByWave: byWave}, nil
 }
 
-// replaces reports whether an upload may replace r: r must have the ID run, and be staged but neither started nor
-// cancelled. The later compare-and-swap guards against a concurrent start.
+// replaces reports whether an upload may replace the staged run r. run is the ID that the operator has asked to
+// replace; r must have that ID, and be neither started nor cancelled. The later compare-and-swap guards against a
+// concurrent start.
 func replaces(run string, r *tracking.Run) bool {
 	return run != "" && run == r.ID && r.Status == tracking.Staged && r.Wish != tracking.Cancel
 }

@@ -139,8 +139,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	return s, nil
 }
 
-// localWait returns a local obstacle that this member cannot write to the record: a stalled control loop, or a shortage
-// of resources during the run r. It returns nil if there is none.
+// localWait returns, for the status and notifications, an obstacle that this member cannot write to the shared record:
+// its control loop hangs, or it lacks disk space or file descriptors (shortage) during the run r. It returns nil if
+// there is none.
 func localWait(life *lifecycle.State, shortage *tracking.Waiting, r *tracking.Run) *tracking.Waiting {
 	if no, since := life.Stalled(); no != nil {
 		return &tracking.Waiting{Reason: no.Reason, Member: no.Member, Because: []string{no.Member}, Since: since,

@@ -55,7 +55,9 @@ func (c Config) validateWatch() error {
 	return nil
 }
 
-// needsWatchdog returns a function that reports whether a watchdog should monitor the next binary.
+// needsWatchdog returns a function that reports whether to start a watchdog, the helper process that rolls the next
+// binary back if it crashes or hangs. By default, one is needed only if no supervisor would restart the server. A
+// server with a custom Process.Start, as in a simulation, never gets one.
 func (c Config) needsWatchdog(s *guard.Started) func() bool {
 	possible := watchdog.CanWatch && (c.Restart.InPlace || c.Restart.Overlaps) && c.StartLimit >= 0
 	when, unsupervised := c.Watch, c.Restart.Alone

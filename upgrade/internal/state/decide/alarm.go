@@ -16,8 +16,9 @@ import (
 // LineAlarmEnded is the type of the transcript line that explains why an alarm has ended.
 const LineAlarmEnded = "canary.cleared"
 
-// warrantsAlarm reports whether the leader, or at least a quarter of the judged members, is degraded. A single member
-// is not enough, because a large fleet nearly always has a degraded one.
+// warrantsAlarm reports whether the new version performs badly enough to raise the canary alarm, which pauses an
+// upgrade: it is degraded on the leader, or on at least a quarter of the members with a verdict. A single member is not
+// enough, because a large fleet nearly always has a degraded one.
 func (t verdictCount) warrantsAlarm() bool {
 	return t.leader || len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged
 }
@@ -31,8 +32,9 @@ func (t verdictCount) alarmText() string {
 	return text
 }
 
-// updateAnalysis returns the step that updates the run's canary evidence and alarm from the members' verdicts, even
-// after the run has ended. It returns the zero Step if nothing has changed.
+// updateAnalysis returns the leader's step that updates the run from the members' canary verdicts, even after the run
+// has ended. It raises or ends the alarm that pauses the upgrade, and chooses the evidence: the one member's result
+// that operators are shown. It returns the zero Step if nothing has changed.
 func (v *View) updateAnalysis() Step {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
 		return Step{}
@@ -122,8 +124,9 @@ func (v *View) inUse(version string) bool {
 		v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
-// CarryAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. For any
-// other run, it adds a transcript line that the alarm has ended.
+// CarryAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. It
+// clears Held, so that the alarm can pause the retry even if an operator had overruled it. For any other run, it adds a
+// transcript line that the alarm has ended.
 func (v *View) CarryAlarm(next *tracking.Run) {
 	switch a := v.Run.Analyzed(); {
 	case a.Alarm == "" || next.ID == v.Run.ID:
@@ -138,7 +141,8 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 }
 
 // OverruleAlarm returns the run with its canary alarm overruled by the operator by. It returns nil if the run has no
-// alarm, is still in progress, or was cancelled.
+// alarm, is still in progress, or was cancelled. Analysis.Held on a run that is not paused marks the alarm as
+// overruled, and the leader then ends it.
 func (v *View) OverruleAlarm(by string) *tracking.Run {
 	a := v.Run.Analyzed()
 	if a.Alarm == "" || v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
@@ -150,8 +154,9 @@ func (v *View) OverruleAlarm(by string) *tracking.Run {
 	return &r
 }
 
-// supersedes reports whether a member's new verdict replaces its old one as evidence. A pending verdict never does.
-// "Not judged" does not replace a pass, because a member has no traffic right after a restart.
+// supersedes reports whether a member's new canary verdict replaces its old one in the result that the run keeps for
+// operators. A pending verdict never does. "Not judged" does not replace a pass, because a member has no traffic right
+// after a restart.
 func supersedes(verdict, old string) bool {
 	return verdict != old && verdict != tracking.VerdictPending &&
 		(verdict != tracking.VerdictNotJudged || old != tracking.VerdictPassed)
@@ -168,11 +173,12 @@ func (v *View) alarmHolds() bool {
 	return v.Run.Analyzed().Alarm != "" && !v.alarmOverruled() && !v.tooOld(v.Run.From)
 }
 
-// alarmOverruled reports whether an operator has resumed the run in spite of an alarm. Cancelling a held run does not count.
+// alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the
+// run before (Held), and that pause has been lifted. Cancelling the paused run does not count.
 func (v *View) alarmOverruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
 
-// holdForAlarm returns the step that pauses the run for a canary alarm, or the zero Step if the next turn may be
-// granted.
+// holdForAlarm returns the step that pauses the run for a canary alarm, and sets Analysis.Held so that the alarm does
+// not pause it again after an operator resumes. It returns the zero Step if the next turn may be granted.
 func (v *View) holdForAlarm() Step {
 	if !v.alarmHolds() {
 		return Step{}
@@ -184,7 +190,8 @@ func (v *View) holdForAlarm() Step {
 	return writeRun(r)
 }
 
-// CheckAlarm returns a warning if the run has an alarm.
+// CheckAlarm returns a pre-upgrade warning if canary analysis has found the last release degraded, because the next
+// upgrade deletes the binary to roll back to. Otherwise it returns nil.
 func (v *View) CheckAlarm() []api.Check {
 	a := v.Run.Analyzed()
 	if a.Alarm == "" {

@@ -78,7 +78,8 @@ type verdictCount struct {
 	failed   *tracking.Analysis // result of a member that has rolled back
 }
 
-// countVerdicts summarizes the canary results of all healthy members.
+// countVerdicts summarizes the canary results of all healthy members, to decide whether to raise the alarm. It also
+// picks one result to show to operators (first), preferably a degraded one.
 func (v *View) countVerdicts() (t verdictCount) {
 	for _, m := range v.Members {
 		id := string(m.ID)
@@ -105,8 +106,8 @@ func (v *View) countVerdicts() (t verdictCount) {
 	return t
 }
 
-// betterEvidence reports whether a should replace other as the run's evidence: other is nil, or a has passed and other
-// was not judged.
+// betterEvidence reports whether the canary result a is more informative to show to operators than other: other is nil,
+// or a has passed while other reached no verdict.
 func betterEvidence(a, other *tracking.Analysis) bool {
 	return other == nil || other.Verdict == tracking.VerdictNotJudged && a.Verdict == tracking.VerdictPassed
 }
@@ -118,8 +119,9 @@ func withoutSeries(a *tracking.Analysis) *tracking.Analysis {
 	return &s
 }
 
-// isCanary reports whether a turn that is granted now is a canary. With waves, the turns of the first wave of r are.
-// Without waves, every turn is, until a member has been judged on client requests.
+// isCanary reports whether a turn that is granted now is a canary: an early test of the release, whose failure always
+// aborts the upgrade. If members upgrade in batches (waves), the turns of the first wave of r are. Otherwise every turn
+// is, until a member has been judged on client requests.
 func (v *View) isCanary(r tracking.Run) bool {
 	if v.InWaves() {
 		return r.Wave.Number == 1
@@ -128,6 +130,7 @@ func (v *View) isCanary(r tracking.Run) bool {
 }
 
 // judgedByClients reports whether client requests have led to a verdict on a member that had its turn in this run.
+// Until then the release is untested under real traffic, and further members count as canaries.
 func (v *View) judgedByClients() bool {
 	judged := func(a *tracking.Analysis) bool {
 		return a != nil && (a.Verdict == tracking.VerdictPassed ||
@@ -139,9 +142,9 @@ func (v *View) judgedByClients() bool {
 	return v.anyMember(func(id string) bool { return judged(v.analysisOf(id)) && v.TurnResult(id) != nil })
 }
 
-// nextCanary extends the first wave if it would end without a verdict based on client requests. It then moves a member
-// with client traffic to the front of due, and returns true. A release that reports no analysis at all cannot be
-// judged, and does not extend the wave.
+// nextCanary adds another canary to the first wave (batch of members) if that would end without testing the release on
+// client requests. It then moves a member with client traffic to the front of due, the members that await a turn, and
+// returns true. A release that reports no analysis at all cannot be judged, and does not extend the wave.
 func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 	w := v.wave()
 	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !AnalyzesCanaries(&v.Run) ||
@@ -178,7 +181,8 @@ func (v *View) mayDefer(t tracking.Turn, before int) bool {
 		v.Run.Wish != tracking.Cancel && !v.isCanary(v.Run)
 }
 
-// deferTurn ends the failed turn t, and puts its member at the end of the run.
+// deferTurn removes the turn t, which has failed canary analysis, and schedules a second turn for its member at the end
+// of the run, in case an unrelated outage caused the failure.
 func (v *View) deferTurn(t tracking.Turn) Step {
 	s := v.dropTurn(t.Member, "member.deferred", "gets a second turn at the end of the run: "+t.Text)
 	s.Run.Analysis = s.Run.Analyzed()
@@ -187,7 +191,8 @@ func (v *View) deferTurn(t tracking.Turn) Step {
 	return s
 }
 
-// deferredLast returns due without the members that await a second turn, unless no others are left.
+// deferredLast filters due, the members that await a turn, so that those which have failed canary analysis get their
+// second turn last: it omits them unless no others are left.
 func (v *View) deferredLast(due []string) []string {
 	if len(v.Run.Analyzed().Deferred) == 0 {
 		return due
@@ -223,6 +228,7 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 			evidence = latest
 		}
 	}
+	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
 	if evidence == nil || len(t.degraded) > 0 && evidence.Verdict != tracking.VerdictDegraded &&
 		(evidence.Verdict != tracking.VerdictFailed || v.Run.Status != tracking.Failed) {
 		evidence = t.first

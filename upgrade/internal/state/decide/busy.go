@@ -18,8 +18,9 @@ import (
 // LineBusy is the type of the transcript line with which a busy member releases its turn.
 const LineBusy = "member.busy"
 
-// Postponable returns the ID of the run whose release a busy application may postpone on the local member, or "" if
-// there is none.
+// Postponable returns the ID of the run whose installation the local application may delay through its Busy hook, or ""
+// if there is none. Between runs, that is the run whose release a late fleet member has yet to install. A member that
+// is out of service until it is upgraded may delay nothing.
 func (v *View) Postponable() string {
 	switch r := v.Run; {
 	case v.Outdated() != "" || v.Local.Withheld:
@@ -39,7 +40,9 @@ func (v *View) obeysBusy() bool {
 	return r.Kind != tracking.KindRollback && r.Wish != tracking.Cancel && !slices.Contains(r.Overrides, api.CheckBusy)
 }
 
-// busyWait returns the wait reason for a member that has reported itself busy, or nil if it has not.
+// busyWait returns the wait reason for a member that has reported itself busy, or nil if it has not. It ignores a
+// report from an earlier process, from an unhealthy member, or about another run. Between runs, the relevant run is the
+// one whose release late fleet members install (SetBy).
 func (v *View) busyWait(id string) *tracking.Waiting {
 	b, run := v.Reports[id].Busy, v.Run.Fleet.SetBy
 	if v.Run.Status == tracking.Working {
@@ -70,8 +73,8 @@ func (v *View) postponeTurn(t tracking.Turn) Step {
 	return s
 }
 
-// keptWhileBusy reports whether the local member kept its turn while busy (see postponeTurn), and the run still shows
-// that wait.
+// keptWhileBusy reports whether the run still shows the local member's turn as waiting for its busy application. Once
+// the application is idle, the member must clear that wait and the extended timeout: see postponeTurn.
 func (v *View) keptWhileBusy() bool {
 	w := v.waitOf(v.Self)
 	return w != nil && w.Reason == reasons.MemberBusy

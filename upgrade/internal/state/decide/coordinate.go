@@ -162,7 +162,9 @@ func (v *View) mayStillRestart(t tracking.Turn) bool {
 	return t.State == tracking.Restarting && v.Local.InStateFor[t.Member] < v.Plan.Rules.RestartLease
 }
 
-// nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
+// nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none. That
+// is when a turn times out, its remaining time (Budget) is due to be saved, or its new binary has been healthy for
+// MinHealthy.
 func (v *View) nextTurnDeadline() time.Duration {
 	var d time.Duration
 	for _, t := range v.Run.Turns {

@@ -43,7 +43,8 @@ func finished(r *tracking.Run) bool {
 	return r.Status == tracking.Finished || r.Status == tracking.None && !r.Ended.IsZero() && r.Reason == ""
 }
 
-// commonVersion returns the last version that all members ran according to r, or "" if there is none.
+// commonVersion returns the last version that all members ran according to r, or "" if there is none. r.Ran is the
+// history of such versions, newest last; an operator's commit reduces it to the committed one.
 func commonVersion(r *tracking.Run) string {
 	n := len(r.Ran)
 	switch {
@@ -75,7 +76,8 @@ func (v *View) Committed() bool {
 }
 
 // upgradedSinceCommit reports whether a member keeps a previous binary, and runs a version other than the committed
-// one.
+// one. The recorded commit then predates the member's last upgrade, as after a restore of the record, and must not
+// delete that binary.
 func (v *View) upgradedSinceCommit(id string) bool {
 	r, runs, previous := v.Run, v.runningVersion(id), v.previousVersion(id)
 	committed := commonVersion(&r)

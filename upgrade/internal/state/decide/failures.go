@@ -38,7 +38,9 @@ func (v *View) handleFailedTurn(t tracking.Turn, reason, text string) Step {
 	return v.FailTurn(t, reason, own)
 }
 
-// tolerates reports whether the run goes on after the turn t has failed for reason.
+// tolerates reports whether the run goes on after the turn t has failed for reason. That requires room under
+// MaxFailures. It never does after a failed canary (first wave), for a member that was excluded during its turn (Budget
+// 0), or outside fleets for one that lost its new binary after acceptance.
 func (v *View) tolerates(t tracking.Turn, reason string) bool {
 	switch {
 	case v.wave().Number <= 1, !v.belowMaxFailures(), t.Budget == 0:
@@ -78,7 +80,8 @@ func (v *View) tolerate(f tracking.Failure) Step {
 	return s
 }
 
-// noteFailure adds f to the failures of r, which is a draft of the run.
+// noteFailure adds f to the failures of r, which is a draft of the run. It truncates or drops the text to keep the
+// record small.
 func (v *View) noteFailure(r *tracking.Run, f tracking.Failure) {
 	if r.Wave.Of != r.ID {
 		r.Wave = v.wave()
@@ -119,7 +122,8 @@ func (v *View) inTurnOrFailed() map[string]bool {
 	return ids
 }
 
-// hasFatalFailure reports whether a failed turn will end the run once the other active turns have ended.
+// hasFatalFailure reports whether a failed turn will end the run once the other active turns have ended. A failure is
+// not fatal if its member gets a second turn, or if MaxFailures covers it.
 func (v *View) hasFatalFailure() bool {
 	failures, deferred := len(v.wave().Failed), 0
 	for _, t := range v.Run.Turns {

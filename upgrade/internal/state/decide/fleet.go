@@ -190,7 +190,8 @@ func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 	return Step{}
 }
 
-// downUntilItsTurn reports whether m is out of service, and awaits a turn that may restore its service.
+// downUntilItsTurn reports whether m is out of service, and awaits a turn that may restore its service. Such a member
+// goes ahead of one whose restart the availability limits block.
 func (v *View) downUntilItsTurn(m cluster.Member) bool {
 	id := string(m.ID)
 	c := v.checkResult(id)
@@ -233,6 +234,7 @@ func (v *View) stagedInFleet() bool {
 }
 
 // countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
+// A fleet uses the counts to decide when the release has been distributed widely enough.
 func (v *View) countHolders() (answering, holding int) {
 	for _, id := range v.healthyIDs() {
 		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {

@@ -41,7 +41,7 @@ func (v *View) CatchUpKind() (kind string) {
 }
 
 // targetTerms returns the rules of the run that set the fleet's target. They are zero if an older library version
-// finished that run.
+// finished that run. Members that install the target version later, outside any run, obey the same rules.
 func (v *View) targetTerms() tracking.Terms {
 	if f := v.Run.Fleet; f.Terms.Of == f.SetBy {
 		return f.Terms
@@ -49,8 +49,9 @@ func (v *View) targetTerms() tracking.Terms {
 	return tracking.Terms{}
 }
 
-// SharedBake returns the ID of the run that set the fleet's target, its bake time, and how much of that remains. All
-// are zero if there is no bake time, or the local member does not run the target.
+// SharedBake returns the ID of the run that set the fleet's target version, the length of its bake time (the monitoring
+// period after an upgrade), and how much of that remains. A member that installed the version late is monitored for the
+// remainder. All are zero if there is no bake time, or the local member does not run the target.
 func (v *View) SharedBake() (run string, length, left time.Duration) {
 	t := v.targetTerms()
 	if t.BakeEnds.IsZero() || v.Local.Version != v.Run.Fleet.Target.Version {
@@ -59,10 +60,12 @@ func (v *View) SharedBake() (run string, length, left time.Duration) {
 	return t.Chain, t.Rules.BakeTime, min(t.BakeEnds.Sub(v.Now), t.Rules.BakeTime) // the clocks may differ
 }
 
-// TargetWaivesReadiness reports whether the run that set the fleet's target skipped the readiness check.
+// TargetWaivesReadiness reports whether the run that set the fleet's target skipped the readiness check. Members that
+// install that version later then need not be ready either.
 func (v *View) TargetWaivesReadiness() bool { return slices.Contains(v.Run.Fleet.Skip, checkReady) }
 
-// outOfService reports whether the local member serves no clients. It then catches up without a slot or a limit.
+// outOfService reports whether the local fleet member serves no clients, because it is outdated or not ready. Its
+// restart then costs nothing, so it may install the fleet's target version without waiting for other members.
 func (v *View) outOfService() bool { return v.Outdated() != "" || v.Local.Presence.Unready }
 
 // catchesUpInRun reports whether the local member installs the fleet's target even though an upgrade is in progress. An
@@ -102,7 +105,9 @@ func (v *View) CatchUpDelayReason() string {
 	return ""
 }
 
-// PermitCatchUp returns an error if the local member may not restart now to catch up with its fleet. It needs the reports.
+// PermitCatchUp returns an error if the local member may not restart now to install its fleet's target version outside
+// a run. A serving member must be in the queue Fleet.CatchingUp, and enough others must stay available, with those
+// ahead of it counted as down. It needs the reports of all members.
 func (v View) PermitCatchUp() error {
 	place := slices.Index(v.Run.Fleet.CatchingUp, v.Self)
 	switch _, member := v.MemberOf(v.Self); {
@@ -149,9 +154,10 @@ func (v *View) catchUp() Step {
 	return Step{}
 }
 
-// expiredSlot returns a member whose catch-up slot the leader should free, or "" if there is none. Such a member has
-// missed its heartbeats for its whole ConfirmTimeout, so it is dead or has rolled back. Older library versions report
-// no such timeout, and keep their slots until they are evicted.
+// expiredSlot returns a member whose slot, its permission to restart into the fleet's target version outside a run, the
+// leader should revoke, or "" if there is none. Such a member has missed its heartbeats for its whole ConfirmTimeout,
+// so it is dead or has rolled back. Older library versions report no such timeout, and keep their slots until they are
+// evicted.
 func (v *View) expiredSlot() string {
 	for _, id := range v.slots() {
 		if limit := v.Reports[id].Presence.Confirm; v.Leads() && limit > 0 && v.Local.AbsentFor[id] >= limit {
@@ -161,7 +167,8 @@ func (v *View) expiredSlot() string {
 	return ""
 }
 
-// slots returns the members that hold a catch-up slot and still belong to the fleet.
+// slots returns the current fleet members that hold a slot: one of the few permissions to restart outside a run, in
+// order to catch up with the fleet's target version.
 func (v *View) slots() []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Fleet.CatchingUp), func(id string) bool {
 		_, member := v.MemberOf(id)
@@ -169,7 +176,8 @@ func (v *View) slots() []string {
 	})
 }
 
-// withoutSlot returns a draft of the run in which member has no slot.
+// withoutSlot returns a copy of the run in which member no longer holds a slot, one of the few permissions to restart
+// into the fleet's target version outside a run, so that another late member can take it.
 func (v *View) withoutSlot(member string) tracking.Run {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
@@ -177,8 +185,10 @@ func (v *View) withoutSlot(member string) tracking.Run {
 	return r
 }
 
-// nextInFleet returns the next step of a fleet member. It first repairs the record, synchronizes the rollback limit
-// with the fleet, and updates its report. It then calls next for its step in the run, and catches up if there is none.
+// nextInFleet returns the next step of a fleet member. It first handles lost database commits, announces its own
+// irreversible migration, forbids or allows a local rollback depending on whether the previous binary can read the
+// shared data, and updates its report. It then calls next for its step in the run. If there is none, it works toward
+// the fleet's target version.
 func (v View) nextInFleet(next func() Step) Step {
 	if s := v.repairRecord(); s.Do != ActNothing {
 		return s

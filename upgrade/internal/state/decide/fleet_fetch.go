@@ -50,8 +50,9 @@ func (v *View) CannotFetchByWave() string {
 	return ""
 }
 
-// StagedInStore returns the run marked as staged, for use once the fleet's store has the archive. It returns nil unless
-// the run is staging and fetches by wave.
+// StagedInStore returns the run marked as staged (ready to start), for use once the fleet's shared store has the
+// archive. That suffices if members download the release only shortly before their turns (FetchesByWave). It returns
+// nil for any other run, or if staging is over.
 func (v *View) StagedInStore() *tracking.Run {
 	if !v.FetchesByWave() || v.Run.Status != tracking.Staging {
 		return nil
@@ -72,8 +73,9 @@ func (v *View) defersFetch() bool {
 		r.Turn(v.Self) == nil && v.Local.VerifiedSums != r.Archive.Sums && !v.Local.ArchiveMissing
 }
 
-// fetchWindow returns how many members may fetch at a time. It admits only the first wave until a member of that wave
-// has restarted or the run is held up.
+// fetchWindow returns how many members may download the release at a time, if they do so shortly before their turns. At
+// first only the canaries (the first wave) may, so that they do not share the bandwidth. The full limit applies once
+// one of them has restarted, or the run is held up.
 func (v *View) fetchWindow() int {
 	window, turns := max(minFetchWindow, len(v.Members)/fetchShare), v.Run.Turns
 	rejoins := slices.ContainsFunc(turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
@@ -127,14 +129,17 @@ func (v *View) admitFetches() Step {
 	return writeRun(r)
 }
 
-// doneFetching reports whether the run no longer waits for the checks of a member that it has admitted.
+// doneFetching reports whether a member that was allowed to download the release no longer counts toward the limit on
+// concurrent downloads: it has reported its checks, has left the fleet, or is skipped.
 func (v *View) doneFetching(id string) bool {
 	m, member := v.MemberOf(id)
 	return !member || !v.AwaitsCheck(id) || v.skipReason(m) != ""
 }
 
-// grantFetched grants turns as grantAmong does, but preserves their order when fetching by wave: no member overtakes a
-// whole window of members that are still fetching, or one such member of an earlier zone.
+// grantFetched grants turns to the members in due, which have downloaded and checked the release. If members download
+// it only shortly before their turns, it roughly preserves the planned order: no member overtakes fetchWindow members
+// that are still downloading, or one such member of an earlier zone. done and all count the finished members and all
+// participants.
 func (v *View) grantFetched(due []string, done, all int) Step {
 	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
@@ -182,6 +187,7 @@ func (t *Timers) observeFetches(now time.Time, v *View) {
 	if unchecked := len(memberIDsWhere(v.Members, v.AwaitsCheck)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
 		t.fewest, t.fewestOf = unchecked, v.Run.ID
 	}
+	// A timer restarts when its value changes. The value is queued during a download, and the run's ID afterwards.
 	admitted, queued := v.Run.Fetch.Members, fmt.Sprint(v.Run.ID, " ", t.fewest)
 	maps.DeleteFunc(t.waits, func(id string, w stopwatch) bool {
 		keeps := strings.HasPrefix(w.value, v.Run.ID) && v.AwaitsCheck(id) &&

@@ -30,8 +30,9 @@ func (v *View) ShareIrreversible() Step {
 	return writeRun(r)
 }
 
-// limitHistory returns a copy of the successive minimum versions for the shared data, oldest first. The history starts
-// over if anything but NoWayBack has changed the minimum.
+// limitHistory returns a copy of the successive minimum versions for the fleet's shared data, oldest first. The first
+// entry is permanent. Each later one comes from a migration (NoWayBack) that an operator can still retract. The history
+// starts over if anything else has changed the minimum.
 func (v *View) limitHistory() []string {
 	f := v.Run.Fleet
 	if n := len(f.Limits); n == 0 || f.Limits[n-1] != f.Oldest {
@@ -93,8 +94,9 @@ func (v *View) Abandon(by, why string) tracking.Run {
 	return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(by)+" without waiting for any member: "+why).Run
 }
 
-// DeclareUnchanged returns the run after an operator has declared that version has not changed the schema. An upgrade
-// to that version is cancelled. The result is nil if the declaration is on record already.
+// DeclareUnchanged returns the run after an operator has declared that the failed migration of version has not changed
+// the schema. That lifts the version's ban on older binaries (NoWayBack), so that they may serve again, and cancels an
+// upgrade to it. The result is nil if the declaration is on record already.
 func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
 	if !v.Run.Committed.IsZero() { // older library versions do not record a commit in Limits
 		v.NoteCommit(&v.Run, commonVersion(&v.Run))
@@ -145,8 +147,8 @@ func (v *View) installs(version string) bool {
 	return v.Run.Status == tracking.Working && v.Run.Kind != tracking.KindRollback && v.Run.Archive.Version == version
 }
 
-// retraction returns an operator's declaration that version left the schema unchanged. It returns nil if there is none,
-// or if version is being installed again.
+// retraction returns an operator's declaration that the migration of version left the schema unchanged, which lets
+// older binaries serve again. It returns nil if there is none, or if version is being installed again.
 func (v *View) retraction(version string) *tracking.Retraction {
 	for i, r := range v.Run.Fleet.Retracted {
 		if r.Version == version && !v.installs(version) {

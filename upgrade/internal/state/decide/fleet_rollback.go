@@ -10,19 +10,23 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// usable reports whether version can be a fleet's target: it is neither rejected nor older than a committed version.
+// usable reports whether a fleet may install or roll back to version: the version was not itself rolled back, and is
+// not older than the permanent minimum for the shared data, which a commit sets.
 func (v *View) usable(version string) bool {
 	return !v.isRejected(version) && !v.precedes(version, v.limitHistory()[0])
 }
 
-// unfinished reports whether an upgrade to version has begun since the last finished run.
+// unfinished reports whether an upgrade to version has begun since the last finished run. Some members may then run
+// version although the fleet never adopted it.
 func (v *View) unfinished(version string) bool {
 	r := v.Run // older library versions do not add the current run to Unfinished
 	return slices.Contains(r.Fleet.Unfinished, version) ||
 		r.Kind != tracking.KindRollback && version == r.Archive.Version && !r.Started.IsZero() && !finished(&r)
 }
 
-// latestUsableTarget returns the fleet's most recent target version that is still usable, or "" if there is none.
+// latestUsableTarget returns the most recent version that the fleet has adopted and may still run, because it was
+// neither rolled back nor ruled out by a commit, or "" if there is none. The destination of a rollback that the
+// database has lost takes precedence over the recorded versions.
 func (v *View) latestUsableTarget() string {
 	if to := v.lostRollback().BackTo; to != "" && v.usable(to) {
 		return to
@@ -35,8 +39,9 @@ func (v *View) latestUsableTarget() string {
 	return ""
 }
 
-// ranBefore returns the version that a fleet ran before the upgrade to release began; "" if none is known and usable.
-// That is the target, unless all members ran another version, for example from new images.
+// ranBefore returns the version that a fleet ran before the upgrade to release began, which a rollback of release
+// restores. That is the fleet's target version, unless all members ran another one, for example from new images. It
+// skips versions that were rolled back or that a commit has ruled out, and returns "" if none is left.
 func (v *View) ranBefore(release string) string {
 	last := Before(v.Run.Ran, release)
 	if v.Fleet && last != "" && release != v.Run.Fleet.Target.Version && v.usable(last) {
@@ -46,7 +51,9 @@ func (v *View) ranBefore(release string) string {
 }
 
 // RanAtStart returns the history of versions that ran on all members (Run.Ran) for an upgrade that begins now. Members
-// of a fleet that have missed their heartbeats do not count, since they may be replaced machines.
+// of a fleet that have missed their heartbeats do not count, since they may be replaced machines. The version that all
+// members run now is appended, so that a rollback returns to it. A version from an unfinished upgrade is appended only
+// if the unreachable members run it too.
 func (v *View) RanAtStart() []string {
 	if all := v.sharedVersion(v.reportingIDs()); v.Fleet && (!v.unfinished(all) || v.sharedVersion(v.participantIDs()) != "") {
 		return v.historyWith(all)
@@ -54,8 +61,9 @@ func (v *View) RanAtStart() []string {
 	return v.Run.Ran
 }
 
-// recordedTarget returns a fleet's rollback target between runs according to the record: the version that ran before
-// the release to be undone. It returns "" if the record has none.
+// recordedTarget returns the version to which a fleet would roll back between runs, according to the record, or "" if
+// there is none. Normally that is the version before the fleet's current target. If members run a release beyond that
+// target, it is the version before that release. If the target was already rolled back, it is the latest good version.
 func (v *View) recordedTarget() string {
 	f := v.Run.Fleet
 	if release, before := v.aheadOfTarget(); release != "" {
@@ -97,6 +105,7 @@ func (v *View) aheadOfTarget() (release, before string) {
 			release, before = runs, previous
 		}
 	}
+	// Fall back to the fleet's latest good version if the member's previous binary is unsuitable for the whole fleet.
 	lacks := func(id string) bool { return !slices.Contains(v.versionsOn(id), before) }
 	if before == "" || v.precedes(before, target) || !v.usable(before) ||
 		findOutcome(r.Fleet.Outcomes, before).Version == "" && slices.ContainsFunc(v.reportingIDs(), lacks) {

@@ -35,7 +35,7 @@ func (v *View) isStranded(id string) bool {
 }
 
 // cannotHold returns why a member refuses the staged release or has no space for it. It returns nil if the member has
-// the release, or may still obtain it.
+// the release, or may still obtain it. It reads Report.Lacks, in which a member explains why it has no copy.
 func (v *View) cannotHold(id string) *tracking.Lack {
 	l := v.Reports[id].Lacks
 	if l == nil || l.Run != v.Run.ID || !l.Refused && l.Reason != reasons.NoSpace && l.Reason != reasons.StoreFull {

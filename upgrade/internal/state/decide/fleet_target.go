@@ -27,7 +27,8 @@ func (v *View) precedes(a, b string) bool {
 	return i >= 0 && (j < 0 || i < j)
 }
 
-// tooOld reports whether version is too old to use the fleet's shared data.
+// tooOld reports whether version is too old to use the fleet's shared data, because a migration or a commit has raised
+// the minimum version. It is false outside a fleet.
 func (v *View) tooOld(version string) bool { return v.precedes(version, v.Run.Fleet.Oldest) }
 
 // Outdated returns why the local member's version must not serve clients of the fleet, or "" if it may.
@@ -52,10 +53,13 @@ func (v *View) Unreadable(to string) error {
 }
 
 // Unshared reports whether the fleet's record still lets version use the shared data, because no announced migration
-// excludes it.
+// excludes it. Callers pass the previous binary's version, to learn whether a local ban on rollbacks is unknown to the
+// fleet.
 func (v *View) Unshared(version string) bool { return !v.tooOld(version) }
 
-// noteGrant updates the fleet's version history f when a turn is granted to a member that runs version from.
+// noteGrant updates the fleet's version history f when a turn is granted to a member that runs version from. An upgrade
+// records its release as begun (Unfinished), and from as replaced (Past). A rollback marks the fleet's target as rolled
+// back (Undone).
 func (v *View) noteGrant(f *tracking.FleetState, from string) {
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
@@ -86,6 +90,7 @@ func withPast(past []string, version string) []string {
 }
 
 // setTarget makes the release of the finished run r the fleet's target version, and updates the rollback target.
+// Members that join or return later install the target on their own, under the rules of r (Terms).
 func (v *View) setTarget(r *tracking.Run) {
 	f, was := &r.Fleet, r.Fleet.Target
 	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
@@ -118,9 +123,10 @@ func (v *View) setTarget(r *tracking.Run) {
 	f.Past = slices.DeleteFunc(slices.Clone(f.Past), func(past string) bool { return past == f.Target.Version })
 }
 
-// StoresOnly reports whether an uploaded archive should only be stored, rather than staged. That is so if the fleet may
-// need it for a catch-up or rollback, and its counter is below some member's minimum, so that no upgrade could install
-// it. ownFloor is the local member's minimum counter.
+// StoresOnly reports whether an uploaded archive of version should only be put in the fleet's store, for members that
+// catch up or roll back, rather than staged for an upgrade. That is so if it is the fleet's current or previous
+// version, and a member would refuse it as a downgrade: counter, its release number, is below the lowest that the
+// member accepts (Floor). ownFloor is that limit for the local member.
 func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
 	if !v.Fleet || UnderWay(&v.Run) || v.Run.GoesBack() || v.WithStored(tracking.Archive{Version: version}) == nil {
 		return false
@@ -128,8 +134,9 @@ func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
 	return counter < ownFloor || v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
 }
 
-// WithStored returns a copy of the run in which the argument a is the stored archive of the fleet's target, or of the
-// version before it. It returns nil if a is neither, or its version is no longer usable.
+// WithStored returns a copy of the run that records a, an archive supplied by an operator, for the fleet's target
+// version or the version before it, so that members can download it to catch up or roll back. It returns nil if a has
+// another version, or one that was rolled back or that a commit has ruled out.
 func (v *View) WithStored(a tracking.Archive) *tracking.Run {
 	r := v.Draft()
 	f := &r.Fleet

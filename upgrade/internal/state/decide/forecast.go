@@ -53,7 +53,8 @@ func (v *View) PlanWaves(rules tracking.Rules, due []string, serial string) *api
 }
 
 // forecast predicts the wave sizes, concurrency and remaining time of a run that has reached wave w. due lists the
-// remaining members, including those with an active turn.
+// remaining members, including those with an active turn. serial, if not empty, is the reason why members must go one
+// at a time. The result is shown in plans and in the status.
 func (v *View) forecast(rules tracking.Rules, w tracking.Wave, due []string, serial string) *api.Waves {
 	r, all := rules.Rollout, len(v.Participants())
 	f := &api.Waves{Rollout: r, Sizes: []int{}, Current: w.Number}

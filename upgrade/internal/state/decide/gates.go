@@ -191,7 +191,8 @@ func (v View) Healthy(id string) bool {
 // isHealthy reports whether m is healthy or is the local member. Unlike Healthy, it needs no lookup.
 func (v *View) isHealthy(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
 
-// hasRejoinReport reports whether the new process of the member of t has reported its health for this attempt.
+// hasRejoinReport reports whether the new process of the member of t has reported its health for this attempt. The
+// comparisons rule out a report left from an earlier run, attempt or process.
 func (v *View) hasRejoinReport(t tracking.Turn) bool {
 	e := v.Reports[t.Member].Rejoin
 	return e != nil && e.Run == v.Run.ID && e.Attempt == t.Attempt && e.Boot == t.NewBoot

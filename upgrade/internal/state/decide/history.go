@@ -36,7 +36,7 @@ func (v *View) TargetFromHistory() string {
 	if all != "" {
 		return v.commonVersionBefore(all)
 	}
-	// Even if some members run other versions.
+	// After a finished run, a fleet counts as running its target version, even if some members run others.
 	if target := v.Run.Fleet.Target.Version; target != "" && finished(&v.Run) {
 		return v.commonVersionBefore(target)
 	}
@@ -55,7 +55,8 @@ func (v *View) UpgradeFrom(to string) string {
 	return cmp.Or(v.commonVersionBefore(to), v.Local.Version)
 }
 
-// settledVersion returns the last version that ran on all members, provided that any member on another version was
+// settledVersion returns the version that a cluster with mixed versions counts as running, in order to choose a
+// rollback target. That is the last version that ran on all members, provided that any member on another version was
 // manually downgraded. Otherwise it returns "". A member that a partial upgrade has reached is recognized by still
 // keeping that version.
 func (v *View) settledVersion() string {
@@ -101,8 +102,9 @@ func (v *View) historyWith(version string) []string {
 	return []string{version}
 }
 
-// commonVersionBefore returns the last version other than now that ran on all members, if some member still has it and
-// it is not rejected. Failing that, it returns the version that most members run or keep, or "".
+// commonVersionBefore returns the version to roll back to from the version now: the last other one that ran on all
+// members, if some member still has it and it was not rolled back. Failing that, it returns the version that most
+// members run or keep, or "".
 func (v *View) commonVersionBefore(now string) string {
 	have := map[string]int{} // number of members that run or keep each version
 	var versions []string    // in order of first appearance

@@ -16,7 +16,9 @@ import (
 // leaderCrashLimit is the number of crashes of upgraded leaders, taken together, at which a run fails.
 const leaderCrashLimit = 2
 
-// AwaitsLeader reports whether the member of t waits for the trial of a new leader.
+// AwaitsLeader reports whether the member of t, the last voter with the old binary, must delay its restart until an
+// upgraded member has proved that the new binary works as the leader. The wait counts only if the current coordinator,
+// which Run.Takeover identifies, has set or renewed it.
 func (v *View) AwaitsLeader(t tracking.Turn) bool {
 	return beforeRestart(t) && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
 }
@@ -34,8 +36,8 @@ func (v *View) beginLeaderTrial(r *tracking.Run, member string) {
 	}
 }
 
-// isLastVoter reports whether member is the last of two or more voters. The others must be upgraded, and support the
-// leader's trial.
+// isLastVoter reports whether member is the only one of two or more voters that is not upgraded yet. It then keeps the
+// old binary while the new one is tested as the leader, so the others must support that test (FeatureWatch).
 func (v *View) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
@@ -58,15 +60,17 @@ func noLeaderTrial(version, why string) string {
 	return version + " has no trial as the leader, because " + why
 }
 
-// leaderTrialAhead reports whether the run is expected to include a leader's trial that has not ended.
+// leaderTrialAhead reports whether the run has yet to test the new binary in the leader's role, which adds to the
+// estimate of the remaining time.
 func (v *View) leaderTrialAhead() bool {
 	leader := v.leader()
 	return slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) ||
 		AnalyzesCanaries(&v.Run) && !v.Fleet && !v.HasNoSecondVoter() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
 }
 
-// carryLeaderTrial keeps a pending leader's trial valid in r, the draft with which a new coordinator takes over. Older
-// library versions omit this, so the wait lapses under a leader that would never end it.
+// carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator
+// changes. It stamps the waiting turn in r with the new coordinator's number (Takeover). Older library versions omit
+// this, so the wait lapses under a leader that would never end it.
 func (v *View) carryLeaderTrial(r *tracking.Run) {
 	for i, t := range r.Turns {
 		if v.AwaitsLeader(t) {
@@ -76,7 +80,8 @@ func (v *View) carryLeaderTrial(r *tracking.Run) {
 }
 
 // judgeLeader returns the coordinator's step for the turn t, which waits until the new leader has passed its trial. The
-// step ends the trial, skips it, or records the wait. ok is false if the turn should be handled as usual.
+// step ends the trial, skips it, or records the wait. ok is false if the turn should be handled as usual. A degraded
+// leader passes only once its alarm has paused the run (Held).
 func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 	own, alarm := v.Local.LeaderTrial, v.Run.Analyzed()
 	switch barred := v.rollbackBlocker(); {
@@ -113,7 +118,8 @@ func (v *View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 	return writeRun(r)
 }
 
-// skipLeaderTrial lets the turn t continue without a leader's trial, and adds a warning with the reason why.
+// skipLeaderTrial lets the last voter continue its turn t without waiting for the new binary to be tested as the
+// leader, and adds a warning with the reason why.
 func (v *View) skipLeaderTrial(t tracking.Turn, why string) Step {
 	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
 }
@@ -128,7 +134,8 @@ func (v *View) rollbackBlocker() string {
 	return ""
 }
 
-// leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
+// leaderFailure returns the failure of the new binary as the leader; nil if it has not failed. It has failed if a
+// member reports that, or if upgraded leaders have crashed leaderCrashLimit times in total during this run.
 func (v *View) leaderFailure() *tracking.Failure {
 	if v.Fleet {
 		return nil
@@ -190,7 +197,8 @@ func (v *View) undoFailedLeader(r *tracking.Run) string {
 	return "; all members roll back to " + to
 }
 
-// LeaderRollback returns the ID of the rollback that follows if a leader fails in the run with that ID.
+// LeaderRollback returns the ID of the rollback that follows if a leader fails in the run with that ID. The ID is a
+// hash rather than random, so that every member can compute it and recognize that rollback.
 func LeaderRollback(run string) string {
 	sum := sha256.Sum256([]byte(run))
 	return RunID([8]byte(sum[:]))
@@ -214,7 +222,8 @@ type LeaderPlan struct {
 	NoRollback bool   // StartLimit turns automatic rollback off
 }
 
-// Describe returns a sentence about the leader's trial in the cluster of v.
+// Describe returns the sentence for an upgrade plan that states whether the new version is tested as the leader before
+// the last voter is upgraded, and if not, why.
 func (p LeaderPlan) Describe(v *View) string {
 	leader, why := v.leader(), ""
 	switch {

@@ -71,7 +71,8 @@ func (v *View) competingTurns(gate, member string) (turns []tracking.Turn) {
 }
 
 // othersDown returns how many other members count as down when member is at gate, and the IDs of up to maxNamed of
-// them.
+// them. Those are the members that are out of service, and those whose turns are about to take them out. gate is the
+// checkpoint before a turn is granted, or the one before a restart.
 func (v *View) othersDown(gate, member string) (n int, named []string) {
 	o := v.outage()
 	if n = len(o.order); o.down[member] {
@@ -92,7 +93,7 @@ func (v *View) alreadyOutOfService(member string) bool {
 }
 
 // checkLimits returns the wait reason of the first availability limit that keeps member from passing gate, or nil if
-// none does.
+// none does. gate is the checkpoint before a turn is granted, or the one before a restart.
 func (v *View) checkLimits(gate, member string) *tracking.Waiting {
 	for _, limit := range []func(gate, member string) *tracking.Waiting{
 		v.quorumWithout, v.quorumWithOtherTurns, v.tooManyDown, v.otherZone, v.laggingVoterWait,

@@ -159,6 +159,8 @@ func (v *View) reportOwnFailure(t tracking.Turn) Step {
 	return Step{}
 }
 
+// manualInstallText returns the failure message, to follow the member's ID, for a binary that was replaced manually
+// during the run.
 func (v *View) manualInstallText() string {
 	return "runs " + v.Local.Version + ", which was installed manually during this run and is left in place"
 }
@@ -232,7 +234,8 @@ func (v *View) advanceTurn(t tracking.Turn) Step {
 	return Step{}
 }
 
-// restartRefused reports whether the pre-restart gate is currently refusing the restart request in t.
+// restartRefused reports whether the pre-restart gate is currently refusing the restart request in t. That gate is the
+// coordinator's last check that the cluster can spare the member.
 func (v *View) restartRefused(t tracking.Turn) bool {
 	w := v.waitOf(t.Member)
 	return t.Asked != "" && w != nil && w.Gate == GatePreRestart
@@ -351,7 +354,8 @@ func (v *View) rejoiningStep(t tracking.Turn) Step {
 }
 
 // SameTurn reports whether a step that the local member chose for its turn from v is still valid for the newer run r.
-// That is so if only other turns, or informational fields, have changed.
+// That is so if only other turns, or informational fields, have changed. The member can then repeat a conflicting write
+// without deciding again.
 func (v *View) SameTurn(r *tracking.Run) bool {
 	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
 	return was != nil && is != nil && r.ID == v.Run.ID && r.Status == v.Run.Status &&

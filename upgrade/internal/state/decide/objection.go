@@ -18,7 +18,8 @@ func (v *View) Automatic() bool {
 	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && r.By == ByPolicy && r.Wish != tracking.Cancel
 }
 
-// Permits reports whether the step s grants a member its turn, or permits its restart.
+// Permits reports whether the step s grants a member its turn, or permits its restart. An automatic upgrade confirms
+// that it is still wanted before it takes such a step.
 func (v *View) Permits(s Step) bool {
 	return slices.ContainsFunc(s.Run.Turns, func(t tracking.Turn) bool {
 		was := v.Run.Turn(t.Member)
@@ -26,19 +27,20 @@ func (v *View) Permits(s Step) bool {
 	})
 }
 
-// Overruled reports whether the automatic run was already paused once for reason, so that resuming it overrules that
-// objection.
+// Overruled reports whether this automatic upgrade was already paused once for reason, such as a withdrawn release. It
+// is not paused for that reason again, so that an operator can overrule the pause by resuming.
 func (v *View) Overruled(reason string) bool {
 	return slices.Contains(v.Run.Objections, v.Run.ID+" "+reason)
 }
 
 // WithoutObjection returns a copy of Run.Objections, the reasons for which automatic updates have paused the run,
-// without the given reason.
+// without the given reason. The run can then be paused for that reason again.
 func (v *View) WithoutObjection(reason string) []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Objections), func(o string) bool { return o == v.Run.ID+" "+reason })
 }
 
-// Object returns the automatic run after stopping it for the reason why, or nil if it continues. It needs the reports.
+// Object stops an automatic upgrade that is no longer wanted for the reason why, such as a withdrawn release. It
+// returns the changed run, or nil if the run continues. It needs the reports of all members.
 //
 // A run that has changed no member is cancelled. Any other is paused, and the turns that have no permission to restart
 // are revoked. A run continues if no restart is left, or if NoWayBack has made the release necessary.
@@ -93,7 +95,7 @@ func (v *View) migrated() bool {
 }
 
 // resumeMigrated resumes a run that the update policy has paused, if the release has since made an irreversible
-// migration. Otherwise it returns the zero Step.
+// migration, because the remaining members then need it too. Otherwise it returns the zero Step.
 func (v *View) resumeMigrated() Step {
 	if v.Run.Wish != tracking.Pause || v.Run.PausedBy != ByPolicy || !v.migrated() {
 		return Step{}

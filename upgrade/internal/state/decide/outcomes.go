@@ -22,7 +22,8 @@ const maxOutcomes = 16
 // ByMemory is Run.CancelledBy of a restored run whose release was rolled back later. No login has such a name.
 const ByMemory = "the fleet's members"
 
-// MergeOutcomes returns the latest outcome of each version in a and b, the latest last.
+// MergeOutcomes merges two lists that record whether each release was installed or rolled back, such as the database's
+// list and a member's copy. It keeps the latest entry for each of up to maxOutcomes versions, oldest first.
 func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
 	all := slices.Concat(a, b)
 	stable.Sort(all, func(x, y tracking.Outcome) int {
@@ -37,7 +38,7 @@ func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
 	return merged
 }
 
-// findOutcome returns the entry of version; zero if there is none.
+// findOutcome returns the entry that records whether version was installed or rolled back, or the zero Outcome.
 func findOutcome(all []tracking.Outcome, version string) tracking.Outcome {
 	for _, o := range all {
 		if o.Version == version {
@@ -51,8 +52,9 @@ func sameOutcome(a, b tracking.Outcome) bool {
 	return a.Version == b.Version && a.At.Equal(b.At) && a.BackTo == b.BackTo && a.Automatic == b.Automatic
 }
 
-// ownOutcomes returns the rollback, installation and commit that the run r itself represents. They are derived from r,
-// because older library versions do not add them to FleetState.Outcomes.
+// ownOutcomes returns the entries that the run r adds to a fleet's history of releases: the version that it has begun
+// to roll back, the one that it has installed, and the one that was committed. They are derived from r, because older
+// library versions do not add them to FleetState.Outcomes.
 func ownOutcomes(r *tracking.Run) (all []tracking.Outcome) {
 	to := r.Archive.Version
 	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !noTurnGranted(r)) {
@@ -68,7 +70,8 @@ func ownOutcomes(r *tracking.Run) (all []tracking.Outcome) {
 	return all
 }
 
-// Outcomes returns the latest outcome of each release that r records, including the outcome of r itself.
+// Outcomes returns, for each recent release, whether it was last installed or rolled back, including by the run r
+// itself. Fleet members keep a copy, so that a rollback is remembered even if the database loses it.
 func Outcomes(r *tracking.Run) []tracking.Outcome {
 	return MergeOutcomes(r.Fleet.Outcomes, ownOutcomes(r))
 }
@@ -85,7 +88,8 @@ func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
 	return all
 }
 
-// withOutcome adds o as the latest outcome, even if the clock of this member is behind that of others.
+// withOutcome adds the installation or rollback o to the history all as its latest entry. It advances the time of o if
+// necessary, because this member's clock may be behind that of others.
 func withOutcome(all []tracking.Outcome, o tracking.Outcome) []tracking.Outcome {
 	if n := len(all); n > 0 && !o.At.After(all[n-1].At) {
 		o.At = all[n-1].At.Add(time.Millisecond)
@@ -93,8 +97,8 @@ func withOutcome(all []tracking.Outcome, o tracking.Outcome) []tracking.Outcome 
 	return MergeOutcomes(all, []tracking.Outcome{o})
 }
 
-// rollbackLost reports whether version was rolled back according to the outcomes that members remember, while the rest
-// of the record has lost that rollback.
+// rollbackLost reports whether version was rolled back, but a failover or restore of the fleet's database has erased
+// that rollback. It then appears only in Fleet.Outcomes, which members restore from their local copies.
 func (v *View) rollbackLost(version string) bool {
 	return findOutcome(v.Run.Fleet.Outcomes, version).BackTo != "" && !v.rejectedOnRecord(version) &&
 		findOutcome(Outcomes(&v.Run), version).BackTo != ""
@@ -118,12 +122,13 @@ func (v *View) lostRollback() tracking.Outcome {
 	return tracking.Outcome{}
 }
 
-// TargetRolledBack reports whether the record has lost the rollback of the fleet's target. No member catches up until
-// an upgrade or a rollback has set another one.
+// TargetRolledBack reports whether the fleet's recorded target version was in fact rolled back, and a failover or
+// restore of the database has erased that. No member installs the target until an upgrade or rollback has set another.
 func (v *View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Target.Version) }
 
-// DueRollback returns the lost rollback that an operator has to repeat to correct the fleet's target; zero if there is
-// none. It needs the reports.
+// DueRollback returns a rollback that a failover or restore of the database has erased, and that an operator has to
+// repeat to correct the fleet's target version. It returns the zero Outcome if there is none. It needs the reports of
+// all members.
 func (v *View) DueRollback() tracking.Outcome {
 	r, lost := v.Run, v.lostRollback()
 	switch {
@@ -166,7 +171,7 @@ func (v View) repairRecord() Step {
 }
 
 // wouldUndo reports whether r, or a retry of it, would reinstall the release that o rolled back, although no operator
-// has requested that release since.
+// has requested that release since. Such a run can reappear when the database is restored, and is then removed.
 func wouldUndo(r *tracking.Run, o tracking.Outcome) bool {
 	installs := r.Archive.Version == o.Version || r.GoesBack() && r.Back.To == o.Version
 	named := r.By != ByPolicy && !IsAutomatic(r.By) && len(r.Log) > 0 && cmp.Or(r.Staged, r.Log[0].At).After(o.At)
@@ -174,7 +179,8 @@ func wouldUndo(r *tracking.Run, o tracking.Outcome) bool {
 }
 
 // removeRestored returns the run ended and removed, without waiting for its turns, so that it cannot be started or
-// retried.
+// retried. It is for a run that reappeared when the database lost commits, and would reinstall a release that members
+// remember rolling back.
 func (v View) removeRestored(why string) tracking.Run {
 	if r := &v.Run; UnderWay(r) {
 		r.Reason, r.Ended, r.FinalState = reasons.RecordRestored, v.Now, "failed: "+why

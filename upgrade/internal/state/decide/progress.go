@@ -133,7 +133,8 @@ func (v *View) byFitness(due []string) []string {
 	return stable.Sorted(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
 }
 
-// UnfitToLead reports whether leadership must not be transferred to a member.
+// UnfitToLead reports whether leadership must not be transferred to a member. That is so if it is not known to be
+// applying the replicated log, or its data may be corrupt.
 func (v *View) UnfitToLead(id string) bool {
 	return v.lagReason(id) != "" || v.standing(id).Damaged != ""
 }

@@ -18,8 +18,9 @@ func (v *View) isRejected(version string) bool {
 	return v.rejectedOnRecord(version) || v.rollbackLost(version)
 }
 
-// rejectedOnRecord reports whether the record itself shows version as rolled back. Unlike isRejected, it ignores
-// rollbacks that only the members remember, which must not cause another rollback.
+// rejectedOnRecord reports whether the record itself shows version as rolled back, or its migration as retracted, and
+// not reinstalled since. Unlike isRejected, it ignores rollbacks that the database has lost and only the members
+// remember, which must not cause another rollback.
 func (v View) rejectedOnRecord(version string) bool {
 	r, f := &v.Run, &v.Run.Fleet
 	rollback := r.Kind == tracking.KindRollback
@@ -32,7 +33,8 @@ func (v View) rejectedOnRecord(version string) bool {
 	return slices.Contains(r.Rejected, version)
 }
 
-// Rejected returns the rolled-back versions to store in Run.Rejected of the run that replaces the current one.
+// Rejected returns the rolled-back versions to store in Run.Rejected of the run that replaces the current one. The list
+// keeps later rollbacks, and members that catch up, from returning to those versions.
 func (v *View) Rejected() (all []string) {
 	r := v.Run
 	for _, version := range append(slices.Clone(r.Rejected), r.Fleet.Undone, r.From) {
@@ -49,7 +51,8 @@ func (v *View) Rejected() (all []string) {
 	return all
 }
 
-// clearRejection removes every mark in r that version was rolled back or retracted.
+// clearRejection removes every mark in r that version was rolled back or that its migration was retracted, once the
+// version has been installed successfully or committed.
 func clearRejection(r *tracking.Run, version string) {
 	r.Rejected = slices.DeleteFunc(slices.Clone(r.Rejected), func(other string) bool { return other == version })
 	r.Fleet.Retracted = withoutRetraction(r.Fleet.Retracted, version)
@@ -63,7 +66,8 @@ func (v *View) rolledBackLocally(version string) bool {
 	return v.anyPeer(func(peer api.PeerReport) bool { return slices.Contains(peer.Failed, version) })
 }
 
-// anyPeer reports whether ok is true for the peer report of any fleet member.
+// anyPeer reports whether ok is true for the self-description (api.PeerReport) of any fleet member. Fleet members store
+// it as JSON in the record, because they need not reach each other.
 func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
 	for _, r := range v.Reports {
 		var peer api.PeerReport

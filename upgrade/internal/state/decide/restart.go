@@ -100,7 +100,8 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 }
 
 // fillPending refills r.Pending, which is bounded, with the members whose IDs sort after the cursor r.After, and
-// advances the cursor.
+// advances the cursor. r.Pending lists the members that a rolling restart has yet to restart, and the bound keeps the
+// record small. An empty cursor afterwards means that no more members follow.
 func (v *View) fillPending(r *tracking.Restart) {
 	rest := memberIDsWhere(v.Members, func(id string) bool { return id > r.After })
 	r.Total = max(r.Total, r.Done+len(r.Pending)+len(rest))
@@ -140,7 +141,8 @@ func (v View) CancelRestart(by string) Step {
 	return v.endRestart(reasons.Cancelled, "", "")
 }
 
-// Permitted reports whether the turn t of a restart has passed the pre-restart gate. t may be nil.
+// Permitted reports whether the leader has permitted the member of t to restart in a rolling restart, so that the turn
+// can no longer simply be revoked. t may be nil.
 func Permitted(t *tracking.Turn) bool {
 	return t != nil && (isRestarting(*t) || t.State == tracking.Accepted)
 }

@@ -48,8 +48,9 @@ func (v *View) coordinateRestart() Step {
 	return v.restartWaits(v.turnWait(*t))
 }
 
-// viewForRestartGates returns v adapted so that the gates of an upgrade can judge the rolling restart of member. That
-// member counts as healthy, since the restart may fix it.
+// viewForRestartGates returns a copy of v in which the rules of the rolling restart replace those of the last run, so
+// that an upgrade's availability checks (gates) can decide whether member may restart. That member counts as healthy,
+// since the restart may fix it.
 func (v View) viewForRestartGates(member string) *View {
 	r := v.Run.Restart
 	v.Run, v.Plan = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}, tracking.Plan{Rules: r.Rules}
@@ -184,7 +185,9 @@ func fixSettings(member string) string {
 	return "look at the log of " + member + ", fix its settings, and start it if it is down; then run restart again"
 }
 
-// RestartWitnesses returns the other voters that have to confirm their progress before the step s of a restart.
+// RestartWitnesses returns the other voters that must confirm that they are applying the replicated log before the
+// leader takes the step s of a rolling restart, so that the quorum does not rely on a stalled voter. Only steps that
+// grant a turn, permit a restart or transfer leadership need that.
 func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
 	if v.Fleet || !v.Leads() || !v.Run.Restart.InProgress() {
 		return nil

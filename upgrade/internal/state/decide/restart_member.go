@@ -32,7 +32,9 @@ type LocalRestart struct {
 // the permission until the new process is ready.
 const CancelGrace = 10 * time.Second
 
-// mustUndrain reports whether the local member has drained for a restart that will not follow soon.
+// mustUndrain reports whether the local member should accept clients again, because the rolling restart for which it
+// has drained them will not follow soon: its request (Nonce) was cancelled, revoked or not answered in time, or it has
+// to transfer leadership first.
 func (v *View) mustUndrain() bool {
 	r, l := v.Run.Restart, v.Local.Restart
 	if l.Nonce == "" {
@@ -149,7 +151,8 @@ func (v *View) afterRestart(t tracking.Turn) Step {
 	return s
 }
 
-// GivesUpRestart reports whether the restart is cancelled, and the new local process has not become ready.
+// GivesUpRestart reports whether to stop waiting for the new local process of a rolling restart: the restart is
+// cancelled, and the process is still not ready after CancelGrace.
 func (v *View) GivesUpRestart() bool {
 	l := v.Local.Restart
 	return v.Run.Restart.Wish == tracking.Cancel && l.Obstacle != nil && l.Elapsed >= CancelGrace

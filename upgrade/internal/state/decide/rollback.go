@@ -102,7 +102,8 @@ func (v *View) mustFinalize() bool {
 		(!v.Fleet || v.Local.Version == commonVersion(&v.Run)) // a member may have started with any version
 }
 
-// CommitKey returns a string that identifies the operator's commit in r, or "" if there is none.
+// CommitKey returns a string that identifies the operator's commit in r, or "" if there is none. A member remembers the
+// key, so that it does not delete its previous binary again for the same commit.
 func CommitKey(r *tracking.Run) string {
 	if r.Committed.IsZero() {
 		return ""

@@ -147,7 +147,7 @@ func (v *View) AllOnTarget(without []string) bool {
 }
 
 // neverRanOnAll reports whether version is missing from an up-to-date history of the versions that ran on all members.
-// Such a version is left over from a release that stopped half-way.
+// Such a version is left over from a release that stopped half-way. It is no rollback target if some members lack it.
 func (v *View) neverRanOnAll(version string) bool {
 	ran := v.Run.Ran
 	return len(ran) > 0 && ran[len(ran)-1] == v.sharedVersion(v.reportingIDs()) && !slices.Contains(ran, version)
@@ -167,7 +167,9 @@ func (v *View) anyHas(version string) bool {
 		v.anyMember(func(id string) bool { return slices.Contains(v.versionsOn(id), version) })
 }
 
-// VersionUndoneBy returns the version that a rollback to version to would replace.
+// VersionUndoneBy returns the version that a rollback to version to would replace. It prefers a release that members
+// run beyond the fleet's target, then the fleet's recorded versions, then the last run's release, and then any other
+// running version.
 func (v *View) VersionUndoneBy(to string) string {
 	ahead, _ := v.aheadOfTarget()
 	switch f, lost := v.Run.Fleet, v.lostRollback(); {

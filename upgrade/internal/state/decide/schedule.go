@@ -101,7 +101,8 @@ func (v View) endRemovedTurn(t tracking.Turn) Step {
 		fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, describeState(t.State)))
 }
 
-// PlannedMembers reports whether the members are those of the plan.
+// PlannedMembers reports whether the cluster has exactly the members that the plan listed at the start of the run, so
+// that no arrival or departure needs to be recorded.
 func (v *View) PlannedMembers() bool {
 	return slices.EqualFunc(v.Plan.Members, v.Members, func(id string, m cluster.Member) bool { return id == string(m.ID) })
 }

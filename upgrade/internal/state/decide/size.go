@@ -48,8 +48,8 @@ func (v *View) PlanMembers() (ids []string) {
 	return memberIDs(v.Members)
 }
 
-// Plannable returns a refusal if the plan must list all members, and they do not fit. own is the local member's check
-// result.
+// Plannable returns a refusal if the member IDs do not fit in the stored plan, although a binary with an older library
+// version needs them there. own is the local member's check result, which describes the new binary.
 func (v *View) Plannable(own tracking.Checked) error {
 	if size := v.idBytes(); !v.Fleet && size > planAtMost && !v.allKnowWaves(&own) {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyMembers,
@@ -69,7 +69,8 @@ func (v *View) idBytes() (size int) {
 }
 
 // allKnowWaves reports whether all healthy members support waves, and so does the target binary according to own, the
-// local check result.
+// local check result. Wave support (upgrading in batches) identifies the library versions that need no member list in
+// the plan.
 func (v *View) allKnowWaves(own *tracking.Checked) bool {
 	return own != nil && own.Waves &&
 		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), FeatureWaves) })

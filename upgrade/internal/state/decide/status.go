@@ -318,8 +318,9 @@ func someTime(t time.Time) *time.Time {
 	return &t
 }
 
-// RestartedWithWrongBinary reports whether the report r shows that the member of t has restarted with the wrong binary, in a process
-// that the turn does not know.
+// RestartedWithWrongBinary reports whether the report r shows that the member of t has restarted with the wrong binary,
+// in a process that the turn does not know. The coordinator then waits briefly for the member to report the cause, such
+// as a local rollback.
 func (v *View) RestartedWithWrongBinary(t tracking.Turn, r tracking.Report) bool {
 	left := t.State == tracking.Restarting || t.State == tracking.Rejoining || t.State == tracking.TurnFailed
 	return left && r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot && r.Program != t.Digest

@@ -95,7 +95,8 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 	}
 }
 
-// observeWaits updates the coordinator's timers for staging, gates and outstanding checks. A pause resets them.
+// observeWaits updates the coordinator's timers for staging, gates and outstanding checks. A pause resets them. The key
+// "" times the run's own wait, and each member ID the wait for that member's checks.
 func (t *Timers) observeWaits(now time.Time, v *View) {
 	if v.Fleet && v.Leads() && v.Run.Status == tracking.Staging {
 		_, holding := v.countHolders()
@@ -149,7 +150,8 @@ func (s *stopwatches) track(now time.Time, id, value string) {
 	(*s)[id] = stopwatch{value, now}
 }
 
-// skip subtracts d from the elapsed time of every stopwatch.
+// skip subtracts d from the elapsed time of every stopwatch. This keeps an outage of the record from counting toward
+// timeouts.
 func (s stopwatches) skip(d time.Duration) {
 	for id, w := range s {
 		s[id] = stopwatch{w.value, w.since.Add(d)}

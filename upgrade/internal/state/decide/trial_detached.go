@@ -34,14 +34,17 @@ type Trial struct {
 }
 
 // LostTurn reports whether no coordinator will accept the local binary, because the member has no turn in a run in
-// progress, or was removed from the cluster.
+// progress, or was removed from the cluster. A member whose new binary is still on trial must then decide the trial on
+// its own.
 func (v *View) LostTurn() bool {
 	_, member := v.MemberOf(v.Self)
 	t := v.Run.Turn(v.Self)
 	return v.Run.Status != tracking.Working || t == nil || t.State == tracking.TurnFailed && v.InWaves() || !member && len(v.Members) > 0
 }
 
-// Verdict returns the step that ends the trial, or the zero Step if the trial continues.
+// Verdict returns the step that ends a trial which no coordinator judges any more, or the zero Step if it continues. A
+// binary that has stayed healthy is accepted. One that has timed out and cannot be rolled back (Stays) keeps running
+// without being accepted.
 func (t Trial) Verdict() Step {
 	switch {
 	case t.Passed:
@@ -53,6 +56,7 @@ func (t Trial) Verdict() Step {
 }
 
 // TrialBoot returns the value for Report.OnTrial: the ID of this process if its binary is on trial, and otherwise "".
+// Unlike a flag, the ID lets readers ignore a value left by an earlier process.
 func (v *View) TrialBoot() string {
 	if v.Local.OnTrial {
 		return v.Boot

@@ -56,7 +56,8 @@ func (v *View) recordWait(w *tracking.Waiting) Step {
 // each time, so that leaders and commands of every version measure the restart from the end of Stop.
 const StopRenewal = 5 * time.Second
 
-// stopping reports whether the member of t has recently recorded that its Stop hook is still running.
+// stopping reports whether the member of t has recently recorded that its Stop hook is still running. The member is
+// then shutting down slowly, and does not count as unreachable.
 func (v *View) stopping(t tracking.Turn) bool {
 	return t.Waiting != nil && t.Waiting.Reason == reasons.Stopping && v.Local.InStateFor[t.Member] < 3*StopRenewal
 }

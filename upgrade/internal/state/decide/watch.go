@@ -19,15 +19,15 @@ func AnalyzesCanaries(r *tracking.Run) bool {
 		!slices.Contains(r.Overrides, api.CheckCanary)
 }
 
-// Continues reports whether the upgrade identified by chain (see Run.Chain) is still active in r: it or a retry is in
-// progress, or its rollback is queued or in progress.
+// Continues reports whether the upgrade whose first attempt had the ID chain is still active in r: it or a retry is in
+// progress, or its rollback is queued or in progress. Upgraded members use it to decide how long to count crashes.
 func Continues(r tracking.Run, chain string) bool {
 	working := r.Status == tracking.Working
 	return r.Chain() == chain && (working || r.GoesBack()) || r.RollbackOf == chain && working
 }
 
-// AcceptedTurn returns the turn of the local member if that is accepted, unless the member has been rolled back or had
-// its binary replaced since. It returns nil otherwise.
+// AcceptedTurn returns the local member's turn if the coordinator has accepted its new binary, so that the member can
+// report success. It returns nil otherwise, and if that binary has since been rolled back or replaced.
 func (v *View) AcceptedTurn() *tracking.Turn {
 	t := v.Run.Turn(v.Self)
 	replaced := v.Local.RollbackReason != "" || v.Local.InstalledManually

@@ -35,7 +35,8 @@ func (v *View) wave() tracking.Wave {
 	return v.Run.Wave
 }
 
-// endInWave counts one more accepted or failed turn in the current wave of r, if the run has waves.
+// endInWave counts one more accepted or failed turn in the current wave of r, if the run has waves. A wave is a batch
+// of members, and the next one begins when the count reaches its size.
 func (v *View) endInWave(r *tracking.Run) {
 	if v.wave().Number > 0 {
 		r.Wave.Ended++
@@ -267,7 +268,8 @@ func (v View) announce(r *tracking.Run, waiting []string) {
 	}
 }
 
-// ComesNext reports whether the run lists the local member among those that will soon get a turn.
+// ComesNext reports whether the run lists the local member among those that will soon get a turn. Such a member polls
+// for its grant, rather than waiting for its next heartbeat.
 func (v *View) ComesNext() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go && slices.Contains(v.wave().Next, v.Self)
 }

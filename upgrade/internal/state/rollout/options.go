@@ -71,7 +71,8 @@ type Option struct {
 	Min   int // smallest valid Count on the command line
 }
 
-// Table declares every option, bound to the fields of o.
+// Table returns the declaration of every option of an upgrade or rollback, with a pointer to its field in o. The
+// command-line flags and the HTTP API's parameters are both derived from it.
 func (o *Options) Table() []Option {
 	const (
 		upgrades = Start | Latest
@@ -124,7 +125,8 @@ func (o *Options) Table() []Option {
 	}
 }
 
-// InRollout reports whether the option is a field of tracking.Rollout.
+// InRollout reports whether the option is a field of tracking.Rollout, the settings for upgrading members in batches,
+// such as --waves or --max-down.
 func (o Option) InRollout() bool { return o.Key == "rollout" }
 
 // Values returns the value of the option in query syntax, or nil if the option is not set.

@@ -16,7 +16,8 @@ func analysis(s *api.Status) *api.StatusAnalysis { return cmp.Or(s.Analysis, &ap
 // Held reports whether canary analysis has paused the run.
 func Held(s *api.Status) bool { return analysis(s).Held && Working(s) && s.Paused != nil }
 
-// canaryFindings returns the findings about canary alarms, and about degraded or deferred members.
+// canaryFindings returns the status messages about canary analysis: an alarm, members on which the new version performs
+// worse (degraded), and members that have rolled back and await a second turn (deferred).
 func (m *moment) canaryFindings() (all []Finding) {
 	a := analysis(&m.Status)
 	add := func(severity Severity, members []string, headline, detail string) {
@@ -41,7 +42,8 @@ func (m *moment) canaryFindings() (all []Finding) {
 	return all
 }
 
-// whileHeld adds the steps for a run that canary analysis has paused.
+// whileHeld adds the commands to suggest to the operator while canary analysis has paused the run: roll back or cancel,
+// or resume. Resuming is not suggested if the maintainer has withdrawn the release.
 func (p *plan) whileHeld(withdrawn bool) {
 	s, reversible := p.Status, RollbackCancels(&p.Status) && p.rollbackAdvisable()
 	p.add(reversible, "cancel and roll back to "+Target(&s), RollbackCommand(&s)...)

@@ -28,7 +28,8 @@ const (
 // maxCacheAge is how long a cache may hold the feed without a warning: the default time between two polls.
 const maxCacheAge = time.Hour
 
-// findings returns all findings except the one about too few serving members. Among those of equal severity, the more
+// findings returns the messages that the status shows to an operator about the run, the members, the release and
+// automatic updates. The caller adds the one about too few serving members. Among those of equal severity, the more
 // important comes first.
 func (m *moment) findings() (all []Finding) {
 	add := func(topic string, severity Severity, headline, detail string) {

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// startCommand returns the command line for verb, which checks or starts an upgrade, with the flags that the cluster's
-// state requires.
+// startCommand returns the command line to suggest for verb, which checks or starts an upgrade. It adds the flags
+// without which the server would refuse, such as skipping the readiness check, and the last run's rollout options.
 func startCommand(s *api.Status, verb string) []string {
 	words := append([]string{verb}, exclusions(s, nil)...)
 	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {

@@ -31,7 +31,8 @@ func Failure(s *api.Status) string {
 	return cmp.Or(text, "the "+Kind(s.Run)+" did not finish")
 }
 
-// failedNextUpgrade reports whether the release of a failed run was rolled back by the next-upgrade check.
+// failedNextUpgrade reports whether the release of a failed run was rolled back because it could not have been upgraded
+// again (the next-upgrade check). A retry has to skip that check. Older servers report this only in the message.
 func failedNextUpgrade(s *api.Status) bool {
 	return s.Run.FailedNextUpgrade || strings.Contains(Failure(s), "skip the checks "+nextUpgrade)
 }
@@ -42,13 +43,16 @@ func WithoutFailureCount(line string) string {
 	return cmp.Or(cause, line)
 }
 
-// nothingToUndo reports whether a server that reports no rollback target has failed before upgrading any member.
+// nothingToUndo reports whether an upgrade has failed and no member runs its version, so that no rollback should be
+// suggested. It applies only to older servers, whose status has no Rollback section.
 func nothingToUndo(s *api.Status) bool {
 	return s.Rollback == nil && s.Run != nil && Ended(s) && !Finished(s) && !IsRollback(s.Run) &&
 		!slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Version == s.Run.To })
 }
 
-// failedForData reports whether a rollback has failed in a way that a copy of the data might avoid.
+// failedForData reports whether a rollback may have failed because the old version cannot read the current data, so
+// that repeating it with --restore-data might help. For older servers, which set no Run.Message, it searches the final
+// message.
 func failedForData(s *api.Status) bool {
 	reason, text := value(s.Run.Reason), value(s.FinalState)
 	restored, unreadable := s.Run.RestoreData, reason == reasons.RestartFailed || reason == reasons.PrepareFailed
@@ -58,7 +62,8 @@ func failedForData(s *api.Status) bool {
 	return IsRollback(s.Run) && !restored && (unreadable || reason == reasons.PutBack || reason == reasons.DataNotReadable)
 }
 
-// NotServing returns the reason why a member does not serve; "" if it does.
+// NotServing returns the reason why a member does not serve; "" if it does. Older servers do not report the reason, so
+// it is then derived from the member's state.
 func NotServing(s *api.Status, m *api.StatusMember) string {
 	switch {
 	case m.NotServing != "":
@@ -82,7 +87,8 @@ func tooOld(s *api.Status, v string) bool {
 	return ok && order < 0
 }
 
-// Expected returns the version that a member should run, if it runs another one; "" otherwise.
+// Expected returns the version that a member should run, if it runs another one; "" otherwise. For older servers, whose
+// status has no Rollback section, it is derived from the finished run.
 func Expected(s *api.Status, m *api.StatusMember) string {
 	if s.Rollback == nil && Finished(s) && m.Healthy && OffTarget(s, m) {
 		return s.Run.To
@@ -98,8 +104,9 @@ func Target(s *api.Status) string {
 	return value(cmp.Or(s.Run, &api.StatusRun{}).BackTo)
 }
 
-// MayRestoreRejected reports whether a rollback may bring back a release that was rolled back. If versions have no order,
-// that is noticed only while a rollback is on record.
+// MayRestoreRejected reports whether a rollback may actually move forward, to a release that was itself rolled back, so
+// that it should not be suggested. Older servers do not report this, so it also compares the target with the running
+// versions. If versions have no order, it notices only while a rollback is on record.
 func MayRestoreRejected(s *api.Status) bool {
 	if s.Rollback != nil && s.Rollback.Forward {
 		return true
@@ -119,14 +126,16 @@ func MayRestoreRejected(s *api.Status) bool {
 	return forward
 }
 
-// resumesRollback reports whether repeating a finished rollback would move a member, which Actions may not show.
+// resumesRollback reports whether a finished rollback has left a member on another version that repeating it would roll
+// back. It applies only to older servers, whose status has no Rollback section and may not offer that action.
 func resumesRollback(s *api.Status) bool {
 	return IsRollback(s.Run) && s.Rollback == nil && Finished(s) && len(ids(s, func(m api.StatusMember) bool {
 		return OffTarget(s, &m) && (value(m.Previous) == s.Run.To || !slices.Contains(s.Run.Forgotten, m.ID))
 	})) > 0
 }
 
-// ArchiveReason returns why a check has rejected an archive; "" if the check is about something else.
+// ArchiveReason returns why a check has rejected an archive; "" if the check is about something else. Older servers set
+// no c.Reason, so the code is then taken from the parentheses that end c.Seen, or guessed from the check's ID.
 func ArchiveReason(c api.Check) string {
 	guess, ofArchive := map[string]string{api.CheckSignature: archive.UnknownKey, api.CheckCounter: archive.RolledBack,
 		api.CheckExpiry: archive.Expired, api.CheckContents: ""}[c.ID]
@@ -139,7 +148,8 @@ func ArchiveReason(c api.Check) string {
 	return cmp.Or(c.Reason, guess)
 }
 
-// RolloutUnsupported reports whether a server has refused a request because it is older than waves.
+// RolloutUnsupported reports whether a server has refused a request because its library version predates the rollout
+// options, such as --waves.
 func RolloutUnsupported(no *api.Refusal) bool {
 	return no.Reason == reasons.BadRequest && strings.Contains(no.Message, `unknown field "rollout"`)
 }
@@ -148,7 +158,8 @@ func RolloutUnsupported(no *api.Refusal) bool {
 var embeddedCommand = lazy.Regexp(`\b(?:retry|rollback|start)(?: --(?:forget|skip-check) (?:'[^']*'|[^\s,;.']+)|` +
 	` --allow-outage| --now)+|: (?:latest(?: --version \S+)?|available|start|commit|rollback|status)$`)
 
-// ExpandCommands replaces each command in a remedy by what format returns for its words.
+// ExpandCommands finds the abbreviated commands, such as "retry --forget m1", in a server's advice, and replaces each
+// with the result of format, so that the operator sees a complete command line.
 func ExpandCommands(remedy string, format func(words ...string) string) string {
 	return embeddedCommand().ReplaceAllStringFunc(remedy, func(found string) string {
 		command, last := strings.CutPrefix(found, ": ")

@@ -160,12 +160,13 @@ func failureReason(run *api.StatusRun) Reason {
 	return r
 }
 
-// FixOn returns r.Fix with the name of the member, if that is known.
+// FixOn returns the advice r.Fix with the words "the member" replaced by the ID member, unless that is empty.
 func (r Reason) FixOn(member string) string {
 	return strings.Replace(r.Fix, "the member", cmp.Or(member, "the member"), 1)
 }
 
-// Remedy returns what to do about a failed run, as one clause for the record and for notifications.
+// Remedy returns what to do about a failed run, as one clause for the record and for notifications. It names the manual
+// fix, followed by the commands that the bits of Reason.Then select.
 func Remedy(run *api.StatusRun) string {
 	r, ways := failureReason(run), []string(nil)
 	for i, text := range []string{"retry", "retry --skip-check " + failedBefore, "stage a fixed release", "stage it again"} {

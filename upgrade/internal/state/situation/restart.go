@@ -15,7 +15,8 @@ func inRestart(s *api.Status, id string) bool {
 	return r.InProgress() && r.Turn != nil && r.Turn.Member == id && slices.Contains(out, r.Turn.State)
 }
 
-// DownAfterRestart reports whether the member on which a rolling restart has failed is still out of service.
+// DownAfterRestart reports whether the member on which a rolling restart has failed is still out of service. An outage
+// that began (Ill) long after the restart ended is considered unrelated.
 func DownAfterRestart(s *api.Status) bool {
 	r := s.RollingRestart
 	return r != nil && r.Status == tracking.Failed && r.Turn != nil && !Working(s) &&
@@ -24,7 +25,8 @@ func DownAfterRestart(s *api.Status) bool {
 		})
 }
 
-// RestartFailed reports whether the last rolling restart has stopped at a fault, which may still be in the settings.
+// RestartFailed reports whether the last rolling restart has failed, rather than being cancelled, and no upgrade is
+// staged or running. The status keeps reporting that, because a bad configuration may also break the next start.
 func RestartFailed(s *api.Status) bool {
 	r := s.RollingRestart
 	return r != nil && r.Status == tracking.Failed && r.Reason != reasons.Cancelled && !Working(s) && !Staged(s)

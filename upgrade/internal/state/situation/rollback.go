@@ -30,26 +30,29 @@ func Undoes(s *api.Status) bool {
 	return s.Run != nil && s.Run.StartedAt != nil && s.Versions[s.Run.To] > 0
 }
 
-// Further reports whether a rollback has finished, and an older version can still be reached.
+// Further reports whether a rollback has finished, and members keep an even older version, to which an operator can
+// roll back by naming it with --to.
 func Further(s *api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
 
 // TargetTooOld reports whether the rollback target cannot read the shared data of a fleet.
 func TargetTooOld(s *api.Status) bool { return tooOld(s, Target(s)) }
 
-// Reversible reports whether a member in its turn can roll back locally, automatically or with put-back.
+// Reversible reports whether the member m, which is being upgraded, can still roll back on its own machine,
+// automatically or with the put-back command. An irreversible data migration (NoWayBack) rules that out.
 func Reversible(s *api.Status, m api.StatusMember) bool {
 	return s.Run != nil && !IsRollback(s.Run) && Migration(s) == "" && !tooOld(s, s.Run.From) &&
 		!(m.NoWayBack && m.Version == s.Run.To)
 }
 
-// CanRestoreCopy reports whether m has rolled back without checking its data, and has a pre-upgrade copy that it could
-// restore.
+// CanRestoreCopy reports whether m has rolled back without checking that the old version can read its data, and has a
+// pre-upgrade copy of unreplicated data. The status then suggests restoring that copy.
 func CanRestoreCopy(m api.StatusMember) bool {
 	d := m.Data
 	return d != nil && d.Outcome == tracking.DataUnchecked && !d.Replicated && d.CopyFor(m.Version) != nil
 }
 
-// hasCopy reports whether the member id could roll back to a version together with its copy of the data.
+// hasCopy reports whether the member id has a backup of its data from version to, which a rollback with --restore-data
+// could restore. That is not possible for replicated data, or after an irreversible migration (NoWayBack).
 func hasCopy(s *api.Status, id, to string) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.ID == id && m.Data.CopyFor(to) != nil && !m.Data.Replicated && !m.NoWayBack
@@ -81,7 +84,8 @@ func RollbackWarnings(s *api.Status) (all []string) {
 	return all
 }
 
-// leftUnready reports whether the last upgrade was allowed to start while the rollback target was not ready.
+// leftUnready reports whether the last upgrade skipped the readiness check of the version that a rollback would
+// restore. That version may have been unhealthy already, so the operator is warned that a rollback may not help.
 func leftUnready(s *api.Status) bool {
 	return s.Run != nil && !IsRollback(s.Run) && s.Run.From == Target(s) && slices.Contains(s.Run.Overrides, serverReady)
 }
@@ -91,7 +95,8 @@ func Irreversible(s *api.Status) bool {
 	return s.Rollback != nil && Target(s) == "" && len(s.Rollback.Cannot) > 0
 }
 
-// RollbackCommand returns the rollback that the server would accept, with the options of the last run.
+// RollbackCommand returns the words of the rollback command to suggest to the operator, with the flags that the server
+// would require and the options of the last run. Outside fleets, it excludes members that cannot roll back.
 func RollbackCommand(s *api.Status) []string {
 	words, without := []string{"rollback"}, []string(nil)
 	if Further(s) {

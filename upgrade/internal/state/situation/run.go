@@ -30,6 +30,8 @@ func is(s *api.Status, status tracking.Status) bool { return s.Status == string(
 func waitsFor(s *api.Status, reason string) bool {
 	return s.Waiting != nil && s.Waiting.Reason == reason
 }
+
+// value returns *text, or "" if text is nil.
 func value(text *string) string { return *cmp.Or(text, new(string)) }
 
 // Cancelling reports whether the run is being cancelled, or was cancelled and is about to be removed.
@@ -38,10 +40,10 @@ func Cancelling(s *api.Status) bool { return value(s.Phase) == "cancelling" }
 // Halted reports whether a fleet has stopped upgrades because its database lost commits, and waits for an operator.
 func Halted(s *api.Status) bool { return waitsFor(s, reasons.CommitsLost) }
 
-// Soaking reports whether a new binary is healthy, and only has to stay healthy.
+// Soaking reports whether the run is only waiting for a healthy new binary to stay healthy long enough to be accepted.
 func Soaking(s *api.Status) bool { return waitsFor(s, reasons.Soaking) }
 
-// EngineStalled reports whether the member that has answered no longer runs its upgrade engine.
+// EngineStalled reports whether the upgrade control loop of the member that sent s has stopped or hangs.
 func EngineStalled(s *api.Status) bool { return waitsFor(s, reasons.NotRunning) }
 
 // Single reports whether s has at most one member.
@@ -110,7 +112,8 @@ func Down(s *api.Status) []string {
 	return ids(s, func(m api.StatusMember) bool { return !m.Healthy && !Excluded(s, &m) })
 }
 
-// OffTarget reports whether a member runs a version other than the target of the run.
+// OffTarget reports whether a member runs a version other than the target of the run. After a finished run, it relies
+// on the server's verdict in m.Expected, except with older servers, whose status has no Rollback section.
 func OffTarget(s *api.Status, m *api.StatusMember) bool {
 	switch {
 	case s.Rollback != nil && Finished(s) && m.Healthy:
@@ -121,8 +124,9 @@ func OffTarget(s *api.Status, m *api.StatusMember) bool {
 	return s.Run != nil && s.Run.To != "" && m.Version != "" && m.Version != s.Run.To && !Excluded(s, m)
 }
 
-// leftBehind reports whether a member is off target although neither the operator nor the failure budget allows that.
-// In a fleet only members that serve count, and the budget also covers those that got no turn.
+// leftBehind reports whether a finished rollback should count as failed, because a member still runs another version
+// although it was neither excluded by the operator nor tolerated under --max-failures. In a fleet only members that
+// serve count, and --max-failures also covers those that got no turn.
 func leftBehind(s *api.Status) bool {
 	left := len(ids(s, func(m api.StatusMember) bool {
 		return OffTarget(s, &m) && !slices.Contains(s.Run.Forgotten, m.ID) && !slices.Contains(Tolerated(s), m.ID) &&

@@ -41,9 +41,11 @@ func CountServing(s *api.Status) Serving {
 	return count
 }
 
-// unavailable reports whether too few members serve, for longer than a planned restart.
+// unavailable reports whether the status should report an outage (StateUnavailable): fewer members serve than are
+// needed, and not merely for the duration of a planned restart.
 func (m *moment) unavailable(serving Serving) bool {
-	if m.Fleet == nil && (Working(&m.Status) || is(&m.Status, tracking.Failed)) { // these states keep their exit codes
+	// Outside a fleet, a running or failed run determines the state, and thus the exit code of the status command.
+	if m.Fleet == nil && (Working(&m.Status) || is(&m.Status, tracking.Failed)) {
 		return false
 	}
 	unplanned := Migration(&m.Status) != "" || !Working(&m.Status) && !m.RollingRestart.InProgress() ||

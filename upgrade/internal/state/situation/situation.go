@@ -91,8 +91,9 @@ type moment struct {
 // MinStartTime is how long a member may take to restart before it is overdue, unless others were slow too.
 const MinStartTime = 15 * time.Second
 
-// StopTime returns how long the member that sent s may spend in its Stop hook, if contact is lost after s. It is 0 if
-// that member has restarted, or responded during its Stop, since it is then expected to respond until Stop returns.
+// StopTime returns how much longer a client should wait before it reports the member that sent s as overdue, because
+// that member may be unreachable while its Stop hook shuts the application down. It is 0 if the member has already
+// restarted, or has responded during its Stop, since it is then expected to respond until Stop returns.
 func StopTime(s *api.Status) time.Duration {
 	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.ID == s.ObservedBy && (value(m.Reason) == reasons.Stopping || m.NewBoot)
@@ -112,10 +113,12 @@ func at(s *api.Status, now time.Time) *moment {
 	return m
 }
 
-// Of returns the meaning of s. now is on the clock of the server.
+// Of interprets the status s for an operator: its overall state, what is wrong, and what to do next. now is on the
+// clock of the server.
 func Of(s *api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 
-// OfMember is like Of, but ignores the problems of members other than id. An empty id selects all members.
+// OfMember interprets the status s for an operator: its overall state, its findings with the worst first, and the
+// suggested next steps. It ignores the problems of members other than id, unless id is empty.
 func OfMember(s *api.Status, now time.Time, id string) Situation {
 	m := at(s, now)
 	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime + StopTime(s), Next: m.steps()}
@@ -171,12 +174,14 @@ func (m *moment) state() State {
 	return StateWorking
 }
 
-// runsAlarmed reports whether m still runs a version that has raised an alarm in its bake time.
+// runsAlarmed reports whether m still runs a version that has raised an alarm in its bake time, the monitoring period
+// after an upgrade.
 func runsAlarmed(m api.StatusMember) bool {
 	return m.Bake != nil && m.Bake.Alarm != "" && m.Bake.Version == m.Version
 }
 
-// Result returns how the run of s has ended.
+// Result returns how the run of s has ended. A finished rollback does not count as a success if it has left members on
+// another version.
 func Result(s *api.Status) State {
 	switch {
 	case s.Run != nil && value(s.Run.Result) == tracking.EndCancelled:

@@ -50,7 +50,7 @@ func (p *plan) add(when bool, text string, command ...string) {
 	}
 }
 
-// addLocal adds a local rollback step (put-back) for each of the first few members.
+// addLocal suggests the put-back command, which rolls back a single machine, for each of the first few members.
 func (p *plan) addLocal(members []string, text string, flags ...string) {
 	for _, id := range members[:min(len(members), maxLocal)] {
 		p.all = append(p.all, Step{text, append([]string{"put-back"}, flags...), id})
@@ -103,8 +103,9 @@ func (m *moment) steps() []Step {
 	return p.all
 }
 
-// repair adds the steps for the first of the members whose replica is damaged. They are repaired one at a time, since
-// each is down meanwhile. The steps go first, unless a rollback may still heal the member.
+// repair adds the operator's steps to rebuild the first of the members whose replicated data is damaged. They are
+// repaired one at a time, since each is down meanwhile. The steps go first, unless a run is in progress or an alarm is
+// raised, when a rollback may still heal the member.
 func (p *plan) repair(damaged []string) {
 	if len(damaged) == 0 {
 		return
@@ -122,8 +123,9 @@ func (p *plan) repair(damaged []string) {
 	}
 }
 
-// migrationFailed reports whether no member serves because of a release that the fleet has not adopted. If the fleet
-// has, its schema has been in use, and the members only have to catch up.
+// migrationFailed reports whether no fleet member serves because a release has begun an irreversible schema migration,
+// and its upgrade has not succeeded. If that release is already the fleet's target version, its schema has been in use,
+// and the members only have to install it.
 func migrationFailed(s *api.Status) bool {
 	return Migration(s) != "" && (Working(s) || s.Fleet.Target != Migration(s))
 }
@@ -236,6 +238,7 @@ func (p *plan) afterFailure() {
 }
 
 // stuckOnRelease reports whether a member is out of service on the new binary, and will not roll back automatically.
+// The operator is then advised to install a fixed release rather than retry.
 func stuckOnRelease(s *api.Status, id string) bool {
 	return !IsRollback(s.Run) && slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		why := NotServing(s, &m)
@@ -274,7 +277,7 @@ func (p *plan) atRest() {
 	p.add(analysis(&s).Alarm != "" && len(analysis(&s).Degraded) == 0, "end the alarm, if the release works", "resume")
 }
 
-// unblockFeed adds the manual step if the feed waits for one of those reasons.
+// unblockFeed suggests the manual fix if automatic updates are blocked for one of the reasons in among.
 func (p *plan) unblockFeed(among ...string) {
 	if w := cmp.Or(p.Feed, &api.StatusFeed{}).Waiting; w != nil {
 		p.add(slices.Contains(among, w.Reason), "for updates from the feed, "+ReasonOf(w.Reason).Fix)
@@ -290,7 +293,8 @@ func (p *plan) rollback() {
 	} else if Finished(&s) && !IsRollback(s.Run) && analysis(&s).Alarm == "" {
 		text = "if needed, " + text
 	}
-	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them
+	// A fleet skips these members without a --forget flag, so name them in the text.
+	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 {
 		text += "; " + names(way.Cannot) + " may not keep it"
 	} else if leftUnready(&s) {
 		text += ", which may not be ready"

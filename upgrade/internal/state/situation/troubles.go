@@ -218,7 +218,8 @@ func (m *moment) awaits(id string) bool {
 	return m.Waiting != nil && slices.Contains(m.Waiting.Because, id)
 }
 
-// awaitedDown returns the members that do not respond, and that the run waits for.
+// awaitedDown returns the members that do not respond, and that the run waits for. The status reports such a run as
+// stalled.
 func (m *moment) awaitedDown() []string {
 	return slices.DeleteFunc(m.with(Unresponsive), func(id string) bool {
 		return !m.awaits(id) && (m.Waiting == nil || m.Waiting.Member != id)
