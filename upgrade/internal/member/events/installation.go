@@ -58,7 +58,8 @@ func (i *Installation) Notify(hook func(context.Context, api.Notice) error) func
 	}
 }
 
-// Ended wraps hook to add the installation's name to each result. It returns nil if hook is nil.
+// Ended wraps hook, which receives the result of each run, to add the name of this server, cluster or fleet as the
+// sender. It returns nil if hook is nil.
 func (i *Installation) Ended(hook endedHook) endedHook {
 	if hook == nil {
 		return nil
@@ -71,8 +72,8 @@ func (i *Installation) Ended(hook endedHook) endedHook {
 
 type endedHook = func(context.Context, tracking.Ending) error
 
-// name returns the installation's configured name, or otherwise that of the cluster or fleet. It falls back to a name
-// for this machine, so that notifications also work while the record is unreachable.
+// name returns the sender's name for notifications: the configured one, or otherwise that of the cluster or fleet. It
+// falls back to a name for this machine, so that notifications also work while the record is unreachable.
 func (i *Installation) name(ctx context.Context) string {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -64,7 +64,8 @@ func messagesOf(r *tracking.Run, now time.Time) (all []message, due time.Duratio
 	return all, due
 }
 
-// alarmMessage returns the notification for the alarm of the canary analysis a.
+// alarmMessage returns the notification that the canary analysis a, which compares the new binary with the old one, has
+// raised an alarm in the run r.
 func alarmMessage(r *tracking.Run, a tracking.RunAnalysis) message {
 	m := noticeMessage(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
 		a.Alarm+". Next: run status for the evidence and the next steps.")
@@ -72,7 +73,8 @@ func alarmMessage(r *tracking.Run, a tracking.RunAnalysis) message {
 	return m
 }
 
-// stuckMessage returns the notification for a wait that needs manual intervention.
+// stuckMessage returns the notification that the run r is blocked by w and needs manual intervention. title is the
+// subject of the text.
 func stuckMessage(r *tracking.Run, title string, w *tracking.Waiting) message {
 	text := fmt.Sprintf("%s needs manual intervention: %s. Next: %s.", title, strings.TrimSuffix(w.Message, "."),
 		situation.ReasonOf(w.Reason).FixOn(w.Member))

@@ -85,8 +85,9 @@ func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
 	}
 }
 
-// WatchLocal polls current for a wait that this member cannot write to the record, and sends one notification when that
-// wait has lasted stuckAfter. It runs until ctx is done.
+// WatchLocal notifies the application if this member is blocked for a reason that it cannot write to the shared record,
+// and that the coordinator therefore cannot report. It polls current for that reason until ctx is done, and sends one
+// notification once the wait has lasted stuckAfter.
 func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
 	for sent := (time.Time{}); s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
 		r, w := current()

@@ -105,7 +105,8 @@ func (n *Notifier) Refused(ctx context.Context, r *tracking.Run, err error) {
 	}
 }
 
-// enqueue adds the messages that are new and have a hook to the outbox, and wakes Run.
+// enqueue queues messages for delivery, and wakes the goroutine that delivers them. It skips messages that were queued
+// before, or for which the application has set no hook.
 func (n *Notifier) enqueue(ctx context.Context, all ...message) {
 	added := false
 	for _, m := range all {
@@ -122,6 +123,7 @@ func (n *Notifier) hasHook(m message) bool {
 	return m.End != nil && n.c.Ended != nil || m.Notice != nil && n.c.Notify != nil
 }
 
+// wake makes Run check for undelivered notifications.
 func (n *Notifier) wake() { wait.Signal(n.wakeup) }
 
 // Run delivers the messages in the outbox whenever this member is the coordinator, until ctx is done.
@@ -185,8 +187,8 @@ func (n *Notifier) deliverAll(ctx context.Context, pending []message) (err error
 	return err
 }
 
-// sync writes local changes to the outbox in the record, and returns the pending messages for which this process has a
-// hook.
+// sync writes this process's changes to the shared queue of undelivered notifications, and returns the pending messages
+// for which this process has a hook.
 func (n *Notifier) sync(ctx context.Context) ([]message, error) {
 	pending, err := n.outbox.sync(ctx)
 	if err != nil && ctx.Err() == nil {
@@ -247,7 +249,8 @@ func retryAfter(err error) time.Duration {
 	return min(max(asks.RetryAfter(), 0), maxRetryAfter)
 }
 
-// acknowledge records in the run that the application was notified of its result, unless that run has been removed.
+// acknowledge records in the run that the application was notified of its result, unless that run has been removed. A
+// later coordinator then does not repeat the notification.
 func (n *Notifier) acknowledge(ctx context.Context, run string) error {
 	return n.c.Record.Update(ctx, n.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status == tracking.None || v.Run.Told == run {

@@ -30,7 +30,8 @@ type message struct {
 
 type plainMessage message
 
-// MarshalJSON implements json.Marshaler.
+// MarshalJSON encodes m. A message that was decoded keeps its original JSON, so that fields from newer library versions
+// survive.
 func (m message) MarshalJSON() ([]byte, error) {
 	if m.stored != nil {
 		return m.stored, nil
@@ -38,7 +39,7 @@ func (m message) MarshalJSON() ([]byte, error) {
 	return json.Marshal(plainMessage(m))
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
+// UnmarshalJSON decodes m, and keeps the original JSON so that unknown fields can be written back.
 func (m *message) UnmarshalJSON(data []byte) error {
 	m.stored = slices.Clone(data)
 	return json.Unmarshal(data, (*plainMessage)(m))
@@ -63,7 +64,8 @@ type outbox struct {
 	removed []string  // likewise
 }
 
-// add queues m for the next sync, unless this process has added it before. It reports whether m is new.
+// add queues the notification m, to be written to the shared record by the next sync. It returns false, and does
+// nothing, if this process has added m before.
 func (o *outbox) add(m message) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -74,7 +76,7 @@ func (o *outbox) add(m message) bool {
 	return true
 }
 
-// remove queues the removal of a message for the next sync.
+// remove marks the notification id as done, so that the next sync deletes it from the shared record.
 func (o *outbox) remove(id string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -78,7 +78,8 @@ func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	return fmt.Errorf("%w within %v", ErrTimedOut, limit)
 }
 
-// Failing reports whether the hook returns an error. It waits only briefly, and a slow hook does not count.
+// Failing reports whether the application's Ready hook returns an error. It waits only briefly, and a slow hook does
+// not count.
 func (m *Monitor) Failing(ctx context.Context) bool {
 	err := m.ReadyWithin(ctx, MaxAge/2)
 	return err != nil && m.c.Life.Running() == nil && !errors.Is(err, ErrTimedOut)
@@ -112,7 +113,8 @@ func Waives(r tracking.Run) bool {
 	return r.Kind == tracking.KindRollback || slices.Contains(r.Overrides, precheck.ServerReady)
 }
 
-// Observe records whether the current run r, or its rolling restart, waives readiness. See Waived.
+// Observe records whether the current run r, or its rolling restart, proceeds even if servers are not ready. Waived
+// returns the result.
 func (m *Monitor) Observe(r *tracking.Run) {
 	inRestart := r.Restart.InProgress() && slices.Contains(r.Restart.Overrides, precheck.ServerReady)
 	m.waived.Store(r.Status == tracking.Working && Waives(*r) || inRestart)

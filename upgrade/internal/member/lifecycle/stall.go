@@ -15,7 +15,7 @@ const (
 )
 
 // Expect records that the control loop starts a step, and is overdue after limit. A limit of 0 is for steps that should
-// be quick.
+// be quick. The deadline is used to detect a loop that hangs.
 func (s *State) Expect(limit time.Duration) {
 	due := time.Now().Add(limit)
 	s.due.Store(&due)
@@ -24,7 +24,7 @@ func (s *State) Expect(limit time.Duration) {
 // Idle records that the control loop may now wait indefinitely without being overdue.
 func (s *State) Idle() { s.due.Store(nil) }
 
-// Overdue returns for how long the present step has outlasted its limit; 0 if it has not.
+// Overdue returns how far the control loop is past the deadline of its current step, or 0 if it is on time or idle.
 func (s *State) Overdue() time.Duration {
 	if due := s.due.Load(); due != nil {
 		return max(0, time.Since(*due))
@@ -34,7 +34,7 @@ func (s *State) Overdue() time.Duration {
 
 // Stalled returns a refusal if the control loop is long overdue, because it hangs, has returned or has never started.
 // No run can then roll this member back. since is the missed deadline. Stalled first waits a second for progress, in
-// case the whole process was frozen.
+// case the whole process was suspended.
 func (s *State) Stalled() (no *api.Refusal, since time.Time) {
 	due, limit := s.due.Load(), stallLimit
 	select {

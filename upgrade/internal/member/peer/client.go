@@ -48,7 +48,8 @@ func NewClient(client *http.Client, path string) Client {
 	return p
 }
 
-// Report fetches the report of m, and keeps any failure for LastFailure.
+// Report fetches the status report of the member m. It remembers any failure, so that the status can explain why m is
+// unreachable.
 func (p Client) Report(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
 	r, err := p.report(ctx, m)
 	if !errors.Is(err, context.Canceled) {
@@ -118,7 +119,8 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	return r, nil
 }
 
-// hasCheckRoute reports whether m may support Check. It returns false only if m responds with 404.
+// hasCheckRoute reports whether m may serve the HTTP endpoint for pre-upgrade checks, which older library versions
+// lack. It returns false only if m responds with 404.
 func (p Client) hasCheckRoute(ctx context.Context, m cluster.Member) bool {
 	resp, err := p.do(ctx, http.MethodGet, m, "check", nil, nil)
 	if err == nil {
@@ -190,6 +192,7 @@ type stallReader struct {
 	n      int // bytes read since the timer was reset
 }
 
+// Read reads from the body, and postpones the timer that cancels a slow download each time blobMinBytes have arrived.
 func (b *stallReader) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
 	b.n += n
@@ -203,6 +206,7 @@ func (b *stallReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// stop stops the timer that detects a slow download, and cancels the request.
 func (b *stallReader) stop() {
 	b.timer.Stop()
 	b.cancel(nil)

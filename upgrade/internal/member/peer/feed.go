@@ -29,7 +29,8 @@ func (o *Others) Ask(ctx context.Context, members []cluster.Member) map[string]a
 	return answers
 }
 
-// Feed fetches the copy of the feed that m has. With fresh, m polls the source first.
+// Feed fetches the member m's copy of the signed list of releases, without verifying it. With fresh, m first polls the
+// feed's source.
 func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.SignedFeed, err error) {
 	method := http.MethodGet
 	if fresh {
@@ -46,8 +47,8 @@ func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.
 	return f, nil
 }
 
-// RequireFeed returns a refusal if another member fails RequireAnswer, or has a library version that would ignore the
-// update policy p as the leader.
+// RequireFeed checks the other members before the update policy p is stored. It returns a refusal if one does not
+// respond or cannot read the record, or has a library version that would ignore p as the leader.
 func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolicy) error {
 	if err := o.RequireAnswer(ctx, v, 0); err != nil {
 		if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.MemberUnhealthy {
@@ -69,7 +70,8 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolic
 	return nil
 }
 
-// EndBake has the members end their bake time, and returns those that have not confirmed it.
+// EndBake asks the other members to end their bake time, the period after an upgrade in which failures still trigger a
+// rollback. It returns the IDs of those that have not confirmed.
 func (o *Others) EndBake(ctx context.Context, members []cluster.Member) (unconfirmed []string) {
 	var relayed map[string]Answer
 	if o.Relayed() {

@@ -77,6 +77,8 @@ type source struct {
 	suspect int       // how often it contributed to a corrupt download
 }
 
+// Read reads the next bytes of the archive from another member. If the connection fails, it resumes at the same offset
+// from any member that has the archive.
 func (p *archiveReader) Read(b []byte) (int, error) {
 	for {
 		left := p.run.Archive.Size - p.off
@@ -225,8 +227,8 @@ func (p *archiveReader) pause(position tracking.Revision, next time.Time) {
 	}
 }
 
-// holders returns the members that should have the archive, in the order in
-// which to ask them.
+// holders returns the other members that should have the archive, in the order in which to ask them. The order is
+// random to spread the load, but members that were involved in a corrupt download come last.
 func (p *archiveReader) holders() ([]cluster.Member, error) {
 	members, err := p.Cluster.Members(p.ctx)
 	if err != nil {

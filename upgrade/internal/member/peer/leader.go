@@ -18,7 +18,8 @@ type leader struct {
 	at      time.Time
 }
 
-// ObserveLeader caches the leader of v, for Leader.
+// ObserveLeader caches the leader of v, and the list of members if this member leads, for the reports that it sends to
+// other members.
 func (o *Others) ObserveLeader(v *decide.View) {
 	i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Leader })
 	if i < 0 {
@@ -38,7 +39,8 @@ func (o *Others) ObserveLeader(v *decide.View) {
 func (o *Others) InvalidateLeader() { o.leader.Store(nil) }
 
 // Leader returns the ID of the leader if one was observed within leaderMaxAge, and otherwise "". If the leader is this
-// member, it also returns the IDs of all members.
+// member, it also returns the IDs of all members. A member that cannot read the record uses these to tell an outage
+// from its own removal.
 func (o *Others) Leader() (id string, members []string) {
 	if l := o.leader.Load(); l != nil && time.Since(l.at) < leaderMaxAge {
 		return l.id, l.members

@@ -81,7 +81,7 @@ func (o *Others) WhyUnreachable(m cluster.Member) string {
 	return o.client.LastFailure(m)
 }
 
-// VoterAddrs returns host and port of the other voters among members, as far as they are known.
+// VoterAddrs returns the host:port addresses of the other voting members. It omits members without a valid address.
 func (o *Others) VoterAddrs(members []cluster.Member) (addrs []string) {
 	for _, m := range members {
 		u, err := url.Parse(m.Addr)

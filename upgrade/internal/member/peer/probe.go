@@ -68,7 +68,8 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 	return unseen
 }
 
-// restarting reports whether the member of t is about to restart. A request would wait for its return.
+// restarting reports whether the member with the turn t is restarting or about to. Such a member is not queried,
+// because the request could block until it is back. t may be nil.
 func restarting(t *tracking.Turn) bool {
 	return t != nil && (t.State == tracking.Prepared || t.State == tracking.Restarting)
 }
@@ -142,6 +143,7 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
 	own *health.Monitor) (ids []string) {
 	if v.Run.Status == tracking.Staged || decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0 {
+		// The run is idle. Hide it, so that Versions queries every healthy member.
 		v.Run.Status, v.Reports = tracking.None, maps.Clone(v.Reports)
 		answers = o.Versions(ctx, &v)
 	} else if decide.UnderWay(&v.Run) {

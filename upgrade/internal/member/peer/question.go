@@ -47,8 +47,8 @@ type Reply struct {
 	Err     error          `json:"-"` // why there is no answer
 }
 
-// Question sends q to the other members concurrently, and returns a Reply for each. It returns nil if there is no
-// client for direct requests.
+// Question sends q, a request about replication or leadership, to the other members concurrently, and returns a Reply
+// for each. It returns nil if there is no client for direct requests.
 func (o *Others) Question(ctx context.Context, members []cluster.Member, q Question) []Reply {
 	if !o.HasClient() {
 		return nil

@@ -23,14 +23,15 @@ type Answer struct {
 	Error  string          `json:"error,omitempty"`
 }
 
-// Relayed reports whether members are asked through a Relay.
+// Relayed reports whether requests to other members go through the shared database, as in a fleet, instead of over
+// HTTP.
 func (o *Others) Relayed() bool { return o.relay != nil }
 
 // errNoAnswer means that a member has not answered through the Relay.
 var errNoAnswer = errors.New("no answer in time")
 
-// checker returns a function that gets the check results of one of members. With a Relay, checker first asks all
-// members at once. Otherwise each call of the function sends a request.
+// checker returns a function that gets the check results of one of members. If requests go through the shared database
+// (a Relay), checker first asks all members at once. Otherwise each call of the function sends a request.
 func (o *Others) checker(ctx context.Context, members []cluster.Member,
 	opt api.CheckOptions) func(cluster.Member) (api.CheckReport, error) {
 	if !o.Relayed() {
@@ -52,8 +53,8 @@ func (o *Others) checker(ctx context.Context, members []cluster.Member,
 	}
 }
 
-// relayedReports gets the members' reports through the Relay, in the order of members. Members without a report are
-// omitted.
+// relayedReports gets the members' reports from a fleet's shared database, in the order of members. Members without a
+// report are omitted.
 func (o *Others) relayedReports(ctx context.Context, members []cluster.Member) (answers []answer) {
 	reports := o.relay.Reports(ctx, members)
 	for _, m := range members {

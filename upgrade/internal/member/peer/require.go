@@ -121,8 +121,8 @@ func requireSpace(answers []answer, need int64) error {
 		Remedy: "free space there, or remove unneeded files from the archive; then send it again"}
 }
 
-// RequirePauseAfter returns a refusal if another member of v would ignore StartOptions.PauseAfter
-// once it leads.
+// RequirePauseAfter returns a refusal if another member's library version cannot pause a run after a given number of
+// members (StartOptions.PauseAfter). As the leader, that member would ignore the option.
 func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

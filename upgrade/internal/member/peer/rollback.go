@@ -75,7 +75,8 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b trackin
 	return nil
 }
 
-// lacksRollbackCheck reports whether an answer is from a member that does not know CheckOptions.Rollback.
+// lacksRollbackCheck reports whether the response to a rollback check shows that the member's library version is too
+// old to support that request.
 func lacksRollbackCheck(report api.CheckReport, err error) bool {
 	return err == nil && report.Rollback == nil || errors.Is(err, errOlderLibrary)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Route returns the description of the worst route in the degraded or failed canary analysis a, for
-// api.StatusAnalysis.Route. It gets that from the analyzed member: from own for this member, from a report in known, or
-// by a request of at most a second. In a fleet it returns "".
+// Route returns, for the status, the HTTP route on which the new binary performed worst in the canary analysis a. Only
+// the analyzed member knows it, so Route calls own for this member, or uses a report in known, or sends a request of at
+// most a second. It returns "" in a fleet, and unless the verdict is degraded or failed.
 func (o *Others) Route(ctx context.Context, v *decide.View, a tracking.Analysis, known map[string]api.PeerReport,
 	own func() string) string {
 	m, _ := v.MemberOf(a.Member)

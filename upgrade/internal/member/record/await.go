@@ -25,10 +25,13 @@ func (c *Reader) Subscribe(ctx context.Context) error {
 	return nil
 }
 
-// Cold reports whether the Reader is not subscribed, and has never read a run.
+// Cold reports whether the Reader has not begun to use the record: it has never read a run, and is not watching for
+// changes. A newly upgraded process uses this to give the application time to start first.
 func (c *Reader) Cold() bool { return c.position == "" && c.run.Format == 0 }
 
-// SetPolling sets the intervals that Await uses in a large cluster. See decide.View.Polling.
+// SetPolling sets the intervals with which Await reduces reads in a large cluster. If idleFor is positive, Await stops
+// watching the record, polls the run at that interval, and checks every pollInterval whether this member has become the
+// leader. debounce is the pause after a change that concerns only other members.
 func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 	c.idleFor, c.pollInterval, c.debounce = idleFor, pollInterval, debounce
 }
@@ -92,8 +95,8 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-// hasRelevantChange reports whether a stale key matters to this member. The reports of others matter only
-// to the leader.
+// hasRelevantChange reports whether the record has changed, since the last read, in a way that should wake this member.
+// The reports of other members matter only to the leader.
 func (c *Reader) hasRelevantChange() bool {
 	if c.allStale || c.leads {
 		return true
@@ -149,7 +152,7 @@ func (c *Reader) idle(ctx context.Context) {
 }
 
 // staysIdle reads a summary of the run, and reports whether the same run is still in progress and does not mention this
-// member.
+// member. If so, the member has nothing to do, and need not read the whole record.
 func (c *Reader) staysIdle(ctx context.Context) bool {
 	data, _, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
 	if err != nil {

@@ -37,6 +37,7 @@ func backoff(v *decide.View, took time.Duration) time.Duration {
 	}
 	spread := min(time.Duration(contenders)*swapsApart*max(took, minSwapTime), maxBackoff)
 	// Not random, so that a simulation can be repeated.
+	// The slot is a hash in [0, 1024).
 	slot := crc32.ChecksumIEEE(fmt.Append(nil, v.Run.Rev, " ", v.Self)) * 2654435761 >> 22
 	return spread * time.Duration(slot) >> 10
 }

@@ -33,7 +33,8 @@ type mark struct {
 	random string // "" if it is not known
 }
 
-// LastMark returns the random string that identifies the write of r, or "" if r has none.
+// LastMark returns the random string that identifies the latest write of r, or "" if r has none. A member remembers it
+// to detect if the fleet's database later loses that write.
 func LastMark(r *tracking.Run) string {
 	if trail := r.Fleet.Trail; len(trail) > 0 {
 		return trail[len(trail)-1]
@@ -51,15 +52,16 @@ func (m mark) isAncestorOf(r tracking.Run) bool {
 	return m.random == "" || since >= uint64(len(trail)) || trail[uint64(len(trail))-1-since] == m.random
 }
 
-// lastSeen returns the latest write of the run that this process has seen. Call it before loading the run, because
-// another goroutine may see a later write meanwhile.
+// lastSeen returns the latest write of the run that this process has seen, for detecting a database that has lost
+// writes. Call it before loading the run, because another goroutine may see a later write meanwhile.
 func (r *Record) lastSeen() mark {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.seen
 }
 
-// markSeen records run as the latest revision that this process has seen, unless it has seen a later one.
+// markSeen records run as the latest revision that this process has seen, unless it has seen a later one. A later read
+// that lacks this revision shows that the database has lost writes.
 func (r *Record) markSeen(run tracking.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,6 +78,7 @@ func extendTrail(v *decide.View, next *tracking.Run) {
 		if next.Fleet.Halted == "" {
 			v.Halt(next)
 		}
+		// Skip far ahead, so that a member that was down meanwhile does not detect the same loss again.
 		next.Rev, trail = next.Rev+haltLeap, nil
 	}
 	next.Fleet.Trail = append(slices.Clone(trail[max(0, len(trail)-maxTrail+1):]), rand.Text()[:6])
@@ -102,7 +105,8 @@ func (r *Record) readShared(ctx context.Context) (decide.View, error) {
 	return v, err
 }
 
-// refresh marks the keys that have changed since the Reader's position as stale, and advances the position.
+// refresh asks the store which keys have changed since the Reader last checked, and marks them to be reloaded by the
+// next read.
 func (c *Reader) refresh(ctx context.Context) error {
 	store := c.record.c.Store
 	_, now, err := store.Wait(ctx, "")

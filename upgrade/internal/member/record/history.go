@@ -71,7 +71,8 @@ func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed b
 	return h, *entry != old
 }
 
-// cutLines returns how many reports of aborted work the result e has.
+// cutLines returns how many times the run with the result e has reported work, such as open requests, that a restart
+// aborted. Such reports can arrive after the run, so the count shows whether its history entry needs an update.
 func cutLines(e tracking.Ending) int { return cmp.Or(e.Cut, &tracking.CutWork{}).Total }
 
 // EditRun applies edit to the run with that ID and writes the result, unless edit returns false. It retries on

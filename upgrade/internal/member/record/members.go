@@ -39,7 +39,8 @@ func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Memb
 }
 
 // excludedDue reports whether it is time to check the health of the members that the run excludes. If so, it restarts
-// the interval.
+// the interval. The checks are rate-limited only while one of them is unhealthy, since a hanging member would delay
+// every step.
 func (r *Record) excludedDue() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Private returns an empty in-memory Record whose only member is this one. It does not support waiting for changes.
+// Private returns an empty in-memory Record whose only member is this one. It does not support waiting for changes. A
+// fleet member that is behind uses it to upgrade itself without a shared run.
 func (r *Record) Private() *Record {
 	c := r.c
 	c.Store, c.Cluster, c.Fleet = &memoryStore{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil

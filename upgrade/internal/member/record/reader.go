@@ -87,7 +87,7 @@ func (c *Reader) Invalidate() { c.allStale, c.position = true, "" }
 // InvalidateRun makes the next Read ask the store for the run.
 func (c *Reader) InvalidateRun() { c.stale[tracking.KeyRun] = true }
 
-// markStale notes that keys may have changed; all keys if it is nil.
+// markStale makes the next read reload keys from the store, or all keys if keys is nil.
 func (c *Reader) markStale(keys []string) {
 	if keys == nil {
 		c.allStale = true

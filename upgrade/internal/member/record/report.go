@@ -104,7 +104,8 @@ func (r *Record) Contested() bool {
 	return false
 }
 
-// forgetRivals forgets the other processes that have stopped writing this member's report. The caller holds r.mu.
+// forgetRivals forgets the other processes that have stopped writing this member's report, so that they no longer count
+// as duplicates of its ID. The caller holds r.mu.
 func (r *Record) forgetRivals() {
 	maps.DeleteFunc(r.rivals, func(_ string, other rival) bool { return time.Since(other.seen) > 2*rivalPause })
 }

@@ -28,7 +28,8 @@ type timeoutStore struct {
 	onTrial func() bool
 }
 
-// bound adds loopTimeout to ctx if it belongs to the control loop and the binary is on trial.
+// bound adds loopTimeout to ctx if it belongs to the control loop and the binary is on trial. A blocking store then
+// cannot keep the new binary from finding out why it is cut off.
 func (s timeoutStore) bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Value(loopKey{}) == nil || !s.onTrial() {
 		return ctx, func() {}
@@ -36,12 +37,14 @@ func (s timeoutStore) bound(ctx context.Context) (context.Context, context.Cance
 	return wait.Within(ctx, loopTimeout)
 }
 
+// Load reads from the wrapped store, with a time limit if the control loop calls it during a new binary's trial.
 func (s timeoutStore) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	ctx, cancel := s.bound(ctx)
 	defer cancel()
 	return s.Store.Load(ctx, key)
 }
 
+// Swap writes to the wrapped store, with a time limit if the control loop calls it during a new binary's trial.
 func (s timeoutStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	ctx, cancel := s.bound(ctx)
 	defer cancel()

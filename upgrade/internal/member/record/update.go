@@ -57,8 +57,8 @@ func (r *Record) Request(ctx context.Context, observe func(context.Context) (dec
 	})
 }
 
-// NoteRestartCut adds aborted work to the rolling restart with the given ID, if that is still on record. It waits only
-// briefly, because clients may be drained.
+// NoteRestartCut adds text, which describes requests or jobs that a restart has aborted, to the rolling restart with
+// the given ID, if that is still in the record. It waits only briefly, because clients may be waiting for this server.
 func (r *Record) NoteRestartCut(ctx context.Context, id, text string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -128,7 +128,8 @@ func (r *Record) Written() (tracking.Run, tracking.Revision) {
 	return r.run, r.runRev
 }
 
-// logChange logs what next adds to old. These messages are stable: see docs/monitoring.md.
+// logChange logs the events that were added to the run between old and next, and any new reason why it waits. These
+// messages are stable: see docs/monitoring.md.
 func (r *Record) logChange(old, next tracking.Run) {
 	if w, was := next.WaitsFor(), old.WaitsFor(); w != nil && w.Reason != reasons.Soaking &&
 		(was == nil || was.Reason != w.Reason || was.Message != w.Message) {

@@ -114,6 +114,7 @@ func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) 
 		case last != nil && !last.retryAt.IsZero():
 			pause = max(pause, time.Until(last.retryAt))
 		case last != nil:
+			// The error is permanent, so do not retry.
 			stalls = maxStalls
 		}
 		if stalls >= maxStalls || pause > maxPause || wait.For(ctx, pause) != nil {

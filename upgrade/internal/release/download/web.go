@@ -98,6 +98,7 @@ type authorizer struct {
 	tokenFile string
 }
 
+// RoundTrip sends r, and adds the feed's credentials only if r goes to the feed's own scheme, host and port.
 func (a authorizer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if originOf(r.URL) != originOf(a.origin) {
 		return a.next.RoundTrip(r)
@@ -262,6 +263,7 @@ type idleTimeoutBody struct {
 	timer  *time.Timer
 }
 
+// Read reads from the body, and restarts the timer that cancels an idle download.
 func (b *idleTimeoutBody) Read(p []byte) (int, error) {
 	b.timer.Reset(idleTimeout)
 	n, err := b.body.Read(p)

@@ -92,7 +92,7 @@ func (r Release) For(platforms []string) (best Archive, ok bool) {
 	return best, ok
 }
 
-// In reports whether a server that follows channel is offered r.
+// In reports whether a server that follows channel is offered r. Stable releases are offered in every channel.
 func (r Release) In(channel string) bool {
 	return slices.Contains(r.Channels, Stable) || slices.Contains(r.Channels, channel)
 }

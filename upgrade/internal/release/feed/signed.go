@@ -62,7 +62,7 @@ func Sign(f Feed, keys []archive.PrivateKey) ([]byte, error) {
 	return file, nil
 }
 
-// hashed returns a reader that has read b, which is how minisign signs and verifies.
+// hashed returns a minisign.Reader that has hashed b, and is ready to sign it or verify its signature.
 func hashed(b []byte) *minisign.Reader {
 	r := minisign.NewReader(bytes.NewReader(b))
 	_, _ = io.Copy(io.Discard, r)

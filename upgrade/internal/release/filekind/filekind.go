@@ -16,7 +16,9 @@ type Layout struct {
 	Unused    []string // the files that no server installs
 }
 
-// Of classifies the files of an archive by name. servers are the usual names of the server binary.
+// Of determines from the file names in an archive which platforms it supports, which files may be the server binary,
+// and which files no server installs. servers are the usual names of the server binary. The plain build of a platform
+// is in bin/OS/ARCH, and its variants, such as fips, are in subdirectories.
 func Of(names, servers []string) (l Layout) {
 	names = slices.Sorted(slices.Values(names))
 	for _, name := range names {

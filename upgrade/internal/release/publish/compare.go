@@ -30,8 +30,9 @@ func (f *Folder) Compare(r feed.Release, d Draft) {
 	f.compareNewer(r)
 }
 
-// compareKeys reports a key that the binary of r has lost, or else the new signing keys that it lacks. It compares with
-// the last releases whose binaries were examined.
+// compareKeys warns the publisher if servers that install r might be unable to verify later releases: its binary no
+// longer embeds the public key that signs it, or lacks a new signing key. It compares r with the last releases whose
+// embedded keys are known. d is the draft of r.
 func (f *Folder) compareKeys(r feed.Release, d Draft) {
 	examined := slices.DeleteFunc(slices.Clone(f.Feed.Releases), func(old feed.Release) bool { return old.Keys == nil })
 	var known []string // the signing keys of the oldest predecessor
@@ -98,7 +99,8 @@ func (f *Folder) compareNewer(r feed.Release) {
 	}
 }
 
-// recordKeys stores in r the signing keys, and which of them its binary embeds, if that was examined.
+// recordKeys stores in r the signing keys, and which of them its binary embeds, if that was examined. The next publish
+// compares them, to warn about a binary that has lost its key.
 func (f *Folder) recordKeys(r *feed.Release, d Draft) {
 	if d.Embedded != nil {
 		r.SigningKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Signers, f.keyIDs()))))
@@ -108,7 +110,8 @@ func (f *Folder) recordKeys(r *feed.Release, d Draft) {
 	}
 }
 
-// widestChannel returns the channel of r that most servers follow.
+// widestChannel returns the release channel in which r reaches the most servers: stable, which every server is offered,
+// or else the last channel that r lists.
 func widestChannel(r feed.Release) string {
 	if len(r.Channels) == 0 || r.In(feed.Stable) {
 		return feed.Stable

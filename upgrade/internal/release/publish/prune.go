@@ -14,7 +14,8 @@ import (
 // keptReleases is how many of the newest releases are never pruned.
 const keptReleases = 10
 
-// signPruned signs the feed, after removing as little as is needed to make it fit.
+// signPruned returns the signed feed file. While that exceeds the size limit, it removes old notes and releases one at
+// a time, and reports them in f.Notes.
 func (f *Folder) signPruned() ([]byte, error) {
 	var dropped []string
 	for {
@@ -34,7 +35,9 @@ func (f *Folder) signPruned() ([]byte, error) {
 	}
 }
 
-// prune removes the least important item from the feed and names it. It returns "" if nothing may be removed.
+// prune shrinks an oversized feed by one item, and describes that item. Old release notes go first, then pre-releases
+// and the archives of withdrawn releases, then releases with a newer patch, then other old releases. It returns "" if
+// nothing may be removed.
 func (f *Folder) prune() string {
 	const notes, prereleases, patched, others, remainingNotes = 0, 1, 2, 3, 4 // the passes
 	all := f.Feed.Releases
@@ -64,7 +67,8 @@ func (f *Folder) prune() string {
 // offered reports whether r is neither withdrawn nor paused.
 func offered(r feed.Release) bool { return r.Withdrawn == "" && !r.Paused }
 
-// newestInChannel reports whether r has a channel in which no newer release is offered.
+// newestInChannel reports whether r has a channel in which no newer release is offered. Servers on that channel still
+// need r, so it must not be pruned.
 func newestInChannel(r feed.Release, newer []feed.Release) bool {
 	return slices.ContainsFunc(r.Channels, func(channel string) bool {
 		return !slices.ContainsFunc(newer, func(other feed.Release) bool {
@@ -74,7 +78,7 @@ func newestInChannel(r feed.Release, newer []feed.Release) bool {
 }
 
 // superseded reports whether newer has a stable release that is still offered, with the same major and minor version as
-// r.
+// r. If so, r is among the first releases to be dropped from a full feed.
 func superseded(r feed.Release, newer []feed.Release) bool {
 	n, _ := version.Numbers(r.Version)
 	return slices.ContainsFunc(newer, func(other feed.Release) bool {

@@ -129,7 +129,9 @@ func (f *Folder) cleanNotes(text string) string {
 	return strings.ToValidUTF8(text[:maxNotes], "") + "\n[...]"
 }
 
-// build writes the archives of d into the directory work.
+// build writes the signed archives of the release d into the directory work, and returns their feed entries. It copies
+// d.Archive if that is set. Otherwise it packs one archive per platform and, unless there is exactly one platform, a
+// combined one.
 func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Archive, err error) {
 	// Static hosts disagree about other characters in a path, such as the plus sign.
 	safe := strings.NewReplacer("+", "_", "/", "_", "~", "_", ":", "_")

@@ -30,6 +30,7 @@ func Normalize(text string) string {
 		case isTime && !isRange:
 			words[i] = start.Format("15:04")
 		case isTime && hasEnd && !ambiguous(from, to) && !ambiguous(to, from):
+			// A range becomes a start and a length. It may cross midnight, and equal times mean 24 hours.
 			words[i] = start.Format("15:04 ") + lengthText((end.Sub(start)+day-1)%day+1)
 		case isLength && strings.ContainsAny(word, "dw"):
 			words[i] = lengthText(length)

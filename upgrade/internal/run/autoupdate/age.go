@@ -9,8 +9,9 @@ import (
 
 func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
-// firstSeen returns the time since which each release has been continuously offered, keyed by seenKey. stored is an
-// earlier result. Its times are corrected for steps of the wall clock, but never to before the feed was issued.
+// firstSeen returns the time since which each release has been continuously offered, keyed by seenKey. The minimum age
+// for an automatic update counts from that time. stored is an earlier result. Its times are corrected for steps of the
+// wall clock, but never to before the feed was issued.
 func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 	seen := map[string]time.Time{}
 	for _, r := range x.feed.Releases {
@@ -50,9 +51,9 @@ func (f *Follower) updateFirstSeen(ctx context.Context, s *survey) {
 	}
 }
 
-// correctTimes passes the timestamps of newer releases to the steady clock, which fixes the age of a timestamp when it
-// first sees it. A later step of the wall clock then cannot distort them. It also corrects the retry time of a failed
-// download.
+// correctTimes protects the waiting periods of automatic updates against steps of the wall clock. It passes the
+// timestamps of newer releases to s.clock, which remembers each one and measures its age monotonically from then on, so
+// the results are not needed here. It also corrects the retry time of a failed download.
 func (s *survey) correctTimes() {
 	for _, r := range s.newer() {
 		s.clock.Correct(r.Published)

@@ -87,7 +87,8 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 	return nil, err
 }
 
-// download gets the archive d from the source. It polls first if the known feed does not list d.
+// download fetches the archive d from the feed's source into a temporary file, which is deleted on Close. Only one such
+// file exists at a time. It refreshes the feed first if the known copy does not list d.
 func (f *Follower) download(ctx context.Context, d archive.Digest,
 	progress func(have, size int64)) (io.ReadCloser, error) {
 	a, found := f.findArchive(d)
@@ -155,6 +156,7 @@ type tempFile struct {
 	end func()
 }
 
+// Close closes and deletes the file, and lets the next download begin.
 func (d tempFile) Close() error {
 	defer d.end()
 	return d.File.Close()

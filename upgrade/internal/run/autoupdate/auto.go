@@ -40,6 +40,7 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	switch {
 	case step.why != nil:
 	case step.blockedOn(own) && s.clock.Since(own.Obstacle.Since) < own.Obstacle.Until.Sub(own.Obstacle.Since):
+		// Wait out the retry delay after a blocked attempt.
 		return nil
 	case step.start:
 		err = f.start(ctx, s.shared.policy.Rollout, s.checksToSkip(step.release.Version))
@@ -63,7 +64,8 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	return nil
 }
 
-// blockedOn reports whether the member's last attempt to install the release of this step was blocked.
+// blockedOn reports whether the member's last attempt to install the release of this step was blocked. If so, the
+// status shows the cause, and the leader waits before it retries.
 func (s step) blockedOn(member *api.PeerFeed) bool {
 	return member.Obstacle != nil && s.release != nil && obstacleVersion(member) == s.release.Version
 }
@@ -120,7 +122,8 @@ func (f *Follower) updateIfUnchanged(ctx context.Context, s *survey, change func
 	})
 }
 
-// unstage removes the run with that ID, unless it has begun.
+// unstage discards a release that the maintainer has withdrawn, by removing its run from the record. It does nothing if
+// that run has started or was replaced.
 func (f *Follower) unstage(ctx context.Context, run string) error {
 	defer f.c.Record.Wake()
 	return f.c.Record.Update(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {

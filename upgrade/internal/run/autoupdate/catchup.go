@@ -10,8 +10,8 @@ import (
 )
 
 // Detours returns the feed's archives for platform that a fleet member may need to get from one version to another. The
-// archive of to comes first, then those of the required releases in between, newest first. The caller must still verify
-// each archive. An error explains why the feed cannot be used.
+// archive of to comes first, then those of the releases in between that no server may skip, newest first. The caller
+// must still verify each archive. An error explains why the feed cannot be used.
 func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
 	switch sh, err := f.loadShared(ctx); {
 	case err != nil:

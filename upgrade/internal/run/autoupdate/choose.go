@@ -114,6 +114,7 @@ func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 	case r.Paused:
 		return waiting(reasons.ReleasePaused, "wait until it is resumed", "the maintainer has paused %s", r.Version)
 	case r.Counter < x.floor:
+		// Downgrade protection: floor is the highest release counter that any member has installed.
 		return waiting(reasons.BelowFloor, "wait for a later release; if none was rolled back, tell the maintainer these counters",
 			"%s has the counter %d, but %d was installed here: after a rollback, only the rolled-back release or a later one can be installed",
 			r.Version, r.Counter, x.floor)
@@ -210,9 +211,9 @@ func isDate(v string) bool {
 	return comparable
 }
 
-// rolloutTime returns when the phased rollout of r reaches this cluster. The cluster's position is the policy's
-// Wariness, or else a hash of the cluster and the release. The result is zero if r has no phased rollout, or a member
-// runs a withdrawn release.
+// rolloutTime returns when the phased rollout of r reaches this cluster. The cluster's position, from 0 (first) to 1
+// (last), is the policy's Wariness, or else a hash of the cluster and the release. The result is zero if r has no
+// phased rollout, or a member runs a withdrawn release.
 func (x *facts) rolloutTime(r feed.Release) time.Time {
 	if r.Rollout() == 0 || x.runningWithdrawn() != nil {
 		return time.Time{}
@@ -235,6 +236,7 @@ func (x *facts) pick(whyNot func(feed.Release) *tracking.Waiting) (*feed.Release
 			return &r, nil
 		case best != nil && best.Reason == reasons.RequiredFirst &&
 			(!r.Required || why.Reason == reasons.TriedBefore || why.Reason == reasons.Withdrawn):
+			// Keep "an earlier release is required first", unless that release has a more specific reason.
 		case best == nil, best.Reason == reasons.RequiredFirst, why.Reason == reasons.AwaitsCommit,
 			!why.Until.IsZero() && (best.Until.IsZero() || why.Until.Before(best.Until)):
 			best = why

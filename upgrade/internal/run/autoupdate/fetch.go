@@ -77,6 +77,7 @@ func (s *survey) checkConflict(j job) error {
 	case r.Restart.InProgress():
 		return s.view.Restarting()
 	case j.By != autoBy && s.view.Replaceable():
+		// An operator may replace a stuck upgrade whose migration has left no member serving.
 	case r.Status == tracking.Working && r.Archive.Digest != digest:
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Message: "run " + r.ID + " is in progress",
 			Remedy: "wait until it has ended"}

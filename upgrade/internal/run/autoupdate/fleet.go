@@ -46,8 +46,9 @@ func (f *Follower) loadFleetState(ctx context.Context) (m fleetState, err error)
 	return m, nil
 }
 
-// editFleetState applies edit to the fleetState in the record, and writes the result if edit reports a change. It
-// retries on conflicts. Other errors are only logged, because the next round makes the same change.
+// editFleetState applies edit to the fleet's shared list of seen releases and sent notifications, and writes the result
+// if edit reports a change. It retries on conflicts. Other errors are only logged, because the next round makes the
+// same change.
 func (f *Follower) editFleetState(ctx context.Context, edit func(*fleetState) bool) {
 	m, err := f.loadFleetState(ctx)
 	if err == nil && edit(&m) {
@@ -64,7 +65,8 @@ func (f *Follower) editFleetState(ctx context.Context, edit func(*fleetState) bo
 }
 
 // updateSeen updates the times at which releases were first seen from the feed of s, and reports whether they changed.
-// Of the releases that this feed does not list, it keeps the latest maxUnlisted.
+// A release's minimum age counts from that time. This copy of the feed may be outdated, so the latest maxUnlisted
+// releases that it does not list are kept too.
 func (m *fleetState) updateSeen(s *survey) (changed bool) {
 	seen, unlisted := s.firstSeen(m.Seen), maps.Clone(m.Seen)
 	maps.DeleteFunc(unlisted, func(key string, _ time.Time) bool {

@@ -113,7 +113,7 @@ func New(c Config) *Follower {
 	return f
 }
 
-// Follows reports whether this member has a feed.
+// Follows reports whether a release feed is configured for this member.
 func (f *Follower) Follows() bool { return f.c.Location != "" }
 
 // checkEnabled returns a refusal unless this member follows a feed and its engine is running.
@@ -131,11 +131,11 @@ func (f *Follower) checkEnabled() error {
 	return f.c.Life.AwaitRunning()
 }
 
-// Wake begins the next round at once.
+// Wake makes the automatic update loop run its next iteration now.
 func (f *Follower) Wake() { wait.Signal(f.wakeup) }
 
-// wakeAll starts a new round on this member and the others. It clears the last obstacle, so that a blocked step is
-// retried at once.
+// wakeAll makes this member and the others reevaluate automatic updates now, after the shared state has changed. It
+// forgets why the last attempt was blocked, so that the attempt is repeated without delay.
 func (f *Follower) wakeAll(ctx context.Context, members []cluster.Member) {
 	f.mu.Lock()
 	f.own.Obstacle, f.own.ObstacleVersion = nil, ""
@@ -144,10 +144,12 @@ func (f *Follower) wakeAll(ctx context.Context, members []cluster.Member) {
 	f.c.Peers.Nudge(ctx, members)
 }
 
-// Snapshot returns the status as of the last round; nil before the first.
+// Snapshot returns the status of automatic updates as of the loop's last iteration, or nil before the first. It does no
+// I/O.
 func (f *Follower) Snapshot() *api.StatusFeed { return f.last.Load() }
 
-// Run follows the feed until ctx is done.
+// Run is the automatic update loop: it polls the release feed and applies the update policy until ctx is done. It
+// returns at once if no feed is configured.
 func (f *Follower) Run(ctx context.Context) {
 	if !f.Follows() {
 		return

@@ -37,8 +37,8 @@ func seenKey(r feed.Release) string {
 
 func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 
-// loadLocal reads this machine's state file on the first call. Later calls discard the cached feed if an operator has
-// deleted the file. The caller holds f.mu.
+// loadLocal reads this machine's state file, which holds the newest feed that it has seen, on the first call. Later
+// calls discard the cached feed if an operator has deleted the file. The caller holds f.mu.
 func (f *Follower) loadLocal() {
 	if _, err := os.Stat(statePath(f.c.Dir)); f.stored && errors.Is(err, fs.ErrNotExist) {
 		f.signed, f.local.File, f.stored, f.etag = nil, nil, false, ""
@@ -61,7 +61,8 @@ func (f *Follower) loadLocal() {
 	f.own.CheckedAt, f.stored = f.local.CheckedAt, f.signed != nil
 }
 
-// saveLocal writes this machine's state file. The caller holds f.mu.
+// saveLocal writes this machine's state file, so that the newest feed and the list of sent notifications survive a
+// restart. The caller holds f.mu.
 func (f *Follower) saveLocal() error {
 	if f.c.Dir == "" {
 		return errNoDir
@@ -147,7 +148,8 @@ func (f *Follower) Copy() (address string, verified *feed.Signed) {
 	return f.source.String(), f.signed
 }
 
-// ReadCopy returns the feed that a Follower has stored in dir, without verifying it; nil if none can be read.
+// ReadCopy returns the feed that a Follower has stored in dir, without verifying it; nil if none can be read. A new
+// binary uses it to check that it can still verify the feed that its predecessor followed.
 func ReadCopy(dir string) []byte {
 	var m localState
 	data, err := os.ReadFile(statePath(dir))

@@ -14,7 +14,8 @@ import (
 // maxNotified is how many notices a machine or a fleet remembers having sent.
 const maxNotified = 64
 
-// notices returns the notifications that apply to the current status, including any that were already sent.
+// notices returns the notifications about automatic updates that apply now: a release is available or withdrawn, the
+// feed is failing, or updates have stopped. The result includes any that were already sent.
 func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notice) {
 	add := func(kind, version, reason, when, text string) {
 		all = append(all, api.Notice{ID: events.NoticeID(product, kind, version, reason, when), Type: kind, Version: version, Reason: reason,
@@ -34,7 +35,8 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
 	}
 	for _, a := range s.answers {
-		if a.Setback.Pending { // the release may be about to be excused
+		// Do not report that updates have stopped while the cause of a rollback is still being determined.
+		if a.Setback.Pending {
 			return all
 		}
 	}

@@ -126,8 +126,8 @@ func (f *Follower) pollWithin(ctx context.Context, limit time.Duration) {
 	f.poll(ctx)
 }
 
-// refresh has the leader poll the feed now, and returns a new survey. In a fleet, or if the leader fails, this member
-// polls instead.
+// refresh has the leader poll the feed now, and returns a new snapshot of the cluster and the feed. In a fleet, or if
+// the leader fails, this member polls instead.
 func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	s, err := f.survey(ctx)
 	if err != nil {

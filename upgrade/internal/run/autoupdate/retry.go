@@ -37,7 +37,8 @@ func (a attempts) equal(b attempts) bool {
 }
 
 // addAttempt merges the outcome of one attempt to install version into x.attempts, keeping the highest cause and the
-// latest end.
+// latest end. These determine whether and when the version is retried. A higher cause, such as an operator's
+// intervention, overrides a lower one.
 func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 	version = x.feedSpelling(version)
 	a := x.attempts[version]
@@ -50,7 +51,8 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 	x.attempts[version] = a
 }
 
-// addRun adds a run that has ended to x.attempts. Runs must be added oldest first.
+// addRun adds an ended run to the installation attempts of its version, which determine whether that version is
+// retried. A rollback counts against the version that it removed. Runs must be added oldest first.
 func (x *facts) addRun(e tracking.Ending) {
 	if e.Kind == tracking.KindRollback {
 		if x.addAttempt(e.From, rolledBack, e.Ended); !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
@@ -72,7 +74,7 @@ func (x *facts) addRun(e tracking.Ending) {
 }
 
 // addFleetRollbacks adds the rollbacks that a fleet's members remember to x.tried and x.attempts, because the history
-// may have lost them.
+// may have lost them. Otherwise a rolled-back release would look new, and be installed again.
 func (x *facts) addFleetRollbacks() {
 	for _, o := range decide.Outcomes(&x.run) {
 		if version := x.feedSpelling(o.Version); o.BackTo != "" {
@@ -84,8 +86,9 @@ func (x *facts) addFleetRollbacks() {
 	}
 }
 
-// addLocalRollbacks adds the local rollbacks in a member's report to x.attempts. Only the one in r.Setback is known to
-// be automatic, so the others count as an operator's.
+// addLocalRollbacks adds the versions that a member has rolled back on its own machine to x.attempts, which determines
+// what is retried. Only the rollback in r.Setback is known to be automatic. The others count as an operator's, and
+// prevent a retry. Excused means that the previous binary failed in the same way.
 func (x *facts) addLocalRollbacks(r api.PeerReport) {
 	b := r.Setback
 	for _, version := range r.Failed {
@@ -100,7 +103,8 @@ func (x *facts) addLocalRollbacks(r api.PeerReport) {
 	}
 }
 
-// mayRetry reports whether version was tried, and gets another automatic try.
+// mayRetry reports whether version was rolled back, and gets another automatic attempt. It does if attempts remain, and
+// either the previous binary failed in the same way (excused) or the policy retries automatic rollbacks.
 func (x *facts) mayRetry(version string) bool {
 	a := x.attempts[version]
 	allowed := a.Cause == excused || a.Cause == rolledBack && x.shared.policy.RetryRolledBack
@@ -137,7 +141,8 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 		version, x.tried[version], len(a.Runs)+1, decide.MaxTries, because))
 }
 
-// checksToSkip returns the checks that an automatic run of version skips.
+// checksToSkip returns the pre-upgrade checks that an automatic run of version skips. A retry must skip the check that
+// refuses a release that has failed before.
 func (x *facts) checksToSkip(version string) []string {
 	if x.mayRetry(version) {
 		return []string{precheck.FailedBefore}
@@ -145,7 +150,8 @@ func (x *facts) checksToSkip(version string) []string {
 	return nil
 }
 
-// retryCompletesUpgrade reports whether a retry would complete the upgrade that has left the members on two versions.
+// retryCompletesUpgrade reports whether a retry would complete the upgrade that has left the members on two versions. A
+// retry that only has to wait counts too. Mixed versions otherwise block automatic updates.
 func (x *facts) retryCompletesUpgrade() bool {
 	for _, r := range x.newer() {
 		if len(x.versions) == 2 && slices.Contains(x.versions, r.Version) && x.mayRetry(r.Version) {
@@ -157,7 +163,8 @@ func (x *facts) retryCompletesUpgrade() bool {
 }
 
 // newestAutoExcluded returns the newest release that is excluded because it was tried before, provided that a failure
-// caused this and not an operator. Otherwise it returns "".
+// caused this and not an operator. Otherwise it returns "". The result is used to notify the application that automatic
+// updates have stopped.
 func (s *survey) newestAutoExcluded() string {
 	for _, r := range s.newer() {
 		if why, c := s.whyNotLatest(r), s.attempts[r.Version].Cause; why != nil && why.Reason == reasons.TriedBefore {

@@ -52,11 +52,11 @@ type job struct {
 	FetchByWave bool `json:"fetch_by_wave,omitempty"`
 }
 
-// running reports whether j exists, and has neither completed nor failed.
+// running reports whether the download j exists, and has neither completed nor failed.
 func (j *job) running() bool { return j != nil && j.Run == "" && j.Failed == nil }
 
-// decodeShared parses the stored state. Without a stored policy, the mode is notify. If this binary cannot read the
-// state, the mode is off and s.unreadable gives the reason.
+// decodeShared parses the state of automatic updates that the members share. Without a stored policy, the mode is
+// notify. If this binary cannot read the state, the mode is off and s.unreadable gives the reason.
 func decodeShared(data []byte) (s sharedState) {
 	s.policy.Mode = api.AutoNotify
 	if len(data) == 0 {

@@ -186,7 +186,8 @@ func (s *survey) summarizeMembers() {
 }
 
 // collectAttempts fills s.tried and s.attempts with the versions that were tried before and their outcomes, from the
-// record and the members' reports. It also sets s.lastAuto.
+// record and the members' reports. This keeps a failed or rejected release from being chosen again. It also sets
+// s.lastAuto, from which the daily limit on automatic upgrades counts.
 func (s *survey) collectAttempts(history []tracking.Ending) {
 	s.tried = map[string]string{}
 	maps.Copy(s.tried, s.shared.Tried)

@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Open returns the archive d: from the feed if that has it, or else from the backend.
+// Open opens the archive d from the release feed's host if possible, and otherwise from the fleet's shared storage.
 func (m *Member) Open(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
 	body, err := m.FromFeed(ctx, d)
 	if err == nil {
@@ -110,7 +110,8 @@ func (m *Member) syncArchives(ctx context.Context, share, remove bool) (existing
 	return existing, err
 }
 
-// share copies the archive d from the local store to the backend. It does nothing if this machine lacks the archive.
+// share copies the archive d from the local store to the fleet's shared storage, from which other members fetch it. It
+// does nothing if this machine lacks the archive.
 func (m *Member) share(ctx context.Context, d archive.Digest) error {
 	own, size, err := m.Archives.Open(ctx, d)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -127,8 +128,9 @@ func (m *Member) share(ctx context.Context, d archive.Digest) error {
 	return nil
 }
 
-// Supply adds a to the fleet's shared archives, as the archive of the target version or of the version before it. a
-// must be verified and in the local store. Supply starts no run. The error is an *api.Refusal.
+// Supply adds a to the fleet's shared archives, as the archive of the target version or of the version before it.
+// Members can then use it to catch up or roll back. by names the operator. a must be verified and in the local store.
+// Supply starts no run. The error is an *api.Refusal.
 func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) error {
 	// Until the new archive is complete, the run keeps naming the one that it replaces.
 	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {

@@ -44,8 +44,8 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 }
 
 // mustCatchUp reads the record, and reports whether this member must try to install the fleet's target version before
-// the application starts. An outdated binary always must. One that is merely behind gets a single attempt, which is
-// noted in the journal.
+// the application starts. A binary that is too old for the shared data (outdated) always must. One that is merely
+// behind gets a single attempt, which is noted in the journal.
 func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	v, err := m.awaitRecord(ctx)
 	if err != nil || v.Self == "" {
@@ -53,6 +53,7 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	}
 	m.updateJournal(&v)
 	j, outdated := m.started.Journal.Now(), v.Outdated() != ""
+	// The application has not started, so this member serves no clients.
 	v.Local.Withheld = true
 	wants, _ := m.shouldCatchUp(&v)
 	try := !outdated && !j.Fleet.Waited && j.Idle() && wants && v.MayCatchUp()
@@ -115,6 +116,7 @@ func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 			return ctx.Err()
 		case !j.Idle() && !v.Local.OnTrial: // the binary is being replaced
 		case ctx.Err() == nil && (v.Self == "" || outdated != "" || trying):
+			// Keep waiting while there is time. v.Self is "" until the record has been read.
 		case outdated == "" && v.Self != "":
 			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pendingReason(&v)))
 			return nil

@@ -33,13 +33,16 @@ type catchUpState struct {
 }
 
 // targetKey returns a string that identifies the fleet's target version and its archive, which an operator may replace.
+// When the key changes, a member that is catching up starts its download over.
 func targetKey(v decide.View) string { return v.Run.Fleet.SetBy + v.Run.Fleet.Target.Digest }
 
 // Withheld reports whether this member stays out of service until it has caught up: its application has not started
 // yet, or it runs an intermediate release on the way to the target.
 func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.runsIntermediate() }
 
-// observeCatchUp sets the fields of v.Local that are about catching up. mu is held.
+// observeCatchUp copies into v.Local this member's progress toward the fleet's target version: whether the release is
+// being fetched or can be installed, and why the member is still behind. The control loop decides its next step from
+// these, and publishes the reason. The caller holds m.mu.
 func (m *Member) observeCatchUp(v *decide.View) {
 	l, current := &v.Local, m.catchUp.target == targetKey(*v)
 	l.CanCatchUp, l.CatchingUp = current && m.catchUp.ready, current && m.catchUp.stop != nil && m.catchUp.failures == 0
@@ -86,7 +89,8 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 	}
 }
 
-// hasPreviousBinary reports whether the previous binary has that version.
+// hasPreviousBinary reports whether the binary that this machine keeps for a rollback has that version, so that
+// installing it needs no download.
 func (m *Member) hasPreviousBinary(version string) bool {
 	target := m.started.Journal.Now().Target()
 	return target != nil && target.OldVersion == version
@@ -97,6 +101,7 @@ func (m *Member) hasPreviousBinary(version string) bool {
 func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	j, state, kind := m.started.Journal.Now(), v.Run.Fleet, v.CatchUpKind()
 	to, b := state.Target.Version, j.Setback
+	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
 	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
 	failed := slices.IndexFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Version == to })
 	switch {
@@ -160,7 +165,8 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 	}()
 }
 
-// stopFetching cancels and waits for the goroutine of beginFetch, if any, and allows the fetched archive to be deleted.
+// stopFetching cancels and waits for the background download of the fleet's target release, if any, and allows the
+// fetched archive to be deleted.
 func (m *Member) stopFetching() {
 	m.mu.Lock()
 	stop := m.catchUp.stop

@@ -47,8 +47,8 @@ func (m *Member) reportHung(ctx context.Context) error {
 	})
 }
 
-// stepDown transfers leadership to a healthy member whose control loop does not hang, if this member is the leader. It
-// ignores errors, because the caller retries.
+// stepDown is called while this member's control loop hangs. If the member is the leader, stepDown transfers leadership
+// to a healthy member whose loop works. It ignores errors, because the caller retries.
 func (m *Member) stepDown(ctx context.Context, members []cluster.Member) {
 	if !(&decide.View{Self: m.id, Members: members}).Leads() {
 		return

@@ -62,6 +62,7 @@ func (m *Member) updateJournal(v *decide.View) {
 	next, running := j.Fleet, archive.Digest(v.Local.Digest)
 	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
 	if next.Program != "" && next.Program != running && !upgraded {
+		// An operator or a rollback installed this binary, so do not replace it with the current target.
 		next.Pinned = state.SetBy
 	}
 	next.Program = running
@@ -77,6 +78,7 @@ func (m *Member) updateJournal(v *decide.View) {
 		next.Oldest = raiseVersionLimit(raiseVersionLimit(next.Oldest, state.Oldest, own), next.Migrated, own)
 	}
 	if next.Member == m.id && m.Record.Contested() {
+		// A running clone has the same ID. This makes the next start choose a new one.
 		next.Place = contested
 	}
 	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
@@ -92,7 +94,7 @@ func (m *Member) updateJournal(v *decide.View) {
 }
 
 // raiseVersionLimit returns the new minimum version: limit if that is higher than current and the running version meets
-// it, and otherwise current.
+// it, and otherwise current. The machine refuses to roll back from an archive older than that minimum.
 func raiseVersionLimit(current, limit, running string) string {
 	if !version.AtMost(limit, running) {
 		return current

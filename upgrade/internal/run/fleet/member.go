@@ -127,6 +127,7 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 		all.Wait()
 		m.stopFetching()
 		defer stopHeartbeats()
+		// Leave only after a deliberate, permanent shutdown of a member that has joined.
 		if m.lastJoin.Load().membership == nil || ctx.Err() == nil || m.Turn.Restarting() || !m.exitIsDeliberate() {
 			return
 		}

@@ -39,7 +39,8 @@ type nudges struct {
 	keys map[string]bool
 }
 
-// add queues keys, and wakes sendNudges.
+// add queues keys to be written to the shared record in the background. Each write wakes the members that watch that
+// key.
 func (n *nudges) add(keys ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -111,7 +112,8 @@ func (m *Member) Swapped(old, next tracking.Run) { m.nudges.add(keysToNudge(old,
 // NudgeAll makes all members reread the record. It implements peer.Relay.
 func (m *Member) NudgeAll() { m.nudges.add(keyNudge) }
 
-// sendNudges writes queued nudges to the record, with retries, until ctx is done.
+// sendNudges wakes other members by writing the queued keys, which they watch, to the shared record. It retries
+// failures, and runs until ctx is done.
 func (m *Member) sendNudges(ctx context.Context) {
 	for {
 		select {
@@ -125,8 +127,8 @@ func (m *Member) sendNudges(ctx context.Context) {
 	}
 }
 
-// listen watches the record for changed keys until ctx is done. It makes the engine reread the record when this member
-// is nudged, and answers other members' questions.
+// listen watches the record for changed keys until ctx is done. It makes the engine reread the record when another
+// member signals a change (a nudge), and answers other members' requests, such as to run checks.
 func (m *Member) listen(ctx context.Context) {
 	var position tracking.Revision
 	answers := &answerer{member: m}
@@ -155,8 +157,9 @@ const (
 	leaderInterval   = 200 * time.Millisecond
 )
 
-// pollDuringWaves polls the record frequently whenever a wave would otherwise wait for this member, until ctx is done.
-// Changes normally arrive with heartbeats, which can be most of a minute apart in a large fleet.
+// pollDuringWaves polls the record frequently whenever a wave, a batch of members that upgrade together, would
+// otherwise wait for this member, until ctx is done. Changes normally arrive with heartbeats, which can be most of a
+// minute apart in a large fleet.
 func (m *Member) pollDuringWaves(ctx context.Context) {
 	var seen *tracking.Revision // the last revision of this member's nudge key
 	for pause := nextWaveInterval; wait.For(ctx, pause) == nil; {
@@ -179,7 +182,8 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 	}
 }
 
-// awaitsFetches reports whether the leader may be waiting for members to fetch the archive and run their checks.
+// awaitsFetches reports whether the leader may be waiting for members to fetch the archive and run their checks. That
+// happens in an active run whose members delay the download until their wave. The leader then polls more often.
 func awaitsFetches(v *decide.View) bool {
 	return v.FetchesByWave() && v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
 }

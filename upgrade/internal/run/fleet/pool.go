@@ -20,7 +20,8 @@ type poolError interface {
 	PoolExhausted()
 }
 
-// checkPoolError passes err, an error of the backend, to alarmOnPool if it is a poolError. It does not block.
+// checkPoolError triggers a notification if err, an error of the fleet's database, means that the application has
+// exhausted the connection pool. It does not block.
 func (m *Member) checkPoolError(err error) {
 	var exhausted poolError
 	if errors.As(err, &exhausted) {
@@ -31,7 +32,8 @@ func (m *Member) checkPoolError(err error) {
 	}
 }
 
-// alarmOnPool sends one notice for each episode in which the connection pool is exhausted, until ctx is done.
+// alarmOnPool notifies the application when its database connection pool is exhausted, which keeps this member out of
+// upgrades. Errors less than episodeGap apart cause only one notification. It runs until ctx is done.
 func (m *Member) alarmOnPool(ctx context.Context) {
 	for last := (time.Time{}); ; last = time.Now() {
 		select {

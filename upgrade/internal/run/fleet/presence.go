@@ -31,7 +31,9 @@ func readinessInterval(v *decide.View) time.Duration {
 	return max(time.Minute, 2*busy)
 }
 
-// Observe sets the fields of v.Local that are about the fleet.
+// Observe adds this member's fleet state to v.Local, from which the control loop decides its next step: the version
+// that it could roll back to, whether rollback is forbidden, the status to publish, and its progress toward the fleet's
+// target version.
 func (m *Member) Observe(v *decide.View) {
 	l, j := &v.Local, m.started.Journal.Now()
 	switch target := j.Target(); {
@@ -107,7 +109,8 @@ func (m *Member) InService() error {
 	return nil
 }
 
-// CheckGate warns if nothing would stop this member from working once it is outdated.
+// CheckGate returns a warning for the pre-upgrade checks if the application never asks whether its binary has become
+// too old for the shared data. Nothing would then take the member out of service.
 func (m *Member) CheckGate() []api.Check {
 	if m.started.Gate.Used.Load() || m.beforeStart.Load() {
 		return nil
@@ -146,9 +149,9 @@ func (m *Member) Unreachable() {
 	m.joiningUntil = time.Time{}
 }
 
-// judgeSuspect decides the case of a release that was rolled back because it never reached the fleet's database.
-// reached is the result of the restored binary's first attempt. On success, the journal marks the release as failed.
-// Otherwise the cause was an outage, and the release is excused.
+// judgeSuspect decides whether to blame a release that was rolled back because it never reached the fleet's database.
+// reached reports whether the restored binary's first attempt succeeded. If so, the journal marks the release as
+// failed. Otherwise the cause was an outage, and the release may be tried again.
 func (m *Member) judgeSuspect(reached bool) {
 	if j := m.started.Journal.Now(); j.Fleet.Suspect.Program == "" || !j.Idle() {
 		return
@@ -174,7 +177,8 @@ func outdatedNotice(v *decide.View) api.Notice {
 	}
 }
 
-// refreshPeerReport brings the report for other members up to date.
+// refreshPeerReport rebuilds this member's status report. If it has changed, the control loop publishes it in the
+// shared record, where other members read it.
 func (m *Member) refreshPeerReport(ctx context.Context) {
 	r := m.Report(ctx)
 	m.mu.Lock()
@@ -219,6 +223,7 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 		}
 		var peer api.PeerReport
 		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && peer.Member == id {
+			// A hung engine sets Unready too, which does not mean that the application has stopped serving.
 			peer.Ready, peer.At = !r.Presence.Unready || r.Presence.Hung, r.At
 			found[id] = peer
 		}

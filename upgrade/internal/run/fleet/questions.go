@@ -32,6 +32,7 @@ type question struct {
 	EndBake string `json:"end_bake,omitempty"`
 }
 
+// stale reports whether the request q is so old that its sender has presumably died, and needs no answer.
 func (q question) stale() bool { return time.Since(q.At) > maxQuestionAge }
 
 type answer struct {
@@ -114,7 +115,8 @@ type answerer struct {
 	all    sync.WaitGroup
 }
 
-// answerNew reads the questions in the record, and starts a goroutine to answer each new one.
+// answerNew reads the requests that other members have written to the shared record, and starts a goroutine to answer
+// each new one.
 func (a *answerer) answerNew(ctx context.Context) error {
 	all, _, err := loadList[question](ctx, a.member.backend.Record(), keyAsk)
 	if err != nil {

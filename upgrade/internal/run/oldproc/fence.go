@@ -45,7 +45,8 @@ func (s *Self) closeFile(ctx context.Context) error {
 	return s.File.Close()
 }
 
-// fallback returns the snapshot to read from if err means that the record file is closed, and otherwise nil.
+// fallback returns the last content of the record file if err means that the file was closed for the successor process,
+// so that reads can still be answered. Otherwise it returns nil.
 func (f fence) fallback(err error) *snapshot {
 	if !errors.Is(err, fs.ErrClosed) {
 		return nil
@@ -53,6 +54,7 @@ func (f fence) fallback(err error) *snapshot {
 	return f.self.last.Load()
 }
 
+// Swap writes to the wrapped store. It refuses during a hand-over, because the new process then owns the record.
 func (f fence) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	if f.self.fenced.Load() {
 		return "", &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds,
@@ -61,6 +63,8 @@ func (f fence) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	return f.Store.Swap(ctx, key, old, value)
 }
 
+// Load reads from the wrapped store. If the record file was closed for the new process of a hand-over, Load returns the
+// value that key had then.
 func (f fence) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	value, rev, err := f.Store.Load(ctx, key)
 	if last := f.fallback(err); last != nil {
@@ -69,6 +73,9 @@ func (f fence) Load(ctx context.Context, key string) ([]byte, tracking.Revision,
 	return value, rev, err
 }
 
+// Wait waits for a change of the wrapped store. While the record file is closed for the new process of a hand-over,
+// Wait returns only if the caller has not seen its last state, and otherwise polls until the file is reopened or ctx is
+// done.
 func (f fence) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
 	for {
 		keys, position, err := f.Store.Wait(ctx, since)

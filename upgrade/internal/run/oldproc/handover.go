@@ -43,7 +43,7 @@ type Self struct {
 	retired chan struct{}
 }
 
-// NewSelf returns the Self of a process that serves.
+// NewSelf returns the hand-over state of a process that is serving, and has not started a successor.
 func NewSelf(started *guard.Started) *Self {
 	return &Self{Started: started, retired: make(chan struct{})}
 }
@@ -154,7 +154,7 @@ func (h *handOver) resume() (err error) {
 }
 
 // retire is called when the successor has taken over permanently. From then on, this process only finishes its work,
-// within the terms t.
+// within the limits in t.
 func (h *handOver) retire(t linger.Terms) {
 	h.Started.Lock.Close() // otherwise a rollback to this binary would look like a second server
 	close(h.retired)
@@ -178,7 +178,8 @@ func (h *handOver) trackWork() {
 // end records in the status file that this process exits in an orderly way. cut describes any aborted work.
 func (h *handOver) end(cut string) { h.update(func() { h.entry.Ended, h.entry.Cut = true, cut }) }
 
-// update calls edit under the lock, refreshes the counts of open work, and rewrites the status file if it has changed.
+// update calls edit under the lock, refreshes the counts of open work, and rewrites this old process's status file,
+// which its successors read, if it has changed.
 func (h *handOver) update(edit func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -219,14 +220,16 @@ func (h *handOver) watch(running archive.Digest) {
 	}
 }
 
-// limit returns the maximum number of old processes, or 0 if none applies yet.
+// limit returns how many old processes may keep finishing their work after hand-overs. It returns 0, for no limit,
+// until the successor has taken over permanently.
 func (h *handOver) limit() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.terms.Limit
 }
 
-// countNewer counts the later old processes that are finishing their work.
+// countNewer counts the processes that were replaced after this one, and are still finishing their work. If there are
+// too many, this process exits.
 func (h *handOver) countNewer() (n int) {
 	for _, e := range oldfile.List(h.Started.Program) {
 		if e.Alive && e.State == api.OldFinishing && e.Order > h.entry.Order {
@@ -239,6 +242,7 @@ func (h *handOver) countNewer() (n int) {
 // whyObsolete returns why an old process with the given binary and version must exit, according to its successors'
 // journal j. It returns nil if the process may continue.
 func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
+	// Another binary has made an irreversible change to the data.
 	if t := j.Target(); j.Migrated() && j.New != running || t != nil && t.Shut && t.New != running {
 		return errors.New("its version cannot use the data any more")
 	}

@@ -38,7 +38,8 @@ func Find(p binfile.Program) *Others {
 	return o
 }
 
-// entries rereads the status files of the old processes, and forgets those whose files are gone.
+// entries rereads the status files of the old processes, which earlier hand-overs have left to finish their work. It
+// forgets those whose files are gone.
 func (o *Others) entries() (all []oldfile.Entry) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -151,7 +152,8 @@ func (o *Others) On(id string, v *decide.View, answers map[string]api.PeerReport
 	return answer.Old
 }
 
-// RefuseCommit returns a refusal if an old process runs on any member.
+// RefuseCommit returns a refusal if a process from before a hand-over still runs on any member. The upgrade must not be
+// made final while an old version may use the data.
 func (o *Others) RefuseCommit(v *decide.View, answers map[string]api.PeerReport) error {
 	for _, m := range v.Members {
 		if running := o.On(string(m.ID), v, answers); len(running) > 0 {

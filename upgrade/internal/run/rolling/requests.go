@@ -26,6 +26,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), r.c.Life.AwaitRunning()); err != nil {
 		return "", err
 	}
+	// A scratch run sanitizes the operator's note.
 	clean := tracking.Run{}
 	clean.SetNote(tracking.RunNote{Note: opt.Note})
 	want := tracking.Restart{ID: id, By: opt.By, Note: clean.Note(), Rules: r.c.Rules,
@@ -142,7 +143,9 @@ func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err 
 	return found, err
 }
 
-// Preempt cancels the restart for a rollback, and waits until no member is restarting. It then returns record.ErrRetry.
+// Preempt cancels the rolling restart to make way for a rollback that by has requested, and waits until no member is
+// restarting. On success it returns record.ErrRetry, which makes the caller reread the record and try the rollback
+// again.
 func (r *Restarter) Preempt(ctx context.Context, by string) error {
 	if _, err := r.Cancel(ctx, "", by); err != nil {
 		return err

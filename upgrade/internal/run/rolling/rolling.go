@@ -76,8 +76,10 @@ func New(c Config) *Restarter {
 	return r
 }
 
-// Observe sets v.Local.Restart, and calls the application's hooks if this member has the turn. It reports whether this
-// is a new process that must not release its predecessor yet.
+// Observe adds this member's state in a rolling restart to v.Local.Restart, and calls the application's hooks if the
+// member has the turn. unproven reports that this is a new process that has not yet stayed ready long enough, so its
+// predecessor must keep standing by. If such a process runs out of time or loses its turn, Observe shuts it down in
+// favor of that predecessor.
 func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool) {
 	current, l := cmp.Or(v.Run.Restart, &tracking.Restart{}), &v.Local.Restart
 	t := cmp.Or(current.Turn, &tracking.Turn{})
@@ -143,7 +145,8 @@ func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Resta
 	return nil
 }
 
-// check sets r.failure if this member must not be restarted. It is not repeated while the application is busy.
+// check verifies that this member can be restarted, and sets r.failure if not. It does nothing if the last check is
+// recent, or while the application is busy.
 func (r *Restarter) check(ctx context.Context, current *tracking.Restart) {
 	if r.busy != nil || time.Since(r.checkedAt) < turn.RecheckAfter {
 		return
@@ -184,6 +187,7 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 
 // waiting returns a status entry about this member for the record. text may come from a hook, and is made printable.
 func (r *Restarter) waiting(reason, text, remedy string) *tracking.Waiting {
+	// A scratch run's event log sanitizes the text.
 	var clean tracking.Run
 	clean.Add(time.Time{}, "", "", text)
 	return &tracking.Waiting{Reason: reason, Member: r.c.Self, Message: r.c.Self + " " + clean.Log[0].Text, Do: remedy}

@@ -84,7 +84,9 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	})
 }
 
-// drain calls the Drain hook, and interrupts it if the restart is cancelled.
+// drain lets open requests finish before this member restarts, by calling the application's Drain hook. It interrupts
+// the hook if the rolling restart ends. Without a hook it waits GraceTime. It does nothing if this process keeps
+// serving while the new one starts (Overlaps).
 func (r *Restarter) drain(ctx context.Context) error {
 	app := &r.c.App
 	r.c.Life.Expect(app.DrainTimeout + r.c.GraceTime + r.c.Rules.RestartLease)
@@ -153,6 +155,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	r.failure = r.waiting(reasons.RestartFailed, "keeps its old process and settings"+cause,
 		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
 	r.failure.Message += report
+	// A conflict makes the control loop reread the record.
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
 }
 
@@ -170,7 +173,8 @@ func (r *Restarter) withdraw(ctx context.Context) {
 	_ = self.Signal(syscall.SIGTERM) // on error, the predecessor stops this process
 }
 
-// noteCut reports work that the restart has aborted, unless text is empty. Stop may have closed the record.
+// noteCut logs text, which describes requests or jobs that the restart has aborted, and adds it to the record, unless
+// it is empty. A write error is ignored, because the application's Stop hook may have closed the record.
 func (r *Restarter) noteCut(ctx context.Context, text string) {
 	if text != "" {
 		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", text)

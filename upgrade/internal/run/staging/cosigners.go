@@ -33,8 +33,9 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 	s.cosignersRecorded = ctx.Err() == nil
 }
 
-// recordSignatures adds the trusted signers of head to the journal, if head belongs to the release of an installed
-// binary. If some signatures cannot be verified yet, it also saves head for a later binary.
+// recordSignatures adds the trusted keys that signed head, an archive's signed metadata, to the journal, if head
+// belongs to an installed binary. That binary then remains a trusted rollback target if one of its keys is revoked. If
+// some signatures cannot be verified yet, head is saved too, for a later binary with more keys.
 func (t Trust) recordSignatures(head archive.Head) error {
 	binary, claimed := t.listedBinary(head), head.Signers()
 	j := t.Journal.Now()
@@ -52,8 +53,9 @@ func (t Trust) recordSignatures(head archive.Head) error {
 	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, all, pending) })
 }
 
-// signersOf returns the trusted keys that have signed head. It returns nil unless they meet the threshold and head
-// lists binary for this machine. head may be nil.
+// signersOf returns the IDs of the trusted keys that vouch for binary by signing head, an archive's metadata. It
+// returns nil if head is nil, has too few valid signatures, or lists another binary for this machine. Expiry and
+// downgrade protection are ignored, because the binary was already installed.
 func (t Trust) signersOf(binary archive.Digest, head *archive.Head) []string {
 	if head == nil {
 		return nil

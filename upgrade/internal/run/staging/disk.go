@@ -31,7 +31,8 @@ type storeWriter struct {
 	checkOthers func(ctx context.Context, need int64) error
 }
 
-// writerFor returns a storeWriter for the archive of r, the run in the record.
+// writerFor returns a storeWriter that stores and verifies the archive of r, with the exceptions that r allows: a
+// skipped check of free space, no expiry check once staging is over, and an older release in a fleet's rollback.
 func (s *Stager) writerFor(r *tracking.Run) storeWriter {
 	return storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
 		allowOlder: s.c.Trust.liftsFloor(r)}
@@ -83,6 +84,7 @@ func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive
 	var need archive.Unpacking
 	p := w.stager.c.Trust.Policy()
 	p.AnyTime = w.anyTime
+	// Floor is the minimum release counter, which prevents downgrades. With allowOlder, AdmitOlder does that below.
 	if w.allowOlder || w.noFloor {
 		p.Floor = 0
 	}
@@ -103,8 +105,9 @@ func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive
 	return rel, need, nameConfigField(err)
 }
 
-// verifyForRequest is like verify, but returns errors as an *api.Refusal. It stops when the server shuts down, because
-// a large archive takes seconds, and shutdown waits for open requests.
+// verifyForRequest verifies and unpacks a stored archive for an operator's request, and returns errors as an
+// *api.Refusal. It stops when the server shuts down, because a large archive takes seconds, and shutdown waits for open
+// requests.
 func (w storeWriter) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
 	life := w.stager.c.Life
 	ctx, cancel := life.Bound(ctx)
@@ -154,6 +157,7 @@ type reservingStore struct {
 	dir, member string
 }
 
+// Put stores the content of r, but fails before it uses the disk space that is reserved for the application.
 func (s reservingStore) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	return s.Store.Put(ctx, want, &reservingReader{r: r, dir: s.dir, member: s.member})
 }
@@ -165,6 +169,8 @@ type reservingReader struct {
 	left        int64 // bytes until the free space is measured again
 }
 
+// Read reads data that is about to be written to s.dir. It measures the free space there at intervals, and fails when
+// only the reserve for the application is left.
 func (s *reservingReader) Read(p []byte) (int, error) {
 	if s.left <= 0 {
 		var err error

@@ -20,8 +20,8 @@ type task struct {
 	done   chan struct{}
 }
 
-// startTask calls do in a new goroutine, as the background task for the run r. When do returns, it schedules a sweep of
-// the store and wakes the control loop.
+// startTask calls do in a new goroutine, as the background task for the run r. When do returns, it schedules the
+// deletion of unneeded archives and wakes the control loop.
 func (s *Stager) startTask(ctx context.Context, r *tracking.Run, do func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &task{run: r.ID, cancel: cancel, done: make(chan struct{})}
@@ -39,13 +39,14 @@ func (s *Stager) startTask(ctx context.Context, r *tracking.Run, do func(context
 	}()
 }
 
+// currentTask returns the background download or wait for free space that is in progress, or nil.
 func (s *Stager) currentTask() *task {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.task
 }
 
-// CancelObsolete cancels the background task, unless the current run r still needs it.
+// CancelObsolete cancels the background download or wait for free space, unless the current run r still needs it.
 func (s *Stager) CancelObsolete(r *tracking.Run) {
 	over := r.Status == tracking.None || r.Kind == tracking.KindRollback && r.Status != tracking.Working
 	if t := s.currentTask(); t != nil && (t.run != r.ID || over) {

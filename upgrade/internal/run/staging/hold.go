@@ -24,7 +24,8 @@ type progress struct {
 	full      int            // how often a write failed although there seemed to be space
 }
 
-// progressOf returns the progress for run, and resets it if it belonged to another run. The caller holds s.mu.
+// progressOf returns this member's progress in getting the release of run, and resets it if it belonged to another run.
+// The caller holds s.mu.
 func (s *Stager) progressOf(run string) *progress {
 	if s.progress.run != run {
 		s.progress = progress{run: run}
@@ -165,7 +166,8 @@ func (s *Stager) readHead(ctx context.Context, d archive.Digest) (archive.Head, 
 	return archive.ReadHead(seekingAt{r}, size)
 }
 
-// listedBinary returns the binary that head lists for this machine; "" if there is none. It verifies no signature.
+// listedBinary returns the digest of the binary that head, an archive's metadata, lists for this machine, or "" if
+// there is none. It only identifies the binary, so it turns off the checks of signatures, expiry and downgrades.
 func (t Trust) listedBinary(head archive.Head) archive.Digest {
 	p := t.Policy()
 	p.Keys, p.Threshold, p.AllowUnsigned, p.Floor, p.AnyTime = nil, 0, true, 0, true

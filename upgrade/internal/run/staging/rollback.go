@@ -18,6 +18,8 @@ func (t Trust) liftsFloor(r *tracking.Run) bool {
 
 // AdmitOlder is the downgrade protection of fleet members. It returns an error unless this member may roll back by
 // installing the archive of rel. Anyone who can write the record can choose rel, so all limits come from this machine.
+// A release below the highest counter installed here (the floor) must be signed, at least as new as one of the binaries
+// on this machine, and no older than the last irreversible upgrade.
 func (t Trust) AdmitOlder(rel archive.Release) error {
 	j, to := t.Journal.Now(), rel.Manifest.Version
 	notNewer := func(limit string) bool { return to != "" && version.AtMost(limit, to) }

@@ -57,8 +57,8 @@ func (w storeWriter) copyShared(ctx context.Context, a tracking.Archive) error {
 	return err
 }
 
-// Obtain makes one attempt to fetch and verify the release of r, which need not be the run in the record. Sweeps delete
-// nothing from the store until Unpin is called.
+// Obtain makes one attempt to fetch and verify the release of r, which need not be the run in the record. A fleet
+// member uses it to catch up. The regular cleanup deletes nothing from the store until Unpin is called.
 func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, error) {
 	a := r.Archive
 	if limit := s.c.Trust.maxArchive(); a.Size > limit {
@@ -82,7 +82,7 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 	return rel, err
 }
 
-// Unpin allows the next sweep to delete the files that Obtain stored.
+// Unpin resumes the deletion of unneeded archives, which Obtain suspended to protect the release that it fetched.
 func (s *Stager) Unpin() {
 	if s.pinned.Swap(false) {
 		s.setSweptFor("")

@@ -71,7 +71,8 @@ func New(c Config) *Stager {
 	return &Stager{c: c, exclusive: make(chan struct{}, 1), slots: make(chan struct{}, c.Slots)}
 }
 
-// Observe sets the fields of v.Local that are about the release and the store.
+// Observe adds the state of this member's archive store to v.Local, from which the control loop decides its next step:
+// which release is verified, whether a download is running or has failed, and whether a cleanup is due.
 func (s *Stager) Observe(v *decide.View) {
 	key := s.sweepKey(v.Run)
 	s.mu.Lock()
@@ -125,7 +126,7 @@ func isReleaseOf(r *tracking.Run, rel archive.Verified) bool {
 	return !rel.IsZero() && string(rel.Release().Sums) == r.Archive.Sums
 }
 
-// tryLockStore locks the archive store without blocking. It returns false if an upload or a sweep holds the lock.
+// tryLockStore locks the archive store without blocking. It returns false if an upload or a cleanup holds the lock.
 func (s *Stager) tryLockStore() bool {
 	select {
 	case s.exclusive <- struct{}{}:

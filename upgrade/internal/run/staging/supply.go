@@ -8,12 +8,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Supplies returns the release of head if the fleet would only store its archive for later, without starting a run (see
-// decide.View.StoresOnly). It returns nil for an ordinary upload. Each member still applies AdmitOlder before it
-// installs the release. The error is an *api.Refusal.
+// Supplies recognizes an upload that starts no upgrade, and only provides an archive that fleet members need to catch
+// up or roll back. Such a release is too old to pass downgrade protection as an upgrade. Supplies returns the release
+// that head, the archive's signed metadata, describes, or nil for an ordinary upload. Each member still applies its own
+// limits (AdmitOlder) before installing it. The error is an *api.Refusal.
 func (t Trust) Supplies(v *decide.View, head archive.Head) (*archive.Release, error) {
 	p := t.Policy()
 	floor := p.Floor
+	// Require a signature, but ignore the minimum release counter (Floor). Expiry is checked below.
 	p.Floor, p.AllowUnsigned, p.AnyTime = 0, false, true
 	rel, err := p.CheckHead(head)
 	if err != nil || !v.StoresOnly(rel.Manifest.Version, rel.Manifest.Counter, floor) {
@@ -26,8 +28,9 @@ func (t Trust) Supplies(v *decide.View, head archive.Head) (*archive.Release, er
 	return &rel, nil
 }
 
-// VerifySupply is like Verify, for an archive that the fleet only stores for later, and that may therefore be older
-// than the installed release. For any other upload it returns nil, nil.
+// VerifySupply verifies and unpacks an upload that starts no upgrade, and only provides an older archive that fleet
+// members need to catch up or roll back. Nothing is installed yet, so downgrade protection (the floor) is skipped. For
+// any other upload it returns nil, nil.
 func (u *Upload) VerifySupply(ctx context.Context, v *decide.View) (*archive.Release, error) {
 	if !v.Fleet {
 		return nil, nil

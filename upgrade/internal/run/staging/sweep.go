@@ -22,7 +22,8 @@ func (s *Stager) Sweep(ctx context.Context) error {
 	return s.sweep(ctx)
 }
 
-// AwaitSweep is like Sweep, but waits up to storeLockTimeout for another sweep or an upload to finish.
+// AwaitSweep deletes unneeded files from the archive store, after waiting for any upload or other cleanup to finish. If
+// that takes more than storeLockTimeout, it deletes nothing and returns nil.
 func (s *Stager) AwaitSweep(ctx context.Context) error {
 	select {
 	case s.exclusive <- struct{}{}:
@@ -35,14 +36,15 @@ func (s *Stager) AwaitSweep(ctx context.Context) error {
 	}
 }
 
-// sweepKey returns a string that changes whenever the store needs another sweep. It covers the run, its archive,
-// whether the run has ended, and whether the journal is idle. Prune deletes nothing until the last two are true, and a
-// turn or a trial can outlast its run.
+// sweepKey returns a string that changes whenever the archive store should be checked again for files to delete. It
+// covers the run, its archive, whether the run has ended, and whether the journal is idle. Prune deletes nothing until
+// the last two are true, and a turn or a trial can outlast its run.
 func (s *Stager) sweepKey(r tracking.Run) string {
 	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
 }
 
-// setSweptFor records the sweepKey at which the store was last cleaned up. The key "" makes another sweep due.
+// setSweptFor records the state (see sweepKey) in which unneeded archives were last deleted, so that the cleanup is
+// repeated only after a change. The key "" forces another cleanup.
 func (s *Stager) setSweptFor(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +77,8 @@ func (s *Stager) sweep(ctx context.Context) error {
 	return nil
 }
 
-// referenced returns the set of blobs that r needs, or nil if that cannot be determined now.
+// referenced returns the stored files that a cleanup must keep for the run r: its archive, and the files unpacked from
+// it. It returns nil if they cannot be determined now, and the caller then deletes nothing.
 func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Digest]bool, error) {
 	keep := map[archive.Digest]bool{}
 	if r.Archive.Digest == "" {

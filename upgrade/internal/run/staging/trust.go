@@ -45,9 +45,11 @@ const maxRunAge = 24 * time.Hour
 func (t Trust) Admit(r *tracking.Run, rel archive.Verified) error {
 	p := t.Policy()
 	age := time.Since(r.Started)
+	// Once turns have begun, check expiry as of the start of the run, so that it does not stop halfway.
 	if touched := r.Status == tracking.Working && r.LastMember != ""; touched && age > 0 && age < maxRunAge {
 		p.Now = r.Started
 	}
+	// A fleet's rollback has its own downgrade limits, in place of the minimum release counter (Floor).
 	if t.liftsFloor(r) {
 		if err := t.AdmitOlder(rel.Release()); err != nil {
 			return RefuseArchive(err)

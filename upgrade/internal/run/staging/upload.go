@@ -52,7 +52,7 @@ func (s *Stager) BeginUpload(body io.Reader, opt api.StageOptions) (*Upload, err
 func (u *Upload) End() { u.end() }
 
 // Hash consumes the body without storing it, and returns its digest. It returns "" if the body cannot be read or has
-// more than limit bytes.
+// more than limit bytes. The caller uses it to recognize a repeated upload of the staged archive.
 func (u *Upload) Hash(limit int64) archive.Digest {
 	h := binfile.NewHash()
 	if _, err := io.Copy(h, sched.Yielding(&limitedReader{r: u.body, left: limit, announced: u.opt.Size})); err != nil {
@@ -104,7 +104,8 @@ func (u *Upload) Verify(ctx context.Context, others func(ctx context.Context, ne
 	return rel, nil
 }
 
-// Keep makes rel the release that this member holds. Call it right before the run is written.
+// Keep remembers rel as this member's verified release, so that the run need not verify it again. Call it right before
+// the run is written.
 func (u *Upload) Keep(rel archive.Verified) { u.stager.setVerified(rel) }
 
 // Sweep deletes the blobs that the record does not reference: the upload if it was refused, or otherwise the archive
@@ -148,6 +149,7 @@ type limitedReader struct {
 	read      int64
 }
 
+// Read reads from the input, and fails if that exceeds the size limit or ends before its announced size.
 func (l *limitedReader) Read(p []byte) (int, error) {
 	if l.left < 0 {
 		return 0, errTooLong

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// withMargin returns the part of timeout that an extended trial may use. The last fifth is reserved for accepting the
-// binary.
+// withMargin returns how much of timeout a new binary's trial may spend on collecting evidence. The last fifth is
+// reserved for accepting the binary before the timeout expires.
 func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/5 }
 
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
@@ -33,14 +33,16 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
 		next.Wait = min(next.Wait, withMargin(handOver))
 	}
+	// KeepsTiming means that the application has chosen the length of the trial by setting MinHealthy.
 	if next.Automatic || !limits.KeepsTiming {
 		next.Limit = next.Wait
 	}
 	return t.Canary.Baseline(next)
 }
 
-// updateBaseline writes the baseline again if requests have begun to fail during the drain, so that the new binary is
-// not blamed for that. Clients are waiting, so nothing is written otherwise.
+// updateBaseline saves the old binary's traffic statistics, with which the new binary is compared, again if requests
+// have begun to fail during the drain, so that the new binary is not blamed for that. Clients are waiting, so nothing
+// is written otherwise.
 func (t *Turn) updateBaseline(v *decide.View) {
 	if t.journal().Analysis.ID == "" || !t.Canary.Failing() {
 		return

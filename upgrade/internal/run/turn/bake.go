@@ -17,8 +17,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// newBake returns the journal entry for monitoring the running binary after the run of v accepts it. If the run has no
-// bake time, the entry is a watch, which counts crashes until the run ends. It is zero if neither applies.
+// newBake returns the journal entry for monitoring the running binary after the run of v accepts it. During that
+// period, the bake time, failures still trigger a rollback. If the run has no bake time, the entry is a watch, which
+// counts crashes until the run ends. It is zero if neither applies.
 func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 	r := v.Run
 	if r.Kind == tracking.KindRollback || r.Rules.BakeTime <= 0 && !t.watches(v) {
@@ -29,7 +30,8 @@ func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 	return t.completeBake(ctx, b, health.Waives(r))
 }
 
-// watches reports whether upgraded members keep counting their crashes until the run of v ends.
+// watches reports whether upgraded members keep counting their crashes until the run of v ends. They do in a cluster or
+// fleet that uses canary analysis, so that a binary that crashes after its turn is still rolled back.
 func (t *Trial) watches(v *decide.View) bool {
 	return decide.AnalyzesCanaries(&v.Run) && !v.Standalone()
 }
@@ -44,6 +46,7 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	case !j.Idle() || !s.IsServer() || s.Ending():
 		return
 	case s.Baking() && b.IsWatch() && !decide.Continues(v.Run, b.Run):
+		// The run is over, so next stays zero, which ends the watch.
 	case !s.Baking() && t.watches(&v) && v.Finished(t.Self) && target != nil && string(target.New) == v.Local.Digest:
 		next = t.completeBake(ctx, journal.Bake{Run: v.Run.Chain(), Program: target.New}, true)
 		if b.Program == next.Program {
@@ -61,8 +64,9 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	t.WatchBake(ctx)
 }
 
-// sharedBake returns the journal entry that gives a fleet member the rest of the fleet's bake time, when its binary is
-// accepted after the run. It is zero if no time is left.
+// sharedBake returns the journal entry for monitoring a binary that a fleet member accepts after the run. The member
+// gets the rest of the fleet's bake time, the period in which failures still trigger a rollback. The entry is zero if
+// no time is left.
 func (t *Trial) sharedBake(ctx context.Context, v *decide.View) journal.Bake {
 	b := journal.Bake{Program: archive.Digest(v.Local.Digest)}
 	b.Run, b.Time, b.Left = v.SharedBake()

@@ -26,8 +26,8 @@ type postponement struct {
 	warned bool
 }
 
-// ObserveBusy copies the last result of the Busy hook to v.Local.Busy, and resets it for a new run. Only the loop calls
-// it.
+// ObserveBusy copies the last result of the Busy hook, with which the application delays its restart, to v.Local.Busy,
+// and resets it for a new run. Only the loop calls it.
 func (t *Turn) ObserveBusy(v *decide.View) {
 	if run := v.Postponable(); run != t.postponed.run {
 		t.postponed = postponement{run: run}

@@ -40,7 +40,8 @@ type Checker struct {
 // NewChecker returns a Checker that has no result yet.
 func NewChecker(p Parts, c CheckConfig) *Checker { return &Checker{Parts: p, c: c} }
 
-// SetResult stores result for this member's report, replacing any earlier result.
+// SetResult stores the result of this machine's checks for a run, replacing any earlier one. The member's next report
+// publishes it to the coordinator.
 func (c *Checker) SetResult(result tracking.Checked) { c.last.Store(&result) }
 
 // result returns the result of the checks for run, or nil if this process has not run them.
@@ -64,7 +65,8 @@ func (c *Checker) machine(skip []string) precheck.Machine {
 	return m
 }
 
-// runChecks runs the checks of m, while holding the reservation of the files next to the binary.
+// runChecks runs the pre-upgrade checks of m. They may write to the path at which new binaries are prepared, so it
+// first waits for exclusive use of that path.
 func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check {
 	defer c.Binaries.Reserve()()
 	return m.Run(ctx)
@@ -101,8 +103,8 @@ func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []st
 	return precheck.Refuse(c.runChecks(ctx, c.machineFor(ctx, rel, precheck.SkippedInStaging(skip))))
 }
 
-// ForRun runs all checks for the run with that ID, and probes the binary of rel. Failures appear only in the returned
-// checks, not in the tracking.Checked.
+// ForRun runs all checks for the run with that ID, and briefly starts the binary of rel. It returns a summary for this
+// member's report, and the individual checks. Failures appear only in the returned checks, not in the tracking.Checked.
 func (c *Checker) ForRun(ctx context.Context, v *decide.View, run string, rel archive.Verified,
 	skip []string) (tracking.Checked, []api.Check) {
 	m := c.machineFor(ctx, rel, waiveIfOutdated(v, skip))
@@ -156,6 +158,7 @@ func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Ans
 		probed.Store(&answer)
 		return err
 	}
+	// Also check that the new binary could itself be upgraded later.
 	if rel := m.Release; !m.Rollback && rel != nil {
 		m.DeadEnd = func(ctx context.Context) string {
 			return c.NextUpgrade.Probed(ctx, *rel, cmp.Or(probed.Load(), &guard.Answer{}).Settings)

@@ -65,8 +65,9 @@ func (c *Checker) emptyReport(v *decide.View) api.CheckReport {
 	}
 }
 
-// ForSupply answers a check request for an old archive that the fleet would only store for later, without starting a
-// run. For any other request, report.Ready is false.
+// ForSupply answers a check request for an old archive whose upload would start no upgrade, and only make it available
+// to fleet members that catch up or roll back. The report then has just a warning that explains this. For any other
+// request, report.Ready is false, and the normal checks apply.
 func (c *Checker) ForSupply(v *decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
 	if report = c.emptyReport(v); opt.Head != nil {
 		report.Archive, err = c.Trust.Supplies(v, *opt.Head)

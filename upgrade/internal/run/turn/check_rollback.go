@@ -46,8 +46,9 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 	return report
 }
 
-// checkRollback selects the target version of r as the previous binary, and checks that this machine can roll back to
-// it. A refusal is also copied into the result. The result is zero if a fleet member has to fetch the archive first.
+// checkRollback makes the kept binary with the target version of r the one that a rollback restores, and checks that
+// this machine can roll back to it. A refusal is also copied into the result. The result is zero if a fleet member has
+// to fetch the archive first.
 func (c *Checker) checkRollback(ctx context.Context, v *decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
 	running, to := archive.Digest(v.Local.Digest), r.Archive.Version
 	if v.Local.Version != to && c.journal().Idle() {

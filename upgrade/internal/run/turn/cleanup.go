@@ -57,7 +57,8 @@ func (t *Turn) Finalize(ctx context.Context, v *decide.View) error {
 	return nil
 }
 
-// finalize deletes the previous binaries, records the commit key in the journal, and calls the Committed hook.
+// finalize makes an upgrade permanent on this machine: it deletes the previous binaries, and calls the application's
+// Committed hook. key identifies the operator's commit, and is saved in the journal.
 func (t *Turn) finalize(ctx context.Context, key string) error {
 	if err := t.Binaries.DeleteAll(ctx); err != nil {
 		return fmt.Errorf("upgrade: remove the rollback target: %w", err)

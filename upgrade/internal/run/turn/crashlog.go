@@ -9,7 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// trace returns the marker file that locates the new binary's output, for the run in the journal.
+// trace returns the marker file that locates the new binary's output, for the run in the journal. If that binary fails,
+// the restored one uses the marker to report its last lines.
 func (p *Parts) trace() crashlog.Trace {
 	return crashlog.Trace{Program: p.Started.Program, Run: p.journal().Run}
 }

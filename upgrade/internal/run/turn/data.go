@@ -38,7 +38,8 @@ func NewData(files *datafiles.Set, started *guard.Started) *Data {
 	return &Data{files: files, started: started}
 }
 
-// replicated reports whether the data of the local member are a replica.
+// replicated reports whether the cluster replicates this member's application data. A rollback never restores a local
+// copy of such data.
 func replicated(v *decide.View) bool {
 	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return string(m.ID) == v.Self && m.Replicated })
 }
@@ -53,7 +54,8 @@ func (d *Data) Status() *api.StatusData {
 	return &s
 }
 
-// Copies reports whether the data are copied for a trial.
+// Copies reports whether the application's data are backed up before a new binary opens them, so that a rollback can
+// restore them.
 func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
 
 // previousHasOlderLibrary reports whether there is a previous binary whose library version is too old to check or
@@ -71,8 +73,9 @@ func (d *Data) previousHasOlderLibrary() bool {
 	return d.olderLibrary
 }
 
-// prepareCopies prepares the data copies for the start of the binary at the path next, during this member's turn. It
-// returns notes for the run's transcript.
+// prepareCopies makes way for a fresh backup of the application's data, and records where the data are, before the
+// binary at the path next is installed. For a rollback, it returns notes for the run's event log on what will happen to
+// the data.
 func (d *Data) prepareCopies(v *decide.View, next string) (notes []string, err error) {
 	if d == nil {
 		return nil, nil
@@ -134,7 +137,8 @@ func (d *Data) addOutcome(v *decide.View, r *tracking.Run) {
 	}
 }
 
-// prune deletes the copies for binaries that are no longer kept, once the run r has finished.
+// prune deletes the backups of the application's data whose binaries are no longer kept for a rollback, once the run r
+// has finished.
 func (d *Data) prune(r *tracking.Run) error {
 	if d == nil || r.Status != tracking.Finished {
 		return nil
@@ -173,7 +177,9 @@ func (d *Data) Describe(p *api.PlanReport, answers map[string]api.PeerReport) []
 	return text
 }
 
-// mayRestore returns a refusal unless this member can restore the copy for the version to.
+// mayRestore returns a refusal unless a rollback to the version to can restore this member's pre-upgrade copy of the
+// data. overlaps means that this process keeps the data open while the next one starts. That process must then restore
+// them, which older library versions cannot do.
 func (d *Data) mayRestore(v *decide.View, to string, overlaps bool) *api.Refusal {
 	s := d.Status()
 	if replicated(v) {
@@ -195,7 +201,8 @@ func hasOlderLibrary(ctx context.Context, rel archive.Verified, name string) boo
 	return lacksMark(ctx, rel, name, datafiles.Mark)
 }
 
-// lacksMark reports whether the file name of rel is known not to have mark in it.
+// lacksMark reports whether the binary name in rel is known not to contain mark, a string that the library embeds to
+// indicate a feature. It returns false if the file cannot be read.
 func lacksMark(ctx context.Context, rel archive.Verified, name, mark string) bool {
 	f, _, err := rel.Open(ctx, name)
 	if err != nil {

@@ -42,8 +42,9 @@ func (q *restartRequest) expired(lease time.Duration) bool {
 	return max(monotonic, wall) >= lease || wall < 0
 }
 
-// observeRequest copies the state of the restart request into l. For an application without a Drain hook, it also
-// starts the grace time once the binary is prepared. own is this member's turn, or nil. The caller holds t.mu.
+// observeRequest copies the state of this member's request for permission to restart into l, from which the control
+// loop decides its next step. For an application without a Drain hook, it also starts the grace time, a fixed wait in
+// place of draining, once the binary is prepared. own is this member's turn, or nil. The caller holds t.mu.
 func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
 	q, app := &t.request, &t.c.App
 	if own == nil {
@@ -62,7 +63,7 @@ func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
 	}
 }
 
-// currentRequest returns a copy of the request.
+// currentRequest returns a copy of the state of this member's request for permission to restart.
 func (t *Turn) currentRequest() restartRequest {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -126,6 +127,7 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	var overdue string
 	switch app := &t.c.App; {
 	case app.Drain == nil || app.Restart.Overlaps:
+		// In a hand-over (Overlaps), this process keeps serving, and the restart method drains it later.
 	case cutoff.InRollback(ctx):
 		if undo, overdue = app.forceDrain(ctx, t.Log); ctx.Err() != nil {
 			undo()
@@ -157,7 +159,8 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	})
 }
 
-// DrainInTime calls Drain, which must be set, with the limit DrainTimeout.
+// DrainInTime calls the application's Drain hook, which must be set, and gives open requests DrainTimeout to finish.
+// undo lets clients in again.
 func (a *App) DrainInTime(ctx context.Context) (undo func(), err error) {
 	late := fmt.Errorf("requests did not finish within %v", a.DrainTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, a.DrainTimeout, late)

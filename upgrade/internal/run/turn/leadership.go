@@ -23,7 +23,8 @@ type transferState struct {
 	retryAt     time.Time // the earliest time of the next attempt
 }
 
-// observe copies the state of the leadership transfer into l.
+// observe copies the outcome of past leadership transfers into l, from which the control loop decides whether and when
+// to try again.
 func (h *transferState) observe(l *decide.Local) {
 	l.TransferUnsupported, l.TransferAttempts, l.TransferError, l.TransferRetryIn = h.unsupported, h.tries, h.failure, max(0, time.Until(h.retryAt))
 }

@@ -7,7 +7,8 @@ import (
 )
 
 // checkNextUpgrade checks that the binary on trial could itself be upgraded later, and starts an automatic rollback if
-// not. It returns the failure while that rollback is in progress, and otherwise "".
+// not. It returns the failure while that rollback is in progress, and otherwise "". healthy reports whether the binary
+// has passed its other health checks.
 func (t *Trial) checkNextUpgrade(ctx context.Context, healthy bool) string {
 	failure, warnings := t.NextUpgrade.Verify(ctx, healthy)
 	switch {

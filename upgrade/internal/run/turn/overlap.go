@@ -42,6 +42,7 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 	t.trace().End()
 	t.Log.Error("the new process failed", "error", cause)
 	giveUp := func(err error) error {
+		// The control loop finds the error in the journal, and fails the turn.
 		t.noteInJournal(markAborted(errors.Join(cause, err)))
 		return nil
 	}

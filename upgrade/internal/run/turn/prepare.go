@@ -38,6 +38,7 @@ func (t *Turn) Hold(ctx context.Context, v *decide.View) error {
 		}
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: why.Reason, Text: why.Text})
 	default:
+		// This member already runs the release, so it passes without the archive.
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Digest, Waves: true})
 	}
 	return nil
@@ -57,6 +58,7 @@ func (t *Turn) Check(ctx context.Context, v *decide.View) error {
 		if no != nil {
 			checker.keepProbeOutput(v.Run.ID, no.Checks)
 		}
+		// Without a result, the archive of the rollback target must be fetched before the checks can finish.
 		if result.Run == "" {
 			t.mu.Lock()
 			defer t.mu.Unlock()
@@ -155,7 +157,9 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	})
 }
 
-// prepareFiles prepares the binary and the copies of the data, and returns notes for the transcript.
+// prepareFiles places the binary to install next to the running one: the previous binary for a rollback to it, and
+// otherwise that of rel. It also prepares the capture of that binary's output and the backup of the data. rules are the
+// limits of the coming trial, or nil. It returns notes for the run's event log.
 func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, rel archive.Verified, rules *journal.Guard) ([]string, error) {
 	var p swap.Prepared
 	var err error

@@ -48,6 +48,8 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		if v.Local.Irreversible {
 			r.NoWayBack = v.Boot
 		}
+		// Do not report passed checks during a trial: the coordinator could grant a turn while this member may still
+		// roll back.
 		if c := r.Checked; c != nil && c.Text == "" && v.Local.OnTrial && v.Withholds(c.Run) {
 			r.Checked = nil
 		}

@@ -128,6 +128,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 		return nil
 	}
 	installed := err == nil
+	// With a custom Replacer, the next process cannot tell from the files whether the binary was installed.
 	if installed && next.Inode == 0 {
 		if err := t.editJournal((*journal.Journal).NoteInstalled); err != nil {
 			t.Log.Warn("cannot record in the journal that the new binary is installed", "error", err)
@@ -239,7 +240,8 @@ func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool, 
 	}, cause
 }
 
-// startNext starts the binary that was just installed.
+// startNext starts the binary that was just installed. It first prepares the capture of that binary's output, and
+// passes on the connection to the watchdog. In a hand-over, it also lets the new process know that this one stands by.
 func (t *Turn) startNext(ctx context.Context) error {
 	if t.c.App.Restart.Overlaps {
 		defer t.announceWait()()
@@ -276,7 +278,8 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 }
 
 // checkPermission returns a step that relinquishes the permission to restart, if it has expired or this member has
-// since become the leader. Otherwise it returns the zero step.
+// since become the leader. A leader must transfer leadership before it restarts. Otherwise checkPermission returns the
+// zero step.
 func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step, error) {
 	var err error
 	v.Members, err = t.Record.Members(ctx, &v.Run)

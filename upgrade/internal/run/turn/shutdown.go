@@ -29,7 +29,7 @@ type Shutdown struct {
 	fatal   chan error    // from the guard, if the previous binary cannot be started
 }
 
-// NewShutdown returns the Shutdown of app, and of the loop whose life cycle is life.
+// NewShutdown returns a Shutdown that stops app and the control loop for an automatic rollback. life tracks that loop.
 func NewShutdown(app App, life *lifecycle.State, log Logger) *Shutdown {
 	return &Shutdown{
 		app: app, life: life, log: log,
@@ -52,7 +52,8 @@ func (s *Shutdown) Register(started *guard.Started, back guard.RestoreFunc) {
 	})
 }
 
-// Requested returns a channel that is closed when the loop must finish its step and call Park.
+// Requested returns a channel that is closed when an automatic rollback needs the control loop to stop. The loop must
+// then finish its step and call Park.
 func (s *Shutdown) Requested() <-chan struct{} { return s.request }
 
 // requested reports whether an automatic rollback has asked the control loop to stop.
@@ -81,7 +82,8 @@ func (s *Shutdown) Park(ctx context.Context) error {
 	}
 }
 
-// awaitParked reports whether the loop has parked or returned in time.
+// awaitParked waits for the control loop to stop, so that it cannot interfere with an automatic rollback. It returns
+// false if the loop is still running after parkTimeout.
 func (s *Shutdown) awaitParked() bool {
 	select {
 	case <-s.parked:

@@ -75,7 +75,8 @@ func (t *Turn) ConfirmTimeout() time.Duration {
 // Restarting reports whether this process is being replaced by another, rather than shutting down permanently.
 func (t *Turn) Restarting() bool { return t.restarting.Load() || t.c.Shutdown.requested() }
 
-// permitted calls Solo.Permitted, whose error cancels the restart. In an ordinary run it returns nil.
+// permitted returns an error if a fleet member that is catching up on its own may no longer restart, for example
+// because the target version has changed. In an ordinary run it returns nil.
 func (t *Turn) permitted(ctx context.Context) error {
 	if t.c.permitted == nil {
 		return nil

@@ -48,8 +48,9 @@ type Trial struct {
 // NewTrial returns the Trial of the process p.Started.
 func NewTrial(p Parts, c TrialConfig) *Trial { return &Trial{Parts: p, c: c} }
 
-// RecordRead notifies the guard that the loop has read the record. If this binary is not on trial, RecordRead releases
-// any process that waits for it.
+// RecordRead is called when the control loop has read the shared record. For a newly installed binary, it reports that
+// contact with the cluster to package guard, which decides on automatic rollbacks. Any other binary has nothing to
+// prove, so RecordRead releases any old process that stands by for it.
 func (t *Trial) RecordRead() {
 	trial := t.Started.Trial
 	if t.Started.UpgradedFrom == "" { // not on trial
@@ -155,6 +156,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		t.healthyAt = time.Time{}
 	} else {
 		t.healthyAt = cmp.Or(t.healthyAt, time.Now())
+		// The binary is "soaking" while it is healthy, but must stay so for longer before it is accepted.
 		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
 		e.AnalyzedUntil = t.extendForAnalysis(ctx, &v, own, soaked).UTC().Truncate(time.Second)
 		e.Soaking = !soaked && (v.Fleet || !v.Standalone()) || !e.AnalyzedUntil.IsZero()
@@ -195,7 +197,8 @@ func (t *Trial) checkHealth(ctx context.Context, member, mustBeReady bool) (reas
 const deadlineSlack = time.Minute
 
 // reportedDeadline returns the time of the automatic rollback for this member's report. It keeps the value of last, the
-// current report, while the difference is below deadlineSlack.
+// current report, while the difference is below deadlineSlack. This avoids a write to the record each time the deadline
+// shifts slightly.
 func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 	at := t.deadline()
 	if last != nil && last.Boot == t.Started.BootID && at.Sub(last.PutBackAt).Abs() < deadlineSlack {
@@ -246,8 +249,8 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide
 }
 
 // finish signals that the running binary stays installed: it disarms the trial's automatic rollback, and releases an
-// old process that stands by. It also stops the watchdog, unless baking is set, in which case the watchdog belongs to
-// the bake time.
+// old process that stands by. It also stops the watchdog, unless baking is set, in which case the watchdog keeps
+// monitoring the accepted binary for its bake time.
 func (t *Trial) finish(baking bool) {
 	t.Started.Trial.Settle()
 	t.Started.Trial.End()

@@ -20,7 +20,8 @@ type Limits struct {
 }
 
 // confirmTimeout returns how long the next binary has to become healthy. took is the time that the running binary
-// needed, or 0 if unknown.
+// needed, or 0 if unknown. If l.Adaptive is set, the limit scales with took, so that a server that normally starts
+// quickly is rolled back sooner.
 func (l Limits) confirmTimeout(took time.Duration) time.Duration {
 	if !l.Adaptive || took == 0 {
 		return l.ConfirmTimeout
@@ -28,8 +29,9 @@ func (l Limits) confirmTimeout(took time.Duration) time.Duration {
 	return min(max(10*took, 2*time.Minute+l.MinHealthy), l.ConfirmTimeout)
 }
 
-// nextRules returns the rules of the next trial, for the journal; nil if there is to be no automatic
-// rollback.
+// nextRules returns, for the journal, the limits that the next binary must meet to avoid an automatic rollback, and the
+// process settings that it is expected to start with. It returns nil if automatic rollback is off. rollback means that
+// the next binary is the kept previous one.
 func (t *Trial) nextRules(rollback bool) *journal.Guard {
 	s, l, took := t.Started, t.c.Limits, t.Health.StartTook()
 	if l.StartLimit < 0 {
@@ -51,7 +53,8 @@ func (t *Trial) nextRules(rollback bool) *journal.Guard {
 	return rules
 }
 
-// otherVoters returns the addresses of the other voters, as far as they are known.
+// otherVoters returns the addresses of the cluster's other voting members, or nil if they are unknown. They are saved
+// in the journal, so that the next process can tell an outage of the cluster from its own failure.
 func (t *Trial) otherVoters() []string {
 	if !t.Peers.HasClient() { // there are none
 		return nil

@@ -24,8 +24,9 @@ func (t *Trial) observeWithoutTurn(ctx context.Context, v decide.View) (*decide.
 	return &state, err
 }
 
-// evaluate checks the health of a binary that is on trial without a turn, and returns the state of that trial. If
-// member is set, the binary must also have caught up with the cluster. v holds the last known run.
+// evaluate checks the health of a binary whose trial no coordinator will decide, for example because the run has ended,
+// and returns the state of that trial. If member is set, the binary must also have caught up with the cluster. v holds
+// the last known run.
 func (t *Trial) evaluate(ctx context.Context, v *decide.View, member bool) (decide.Trial, error) {
 	j, r := t.journal(), v.Run
 	if j.Phase == journal.PhaseReplacing { // no turn has recorded that the new binary runs
@@ -65,8 +66,9 @@ func (t *Trial) evaluateRemoved(ctx context.Context, last *tracking.Run) {
 	}
 }
 
-// End ends a trial that has no turn, and with it the trial's automatic rollback. The machine's downgrade protection is
-// raised only if accepted is set. v is zero if the record is unknown.
+// End ends a new binary's trial that no coordinator will decide, for example because the run has ended. The binary
+// stays installed, and the trial's automatic rollback is disarmed. The machine's downgrade protection is raised only if
+// accepted is set. v is zero if the record is unknown.
 func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 	var bake journal.Bake
 	if accepted {
@@ -102,7 +104,8 @@ func (p *Parts) trialBlocks(r *tracking.Run) bool {
 	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
 }
 
-// endForRollback ends the current trial without accepting the binary, if that trial blocks the rollback in v.Run.
+// endForRollback ends the current trial without accepting the binary, if that trial blocks the rollback in v.Run. It
+// does if the rollback goes further back than the previous binary, which the trial would still need.
 func (t *Trial) endForRollback(ctx context.Context, v *decide.View) error {
 	if !t.trialBlocks(&v.Run) {
 		return nil

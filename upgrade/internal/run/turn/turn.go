@@ -55,7 +55,8 @@ type Turn struct {
 // New returns a Turn that has done nothing yet.
 func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c} }
 
-// Observe sets the fields of v.Local that are about this machine and its turn. v.Local.Digest must
+// Observe adds this machine's state to v.Local, from which the control loop decides its next step: the running and
+// previous versions, failures in the journal, pending cleanup, and the progress toward a restart. v.Local.Digest must
 // be set.
 func (t *Turn) Observe(v *decide.View) {
 	l, r, j := &v.Local, v.Run, t.journal()
@@ -85,7 +86,8 @@ func (t *Turn) Observe(v *decide.View) {
 	t.transfer.observe(l)
 }
 
-// Apply writes the step s, which was chosen from v, to the record.
+// Apply writes the next state of the run, which the step s derives from v, to the shared record. If this member has
+// just rolled back, Apply adds what happened to its data.
 func (t *Turn) Apply(ctx context.Context, v *decide.View, s decide.Step) error {
 	t.Data.addOutcome(v, &s.Run)
 	return t.Record.Apply(ctx, v, s)

@@ -4,6 +4,7 @@ package turn
 
 import "context"
 
+// startWatchdog does nothing, because this platform has no watchdog process.
 func (t *Turn) startWatchdog(context.Context) (stop func(), err error) { return func() {}, nil }
 
 // WatchBake does nothing, because this platform has no watchdog.

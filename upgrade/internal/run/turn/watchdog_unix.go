@@ -33,8 +33,9 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	return s.Watchdog.Over, nil
 }
 
-// WatchBake keeps a watchdog process running during the bake time, if one is needed. Only the loop calls it, so it
-// cannot race with the watchdog of a turn. The watchdog exits on its own.
+// WatchBake keeps a watchdog process running during the bake time, the period after an upgrade in which crashes still
+// trigger a rollback. It starts one only if needed. Only the loop calls it, so it cannot race with the watchdog of a
+// turn. The watchdog exits on its own.
 func (t *Trial) WatchBake(ctx context.Context) {
 	s := t.Started
 	if !s.Baking() || !t.journal().Idle() || s.Ending() {
@@ -68,7 +69,7 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	}
 }
 
-// bakeTimeout returns how long the server may be frozen in its bake time before the watchdog restarts it.
+// bakeTimeout returns how long a recently upgraded server may send no heartbeats before the watchdog restarts it.
 func (t *Trial) bakeTimeout() time.Duration {
 	return cmp.Or(t.journal().ConfirmTimeout(), t.c.Limits.ConfirmTimeout)
 }
