@@ -125,7 +125,7 @@ func (c *Config) keys(sources []string) (keys []archive.PublicKey, removed, err 
 	return keys, removed, err
 }
 
-// meetsThreshold reports whether keys can meet the signature threshold.
+// meetsThreshold reports whether there are enough distinct keys for the number of signatures that a release needs.
 func (c *Config) meetsThreshold(keys []archive.PublicKey) bool {
 	distinct := map[archive.PublicKey]bool{}
 	for _, key := range keys {
@@ -168,8 +168,8 @@ func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, er
 	return u, nil
 }
 
-// handOver sets u.Restart to a hand-over. The old process calls u.Stop last, unless c.HandOver has its own Stop or
-// Release hook.
+// handOver sets u.Restart to a hand-over, which passes the sockets to a new process while the old one finishes its
+// work. The old process calls u.Stop last, unless c.HandOver has its own Stop or Release hook.
 func (c *Config) handOver(u *upgrade.Config) {
 	h := *c.HandOver
 	if stop := u.Stop; stop != nil && h.Stop == nil && h.Release == nil {

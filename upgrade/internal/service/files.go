@@ -87,10 +87,12 @@ func unavailable(err error) bool {
 // noStore stands in for an archive store or a record that could not be opened. It is empty, and refuses writes.
 type noStore struct{ why error }
 
+// Open reports every archive as missing, because the real store could not be opened.
 func (noStore) Open(context.Context, archive.Digest) (io.ReadSeekCloser, int64, error) {
 	return nil, 0, fs.ErrNotExist
 }
 
+// Put fails with the reason why the real archive store could not be opened.
 func (s noStore) Put(context.Context, archive.Digest, io.Reader) (archive.Digest, error) {
 	return "", s.why
 }
@@ -101,12 +103,16 @@ func (noStore) List(context.Context) iter.Seq2[archive.Info, error] {
 	return func(func(archive.Info, error) bool) {}
 }
 
+// Load finds nothing, because the real record store could not be opened.
 func (noStore) Load(context.Context, string) ([]byte, tracking.Revision, error) { return nil, "", nil }
 
+// Swap fails with the reason why the real record store could not be opened.
 func (s noStore) Swap(context.Context, string, tracking.Revision, []byte) (tracking.Revision, error) {
 	return "", s.why
 }
 
+// Wait waits for changes to the empty stand-in store, which never come. The first call returns a fixed revision, and
+// later ones block until ctx is done.
 func (noStore) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
 	if since == "" {
 		return nil, "0", nil

@@ -27,7 +27,8 @@ type warning struct {
 	since time.Time // when the route began to fail
 }
 
-// begin makes the health route fail until end is called. until is the time at which it will have failed for delay.
+// begin makes the health route fail until end is called, so that the load balancer stops sending clients. until is the
+// time at which it will have failed for delay.
 func (w *warning) begin(delay time.Duration) (until time.Time, end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -42,6 +43,7 @@ func (w *warning) begin(delay time.Duration) (until time.Time, end func()) {
 	})
 }
 
+// active reports whether the health route must fail because a drain or shutdown is imminent or in progress.
 func (w *warning) active() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -109,14 +111,15 @@ func healthResponse(unhealthy error) (status int, word string) {
 }
 
 // InHealthDelay reports whether a server that is shutting down must keep serving until its load balancer has reacted.
+// It calls begin only to learn when the health route will have failed for long enough.
 func (s *Service) InHealthDelay(c *Config) bool {
 	until, end := s.warning.begin(c.healthDelay())
 	defer end()
 	return s.hasHealthRoute.Load() && time.Now().Before(until)
 }
 
-// warnAtShutdown makes the health route fail as soon as asked is done. await then sleeps for the rest of HealthDelay,
-// which a drain may already have used up.
+// warnAtShutdown makes the health route fail as soon as a shutdown is requested (asked is done), so that the load
+// balancer can react. await then sleeps for the rest of HealthDelay, which a drain may already have used up.
 func (r *running) warnAtShutdown(asked context.Context) (await func()) {
 	until := sync.OnceValue(func() time.Time {
 		until, _ := r.warning.begin(r.c.healthDelay())

@@ -128,7 +128,8 @@ func (l debugLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Starting makes later calls of ServePeers fail. Run calls it too.
+// Starting records that the server has begun to start, after which it is too late to open a port for other members with
+// ServePeers. Run calls it too.
 func (s *Service) Starting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -50,6 +50,7 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 	u.Restart.Check = func(ctx context.Context, path string) error {
 		keys, removed, unreadable := c.keys(sources)
 		restarts := cutoff.RestartID(ctx) != ""
+		// A missing key file is harmless if the next start tolerates it.
 		if removed != nil && (restarts && (standalone || startedBefore(dir)) ||
 			c.meetsThreshold(keys) && (restarts || skipsRemovedKeys(ctx, binfile.Program{Path: path}))) {
 			removed = nil
@@ -73,7 +74,7 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 
 // skipsRemovedKeys reports whether the binary that will replace p can start with a missing key file, as all binaries
 // that support rolling restarts can. It returns true for a release that is not unpacked yet; the check runs again
-// before the server stops.
+// before the server stops. It detects that support by a marker string in the file.
 func skipsRemovedKeys(ctx context.Context, p binfile.Program) bool {
 	if cutoff.InRollback(ctx) {
 		return scan.File(p.PreviousPath(), decide.RestartMark)

@@ -23,7 +23,8 @@ type restarts struct {
 	serverEnded atomic.Bool           // a server of the application has returned
 }
 
-// track wraps the Drain, Stop and Restart hooks of c, so that r knows when a restart begins and when it is aborted.
+// track wraps the Drain, Stop and Restart hooks of c, so that r knows when a restart begins and when it is aborted. Run
+// must not return in between, even if the application shuts down its servers.
 func (r *restarts) track(c *upgrade.Config) {
 	drain, stop, start, overlaps := c.Drain, c.Stop, c.Restart.Restart, c.Restart.Overlaps
 	c.Drain = func(ctx context.Context) (func(), error) {
@@ -42,6 +43,7 @@ func (r *restarts) track(c *upgrade.Config) {
 		switch {
 		case err == nil, errors.Is(err, restart.ErrNotReacquired): // after that error, the engine starts a binary
 		case overlaps && r.serverEnded.Load():
+			// The hand-over failed and this process cannot serve again, so make the engine start a binary.
 			err = fmt.Errorf("%w; %w: the application has shut its server down", err, restart.ErrNotReacquired)
 		default:
 			end()

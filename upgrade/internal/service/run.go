@@ -192,7 +192,8 @@ func (r *running) serve(asked context.Context) error {
 	return errors.Join(failed...)
 }
 
-// awaitOldProcesses waits for the old processes of hand-overs, which the engine has asked to stop.
+// awaitOldProcesses waits at shutdown for earlier server processes that are still finishing their work after a
+// hand-over, and that the engine has asked to stop. It logs those that outlast the time limit.
 func (r *running) awaitOldProcesses() {
 	const stops = 20 * time.Second // ample for their stop functions
 	limit := cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound) + stops

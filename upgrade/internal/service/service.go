@@ -52,6 +52,8 @@ type bootSettings struct {
 	cutRequests, keepChildren               bool
 }
 
+// bootSettings returns the settings that only Boot reads, so that Run can warn if the application changed them too
+// late.
 func (c *Config) bootSettings() bootSettings {
 	r := c.Restart
 	return bootSettings{c.Data.Path, r.LameDuck, r.DrainBound, r.Quiet, r.CloseAfter, r.CutRequests, r.KeepChildren}
@@ -71,7 +73,8 @@ func (c *Config) Begin() {
 	}
 }
 
-// cleanEnv applies Upgrade.CleanEnv before the engine exists, because Begin and Boot may already roll back.
+// cleanEnv applies Upgrade.CleanEnv, which makes later restarts use the server's original environment. It does so
+// before the engine exists, because Begin and Boot may already roll back.
 func (c *Config) cleanEnv() {
 	if c.Upgrade.CleanEnv {
 		startup.Clean()
@@ -112,7 +115,8 @@ func (s *Service) Boot(c *Config) error {
 	return nil
 }
 
-// prepareData copies or restores the application's data, if Config.Data names any.
+// prepareData copies the application's data before a new binary's trial, or checks and if necessary restores it after a
+// rollback. It does nothing without Config.Data, and excludes the library's own files.
 func (s *Service) prepareData(c *Config) error {
 	data := c.Data
 	if data.Path == "" {
@@ -141,7 +145,8 @@ func (s *Service) Peers() http.Handler {
 	})
 }
 
-// Request reports a request or job to canary analysis, like restart.Sockets.Request. Before Boot it counts nothing.
+// Request reports a request or job to canary analysis, which compares a new binary's results with those of the previous
+// one. Call done with the result. Before Boot it counts nothing.
 func (s *Service) Request(name string) (done func(error)) { return s.meter.Load().Request(name) }
 
 // Orchestrator returns the engine; nil until the server is about to serve.

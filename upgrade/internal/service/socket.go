@@ -67,6 +67,7 @@ type pausable interface{ AcceptMeanwhile() (end func()) }
 const slowStop = time.Second
 
 // answerDuringStop wraps u.Stop so that the command socket accepts again while the hook runs for longer than slowStop.
+// The drain has paused that socket, so operators could otherwise not query a server that is slow to stop.
 func (r *running) answerDuringStop(u *upgrade.Config) {
 	stop := u.Stop
 	if stop == nil {

@@ -52,7 +52,8 @@ type Set struct {
 	differs   bool                 // whether the content of foreign differs from the running binary
 }
 
-// New returns the Set of the process c.Started.
+// New returns the Set that manages the binary files of the process c.Started. It uses the built-in Replacer if there is
+// one, and otherwise the application's, with a time limit.
 func New(c Config) *Set {
 	p := c.Started.Program
 	// An invalid name refuses upgrades, and must not prevent a rollback.
@@ -107,7 +108,8 @@ func (s *Set) setLock(lock *sysinfo.ProgramLock) {
 	s.lock = lock
 }
 
-// HeldLock returns the lock taken by Lock, or nil if none is held.
+// HeldLock returns the shared lock on the running binary, which shows whether another server runs the same file. It
+// returns nil if none is held.
 func (s *Set) HeldLock() *sysinfo.ProgramLock {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -30,7 +30,7 @@ func (s *Set) PreviousDigest(ctx context.Context) (archive.Digest, error) {
 	return s.files.Previous(ctx)
 }
 
-// Kept returns the versions of the binaries that are kept under versioned file names.
+// Kept returns the versions that are kept as possible rollback targets under versioned file names.
 func (s *Set) Kept() (versions []string) {
 	if s.started.Program.Path == "" {
 		return nil
@@ -51,8 +51,9 @@ func (s *Set) OnDisk() []string {
 	return slices.DeleteFunc(all, func(version string) bool { return version == "" })
 }
 
-// KeepBoth preserves the running binary, whose digest is running, and the previous binary under versioned file names.
-// Call it before this member's turn. A failure is only logged, since it merely costs a rollback target.
+// KeepBoth preserves the running binary, whose digest is running, and the previous binary under versioned file names,
+// because a replacement would keep only one of them for a rollback. Call it before this member's turn. A failure is
+// only logged, since it merely costs a rollback target.
 func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 	j, p := s.started.Journal.Now(), s.started.Program
 	if !j.Idle() || p.Path == "" {
@@ -106,13 +107,16 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	bounds := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
 	return s.whileIdle(func() error {
 		return swap.DropVersions(s.files, func(v binfile.Version) bool {
+			// Keep a binary if no version is known to have run on all members, if it has and this member is not on the
+			// last such version, or if a fleet needs it to admit an older archive.
 			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(bounds, v.Name)
 		})
 	})
 }
 
-// lowerBound returns the newest kept version that is no newer than target. Without it a member of a fleet would
-// refuse the archive of target. It is "" if the running or the previous binary will do.
+// lowerBound returns the newest kept version that is no newer than target, so that Prune does not delete it. A fleet
+// member accepts the archive of an older version only if it still has a binary at least as old. The result is "" if the
+// running or the previous binary serves that purpose.
 func (s *Set) lowerBound(target string) (newest string) {
 	for _, have := range s.OnDisk() {
 		if version.AtMost(have, target) && (newest == "" || version.AtMost(newest, have)) {

@@ -21,6 +21,7 @@ func (s *Set) InstalledManually(j journal.Journal, running archive.Digest, t *tr
 		case tracking.Granted, tracking.Claimed, tracking.Prepared:
 			return true // no rename was permitted in this turn
 		}
+		// While the prepared file exists, the old binary runs only because it has not been replaced yet.
 		_, err := durable.OS{}.Lstat(s.started.Program.NextPath())
 		return !errors.Is(err, fs.ErrNotExist)
 	})
@@ -51,9 +52,9 @@ func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (manual 
 	return onDisk != running && onDisk != target, err
 }
 
-// trackLink keeps s.running current when the library hard-links the running binary. Call it before making the link, and
-// call done afterwards. A link changes the ctime just as a write does, which would make NoteDisplaced read the whole
-// file.
+// trackLink keeps s.running, the remembered metadata of the running binary, current when the library hard-links the
+// running binary. Call it before making the link, and call done afterwards. A link changes the ctime just as a write
+// does, which would make NoteDisplaced read the whole file.
 func (s *Set) trackLink() (done func()) {
 	stamp := func() durable.Info {
 		info, _ := durable.OS{}.Lstat(s.started.Program.Path) // the zero Info matches no file
@@ -70,8 +71,8 @@ func (s *Set) trackLink() (done func()) {
 	}
 }
 
-// ChangedSincePrepare reports whether the file that NoteDisplaced has seen was replaced or removed.
-// If the path cannot be read, it leaves the error to Install.
+// ChangedSincePrepare reports whether the installed binary was replaced or removed since the new one was prepared, so
+// that a manual installation is not overwritten. If the path cannot be read, it leaves the error to Install.
 func (s *Set) ChangedSincePrepare() bool {
 	s.mu.Lock()
 	was := s.displaced

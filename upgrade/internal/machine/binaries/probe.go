@@ -12,8 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// PlaceProbe makes the binary in src executable at binfile.ProbePath, and returns that path. It reads src to the end,
-// which verifies the digest. On success, the caller must remove the file.
+// PlaceProbe makes the binary in src executable at binfile.ProbePath, and returns that path, so that it can be started
+// briefly before it is installed. It reads src to the end, which verifies the digest. On success, the caller must
+// remove the file.
 func (s *Set) PlaceProbe(src io.Reader) (path string, err error) {
 	s.oldProbe.Do(func() {}) // RemoveLeftovers must leave the new probe alone
 	path = binfile.ProbePath(s.started.Program)
@@ -33,9 +34,9 @@ func (s *Set) PlaceProbe(src io.Reader) (path string, err error) {
 	return path, nil
 }
 
-// linkBlob hard-links the file behind src to path and makes it executable for its owner. It reports false if that
-// fails, or if the file has extended attributes: a link keeps its security label and ACL, so it would not show whether
-// a new file in that directory can start.
+// linkBlob hard-links the file behind src to path and makes it executable for its owner, which saves copying a new
+// binary for its test start. It reports false if that fails, or if the file has extended attributes: a link keeps its
+// security label and ACL, so it would not show whether a new file in that directory can start.
 func linkBlob(src io.Reader, path string) bool {
 	stored, ok := src.(interface{ Blocks() syscall.Conn }) // implemented by readers from an archive.Dir
 	if !ok {

@@ -45,7 +45,7 @@ func (s *Set) Discard(ctx context.Context) error {
 }
 
 // Advance performs the steps of Install that are safe while the server is serving, and returns the remainder for
-// Install.
+// Install. That leaves only one rename for the time in which clients wait.
 //
 // It does nothing and returns nil for a custom Replacer, whose Commit cannot be split, or if the journal is not in the
 // binary's directory. The remainder relies on the next start to make its rename durable, by syncing the journal's
@@ -92,6 +92,7 @@ func (s *Set) ForGuard() guard.RestoreFunc {
 }
 
 // RestoreBy restores the previous binary through r, like [Set.Restore], for a caller that already holds the file lock.
+// rollback is true if the failed binary was itself installed by a rollback.
 func RestoreBy(ctx context.Context, r Replacer, rollback bool) error {
 	_, _, err := restore(ctx, r, rollback)
 	return err
@@ -128,11 +129,12 @@ func (s serial) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared,
 	return s.prepare(ctx, func(ctx context.Context) (swap.Prepared, error) { return s.r.Prepare(ctx, v) })
 }
 
+// PrepareBack prepares the previous binary for installation, while no other call of the Replacer runs.
 func (s serial) PrepareBack(ctx context.Context) (swap.Prepared, error) {
 	return s.prepare(ctx, s.r.PrepareBack)
 }
 
-// prepare runs f, a Prepare or PrepareBack, under the lock and time limit of s.
+// prepare runs f, which places a new or previous binary next to the installed one, under the lock and time limit of s.
 func (s serial) prepare(ctx context.Context, f func(context.Context) (swap.Prepared, error)) (swap.Prepared, error) {
 	var p swap.Prepared
 	if err := s.call(ctx, func(ctx context.Context) (err error) {
@@ -149,7 +151,8 @@ func (s serial) Discard(ctx context.Context) error { return s.call(ctx, s.r.Disc
 func (s serial) Restore(ctx context.Context) error { return s.call(ctx, s.r.Restore) }
 func (s serial) Forget(ctx context.Context) error  { return s.call(ctx, s.r.Forget) }
 
-// call runs f while holding the lock. During a rollback, it abandons f after s.limit, if that is set.
+// call runs f while holding the lock that keeps calls of the Replacer from overlapping. During a rollback, it abandons
+// f after s.limit, if that is set.
 func (s serial) call(ctx context.Context, f func(context.Context) error) error {
 	if s.limit == 0 || !cutoff.InRollback(ctx) {
 		return s.withLock(ctx, f)

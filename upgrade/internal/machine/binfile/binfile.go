@@ -198,14 +198,15 @@ func KeptPath(p Program) string { return siblingPath(p, "previous.next") }
 // ListPath returns the path of the list of files that are prepared for installation.
 func ListPath(p Program) string { return siblingPath(p, "upgrade.list") }
 
-// RetiredPath returns the path of the list of prepared files while the list is being written or its files are being
-// removed. A list at this path never permits a Commit.
+// RetiredPath returns the temporary path of the list of files prepared for installation. The list is there while it is
+// being written or its files are being removed, so that incomplete files are never installed after a crash.
 func RetiredPath(p Program) string { return siblingPath(p, "upgrade.list.new") }
 
 // DamagePath returns the path of the file that marks the server's replica as damaged; see package integrity.
 func DamagePath(p Program) string { return statePath(p, "damaged") }
 
-// ClearDamage removes the marker file at [DamagePath] and reports whether it existed.
+// ClearDamage removes the file that marks the server's replica as damaged, after a repair. It reports whether the file
+// existed.
 func ClearDamage(p Program) (found bool, err error) {
 	if err = os.Remove(DamagePath(p)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -213,8 +214,9 @@ func ClearDamage(p Program) (found bool, err error) {
 	return true, err
 }
 
-// Place returns a fingerprint that distinguishes installations with the same host name. It covers the machine ID, the
-// location of p and the configured member ID, and is hashed because systemd asks to keep the machine ID private.
+// Place returns a fingerprint that distinguishes installations with the same host name, so that a fleet member can
+// detect a journal copied from another one. It covers the machine ID, the location of p and the configured member ID,
+// and is hashed because systemd asks to keep the machine ID private.
 func Place(p Program, member string) string {
 	machine, _ := os.ReadFile("/etc/machine-id")
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", machine, JournalPath(p), member))

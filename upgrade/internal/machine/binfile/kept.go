@@ -18,7 +18,8 @@ type Version struct {
 	sum  string
 }
 
-// VersionOf returns the Version of the binary with the given version name and digest.
+// VersionOf returns the identifier under which a binary is kept for a rollback: its version name and a prefix of its
+// digest d.
 func VersionOf(name string, d archive.Digest) Version {
 	_, sum, _ := strings.Cut(string(d), ":")
 	return Version{name, sum[:min(len(sum), sumDigits)]}
@@ -29,15 +30,16 @@ const (
 	keptPrefix = "kept."
 )
 
-// Is reports whether d matches the digest prefix of v.
+// Is reports whether the kept binary v has the digest d, judging by the digest prefix in its file name.
 func (v Version) Is(d archive.Digest) bool { return v.sum != "" && v == VersionOf(v.Name, d) }
 
-// VersionPath returns the path at which version v of p is kept. p is the server's binary or a companion.
+// VersionPath returns the path at which version v of p is kept for a rollback. p is the server's binary, or a file that
+// is replaced with it.
 func VersionPath(p Program, v Version) string {
 	return siblingPath(p, keptPrefix+url.PathEscape(v.Name)+"@"+v.sum)
 }
 
-// Versions lists the versions of p that are kept at a [VersionPath].
+// Versions lists the versions of p that are kept next to it for a rollback, by parsing their file names.
 func Versions(p Program) ([]Version, error) {
 	entries, err := os.ReadDir(p.Dir())
 	var all []Version

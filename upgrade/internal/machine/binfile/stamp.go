@@ -32,6 +32,7 @@ func StampOf(i durable.Info) Stamp {
 const Settle = 20 * time.Millisecond
 
 // Settled returns s with its ctime cleared if that is so close to now that a further change could go undetected.
+// Without a ctime, the stamp cannot prove that the file is unchanged, so callers read the file instead.
 func (s Stamp) Settled(now time.Time) Stamp {
 	if d := now.Sub(s.Changed); d < Settle {
 		s.Changed = time.Time{}

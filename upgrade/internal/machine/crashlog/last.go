@@ -9,7 +9,8 @@ type Last struct {
 	lines []string
 }
 
-// Set stores the output lines of the given run, replacing any others. It does nothing if lines is empty.
+// Set stores the last output of the binary that failed in the given run, replacing any others. It does nothing if lines
+// is empty.
 func (l *Last) Set(run string, lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -18,14 +19,15 @@ func (l *Last) Set(run string, lines []string) {
 	}
 }
 
-// Get returns the stored lines and the ID of their run.
+// Get returns the last output of the failed binary, and the ID of the run in which it failed.
 func (l *Last) Get() (run string, lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.run, l.lines
 }
 
-// Retain discards the stored lines unless they belong to the given run.
+// Retain discards the stored output of a failed binary unless it belongs to the given run, so that the status shows no
+// output of an earlier upgrade.
 func (l *Last) Retain(run string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

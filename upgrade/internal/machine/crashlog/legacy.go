@@ -10,7 +10,8 @@ import (
 // The output of a failed probe has no field of its own: it is appended to the text of the check. Older library versions
 // write and parse the same format, so it must not change.
 
-// Suffix encodes output lines for appending to the Seen text of a check. It returns "" if there are none.
+// Suffix encodes a failed binary's output for appending to the message of a pre-upgrade check, which has no separate
+// field for it. It returns "" if there are none.
 func Suffix(lines []string) string {
 	if len(lines) == 0 {
 		return ""
@@ -18,7 +19,8 @@ func Suffix(lines []string) string {
 	return subprocess.OutputSeparator + strconv.Quote(strings.Join(lines, "\n"))
 }
 
-// Cut splits the Seen text of a check into the message and the output lines that [Suffix] encoded.
+// Cut splits seen, the text of a pre-upgrade check, into its message and the failed binary's output that [Suffix]
+// appended.
 func Cut(seen string) (rest string, lines []string) {
 	rest, quoted, _ := strings.Cut(seen, subprocess.OutputSeparator)
 	text, _ := strconv.Unquote(quoted)

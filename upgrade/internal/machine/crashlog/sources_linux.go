@@ -31,7 +31,8 @@ func now() mark {
 	return m
 }
 
-// extentOf returns the identity and size of the file open as fd, or zero if it is not a regular file.
+// extentOf returns the identity and size of the file open as fd, or zero if it is not a regular file. For a log file,
+// the size marks where later output begins.
 func extentOf(fd int) extent {
 	var st unix.Stat_t
 	if unix.Fstat(fd, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
@@ -54,7 +55,7 @@ func openOwn(path string, flag int) (*os.File, error) {
 }
 
 // crashOutputFree reports whether debug.SetCrashOutput is certainly unused, because the process has no writable
-// close-on-exec descriptor.
+// close-on-exec descriptor. Only then may the library set the crash output without overriding the application's.
 func crashOutputFree() bool {
 	open, err := os.ReadDir("/proc/self/fd")
 	for _, entry := range open {

@@ -42,8 +42,8 @@ type extent struct {
 	Size   int64  `json:"size"`
 }
 
-// Create creates the trace file before the binary at next is installed. It creates none for a binary with an older
-// library version, which would never remove it.
+// Create creates the file that will locate the new binary's log output if it fails. Call it before the binary at next
+// is installed. It creates none for a binary with an older library version, which would never remove it.
 func (t Trace) Create(next string) {
 	t.Remove()
 	if !supported || !scan.File(next, `json:"output_of"`) {
@@ -57,7 +57,8 @@ func (t Trace) Create(next string) {
 	header{Run: t.Run, From: now()}.write(f)
 }
 
-// Leave records the current log position as the end of the old binary's output.
+// Leave records the current log position as the end of the old binary's output. If the new binary fails, only later
+// lines are reported.
 func (t Trace) Leave() { t.edit(func(h *header) { h.From = now() }) }
 
 // Start records where the new binary's output begins and, if possible, directs its crash reports to the trace file.
@@ -74,7 +75,8 @@ func (t Trace) Start() {
 	}
 }
 
-// End records the current log position as the end of the new binary's output, unless an end is already recorded.
+// End records the current log position as the end of the new binary's output, unless an end is already recorded. That
+// keeps the restored binary's lines out of the failure report.
 func (t Trace) End() {
 	t.edit(func(h *header) {
 		if h.To.At.IsZero() {
@@ -100,11 +102,11 @@ func (t Trace) Read(ctx context.Context) []string {
 	return linesBetween(ctx, h.From, h.To)
 }
 
-// Remove removes the trace file, even if it belongs to another run.
+// Remove removes the file that locates a new binary's log output, even if it belongs to another run.
 func (t Trace) Remove() { _ = binfile.RemoveOwn(binfile.OutputPath(t.Program)) }
 
-// open returns the trace file, positioned after its header, and the header. The file is nil if there is none for this
-// run.
+// open returns the trace file and its header, which locates the new binary's log output. The file is positioned after
+// the header, where a panic would be. The file is nil if there is none for this run.
 func (t Trace) open() (*os.File, header) {
 	var h header
 	f, err := openOwn(binfile.OutputPath(t.Program), os.O_RDWR)
@@ -119,7 +121,7 @@ func (t Trace) open() (*os.File, header) {
 	return f, h
 }
 
-// edit applies change to the header of this run's trace file, and reports whether that file exists.
+// edit applies change to the log positions stored in this run's trace file, and reports whether that file exists.
 func (t Trace) edit(change func(*header)) (found bool) {
 	f, h := t.open()
 	if f == nil {

@@ -33,7 +33,8 @@ func versionInName(version string) string {
 	return strings.ReplaceAll(version, string(filepath.Separator), "_")
 }
 
-// copyPath returns the path of the undated copy of the data as version left it.
+// copyPath returns the standard path of the data copy that is kept for a rollback to version. Copies that are kept for
+// longer have a timestamp in their name instead.
 func (l layout) copyPath(version string) string { return l.home + copyInfix + versionInName(version) }
 
 // datedPath returns an unused path that consists of prefix and the time t, advanced by nanoseconds if necessary.
@@ -44,11 +45,11 @@ func datedPath(prefix string, t time.Time) string {
 	return prefix + t.UTC().Format(timeFormat)
 }
 
-// asidePath returns an unused, dated path to which the current data can be moved.
+// asidePath returns an unused, timestamped path to which the current data can be moved before a copy replaces it.
 func (l layout) asidePath() string { return datedPath(l.home+asideInfix, l.measure(l.path).written) }
 
-// eachName calls f for every file that is named like a copy of the data, with its path, its infix and the rest of its
-// name.
+// eachName calls f for every file that is named like a copy of the data, with its path, its kind (infix, such as
+// ".copy.") and the rest of its name.
 func (l layout) eachName(f func(path, infix, rest string)) {
 	for _, home := range l.homes {
 		dir, name := filepath.Split(home)
@@ -68,8 +69,8 @@ func isLog(name string) bool {
 	return slices.ContainsFunc(logSuffixes(), func(log string) bool { return strings.HasSuffix(name, log) })
 }
 
-// keptCopies returns all complete copies and all data that was set aside. The copies of each version are ordered oldest
-// first.
+// keptCopies returns all complete copies of the data, and all data that was set aside when a copy replaced it. The
+// copies of each version are ordered oldest first.
 func (l layout) keptCopies() (keptCopies []keptCopy) {
 	l.eachName(func(path, infix, rest string) {
 		k := keptCopy{path: path, infix: infix, version: rest}
@@ -86,6 +87,7 @@ func (l layout) keptCopies() (keptCopies []keptCopy) {
 		}
 		keptCopies = append(keptCopies, k)
 	})
+	// Timestamped copies are the oldest, and the one at the standard path is the newest.
 	rank := func(k keptCopy) int {
 		switch {
 		case k.infix != copyInfix:
@@ -111,8 +113,8 @@ func (l layout) latest(version string) (k keptCopy, found bool) {
 	return keptCopy{}, false
 }
 
-// addDate renames the copy k to a dated name, unless it has one, and returns its path. A trial does not mistake a dated
-// copy for its own, and older library versions do not remove it.
+// addDate preserves the data copy k by adding a timestamp to its file name, unless it has one, and returns its path. A
+// later trial does not mistake such a copy for its own, and older library versions do not remove it.
 func (l layout) addDate(k keptCopy) (string, error) {
 	if k.infix != copyInfix {
 		return k.path, nil
@@ -122,7 +124,8 @@ func (l layout) addDate(k keptCopy) (string, error) {
 	return path, rename(path, k.path)
 }
 
-// eachUndated calls f for each undated copy for whose version chosen returns true, and joins the errors.
+// eachUndated calls f for each ordinary data copy of the versions that chosen selects, and joins the errors. It skips
+// copies with a timestamp in their name, which are preserved for the operator.
 func (l layout) eachUndated(chosen func(version string) bool, f func(keptCopy) error) (err error) {
 	for _, k := range l.keptCopies() {
 		if k.infix == copyInfix && chosen(k.version) {
@@ -132,12 +135,14 @@ func (l layout) eachUndated(chosen func(version string) bool, f func(keptCopy) e
 	return err
 }
 
-// dateAll renames the undated copies of the chosen versions to dated names, which protects them from reuse and removal.
+// dateAll adds a timestamp to the file names of the chosen versions' data copies, so that later upgrades neither reuse
+// nor remove them.
 func (l layout) dateAll(chosen func(version string) bool) error {
 	return l.eachUndated(chosen, func(k keptCopy) error { _, err := l.addDate(k); return err })
 }
 
-// removeUndated removes the data copies of the chosen versions, except those with a date in their name.
+// removeUndated removes the data copies of the chosen versions, except those with a timestamp in their name, which are
+// preserved for the operator.
 func (l layout) removeUndated(chosen func(version string) bool) error {
 	return l.eachUndated(chosen, func(k keptCopy) error { return remove(k.path) })
 }
@@ -162,7 +167,8 @@ func (l layout) sweep() (err error) {
 	return err
 }
 
-// CopyFor returns the path of the latest copy for version and true, or the path that a new copy would get and false.
+// CopyFor returns the path of the latest data copy for a rollback to version and true, or the path that a new copy
+// would get and false.
 func (s *Set) CopyFor(version string) (path string, found bool) {
 	l := s.layout()
 	if k, found := l.latest(version); found {
@@ -171,8 +177,8 @@ func (s *Set) CopyFor(version string) (path string, found bool) {
 	return l.copyPath(version), false
 }
 
-// Prune removes the undated copies of all versions except the running one and keptVersions. Dated copies stay, since
-// they may be all that remains of data that a failed release destroyed.
+// Prune removes the data copies of all versions except the running one and keptVersions. Copies with a timestamp in
+// their name stay, since they may be all that remains of data that a failed release destroyed.
 func (s *Set) Prune(keptVersions []string) error {
 	keptVersions = append(slices.Clip(keptVersions), s.Version)
 	return s.layout().removeUndated(func(name string) bool {
@@ -180,10 +186,12 @@ func (s *Set) Prune(keptVersions []string) error {
 	})
 }
 
-// ForgetCopies removes the undated data copies of all versions. Dated copies and data that was set aside stay.
+// ForgetCopies removes the data copies that are kept for a rollback, for example before an irreversible migration.
+// Timestamped copies, and data that a restore has set aside, stay for the operator.
 func (s *Set) ForgetCopies() error { return s.layout().removeUndated(anyVersion) }
 
-// Forget removes all copies, all data that was set aside, and this package's state files.
+// Forget removes all data copies, all data that a restore has set aside, and this package's state files, once the
+// operator has ruled out a rollback.
 func (s *Set) Forget() error {
 	l := s.layout()
 	l.releaseSpace()

@@ -38,6 +38,7 @@ func (w location) layout() layout {
 	}
 	switch info, err := os.Stat(l.path); {
 	case exists(filepath.Dir(within)):
+		// An earlier process has already chosen this directory.
 		l.home = within
 	case canCreateBeside(l.path):
 		l.home = l.path
@@ -66,15 +67,18 @@ func (w location) layout() layout {
 	return l
 }
 
-// legacyHome returns the path prefix of copies as older library versions compute it: they do not follow a final link.
+// legacyHome returns the path prefix of data copies as older library versions compute it, so that their copies can be
+// found. They do not resolve a data path that is itself a symbolic link.
 func (l layout) legacyHome() string { return resolveDir(l.Path) }
 
 // legacyCanCopy reports whether a binary with an older library version could copy the data. Otherwise it would refuse
-// to start its trial.
+// to start its trial. It needs a writable parent directory, and a configured path that does not end in "." or ".."
+// (Nameless).
 func (l layout) legacyCanCopy() bool { return !l.Nameless && mayWrite(filepath.Dir(l.Path)) == nil }
 
 // legacyCanRestore reports whether a binary with an older library version could restore a copy, which it does by
-// renaming the data as a whole.
+// renaming the data as a whole. That requires a path that can be renamed, no excluded files, and copies that are stored
+// next to the data.
 func (l layout) legacyCanRestore() bool {
 	return !l.Nameless && len(l.skip) == 0 && canCreateBeside(l.legacyHome()) && l.home == l.path
 }

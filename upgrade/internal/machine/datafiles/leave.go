@@ -19,8 +19,9 @@ import (
 // reservedSuffix marks the temporary name of a copy made by the old process.
 const reservedSuffix = ".left"
 
-// Reserve durably creates the empty file into which LeaveCopy will copy the data. If the data is not quick to copy, or
-// Reserve fails, the next binary makes the copy instead.
+// Reserve durably creates the empty file into which LeaveCopy will copy the data for a rollback. Doing so before the
+// drain shortens the wait for clients. If the data is not quick to copy, or Reserve fails, the next binary makes the
+// copy instead.
 func (s *Set) Reserve() {
 	l := s.layout()
 	if s.NoCopy || !s.settled.Load() || !quickToCopy(l.path) {
@@ -41,7 +42,7 @@ func (s *Set) Reserve() {
 	s.reserved.Store(true)
 }
 
-// Release removes the file created by Reserve, unless it has become a copy.
+// Release removes the placeholder file that Reserve created for a copy of the data, unless the copy has been made.
 func (s *Set) Release() {
 	if s.reserved.Swap(false) {
 		_ = remove(s.layout().copyPath(s.Version) + reservedSuffix)
@@ -57,8 +58,8 @@ func (s *Set) Leave() error {
 	return s.clearOwnCopy(s.layout())
 }
 
-// clearOwnCopy frees the path for a new copy for this version, by dating an existing copy and removing a stale
-// reservation.
+// clearOwnCopy frees the path for a new copy of this version's data. It moves an existing copy to a timestamped name,
+// and removes a placeholder file left by an earlier attempt.
 func (s *Set) clearOwnCopy(l layout) error {
 	if !s.reserved.Load() {
 		if err := remove(l.copyPath(s.Version) + reservedSuffix); err != nil {
@@ -70,7 +71,8 @@ func (s *Set) clearOwnCopy(l layout) error {
 
 // BeginTurn prepares for the replacement of the binary while the server is still serving. It clears the last rollback's
 // outcome, frees the path for a new copy, and reserves space for a restore. If the next binary has an older library
-// version (legacy), BeginTurn also dates all copies, which that binary would otherwise remove.
+// version (legacy), BeginTurn also moves all data copies to timestamped names, since that binary would otherwise remove
+// them.
 func (s *Set) BeginTurn(legacy bool) error {
 	l := s.layout()
 	n, err := l.readNote()
@@ -98,8 +100,9 @@ func (s *Set) BeginTurn(legacy bool) error {
 	return err
 }
 
-// LeaveCopy copies the data, which the application has closed, into the file created by Reserve. If there is no such
-// file or the copy fails, the next binary makes the copy.
+// LeaveCopy copies the data, which the application has closed, into the file created by Reserve, so that the next
+// binary can start without first making a copy for a rollback. If there is no such file or the copy fails, the next
+// binary makes the copy.
 func (s *Set) LeaveCopy(ctx context.Context) {
 	if !s.reserved.Load() {
 		return
@@ -124,12 +127,14 @@ func (s *Set) LeaveCopy(ctx context.Context) {
 }
 
 // quickToCopy reports whether the data at path is a single non-empty file of at most chunkSize, without SQLite logs.
+// The old process copies only such data itself, and leaves anything else to the new binary.
 func quickToCopy(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular() && 0 < info.Size() && info.Size() <= chunkSize && !hasLogs(path)
 }
 
-// fill copies the file from into the empty file at path, durably.
+// fill copies the file from into the empty file at path, durably. It fails if the data is no longer a single small
+// file.
 func fill(path, from string) error {
 	if !quickToCopy(from) {
 		return fs.ErrInvalid

@@ -31,10 +31,11 @@ type location struct {
 // preserves the copies of other versions. A compressed binary is assumed not to.
 const Mark = `json:"replicated_data`
 
-// SupportedBy reports whether the binary at path includes this package, by searching it for [Mark].
+// SupportedBy reports whether the binary at path includes this package, by searching it for [Mark]. Only such a binary
+// checks the data after a rollback and preserves the data copies of other versions.
 func SupportedBy(path string) bool { return scan.File(path, Mark) }
 
-// file returns the path of the JSON file in which w is stored.
+// file returns the path of the JSON file, kept with the binary, that records where the application's data is.
 func (w location) file() string { return binfile.DataPath(binfile.Program{Path: w.binary}) + ".json" }
 
 // mapPaths returns a copy of w with f applied to each stored path.
@@ -63,7 +64,8 @@ func readLocation(binaryPath string) (location, error) {
 	return w, nil
 }
 
-// write durably stores w next to the binary, unless the binary is unknown or the file is up to date.
+// write durably stores the data's location w next to the binary, unless the binary is unknown or the file is up to
+// date.
 func (w location) write() error {
 	w.Of = w.binary
 	if w.binary == "" {
@@ -79,8 +81,8 @@ func (w location) write() error {
 	return durable.WriteFile(w.file(), text, 0o644)
 }
 
-// Of returns the Set of the binary at binaryPath, without the application's hooks, for use by another process such as
-// put-back. The error wraps fs.ErrNotExist if that binary keeps no copies.
+// Of returns the Set that manages the data copies of the binary at binaryPath, without the application's hooks, for use
+// by another process such as put-back. The error wraps fs.ErrNotExist if that binary keeps no copies.
 func Of(binaryPath string) (*Set, error) {
 	w, err := readLocation(binaryPath)
 	if err != nil {
@@ -93,8 +95,8 @@ type nopLogger struct{}
 
 func (nopLogger) Warn(string, ...any) {}
 
-// loadLocation sets the binary's path, and adopts the settings that the last binary stored for the same data. It
-// reports whether there were any.
+// loadLocation sets the binary's path, and adopts the settings that the last binary stored for the same data: the
+// excluded paths, and whether it is replicated. It reports whether there were any.
 func (s *Set) loadLocation(binaryPath string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,8 +112,8 @@ func (s *Set) loadLocation(binaryPath string) bool {
 	return true
 }
 
-// Announce stores the data's location next to the binary, before the binary is replaced. replicated is true if the
-// server's cluster replicates its data.
+// Announce stores the data's location next to the binary, before the binary is replaced, so that the next start and the
+// put-back command can find it. replicated is true if the server's cluster replicates its data.
 func (s *Set) Announce(replicated bool) error {
 	s.mu.Lock()
 	s.where.Replicated, s.where.inherited = replicated, nil

@@ -28,8 +28,8 @@ const (
 // sparePath returns the path of the file that reserves disk space for a restore.
 func (l layout) sparePath() string { return notePath(l.home) + ".spare" }
 
-// reserveSpace reserves the disk space that restoring a copy needs for its note and directories, in case the binary on
-// trial fills the disk.
+// reserveSpace reserves the disk space that restoring a copy needs for its state file and directories, in case the
+// binary on trial fills the disk.
 func (l layout) reserveSpace() error {
 	size := 32 << 10
 	err := l.walk(l.path, func(_ string, info fs.FileInfo) error {
@@ -47,11 +47,11 @@ func (l layout) reserveSpace() error {
 	return durable.MakeSpare(l.sparePath(), size, 0o600)
 }
 
-// releaseSpace frees the disk space taken by reserveSpace.
+// releaseSpace frees the disk space that was reserved so that a data copy can be restored on a full disk.
 func (l layout) releaseSpace() { _ = os.Remove(l.sparePath()) }
 
-// completeMove performs the remaining steps of n.Move, which replaces the data with a copy. It persists its progress
-// after each step and returns the updated note.
+// completeMove performs the remaining steps of n.Move, which replaces the data with a copy: the data moves to Out, and
+// then the copy In takes its place. It persists its progress after each step and returns the updated note.
 func (l layout) completeMove(n note) (note, error) {
 	m := n.Move
 	var err error
@@ -117,8 +117,9 @@ func (l layout) moveAll(to, from string, moveEntry func(to, from string, info fs
 	return err
 }
 
-// moveOut moves one file out of the data, copying it if a rename fails. A file that cannot be removed, such as a mount
-// point, is truncated, so that a stale log is never applied to the restored copy.
+// moveOut moves one file out of the data to make way for a restored copy, and copies the file if a rename fails. A file
+// that cannot be removed, such as a mount point, is truncated, so that a stale log is never applied to the restored
+// copy.
 func moveOut(to, from string, info fs.FileInfo) error {
 	if !exists(to) {
 		if os.Rename(from, to) == nil {

@@ -35,7 +35,8 @@ type note struct {
 	Uncopied bool   `json:"uncopied,omitempty"`
 }
 
-// afterTrial returns n without the fields that apply only during a trial.
+// afterTrial returns the stored state of the data, n, without the fields that apply only while a new binary is on
+// trial.
 func (n note) afterTrial() note { return note{Outcome: n.Outcome, Move: n.Move, Unjudged: n.Unjudged} }
 
 // An outcome describes what happened to the data in a rollback to the version For.
@@ -51,8 +52,8 @@ type outcome struct {
 	Unreadable bool `json:"unreadable,omitempty"`
 }
 
-// unchanged returns the outcome of a rollback in which all copied files at root are as version left them. The verdict v
-// matters only for data behind symbolic links, which copies omit.
+// unchanged returns the operator's report on a rollback in which all copied files at root are as version left them. v,
+// the result of the application's Check hook, matters only for data behind symbolic links, which copies omit.
 func (l layout) unchanged(version, root string, v verdict) outcome {
 	o := outcome{For: version, State: tracking.DataKept, Text: "the data are as they were"}
 	if rest := l.uncopied(root); rest != "" {
@@ -70,14 +71,14 @@ func (l layout) unchanged(version, root string, v verdict) outcome {
 	return o
 }
 
-// checked returns the outcome of a rollback in which version can read the data that the version other left.
+// checked returns the operator's report on a rollback in which version can read the data that the version other left.
 func checked(version, other string) outcome {
 	return outcome{For: version, State: tracking.DataKept,
 		Text: fmt.Sprintf("the data are as %s left them, and were found readable by %s", other, version)}
 }
 
-// unchecked returns the outcome of a rollback in which version has not verified data that the version other may have
-// changed. copy is the path of the earlier copy, or "".
+// unchecked returns the operator's report on a rollback in which version has not verified data that the version other
+// may have changed. copy is the path of the earlier copy, or "".
 func (l layout) unchecked(version, other, copy string) outcome {
 	o := outcome{For: version, State: tracking.DataUnchecked, Path: copy,
 		Text: fmt.Sprintf("the data were changed by %s, and not checked", other)}
@@ -89,8 +90,8 @@ func (l layout) unchecked(version, other, copy string) outcome {
 	return o
 }
 
-// replaced returns the outcome of a rollback in which m restores a copy. It takes the versions from o. Call it before
-// the move.
+// replaced returns the operator's report on a rollback in which the copy m.In replaces the data, which moves to m.Out.
+// It takes the versions from o. Call it before the files move.
 func (l layout) replaced(o outcome, m move) outcome {
 	o = outcome{For: o.For, By: o.By, State: tracking.DataReplaced,
 		Text: "the data were restored from the copy from " + formatUTC(l.measure(m.In).written)}
@@ -104,7 +105,7 @@ func (l layout) replaced(o outcome, m move) outcome {
 
 func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// mapPaths applies f to each non-empty path in n.
+// mapPaths applies f to each non-empty path in n, to convert between stored and absolute paths.
 func (n *note) mapPaths(f func(string) string) {
 	for _, path := range []*string{&n.Outcome.Path, &n.Move.Out, &n.Move.In, &n.Undo.Aside, &n.Undo.Copy, &n.Unjudged, &n.Copy} {
 		if *path != "" {
@@ -129,7 +130,8 @@ func notePath(home string) string {
 	return filepath.Join(filepath.Dir(home), "."+filepath.Base(home)+".copies.json")
 }
 
-// readNote reads the stored state of the data from the first home that has one. It returns the zero note if none does.
+// readNote reads the state file that records the last rollback's effect on the data, and any unfinished restore. It
+// tries each place where copies may be stored, and returns the zero note if there is no such file.
 func (l layout) readNote() (n note, err error) {
 	for _, home := range l.homes {
 		text, err := os.ReadFile(notePath(home))
@@ -149,8 +151,8 @@ func (l layout) readNote() (n note, err error) {
 	return n, nil
 }
 
-// writeNote durably stores n as the state of the data, and removes notes in other homes. For the zero note it removes
-// the file.
+// writeNote durably writes n to the data's state file for the next process, and removes state files in the other places
+// where copies may be stored. For the zero note it removes them all.
 func (l layout) writeNote(n note) error {
 	if n != (note{}) {
 		n := n

@@ -8,8 +8,9 @@ import (
 // This file supports the put-back command, which runs in a separate process, without the application's hooks.
 
 // Returned returns the version that was last rolled back to and the state of its data, or empty strings if there has
-// been no rollback since the last trial began. The data counts as unchecked during a move, and after a rollback to an
-// older library version, which records nothing.
+// been no rollback since the last trial began. The data counts as unchecked while a copy is being restored, and after a
+// rollback to an older library version, which records nothing. The put-back command uses the result to decide whether
+// the data still needs restoring.
 func (s *Set) Returned() (version, outcome string) {
 	l := s.layout()
 	n, _ := l.readNote() // any later change reports the error
@@ -24,7 +25,8 @@ func (s *Set) Returned() (version, outcome string) {
 	return n.Outcome.For, n.Outcome.State
 }
 
-// Source describes the copy that would be restored for the version to. It returns nil if there is none.
+// Source describes the data copy that would be restored in a rollback to the version to. It returns nil if there is
+// none.
 func (s *Set) Source(to string) *api.DataFile {
 	l := s.layout()
 	n, _ := l.readNote() // PlanRestore reports the error
@@ -36,7 +38,8 @@ func (s *Set) Source(to string) *api.DataFile {
 	return &api.DataFile{Path: k.path, Version: to, Written: m.written, Size: m.size}
 }
 
-// Judged reports whether version has checked the data at startup. If it rejected the data, refused is the reason.
+// Judged reports whether version, started after a rollback, has decided if it can read the data. The put-back command
+// waits for that decision. If version rejected the data, refused is the reason.
 func (s *Set) Judged(version string) (judged bool, refused string) {
 	n, err := s.layout().readNote()
 	if err != nil || n.Outcome.For != version {
@@ -46,8 +49,8 @@ func (s *Set) Judged(version string) (judged bool, refused string) {
 }
 
 // Withhold prevents the version to from automatically restoring its outdated copy, when the operator rolls back to it
-// long after the trial of the version from. It also dates all copies, which older library versions would otherwise
-// restore or remove.
+// long after the trial of the version from. That would lose all writes since. It also moves all copies to timestamped
+// names, so that older library versions neither restore nor remove them.
 func (s *Set) Withhold(from, to string) error {
 	l := s.layout()
 	n, err := l.readNote()

@@ -7,8 +7,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Restorable returns nil if member, whose data status is s, can restore its copy for the version to. Otherwise it
-// returns a refusal with the reason.
+// Restorable returns nil if member, whose data status is s, can restore its data from a copy in a rollback to the
+// version to. Otherwise it returns a refusal with the reason.
 func Restorable(member string, s *api.StatusData, to string) *api.Refusal {
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: member,
 		Remedy: "roll back without restoring the data, or restore a backup manually"}

@@ -20,7 +20,8 @@ type undo struct {
 	Size    int64     `json:"size"`
 }
 
-// untouched reports whether the data still has the size and modification time of the copy that was restored.
+// untouched reports whether the data still has the size and modification time of the copy that was restored. If so, the
+// rollback target has written nothing, and the restore can be undone without loss.
 func (l layout) untouched(u undo) bool {
 	m := l.measure(l.path)
 	return m.written.Equal(u.Written) && m.size == u.Size
@@ -53,7 +54,7 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 }
 
 // StillReadable returns an error if the Format hook fails, or finds that the data and the copy for version differ in
-// format. It has no time limit, so the data should be closed.
+// format, so that version could not read the data after a rollback. It has no time limit, so the data should be closed.
 func (s *Set) StillReadable(version string) error {
 	l := s.layout()
 	k, found := l.latest(version)
@@ -70,8 +71,8 @@ func (s *Set) StillReadable(version string) error {
 // ErrReplicated is returned for an attempt to restore the data of a raft member.
 var ErrReplicated = errors.New("its data are replicated, and this member would lose acknowledged raft state")
 
-// source returns the copy to restore for the version to: its own data, if the last restore set that aside, and
-// otherwise its latest copy.
+// source returns the data to restore in a rollback to the version to. If the last restore replaced that version's data,
+// this is the data that it set aside. Otherwise it is that version's latest copy.
 func (l layout) source(n note, to string) (keptCopy, bool) {
 	if o := n.Outcome; o.By == to && o.State == tracking.DataReplaced && n.Move == (move{}) && exists(o.Path) {
 		return keptCopy{path: o.Path}, true
@@ -104,7 +105,7 @@ func (s *Set) PlanRestore(by, to string) error {
 	return l.writeNote(n)
 }
 
-// Restore executes the restore recorded by PlanRestore. The data must be closed.
+// Restore replaces the data with the copy that PlanRestore has chosen, if any. The data must be closed.
 func (s *Set) Restore() error {
 	l := s.layout()
 	n, err := l.readNote()
@@ -114,8 +115,8 @@ func (s *Set) Restore() error {
 	return err
 }
 
-// restore executes n.Move and returns the updated note. For a move that was only planned, it first fills in the details
-// that depend on the final, closed state of the data.
+// restore sets the data aside and replaces it with a copy, as n.Move describes, and returns the updated state. For a
+// move that was only planned, it first fills in the details that depend on the final, closed state of the data.
 func (l layout) restore(n note) (note, error) {
 	if n.Move.Out == "" {
 		n.Move.Out = l.asidePath()
@@ -137,6 +138,7 @@ func (l layout) restore(n note) (note, error) {
 func (s *Set) undoRestore(l layout, n note) error {
 	u := n.Undo
 	n = note{Move: move{Out: u.Copy, In: u.Aside}, Outcome: l.unchanged(s.Version, u.Aside, verdict{})}
+	// If the other version wrote nothing, the restored data can simply become its copy again.
 	fresh := l.untouched(u) && !exists(u.Copy)
 	if !fresh {
 		n.Move.Out = l.asidePath()

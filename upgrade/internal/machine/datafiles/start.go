@@ -87,8 +87,8 @@ func (s *Set) Prepare(start Start) error {
 	return nil
 }
 
-// resume reads the note and completes a move that the last process left unfinished. A move that was only planned is
-// executed if version is starting as that rollback's target, and is dropped otherwise.
+// resume reads the data's state file, and completes any restore of a copy that the last process left unfinished. A
+// restore that was only planned is executed if version is starting as that rollback's target, and is dropped otherwise.
 func (l layout) resume(version string, rollback bool) (note, error) {
 	n, err := l.readNote()
 	switch {
@@ -124,7 +124,8 @@ func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
 }
 
 // copyForLegacy copies the data for a previous binary with an older library version. That binary looks for its copy in
-// only one place and always removes it after a rollback, so a second, dated copy is made as well.
+// only one place and always removes it after a rollback, so a second copy is made under a timestamped name, which it
+// ignores.
 func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	if n.Trial == start.Run {
 		return n, nil
@@ -158,8 +159,8 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	return n, nil
 }
 
-// judgeRollback checks that this version, as the target of a rollback, may open the data, and returns a note with the
-// outcome.
+// judgeRollback checks that this version, as the target of a rollback, may open the data, and returns the state to
+// store, which tells the operator whether the data is unchanged, readable or unchecked.
 func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 	k, _ := l.latest(s.Version)
 	// An earlier start has checked the data, and may have written to it since.
@@ -207,7 +208,8 @@ func (s *Set) Confirmed() {
 	}
 }
 
-// finishTrial removes the copies and state that only the trial needed, and returns the updated note.
+// finishTrial cleans up the data copies once this binary's trial is over, and returns the updated state. It removes
+// copies that only the trial needed, and preserves under timestamped names those that the operator may still need.
 func (s *Set) finishTrial(l layout, n note) (note, error) {
 	l.releaseSpace()
 	was := n

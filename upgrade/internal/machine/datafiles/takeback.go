@@ -31,6 +31,7 @@ func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err erro
 	l.releaseSpace()
 	switch u := n.Undo; {
 	case u.By == s.Version && (afterTrial || l.untouched(u)):
+		// A rollback from this version restored an older copy, and then failed.
 		return s.undoRestore(l, n)
 	case !afterTrial && (u.For == s.Version || n.Outcome.For == s.Version && n.Outcome.Run != "" || n.Trial != ""):
 		// This binary was accepted, but its process exited before cleaning up.
@@ -47,6 +48,8 @@ func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err erro
 	k, found := l.latest(s.Version)
 	switch {
 	case found && (k.infix == copyInfix || k.path == was.Unjudged):
+		// A copy from before the other version ran still awaits a decision. Unjudged marks one that is too old to
+		// restore without the operator's consent.
 		n, err = s.keepOrRestore(l, k, other, afterTrial && k.path != was.Unjudged)
 	case afterTrial:
 		n.Outcome, err = s.checkWithoutCopy(l, n.Outcome, k, other, s.NoCopy || was.Uncopied)
@@ -89,8 +92,8 @@ func (s *Set) checkWithoutCopy(l layout, o outcome, older keptCopy, other string
 	return o, nil
 }
 
-// refuse returns the error with which this version refuses to start on the data, and stores it in the note for the
-// put-back command.
+// refuse returns the error with which this version refuses to start on the data, and stores it in the state file, from
+// which the put-back command reports it.
 func (l layout) refuse(n note, why error, remedy string) error {
 	err := fmt.Errorf("the data in %s: %w; %s", l.path, why, remedy)
 	n.Refused = err.Error()
@@ -98,15 +101,17 @@ func (l layout) refuse(n note, why error, remedy string) error {
 	return err
 }
 
-// refuseWithCopy is like refuse, with advice to restore the copy named in n.Outcome.
+// refuseWithCopy records and returns the error with which this version refuses to start on the data, advising the
+// operator to restore the copy named in n.Outcome.
 func (l layout) refuseWithCopy(n note, why error) error {
 	path := n.Outcome.Path
 	return l.refuse(n, why, fmt.Sprintf("the copy from %s is %s; to restore it and move the current data aside: upgrade put-back --restore-data",
 		formatUTC(l.measure(path).written), path))
 }
 
-// keepOrRestore keeps the data if this version can read it or it equals the copy k. Otherwise it restores k, or returns
-// an error if that is unsafe or mayRestore is false. The returned note holds the outcome.
+// keepOrRestore decides after a rollback what to do with data that the version other has used. It keeps the data if
+// this version can read it or it equals the copy k. Otherwise it restores k, or returns an error if that is unsafe or
+// mayRestore is false. The returned note holds the outcome.
 func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool) (n note, err error) {
 	v, err := s.judge(l, k.path)
 	switch {
@@ -205,7 +210,8 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 	return v, nil
 }
 
-// formats returns the results of the Format hook for the copy (then) and the current data (now).
+// formats returns the data format that the application's Format hook reports for the copy (then) and for the current
+// data (now). A difference means that the data was migrated since the copy was made.
 func (s *Set) formats(l layout, copy string) (then, now string, err error) {
 	if l.preservingTimes(copy, func() { then, err = s.Format(copy) }); err == nil {
 		now, err = s.Format(l.Path)
@@ -213,8 +219,8 @@ func (s *Set) formats(l layout, copy string) (then, now string, err error) {
 	return then, now, err
 }
 
-// looksLikeRaft reports whether any file of the data is named like a raft store. A cluster member may also have purely
-// local data, which is restored after a trial as usual.
+// looksLikeRaft reports whether any file of the data is named like a raft store. Restoring such data would lose
+// acknowledged raft state. A cluster member may also have purely local data, which is restored after a trial as usual.
 func (l layout) looksLikeRaft() (yes bool) {
 	_ = l.walk(l.path, func(rest string, _ fs.FileInfo) error {
 		words := strings.FieldsFunc(strings.ToLower(filepath.Base(l.path+rest)), func(r rune) bool { return r < 'a' || r > 'z' })

@@ -9,14 +9,16 @@ import (
 // startingFor is how long a call of StillStarting counts. The application repeats it at least that often.
 const startingFor = time.Minute
 
-// Healthy reports whether the binary on trial was healthy when it was last checked, and can read the record.
+// Healthy reports whether the binary on trial was healthy when it was last checked, and can read the shared record.
+// Canary analysis judges the binary only while both are true.
 func (t *trial) Healthy() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return !t.healthySince.IsZero() && !t.outages.failing && time.Since(t.lastRead) <= stalledAfter
 }
 
-// Starting reports whether the application has recently called StillStarting.
+// Starting reports whether the application has recently called StillStarting to say that its slow startup continues.
+// Canary analysis ignores its resource use meanwhile.
 func (t *trial) Starting() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -33,9 +35,9 @@ func (t *trial) Prolong(minHealthy time.Duration) {
 	}
 }
 
-// keepCount reports whether this start must stay counted although it has survived StartTime. That is the case once
-// canary analysis has prolonged the trial; otherwise a binary that crashes every few minutes would be neither accepted
-// nor rolled back.
+// keepCount reports whether this start must still count toward the limit of failed starts although it has survived
+// StartTime. That is the case once canary analysis has prolonged the trial; otherwise a binary that crashes every few
+// minutes would be neither accepted nor rolled back.
 func (s *Started) keepCount() bool {
 	s.Trial.mu.Lock()
 	prolonged := !s.Trial.prolonged.IsZero()
@@ -53,7 +55,8 @@ func (s *Started) MayReject() bool {
 	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.hasStandby(j) || s.checkRollback() == nil)
 }
 
-// RequestsHang notes that the binary on trial leaves requests unanswered. Call it before Reject.
+// RequestsHang notes that the binary on trial leaves requests unanswered, so that its rollback waits only briefly for
+// the application to stop. Call it before Reject.
 func (t *trial) RequestsHang() { t.hangs.Store(true) }
 
 // Reject asks the guard to roll back the binary on trial, for the given reason. It does not wait.

@@ -12,7 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// Baking reports whether this process is the server, and its binary is in its bake time.
+// Baking reports whether this process is the server, and its binary is in its bake time: the period after acceptance in
+// which failures still cause a rollback.
 func (s *Started) Baking() bool {
 	return !s.duplicate && s.Journal.Now().Bake.Watches(s.Identity.Version)
 }
@@ -23,9 +24,9 @@ func (s *Started) IsServer() bool { return !s.duplicate }
 // Ending reports whether this process was asked to shut down.
 func (s *Started) Ending() bool { return s.ending.Load() }
 
-// startServing handles the start of a binary that is not on trial. In a bake time, it counts a crash of the preceding
-// process, if there was one, and rolls back when the limit is reached. It reports whether the start was recorded in the
-// journal.
+// startServing handles the start of a binary that is not on trial. In the bake time that follows acceptance, it counts
+// a crash of the preceding process, if there was one, and rolls back when the limit is reached. It reports whether the
+// start was recorded in the journal.
 func (s *Started) startServing() (bool, error) {
 	j := s.Journal.Now()
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
@@ -36,6 +37,7 @@ func (s *Started) startServing() (bool, error) {
 		return false, nil
 	}
 	counted, err := s.interceptStop(), error(nil)
+	// An exec by the application itself is no crash, but leaves its watchdog behind.
 	if exec := s.continues(j.Bake.Process); !s.counted {
 		if exec {
 			stopWatchdog(j.Bake.WatchdogPID)
@@ -66,8 +68,9 @@ func (s *Started) FailBake(ctx context.Context) (why journal.Failure, err error)
 	return s.failBake(ctx, s.Journal.Now().Bake.Crashing())
 }
 
-// Abandon rolls back the accepted binary in its bake time or watch, for a process that hangs. It calls neither Drain
-// nor Stop: the next start finds the data as after a crash, and completes the rollback. It returns only if it failed.
+// Abandon rolls back an accepted binary that hangs while it is still being monitored, by recording the failure and
+// restarting the process. It calls neither Drain nor Stop: the next start finds the data as after a crash, and
+// completes the rollback. It returns only if it failed.
 func (s *Started) Abandon(ctx context.Context, why string) error {
 	if why, err := s.failBake(ctx, journal.CauseOther.Failure("%s", why)); why.Why == "" {
 		return cmp.Or(err, errors.New("the previous binary may not be restored"))
@@ -75,7 +78,8 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 	return s.StartOver()
 }
 
-// mayFailBake reports whether the journal permits an automatic rollback in the bake time.
+// mayFailBake reports whether the journal permits an automatic rollback of an accepted binary: no obstacle is recorded,
+// there is a previous binary, and the upgrade is not irreversible (Shut).
 func mayFailBake(j journal.Journal) bool {
 	target := j.Target()
 	return cmp.Or(j.Bake.NoRollback, j.Bake.Barred) == "" && target != nil && !target.Shut
@@ -105,7 +109,8 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 	return why, nil
 }
 
-// checkDigests returns an error unless the running and the previous binary have these digests.
+// checkDigests returns an error unless the running and the previous binary have these digests. It keeps a rollback from
+// acting on files that were changed manually.
 func (s *Started) checkDigests(ctx context.Context, running, previous archive.Digest) error {
 	if d, err := s.Program.Digest(ctx); err != nil || d != running {
 		return errors.Join(errors.New("the binary was replaced manually"), err)
@@ -147,7 +152,8 @@ func (s *Started) UndoBakeFailure(cause error) error {
 	return s.restoreAndRestart(why)
 }
 
-// ExpectExit records that this process is exiting on request. If that write fails, the exit counts as a crash.
+// ExpectExit records that this process is exiting on request, if its crashes are being counted after an upgrade or
+// rollback. If that write fails, the exit counts as a crash.
 func (s *Started) ExpectExit() {
 	if b := s.Journal.Now().Setback; s.Baking() {
 		_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Running = false })

@@ -117,15 +117,16 @@ func BootAt(path string, id Identity, process Process) (*Started, error) {
 	return s, err
 }
 
-// Complete gives s an empty journal, a new trial and the default hooks, and returns s.
+// Complete initializes the internal fields of s with their defaults, including an empty journal and trial state, and
+// returns s.
 func Complete(s *Started) *Started {
 	s.Journal, s.Trial, s.Files = journal.NewStore(s.Program), newTrial(), NewFileLock()
 	s.Exit, s.Parent, s.Dial, s.Clock = os.Exit, os.Getppid, dial, steady.New(nil)
 	return s
 }
 
-// NewStarted returns a Started that has no binary or journal yet. It consumes the environment variables set by Probe
-// and by the preceding process.
+// NewStarted returns the startup state of this process, before its binary is located or its journal read. It consumes
+// the environment variables set by Probe and by the preceding process.
 func NewStarted(id Identity) *Started {
 	waits := startup.Getenv(WaitsEnv)
 	startup.Unsetenv(WaitsEnv)
@@ -212,6 +213,7 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 		return f, err
 	}
 	f.Unfit, f.Beside = unfit && f.Runs == swap.NewBinary, f.Runs == swap.NewBinary && s.Lock.Besides()
+	// The previous binary matters only if a rollback is due or unfinished.
 	if !f.Spent && !f.Unfit && f.Phase != journal.PhaseReturning || f.Phase == journal.PhaseReturning && f.Runs != swap.NewBinary {
 		return f, nil
 	}
@@ -327,6 +329,7 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 				j.NoWayBack, j.Unreadable = true, ""
 			}
 			if j.Kept != nil && d == j.Kept.New {
+				// The turn that installed this binary is over, so mark the stored rollback target as unusable.
 				shut := *j.Kept
 				shut.Shut = true
 				j.Kept = &shut
@@ -340,7 +343,8 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	return nil
 }
 
-// CalledNoWayBack reports whether NoWayBack has succeeded in this process.
+// CalledNoWayBack reports whether the application has made its upgrade irreversible by calling NoWayBack in this
+// process.
 func (s *Started) CalledNoWayBack() bool { return s.noWayBack.Load() }
 
 // Platform returns the platform that the running binary was built for.
@@ -358,8 +362,8 @@ func NewID(n int) string {
 	return hex.EncodeToString(b)
 }
 
-// keepsTarget finishes undoing a failed rollback, and reports whether that rollback's target is still kept. It returns
-// false on error, or if j describes an upgrade.
+// keepsTarget finishes undoing a failed rollback, and reports whether that rollback's target is still kept on disk for
+// another attempt. It returns false on error, or if j describes an upgrade.
 func (s *Started) keepsTarget(j journal.Journal) bool {
 	if !j.Back {
 		return false

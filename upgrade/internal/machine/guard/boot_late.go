@@ -19,8 +19,9 @@ type bootWait struct {
 
 var untilBoot bootWait
 
-// begin starts a timer that records a failure in the journal if Boot is overdue. Probe calls it even if a watchdog or
-// an old process also monitors this start.
+// begin starts a timer that records a failure in the journal if the binary on trial takes far longer to reach Boot than
+// its predecessor took to start. If the process is then stopped, the next start rolls back. Probe calls it even if a
+// watchdog or an old process also monitors this start.
 func (w *bootWait) begin(p binfile.Program) {
 	j, err := journal.Load(p)
 	if err != nil || j.Guard == nil || j.Guard.Took == 0 {
@@ -46,8 +47,8 @@ func (w *bootWait) begin(p binfile.Program) {
 	})
 }
 
-// end disarms the timer and clears any failure that it has recorded, since the start was merely slow. Boot calls it
-// before reading the journal.
+// end disarms the timer that detects a hung startup, and clears any failure that it has recorded, since the start was
+// merely slow. Boot calls it before reading the journal.
 func (w *bootWait) end(p binfile.Program) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -18,7 +18,8 @@ func processID() string {
 	return fmt.Sprint(os.Getpid(), " ", began, " ", strings.TrimSpace(string(boot)))
 }
 
-// continues reports whether this start is an exec of the process that the journal names.
+// continues reports whether this start is an exec of the process that the journal names. Such a start does not count as
+// a crash.
 func (s *Started) continues(process string) bool { return process != "" && process == s.ProcessID }
 
 // countRelapse runs at the start of a binary that was restored in place of a crashing release, and counts a crash of
@@ -49,14 +50,16 @@ func (s *Started) countRelapse() bool {
 	})
 }
 
-// Progressing reports whether the application has called StillStarting within d.
+// Progressing reports whether the application has called StillStarting within d, which shows that its startup is slow
+// rather than hung.
 func (s *Started) Progressing(d time.Duration) bool {
 	s.Trial.mu.Lock()
 	defer s.Trial.mu.Unlock()
 	return s.Trial.progressing(journal.Guard{Confirm: d}, time.Now())
 }
 
-// LeaveSignals stops intercepting SIGTERM and SIGINT. From now on, the application reports them through AskedToEnd.
+// LeaveSignals stops intercepting SIGTERM and SIGINT, which the library does during startup so that a requested stop
+// does not count as a crash. From now on, the application reports them through AskedToEnd.
 func (s *Started) LeaveSignals() {
 	if s.stopCatching != nil {
 		s.stopCatching()

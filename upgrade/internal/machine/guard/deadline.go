@@ -25,7 +25,8 @@ func (s *Started) RollbackDeadline() time.Time {
 	return at
 }
 
-// deadline returns the current deadline for this process to become healthy in its trial.
+// deadline returns the current deadline for this process to become healthy in its trial. A binary that has never
+// reached its fleet's database has a separate deadline, which outages do not extend.
 func (s *Started) deadline(g journal.Guard) time.Time {
 	if s.Isolated() {
 		return s.isolatedDeadline(g)
@@ -48,7 +49,8 @@ func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	return start.Add(g.Confirm + t.outages.total(now) - outages)
 }
 
-// outageTotal returns how long the record has been unreadable since the process started.
+// outageTotal returns how long the record has been unreadable since the process started. That time does not count
+// against the binary on trial.
 func (t *trial) outageTotal(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -75,8 +75,8 @@ func (s *Started) restartToRollBack(why journal.Failure) error {
 		"run the command put-back", s.describeFailure(why), s.reexec(why))
 }
 
-// passOnFailure prepares an exec that frees leaked descriptors. It passes why to the next start in failedEnv, unless
-// another binary is installed by now. Call undo if the exec fails.
+// passOnFailure prepares an exec that frees leaked descriptors. It passes the failure why in the environment, so that
+// the next start rolls back, unless another binary is installed by now. Call undo if the exec fails.
 func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
 	if s.Trial.execFunc() != nil { // that function makes the sockets inheritable again
 		closeAllOnExec()

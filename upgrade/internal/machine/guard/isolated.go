@@ -9,7 +9,8 @@ import (
 // whyIsolated ends a sentence that begins with the version of an isolated binary.
 const whyIsolated = "could not use the fleet's database at any time of its trial"
 
-// InFleet notes that this process is a member of a fleet.
+// InFleet notes that this process is joining a fleet, so that a binary on trial is rolled back if it never reaches the
+// fleet's database.
 func (s *Started) InFleet() { s.joining.Store(true) }
 
 // Isolated reports whether this binary is on trial in a fleet's upgrade, and has not reached the shared database in any
@@ -23,7 +24,8 @@ func (s *Started) Isolated() bool {
 	return s.OnTrial() && !j.Reached && !j.NoWayBack && !j.IsRollback()
 }
 
-// UsedRecord notes that this process has read and written the record of its fleet.
+// UsedRecord notes that this process has read and written the record of its fleet. That proves that a binary on trial
+// can use the database, so later outages do not count against it.
 func (s *Started) UsedRecord() {
 	isolated := s.Isolated()
 	if s.joining.Store(false); isolated { // if the write fails, the next start checks again
@@ -48,7 +50,8 @@ func (s *Started) firstCheck(g journal.Guard) time.Duration {
 	return max(g.Confirm-s.unreached, min(g.Confirm, stalledAfter))
 }
 
-// noteIsolation records how long this binary has run, across all its starts, without reaching its fleet's database.
+// noteIsolation records how long this binary has run, across all its starts, without reaching its fleet's database. A
+// restart therefore does not reset the time until it is rolled back.
 func (s *Started) noteIsolation() {
 	if s.Isolated() {
 		// If the write fails, the binary gets more time.
@@ -56,8 +59,9 @@ func (s *Started) noteIsolation() {
 	}
 }
 
-// excuseIsolation marks this binary as suspect rather than failed, since the database may really be down. The previous
-// binary decides after the rollback, which also retries a failed write of the journal.
+// excuseIsolation marks a binary that never reached its fleet's database as suspect rather than failed, since the
+// database may really be down. The previous binary decides after the rollback, which also retries a failed write of the
+// journal.
 func (s *Started) excuseIsolation() {
 	_ = s.Journal.Note(func(j *journal.Journal) {
 		j.Excused, j.Fleet.Suspect = true, journal.FailedBinary{Program: j.New, Version: j.NewVersion, Why: whyIsolated}

@@ -15,7 +15,8 @@ type outages struct {
 	atFault bool          // other members could read the record at that time
 }
 
-// total returns the outage time up to now, including an outage in progress.
+// total returns how long the shared record has been unreadable up to now, including an outage in progress. A long gap
+// between reads counts as an outage; failures that are the binary's own fault do not.
 func (o *outages) total(now time.Time) time.Duration {
 	open := now.Sub(o.noted)
 	if o.noted.IsZero() || o.atFault || !o.failing && open <= stalledAfter {
@@ -24,7 +25,8 @@ func (o *outages) total(now time.Time) time.Duration {
 	return o.sum + max(0, open)
 }
 
-// note records the result of an attempt to read the record.
+// note records an attempt to read the shared record, and updates the total outage time by which the trial is extended.
+// atFault means that the binary itself caused the failure, which earns no extension.
 func (o *outages) note(now time.Time, failing, atFault bool) {
 	o.failing = o.failing || failing // count the outage from the last successful read
 	o.sum = o.total(now)

@@ -46,7 +46,7 @@ type Settings struct {
 }
 
 // AnswerProbe reports this binary's identity and exits, if the process was started as a probe. Otherwise it does
-// nothing. settings may be nil. features are the feature markers of package decide.
+// nothing. settings may be nil. features are the names of the optional features that this library version supports.
 func AnswerProbe(id Identity, settings func() Settings, features ...string) {
 	if question := startup.Getenv(probeEnv); question != "" {
 		var known Settings
@@ -57,7 +57,8 @@ func AnswerProbe(id Identity, settings func() Settings, features ...string) {
 	}
 }
 
-// answer writes the probe's JSON response to the descriptor named in question, and returns the process's exit status.
+// answer writes this binary's identity as JSON, for the server that has started it as a probe, to the descriptor named
+// in question, and returns the process's exit status.
 func answer(id Identity, settings Settings, question string, features ...string) int {
 	fd, nonce, ok := strings.Cut(question, ":")
 	n, err := strconv.Atoi(fd)
@@ -83,7 +84,8 @@ func answer(id Identity, settings Settings, question string, features ...string)
 func CanAnswer(r io.Reader) (bool, error) { return scan.Contains(r, probeEnv) }
 
 // KnowsSum reports whether the binary at path recognizes the server's arguments by their hash (journal.Guard.ArgsSum).
-// Older library versions do not, and a compressed binary is assumed not to.
+// Older library versions do not, and a compressed binary is assumed not to. For those, the journal must store the
+// arguments themselves.
 func KnowsSum(path string) bool { return scan.File(path, `json:"args_sum`) }
 
 // AskAsServer probes the binary at path like [Ask], but with the server's environment, which its loader and init

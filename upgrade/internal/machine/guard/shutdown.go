@@ -49,7 +49,8 @@ func (t *trial) server() *Server {
 	return t.app
 }
 
-// running returns the application's shutdown hooks if Run has been called, and otherwise nil.
+// running returns the hooks with which a rollback drains and stops the application, or nil if the application has not
+// called Run yet.
 func (t *trial) running() *Server {
 	if !t.hasRun() {
 		return nil
@@ -110,6 +111,7 @@ func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) 
 		return undo, errEnding // the application stops itself
 	}
 	if s.Trial.hangs.Load() {
+		// Requests hang, so Stop probably will too: give it less time.
 		h.Stop(cutoff.Hang(ctx))
 	} else {
 		h.Stop(ctx)
@@ -158,7 +160,8 @@ func (s *Started) heartbeat(ctx context.Context, cancel context.CancelCauseFunc)
 // children.
 const WaitsEnv = "LEADERLAST_WAITS"
 
-// hasStandby reports whether the old process of a hand-over is still alive and waiting to take over again.
+// hasStandby reports whether the old process of a hand-over is still alive and waiting to take over again. If so, a
+// failing binary only has to exit, and that process rolls back.
 func (s *Started) hasStandby(j journal.Journal) bool {
 	pid, boot, _ := strings.Cut(s.waits, ":")
 	return j.Waits != "" && boot == j.Waits && pid == strconv.Itoa(s.Parent())

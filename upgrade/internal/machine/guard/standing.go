@@ -15,15 +15,15 @@ func (s *Started) OnTrial() bool {
 	return s.UpgradedFrom != "" && !t.settled && !j.Confirmed
 }
 
-// EverReached reports whether this process has read the record.
+// EverReached reports whether this process has successfully read the shared upgrade record at least once.
 func (t *trial) EverReached() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return !t.lastRead.IsZero()
 }
 
-// Settle records that the trial is decided. End does not imply that, since it is also called at shutdown, after which
-// the next start continues the trial.
+// Settle records that the trial is decided, so that the binary no longer counts as on trial. End does not imply that,
+// since it is also called at shutdown, after which the next start continues the trial.
 func (t *trial) Settle() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

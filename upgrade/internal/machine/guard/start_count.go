@@ -20,8 +20,8 @@ import (
 // removes it.
 const BegunEnv = "LEADERLAST_BEGUN"
 
-// countedByProbe reports whether upgrade.Probe has already counted this start. lock is the descriptor of its lock on
-// the binary, or -1.
+// countedByProbe reports whether upgrade.Probe has already recorded this start in the journal at the top of main, so
+// that Boot does not count it twice. lock is the descriptor of its lock on the binary, or -1.
 func countedByProbe() (lock int, ok bool) {
 	pid, text, _ := strings.Cut(startup.Getenv(BegunEnv), ":")
 	lock, err := strconv.Atoi(text)
@@ -82,12 +82,13 @@ func guardedStart(args []string) (p binfile.Program, j journal.Journal, guarded 
 	if err == nil {
 		j, err = journal.Load(p)
 	}
+	// After a rollback for crashes, the previous binary is monitored to see whether it crashes too.
 	relapse := j.Setback.Symptom == journal.Crashes && j.LastGuard.OfServer(args)
 	return p, j, err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args) || relapse)
 }
 
-// BeginAs counts this start of the binary p, or closes p and its lock if there is nothing to count. Tests call it
-// instead of Begin.
+// BeginAs counts this start of the binary p in the journal, so that repeated crashes lead to a rollback. If the binary
+// is not being monitored, it closes p and its lock. Tests call it instead of Begin.
 func (s *Started) BeginAs(p binfile.Program) {
 	s.Program = p
 	if !s.countEarly() { // Boot opens and locks the binary again
@@ -96,8 +97,9 @@ func (s *Started) BeginAs(p binfile.Program) {
 	}
 }
 
-// countEarly counts this start before Boot, or rolls back if the journal calls for that. It reports whether the start
-// was counted.
+// countEarly counts this start in the journal before Boot, so that even a binary that crashes while reading its flags
+// is rolled back in the end. If a rollback is already due, countEarly performs it. It reports whether the start was
+// counted.
 func (s *Started) countEarly() bool {
 	j, err := s.Journal.Open(s.Program)
 	if err != nil {
@@ -131,7 +133,7 @@ func (s *Started) countEarly() bool {
 	return true
 }
 
-// count counts this start, durably, unless Probe has.
+// count durably adds this start to the count of short-lived starts that triggers a rollback, unless Probe already has.
 func (s *Started) count() error {
 	if s.counted {
 		return nil
@@ -150,10 +152,11 @@ func (s *Started) startupTimeout(limit time.Duration) {
 }
 
 // markSurvived records that this start has outlived StartTime or was asked to stop. The first call removes the start
-// from the count, and every call adds to the binary's total unhealthy time.
+// from the count of short-lived starts, and every call adds to the binary's total unhealthy time.
 //
 // The next start rolls back if that total reaches ConfirmTimeout, since each start may be stopped before its own
-// deadline. It also does if stopped, the result of overdue, is not zero.
+// deadline. It also does if stopped is not zero, which means that the binary was stopped long after it should have
+// become healthy.
 func (s *Started) markSurvived(stopped journal.Failure) {
 	j := s.Journal.Now()
 	if s.UpgradedFrom == "" || j.Confirmed {
@@ -179,7 +182,8 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 }
 
 // takeUnhealthyTime returns the time since the previous call, or since start, if the binary is currently failing its
-// trial, and otherwise 0. Outages of the record are excluded. first reports whether this is the first call.
+// trial, and otherwise 0. Outages of the record are excluded. first reports whether this is the first call. The caller
+// adds the time to the journal's total, which spans restarts.
 func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first bool, unhealthy time.Duration) {
 	if g != nil && t.verdict(*g, now).Why != "" {
 		unhealthy = g.Lasts // an upper bound, since the process may have been frozen

@@ -20,7 +20,8 @@ const (
 	dialTimeout = time.Second
 )
 
-// overdueAfter returns how long after its start a new binary should be healthy.
+// overdueAfter returns how long after its start a new binary should be healthy. That is a multiple of the previous
+// binary's startup time. Stopping an unhealthy binary later than that counts as its failure.
 func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.Took, minOverdue) }
 
 // overdue returns the failure to record if the binary on trial is stopped at now, long after it should have become

@@ -55,7 +55,8 @@ func newTrial() *trial {
 // End ends the trial, so that this process no longer rolls back the binary.
 func (t *trial) End() { t.once.Do(func() { close(t.Over) }) }
 
-// Runs records that the application has called Run, and starts tracking outages of the record.
+// Runs records that the application has called Run, which shows that its startup did not hang, and starts tracking
+// outages of the record.
 func (t *trial) Runs() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +71,8 @@ func (t *trial) hasRun() bool {
 	return t.ran
 }
 
-// Reached notes that the record could be read.
+// Reached notes that the binary on trial has read the shared record, which ends any outage that paused the trial's
+// clock.
 func (t *trial) Reached(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,7 +80,8 @@ func (t *trial) Reached(now time.Time) {
 	t.outages.note(now, false, false)
 }
 
-// Judged records the result of a health check. The zero Failure means healthy.
+// Judged records the result of a health check of the binary on trial, to track how long it has been continuously
+// healthy. The zero Failure means healthy.
 func (t *trial) Judged(now time.Time, trouble journal.Failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,7 +123,7 @@ func (s *Started) StillStarting() {
 }
 
 // progressing reports whether the application has called StillStarting within g.Confirm, not counting outages of the
-// record. t.mu must be held.
+// record. Such a binary is slow rather than hung, and is not rolled back yet. t.mu must be held.
 func (t *trial) progressing(g journal.Guard, now time.Time) bool {
 	return !t.lastProgress.IsZero() && now.Sub(t.lastProgress)-(t.outages.total(now)-t.outagesAtProgress) < g.Confirm
 }
@@ -160,8 +163,8 @@ func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 // minRecheck keeps the guard from spinning while an outage puts off a deadline that is near.
 const minRecheck = 100 * time.Millisecond
 
-// watch runs the trial's timers until the trial ends. It removes this start from the count once it has survived
-// g.Lasts, and rolls back if the binary is rejected or is unhealthy at its deadline.
+// watch runs the trial's timers until the trial ends. It removes this start from the count of short-lived starts once
+// it has survived g.Lasts, and rolls back if the binary is rejected or is unhealthy at its deadline.
 func (s *Started) watch(g journal.Guard) {
 	lasts, confirm := time.NewTimer(g.Lasts), time.NewTimer(s.firstCheck(g))
 	defer lasts.Stop()
@@ -252,8 +255,8 @@ func (s *Started) AskedToEnd() {
 	}
 }
 
-// AskedToEndBy calls AskedToEnd when ctx is done. If ctx is done, stop returns only after that call; otherwise it
-// cancels the call.
+// AskedToEndBy calls AskedToEnd when ctx is done, so that the following exit counts as requested rather than as a
+// crash. If ctx is done, stop returns only after that call; otherwise it cancels the call.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 	asked := make(chan struct{})
 	stopAfter := context.AfterFunc(ctx, func() {

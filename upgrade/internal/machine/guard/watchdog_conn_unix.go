@@ -228,7 +228,8 @@ func (l *WatchdogConn) Hand() (undo func()) {
 	}
 }
 
-// lend sends the watchdog copies of socket descriptors, and the environment entry that describes them.
+// lend sends the watchdog copies of socket descriptors, and the environment entry that describes them. The copies keep
+// the ports open if the server crashes.
 func (k *Link) lend(variable string, descriptors []int) error {
 	c, err := k.File.SyscallConn()
 	if err != nil {
@@ -261,8 +262,8 @@ func (l *WatchdogConn) Watched() bool {
 	}
 }
 
-// LendOnce uses lend, which may be nil, to give the watchdog copies of the sockets, unless it already has them. Unlike
-// Hand, it is for a server that keeps running.
+// LendOnce uses lend, which may be nil, to give the watchdog copies of the sockets, unless it already has them. The
+// copies keep the ports open if the server crashes. Unlike Hand, it is for a server that keeps running.
 func (l *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
 	if k := l.Get(); k != nil && lend != nil && !k.lent.Swap(true) {
 		_ = lend(k.PID, FirstSocketFD, k.lend) // on failure, clients are refused after a crash

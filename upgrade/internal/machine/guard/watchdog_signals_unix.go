@@ -16,7 +16,8 @@ import (
 // stopProbeSignals holds the function that ends the signal interception begun by Probe.
 var stopProbeSignals atomic.Pointer[func()]
 
-// endProbeSignals stops intercepting the signals that upgrade.Probe began to intercept. Boot calls it.
+// endProbeSignals removes the temporary handler for stop signals that upgrade.Probe installed, which kept a stop during
+// early startup from counting as a crash. Boot calls it.
 func endProbeSignals() {
 	if end := stopProbeSignals.Load(); end != nil {
 		(*end)()
@@ -75,7 +76,8 @@ func InterceptSignals() {
 }
 
 // interceptStop keeps SIGTERM and SIGINT from counting as a crash while the application may have no handler: from Probe
-// until Boot, and from Boot until LeaveSignals. Call it before the start is counted, and counted after that.
+// until Boot, and from Boot until LeaveSignals. Call it before recording this start in the journal, and call the
+// returned function afterwards; a signal that arrives in between waits.
 func (s *Started) interceptStop() (counted func()) {
 	if s.ProcessID == "" {
 		return func() {}

@@ -28,7 +28,8 @@ func sumArgs(key []byte, args []string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// OfServer reports whether args match the server's command line as recorded in g. It returns false if g is nil.
+// OfServer reports whether args match the server's command line as recorded in g, which distinguishes a start of the
+// server from a subcommand of the same binary. It returns false if g is nil.
 func (g *Guard) OfServer(args []string) bool {
 	switch {
 	case g == nil || len(args) == 0:

@@ -41,15 +41,17 @@ type Bake struct {
 	Over     bool   `json:"over,omitempty"`     // the bake time has ended; only Alarm is still relevant
 }
 
-// Active reports whether the bake time is in progress.
+// Active reports whether the bake time, in which an accepted binary is still monitored for failures, is in progress.
 func (b Bake) Active() bool { return b.Run != "" && !b.Over && time.Now().Before(b.Lapses) }
 
-// Watches reports whether the given version is in its bake time and has not failed it.
+// Watches reports whether version is still being monitored after its acceptance: its bake time is in progress, and it
+// has not failed.
 func (b Bake) Watches(version string) bool {
 	return b.Active() && b.Failed == "" && b.Version == version
 }
 
-// Crashing returns the failure of a binary that has crashed too often, and otherwise the zero Failure.
+// Crashing returns the reason to roll back an accepted binary that has crashed too often, and otherwise the zero
+// Failure.
 func (b Bake) Crashing() Failure {
 	switch {
 	case b.Leader.Crashes >= MaxLeaderCrashes:
@@ -60,7 +62,8 @@ func (b Bake) Crashing() Failure {
 	return Failure{}
 }
 
-// IsWatch reports whether b only counts crashes until its run ends, rather than for a fixed bake time.
+// IsWatch reports whether the accepted binary is monitored only for crashes, and only until the cluster's upgrade ends,
+// rather than for a fixed bake time.
 func (b Bake) IsWatch() bool { return b.Run != "" && b.Time == 0 }
 
 // Period returns a phrase that names the monitoring period, for the end of a message.
@@ -72,7 +75,7 @@ func (b Bake) Period() string {
 }
 
 // CountCrash records a crash of the last process, and also counts it as a leader's crash if that process may have been
-// the leader.
+// the leader. Crashes as the leader have their own limit for a rollback.
 func (b *Bake) CountCrash() {
 	b.Crashes++
 	if b.Leader.Leads {
@@ -80,8 +83,9 @@ func (b *Bake) CountCrash() {
 	}
 }
 
-// Fail records why the machine is rolling back. This also ends a watch, which older library versions would mistake for
-// a failed bake time and answer by rolling back all members.
+// Fail records why the machine is rolling back an accepted binary. If crashes were only being counted until the end of
+// the run (IsWatch), it also ends that period. Older library versions would mistake it for a failed bake time, and roll
+// back all members.
 func (b *Bake) Fail(why string) {
 	b.Failed = why
 	if b.IsWatch() {
@@ -89,7 +93,8 @@ func (b *Bake) Fail(why string) {
 	}
 }
 
-// OfServer reports whether the bake time is in progress and args match the server's command line.
+// OfServer reports whether the bake time is in progress and args match the server's command line. Other starts of the
+// binary are subcommands, whose exits are not crashes.
 func (b Bake) OfServer(args []string) bool {
 	return b.Active() && (&Guard{ArgsSum: b.ArgsSum}).OfServer(args)
 }

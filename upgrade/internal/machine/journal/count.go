@@ -13,7 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// counted returns a copy of j that records one more start of the new binary.
+// counted returns a copy of j that records one more start of the new binary. Too many short-lived starts cause a
+// rollback.
 func (j Journal) counted() Journal {
 	j.Starts++
 	j.NoteInstalled()
@@ -67,7 +68,8 @@ func precountedPath(p binfile.Program) string {
 	return filepath.Join(dir, "."+name+".tmp-0")
 }
 
-// isPrecounted reports whether the journal that Precount wrote in advance for p equals j.
+// isPrecounted reports whether the journal that Precount wrote in advance for p equals j. If so, renaming that file is
+// enough to store j.
 func isPrecounted(p binfile.Program, j Journal) bool {
 	info, err := os.Lstat(precountedPath(p))
 	if err != nil || !info.Mode().IsRegular() {

@@ -52,9 +52,9 @@ type Fleet struct {
 // Adopt assigns j to the machine identified by the Host, Name and Place of here. here.Member is an unused ID, or "" if
 // the application sets one. A value missing from j counts as a match.
 //
-// A journal copied from another machine or fleet loses its ID, pin, last seen binary and copy of the record. Everything
-// about the binaries on disk stays: a trial, failures, Ran, and the limits on downgrades. So does Shared, or the copy
-// would announce another member's NoWayBack as its own.
+// A journal copied from another machine or fleet loses its member ID, its exemption from catching up (Pinned), its last
+// seen binary and its copy of the record. Everything about the binaries on disk stays: a trial, failures, Ran, and the
+// limits on downgrades. So does Shared, or the copy would announce another member's NoWayBack as its own.
 func (j *Journal) Adopt(here Fleet) {
 	f, was := &j.Fleet, j.Fleet
 	differs := func(noted, now string) bool { return noted != "" && noted != now }
@@ -91,7 +91,8 @@ func (j Journal) Irreversible(running archive.Digest) bool {
 // Shut records that the previous binary can no longer read the data, which forbids a rollback.
 func (j *Journal) Shut() { j.setShut(true) }
 
-// Reopen permits a rollback again, undoing Shut or the running binary's call of NoWayBack.
+// Reopen permits a rollback again after the upgrade was marked irreversible, for example because the data migration did
+// not take place.
 func (j *Journal) Reopen() {
 	j.setShut(false)
 	j.Fleet.Migrated = ""
@@ -109,7 +110,8 @@ func (j *Journal) setShut(shut bool) {
 	}
 }
 
-// Barred returns the previous version if a rollback to it is forbidden in a way that Reopen can undo, and otherwise "".
+// Barred returns the previous version if a rollback to it is forbidden because the upgrade was marked irreversible, and
+// otherwise "". Reopen removes that mark.
 func (j Journal) Barred() string {
 	switch {
 	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:

@@ -162,7 +162,8 @@ func (j Journal) Binaries() swap.Pair {
 	return swap.Pair{Old: j.Old, New: j.New, OldFile: j.OldFile, NewFile: j.NewFile}
 }
 
-// Target returns the current rollback target, or nil if the journal has none.
+// Target returns the current rollback target, or nil if the journal has none. Once a turn's new binary runs, that is
+// the binary it replaced; otherwise it is the target stored earlier.
 //
 //go:noinline
 func (j Journal) Target() *RollbackTarget {
@@ -178,7 +179,8 @@ func (j Journal) Target() *RollbackTarget {
 	}
 }
 
-// Migrated reports whether the new binary has made its upgrade irreversible by calling NoWayBack.
+// Migrated reports whether the new binary has made its upgrade irreversible by calling NoWayBack. A rollback that is
+// only blocked for now, by an error of the Readable hook (Unreadable), does not count.
 func (j Journal) Migrated() bool { return j.NoWayBack && j.Unreadable == "" }
 
 // NoteReadable forbids or permits a rollback during a trial, according to the application's Readable hook. why is the
@@ -195,7 +197,8 @@ func (j *Journal) NoteReadable(why string) {
 const ManualInstall = "another program was put in place by hand while the upgrade worked, and stays"
 
 // ForRun returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
-// binary.
+// binary. A different binary found later was installed manually. Trouble is preset to the message that older library
+// versions report in that case.
 func (j Journal) ForRun(run string, planned archive.Digest) Journal {
 	n := j.Closed()
 	n.Run, n.Planned, n.Trouble = run, planned, ManualInstall
@@ -227,8 +230,9 @@ func (j Journal) ReplacedManually(runs archive.Digest, renamePending func() bool
 	return j.Phase == PhaseRunning
 }
 
-// Accept records that the new binary has passed its trial. It updates Floor and Signed from values verified on this
-// machine, never from the shared record.
+// Accept records that the new binary has passed its trial. From then on, the machine refuses releases with a lower
+// counter (Floor) and, if this one was signed, unsigned releases (Signed). Both values were verified on this machine,
+// and never come from the shared record.
 func (j *Journal) Accept() {
 	j.Floor, j.Bake = max(j.Floor, j.Counter), Bake{}
 	j.Signed = j.Signed || j.NewSigned
@@ -237,7 +241,8 @@ func (j *Journal) Accept() {
 	j.acceptAfterSetback()
 }
 
-// Closed returns a copy of j without the state of the current turn.
+// Closed returns a copy of j without the state of the current turn. It keeps what outlasts a single upgrade, such as
+// the rollback target, earlier failures and the limits on downgrades.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
 		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Setback: j.Setback,
@@ -262,7 +267,8 @@ func (j Journal) Idle() bool {
 	return j.Phase == PhaseNone || j.Phase == PhaseRunning && j.Confirmed
 }
 
-// WithTarget returns a copy of the idle journal j with w as its rollback target.
+// WithTarget returns a copy of the idle journal j with w as its rollback target. It first clears a finished turn, whose
+// old binary would otherwise remain the target.
 func (j Journal) WithTarget(w *RollbackTarget) Journal {
 	if j.Phase == PhaseRunning {
 		j = j.Closed()
@@ -287,7 +293,8 @@ func (j Journal) RolledBack(kept bool) Journal {
 	return n
 }
 
-// Blame notes that a binary has failed on this machine.
+// Blame adds p to the bounded list of binaries that have failed on this machine, which the pre-upgrade checks refuse to
+// install again.
 func (j *Journal) Blame(p FailedBinary) {
 	others := slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == p.Program })
 	j.Failed = append(others[max(0, len(others)-maxFailed+1):], p)
@@ -376,13 +383,14 @@ func (j Journal) encode() ([]byte, error) {
 	return data, nil
 }
 
-// KnownCompanions returns the companion files of earlier turns, possibly with duplicates. Older library versions record
-// them only in the Guard.
+// KnownCompanions returns the names of the extra files that earlier upgrades listed for replacement with the binary,
+// possibly with duplicates. A rollback must restore them too. Older library versions record them only in the Guard.
 func (j Journal) KnownCompanions() []string {
 	return slices.Concat(j.Companions, cmp.Or(j.Guard, j.LastGuard, &Guard{}).Companions)
 }
 
-// Executable returns the built-in Replacer for p, with the companion files of the current turn.
+// Executable returns the built-in Replacer, which installs and restores the binary p together with the extra files
+// (companions) that the current turn replaces.
 func (j Journal) Executable(p binfile.Program) *swap.Executable {
 	e := &swap.Executable{Program: p}
 	if j.Guard != nil {

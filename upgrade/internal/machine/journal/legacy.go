@@ -11,7 +11,8 @@ import (
 // EndedBy precedes the operator's name in the message of a rollback by the put-back command.
 const EndedBy = "was ended at the machine by "
 
-// cause returns f.Cause or, if that is missing, the cause that the message implies.
+// cause returns f.Cause or, if that is missing, the cause that the message implies. Older library versions store only
+// the message.
 func (f Failure) cause() Cause {
 	contains := func(phrase string) bool { return strings.Contains(f.Why, phrase) }
 	verb, _, _ := strings.Cut(f.Why, " ")
@@ -29,7 +30,8 @@ func (f Failure) cause() Cause {
 	return CauseOther
 }
 
-// HadReadyError reports whether the binary failed because its Ready hook returned the same error as err.
+// HadReadyError reports whether the binary failed because its Ready hook returned the same error as err. If the
+// restored binary has the same error, the release was probably not at fault.
 func (f Failure) HadReadyError(err error) bool {
 	return f.ReadyError == NotReady(err).ReadyError ||
 		f.Cause == "" && strings.Contains(f.Why, "is not ready: "+err.Error())

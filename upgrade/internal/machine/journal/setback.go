@@ -31,15 +31,16 @@ type Setback struct {
 	Process     string `json:"process,omitempty"`      // as in Bake
 }
 
-// Excuse records that version may not have caused the failure for which it was rolled back. It applies only to the last
-// automatic rollback on this machine, so a rollback by an operator is never excused.
+// Excuse records that version may not have caused the failure for which it was rolled back, so that it may be installed
+// again. It applies only to the last automatic rollback on this machine, so a rollback by an operator is never excused.
 func (j *Journal) Excuse(version string) {
 	if b := &j.Setback; version != "" && b.Version == version {
 		b.Excused, b.Symptom = true, ""
 	}
 }
 
-// Blamed returns the binaries that were rolled back here, except one whose failure was excused as not its fault.
+// Blamed returns the binaries that were rolled back here, except one whose failure was excused as not its fault. The
+// pre-upgrade checks refuse to install them again.
 func (j Journal) Blamed() []FailedBinary {
 	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool {
 		return j.Setback.Excused && f.Version == j.Setback.Version
@@ -47,7 +48,8 @@ func (j Journal) Blamed() []FailedBinary {
 }
 
 // NoteSetback records that version is being rolled back automatically because of f, and chooses the symptom for which
-// the previous binary is monitored. It does nothing if this rollback is already recorded.
+// the previous binary is monitored. If that binary crashes or stays unready in the same way, the release is no longer
+// blamed. It does nothing if this rollback is already recorded.
 func (j *Journal) NoteSetback(version string, f Failure) {
 	last, g := j.Setback, cmp.Or(j.Guard, j.LastGuard, &Guard{})
 	if last.Version == version && last.Run == j.Run {
@@ -70,11 +72,13 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 	j.Setback = b
 }
 
-// EndedByOperator reports whether the command put-back has begun the rollback.
+// EndedByOperator reports whether an operator began the rollback with the put-back command, as opposed to an automatic
+// rollback.
 func (j Journal) EndedByOperator() bool { return j.cause() == CauseOperator }
 
-// NoteReturn updates Setback for the local rollback in progress. An automatic rollback is recorded, and one by an
-// operator clears it.
+// NoteReturn records the local rollback in progress in j.Setback, so that the restored binary is monitored for the same
+// failure, which would clear the release of blame. A rollback by an operator is never reconsidered, so it clears
+// j.Setback instead.
 func (j *Journal) NoteReturn() {
 	switch {
 	case j.EndedByOperator():
@@ -84,8 +88,9 @@ func (j *Journal) NoteReturn() {
 	}
 }
 
-// acceptAfterSetback updates Setback when a binary is accepted. Accepting the failed version clears it, and any other
-// upgrade ends the monitoring.
+// acceptAfterSetback updates j.Setback, the entry for the last automatic rollback, when a binary is accepted. Accepting
+// the version that had failed clears the entry. Any other upgrade ends the check of whether the previous binary fails
+// in the same way.
 func (j *Journal) acceptAfterSetback() {
 	if j.Setback.Version == j.NewVersion {
 		j.Setback = Setback{}

@@ -20,7 +20,8 @@ type SignedBinary struct {
 // maxSigners limits the length of Journal.Signers. It exceeds the number of binaries that are ever kept.
 const maxSigners = 8
 
-// Install records the IDs of the keys, if any, that signed the release of binary.
+// Install records the IDs of the keys, if any, that signed the release of binary. They are used to warn before a
+// rollback to a binary whose key is no longer trusted.
 func (j *Journal) Install(binary archive.Digest, by []string) {
 	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedBinary) bool { return s.Program == binary })
 	if len(by) > 0 {
@@ -32,7 +33,7 @@ func (j *Journal) Install(binary archive.Digest, by []string) {
 // SignedBy returns the IDs of the keys that signed the release of binary, or nil if they are unknown.
 func (j Journal) SignedBy(binary archive.Digest) []string { return j.signersOf(binary).By }
 
-// signersOf returns the entry of j.Signers for binary, or the zero value if there is none.
+// signersOf returns the recorded signing keys and signatures of binary, or the zero value if there are none.
 func (j Journal) signersOf(binary archive.Digest) SignedBinary {
 	for _, s := range j.Signers {
 		if s.Program == binary {
@@ -45,8 +46,9 @@ func (j Journal) signersOf(binary archive.Digest) SignedBinary {
 // maxHead is the size of the largest Head that is saved, in bytes of JSON. Clients wait for writes of the journal.
 const maxHead = 32 << 10
 
-// Cosign replaces the verified key IDs and the saved signatures of a binary recorded by Install. head may be nil, and
-// is dropped if it is too large.
+// Cosign updates the recorded signers of an installed binary whose release has further signatures. by lists the
+// verified key IDs. head holds the signatures if some cannot be verified yet; it may be nil, and is dropped if it is
+// too large.
 func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head) {
 	if text, err := json.Marshal(head); err != nil || len(text) > maxHead {
 		head = nil
@@ -57,5 +59,6 @@ func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head)
 	}
 }
 
-// SignedHead returns the saved signatures of the release of binary, or nil. The caller must verify them.
+// SignedHead returns the saved signatures of the release of binary, or nil. The caller must verify them. They may
+// include one by a key that became trusted only after the installation.
 func (j Journal) SignedHead(binary archive.Digest) *archive.Head { return j.signersOf(binary).Head }

@@ -65,9 +65,9 @@ func (s *Store) SealInMemory(change func(*Journal)) error {
 	return nil
 }
 
-// NoteCut records a description of work that a restart has aborted, unless text is empty. It also works after Seal,
-// since an automatic rollback stops the application after sealing. The caller logs the cause, so a write error is
-// ignored.
+// NoteCut records a description of work that a restart has aborted, for the next process to report, unless text is
+// empty. It also works after Seal, since an automatic rollback stops the application after sealing. The caller logs the
+// cause, so a write error is ignored.
 func (s *Store) NoteCut(text string) {
 	if text == "" {
 		return
@@ -118,7 +118,8 @@ func (s *Store) Lend() {
 	s.lent = true
 }
 
-// Reload rereads the journal, which another process may have written, and ends the effect of Lend.
+// Reload rereads the journal, which another process may have written, and lets this process change it again after a
+// failed hand-over.
 func (s *Store) Reload() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +181,8 @@ func (s *Store) Refuse(err error) {
 	s.j.Broken = err
 }
 
-// Sweep removes temporary journal files left by crashed processes, and the spare file if it is no longer needed.
+// Sweep removes temporary journal files left by crashed processes, and the file that reserves space for a full disk if
+// it is no longer needed.
 func (s *Store) Sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -36,10 +36,12 @@ type Entry struct {
 // escaped.
 const Size, maxCut = 4096, 500
 
-// Path returns the path of the status file for the process pid of the binary p.
+// Path returns the path of the status file for pid, an old process of the binary p that is finishing its work after a
+// hand-over.
 func Path(p binfile.Program, pid int) string { return binfile.OldPath(p) + strconv.Itoa(pid) }
 
-// Create creates and locks the status file of this process, and writes e to it.
+// Create creates and locks the status file of this process, and writes e to it. The lock shows other processes that
+// this one is still running after it has handed over its sockets.
 func Create(p binfile.Program, e Entry) (*os.File, error) {
 	_ = os.Remove(Path(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, O_EXCL fails
 	f, err := os.OpenFile(Path(p, e.PID), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
@@ -52,7 +54,7 @@ func Create(p binfile.Program, e Entry) (*os.File, error) {
 	return f, nil
 }
 
-// Write overwrites f with e as JSON, padded to Size.
+// Write overwrites f with e as JSON, padded to Size. The fixed size lets an update succeed on a full disk.
 func (e Entry) Write(f *os.File) error {
 	e.Cut = e.Cut[:min(len(e.Cut), maxCut)]
 	text, err := json.Marshal(e)
@@ -76,7 +78,8 @@ func Read(name string, pid int) (e Entry, err error) {
 	return e, nil
 }
 
-// List reads the status files of all old processes except this one, oldest first.
+// List reads the status files of all old processes except this one, oldest first. An old process is one that has handed
+// over its sockets to a newer one.
 func List(p binfile.Program) (all []Entry) {
 	if p.Path == "" {
 		return nil

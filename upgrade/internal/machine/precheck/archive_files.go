@@ -27,8 +27,8 @@ func (p Machine) archiveFiles(context.Context) finding {
 			"to it that already exist and that the running version names in Companions.", "")
 }
 
-// Unused returns a text for the transcript that names the files that are not installed, and whether it is a warning.
-// The text is "" if there are none.
+// Unused returns a text for the run's event log that names the archive's files that are not installed, and whether it
+// is a warning. The text is "" if there are none.
 func (p Machine) Unused() (text string, warns bool) {
 	unused := p.unusedFiles()
 	if len(unused) == 0 {
@@ -59,6 +59,7 @@ func (p Machine) unusedFiles() (names []string) {
 		switch {
 		case f == binary:
 		case own[base] == f:
+			// A file for this platform is installed only if it is a listed companion that already exists.
 			info, err := os.Lstat(filepath.Join(p.Program.Dir(), base))
 			if err != nil || !info.Mode().IsRegular() || !slices.Contains(p.Companions, base) {
 				names = append(names, f.Name)

@@ -186,7 +186,7 @@ func (p Machine) writableDir() string {
 	return p.Program.Dir()
 }
 
-// tryPrefix returns the name prefix of the test files that tryWrite creates.
+// tryPrefix returns the name prefix of the test files with which the checks verify that a directory is writable.
 func (p Machine) tryPrefix() string { return "." + p.Program.Base() + ".check-" }
 
 // tryWrite tests write access to dir by creating, renaming and removing a file. It also removes test files left by

@@ -36,7 +36,8 @@ func (p Machine) dataCopy(context.Context) finding {
 	return f
 }
 
-// canCopy checks permissions and free space, and that the next binary can handle the copy.
+// canCopy checks that the application's data can be copied for a rollback: the permissions, the free space, and whether
+// a next binary with an older library version could make and restore the copy.
 func (p Machine) canCopy(need datafiles.Needs) finding {
 	if need.Obstacle != nil {
 		return fails("The data cannot be copied, or cannot be restored.", need.Obstacle.Error(),

@@ -57,8 +57,9 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	return f
 }
 
-// nextStartOverdue returns the finding for a Startable hook that timed out. In a rollback it is only a warning, since
-// the hook may hang because of the fault that is being rolled back.
+// nextStartOverdue returns the check result for a timeout of the Startable hook, with which the application tests
+// whether it could start again. In a rollback it is only a warning, since the hook may hang because of the fault that
+// is being rolled back.
 func (p Machine) nextStartOverdue(seen string) finding {
 	f := fails("The server has not reported in time whether it could start again.", seen,
 		"Check what its Startable hook waits for: the next start may wait for the same.", "")

@@ -26,7 +26,8 @@ var otherChecks = []knownCheck{
 	{api.CheckDistinct, true}, {api.CheckBusy, true}, {api.CheckAlarm, true},
 }
 
-// allChecks returns the checks of this package followed by otherChecks.
+// allChecks lists every pre-upgrade check, including those of other packages, for validating the IDs that an operator
+// asks to skip.
 func allChecks() []knownCheck {
 	var ids []knownCheck
 	for _, q := range (Machine{}).list() {
@@ -74,7 +75,8 @@ func Skip(checks []api.Check, ids []string) {
 	}
 }
 
-// Conclude applies [Skip] to checks and reports whether no failed blocker remains.
+// Conclude marks the failed checks that the operator has waived in ids as skipped, and reports whether the upgrade may
+// proceed because no blocking failure remains.
 func Conclude(checks []api.Check, ids []string) (ready bool) {
 	Skip(checks, ids)
 	return !slices.ContainsFunc(checks, func(k api.Check) bool { return k.Result == api.Fail && k.Severity == api.Blocker })

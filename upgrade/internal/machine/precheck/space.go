@@ -95,7 +95,7 @@ func (p Machine) CheckStoreSpace(need, files int64) finding {
 }
 
 // binaryDirNeedsOn returns the bytes and inodes that the upgrade needs in the binary's directory if that is on the
-// device dev, and otherwise zero.
+// device dev, and otherwise zero. Other space checks add them to their own needs, since they may share that disk.
 func (p Machine) binaryDirNeedsOn(dev uint64) (need, files int64) {
 	if p.Program.Path == "" {
 		return 0, 0

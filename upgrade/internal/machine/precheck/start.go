@@ -142,8 +142,8 @@ func (p Machine) checkMethod(ctx context.Context, acceptable func(error) bool) e
 }
 
 // RestartFault returns why the restart method of this build cannot work, as the end of a sentence, or "" if no fault is
-// known. It ignores problems that are temporary or would affect any build: an old process that is still running, a full
-// disk, unreadable settings, and a Check that times out.
+// known. A new binary with such a fault could not be upgraded again. It ignores problems that are temporary or would
+// affect any build: an old process that is still running, a full disk, unreadable settings, and a Check that times out.
 func (p Machine) RestartFault(ctx context.Context) string {
 	if p.Method.Check == nil || slices.Contains(p.Skip, Restarts) {
 		return ""

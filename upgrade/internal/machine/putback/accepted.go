@@ -16,9 +16,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// isAccepted reports whether put-back must replace an accepted binary at path, rather than one on trial. After a local
-// rollback it returns false, so that repeating the command completes that rollback, unless the removed binary has
-// exited and to names another version.
+// isAccepted reports whether the put-back command must replace an accepted binary at path, rather than one on trial. to
+// is the version that the operator asked for, or "". If a local rollback has just restored the binary, the result is
+// false, so that repeating the command completes that rollback. The exception is a request for yet another version once
+// the removed binary has exited.
 func isAccepted(path string, j journal.Journal, f journal.Found, to string) (bool, error) {
 	if f.Recovery() != journal.StartRolledBack || to == "" || to == j.OldVersion {
 		return f.Recovery() == journal.StartServes, nil
@@ -48,8 +49,8 @@ type keptBinary struct {
 	failed  bool // it has been rolled back here before
 }
 
-// readInventory hashes the installed and kept binaries. It omits a kept file that does not match its name or the
-// journal.
+// readInventory identifies the installed binary, and lists the kept binaries to which the operator could roll back. It
+// omits a kept file that does not match its name or the journal.
 func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inventory, error) {
 	j := s.Journal.Now()
 	st := &inventory{files: &swap.Executable{Program: s.Program}}
@@ -91,7 +92,7 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 	return st, err
 }
 
-// add adds k unless it is already listed, noting whether it has failed here before.
+// add adds k to the candidates for a rollback unless it is already listed, noting whether it has failed here before.
 func (st *inventory) add(k keptBinary) {
 	k.failed = slices.ContainsFunc(st.journal.Failed, func(f journal.FailedBinary) bool { return f.Program == k.digest })
 	if !slices.ContainsFunc(st.kept, func(other keptBinary) bool { return other.digest == k.digest }) {
@@ -99,6 +100,7 @@ func (st *inventory) add(k keptBinary) {
 	}
 }
 
+// versions returns the versions to which the operator could roll back.
 func (st *inventory) versions() (all []string) {
 	for _, k := range st.kept {
 		all = append(all, k.version)
@@ -154,7 +156,8 @@ func (st *inventory) nothingKept() error {
 	return &Obstacle{Reason: NotOnTrial, Why: "no binary is on trial there, and no previous binary is kept"}
 }
 
-// planAccepted sets p.From and p.To for the rollback of an accepted binary.
+// planAccepted plans the manual rollback of a binary that has passed its trial. It sets p.From to the installed
+// version, and p.To to the kept version that to selects, by default the previous one.
 func (p *Plan) planAccepted(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	st, err := readInventory(ctx, s, f)
 	if err != nil {
@@ -166,7 +169,8 @@ func (p *Plan) planAccepted(ctx context.Context, s *guard.Started, f journal.Fou
 }
 
 // replaceAccepted exchanges the accepted binary with the chosen kept one, on behalf of the operator by. It returns the
-// new path of the removed binary, if that is kept. The server must be frozen.
+// new path of the removed binary, if that is kept. The server must be suspended (SIGSTOP), so that it cannot write the
+// journal.
 func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, err error) {
 	s, f, err := inspect(p.Program)
 	if err != nil {
@@ -212,8 +216,8 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	return keptAt, nil
 }
 
-// makePrevious makes target.Old, which is kept under a versioned name, the previous binary. The current previous binary
-// gets a versioned name first.
+// makePrevious makes target.Old, which is kept under a versioned name, the previous binary, which is the file that a
+// rollback installs. The current previous binary gets a versioned name first.
 func (st *inventory) makePrevious(ctx context.Context, target journal.RollbackTarget) error {
 	if first := st.kept[0]; !first.named {
 		if err := swap.KeepVersion(st.files, ctx, binfile.VersionOf(first.version, first.digest), true); err != nil {

@@ -29,12 +29,13 @@ func (p *Plan) openData(restore bool) (err error) {
 }
 
 // planDataOnly decides whether to restore only the data and keep the installed binary. It sets p.DataOnly if to names
-// that binary, a rollback has left its data unchecked, or it has a copy but no rollback target.
+// that binary, a rollback has left its data unchecked, or it has a data copy but no rollback target.
 func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	j := s.Journal.Now()
 	switch f.Recovery() {
 	case journal.StartServes:
 	case journal.StartRolledBack:
+		// While the removed binary still runs, its rollback must be completed first.
 		if removed, err := find(p.Program, j.NewFile, j.Guard); removed != nil || err != nil {
 			if removed != nil {
 				removed.close()
@@ -83,8 +84,8 @@ func (p *Plan) planRestore() error {
 }
 
 // changeData restores the data copy if that was requested. Otherwise it keeps an outdated copy from being restored
-// automatically. It runs while the server is frozen, before the binary is replaced; if that replacement fails, the next
-// start of p.From reinstates its own data.
+// automatically. It runs while the server is suspended, before the binary is replaced; if that replacement fails, the
+// next start of p.From reinstates its own data.
 func (p *Plan) changeData() error {
 	if p.restore {
 		if p.Copy != nil {
@@ -107,9 +108,9 @@ func (p *Plan) changeData() error {
 // dataCheckTimeout limits the wait for the restored binary to check its data.
 const dataCheckTimeout = 15 * time.Second
 
-// dataAfter returns the state of the data, or nil if the library keeps no copies of them. refused is the reason why To
-// did not open them. If a process of To was seen, dataAfter waits for its decision. Otherwise it checks once, because
-// a process that refuses the data can exit before it is seen.
+// dataAfter returns the state of the data after the rollback, or nil if the library keeps no copies of it. refused is
+// the reason why the restored binary did not open the data. If a process of that binary was seen, dataAfter waits for
+// its decision. Otherwise it checks once, because a process that refuses the data can exit before it is seen.
 func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, refused string) {
 	if p.data == nil {
 		return nil, ""

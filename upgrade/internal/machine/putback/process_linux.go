@@ -53,7 +53,9 @@ func find(path string, file binfile.Stamp, g *journal.Guard, known ...*process) 
 	return nil, nil
 }
 
-// open opens a pidfd for process pid, and captures its arguments, environment, working directory and output files.
+// open opens a pidfd for process pid, and captures its arguments, environment, working directory and output files. They
+// are needed to start the restored binary in the same way. g, if not nil, has the server's original directory and
+// umask.
 func open(pid int, g *journal.Guard) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -91,8 +93,9 @@ func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool
 	return pids
 }
 
-// servingPID returns the PID of a server that runs the binary at path, or 0 if there is none. It also accepts by, the
-// watchdog or standby process, which runs the previous binary's original file.
+// servingPID returns the PID of a server that runs the binary at path, or 0 if there is none. by is the PID of the
+// watchdog or of a hand-over's old process, or 0. It also counts if it holds a server's lock, since it runs the
+// previous binary's original file.
 func servingPID(path string, g *journal.Guard, by int) int {
 	now, err := os.Stat(path)
 	if err != nil {
@@ -302,7 +305,8 @@ func (p *process) listens() bool {
 // resume sends SIGCONT to a process that stop has frozen.
 func (p *process) resume() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }
 
-// thaw sends SIGCONT to the watchdog or standby process pid, in case it is stopped. It does nothing if pid is 0.
+// thaw sends SIGCONT to the watchdog or standby process pid, in case it is suspended, since it has to take over from
+// the killed server. It does nothing if pid is 0.
 func thaw(pid int) {
 	if pid > 0 {
 		_ = unix.Kill(pid, unix.SIGCONT) // if it stays frozen, the server does not answer

@@ -68,10 +68,11 @@ func (p *Plan) Args() []string {
 // InCluster reports whether the cluster had other voters at the last upgrade here.
 func (p *Plan) InCluster() bool { return p.guard != nil && len(p.guard.Others) > 0 }
 
-// Runs reports whether the server process found by Look is still alive.
+// Runs reports whether the server process that was found when the rollback was planned is still alive.
 func (p *Plan) Runs() bool { return p.server != nil && !p.server.ended() }
 
-// Listens reports whether the server process is alive and may have a listening socket.
+// Listens reports whether the server process is alive and may have a listening socket. Such a server is not assumed to
+// hang merely because it could not be queried.
 func (p *Plan) Listens() bool { return p.Runs() && p.server.listens() }
 
 // Close releases the process handles.
@@ -152,7 +153,8 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	return p, nil
 }
 
-// planBinary determines which version is removed and which is restored.
+// planBinary determines which version is removed and which is restored. to is the version that the operator asked for,
+// or "" for the previous one.
 func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found, to string) (err error) {
 	p.Accepted, err = isAccepted(p.Program, s.Journal.Now(), f, to)
 	if err != nil {
@@ -164,8 +166,9 @@ func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found
 	return p.planTrial(ctx, s, f, to)
 }
 
-// inspect reads the journal and the binary at path, and returns the facts that decide on a rollback, as if the binary
-// had no starts left. The caller must close the result's Program.
+// inspect reads the journal and the binary at path, and returns the facts that decide on a rollback. It pretends that a
+// binary on trial has used up its allowed starts, so that the startup rules call for a rollback wherever one is
+// possible. The caller must close the result's Program.
 func inspect(path string) (*guard.Started, journal.Found, error) {
 	s := guard.Complete(&guard.Started{})
 	var err error
@@ -279,8 +282,8 @@ func (p *Plan) Acknowledged() bool {
 	return noted && !p.DataOnly && servingPID(p.Program, p.guard, p.By) != 0
 }
 
-// whileFrozen calls change while the server is frozen and no other can start, and then kills the server. If change
-// fails, the server resumes instead, unless its data has already been moved.
+// whileFrozen calls change while the server is suspended by SIGSTOP and no other can start, and then kills the server.
+// If change fails, the server resumes instead, unless its data has already been moved.
 //
 // Freezing keeps the journal to a single writer. The server is killed rather than asked to stop, because a requested
 // stop would not be followed by a restart, and a hung server would ignore the request.
@@ -308,8 +311,8 @@ func (p *Plan) whileFrozen(change func() error) error {
 	return err
 }
 
-// freeze sends SIGSTOP to every server that runs the binary to be removed. In a crash loop, these may differ from the
-// process that Look found.
+// freeze sends SIGSTOP to every server that runs the binary to be removed, so that none writes the journal during the
+// rollback. In a crash loop, these may differ from the process that Look found.
 func (p *Plan) freeze() error {
 	for {
 		next := p.server
@@ -336,6 +339,7 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	}
 	switch pid = p.await(ctx, patience); {
 	case pid != 0 && unseen:
+		// An undetected supervisor has restarted the server.
 		return Supervisor, pid, nil
 	case pid != 0 || p.Starter != Command:
 		return p.Starter, pid, nil

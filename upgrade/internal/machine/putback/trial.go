@@ -13,7 +13,8 @@ import (
 
 // For a binary on trial, put-back uses the same decision table as a starting process; see package journal.
 
-// planTrial sets p.From and p.To for a binary on trial, or for a rollback that has already begun.
+// planTrial sets the versions to remove and to restore (p.From and p.To) for a binary on trial, or for a rollback that
+// has already begun. If the operator has named a version in to, it must be the previous one.
 func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	j := s.Journal.Now()
 	if err := trialRefusal(j, f); err != nil {
@@ -53,8 +54,8 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 // errChanged is returned if the binary's state has changed since the plan was made.
 var errChanged = errors.New("the binary was accepted or replaced a moment ago, and nothing was changed; run the command again")
 
-// replaceOnTrial restores the previous binary in place of one on trial, while the server is frozen. If the old process
-// of a hand-over is standing by, it only records the reason, and that process rolls back.
+// replaceOnTrial restores the previous binary in place of one on trial, while the server is suspended. by names the
+// operator. If the old process of a hand-over is standing by, it only records the reason, and that process rolls back.
 func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 	s, f, err := inspect(p.Program)
 	if err != nil {

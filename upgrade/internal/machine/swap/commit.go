@@ -31,8 +31,8 @@ type pendingCommit struct {
 }
 
 // advance performs the steps of a Commit that precede the rename of the server's binary: it verifies the prepared
-// files, preserves the old ones and installs the companions. These steps are durable, so a power failure never leaves a
-// new binary without its companions or rollback target.
+// files, preserves the old ones and installs the companions (extra files that are replaced with the binary). These
+// steps are durable, so a power failure never leaves a new binary without its companions or rollback target.
 func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 	if ctx.Err() != nil {
 		return pendingCommit{}, context.Cause(ctx)
@@ -145,8 +145,8 @@ func checkUnchanged(p binfile.Program, f listFile, now durable.Info) error {
 	return nil
 }
 
-// recheck verifies the size, mode and digest of a prepared file by reading it. That is necessary if its stamp is
-// inconclusive: the file is very recent or was touched, or a reboot has changed its inode number.
+// recheck verifies the size, mode and digest of a prepared file by reading it. That is necessary if its recorded
+// metadata is inconclusive: the file is very recent or was touched, or a reboot has changed its inode number.
 func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old durable.Info) error {
 	h, err := s.fs.Open(p.NextPath())
 	if err != nil {
@@ -202,8 +202,8 @@ func (s *swap) isNew(ctx context.Context, f listFile, now durable.Info) (bool, e
 	return d == f.Digest, err
 }
 
-// rotate makes the files that l replaces the previous ones, by renaming each KeptPath to its PreviousPath. It also
-// removes the outdated previous files in l.Drop. It is idempotent.
+// rotate keeps the files that l replaces for a rollback, by renaming their temporary links (KeptPath) to PreviousPath.
+// It also removes the outdated previous files in l.Drop. It is idempotent.
 func (s *swap) rotate(l *List) error {
 	changed := false
 	for _, f := range l.Files {
@@ -285,9 +285,9 @@ func (s *swap) discard(ctx context.Context) error {
 	return s.clear(s.listedFiles(l))
 }
 
-// finishRotation completes an interrupted rotate. Once some previous files have been overwritten, the others must
-// follow, or Restore would mix files of two releases. A rollback rotates last, so its rotation is due once the server's
-// binary is installed.
+// finishRotation completes an interrupted rotate, the step that makes the replaced files the previous ones. Once some
+// previous files have been overwritten, the others must follow, or Restore would mix files of two releases. A rollback
+// rotates last, so its rotation is due once the server's binary is installed.
 func (s *swap) finishRotation(l *List) error {
 	if l.Back {
 		if waiting, err := s.renamePending(l); err != nil || waiting {
@@ -322,7 +322,8 @@ func (s *swap) renamePending(l *List) (bool, error) {
 	return exists, err
 }
 
-// undoCompanions restores the companion files that an unfinished Commit of l has already replaced.
+// undoCompanions restores the extra files (companions) that an unfinished Commit of l has already replaced, so that
+// they match the server's binary, which it has not.
 func (s *swap) undoCompanions(ctx context.Context, l *List) error {
 	changed := false
 	for _, f := range l.Files[:len(l.Files)-1] {

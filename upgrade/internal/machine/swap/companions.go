@@ -22,7 +22,8 @@ func CheckCompanions(p binfile.Program, names []string) error {
 	return nil
 }
 
-// ValidCompanions returns the names that CheckCompanions accepts, each once.
+// ValidCompanions filters the names of the files that are replaced together with the binary p, dropping duplicates and
+// invalid names.
 func ValidCompanions(p binfile.Program, names []string) (valid []string) {
 	for _, name := range names {
 		if more := append(valid, name); CheckCompanions(p, more) == nil {

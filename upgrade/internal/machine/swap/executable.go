@@ -68,9 +68,10 @@ func (e *Executable) Restore(ctx context.Context) error {
 	return e.do("restore", func(s *swap) error { return s.restore(ctx, true) })
 }
 
-// RestoreSoon reinstalls the previous binary like Restore, but skips the final sync. A crash may undo the last rename,
-// so the caller's journal must ensure that the call is then repeated. With undoRollback it calls [Exchange] instead,
-// which keeps the rollback target.
+// RestoreSoon reinstalls the previous binary like Restore, but skips the final sync, so that the server restarts
+// sooner. A crash may undo the last rename, so the caller's journal must ensure that the call is then repeated. If a
+// rollback installed the failed binary (undoRollback), it calls [Exchange] instead, which keeps that binary for another
+// attempt.
 func RestoreSoon(e *Executable, ctx context.Context, p Pair, undoRollback bool) error {
 	if undoRollback {
 		return Exchange(e, ctx, p)

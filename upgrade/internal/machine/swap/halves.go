@@ -15,8 +15,8 @@ type HalfCommit struct {
 	pending pendingCommit
 }
 
-// Advance performs the first half of Commit: everything before the rename of the server's binary. Any process may
-// follow it with Commit or Discard, as after an interrupted Commit.
+// Advance performs the first half of Commit: everything before the rename of the server's binary, which can be done
+// while the server still serves. Any process may follow it with Commit or Discard, as after an interrupted Commit.
 func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 	s, err := e.Swap("commit")
 	if err != nil {
@@ -36,9 +36,9 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 	return &HalfCommit{e, p}, nil
 }
 
-// restamp refreshes the stamp of the prepared file f, so that Replace can trust the file without rereading it. before
-// is the stamp taken before the file was last verified, and must still match. If the ctime is too recent, restamp waits
-// once for it to settle.
+// restamp refreshes the stamp (inode, size and times) of the prepared file f, so that Replace can trust the file
+// without rereading it. before is the stamp taken before the file was last verified, and must still match. If the ctime
+// is too recent, restamp waits once for it to settle.
 func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) error {
 	path := s.sibling(f.Name).NextPath()
 	for try := 0; ; try++ {

@@ -46,7 +46,8 @@ const (
 )
 
 // loadList returns the list of prepared files. It returns nil if the list is missing, corrupt, not a regular file or in
-// a newer format; the prepared files then count as orphans. A list found at RetiredPath is never Complete.
+// a newer format; the prepared files then count as orphans. A list found at RetiredPath was being written or discarded,
+// so it is good only for cleaning up.
 func (s *swap) loadList() (*List, error) {
 	l, err := s.readList(binfile.ListPath(s.binary))
 	if l == nil && err == nil {
@@ -79,6 +80,7 @@ func (s *swap) readList(path string) (*List, error) {
 	if json.Unmarshal(data, &l) != nil || l.Format != listFormat || len(l.Files) == 0 {
 		return nil, nil
 	}
+	// The server's binary is always the last entry.
 	if server := &l.Files[len(l.Files)-1].Name; *server == string([]rune(s.binary.Base())) {
 		*server = s.binary.Base() // JSON has replaced the bytes that are not UTF-8
 	}
@@ -102,8 +104,8 @@ func (l *List) names() []string {
 	return names
 }
 
-// plainName reports whether name is valid for a companion: it has no directory part, and no leading dot as the
-// library's own files do.
+// plainName reports whether name is valid for a file that is replaced with the binary: it has no directory part, and no
+// leading dot as the library's own files do.
 func plainName(name string) bool {
 	return name != "" && name == filepath.Base(name) && !strings.HasPrefix(name, ".")
 }

@@ -139,7 +139,8 @@ func (s *swap) prepareAll(ctx context.Context, targets []target, l *List, create
 // settled than to have Commit read the file again.
 const slowToRead = 16 << 20
 
-// prepareEach stores l, preserves the files to be replaced, creates their replacements, and then marks l as complete.
+// prepareEach creates the replacement of each target, and preserves the old files for a rollback. It first stores their
+// list l, so that a crash leaves no untracked file, and finally marks l as complete, which permits a Commit.
 func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, create func(target) (durable.Info, error)) error {
 	l.Format = listFormat
 	for _, t := range targets {
@@ -160,6 +161,7 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 	for i, t := range targets {
 		next, err := create(t)
 		if err == nil && next.Size >= slowToRead {
+			// Once its timestamp is old enough to reveal a change, Commit need not read this large file again.
 			err = wait.For(ctx, binfile.Settle-max(0, time.Since(next.Changed)))
 		}
 		if err != nil {
@@ -182,7 +184,8 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 	return s.storeList(l)
 }
 
-// copyNext writes the content of r to t.NextPath and verifies its digest.
+// copyNext writes the content of r next to the installed file t, from where Commit renames it into place, and verifies
+// its digest.
 func (s *swap) copyNext(ctx context.Context, t target, r io.ReadSeeker) (durable.Info, error) {
 	src, err := unhashed(r)
 	if err != nil {
@@ -211,8 +214,8 @@ func unhashed(r io.ReadSeeker) (io.Reader, error) {
 	return io.MultiReader(bytes.NewReader(first[:n]), r), nil
 }
 
-// keep preserves the installed file p at its KeptPath, as a hard link or, if the kernel refuses that, as a copy. It
-// does nothing and reports false if the previous file is already identical.
+// keep preserves the installed file p for a rollback, under the temporary name KeptPath, as a hard link or, if the
+// kernel refuses that, as a copy. It does nothing and reports false if the previous file is already identical.
 func (s *swap) keep(ctx context.Context, p binfile.Program, old durable.Info) (bool, error) {
 	previous, exists, err := s.lstat(p.PreviousPath())
 	if err != nil {

@@ -28,7 +28,8 @@ func (e *Executable) Previous(ctx context.Context) (archive.Digest, error) {
 	return d, s.wrap(err)
 }
 
-// previousPath returns the current path of the binary that Restore would install.
+// previousPath returns the current path of the binary that a rollback would restore. After an interrupted rollback,
+// that file may still have its temporary name.
 func (s *swap) previousPath() (string, error) {
 	path := s.binary.PreviousPath()
 	l, err := s.loadList()
@@ -51,7 +52,7 @@ func (s *swap) previousPath() (string, error) {
 }
 
 // OriginOfPrevious determines whether the binary that Restore would install is the old or new binary of p, another
-// file, or missing.
+// file, or missing. Callers use it to verify that a rollback would restore the right binary.
 func OriginOfPrevious(e *Executable, ctx context.Context, p Pair) (Origin, error) {
 	s, err := e.Swap("read the previous binary of")
 	if err != nil {
@@ -101,7 +102,8 @@ func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 	return s.prepareAll(ctx, targets, &List{Back: true}, func(t target) (durable.Info, error) { return s.linkPrevious(ctx, t) })
 }
 
-// rollbackTarget returns the target that replaces p with its previous file.
+// rollbackTarget describes the replacement of the installed file p by its previous version, for preparing a rollback.
+// The error wraps fs.ErrNotExist if either file is missing.
 func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, error) {
 	now, err := s.fs.Lstat(p.Path)
 	if err != nil {

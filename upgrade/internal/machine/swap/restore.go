@@ -33,8 +33,8 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	return s.RestoreAll(ctx, syncDir)
 }
 
-// RestoreAll reinstalls the previous companions and then the previous binary. The last rename is durable only if
-// syncDir is set.
+// RestoreAll reinstalls the previous versions of the extra files that were replaced with the binary, and then the
+// previous binary. The last rename is durable only if syncDir is set.
 func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
 	changed := false
 	for _, c := range s.companions {
@@ -129,7 +129,8 @@ func (s *swap) sweep(ctx context.Context) error {
 	return s.removePrepared(slices.DeleteFunc(s.listedFiles(nil), listed))
 }
 
-// listedFiles returns the server's binary, the configured companions and the files in l, which may be nil.
+// listedFiles returns all files that may have temporary files to clean up: the server's binary, the configured
+// companions and the files in l, which may be nil.
 func (s *swap) listedFiles(l *List) []binfile.Program {
 	ps := slices.Concat(s.companions, []binfile.Program{s.binary})
 	if l != nil {

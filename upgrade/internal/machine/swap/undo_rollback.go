@@ -47,8 +47,9 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	return nil
 }
 
-// SetAside preserves each installed file at its KeptPath, so that it can later become the previous file. The server's
-// binary comes last: once it is set aside, all files are, even those that have since been replaced.
+// SetAside preserves each installed file under a temporary name (KeptPath) before a failed rollback is undone, so that
+// the rollback's target remains available for another attempt. The server's binary comes last: once it is set aside,
+// all files are, even those that have since been replaced.
 func (s *swap) SetAside(ctx context.Context) error {
 	l, err := s.loadList()
 	if err != nil {
@@ -93,8 +94,9 @@ func (s *swap) SetAside(ctx context.Context) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// rotateAside makes the files preserved by SetAside the previous ones. Their replacements must already be durable. The
-// server's binary comes last, because its link signals that the rotation is unfinished.
+// rotateAside is the last step of undoing a rollback: it renames the removed files from their temporary names to the
+// previous paths, so that the rollback can be tried again. Their replacements must already be durable. The server's
+// binary comes last, because its link signals that the rotation is unfinished.
 func (s *swap) rotateAside() error {
 	for _, ps := range [][]binfile.Program{s.companions, {s.binary}} {
 		var l List
@@ -112,8 +114,8 @@ func (s *swap) rotateAside() error {
 	return nil
 }
 
-// KeepTarget finishes an [Exchange] that has already reinstalled p.Old. It reports whether p.New, the target of the
-// undone rollback, is now the previous binary.
+// KeepTarget finishes undoing a rollback, after [Exchange] has already reinstalled p.Old. It reports whether p.New, the
+// target of the undone rollback, is now the previous binary.
 func KeepTarget(e *Executable, ctx context.Context, p Pair) (bool, error) {
 	s, err := e.Swap("keep the binary displaced by")
 	if err != nil {
@@ -123,7 +125,8 @@ func KeepTarget(e *Executable, ctx context.Context, p Pair) (bool, error) {
 	return kept, s.wrap(err)
 }
 
-// keepTarget finishes an interrupted exchange, and reports whether p.New is now the previous binary.
+// keepTarget finishes undoing a rollback to p.New, once p.Old is installed again. It reports whether p.New is now kept
+// as the previous binary, so that the rollback can be tried again.
 func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 	l, err := s.loadList()
 	if err != nil {

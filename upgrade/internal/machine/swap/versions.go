@@ -17,8 +17,9 @@ func KeepVersion(e *Executable, ctx context.Context, v binfile.Version, previous
 	return e.do("keep "+v.Name+" next to", func(s *swap) error { return s.keepVersion(ctx, v, previous) })
 }
 
-// keepVersion links or copies the binary and its companions to the versioned names of v. On error it removes them all,
-// since companions are useless without their binary.
+// keepVersion links or copies the binary and its companions to the versioned names of v, which keeps them for a
+// rollback beyond the next upgrade. previous selects the previous files instead of the installed ones. On error it
+// removes them all, since companions are useless without their binary.
 func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool) (err error) {
 	var made []string
 	defer func() {
@@ -72,13 +73,14 @@ func DigestOfVersion(e *Executable, ctx context.Context, v binfile.Version) (arc
 	return d, s.wrap(err)
 }
 
-// RecallVersion makes the binary kept as v, with its companions, the previous one. The binary comes last, so that the
-// call can be repeated after a crash. No replacement may be in progress.
+// RecallVersion makes the binary kept as v, with its companions, the previous one, which the next rollback installs.
+// The binary comes last, so that the call can be repeated after a crash. No replacement may be in progress.
 func RecallVersion(e *Executable, ctx context.Context, v binfile.Version) error {
 	return e.do("recall "+v.Name+" next to", func(s *swap) error { return s.recallVersion(ctx, v) })
 }
 
-// recallVersion renames the files kept as version v to their previous paths.
+// recallVersion makes the files kept as version v the ones that the next rollback installs, by renaming them to their
+// previous paths.
 func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 	if _, err := s.fs.Lstat(binfile.VersionPath(s.binary, v)); err != nil {
 		return err

@@ -10,8 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// LockStarts makes every start of the binary p block in [AwaitStart] until unlock is called or this process exits. It
-// uses a separate lock file, which only the server's user can open.
+// LockStarts makes every start of the binary p block in [AwaitStart] until unlock is called or this process exits, so
+// that no server starts in the middle of a manual rollback. It uses a separate lock file, which only the server's user
+// can open.
 func LockStarts(p binfile.Program) (unlock func(), err error) {
 	path := binfile.StartLockPath(p)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600)
@@ -34,7 +35,8 @@ func LockStarts(p binfile.Program) (unlock func(), err error) {
 	}, nil
 }
 
-// AwaitStart blocks while another process holds the lock taken by [LockStarts].
+// AwaitStart blocks while a manual rollback (the put-back command) is changing the files of the binary p; see
+// [LockStarts].
 func AwaitStart(p binfile.Program) {
 	f, err := os.OpenFile(binfile.StartLockPath(p), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// LockStarts is for put-back, which works on Linux only.
+// LockStarts would delay starts of the server during a manual rollback, which is supported only on Linux.
 func LockStarts(binfile.Program) (unlock func(), err error) { return nil, errors.ErrUnsupported }
 
-// AwaitStart returns at once.
+// AwaitStart returns at once, since the manual rollback that it would wait for is supported only on Linux.
 func AwaitStart(binfile.Program) {}

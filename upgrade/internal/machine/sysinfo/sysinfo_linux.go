@@ -201,6 +201,7 @@ func OthersRunning(info fs.FileInfo) (servers, others []int, err error) {
 }
 
 // HoldsLock reports whether process pid holds a ProgramLock on the file with the given inode; see proc_pid_fdinfo(5).
+// Servers hold that lock on their binary, and subcommands do not.
 func HoldsLock(pid int, inode uint64) bool {
 	infos, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fdinfo/*", pid))
 	for _, f := range infos {

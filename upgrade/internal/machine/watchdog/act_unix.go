@@ -49,8 +49,8 @@ func (w *watchdog) kill(why string) error {
 	return nil
 }
 
-// inspect reads the journal and the installed binary, and returns the facts that decide on a rollback, as if the new
-// binary had no starts left.
+// inspect reads the journal and the installed binary, and returns the facts that decide on a rollback. It pretends that
+// the new binary has used up its allowed starts, since the watchdog rolls back at the first failure.
 func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 	s := guard.NewStarted(w.id)
 	s.Back = w.back

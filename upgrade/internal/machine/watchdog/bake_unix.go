@@ -19,18 +19,20 @@ const (
 	maxBakePause = 10 * time.Second // longest delay before restarting a crashing binary that cannot be rolled back
 )
 
-// bakeActive reports whether the bake time is still in progress. It assumes so if the journal is unreadable.
+// bakeActive reports whether the accepted binary is still in its bake time, and so still needs the watchdog. It assumes
+// so if the journal is unreadable.
 func (w *watchdog) bakeActive() bool {
 	j, err := journal.Load(binfile.Program{Path: w.binary})
 	return err != nil || j.Bake.Active()
 }
 
-// frozenLimit returns how long a server may go without a heartbeat. That is several intervals, however short Confirm
-// is.
+// frozenLimit returns how long a server may go without a heartbeat before the watchdog kills it as hung. That is the
+// confirm timeout, but at least five heartbeat intervals.
 func (w *watchdog) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
 
 // awaitPutBack waits for any running put-back command to finish, and reports whether there was one. That command
-// freezes the server, which must not count as a hang.
+// suspends the server for a manual rollback, which must not count as a hang. A noticeable wait for the command's lock
+// is taken as proof that it ran.
 func (w *watchdog) awaitPutBack() bool {
 	began := time.Now()
 	sysinfo.AwaitStart(binfile.Program{Path: w.binary})
@@ -80,6 +82,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 		w.logError(err)
 	}
 	if b := j.Bake; why.Why == "" && b.Crashes >= b.Limit {
+		// The binary keeps crashing but cannot be rolled back, so slow down its restarts.
 		until := time.Now().Add(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause))
 		for time.Now().Before(until) && !w.stoppedOnRequest() {
 			time.Sleep(deliveryTime)

@@ -64,6 +64,7 @@ func (p *parent) kill() bool {
 // reaped.
 func (p *parent) exitStatus() unix.WaitStatus { return pidfd.ExitStatus(p.pid, p.fd) }
 
+// exiting reports whether the server has begun to exit, or can no longer be seen.
 func (p *parent) exiting() bool { return pidfd.Exiting(p.pid) }
 
 // debugged reports whether a debugger has stopped the server, and whether that could be determined.

@@ -54,4 +54,5 @@ func (p *parent) exitStatus() unix.WaitStatus { return unknownStatus }
 // exiting cannot be determined on this system. It returns true, since any SIGHUP may result from the server's exit.
 func (p *parent) exiting() bool { return true }
 
+// debugged reports that this system cannot determine whether a debugger has stopped the server.
 func (p *parent) debugged() (stopped, seen bool) { return false, false }

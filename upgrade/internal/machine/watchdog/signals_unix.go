@@ -41,7 +41,8 @@ func newSignalLog() *signalLog {
 	return l
 }
 
-// add records the time of sig. A SIGHUP caused by the server's own exit is recorded separately.
+// add records the time of sig. A SIGHUP caused by the server's own exit is recorded separately, so that a crash is not
+// mistaken for a requested stop.
 func (l *signalLog) add(sig os.Signal, server *parent) {
 	if sig == unix.SIGHUP && l.terminalCloses && server.exiting() {
 		l.exitHangUp = time.Now()
@@ -50,7 +51,8 @@ func (l *signalLog) add(sig os.Signal, server *parent) {
 	}
 }
 
-// stopAge returns how long before t the last SIGINT or SIGTERM came. It is negative for a later one.
+// stopAge returns how long before t the last SIGINT or SIGTERM came. It is negative for a later one. A recent signal
+// suggests that the server was asked to stop.
 func (l *signalLog) stopAge(t time.Time) time.Duration {
 	return min(t.Sub(l.last[unix.SIGINT]), t.Sub(l.last[unix.SIGTERM]))
 }
@@ -74,12 +76,14 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	case exitStatus.Signaled() && (exitStatus.Signal() == unix.SIGHUP || isStopSignal(exitStatus.Signal())):
 		return true
 	case exitStatus.Signaled() && !killed, exitStatus.ExitStatus() == panicked:
+		// A crash counts as requested only right after a stop signal.
 		return l.stopAge(died) < reactionTime
 	case l.stopAge(died) < shutdownTime:
 		return true
 	case killed || hangUpAge < -reactionTime:
 		return false
 	case exitStatus.ExitStatus() == 0 || exitStatus.ExitStatus() == 128+int(unix.SIGHUP):
+		// An orderly exit may be the end of a graceful shutdown that SIGHUP began.
 		return hangUpAge < shutdownTime
 	}
 	return hangUpAge < reactionTime

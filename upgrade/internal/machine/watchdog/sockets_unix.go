@@ -38,6 +38,7 @@ type receiver struct {
 	descriptors []int
 }
 
+// Read reads from the socket to the server, and collects any file descriptors passed with the data in r.descriptors.
 func (r *receiver) Read(b []byte) (n int, err error) {
 	c, err := r.file.SyscallConn()
 	if err != nil {
@@ -64,8 +65,9 @@ func (r *receiver) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// takeSockets moves the received descriptors to the numbers that the environment entry variable expects, and returns
-// them. server is the server's PID.
+// takeSockets takes ownership of the socket copies that the server has sent, which keep its ports open after a crash.
+// It renumbers them to match variable, the environment entry that describes them to a restarted server. server is the
+// server's PID.
 func (r *receiver) takeSockets(variable string, server int) *heldSockets {
 	s := &heldSockets{variable: variable, server: guard.SocketView{Process: strconv.Itoa(server)}}
 	for i, from := range r.descriptors {
@@ -94,7 +96,7 @@ func (s *heldSockets) close(n int) {
 	}
 }
 
-// release closes all sockets.
+// release closes the watchdog's copies of the server's sockets, so that they no longer keep the addresses in use.
 func (s *heldSockets) release() {
 	if s != nil {
 		for n := range s.sockets {

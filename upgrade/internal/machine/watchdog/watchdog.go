@@ -38,7 +38,8 @@ func splitWords(b []byte) []string {
 	return words[:len(words)-1]
 }
 
-// margin returns the extra time that the watchdog allows beyond Confirm, so that the server's own guard can act first.
+// margin returns the extra time that the watchdog allows beyond the trial's deadline, so that the server can first try
+// to roll itself back.
 func (c Config) margin() time.Duration {
 	return min(max(c.Confirm/4, 5*time.Second), time.Minute)
 }
