@@ -36,6 +36,7 @@ const (
 // receive is the signature of Upgrader.Stage and Upgrader.Legacy.
 type receive func(context.Context, io.Reader, api.StageOptions) (api.Staged, error)
 
+// stage serves POST stage, which uploads and stores a release archive without installing it.
 func (h *Handler) stage(c *call) (reply, error) { return h.upload(c, "staged", h.c.Upgrader.Stage) }
 
 // legacy serves POST system/upgrade, which uploads an archive and starts the upgrade in one request.
@@ -121,6 +122,7 @@ func runReply(run string) reply {
 	return rep
 }
 
+// commit serves POST commit, which makes an upgrade permanent: the members delete their previous binaries.
 func (h *Handler) commit(c *call) (reply, error) {
 	if err := h.c.Upgrader.Commit(c.r.Context(), api.CommitOptions{By: c.by}); err != nil {
 		return reply{}, err
@@ -145,8 +147,9 @@ func (h *Handler) resume(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// exec serves POST exec, with which a Digital Rebar Provision leader upgrades one member. Members of this library never
-// command each other, so exec starts the upgrade of all members, unless the staged release is already running.
+// exec serves POST exec, for compatibility with the product Digital Rebar Provision, whose leader uses it to upgrade
+// one member. Members of this library never command each other, so exec starts the upgrade of all members, unless the
+// staged release is already running.
 func (h *Handler) exec(c *call) (reply, error) {
 	installed, err := h.c.Upgrader.Installed(c.r.Context())
 	if err != nil {
@@ -158,6 +161,7 @@ func (h *Handler) exec(c *call) (reply, error) {
 	return h.start(c, api.StartOptions{By: c.by, Note: c.note})
 }
 
+// unstage serves DELETE stage, which discards the uploaded release and cancels any upgrade or rollback in progress.
 func (h *Handler) unstage(c *call) (reply, error) {
 	if err := h.c.Upgrader.Unstage(c.r.Context(), api.UnstageOptions{By: c.by, Note: c.note}); err != nil {
 		return reply{}, err
@@ -166,8 +170,9 @@ func (h *Handler) unstage(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// schemaUnchanged serves the request that declares that a failed migration changed nothing. It is a separate route,
-// because older library versions would ignore an option of unstage, and just unstage.
+// schemaUnchanged serves the operator's declaration that a failed database migration changed nothing, which lets
+// members on the older version serve again. It is a separate route, because older library versions would ignore an
+// option of unstage, and just discard the staged release.
 func (h *Handler) schemaUnchanged(c *call) (reply, error) {
 	o := api.UnstageOptions{By: c.by, Note: c.note, SchemaUnchanged: c.r.URL.Query().Get("version")}
 	if o.SchemaUnchanged == "" {
@@ -180,6 +185,7 @@ func (h *Handler) schemaUnchanged(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
+// check responds with the results of the prerequisite checks of an upgrade, redacted for read-only callers.
 func (h *Handler) check(c *call) (reply, error) {
 	report, err := runCheck(h, c, h.c.Upgrader.Check)
 	if err != nil {
@@ -189,6 +195,7 @@ func (h *Handler) check(c *call) (reply, error) {
 	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
 
+// plan responds with a preview of what an upgrade would do, redacted for read-only callers.
 func (h *Handler) plan(c *call) (reply, error) {
 	report, err := runCheck(h, c, h.c.Upgrader.Plan)
 	if err != nil {
@@ -201,7 +208,9 @@ func (h *Handler) plan(c *call) (reply, error) {
 	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
 
-// checkOptions parses the options of a check or plan request, including the archive head in the body of a POST.
+// checkOptions parses the options of a check or plan request. The body of a POST may hold an archive's head (its
+// manifest, signatures and file list), so that the archive can be checked before it is uploaded. Unknown JSON keys are
+// tolerated only from other members, which may run a newer version.
 func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 	sent, err := h.runOptions(c, rollout.Check|rollout.Plan)
 	o, q := sent.ForCheck(), c.r.URL.Query()

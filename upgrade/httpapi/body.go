@@ -214,7 +214,7 @@ func jsonTooLarge(limit int64) *api.Refusal {
 		Remedy:  "Send less: no setting raises this limit. An archive goes to system/upgrade/stage."}
 }
 
-// maxArchive returns the upgrade.Config.MaxArchive of u, or 0 if u does not report it.
+// maxArchive returns the size in bytes of the largest release archive that u accepts, or 0 if u does not report it.
 func maxArchive(u Upgrader) int64 {
 	if l, ok := u.(interface{ MaxArchive() int64 }); ok {
 		return l.MaxArchive()

@@ -82,8 +82,8 @@ func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, e
 	return c.begin(ctx, "rollback", q, rollout.Options{Rollout: o.Rollout, RestoreData: o.RestoreData})
 }
 
-// begin requests a run and returns its ID. New options belong in body: older servers reject unknown JSON keys, but
-// ignore unknown query parameters.
+// begin asks a server to start an upgrade, retry or rollback, as route selects, and returns the ID of that run. New
+// options belong in body: older servers reject unknown JSON keys, but ignore unknown query parameters.
 func (c *Client) begin(ctx context.Context, route string, query url.Values, body rollout.Options) (string, error) {
 	q := request{method: http.MethodPost, path: "system/upgrade/" + route, query: query, changes: true}
 	if data, _ := json.Marshal(body); string(data) != "{}" {
@@ -187,6 +187,8 @@ func (c *Client) Status(ctx context.Context) (api.Status, error) {
 
 const statusPath = "system/upgrade/status"
 
+// statusQuery returns the query that makes the status route respond with an api.Status, rather than in its default
+// compatibility format.
 func statusQuery() url.Values { return url.Values{"view": {"2"}} }
 
 // Profile returns the upgrade's progress in Digital Rebar Provision's format; new code should use [Client.Status]. If
@@ -252,6 +254,7 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 	}
 }
 
+// decodeStaged returns the description of the stored release from the response to a successful upload.
 func decodeStaged(a response) (api.Staged, error) {
 	var info BlobInfo
 	if err := a.decode(&info); err != nil {
@@ -315,12 +318,14 @@ func (s *uploadReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// stop makes further reads fail, because the HTTP transport may keep reading after the upload call has returned.
 func (s *uploadReader) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true
 }
 
+// wasRead reports whether reading the archive has begun. The upload can then not be retried, since it cannot rewind.
 func (s *uploadReader) wasRead() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -268,6 +268,7 @@ func busy(err error) bool {
 	return errors.As(err, &r) && r.Kind == api.Busy
 }
 
+// unreachable reports whether err means that the server sent no response, as opposed to an error response.
 func unreachable(err error) bool {
 	var r *api.Refusal
 	return errors.As(err, &r) && r.Reason == ReasonUnreachable

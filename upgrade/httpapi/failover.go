@@ -39,7 +39,8 @@ func (c *Client) ask(ctx context.Context, q request) (response, error) {
 }
 
 // findLiveServer makes sure that the preferred server responds, by requesting the status with failover. It does nothing
-// if there is only one server, or if the preferred one responded recently.
+// if there is only one server, or if the preferred one responded recently. Uploads and state-changing requests call it
+// first, because they wait for a single server and must not pick one that hangs.
 func (c *Client) findLiveServer(ctx context.Context) error {
 	if len(c.servers) == 1 {
 		return nil
@@ -174,8 +175,8 @@ func (a *failover) hedgeDelay() time.Duration {
 	return max(min(askNextAfter, time.Until(end)/time.Duration(len(a.c.servers)+1)), time.Millisecond)
 }
 
-// skipSlow moves on from a server that has not responded in time, and calls ClientConfig.Silent. rest lists the
-// remaining servers of this round.
+// skipSlow makes later requests start with another server than this one, which has not responded in time. It notifies
+// the ClientConfig.Silent callback, naming the next server to be asked from rest, the remaining servers of this round.
 func (a *failover) skipSlow(server string, rest []string) {
 	a.c.moveOnFrom(server)
 	if a.c.silent == nil {

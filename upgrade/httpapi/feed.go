@@ -22,7 +22,8 @@ type Subscriber interface {
 	PeerEndBake(ctx context.Context) error
 }
 
-// subscribed returns an endpoint that calls serve if the Upgrader implements Subscriber, and refuses otherwise.
+// subscribed returns an endpoint that needs the Upgrader's optional support for automatic updates and post-upgrade
+// monitoring. It calls serve if the Upgrader implements Subscriber, and refuses otherwise.
 func (h *Handler) subscribed(serve func(*call, Subscriber) (reply, error), rights ...Right) endpoint {
 	return endpoint{rights: rights, serve: func(c *call) (reply, error) {
 		s, ok := h.c.Upgrader.(Subscriber)

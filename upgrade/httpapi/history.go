@@ -16,6 +16,7 @@ type Historian interface {
 	History(ctx context.Context) ([]tracking.Ending, error)
 }
 
+// history responds with the results of past upgrades and rollbacks, redacted for read-only callers.
 func (h *Handler) history(c *call) (reply, error) {
 	past, ok := h.c.Upgrader.(Historian)
 	if !ok {

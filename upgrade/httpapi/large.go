@@ -27,8 +27,9 @@ const (
 	paceEach  = 200 * time.Microsecond
 )
 
-// foldChecks returns the checks of r. In a large report, it collapses each member's passed and deferred checks into one
-// entry, provided that the member has checked its own machine.
+// foldChecks returns the check results of r, shortened for a very large cluster to limit the response's size. It then
+// collapses each member's checks that passed or have not run into one entry, provided that the member has checked its
+// own machine.
 func foldChecks(r api.CheckReport) []api.Check {
 	if len(r.Members) <= foldAbove {
 		return r.Checks
@@ -54,7 +55,8 @@ func foldChecks(r api.CheckReport) []api.Check {
 	return checks
 }
 
-// checkedRemotely reports whether the check id can have a result for a member that ran no checks itself.
+// checkedRemotely reports whether one member performs the check id about another. Its result therefore does not show
+// that the other member has checked its own machine.
 func checkedRemotely(id string) bool {
 	return slices.Contains([]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}, id)
 }

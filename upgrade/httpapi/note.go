@@ -24,7 +24,7 @@ const (
 	maxLocalUser = 64
 )
 
-// parseNote returns the audit note in a request's headers.
+// parseNote returns the audit note in a request's headers: the operator's reason for a change, and local user name.
 func parseNote(h http.Header) (n tracking.Note, err error) {
 	n.Reason, err = noteField(h, headerReason, maxReason)
 	if err != nil {
@@ -57,6 +57,8 @@ func checkNote(n tracking.Note) error {
 	return cmp.Or(checkNoteText("the reason", n.Reason, maxReason), checkNoteText("the local user's name", n.LocalUser, maxLocalUser))
 }
 
+// checkNoteText returns an error unless text, a field of an audit note, is one line of UTF-8 of at most limit bytes.
+// what names the field in the error.
 func checkNoteText(what, text string, limit int) error {
 	switch {
 	case len(text) > limit:

@@ -21,7 +21,8 @@ type inputs struct {
 	body  bool          // the route reads and validates the body itself
 }
 
-// rejectUnknownInputs returns an error if the request has a query parameter or body that t does not allow.
+// rejectUnknownInputs returns an error if the request has a query parameter or body that t does not allow. Ignoring it
+// would be unsafe, because a misspelled option may have been meant to limit an upgrade.
 func (h *Handler) rejectUnknownInputs(c *call, t inputs) error {
 	q, err := url.ParseQuery(c.r.URL.RawQuery) // URL.Query would drop "waves=5%"
 	if err != nil {
@@ -58,7 +59,9 @@ func (h *Handler) rejectUnknownInputs(c *call, t inputs) error {
 	return h.options(c, new(struct{}))
 }
 
-// runOptions reads the run options of a route from its query and, if the route begins a run, from its body.
+// runOptions parses a request's upgrade options, such as checks to skip or batch sizes, from its query and, for a
+// start, retry or rollback, from its JSON body. route is the requested operation, which determines the options that
+// apply.
 func (h *Handler) runOptions(c *call, route rollout.Scope) (all rollout.Options, err error) {
 	all.By, all.Note = c.by, c.note
 	if route&(rollout.Start|rollout.Retry|rollout.Rollback) != 0 {
@@ -98,7 +101,7 @@ func (h *Handler) runOptions(c *call, route rollout.Scope) (all rollout.Options,
 	return all, err
 }
 
-// queryOf encodes the run options that route accepts in its query.
+// queryOf returns the URL query for those upgrade options in all that the operation route takes as query parameters.
 func queryOf(route rollout.Scope, all rollout.Options) url.Values {
 	q := url.Values{}
 	for _, o := range all.Table() {

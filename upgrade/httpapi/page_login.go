@@ -13,8 +13,9 @@ type loginShare struct {
 	Share []byte `json:"share"` // null if the server has none
 }
 
-// loginRoute returns the route that stores one half of a browser's credentials across reloads; see page.Shares. Storing
-// a share requires a login, while reading or deleting it requires only its ID.
+// loginRoute returns the route that lets a login on the status page survive a reload. The page splits its credentials
+// into two shares, each useless alone, and stores one here under a random ID. Storing a share requires a login, while
+// reading or deleting it requires only its ID.
 func (h *Handler) loginRoute() resource {
 	shares := new(page.Shares)
 	withID := func(serve func(c *call, id string) (reply, error)) func(*call) (reply, error) {

@@ -27,6 +27,7 @@ const (
 // a draining server is not delayed for long.
 const sendIdle = 10 * time.Second
 
+// peerReport sends this member's description of its own state to another member.
 func (h *Handler) peerReport(c *call) (reply, error) {
 	report, err := h.c.Upgrader.PeerReport(c.r.Context())
 	if err != nil {
@@ -62,8 +63,9 @@ func (h *Handler) peerLook(c *call) (reply, error) {
 // maxQuestion limits the body of peer/question. It is ample for a leader's traffic statistics.
 const maxQuestion = 256 << 10
 
-// peerQuestion serves another member's query about this replica. If the Upgrader lacks the optional method
-// PeerQuestion, it responds with 404, as older library versions do.
+// peerQuestion passes another member's JSON query, such as for a checksum of this member's data, to the Upgrader, and
+// responds with its answer. If the Upgrader lacks the optional method PeerQuestion, it responds with 404, as older
+// library versions do.
 func (h *Handler) peerQuestion(c *call) (reply, error) {
 	u, ok := h.c.Upgrader.(interface {
 		PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error)
@@ -193,6 +195,8 @@ type streamReader struct {
 	draining <-chan struct{}
 }
 
+// Read reads the next part of an archive that another member downloads. It extends the write deadline, so that only a
+// stalled download times out, and fails once the server is about to stop.
 func (p *streamReader) Read(b []byte) (int, error) {
 	select {
 	case <-p.draining:

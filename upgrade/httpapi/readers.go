@@ -36,14 +36,16 @@ type readers struct {
 	history  sharedRead[[]tracking.Ending]
 }
 
-// newReaders returns the request limits for one group of callers. Reads are rate-limited unless mayRun is set.
+// newReaders returns the limits on status and history requests for one group of callers. mayRun is set for callers who
+// may run upgrades; only the others are rate-limited.
 func newReaders(mayRun bool) *readers {
 	g := &readers{mayRun: mayRun, waiting: make(slots, MaxWaiting)}
 	g.status.paced, g.profiles.paced, g.history.paced = !mayRun, !mayRun, !mayRun
 	return g
 }
 
-// readersOf returns the limits and shared reads that apply to the caller of r.
+// readersOf returns the request limits of the caller's group: operators or read-only viewers. Each group has its own,
+// so that viewers cannot delay operators.
 func (h *Handler) readersOf(r *http.Request) *readers {
 	if h.mayRun(r) {
 		return h.operators
@@ -144,7 +146,9 @@ func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, e
 	return none, ctx.Err()
 }
 
-// run waits until a read may follow last, calls read, and publishes the result in r for the other callers.
+// run performs the read r on behalf of all callers that share it, and stores the result in r. To limit the load, it
+// first waits until readGap has passed since the previous read, last, began. Unless s.paced is set, the end of last
+// also ends that wait.
 func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(context.Context) (T, error)) (T, error) {
 	defer close(r.done)
 	if last != nil {

@@ -41,7 +41,8 @@ func edited[T any](all []T, edit func(*T)) []T {
 	return all
 }
 
-// redactCheck removes paths and commands from c, and its findings too if they could describe the machine.
+// redactCheck prepares the check result c for a read-only caller. It removes paths and commands, and the findings too
+// if they could describe the machine.
 func redactCheck(c *api.Check) {
 	c.Title, c.Fix.Command = situation.WithoutPaths(c.Title), ""
 	switch c.ID {
@@ -81,7 +82,8 @@ func (h *Handler) errorFor(r *http.Request, err error) error {
 	return &brief
 }
 
-// summary returns the generic description of a reason code, prefixed with member if that is not empty.
+// summary returns the generic description of a reason code, prefixed with member if that is not empty. Read-only
+// callers get it instead of the real message, which may reveal details of the server.
 func summary(member, reason string) string {
 	if reason == "" {
 		return ""
@@ -89,7 +91,8 @@ func summary(member, reason string) string {
 	return strings.TrimPrefix(member+": ", ": ") + situation.ReasonOf(reason).Summary
 }
 
-// redactFinalState returns a run's result text without paths. For a failure, it returns the summary of reason instead.
+// redactFinalState returns text, the outcome of an upgrade or rollback, as read-only callers may see it: without paths.
+// The text of a failure may quote an error, so it is replaced by a generic description of the reason code.
 func redactFinalState(text, result, member, reason string) string {
 	if reason == "" || reason == reasons.Cancelled {
 		return situation.WithoutPaths(text)
@@ -97,7 +100,8 @@ func redactFinalState(text, result, member, reason string) string {
 	return cmp.Or(result, tracking.EndFailed) + ": " + summary(member, reason)
 }
 
-// redactWaiting returns w, or a copy with a generic message if the original could quote an error.
+// redactWaiting returns w, which explains why an upgrade is waiting, as read-only callers may see it. If its message
+// could quote an internal error, the result is a copy with a generic message.
 func redactWaiting(w *tracking.Waiting) *tracking.Waiting {
 	if w == nil || situation.QuotesNoError(w.Reason) {
 		return w
@@ -107,8 +111,8 @@ func redactWaiting(w *tracking.Waiting) *tracking.Waiting {
 	return &brief
 }
 
-// redactLine replaces the text of a transcript line with its event name, unless that type of line never quotes an
-// error.
+// redactLine hides internal errors in a line of an upgrade's event log from read-only callers. It replaces the text
+// with the event's name, unless that type of line never quotes an error.
 func redactLine(l *tracking.Line) {
 	switch kind, event, _ := strings.Cut(l.Type, "."); {
 	case kind == "run" && event != "failed", kind == "wave", kind == "fleet", kind == "leader", kind == "canary":
@@ -168,7 +172,7 @@ func redactStatus(s api.Status) api.Status {
 	return s
 }
 
-// redactFeed returns a copy of f without the feed's address and error texts.
+// redactFeed returns a copy of the release feed's status f for read-only callers, without its address and error texts.
 func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 	if f == nil {
 		return nil
@@ -182,7 +186,8 @@ func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 	return &shown
 }
 
-// redactRun returns a copy of r without error texts in the fields that its profile shows.
+// redactRun returns a copy of the upgrade state r for read-only callers. It removes error texts only from the fields
+// that r.Profile, the status format for Digital Rebar Provision's clients, exposes.
 func redactRun(r tracking.Run) tracking.Run {
 	end, _ := r.Ending()
 	r.FinalState = redactFinalState(r.FinalState, end.Result, r.FailedMember, r.Reason)
@@ -200,7 +205,8 @@ func redactEnding(e *tracking.Ending) {
 	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome}
 }
 
-// redactCutWork returns a copy of c, the report of work that restarts interrupted, with its lines redacted.
+// redactCutWork returns a copy of c, the report of application work that restarts interrupted, without the log texts
+// that read-only callers must not see.
 func redactCutWork(c *tracking.CutWork) *tracking.CutWork {
 	if c == nil {
 		return nil

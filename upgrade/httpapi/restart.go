@@ -29,6 +29,7 @@ func restartUnsupported() error {
 		Remedy:  "Upgrade it first, or restart the members manually, one at a time."}
 }
 
+// restart serves POST restart, which begins a rolling restart of the members without a change of version.
 func (h *Handler) restart(c *call) (reply, error) {
 	var b restartBody
 	u, ok := h.c.Upgrader.(restarter)
@@ -45,6 +46,8 @@ func (h *Handler) restart(c *call) (reply, error) {
 	return runReply(id), err
 }
 
+// cancelRestart serves DELETE restart, which cancels a rolling restart. The Upgrader does that through an option of
+// Unstage, its general method for cancelling.
 func (h *Handler) cancelRestart(c *call) (reply, error) {
 	o := api.UnstageOptions{By: c.by, Note: c.note, Restart: c.r.URL.Query().Get("id")}
 	if _, ok := h.c.Upgrader.(restarter); !ok { // its Unstage would remove the archive

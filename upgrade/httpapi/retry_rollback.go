@@ -2,6 +2,7 @@ package httpapi
 
 import "github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 
+// retry serves POST retry, which continues a failed upgrade or rollback, and responds with the ID of the new run.
 func (h *Handler) retry(c *call) (reply, error) {
 	o, err := h.runOptions(c, rollout.Retry)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 // headerRollout acknowledges rollout options in the query.
 const headerRollout = "Upgrade-Rollout"
 
-// confirmRollout adds a header to rep that acknowledges the query's rollout options, if it has any.
+// confirmRollout adds a header to rep if the query has rollout options, such as batch sizes. From its absence, the
+// client detects an older server that has silently ignored them.
 func confirmRollout(c *call, rep reply) reply {
 	for _, o := range new(rollout.Options).Table() {
 		if o.InRollout() && c.r.URL.Query().Has(o.Param) {
@@ -24,7 +25,8 @@ func confirmRollout(c *call, rep reply) reply {
 	return rep
 }
 
-// explainRollout returns a clearer error if err is an older server's rejection of rollout options, and otherwise err.
+// explainRollout returns a clearer error if err shows that the server is too old for rollout options, such as batch
+// sizes. Otherwise it returns err.
 func explainRollout(err error) error {
 	if no := refusalOf(err); no != nil && situation.RolloutUnsupported(no) {
 		return rolloutUnsupported()

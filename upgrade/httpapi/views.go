@@ -26,7 +26,8 @@ const StatusMediaType = "application/vnd.leaderlast.status+json"
 // A view reads the record, and returns one route's response and ETag for a caller in the group g.
 type view func(ctx context.Context, g *readers) (doc reply, etag string, err error)
 
-// status serves GET status, as a Digital Rebar profile by default, or as an api.Status for view 2.
+// status serves GET status. With view=2 or the matching Accept header, it responds with an api.Status. The default is a
+// "profile", the format that clients of the product Digital Rebar Provision expect.
 func (h *Handler) status(c *call) (reply, error) {
 	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
 	switch asked := c.r.URL.Query().Get("view"); {
@@ -76,8 +77,9 @@ func (h *Handler) statusView(r *http.Request) view {
 	}
 }
 
-// localWait returns an ETag suffix if s is waiting for resources or for a stalled engine, and otherwise "". These
-// conditions change without a new revision of the record.
+// localWait returns an ETag suffix if s reports that a member is short of resources or its upgrade loop has stalled,
+// and otherwise "". These conditions do not change the revision on which the ETag is based, so polling clients would
+// miss them.
 func localWait(s *api.Status) string {
 	if s.Waiting == nil {
 		return ""
@@ -85,8 +87,9 @@ func localWait(s *api.Status) string {
 	return map[string]string{reasons.OutOfResources: "short", reasons.NotRunning: "stalled"}[s.Waiting.Reason]
 }
 
-// analysisTag returns an ETag suffix that changes with the canary analysis of a run in progress, since new evidence
-// does not change the record's revision. It changes at most every five seconds, so that a watch cannot spin.
+// analysisTag returns an ETag suffix that lets polling clients see new results of canary analysis during an upgrade.
+// These do not change the revision on which the ETag is based. The suffix changes at most every five seconds, so that a
+// client cannot spin.
 func analysisTag(s *api.Status) string {
 	if s.Analysis == nil || !situation.Working(s) {
 		return ""
@@ -94,8 +97,9 @@ func analysisTag(s *api.Status) string {
 	return fmt.Sprint("-", s.Analysis.Evidence.At.Unix()/5)
 }
 
-// readProfiles returns the current run as a list of one Digital Rebar profile, or an empty list if there is none. It is
-// redacted if g is the read-only group.
+// readProfiles returns the current upgrade's status as a list of one "profile", the format that clients of the product
+// Digital Rebar Provision expect. The list is empty if there is no upgrade. It is redacted if g is the group of
+// read-only callers.
 func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Profile, error) {
 	return g.profiles.do(ctx, func(ctx context.Context) ([]tracking.Profile, error) {
 		run, err := h.c.Upgrader.Record(ctx)
@@ -131,14 +135,15 @@ func (h *Handler) profile(c *call) (reply, error) {
 	}))
 }
 
-// params serves GET profiles/NAME/params, all parameters of the status profile.
+// params serves GET profiles/NAME/params: the upgrade's status as key-value pairs, for clients of Digital Rebar
+// Provision.
 func (h *Handler) params(c *call) (reply, error) {
 	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
 		return p.Params, checkProfileName(c, p)
 	}))
 }
 
-// param serves GET profiles/NAME/params/KEY, one parameter of the status profile.
+// param serves GET profiles/NAME/params/KEY: one field of the upgrade's status, for clients of Digital Rebar Provision.
 func (h *Handler) param(c *call) (reply, error) {
 	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
 		if err := checkProfileName(c, p); err != nil {
@@ -155,8 +160,8 @@ func (h *Handler) param(c *call) (reply, error) {
 	}))
 }
 
-// checkProfileName returns a NotFound refusal unless the request's path names p. The application serves its own
-// profiles.
+// checkProfileName returns a NotFound refusal unless the request's path names p, the upgrade's status document. In
+// Digital Rebar Provision's API, other documents also live under profiles/, but the application serves those.
 func checkProfileName(c *call, p tracking.Profile) error {
 	name, _, _ := strings.Cut(strings.TrimPrefix(c.path, "profiles/"), "/")
 	if name != p.Name {
@@ -165,12 +170,14 @@ func checkProfileName(c *call, p tracking.Profile) error {
 	return nil
 }
 
-// noProfile returns the refusal for a missing profile, in Digital Rebar Provision's wording.
+// noProfile returns the 404 refusal for a status document ("profile") that does not exist, worded as clients of Digital
+// Rebar Provision know it.
 func noProfile() *api.Refusal {
 	return &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchProfile, Message: "Not Found"}
 }
 
-// profileView returns a view that responds with the part of the current profile that show selects.
+// profileView returns a function that builds a response and ETag from the current profile, which is the upgrade's
+// status in Digital Rebar Provision's format. show selects the part to send.
 func (h *Handler) profileView(show func(tracking.Profile) (any, error)) view {
 	return func(ctx context.Context, g *readers) (reply, string, error) {
 		list, err := h.readProfiles(ctx, g)

@@ -270,8 +270,9 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 	return nil
 }
 
-// emitChanges yields the new transcript lines of s, and a status event if newer is set. It returns errStop if the run
-// has ended.
+// emitChanges yields the lines of the event log in s that the caller has not seen, and a status event if newer is set.
+// It returns errStop if the watched run has ended, and a refusal if another has replaced it. A watch of a rolling
+// restart yields only status and end events.
 func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	switch r := s.RollingRestart; {
 	case w.restart == nil:
@@ -315,7 +316,8 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	return cmp.Or(w.emit(Event{Type: EventEnd}), errStop)
 }
 
-// emitGap yields an EventGap if transcript lines before seq were missed.
+// emitGap yields an EventGap if the server has dropped lines of the upgrade's event log, before line number seq, that
+// this watch has not seen.
 func (w *watch) emitGap(seq int) error {
 	if seq <= w.next {
 		return nil

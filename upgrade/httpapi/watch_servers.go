@@ -28,6 +28,7 @@ type servers struct {
 // be unreachable from the client's network.
 const unprovenRetryRounds = 4
 
+// newServers returns the failover state for one Watch call, which starts by polling the client's preferred server.
 func (c *Client) newServers() servers {
 	return servers{c: c, current: c.server(), at: map[string]string{}, member: map[string]string{}, heard: map[string]bool{}}
 }
@@ -106,6 +107,7 @@ func (s *servers) order() []string {
 		switch {
 		case !ok, slices.Contains(all, server), s.isConfigured(m.ID):
 			continue
+		// An address that has never responded may be unreachable from here, so it is tried only every few rounds.
 		case !s.heard[server] && s.round%unprovenRetryRounds != 0:
 			continue
 		}
@@ -115,7 +117,8 @@ func (s *servers) order() []string {
 	return all
 }
 
-// isConfigured reports whether member has responded at one of the Client's configured servers.
+// isConfigured reports whether member has responded at one of the Client's configured servers. Failover then need not
+// also try the address that the member advertises.
 func (s *servers) isConfigured(member string) bool {
 	return slices.ContainsFunc(s.c.servers, func(server string) bool { return s.at[server] == member })
 }
@@ -144,7 +147,8 @@ func (c *Client) memberURL(addr string) (string, bool) {
 	return strings.TrimRight(addr, "/") + c.prefix, true
 }
 
-// restarting reports whether any member in s is about to restart, restarting or rejoining.
+// restarting reports whether any member in s is about to restart, restarting or rejoining. A watch then reports a lost
+// connection as planned.
 func restarting(s *api.Status) bool {
 	for _, m := range s.Members {
 		switch tracking.State(m.State) {

@@ -30,6 +30,8 @@ type sizedClient struct {
 	s *session
 }
 
+// Status returns the server's status, and records the cluster's size, which decides whether output is abridged. It
+// warns if the server is too old to store --reason.
 func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
 	status, err := c.client.Status(ctx)
 	c.recordSize(len(status.Members))
@@ -39,12 +41,14 @@ func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
 	return status, err
 }
 
+// Check runs the prerequisite checks, and records the cluster's size, which decides whether output is abridged.
 func (c sizedClient) Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error) {
 	report, err := c.client.Check(ctx, o)
 	c.recordSize(len(report.Members))
 	return report, err
 }
 
+// Plan returns the upgrade plan, and records the cluster's size, which decides whether output is abridged.
 func (c sizedClient) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error) {
 	plan, err := c.client.Plan(ctx, o)
 	c.recordSize(len(plan.Steps))

@@ -52,6 +52,8 @@ The default bake time is the server's, or 1h. "status" explains delays.`)
 	return cmd
 }
 
+// runAuto implements the auto command. It sets the automatic update policy if args has a mode, and prints the policy in
+// effect.
 func runAuto(ctx context.Context, s *session, args []string) error {
 	p, err := policyFlags(s.cmd, s.runOptions)
 	switch {
@@ -93,7 +95,8 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// warnOfUpgrade reports an upgrade that remains after automatic upgrades were turned off.
+// warnOfUpgrade warns that an upgrade is still in progress, because turning automatic installation off does not cancel
+// it.
 func (s *session) warnOfUpgrade(now *api.Status) {
 	if now.Run == nil || situation.IsRollback(now.Run) || !situation.Working(now) || situation.Cancelling(now) {
 		return
@@ -161,7 +164,8 @@ func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPoli
 		ifDeclined: "repeat the command with the flags that you want to keep"})
 }
 
-// restrictionsOf returns the settings of p by flag name, with the documented defaults for omitted ones.
+// restrictionsOf returns the settings of the automatic update policy p by flag name, with the documented defaults for
+// omitted ones. Two such maps are compared to warn if a new policy is less strict.
 func restrictionsOf(p api.FeedPolicy) map[string]string {
 	if p.Mode != api.AutoDownload {
 		p.MinAge = cmp.Or(p.MinAge, day)

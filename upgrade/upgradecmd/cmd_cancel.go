@@ -41,6 +41,8 @@ After a finished upgrade, this frees disk space and changes no member's version.
 	return cmd
 }
 
+// runCancel implements cancel and unstage. It cancels the rolling restart, upgrade or rollback in progress, and waits
+// for it to end. If there is none, it removes the uploaded archive.
 func runCancel(ctx context.Context, s *session, args []string) error {
 	c, before, err := s.begin(ctx, args, s.cmd.Name()+" takes no arguments")
 	if err != nil {
@@ -104,7 +106,8 @@ func (s *session) tooLateToCancel(now *api.Status) error {
 			" has finished; there is nothing to cancel"}, next, true}
 }
 
-// removedText describes what unstage has removed, and which previous binaries remain.
+// removedText returns the success message of the unstage command, given the status s from before it: that the archive
+// and the stored upgrade state were removed, and which previous binaries remain.
 func removedText(s *api.Status) string {
 	where := ""
 	if !situation.Single(s) {

@@ -23,6 +23,8 @@ deletes and asks for confirmation. Committing again has no effect.`)
 	return cmd
 }
 
+// runCommit implements the commit command, which makes an upgrade permanent. It asks for confirmation, and prints which
+// rollback targets and data files are deleted.
 func runCommit(ctx context.Context, s *session, args []string) error {
 	c, before, err := s.begin(ctx, args, "commit takes no arguments")
 	if err != nil {
@@ -67,6 +69,8 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
+// confirmCommit asks the operator to confirm making an upgrade permanent, and lists the consequences. kept holds the
+// previous versions whose binaries would be deleted.
 func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []screen.Keep) error {
 	to, means := "", "This deletes all previous binaries, although no member reports one."
 	if len(kept) > 0 {

@@ -51,6 +51,8 @@ was rolled back here requires --version. Exits 0 if nothing is newer.`)
 	return cmd
 }
 
+// runLatest implements the latest command. It has the servers download a release from the feed, and then checks, starts
+// and watches the upgrade to it.
 func runLatest(ctx context.Context, s *session, args []string) error {
 	c, _, err := s.begin(ctx, args, "latest takes no arguments; to name a release: --version VERSION")
 	if err != nil {

@@ -54,6 +54,8 @@ func runPause(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
+// runResume implements the resume command. The same request continues a paused upgrade, overrules a canary alarm, or
+// lifts a fleet's halt of all upgrades, so the status is read afterwards to report which of these happened.
 func runResume(ctx context.Context, s *session, args []string) error {
 	c, err := s.connectNoArgs(ctx, args, "resume takes no arguments")
 	if err != nil {
@@ -81,7 +83,8 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// lastResume returns the type of the transcript's last resume event, or "" if there is none.
+// lastResume returns the type of the last resume event in the event log, or "" if there is none. It shows whether the
+// resume command acted on one upgrade, or on a fleet that had halted all upgrades.
 func lastResume(s *api.Status) string {
 	for _, l := range slices.Backward(s.Transcript.Lines) {
 		if l.Type == "run.resumed" || l.Type == "fleet.resumed" {

@@ -65,6 +65,7 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	defer p.Close()
 	path := p.Program
+	// A binary that has passed its trial should get a normal rollback if its server still responds.
 	if p.Accepted {
 		if err := s.mayReplaceAccepted(ctx, p); err != nil {
 			return s.putBackError(path, err)
@@ -183,6 +184,7 @@ func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome
 		lines = screen.Row(v, "or",
 			"if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
 	}
+	// The rest concerns only a replaced binary that had passed its trial.
 	if !p.Accepted {
 		return lines
 	}
@@ -287,7 +289,8 @@ func whoAmI() string {
 	return fmt.Sprint("user ", os.Getuid())
 }
 
-// putBackLine returns the put-back command line for the server binary at path. If path is "", it omits --program.
+// putBackLine returns the command line to suggest for a local rollback of the server binary at path. If path is "", it
+// omits --program.
 func (t *tree) putBackLine(path string) string {
 	words := []string{"put-back"}
 	if path != "" {

@@ -26,6 +26,8 @@ server's binary. Any other copy requires --program.`)
 	return cmd
 }
 
+// runRepaired implements the repaired command. It clears the mark on this machine that a faulty release has damaged the
+// member's replicated data, once the operator has replaced that data.
 func runRepaired(_ context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("repaired takes no arguments: run it on the machine of the damaged member")

@@ -65,7 +65,8 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 	return nil
 }
 
-// watchRestart follows from.RollingRestart to its end. It returns nil only if that has finished.
+// watchRestart prints the progress of the rolling restart in the status from until it ends, or until no member has
+// responded for too long. It returns nil only if the restart succeeded.
 func (s *session) watchRestart(ctx context.Context, c client, from api.Status) error {
 	s.onInterrupt("That does not affect the restart.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
 	s.reporter.Doing("watching the restart")

@@ -26,6 +26,7 @@ returns immediately unless --watch is set.
 	return cmd
 }
 
+// runRetry implements the retry command, which continues a failed upgrade with the archive that is already uploaded.
 func runRetry(ctx context.Context, s *session, args []string) error {
 	c, before, err := s.begin(ctx, args, "retry takes no arguments; it uses the staged archive")
 	if err != nil {

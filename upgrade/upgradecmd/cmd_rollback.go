@@ -45,6 +45,9 @@ member accepts the request, and the command need not keep running.
 	return cmd
 }
 
+// runRollback implements the rollback command. It validates the target version, asks for confirmation, and has the
+// server start the rollback. Restoring only the data, and first cancelling an upgrade in progress (--now), are handled
+// separately.
 func runRollback(ctx context.Context, s *session, args []string) error {
 	c, before, err := s.beginRollback(ctx, args, "rollback takes no arguments; to name a version, use --to")
 	if err != nil {
@@ -120,6 +123,8 @@ func rollbackConflict(s *api.Status) error {
 	return no
 }
 
+// confirmRollback describes what a rollback would do to the members and their data, and asks the operator to confirm
+// it. It refuses without asking if the status already shows that the rollback cannot succeed.
 func (s *session) confirmRollback(ctx context.Context, before *api.Status) error {
 	// With --yes, leave these refusals to a server that supports them, since it runs all its checks first.
 	if err := cmp.Or(s.foreseenRefusal(before), s.lacksCopy(before)); err != nil && (!s.yes || before.Rollback == nil) {
@@ -174,16 +179,13 @@ type move struct {
 	members  []string
 }
 
-// fields returns the move's fields for JSON output.
+// fields returns the JSON output for l, a group of members that roll back between the same two versions.
 func (l move) fields() map[string]any {
 	return map[string]any{"from": l.from, "to": l.to, "members": l.members}
 }
 
-// previewRollback derives from s what a rollback would do to each member.
-//
-// Older library versions do not report this. For them, the members that already run the target are inferred from the
-// run, if it has started; a release that is only staged reveals nothing. A removed rollback is undone like any other
-// run.
+// previewRollback groups the members of s for the confirmation prompt of a rollback: those that would change version,
+// those that already run the target, and those not known to have its binary.
 func previewRollback(s *api.Status) rollbackPreview {
 	b := rollbackPreview{to: term.Clean(situation.Target(s))}
 	gone := situation.Idle(*s)
@@ -197,6 +199,8 @@ func previewRollback(s *api.Status) rollbackPreview {
 		}
 		id, now, kept := term.Clean(m.ID), screen.VersionOf(&m), term.Clean(deref(m.Previous))
 		onTarget := now == kept
+		// Older library versions do not report who would roll back, so infer it from the last run, if that has started.
+		// A rollback whose record was removed is undone like any other run.
 		if s.Run != nil && s.Run.StartedAt != nil && (!gone || s.Versions[s.Run.To] > 0) {
 			onTarget = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
 		}

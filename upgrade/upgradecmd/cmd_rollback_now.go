@@ -69,6 +69,8 @@ func (s *session) reportNothingToRollBack(before api.Status) error {
 	return nil
 }
 
+// confirmRollbackNow asks the operator to confirm "rollback --now", which cancels the upgrade in progress and then
+// reverts the members that were already upgraded.
 func (s *session) confirmRollbackNow(ctx context.Context, before *api.Status) error {
 	if err := s.foreseenRefusal(before); err != nil && !s.yes { // with --yes, the server refuses
 		return err

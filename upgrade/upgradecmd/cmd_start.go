@@ -26,6 +26,8 @@ in progress has no effect.
 	return cmd
 }
 
+// runStart implements the start command, which begins the upgrade to the uploaded release. It first warns of a
+// downgrade or a risky restart, and with --watch waits for the result.
 func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("start takes no arguments; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))

@@ -171,7 +171,8 @@ func serverFlags(cmd *cobra.Command, existing []string) (words []string) {
 	return words
 }
 
-// local reports whether the subcommand in words works without a server.
+// local reports whether the subcommand in words works without a server, so that a suggested command line needs no
+// connection flags.
 func local(words []string) bool {
 	switch words[0] {
 	case "pack", "keygen", "sign", "inspect", "put-back", "repaired", "publish", "feed":

@@ -53,6 +53,8 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 	return nil
 }
 
+// confirmDowngrade asks the operator to confirm installing an older release. older is a sentence that compares the
+// versions.
 func (s *session) confirmDowngrade(ctx context.Context, older string) error {
 	return s.confirm(ctx, confirmation{
 		consequences: []string{term.Clean(older) + " An older binary may not read the data of a newer one."},

@@ -103,8 +103,9 @@ func (s *session) majorityLines(v term.View) []string {
 	return screen.Row(v, "", "in a cluster, check that a majority of the members is running")
 }
 
-// withoutSkipAdvice returns a copy of checks in which those in skipped are not offered for skipping again. Older
-// library versions enforce skipped checks during an upload.
+// withoutSkipAdvice returns a copy of the failed checks whose output will not suggest --skip-check for the IDs in
+// skipped, which the operator has already passed. Such checks can still fail, because older library versions enforce
+// them during an upload.
 func withoutSkipAdvice(checks []api.Check, skipped []string) []api.Check {
 	checks = slices.Clone(checks)
 	for i := range checks {
@@ -240,7 +241,8 @@ type advised struct {
 
 func (e *advised) Unwrap() error { return e.Refusal }
 
-// advise adds the next step to a refusal, if there is one. before is the status before the request.
+// advise attaches the command that the operator should run next to a server's refusal. It returns other errors, and
+// refusals without such a command, unchanged. before is the status before the request.
 func (s *session) advise(err error, before *api.Status) error {
 	no := asRefusal(err)
 	if no == nil || codeOfKind(no.Kind) != CodeRefused {

@@ -59,7 +59,8 @@ func ExitName(code int) string {
 	return cmp.Or(exitNames[code], "error")
 }
 
-// codeOfState returns the exit code that has the name of state.
+// codeOfState returns the process exit code that reports an upgrade's state to scripts. States and exit codes share
+// their names, such as "paused" or "failed".
 func codeOfState(state situation.State) int {
 	for code, name := range exitNames {
 		if name == string(state) {

@@ -201,6 +201,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		return (&watch{s: s, c: c, last: before, acted: s.reportStarted}).toEnd(ctx)
 	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
+	// Start only once the watch is connected, so that it misses no event.
 	w.act = func(ctx context.Context, now api.Status) error {
 		if now.Status == string(tracking.Staged) {
 			if err := s.run(ctx, c, &now); err != nil {
@@ -216,7 +217,8 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 	return w.toEnd(ctx)
 }
 
-// run asks the server to start the upgrade to the staged release.
+// run asks the server to start the upgrade to the staged release. If the server refuses and the release stays staged,
+// the error is a *notStarted, so that the output mentions that.
 func (s *session) run(ctx context.Context, c client, before *api.Status) error {
 	if err := s.checkRunning(before); err != nil {
 		return err

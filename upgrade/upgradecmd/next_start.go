@@ -30,9 +30,9 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 	return s.confirm(ctx, confirmation{question: "Restart it anyway? [y/N] ", ifDeclined: "to skip this question:  " + s.withYes()})
 }
 
-// checkNextStart runs the checks and calls confirmNextStart, for commands that run no checks otherwise. It does so only
-// if it can prompt and the status is from, in which the command starts a run. It ignores blocking failures, which the
-// start reports.
+// checkNextStart lets an interactive operator back out if the server's checks warn that it may fail to restart, or that
+// a rollback would not restore its data. It does nothing unless the upgrade is in the state from, the only one in which
+// the calling command starts a run. It ignores blocking failures, which the start itself reports.
 func (s *session) checkNextStart(ctx context.Context, c client, from tracking.Status) error {
 	if s.yes || !s.interactive() {
 		return nil
@@ -43,6 +43,7 @@ func (s *session) checkNextStart(ctx context.Context, c client, from tracking.St
 	s.reporter.Doing("checking")
 	report, err := c.Check(ctx, api.CheckOptions{Skip: s.runOptions.Skip, Forget: s.runOptions.Forget})
 	if err != nil {
+		// The checks are only advisory here, so this is nil unless the command was interrupted.
 		return context.Cause(ctx)
 	}
 	return s.confirmNextStart(ctx, report.Checks)

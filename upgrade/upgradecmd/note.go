@@ -18,7 +18,8 @@ func (s *session) note() tracking.Note {
 	return n
 }
 
-// noteFault returns why a server would refuse the audit note n, or "" if it is valid.
+// noteFault returns why a server would refuse the audit note n, or "" if it is valid. It creates a client only for its
+// validation, and sends nothing.
 func noteFault(n tracking.Note) string {
 	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: []string{"https://localhost"}, Note: n}); err != nil {
 		return strings.TrimPrefix(err.Error(), newClientPrefix)

@@ -137,9 +137,13 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 // usageError and the functions below are short names for the most used helpers of package cli.
 type usageError = cli.UsageError
 
-func usagef(format string, args ...any) error           { return cli.Usagef(format, args...) }
+func usagef(format string, args ...any) error { return cli.Usagef(format, args...) }
+
+// leaf returns a subcommand whose errors this package prints, rather than cobra.
 func leaf(use, short, long string) *cobra.Command       { return cli.Leaf(use, short, long) }
 func flagText(cmd *cobra.Command, name string) string   { return cli.FlagText(cmd, name) }
 func flagList(cmd *cobra.Command, name string) []string { return cli.FlagList(cmd, name) }
 func flagBool(cmd *cobra.Command, name string) bool     { return cli.FlagBool(cmd, name) }
-func fileWord(name string) string                       { return cli.FileWord(name) }
+
+// fileWord returns a file name for a suggested command line, with "./" if it could be mistaken for a subcommand.
+func fileWord(name string) string { return cli.FileWord(name) }

@@ -43,9 +43,9 @@ func (r endpointReply) answers(path string) bool {
 	return r.local && errors.As(r.err, &no) && no.Kind != api.Unavailable
 }
 
-// mayReplaceAccepted returns an error unless a local rollback may replace a binary that has passed its trial. It
-// refuses if the server responds, if it listens but its API could not be reached, or if the cluster committed the
-// upgrade while this member was down.
+// mayReplaceAccepted returns an error unless a forced local rollback may replace a binary that has passed its
+// post-upgrade trial. That is meant only for a server that hangs or is down. It refuses if the server responds, if it
+// listens but its API could not be reached, or if the cluster committed the upgrade while this member was down.
 func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error {
 	if !p.Runs() && !s.inCluster(p) {
 		return nil
@@ -90,8 +90,9 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 		Remedy:  "run this command where the other commands reach that server, or name it with --endpoint URL; if it hangs, " + stop}
 }
 
-// awaitAnswer reports whether the restored server answers in time. If no endpoint leads to it from here, its own entry
-// in the journal counts as its answer.
+// awaitAnswer waits for the server to respond after the local rollback p, and reports whether it did so in time. Its
+// API may be unreachable from here, so unless a request to it hangs, it is enough that the server has acknowledged the
+// rollback in its journal file.
 func (s *session) awaitAnswer(ctx context.Context, p *putback.Plan) bool {
 	s.reporter.Doing("waiting until " + term.Clean(p.To) + " answers")
 	for end := time.Now().Add(p.StartLimit()); time.Now().Before(end); {

@@ -39,9 +39,9 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 	return c, before, &advised{no, next, false}
 }
 
-// localPutBack returns a put-back command line for a server on this machine, or "" if it finds none with a previous
-// binary. It tries this executable, and a binary named after the product in the current directory or PATH. The line
-// starts with this executable's path, because the server's binary may not start.
+// localPutBack returns the command line to suggest for a local rollback of an unresponsive server on this machine, or
+// "" if it finds none with a previous binary. It tries this executable, and a binary named after the product in the
+// current directory or PATH. The line starts with this executable's path, because the server's binary may not start.
 func (s *session) localPutBack(ctx context.Context) string {
 	self, err := os.Executable()
 	if err != nil {
@@ -65,7 +65,8 @@ func (s *session) localPutBack(ctx context.Context) string {
 	return ""
 }
 
-// withOwnPath replaces the first word of a command line with the path of this executable.
+// withOwnPath replaces the first word of a command line with the path of this executable. A suggested recovery command
+// then works even if the server's installed binary does not start.
 func (s *session) withOwnPath(line string) string {
 	self, err := os.Executable()
 	if _, rest, ok := strings.Cut(line, " "); ok && err == nil {
@@ -74,8 +75,9 @@ func (s *session) withOwnPath(line string) string {
 	return line
 }
 
-// putBackAgain returns the current put-back command line with more arguments. If this executable is a retained previous
-// binary, the line starts with its path, because the server's binary may not start.
+// putBackAgain returns a command line that repeats this local rollback with the additional arguments more, for use in
+// advice. If this executable is a retained previous binary, whose name starts with a dot, the line starts with its
+// path, because the server's binary may not start.
 func (s *session) putBackAgain(more ...string) string {
 	words := []string{"put-back"}
 	for _, name := range []string{"program", "to"} {

@@ -20,6 +20,7 @@ type trackedValue struct {
 	given []string
 }
 
+// Set sets the flag and remembers each value, so that a flag that is given twice can be reported.
 func (v *trackedValue) Set(text string) error {
 	err := v.Value.Set(text)
 	if err == nil {
@@ -28,7 +29,8 @@ func (v *trackedValue) Set(text string) error {
 	return err
 }
 
-// trackValues prepares the flags of cmd and its subcommands for checkRepeated.
+// trackValues makes the single-valued flags of cmd and its subcommands remember every value that they are given, so
+// that checkRepeated can report conflicting repetitions.
 func trackValues(cmd *cobra.Command) {
 	track := func(f *pflag.Flag) {
 		if _, repeatable := f.Value.(pflag.SliceValue); !repeatable {
@@ -71,7 +73,9 @@ func (s *session) checkRepeated() (err error) {
 	return err
 }
 
-// loosens reports whether changing the value of a flag may permit something that the old value forbids.
+// loosens reports whether changing a flag of the automatic update policy may permit something that the old value
+// forbids, which deserves a warning. A Ceiling flag permits more when raised, a Floor flag when lowered, and an Exact
+// flag after any change.
 func (s *session) loosens(flag, from, to string) bool {
 	kind := map[string]rollout.Restriction{"window": rollout.Exact, "only": rollout.Ceiling,
 		"min-age": rollout.Floor, "wariness": rollout.Floor}[flag]
@@ -86,7 +90,8 @@ func (s *session) loosens(flag, from, to string) bool {
 	return kind != 0 && from != "" && from != to && !(tightens && sameUnit)
 }
 
-// magnitude orders numbers, percentages, durations, booleans and version steps. It returns NaN for other text.
+// magnitude converts a flag's value to a number, so that two values of the flag can be compared for strictness. It
+// accepts numbers, percentages, durations, booleans and patch, minor or major, and returns NaN for other text.
 func magnitude(text string) float64 {
 	if n, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64); err == nil {
 		return n

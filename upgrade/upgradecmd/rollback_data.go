@@ -12,8 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// onlyData reports whether rollback --restore-data only has to restore the data: a member has already rolled back its
-// binary, runs on unchecked data, and no further version change is requested.
+// onlyData reports whether rollback --restore-data only has to restore the pre-upgrade copy of the data. That is so if
+// a member has already rolled back its binary but kept data that the newer version may have changed, and no further
+// version change is requested.
 func (s *session) onlyData(before *api.Status) bool {
 	to := s.runOptions.To
 	return s.runOptions.RestoreData && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
@@ -21,8 +22,9 @@ func (s *session) onlyData(before *api.Status) bool {
 	})
 }
 
-// restoreOnly restores the pre-upgrade data as put-back does, because a run cannot restart a server into the same
-// binary. It requires a standalone server on this machine.
+// restoreOnly restores the pre-upgrade data of a server whose binary is already rolled back. It acts directly on the
+// local process and files, as the put-back command does, because a rollback through the API cannot restart a server
+// into the same binary. It requires a standalone server on this machine.
 func (s *session) restoreOnly(ctx context.Context, before *api.Status) error {
 	ask, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()

@@ -11,8 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// withNamedTarget returns s with to as its rollback target, if to is a version that can only be reached with --to.
-// Otherwise it returns s unchanged.
+// withNamedTarget returns s with the version to as its rollback target, so that the checks and the prompt reflect --to.
+// It does so only if to is in ByName, the retained versions other than the default target. Otherwise it returns s
+// unchanged.
 func withNamedTarget(s api.Status, to string) api.Status {
 	if s.Rollback == nil || !slices.Contains(s.Rollback.ByName, to) {
 		return s
@@ -26,7 +27,8 @@ func withNamedTarget(s api.Status, to string) api.Status {
 	return s
 }
 
-// furtherLines suggests the command for a rollback that is still possible, after a request that did not perform it.
+// furtherLines returns a hint with the command that rolls back to the version that is still available, or nil if there
+// is none. It is printed when a rollback command changed nothing because the last upgrade was already undone.
 func furtherLines(v term.View, s *api.Status) []string {
 	if !situation.Allows(s, "rollback") || s.Rollback == nil {
 		return nil
@@ -34,7 +36,8 @@ func furtherLines(v term.View, s *api.Status) []string {
 	return []string{"To roll back to " + term.Clean(s.Rollback.To) + ":  " + v.Hint(situation.RollbackCommand(s)...)}
 }
 
-// nothingToAsk reports whether the rollback command would change nothing, and so needs no confirmation.
+// nothingToAsk reports whether the rollback command would change nothing, and so needs no confirmation: the requested
+// rollback is already in progress or finished, or --now finds no upgrade to undo.
 func (s *session) nothingToAsk(before *api.Status) bool {
 	run, to := before.Run, s.runOptions.To
 	switch {
@@ -43,6 +46,7 @@ func (s *session) nothingToAsk(before *api.Status) bool {
 	case situation.IsRollback(run) && before.Status == string(tracking.Working):
 		return true
 	case situation.IsRollback(run) && before.Status == string(tracking.Finished) && run.CommittedAt == nil:
+		// An even older version is available, but is restored only if --to names it.
 		if situation.Further(before) {
 			return to == "" || to == run.To
 		}
@@ -71,6 +75,8 @@ func (s *session) checkTarget(before *api.Status) error {
 }
 
 // requireNamedTarget refuses a rollback without --to if its only target may be a release that was itself rolled back.
+// This keeps an operator from reinstalling a faulty release by accident. way describes the available targets, and may
+// be nil.
 func (s *session) requireNamedTarget(way *api.StatusRollback) error {
 	if way != nil && way.Forward && s.runOptions.To == "" {
 		no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget, Remedy: "to install it anyway, name it with --to",
@@ -85,8 +91,9 @@ func (s *session) requireNamedTarget(way *api.StatusRollback) error {
 	return &advised{no, "if you want it again:  " + s.tree.hint(s.cmd, "rollback", "--to", way.ByName[0]), true}
 }
 
-// foreseenRefusal returns a refusal if the status already shows that the rollback has no usable target, or that a
-// member cannot reach it.
+// foreseenRefusal returns a refusal if the status already shows that a rollback would fail: there is no version to
+// return to, that version cannot read the migrated data, or a member lacks its binary. The operator is then not asked
+// to confirm in vain.
 func (s *session) foreseenRefusal(before *api.Status) error {
 	way := before.Rollback
 	if way == nil {

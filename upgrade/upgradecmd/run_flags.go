@@ -16,7 +16,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// scopeOf returns the operation of the command that begins with word, or 0 if it takes no run options.
+// scopeOf maps a subcommand's name to its operation, which determines the upgrade flags (such as --skip-check) that it
+// accepts. It returns 0 if there are none. An archive's name, or the placeholder FILE, stands for "upgrade FILE", which
+// starts an upgrade.
 func scopeOf(word string) rollout.Scope {
 	if word == "FILE" || cli.IsArchiveName(word) {
 		return rollout.Start
@@ -26,7 +28,8 @@ func scopeOf(word string) rollout.Scope {
 		"auto": rollout.Auto, "cancel": rollout.Cancel, "unstage": rollout.Cancel, "restart": rollout.Restart}[word]
 }
 
-// runFlags returns the run options that cmd accepts, bound to the fields of into.
+// runFlags returns the definitions of the upgrade flags, such as --skip-check or --waves, that cmd accepts. Each points
+// to the field of into that holds its value.
 func (t *tree) runFlags(cmd *cobra.Command, into *rollout.Options) []rollout.Option {
 	scope := scopeOf(cmd.Name())
 	if cmd == t.root {
@@ -35,7 +38,7 @@ func (t *tree) runFlags(cmd *cobra.Command, into *rollout.Options) []rollout.Opt
 	return slices.DeleteFunc(into.Table(), func(o rollout.Option) bool { return o.Commands&scope == 0 })
 }
 
-// addRunFlags registers the run options that cmd accepts.
+// addRunFlags registers the upgrade flags that cmd accepts, such as --skip-check or --waves, with shell completion.
 func (t *tree) addRunFlags(cmd *cobra.Command) {
 	for _, o := range t.runFlags(cmd, new(rollout.Options)) {
 		switch f := cmd.Flags(); {
@@ -56,7 +59,8 @@ func (t *tree) addRunFlags(cmd *cobra.Command) {
 	}
 }
 
-// readRunFlags fills and validates s.runOptions. It runs after flag parsing, so that its errors respect --output.
+// readRunFlags validates the upgrade flags, such as --skip-check or --waves, and stores them in s.runOptions. It runs
+// after flag parsing, so that its errors respect --output.
 func (s *session) readRunFlags(args []string) (err error) {
 	isSize := func(word string) bool { return word != "" && strings.Trim(word, "0123456789%,") == "" }
 	if s.cmd.Flags().Changed("waves") && slices.ContainsFunc(args, isSize) {
@@ -73,6 +77,7 @@ func (s *session) readRunFlags(args []string) (err error) {
 			*o.Span, err = cli.FlagSpan(s.cmd, o.Flag)
 		case o.Count != nil:
 			n, _ := s.cmd.Flags().GetInt(o.Flag)
+			// An explicit 0 is sent as -1, because 0 selects the server's default.
 			*o.Count = cmp.Or(n, -1)
 			if n < o.Min {
 				err = usagef("--%s %d: give a number of members, %d or more", o.Flag, n, o.Min)
@@ -95,7 +100,8 @@ func (s *session) readRunFlags(args []string) (err error) {
 	return err
 }
 
-// echoRunFlags appends the run options of cmd that also apply to the suggested command in words.
+// echoRunFlags appends to words, a command line to suggest next, the flags given to cmd that also apply there. For
+// example, the start command that "plan --waves 1,5" suggests keeps those waves.
 func (t *tree) echoRunFlags(cmd *cobra.Command, words []string) []string {
 	const upgrades = rollout.Start | rollout.Latest
 	from, to := scopeOf(cmd.Name()), scopeOf(words[0])
@@ -110,7 +116,8 @@ func (t *tree) echoRunFlags(cmd *cobra.Command, words []string) []string {
 	return words
 }
 
-// withFlag appends f to words as it was given, unless words already have it.
+// withFlag appends the flag f, as the operator gave it, to the suggested command line words. It adds nothing if f is
+// unset or already there.
 func withFlag(words []string, f *pflag.Flag) []string {
 	switch list, repeatable := f.Value.(pflag.SliceValue); {
 	case repeatable:

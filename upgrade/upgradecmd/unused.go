@@ -75,8 +75,8 @@ func (s *session) topName() string {
 	return cmd.Name()
 }
 
-// warnBegun warns that run options have no effect because the run has already started. It skips options that the run is
-// known to use.
+// warnBegun warns that the command's flags have no effect, because the upgrade or rollback had already started with its
+// own options. It skips flags that match those options or still take effect.
 func (s *session) warnBegun(now *api.Status) {
 	run := now.Run
 	if run == nil {
@@ -97,7 +97,8 @@ func (s *session) warnBegun(now *api.Status) {
 		func(o rollout.Option) bool { return kept[o.Flag] || selectsTarget(o) || o.InRollout() && working })
 }
 
-// unusedRunFlags warns about every given run option that does not apply.
+// unusedRunFlags warns that the upgrade flags on the command line have no effect, for the reason why. It skips those
+// for which applies returns true.
 func (s *session) unusedRunFlags(why string, applies func(rollout.Option) bool) {
 	var flags []string
 	for _, o := range slices.DeleteFunc(s.runOptions.Table(), applies) {
@@ -106,7 +107,8 @@ func (s *session) unusedRunFlags(why string, applies func(rollout.Option) bool) 
 	s.unused(why, flags...)
 }
 
-// selectsTarget reports whether o selects what a rollback restores, as opposed to how it proceeds.
+// selectsTarget reports whether the flag o selects what a rollback restores, as --to does, rather than how it proceeds.
+// These are the flags that only the rollback command has. They are exempt from warnings about ineffective flags.
 func selectsTarget(o rollout.Option) bool { return o.Commands == rollout.Rollback }
 
 // warnStaged warns that a different --reason has no effect, because the archive was already staged.
@@ -117,6 +119,7 @@ func (s *session) warnStaged(before *api.Status) {
 }
 
 // forgetsLate reports whether this command uses --forget to exclude a member from a run that is already in progress.
+// Unlike most flags, it still takes effect then, and needs no warning.
 func (s *session) forgetsLate(now *api.Status) bool {
 	name := s.cmd.Name()
 	return now.Status == string(tracking.Working) && (name == "start" || name == "retry") && s.cmd.Flags().Changed("forget")

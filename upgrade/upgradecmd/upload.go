@@ -85,6 +85,7 @@ type stallError struct{ text string }
 
 func (e *stallError) Error() string { return e.text }
 
+// isStall reports whether err means that an upload was cancelled because the server stopped reading or responding.
 func isStall(err error) bool {
 	var stall *stallError
 	return errors.As(err, &stall)
@@ -103,12 +104,15 @@ type uploadBody struct {
 	timer *time.Timer
 }
 
+// newUploadBody returns a reader for uploading file that reports the bytes read to progress, and calls cancel if the
+// upload stalls. The caller must call stop.
 func newUploadBody(file *archiveFile, progress func(int64), cancel context.CancelCauseFunc) *uploadBody {
 	b := &uploadBody{r: io.NewSectionReader(file, 0, file.Size), size: file.Size, progress: progress, cancel: cancel}
 	b.timer = time.AfterFunc(pieceLimit, b.stalled)
 	return b
 }
 
+// stop disarms the timer that would cancel a stalled upload.
 func (b *uploadBody) stop() { b.timer.Stop() }
 
 // stalled cancels the upload when its timer expires.
@@ -122,6 +126,8 @@ func (b *uploadBody) stalled() {
 	b.cancel(&stallError{text})
 }
 
+// Read reads from the archive, reports progress, and restarts the stall timer. After the last byte, the timer gets the
+// longer limit for the server's response.
 func (b *uploadBody) Read(p []byte) (int, error) {
 	n, err := b.r.Read(p)
 	b.mu.Lock()
@@ -140,6 +146,7 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// sentAll reports whether the last byte of the archive has been read for sending.
 func (b *uploadBody) sentAll() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -39,8 +39,9 @@ type watch struct {
 // patience is how long a watch tolerates an outage: the default time limit for a member, plus a minute.
 const patience = 61 * time.Minute
 
-// follow displays the events of the run in w.last, and returns its final status. over is false if the run is no longer
-// in the record.
+// follow displays the progress of the upgrade or rollback in w.last until it ends, and returns its final status. over
+// is false if it was removed or replaced by another instead. Once connected, follow calls w.act, if set, to send a
+// request such as start or cancel, so that none of its effects is missed.
 func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err error) {
 	o := httpapi.WatchOptions{After: w.seq, Patience: patience}
 	if w.last.Run != nil {
@@ -165,8 +166,8 @@ func (w *watch) show(e httpapi.Event, s *api.Status, heard time.Time) {
 	}
 }
 
-// outageExpected reports whether s shows that the member that sent it is about to restart. A standalone server may
-// restart before any status shows its turn.
+// outageExpected reports whether s shows that the member that sent it is about to restart, so that a lost connection is
+// displayed as planned. A standalone server may restart before any status shows that its upgrade has begun.
 func outageExpected(s api.Status) bool {
 	for _, m := range s.Members {
 		if !situation.Single(&s) && m.ID != s.ObservedBy {

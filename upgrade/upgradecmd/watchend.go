@@ -71,8 +71,9 @@ func (w *watch) toEnd(ctx context.Context) error {
 	return nil
 }
 
-// failedLeader returns why the watched run has failed, and the rollback that follows, if a new leader is the cause.
-// That rollback replaces the run at once, so the watch may know of the failure only from the history.
+// failedLeader detects that the watched upgrade failed because the new version failed as the cluster's leader. It then
+// prints the failure, and returns it with the automatic rollback that follows; otherwise it returns nil, nil. That
+// rollback replaces the upgrade in the status at once, so the failure may be found only in the history.
 func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.StatusBack, failure *api.Refusal) {
 	var text string
 	switch b := situation.PendingRollback(&s); {

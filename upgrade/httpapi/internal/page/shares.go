@@ -36,8 +36,8 @@ type share struct {
 	until   time.Time
 }
 
-// Put stores value under id for the caller authenticated as subject. If subject has reached its limit, Put evicts that
-// subject's oldest share; if the store is full, it evicts the oldest of all.
+// Put stores value, the server's half of a browser's split credentials, under id for the user subject. If subject has
+// reached its limit, Put evicts that subject's oldest share; if the store is full, it evicts the oldest of all.
 func (s *Shares) Put(id, subject string, value []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +57,8 @@ func (s *Shares) Put(id, subject string, value []byte) {
 	s.all = append(s.all, share{sha256.Sum256([]byte(id)), subject, value, time.Now().Add(ShareLifetime)})
 }
 
-// Get returns the value of id, nil if there is none.
+// Get returns the server's half of a browser's split credentials, with which the status page restores its login after a
+// reload. It returns nil if id is unknown or has expired.
 func (s *Shares) Get(id string) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,14 +69,14 @@ func (s *Shares) Get(id string) []byte {
 	return nil
 }
 
-// Delete removes the value of id.
+// Delete removes the server's half of the credentials stored under id, so that a page reload cannot restore that login.
 func (s *Shares) Delete(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(id)
 }
 
-// remove deletes the share with id, and all expired shares. The caller holds s.mu.
+// remove deletes the saved half of a browser login that has this id, and all expired ones. The caller holds s.mu.
 func (s *Shares) remove(id string) {
 	key := sha256.Sum256([]byte(id))
 	s.all = slices.DeleteFunc(s.all, func(e share) bool { return e.key == key || e.expired() })

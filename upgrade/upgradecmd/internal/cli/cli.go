@@ -21,7 +21,7 @@ func (e *UsageError) Error() string { return e.Text }
 // Usagef returns a formatted UsageError.
 func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
 
-// Leaf returns a command whose errors are printed by the session, not by cobra.
+// Leaf returns a subcommand for which cobra prints neither errors nor usage, because package upgradecmd formats them.
 func Leaf(use, short, long string) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Long: long,
@@ -47,7 +47,8 @@ func FlagBool(cmd *cobra.Command, name string) bool {
 	return v
 }
 
-// FlagSpan reads a duration flag. It returns 0, the server's default, if the flag is unset, and -1 if it is zero.
+// FlagSpan reads a duration flag for a request. It returns 0, which selects the server's default, if the flag is unset.
+// An explicit zero is therefore returned as -1.
 func FlagSpan(cmd *cobra.Command, name string) (time.Duration, error) {
 	text := plaintext.Value(FlagText(cmd, name))
 	if d, ok := humanize.ParseSpan(text); ok {

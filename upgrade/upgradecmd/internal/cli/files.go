@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
 )
 
-// CompleteArchive completes one argument with archives only.
+// CompleteArchive is the shell completion for a command whose only argument is a release archive.
 func CompleteArchive(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -37,7 +37,7 @@ func IsArchiveName(word string) bool {
 	return false
 }
 
-// FileWord returns name in a form that cannot be mistaken for a command.
+// FileWord returns a file name for a suggested command line, with "./" if it could be mistaken for a subcommand.
 func FileWord(name string) string {
 	if IsArchiveName(name) {
 		return name

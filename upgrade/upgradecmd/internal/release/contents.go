@@ -28,7 +28,8 @@ func unusedNotes(l filekind.Layout) []string {
 		"so embed other files that they need"}
 }
 
-// shipSteps returns one output line for each platform and variant, listing its files.
+// shipSteps returns the lines in which the publish command lists a release's binaries, one line for each platform and
+// variant. names holds the paths in the archive.
 func shipSteps(names []string, l filekind.Layout) (steps []step) {
 	for _, platform := range l.Platforms {
 		var files []string

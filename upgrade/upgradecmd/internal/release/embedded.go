@@ -21,8 +21,9 @@ var keyTail = lazy.Regexp(`^W[Q-T][A-Za-z0-9+/]{53}`)
 // so a key can adjoin other keys and words.
 const maxKeyRun = 400
 
-// examine records in d the public keys that all server binaries among files embed, and notes in r the binaries that it
-// cannot search. It fails if the release certainly lacks this library.
+// examine records in the draft release d the public keys that all its server binaries embed, so that publish can warn
+// if upgraded servers could not verify later releases. servers names those binaries among files. Binaries that cannot
+// be searched are noted in r. It fails if the release was certainly built without this library.
 func examine(d *publish.Draft, r *feedResult, files []archive.PackFile, servers []string) error {
 	for _, f := range files {
 		if !slices.Contains(servers, f.Name) {
@@ -59,7 +60,8 @@ type foundKeys struct {
 	outsideAssets bool // at least one is not part of such an asset
 }
 
-// keysIn scans a binary for embedded minisign public keys.
+// keysIn scans a binary for embedded minisign public keys. It also records whether any match is outside a long base64
+// text, such as an embedded asset, where matches occur by chance.
 func keysIn(file io.Reader) (keys foundKeys, err error) {
 	r := bufio.NewReaderSize(file, 64<<10)
 	run, found := 0, false // the length of the current base64 text, and whether it has a key
@@ -89,14 +91,16 @@ func keysIn(file io.Reader) (keys foundKeys, err error) {
 // opaque explains a file that shows neither this library nor Go's build settings.
 const opaque = "it is compressed, obfuscated or not a Go binary"
 
-// isPlainGo reports whether f has readable Go build settings.
+// isPlainGo reports whether f is a Go binary with readable build settings, and so neither compressed nor obfuscated.
+// Only then does a failed search for this library prove that the binary lacks it.
 func isPlainGo(f archive.PackFile) bool {
 	plain, _ := read(f, func(r io.Reader) (bool, error) { return scan.Contains(r, "\nbuild\t-compiler=") })
 	return plain
 }
 
-// requireLibrary refuses a release that certainly lacks this library. Only a Go binary with readable build settings is
-// certain, since compression and obfuscation hide the library too.
+// requireLibrary returns an error if a release was certainly built without this upgrade library, since servers would
+// reject it. That is so if no file contains the library, and one of the server binaries named in servers is an ordinary
+// Go binary. Compression or obfuscation could hide the library in any other.
 func requireLibrary(files []archive.PackFile, servers []string) (refusal error) {
 	for _, f := range files {
 		if has, err := read(f, guard.CanAnswer); has || err != nil {

@@ -67,7 +67,8 @@ func isOrNot(is bool, what string) string {
 	return "is not " + what
 }
 
-// feedEdit returns a command that changes one release. edit returns a description of the new state.
+// feedEdit returns a subcommand that applies edit to one release in a published feed, and re-signs the feed. edit
+// returns a description of the release's new state.
 func (t Config) feedEdit(name, short, long string, edit func(*Session, *feed.Release) (string, error)) *cobra.Command {
 	cmd := cli.Leaf(name+" VERSION --key FILE --to FOLDER", short, long)
 	t.addFeedFlags(cmd)
@@ -83,6 +84,7 @@ func (t Config) feedEdit(name, short, long string, edit func(*Session, *feed.Rel
 			channels := len(r.Channels)
 			text, err := edit(s, r)
 			if len(r.Channels) > channels {
+				// Warn if the release lacks platforms or signing keys that earlier releases had.
 				f.Compare(*r, publish.Draft{})
 			}
 			changed := *r

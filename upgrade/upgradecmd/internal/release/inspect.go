@@ -44,6 +44,8 @@ type inspectResult struct {
 	Unused     []string        `json:"not_installed,omitempty"`
 }
 
+// runInspect implements the inspect command, which verifies a release archive as a server would and lists its contents.
+// Signatures are verified only with --pub.
 func runInspect(ctx context.Context, s *Session, args []string) error {
 	if len(args) != 1 {
 		return cli.Usagef("specify one archive to inspect")
@@ -117,7 +119,8 @@ func inspectText(s *Session, r inspectResult) []string {
 	return slices.Concat(term.Wrap("", "  ", head, v.Width), t.Lines(), footer)
 }
 
-// manifest returns the unverified manifest.
+// manifest returns the archive's release metadata without verifying its signature, or the zero value if it is missing
+// or malformed.
 func (a *Archive) manifest() archive.Manifest {
 	var m archive.Manifest
 	if json.Unmarshal(plaintext.Unix(a.Head.Manifest), &m) != nil {
@@ -126,8 +129,9 @@ func (a *Archive) manifest() archive.Manifest {
 	return m
 }
 
-// serverBinary returns the name of the server binary in the archive, and its platforms. In order of preference, that is
-// asked, this command's name, the product's name, or the file that exists for the most platforms.
+// serverBinary returns the name of the server binary in the archive, and the platforms that it is built for. The name
+// is asked, from --program, if that is set. Otherwise it is the last of the usual names in servers that the archive
+// has, or else the file that exists for the most platforms.
 func (a *Archive) serverBinary(asked string, servers []string) (string, []archive.Platform) {
 	platforms := map[string][]archive.Platform{}
 	for name := range a.Head.Sizes {

@@ -57,7 +57,9 @@ func (s *Session) secretOf(flag string) (name, value string, err error) {
 	return "$" + name, value, nil
 }
 
-// unlockKey parses a key, prompting if necessary. With several keys, the given password may belong to another.
+// unlockKey parses the secret signing key in text, and decrypts it with the password from the flags or a prompt. name
+// identifies it in messages. several means that the command has other keys too, to which the given password may belong,
+// so a mismatch leads to a prompt if there is a terminal.
 func unlockKey(ctx context.Context, s *Session, name, text string, several bool) (archive.PrivateKey, error) {
 	from, password, err := s.secretOf("password-env")
 	password = strings.TrimRight(password, "\r\n")

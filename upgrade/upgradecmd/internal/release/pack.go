@@ -59,6 +59,7 @@ type packResult struct {
 	Warnings []string          `json:"warnings,omitempty"`
 }
 
+// runPack implements the pack command, which checks built binaries and writes them to an unsigned release archive.
 func runPack(ctx context.Context, s *Session, args []string) error {
 	config, out, left, err := packConfig(s, args)
 	if err != nil {

@@ -36,7 +36,8 @@ func isRelease(start []byte) bool {
 	return err == nil && string(name) == archive.SumsName+"\x00"
 }
 
-// holdsSigningKey reports whether text contains a minisign secret key, encrypted or not, in any text encoding.
+// holdsSigningKey reports whether text contains a minisign secret key, encrypted or not, in any text encoding. Such a
+// file must never be packed into a release.
 func holdsSigningKey(text []byte) bool {
 	for word := range bytes.FieldsSeq(plain(text)) {
 		// A key is 158 bytes: "Ed", two bytes for the way it is encrypted, and the rest.
@@ -53,7 +54,8 @@ var privateKey = lazy.Regexp(`(?m)^-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?----
 
 func holdsPrivateKey(text []byte) bool { return privateKey().Match(plain(text)) }
 
-// plain converts text to UTF-8. It returns nil for binary data.
+// plain converts a file's contents to UTF-8, so that they can be searched for secret keys. It returns nil for binary
+// data.
 func plain(b []byte) []byte {
 	if b = plaintext.Unix(b); bytes.IndexByte(b, 0) >= 0 {
 		return nil

@@ -27,7 +27,8 @@ type packer struct {
 	dist    publish.Dist // set if an argument is GoReleaser's dist directory
 }
 
-// add adds the files that one argument selects.
+// add adds the files that one command-line argument selects to the release: NAME=FILE, a directory, or a file whose
+// path contains bin/<os>/<arch>.
 func (p *packer) add(arg string) error {
 	info, err := os.Stat(arg)
 	if name, file, ok := strings.Cut(arg, "="); ok && (strings.HasPrefix(name, "bin/") || errors.Is(err, fs.ErrNotExist)) {
@@ -129,7 +130,8 @@ type packedDir struct {
 	p      *packer
 }
 
-// ReadDir implements fs.ReadDirFS.
+// ReadDir lists dir without the files that must not be packed into a release, such as secret keys and editor backups.
+// It records each omission for the command's output.
 func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 	entries, err := fs.ReadDir(d.FS, dir)
 	if err != nil {

@@ -37,7 +37,8 @@ type probe struct {
 	warnings []string // problems for which servers would reject the archive
 }
 
-// probeBinaries checks the binaries among files against the manifest m.
+// probeBinaries checks, before a release is packed, that its server binaries match their platforms and the product and
+// version in m. The result holds notes and warnings for the release author.
 func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files []archive.PackFile) (probe, error) {
 	t := probe{manifest: m, names: s.serverNames(m.Product)}
 	s.Progress("probing the binary")
@@ -59,7 +60,8 @@ func platformIn(name string) (p archive.Platform, base string, ok bool) {
 	return p, parts[len(parts)-1], true
 }
 
-// checkBinaries checks the server binary of each platform.
+// checkBinaries verifies that each server binary among files is built for the platform in its path. Those for this
+// machine are also run, to compare their version with the manifest.
 func (t *probe) checkBinaries(ctx context.Context, files []archive.PackFile) error {
 	builds := map[archive.Platform][]archive.PackFile{}
 	var order []archive.Platform
@@ -89,7 +91,8 @@ func (t *probe) checkBinaries(ctx context.Context, files []archive.PackFile) err
 	return nil
 }
 
-// server finds the server binary of a platform, and notes file names that servers would not find.
+// server returns the server binary among files, a release's files for the platform p. It looks for the names in
+// t.names, as servers do, and adds a note for the release author if the binary seems misnamed, missing or duplicated.
 func (t *probe) server(p archive.Platform, files []archive.PackFile) (found archive.PackFile, ok bool) {
 	var others []string // files whose names suggest another build of the binary
 	for _, f := range files {
@@ -207,7 +210,8 @@ func probeErrorText(err error) string {
 	return strings.TrimPrefix(err.Error(), "upgrade: probe: ")
 }
 
-// matchManifest compares the product and version that the binary reports with the manifest.
+// matchManifest returns an error if the binary name has reported, in a, another product or version than the release's
+// manifest has. If only a leading "v" differs, it corrects the manifest instead.
 func (t *probe) matchManifest(name string, a api.Answer) error {
 	version := t.manifest.Version
 	switch {

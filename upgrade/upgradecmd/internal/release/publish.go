@@ -55,6 +55,8 @@ func (t Config) addFeedFlags(cmd *cobra.Command) {
 	addKeyEnv(cmd)
 }
 
+// addFolderFlags adds the flags that locate and verify a release feed in a local directory. pub is the help text of
+// --pub.
 func (t Config) addFolderFlags(cmd *cobra.Command, pub string) {
 	cmd.Flags().String("to", "", "feed directory")
 	cmd.Flags().String("product", t.Product, "product name")
@@ -80,7 +82,8 @@ func offerFlags(cmd *cobra.Command) (channel string, rollout time.Duration, err 
 	return channel, max(rollout, 0), err
 }
 
-// folderConfig reads the flags of addFolderFlags.
+// folderConfig returns a release feed's local directory, product and trusted public keys, from --to, --product and
+// --pub.
 func folderConfig(s *Session) (c publish.Config, err error) {
 	c.Dir, c.Product = cli.FlagText(s.Cmd, "to"), cli.FlagText(s.Cmd, "product")
 	switch {
@@ -101,7 +104,8 @@ func folderConfig(s *Session) (c publish.Config, err error) {
 	return c, nil
 }
 
-// signingConfig reads the flags of addFeedFlags, and the keys.
+// signingConfig returns the settings for changing and re-signing a release feed: its directory, its new expiry and the
+// secret keys, all from the flags. It may prompt for a key's password.
 func signingConfig(ctx context.Context, s *Session) (c publish.Config, err error) {
 	if c, err = folderConfig(s); err != nil {
 		return c, err
@@ -159,6 +163,8 @@ func (s *Session) printFeed(f *publish.Folder, r feedResult, steps ...step) {
 	})
 }
 
+// runPublish implements the publish command, which packs and signs a release and adds it to the feed in a local
+// directory. Releases are ordered by an increasing counter, which is derived from the version unless --counter is used.
 func runPublish(ctx context.Context, s *Session, args []string) error {
 	s.OnInterrupt("The feed is unchanged.")
 	d, r, err := draft(ctx, s, args)

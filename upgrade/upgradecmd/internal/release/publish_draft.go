@@ -58,7 +58,8 @@ func isPacked(name string) bool {
 	return err == nil && isRelease(start)
 }
 
-// draftPacked fills in the release d from the existing archive name, and adds notes and warnings to r.
+// draftPacked fills in d, the release to publish, from the existing archive file name, which must match the flags. It
+// verifies the archive, searches its binaries for public keys, and adds notes and warnings to the command's output r.
 func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResult, name string) error {
 	file, err := s.Open(ctx, name, nil)
 	if err != nil {
@@ -93,7 +94,8 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 	return err
 }
 
-// layOut classifies the release's files by name, and records the result in d and r.
+// layOut determines from the paths in names which files of a release are server binaries, and which no server would
+// install. It also fills in the file lists of d, the release to publish, and of r, the command's output.
 func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) filekind.Layout {
 	d.Servers = s.serverNames(d.Manifest.Product)
 	r.Files = slices.DeleteFunc(names, func(name string) bool { return name == archive.ManifestName })
@@ -102,7 +104,8 @@ func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) filekin
 	return l
 }
 
-// draftFiles fills in the release d from the files and directories in args, and adds notes and warnings to r.
+// draftFiles fills in d, the release to publish, from the files and directories in args. It checks the binaries, and
+// adds notes and warnings to the command's output r.
 func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult, args []string) error {
 	p := packer{servers: s.serverNames(d.Manifest.Product)}
 	for _, arg := range args {

@@ -23,10 +23,12 @@ type scratch struct {
 	file *Archive
 }
 
+// path returns the temporary file for the unpacked content with digest d.
 func (s *scratch) path(d archive.Digest) string {
 	return filepath.Join(s.dir, strings.TrimPrefix(string(d), "sha256:"))
 }
 
+// Open returns the content with digest d, and its size: the archive being verified, or a file unpacked from it.
 func (s *scratch) Open(_ context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	if d == s.file.Digest {
 		return sectionCloser{io.NewSectionReader(s.file, 0, s.file.Size)}, s.file.Size, nil
@@ -47,6 +49,8 @@ type sectionCloser struct{ *io.SectionReader }
 
 func (sectionCloser) Close() error { return nil }
 
+// Put stores a file unpacked from the archive in the temporary directory, and returns its digest, which must match want
+// if that is set.
 func (s *scratch) Put(ctx context.Context, want archive.Digest, r io.Reader) (_ archive.Digest, err error) {
 	f, err := os.CreateTemp(s.dir, "put-*")
 	if err != nil {
@@ -79,6 +83,7 @@ func (s *scratch) Delete(_ context.Context, d archive.Digest) error {
 	return nil
 }
 
+// List always fails. It only completes the store interface, since verifying an archive needs no listing.
 func (s *scratch) List(context.Context) iter.Seq2[archive.Info, error] {
 	return func(yield func(archive.Info, error) bool) {
 		yield(archive.Info{}, fmt.Errorf("list what was unpacked: %w", errors.ErrUnsupported))

@@ -10,9 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// briefScreen lays out the status of a large cluster in height lines: head, the waves and counts, member rows, and
-// tail. The rows get the remaining space. If that is too little, blank lines are dropped first, and then the lines
-// about waves.
+// briefScreen lays out the status of a large cluster in height lines: head, the upgrade's batches (waves) and member
+// counts, a table of members, and tail. The table gets the remaining space. If that is too little, blank lines are
+// dropped first, and then the lines about waves.
 func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []string {
 	waves, counts := wavesLines(v, s), countLines(v, s)
 	spare := height - len(head) - len(counts)
@@ -47,7 +47,8 @@ const (
 	plainLines = 2 // of the transcript
 )
 
-// briefPlain returns the members that a brief plain status lists, and the line that counts the others.
+// briefPlain abridges the status of a large cluster for scripts. It returns a few members that have problems or are
+// upgrading, and a key=value line that counts the others.
 func briefPlain(v term.View, s *api.Status) (members []api.StatusMember, more []string) {
 	shown, rest := notables(v, s, plainRows)
 	for _, m := range shown {
@@ -60,7 +61,8 @@ func briefPlain(v term.View, s *api.Status) (members []api.StatusMember, more []
 	return members, []string{line + "  # --all lists them"}
 }
 
-// briefDataFiles summarizes the data that members have set aside or copied, with total sizes instead of paths.
+// briefDataFiles summarizes the application data that a large cluster retains, with total sizes instead of paths: the
+// pre-upgrade copies, and newer data that was set aside when a rollback restored such a copy.
 func briefDataFiles(s *api.Status) (texts []string) {
 	var aside, copied []string
 	var asideSize, copiedSize int64

@@ -20,7 +20,8 @@ type finding struct {
 	on []string
 }
 
-// findings groups checks by ID, result and severity, ignoring each member's details.
+// findings groups checks by ID, result and severity, ignoring each member's details. A problem that many members share
+// can then be printed once.
 func findings(checks []api.Check) []finding {
 	var list []finding
 	at := map[[3]string]int{}
@@ -88,8 +89,8 @@ func checkedLines(v term.View, r api.CheckReport) []string {
 	return []string{"Members   " + strings.Join(results.parts("%d %s"), ", "), "Versions  " + oneLine(v, versions.parts("%d on %s"))}
 }
 
-// briefReadyText summarizes a large report of passed checks with counts. later lists the members that are checked at
-// the start.
+// briefReadyText summarizes the passed pre-upgrade checks of a large cluster, with counts instead of names. later lists
+// the members that will run their checks only when the upgrade starts.
 func briefReadyText(r api.CheckReport, later unasked) string {
 	text := humanize.Count(len(r.Members)-len(later), "member", "members") + " ready"
 	if len(later) > 0 {
@@ -102,7 +103,8 @@ func briefReadyText(r api.CheckReport, later unasked) string {
 	return text + ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + andMore(findingParts(warned), maxParts, ", ") + ")"
 }
 
-// briefChecks returns the checks that a brief plain report lists: one for each finding.
+// briefChecks abridges the check results of a large cluster for scripts. It returns one example for each of the first
+// few distinct problems, and a line that counts the omitted results.
 func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []string) {
 	all := findings(Problems(checks))
 	for _, f := range all[:min(len(all), plainRows)] {
@@ -115,7 +117,8 @@ func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []str
 	return shown, []string{fmt.Sprintf("more=%d  # --all lists them", len(checks)-len(shown))}
 }
 
-// briefSteps returns the table of a large plan, with one row for all members that have the same versions and reason.
+// briefSteps formats the upgrade plan of a large cluster as a short table. Members share a row if they have the same
+// version change and the same reason for their place in the order.
 func briefSteps(v term.View, p *api.PlanReport) []string {
 	var ways [][3]string
 	who := map[[3]string][]string{}
@@ -150,7 +153,8 @@ func briefSteps(v term.View, p *api.PlanReport) []string {
 	return lines
 }
 
-// plannedZones counts the members of a large plan by zone; "" if none has one.
+// plannedZones returns a line that counts the members of an upgrade plan by availability zone. It returns "" for a
+// small cluster, or if no member has a zone.
 func plannedZones(v term.View, p *api.PlanReport) string {
 	if len(p.Steps) <= situation.MaxListed || !slices.ContainsFunc(p.Steps, func(step api.PlanStep) bool { return step.Zone != "" }) {
 		return ""

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
+// verdictText returns the verdict of canary analysis for display, such as "not judged".
 func verdictText(a tracking.Analysis) string {
 	return term.Clean(strings.ReplaceAll(a.Verdict, "-", " "))
 }
@@ -71,8 +72,9 @@ func canaryPlain(v term.View, s api.StatusAnalysis) string {
 	return line + "  text=" + term.Quote(a.Text)
 }
 
-// canaryNews returns a key that changes when canary analysis has something new to log, or "" if there is nothing. Each
-// verdict is logged once; in a large run, only alarms are.
+// canaryNews returns a key for the state of canary analysis, or "" if there is nothing to log. The progress log prints
+// a line whenever the key changes: for each member's verdict, for an alarm, and when that alarm pauses the upgrade
+// (Held). In a large cluster, only alarms count.
 func canaryNews(v term.View, s *api.Status) string {
 	a := s.Analysis
 	switch {

@@ -38,6 +38,7 @@ func ReleaseText(r archive.Release) string {
 	return strings.TrimSpace(term.Clean(r.Manifest.Product)+" "+version) + "  " + PlatformsText(r)
 }
 
+// PlatformsText lists the platforms for which r has binaries, such as "linux/amd64 linux/arm64".
 func PlatformsText(r archive.Release) string {
 	var names []string
 	for _, f := range r.Files {
@@ -67,7 +68,8 @@ func member(c api.Check) string {
 	return cmp.Or(term.Clean(c.Member), "--")
 }
 
-// tally counts checks by result. It ignores those that were not run, such as a probe that is left to the run.
+// tally counts the pre-upgrade checks that passed, that only warn, and that block the upgrade. It ignores those that
+// were not run.
 func tally(checks []api.Check) (pass, warn, fail int) {
 	for _, c := range checks {
 		switch {
@@ -97,7 +99,8 @@ func talliesOf(checks []api.Check) map[string][3]int {
 // remoteChecks lists the checks that one member performs about another.
 var remoteChecks = [...]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}
 
-// selfChecked returns the set of members that have run checks on their own machines.
+// selfChecked returns the set of members that have run checks on their own machines. It ignores remoteChecks, which one
+// member performs about another. Output shows the other members as not asked, rather than ready.
 func selfChecked(checks []api.Check) map[string]bool {
 	ids := map[string]bool{}
 	for _, c := range checks {
@@ -146,7 +149,8 @@ func Problems(checks []api.Check) []api.Check {
 	return append(blocking, rest...)
 }
 
-// needsOtherRelease reports whether a check has failed that this archive can never pass.
+// needsOtherRelease reports whether a check has failed that this archive can never pass: its release counter is too
+// low, or the release has failed before. The advice is then to use another release, rather than to try again.
 func needsOtherRelease(checks []api.Check) bool {
 	return slices.ContainsFunc(checks, func(c api.Check) bool {
 		return c.Result == api.Fail && (c.ID == api.CheckCounter || c.ID == "failed-before")

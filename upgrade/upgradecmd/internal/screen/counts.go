@@ -17,12 +17,13 @@ import (
 // counts maps a version, state or zone to its number of members.
 type counts map[string]int
 
-// keys returns the keys, sorted by descending count and then by name.
+// keys returns the counted names, such as versions or zones, in display order: most members first, and then by name.
 func (c counts) keys() []string {
 	return stable.Sorted(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
 }
 
-// parts formats each entry with format, which takes the count and then the key.
+// parts returns a phrase such as "3 on 1.2.0" for each entry, the largest count first. format takes the count and then
+// the key.
 func (c counts) parts(format string) []string {
 	parts := c.keys()
 	for i, key := range parts {
@@ -47,7 +48,8 @@ func hasZones(s *api.Status) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Zone != "" })
 }
 
-// stateWord returns the one-word state under which m is listed and counted.
+// stateWord returns the one-word state under which m is listed and counted. That is its health if there is no upgrade
+// ("silent" if it does not respond), whether it has the archive if a release is staged, and otherwise its upgrade step.
 func stateWord(s *api.Status, m *api.StatusMember) string {
 	switch {
 	case situation.Idle(*s) && m.Healthy && situation.NotServing(s, m) != "":
@@ -71,7 +73,8 @@ type census struct {
 	inFlight, silent        int    // unresponsive members are not in flight
 }
 
-// censusOf counts the members of s by version, state and zone.
+// censusOf counts the members of s by version, state and zone, for the summary that replaces a large cluster's member
+// list. A member is in flight while it is being upgraded.
 func censusOf(s *api.Status) census {
 	c := census{versions: counts{}, states: counts{}, zones: counts{}, doneIn: counts{}, busyIn: counts{}}
 	for _, m := range s.Members {

@@ -15,7 +15,8 @@ func onMember(s *api.Status, m *api.StatusMember) string {
 	return " on " + term.Clean(m.ID)
 }
 
-// dataLines describes what happened to the data of members that rolled back.
+// dataLines describes what happened to the data of members that rolled back. Abridged output shows one member,
+// preferring one whose data was not simply kept.
 func dataLines(v term.View, s *api.Status) (lines []string) {
 	var grave, kept []string
 	for _, m := range s.Members {
@@ -43,8 +44,8 @@ func fileText(f api.DataFile) string {
 	return term.Clean(f.Path) + " (" + term.SizeText(f.Size) + ", last written " + term.Stamp(f.Written) + ")"
 }
 
-// DataFiles describes the data files that a commit would delete: first those set aside, and then the pre-upgrade
-// copies.
+// DataFiles describes the application data that committing the upgrade would delete: first the data that was set aside
+// when a rollback restored a pre-upgrade copy, and then those copies.
 func DataFiles(v term.View, s *api.Status) (texts []string) {
 	if v.Brief {
 		return briefDataFiles(s)
@@ -64,7 +65,8 @@ func DataFiles(v term.View, s *api.Status) (texts []string) {
 	return append(texts, copies...)
 }
 
-// dataFileLines formats the retained data files as rows of the status screen.
+// dataFileLines returns status rows for the application data that is retained until the upgrade is committed, such as
+// pre-upgrade copies.
 func dataFileLines(v term.View, s *api.Status) (lines []string) {
 	for _, text := range DataFiles(v, s) {
 		lines = append(lines, Row(v, "kept", text)...)
@@ -98,8 +100,9 @@ func dataPlain(v term.View, s *api.Status) (lines []string) {
 	return lines
 }
 
-// RollbackData returns a sentence for each member whose data a rollback to the version to would replace or leave
-// unchecked.
+// RollbackData returns warnings for the prompt before a rollback to the version to. If restore (--restore-data) is set,
+// they name the members whose data is replaced by its pre-upgrade copy. Otherwise they name those whose previous binary
+// will not check that it can read the current data.
 func RollbackData(s *api.Status, to string, restore bool) (texts []string) {
 	for _, m := range s.Members {
 		switch copy := m.Data.CopyFor(to); {
@@ -114,7 +117,8 @@ func RollbackData(s *api.Status, to string, restore bool) (texts []string) {
 	return texts
 }
 
-// plannedData returns the plan's notes on data, or a warning if the server is too old to provide any.
+// plannedData returns an upgrade plan's notes on how the application's data is protected for a rollback, or a warning
+// if the server is too old to provide any.
 func plannedData(p *api.PlanReport) []string {
 	if p.Data == nil {
 		return []string{p.From +

@@ -45,7 +45,8 @@ func policyText(p api.FeedPolicy) string {
 	return term.Clean(strings.TrimSpace(text + " " + rollout.Flags(p.Rollout)))
 }
 
-// whyLines formats the reason, deadline and remedy of a wait under label.
+// whyLines formats w, which explains why an automatic update is delayed or blocked, under label: the reason, until
+// when, and what the operator can do.
 func whyLines(v term.View, label string, w *tracking.Waiting) []string {
 	text := term.Clean(w.Message) + " (" + term.Clean(w.Reason) + ")"
 	if w.Until.After(v.Now) {
@@ -163,7 +164,8 @@ func bakeLines(v term.View, s *api.Status) (lines []string) {
 	return labelled(v, "Bake", text)
 }
 
-// feedPlain returns key=value lines about the bake time and the release feed.
+// feedPlain returns the key=value status lines, for scripts, about post-upgrade monitoring (the bake time) and
+// automatic updates from the release feed.
 func feedPlain(v term.View, s *api.Status) (lines []string) {
 	stamp := func(name string, t time.Time) string {
 		if t.IsZero() {

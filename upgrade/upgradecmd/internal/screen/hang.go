@@ -29,8 +29,9 @@ func PutBackOn(v term.View, s *api.Status, id string, flags ...string) string {
 	return localCommand(v, s, id, "put-back", flags...)
 }
 
-// localCommand returns a command for the machine of the member id. If its binary has the same name as this one, the
-// command starts with its path. Any other binary may lack the commands, and is passed with --program.
+// localCommand returns the command line with which the operator runs the subcommand name on the machine of the member
+// id. If that member's binary has the same file name as this one, the line starts with its path. Any other binary may
+// lack the upgrade commands, and is passed with --program.
 func localCommand(v term.View, s *api.Status, id, name string, flags ...string) string {
 	file := ""
 	if id == s.ObservedBy || situation.Single(s) {
@@ -74,7 +75,9 @@ func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
 	}
 }
 
-// SilentID returns the member that most likely hangs if none has responded since last; "" if that is ambiguous.
+// SilentID guesses which member hangs when no server responds any more, so that recovery advice can name its machine.
+// last is the last status received. The guess is the member that sent it, unless only others were being upgraded: then
+// it is that other member, or "" if there were several.
 func SilentID(last *api.Status) string {
 	switch busy := situation.InFlightIDs(last); {
 	case len(busy) == 0, slices.Contains(busy, last.ObservedBy):
@@ -85,8 +88,8 @@ func SilentID(last *api.Status) string {
 	return ""
 }
 
-// silentMemberOf returns the member that most likely hangs after the status last, or the zero value if that is
-// ambiguous.
+// silentMemberOf returns the member that most likely hangs when no server has responded since the status last, for
+// recovery advice. It returns the zero value if that is ambiguous.
 func silentMemberOf(last *api.Status) api.StatusMember {
 	id := SilentID(last)
 	if i := slices.IndexFunc(last.Members, func(m api.StatusMember) bool { return m.ID == id }); i >= 0 {
@@ -95,7 +98,9 @@ func silentMemberOf(last *api.Status) api.StatusMember {
 	return api.StatusMember{}
 }
 
-// absentLines describes a server that has been unresponsive for the duration silent, during its planned restart.
+// absentLines returns the live display's notice for a server that has not responded for the duration silent during its
+// planned restart. As time passes, it explains that the server is restarting, that its shutdown may be slow, and
+// finally when it will roll back automatically.
 func absentLines(v term.View, last *api.Status, silent time.Duration) []string {
 	text := "No response for " + term.SpanText(silent)
 	if m := silentMemberOf(last); silent < situation.MinStartTime {

@@ -8,7 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// StagedWord names what unstage would remove: "archive", or "record" for a rollback that has no archive.
+// StagedWord names what the unstage command would remove, for messages: "archive", or only the "record" (the stored
+// progress) of a rollback, which may have no archive.
 func StagedWord(s *api.Status) string {
 	if situation.IsRollback(s.Run) && s.Run.Archive == "" {
 		return "record"
@@ -22,7 +23,8 @@ type Keep struct {
 	Members []string
 }
 
-// KeptPhrase names the previous versions, and the members that keep them; "" if there are none.
+// KeptPhrase returns a phrase such as "1.0.0 is kept on m1 m2" for the previous binaries that members retain for a
+// rollback, or "" if there are none. It adds a caveat if an irreversible data migration (NoWayBack) prevents their use.
 func KeptPhrase(s *api.Status) string {
 	text := KeptList(s, KeptOn(s), " is kept", ", ", "")
 	if text != "" && situation.Irreversible(s) {
@@ -31,8 +33,8 @@ func KeptPhrase(s *api.Status) string {
 	return text
 }
 
-// KeptList formats previous versions and the members that keep them. say follows the first version, and between
-// separates the entries. On a standalone server, where replaces the members' names.
+// KeptList formats the versions that members retain for a rollback, as in "1.0.0 is kept on m1, 0.9.0 on m2". There,
+// say is " is kept" and between is ", ". On a standalone server, where replaces " on" and the members' names.
 func KeptList(s *api.Status, list []Keep, say, between, where string) string {
 	parts := make([]string, len(list))
 	for i, k := range list {
@@ -45,7 +47,7 @@ func KeptList(s *api.Status, list []Keep, say, between, where string) string {
 	return PartsOf(s, parts, between)
 }
 
-// KeptOn groups the members of s by the previous version that they keep, in order of first appearance.
+// KeptOn groups the members of s by the previous version that they retain for a rollback, in order of first appearance.
 func KeptOn(s *api.Status) []Keep {
 	var list []Keep
 	for _, m := range s.Members {

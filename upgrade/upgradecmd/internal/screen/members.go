@@ -204,8 +204,10 @@ func standaloneLines(v term.View, s *api.Status, m api.StatusMember) []string {
 // memberSign returns the symbol for m in the table: failed, done, in progress, or none.
 func memberSign(v term.View, s *api.Status, m *api.StatusMember) string {
 	switch {
+	// The operator has excluded m from the upgrade.
 	case deref(m.Reason) == reasons.Forgotten:
 		return ""
+	// AtPath is set if the running binary was replaced or deleted on disk.
 	case m.State == string(tracking.TurnFailed), m.State == "reverted", m.AtPath != "",
 		!situation.InFlight(m.State) && situation.NotServing(s, m) != "":
 		return v.Failed()
@@ -225,7 +227,8 @@ var steps = [...]tracking.State{
 
 const preparing = "preparing"
 
-// TurnWord returns the display name of a member's upgrade state.
+// TurnWord returns the display name of a member's upgrade state. The first two steps, being allowed to upgrade
+// (Granted) and taking that up (Claimed), are both shown as "preparing".
 func TurnWord(state string) string {
 	if state == string(tracking.Granted) || state == string(tracking.Claimed) {
 		return preparing
@@ -268,8 +271,9 @@ func memberFor(v term.View, m *api.StatusMember) string {
 	return ""
 }
 
-// untilOf returns the next deadline to display for an upgrading member, or nil. It ignores the limit of the whole turn,
-// which is an hour away and would be replaced by a nearer one a second later.
+// untilOf returns the next deadline to display for an upgrading member: its automatic rollback if it is restarting, or
+// else the end of its current wait. It returns nil if there is neither. It ignores the time limit of the member's whole
+// upgrade, which is an hour away and would be replaced by a nearer one a second later.
 func untilOf(v term.View, s *api.Status, m *api.StatusMember) *time.Time {
 	switch w := s.Waiting; {
 	case situation.Restarting(m) && m.PutBackAt != nil:

@@ -54,7 +54,8 @@ func andMore(parts []string, n int, between string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(parts[:n], between), len(parts)-n)
 }
 
-// Abridged names the first of ids: "m2 m7 and 48 more".
+// Abridged joins member IDs for use in a sentence. If they are too long, it names the first few and counts the rest:
+// "m2 m7 and 48 more".
 func Abridged(ids []string) string {
 	ids = slices.Clone(ids)
 	for i := range min(len(ids), namesWidth) {

@@ -52,8 +52,9 @@ func times(n int) string {
 	return fmt.Sprintf("%d times", n)
 }
 
-// foundText returns the message that the connection is restored, or "" after a standalone server's planned restart with
-// no lines missed.
+// foundText returns the message that a watch has reconnected after the outage o, to follow the label "watching". It
+// mentions log lines that were lost or written meanwhile. It returns "" after a standalone server's planned restart
+// with no lines lost.
 func foundText(o Outage) string {
 	through := term.Clean(o.Through)
 	switch {

@@ -69,7 +69,8 @@ func planRows(v term.View, word string, texts ...string) (lines []string) {
 	return lines
 }
 
-// planWaves describes the zones, waves and failure limits of a plan.
+// planWaves returns the lines of the plan command about how members are batched: their zones, the sizes of the batches
+// (waves), and the limits on failures.
 func planWaves(v term.View, p *api.PlanReport) []string {
 	lines := planRows(v, "Zones", plannedZones(v, p))
 	if w := p.Waves; w != nil {
@@ -110,7 +111,8 @@ func planGates(v term.View, p *api.PlanReport) []string {
 		"done when         restarted, new binary runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
 }
 
-// planCost describes the impact on clients, and the rollback target.
+// planCost returns the lines of the plan command about an upgrade's impact on clients, the rollback target, the
+// application's data, and the monitoring afterwards (bake time).
 func planCost(v term.View, p *api.PlanReport) (lines []string) {
 	if len(p.Cost) > 0 && !v.Brief {
 		lines = []string{""}

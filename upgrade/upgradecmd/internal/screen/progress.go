@@ -39,7 +39,8 @@ type Step struct {
 	Fields     map[string]any
 }
 
-// routine reports whether transcript lines of the type typ only repeat what the live table shows.
+// routine reports whether event log lines of the type typ describe normal steps that the terminal display already
+// shows, and so need not be printed.
 func routine(typ string) bool {
 	switch typ {
 	case "archive.received", "archive.verified", "run.staging", "run.staged", "run.started", "run.finished", "run.failed",
@@ -49,8 +50,9 @@ func routine(typ string) bool {
 	return false
 }
 
-// sameWait reports whether a and b are the same wait, or both none. A prolonged trial keeps its reason, but is
-// reported again, because the length that was announced no longer holds.
+// sameWait reports whether a and b give the same cause for an upgrade's waiting, or are both nil, so that each wait is
+// logged only once. If the period for which a new binary must stay healthy (Soaking) is prolonged, which changes Owner,
+// it counts as a new wait, because the announced length no longer holds.
 func sameWait(a, b *tracking.Waiting) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -62,15 +64,32 @@ func sameWait(a, b *tracking.Waiting) bool {
 // Silent is the reporter of --progress=none.
 type Silent struct{}
 
-func (Silent) Doing(string)                 {}
-func (Silent) Done(Step)                    {}
+// Doing discards the current activity; --progress=none shows no progress.
+func (Silent) Doing(string) {}
+
+// Done discards the report of a completed step.
+func (Silent) Done(Step) {}
+
+// Sending discards the progress of an upload.
 func (Silent) Sending(int64, int64, string) {}
+
+// Status discards a status update.
 func (Silent) Status(api.Status, time.Time) {}
-func (Silent) Line(tracking.Line)           {}
-func (Silent) Lost(Outage)                  {}
-func (Silent) Found(Outage)                 {}
-func (Silent) Aside(write func())           { write() }
-func (Silent) Close()                       {}
+
+// Line discards a line of the upgrade's event log.
+func (Silent) Line(tracking.Line) {}
+
+// Lost discards the report of a lost connection.
+func (Silent) Lost(Outage) {}
+
+// Found discards the report of a restored connection.
+func (Silent) Found(Outage) {}
+
+// Aside calls write, which prints a message. There is no progress display to clear first.
+func (Silent) Aside(write func()) { write() }
+
+// Close does nothing, because there is no progress display to stop.
+func (Silent) Close() {}
 
 // A meter measures the rate of an upload over its last seconds, so that neither
 // a slow start nor an old burst misleads.

@@ -27,7 +27,9 @@ const (
 	typeProgress = "progress" // type of the digest's progress lines, which the live display omits
 )
 
-// Line returns the line to print for the transcript line l, and false if l is suppressed.
+// Line filters the event log of a large cluster's upgrade. It returns the line to print for l, and false if l is
+// suppressed. Cluster-wide events pass. Of the members' events, only the first few failures and reports of work that a
+// restart interrupted ("cut") pass, followed by a notice that more are hidden.
 func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	l.Text = ServerText(v, situation.WithoutFailureCount(l.Text))
 	switch {
@@ -52,8 +54,9 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	return l, d.troubles <= maxTroubles+1
 }
 
-// Status returns a progress line for s, and whether to print it. A line is due at each new wave and each completed
-// quarter of the members or, if waves are not reported, at each tenth.
+// Status returns a progress line for a large cluster's upgrade, and whether to print it. A line is due at each new
+// batch of members (wave) and each completed quarter of the members. With no waves, or too many to report, it is due at
+// each tenth.
 func (d *Digest) Status(s *api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false

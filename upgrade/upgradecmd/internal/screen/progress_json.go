@@ -64,14 +64,19 @@ type (
 	}
 )
 
-func (r *JSONReporter) Doing(string)       {}
+// Doing does nothing, because JSON output does not show the command's current activity.
+func (r *JSONReporter) Doing(string) {}
+
+// Aside calls write, which prints a message on stderr. There is no live display to clear first.
 func (r *JSONReporter) Aside(write func()) { write() }
 func (r *JSONReporter) Close()             {}
 
+// Done emits a JSON object for a completed step of the command.
 func (r *JSONReporter) Done(s Step) {
 	r.Emit(jsonStep{"step", time.Now().UTC(), s.Word, s.Text, s.Fields})
 }
 
+// Sending emits the progress of an upload, at its start and after each quarter.
 func (r *JSONReporter) Sending(sent, total int64, _ string) {
 	r.mu.Lock()
 	part := int64(1)
@@ -86,6 +91,8 @@ func (r *JSONReporter) Sending(sent, total int64, _ string) {
 	}
 }
 
+// Status emits a JSON object if the result of canary analysis has changed, and one if the upgrade has begun or stopped
+// waiting, or waits for something else.
 func (r *JSONReporter) Status(s api.Status, _ time.Time) {
 	r.mu.Lock()
 	was, is := r.waiting, s.Waiting
@@ -101,16 +108,19 @@ func (r *JSONReporter) Status(s api.Status, _ time.Time) {
 	r.Emit(jsonWaiting{"waiting", time.Now().UTC(), is})
 }
 
+// Line emits a line of the upgrade's event log as a JSON object.
 func (r *JSONReporter) Line(l tracking.Line) {
 	r.Emit(jsonLine{"line", l.Seq, l.At, l.Member, l.Type, l.Text})
 }
 
+// Lost emits that the connection to the server was lost. It ignores the further calls for each retry.
 func (r *JSONReporter) Lost(o Outage) {
 	if o.Tries == 0 {
 		r.Emit(jsonConnection{"connection", time.Now().UTC(), "lost", o.Planned, o.Err.Error(), "", 0})
 	}
 }
 
+// Found emits that the connection to a server is restored.
 func (r *JSONReporter) Found(o Outage) {
 	r.Emit(jsonConnection{"connection", time.Now().UTC(), "back", o.Planned, "", o.Through, o.Missed})
 }

@@ -65,7 +65,8 @@ func (r *plainReporter) Close() {
 	r.stopped.Wait()
 }
 
-// pulse prints a heartbeat line after a minute without output. In a large run, it also reports long waits.
+// pulse is called every second. It prints a "still ..." line after a minute without output, to show that the command is
+// alive. In a large cluster, where short waits are not logged, it also reports a wait once it has become long.
 func (r *plainReporter) pulse() {
 	now := time.Now()
 	v := r.view(r.ahead)
@@ -104,6 +105,7 @@ func (r *plainReporter) say(text string) {
 	r.print(term.Stamp(r.last.Add(r.ahead)) + " " + text)
 }
 
+// Doing records the command's current activity. It is printed only in the heartbeat line after a minute without output.
 func (r *plainReporter) Doing(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,6 +114,8 @@ func (r *plainReporter) Doing(text string) {
 	}
 }
 
+// Done prints a completed step of the command. It remembers a "started" step, so that the server's log line for the
+// same event is not printed too.
 func (r *plainReporter) Done(s Step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,6 +127,8 @@ func (r *plainReporter) Done(s Step) {
 	r.say(s.Word + gap + s.Text)
 }
 
+// Sending prints the progress of an upload to the server to: at its start, after each quarter, and periodically if it
+// is slow.
 func (r *plainReporter) Sending(sent, total int64, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,6 +154,8 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 	}
 }
 
+// Status logs what is new in s, which arrived at the local time heard: clock skew, the start or end of a wait, and
+// results of canary analysis. If that analysis has paused the upgrade (Held), it also prints the operator's options.
 func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -181,6 +189,7 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	}
 }
 
+// Line prints a line of the upgrade's event log, unless the command reports that event itself.
 func (r *plainReporter) Line(l tracking.Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -196,6 +205,8 @@ func (r *plainReporter) Line(l tracking.Line) {
 	r.print(linePlain(l))
 }
 
+// Lost prints that the connection to the server was lost, and is called again for each retry. If a restart is overdue,
+// it prints once per outage how to roll back locally.
 func (r *plainReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -213,6 +224,7 @@ func (r *plainReporter) Lost(o Outage) {
 	}
 }
 
+// Found prints that the connection to a server is restored after the outage o.
 func (r *plainReporter) Found(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -221,4 +233,5 @@ func (r *plainReporter) Found(o Outage) {
 	}
 }
 
+// Aside calls write, which prints a message on stderr. Plain output has no live display to clear first.
 func (r *plainReporter) Aside(write func()) { write() }

@@ -114,6 +114,7 @@ func (r *ttyReporter) above(write func()) {
 	r.redraw()
 }
 
+// Aside calls write, which prints a message, with the live progress display cleared so that the two do not mix.
 func (r *ttyReporter) Aside(write func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,6 +127,7 @@ func (r *ttyReporter) show(live func(term.View) []string) {
 	r.redraw()
 }
 
+// Doing shows text as the current activity in the live display; "" clears the display.
 func (r *ttyReporter) Doing(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -136,6 +138,7 @@ func (r *ttyReporter) Doing(text string) {
 	r.show(func(v term.View) []string { return []string{"  " + text} })
 }
 
+// Done clears the live display, and prints a completed step of the command as a permanent line.
 func (r *ttyReporter) Done(s Step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,6 +147,7 @@ func (r *ttyReporter) Done(s Step) {
 	r.printAbove(term.Wrap(v.Step(s.Word, ""), "            ", s.Text, v.Width)...)
 }
 
+// Sending updates the progress bar of an upload to the server to.
 func (r *ttyReporter) Sending(sent, total int64, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -177,6 +181,8 @@ func uploadLines(v term.View, m *meter, now time.Time, up upload) []string {
 	return []string{line}
 }
 
+// Status shows the upgrade's progress in the live display, or clears that if the upgrade has ended. heard is the local
+// time at which s arrived, from which a skew of the server's clock is detected and reported once.
 func (r *ttyReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -224,11 +230,11 @@ func WatchLines(v term.View, s *api.Status) []string {
 	return append(lines, tail...)
 }
 
-// isCut reports whether line is too wide for the live region.
+// isCut reports whether line is too wide for the terminal's live progress display, which truncates rather than wraps.
 func isCut(v term.View, line string) bool { return v.Width > 0 && term.Width(line) >= v.Width }
 
-// keepWhole prints each suggested recovery command once above the live region, if the region would truncate any of
-// them.
+// keepWhole prints each suggested recovery command once as a permanent line, if the live progress display would
+// truncate any of them. The operator can then copy them in full.
 func (r *ttyReporter) keepWhole() {
 	v := r.view(r.ahead)
 	if v.Brief { // a line for each member would flood the screen
@@ -246,8 +252,9 @@ func (r *ttyReporter) keepWhole() {
 	}
 }
 
-// stopText names the least disruptive command that stops a run, or the one that resumes it; "" while
-// it is being cancelled, or held by canary analysis.
+// stopText returns the live display's hint on how to stop an upgrade with the least disruption, or how to resume a
+// paused one. It returns "" during a cancellation, or if canary analysis has paused the upgrade, which has its own
+// advice.
 func stopText(v term.View, s *api.Status) string {
 	switch {
 	case situation.Cancelling(s), situation.Held(s):
@@ -301,6 +308,8 @@ func isFailure(l tracking.Line) bool {
 	return false
 }
 
+// Lost shows that no server responds, and is called again for each retry. During a planned restart, the last status
+// stays on screen with a notice. If the restart is overdue, Lost prints once per outage how to roll back locally.
 func (r *ttyReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -324,6 +333,7 @@ func (r *ttyReporter) Lost(o Outage) {
 	r.show(func(v term.View) []string { return outageLines(v, o) })
 }
 
+// Found prints that the connection to a server is restored after the outage o.
 func (r *ttyReporter) Found(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -332,8 +342,8 @@ func (r *ttyReporter) Found(o Outage) {
 	}
 }
 
-// note formats a message of the command like a transcript line. It has no timestamp, because earlier lines may still
-// arrive after it.
+// note formats a message of this command, labelled word, to align with the lines of the server's event log. It has no
+// timestamp, because earlier lines may still arrive after it.
 func note(v term.View, word, text string) []string {
 	return lineText(v, "", tracking.Line{Type: word, Text: text})
 }

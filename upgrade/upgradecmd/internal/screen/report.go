@@ -85,7 +85,8 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 // upgrade is started.
 type unasked []string
 
-// text names the members that have passed the checks, and those that were not checked.
+// text returns the closing sentences of a successful check: which members of r are ready, and that those in ids will
+// run their checks only when the upgrade starts.
 func (ids unasked) text(r api.CheckReport) string {
 	if len(r.Members) > situation.MaxListed {
 		return fmt.Sprintf("%d are ready. %s%s when the upgrade starts.", len(r.Members)-len(ids), Abridged(ids),

@@ -44,7 +44,8 @@ func warningLines(v term.View, s *api.Status) (lines []string) {
 
 // resultLines describes how a run has ended. Success gets a green symbol only if nothing else is wrong.
 func resultLines(v term.View, s *api.Status, sit situation.Situation) []string {
-	if sit.Severity == situation.Critical { // the cross belongs to that finding
+	// A critical problem is printed separately with the failure symbol, so the result gets only a warning symbol.
+	if sit.Severity == situation.Critical {
 		sit.Severity = situation.Warning
 	}
 	switch {
@@ -109,7 +110,7 @@ func finishedText(v term.View, s *api.Status) string {
 	return text + "."
 }
 
-// MemberIDs names some members of s, or counts them.
+// MemberIDs joins the IDs of members for use in a message. If the cluster in s is large, it only counts them.
 func MemberIDs(s *api.Status, members []api.StatusMember) string {
 	ids := make([]string, len(members))
 	for i, m := range members {

@@ -19,9 +19,9 @@ type notable struct {
 	note string
 }
 
-// notables selects up to n members that have problems or are upgrading, and counts the other such members by kind.
-// Neither group can displace the other. The worst problems come first, as do the members that have been in their step
-// the longest.
+// notables selects up to n members for the abridged table of a large cluster: those with problems, and those being
+// upgraded. Each group gets half of the rows if it needs them. The worst problems come first, as do the members that
+// have been in their step the longest. rest counts those that did not fit, by kind.
 func notables(v term.View, s *api.Status, n int) (shown []notable, rest counts) {
 	var troubled, busy []notable
 	listed := map[string]bool{}
@@ -100,7 +100,8 @@ func rowLines(v term.View, s *api.Status, height int) []string {
 	return lines
 }
 
-// moreLine counts the members that have no row.
+// moreLine returns the last line of an abridged member table, such as "... and 7 more: 4 failed, 3 in flight; see
+// --all". rest counts the omitted members by kind.
 func moreLine(v term.View, rest counts) string {
 	const all = "; see --all"
 	head, parts := fmt.Sprintf("   ... and %d more: ", rest.sum()), rest.parts("%d %s")

@@ -20,7 +20,8 @@ func withSeveritySign(v term.View, severity situation.Severity, text string) []s
 	return term.Wrap(cmp.Or(sign, v.Yellow("!"))+" ", "  ", text, v.Width)
 }
 
-// FindingLines formats the findings that have no section of their own. An abridged screen shows only the worst, and
+// FindingLines formats the problems and notices that were derived from a status. It omits those about the run, the
+// release feed and the data, which other sections of the output cover. An abridged screen shows only the worst, and
 // those about restarts and interrupted work.
 func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	for _, f := range sit.Findings {
@@ -47,7 +48,8 @@ func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	return lines
 }
 
-// servingLines reports how many members are serving. It returns nil for a standalone server, whose outage is a finding.
+// servingLines returns the status line that counts the members that serve clients. It returns nil for a standalone
+// server, whose outage is reported separately as a problem.
 func servingLines(v term.View, count situation.Serving) []string {
 	text := fmt.Sprintf("%d of %d members", count.Count, count.Total)
 	if count.Total < 2 {
@@ -61,7 +63,8 @@ func servingLines(v term.View, count situation.Serving) []string {
 	return labelled(v, "Serving", text)
 }
 
-// stepText returns the command of a step, ready to paste, and its purpose.
+// stepText returns the command line for a suggested next step, ready to paste, and its explanation. command is "" for a
+// manual step. If the command must run on one member's machine, the explanation names that member.
 func stepText(v term.View, s *api.Status, st situation.Step) (command, text string) {
 	switch text = term.Clean(st.Text); {
 	case st.Command == nil:
@@ -107,13 +110,16 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 	return lines
 }
 
-// conditional reports whether a command is safe only on the machine, or under the condition, that its text names.
+// conditional reports whether the suggested command st is safe only on a certain machine or under a certain condition,
+// so that its explanation must be printed even in terse output. Examples are any advice after a failed irreversible
+// migration, and resuming an upgrade that canary analysis has paused.
 func conditional(s *api.Status, st situation.Step) bool {
 	return st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data") ||
 		situation.Working(s) && st.Command[0] == "retry" || situation.Held(s) && st.Command[0] == "resume"
 }
 
-// partial reports whether a command is a rollback that may leave members behind.
+// partial reports whether the suggested command st is a rollback that some members cannot follow. Its explanation is
+// then printed even in abridged output.
 func partial(s *api.Status, st situation.Step) bool {
 	return st.Command[0] == "rollback" && s.Rollback != nil && len(s.Rollback.Cannot) > 0
 }
@@ -135,7 +141,8 @@ func commandLines(v term.View, label, command string) []string {
 	return lines
 }
 
-// stepsPlain formats the suggested next steps for scripts. Only a command that has a condition gets a comment.
+// stepsPlain formats the suggested next steps for scripts: "todo" for a manual step, and "next" for a command. A
+// command keeps its explanation only if it is not safe to run everywhere or unconditionally.
 func stepsPlain(v term.View, s *api.Status, steps []situation.Step) (lines []string) {
 	for _, st := range steps {
 		switch command, text := stepText(v, s, st); {
@@ -150,7 +157,8 @@ func stepsPlain(v term.View, s *api.Status, steps []situation.Step) (lines []str
 	return lines
 }
 
-// rescueSteps returns the recovery steps that a watch shows while a member has not returned from its restart.
+// rescueSteps returns the recovery steps that a watch shows while a member has not returned from its restart. These are
+// local rollbacks (put-back) or, if a member is overdue after an irreversible migration, all suggested commands.
 func rescueSteps(s *api.Status, sit situation.Situation) (steps []situation.Step) {
 	late := slices.ContainsFunc(sit.Findings, func(f situation.Finding) bool { return f.Topic == situation.Overdue })
 	for _, st := range sit.Next {
@@ -170,8 +178,9 @@ func rescueLines(v term.View, s *api.Status) (lines []string) {
 	return lines
 }
 
-// watchSteps formats the next steps for the live region. It replaces commands that the region would truncate with a
-// pointer to their full text.
+// watchSteps formats the advice in the live progress display: required manual steps, recovery commands for a member
+// that hangs, or the options after canary analysis has paused the upgrade (Held). It replaces recovery commands that
+// the display would truncate with a pointer to their full text.
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	var manual []situation.Step
 	s.ObservedAt = v.Now

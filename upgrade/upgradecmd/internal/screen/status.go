@@ -52,7 +52,8 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 	return slices.CompactFunc(lines, func(a, b string) bool { return a+b == "" })
 }
 
-// recentLines formats the last lines of the transcript, without those that the result repeats.
+// recentLines formats the last lines of the upgrade's event log for the status command. Once the upgrade has ended, it
+// omits the events that the summary of its result covers.
 func recentLines(v term.View, s *api.Status) []string {
 	log := slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
 		return situation.Ended(s) &&
@@ -159,8 +160,8 @@ func RunningText(s *api.Status) string {
 	return Product(s) + " " + PartsOf(s, parts, ", ")
 }
 
-// lineText formats a line of the transcript for a terminal. A long line is wrapped
-// with a hanging indent.
+// lineText formats a line of the upgrade's event log for a terminal, as time, member, event and text after the prefix
+// first. A long line is wrapped with a hanging indent.
 func lineText(v term.View, first string, l tracking.Line) []string {
 	member := term.Clean(l.Member)
 	if member == "" {
@@ -193,6 +194,7 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 func lineWords(l tracking.Line) (word, text string) {
 	word = l.Type[strings.LastIndexByte(l.Type, '.')+1:]
 	word = term.Clean(strings.ReplaceAll(word, "-", " "))
+	// The member has failed, but the upgrade continues within --max-failures.
 	if l.Type == "member.tolerated" {
 		word = "failed"
 	}

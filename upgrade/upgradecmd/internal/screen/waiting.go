@@ -44,8 +44,8 @@ func CommandsIn(v term.View, text string) string {
 	return situation.ExpandCommands(text, func(words ...string) string { return term.Whole(v.Hint(words...)) })
 }
 
-// PutBackWords returns the put-back command for the binary at path, which is "" if unknown.
-// It omits --program if that is the running binary.
+// PutBackWords returns the arguments of the command that locally rolls back the server binary at path. It omits
+// --program if path is "" (unknown), or is the binary that this executable would roll back by default.
 func PutBackWords(path string) []string {
 	if self, err := os.Executable(); err == nil && path != "" {
 		if own, err := putback.Server(self); err != nil || own != path {
@@ -68,7 +68,7 @@ func commandLast(text string) string {
 	return text
 }
 
-// waitingPlain formats a wait as one line of key=value pairs.
+// waitingPlain formats why an upgrade is waiting, for which member and until when, as key=value pairs for scripts.
 func waitingPlain(v term.View, w *tracking.Waiting) string {
 	var parts []string
 	add := func(key, value string) {

@@ -18,7 +18,8 @@ import (
 // maxSizes is how many sizes of waves are written out.
 const maxSizes = 6
 
-// sizesText formats wave sizes, collapsing repetitions: "1, 50, 3 x 250, 198, 1".
+// sizesText formats the number of members in each batch (wave) of an upgrade, collapsing repetitions: "1, 50, 3 x 250,
+// 198, 1".
 func sizesText(sizes []int) string {
 	var parts []string
 	for len(sizes) > 0 {
@@ -68,13 +69,14 @@ func leftSuffix(s *api.Status) string {
 	return ""
 }
 
-// paceUnknown reports whether s.Waves.AtOnce is unreliable: after a run has ended, it may describe only the remaining
-// members.
+// paceUnknown reports whether the output must omit how many members were upgraded at a time. AtOnce covers only the
+// rest of an upgrade, so after the end it may claim one at a time although there were larger batches (waves).
 func paceUnknown(s *api.Status) bool {
 	return situation.Ended(s) && s.Waves.AtOnce <= 1 && slices.ContainsFunc(s.Waves.Sizes, func(n int) bool { return n > 1 })
 }
 
-// wavesText formats the number and sizes of the waves, and the current one.
+// wavesText describes the batches (waves) in which members are upgraded: the current one, their number and their sizes,
+// as in "2 of 3 (1, 5, 20)". It returns "none" if the upgrade has no waves.
 func wavesText(w *api.Waves) string {
 	text := "none"
 	if w.Rollout.Waves != "" && len(w.Sizes) > 0 {
@@ -106,10 +108,11 @@ func limitsText(w *api.Waves, failed int) string {
 	return strings.Join(parts, ", ")
 }
 
-// notesText joins the notes about the waves.
+// notesText joins the server's remarks on an upgrade's batches (waves) into one text for display.
 func notesText(v term.View, w *api.Waves) string { return ServerText(v, strings.Join(w.Notes, "; ")) }
 
-// wavesLines describes the waves and limits of a run, or returns nil if it has none.
+// wavesLines returns the status lines about the batches (waves) in which members are upgraded, and the limits on
+// failures and downtime. It returns nil if the upgrade has none.
 func wavesLines(v term.View, s *api.Status) []string {
 	w := s.Waves
 	if w == nil {
@@ -129,7 +132,8 @@ func wavesLines(v term.View, s *api.Status) []string {
 	return lines
 }
 
-// wavesPlain formats the waves of a run as one line of key=value pairs.
+// wavesPlain formats the progress of an upgrade's batches (waves) as one line of key=value pairs for scripts. An
+// unknown value is "-", such as the remaining time while the upgrade is blocked.
 func wavesPlain(v term.View, s *api.Status) []string {
 	w := s.Waves
 	if w == nil {
@@ -150,7 +154,7 @@ func wavesPlain(v term.View, s *api.Status) []string {
 	return []string{line}
 }
 
-// WithFlags returns ", with " and the flags that select the rollout r, or "" if there are none.
+// WithFlags returns a message suffix such as ", with --waves 1,5" for the batching options r, or "" if none is set.
 func WithFlags(r tracking.Rollout) string {
 	if flags := rollout.Flags(r); flags != "" {
 		return ", with " + flags
@@ -158,7 +162,8 @@ func WithFlags(r tracking.Rollout) string {
 	return ""
 }
 
-// skippedCount returns the number of skipped members, without the tolerated failures that Progress.Skipped includes.
+// skippedCount returns the number of members to display as skipped. Progress.Skipped also includes members that failed
+// without stopping the upgrade, but those are displayed as failed.
 func skippedCount(s *api.Status) int { return max(0, s.Progress.Skipped-len(situation.Tolerated(s))) }
 
 // failedIDs returns all members whose upgrade has failed, whether or not the failure was tolerated.
