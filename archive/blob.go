@@ -20,6 +20,8 @@ type blobReader struct {
 	hashed int64 // bytes from the start that hash has seen
 }
 
+// Read reads the stored file, and hashes it as long as no Seek has skipped a part. If all of it was hashed and the
+// digest is wrong, Read returns an error instead of io.EOF.
 func (b *blobReader) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -37,6 +39,7 @@ func (b *blobReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Seek moves the read offset. A seek to the start also restarts the verification of the digest.
 func (b *blobReader) Seek(offset int64, whence int) (int64, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

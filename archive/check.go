@@ -38,7 +38,8 @@ func ReadHead(r io.ReaderAt, size int64) (Head, error) {
 	return headOf(c, size)
 }
 
-// headOf builds the Head of a scanned archive of the given size. It refuses an archive without sha256sums.
+// headOf collects the metadata of a scanned archive of the given size: the checksums, signatures, manifest and file
+// sizes that a Policy checks. It refuses an archive without sha256sums.
 func headOf(c container, size int64) (Head, error) {
 	h := Head{Signatures: make(map[string][]byte), Sizes: make(map[string]int64), Size: size}
 	for _, e := range c.files() {

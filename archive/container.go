@@ -87,7 +87,8 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	return fmt.Errorf("archive: read at %d: %w", off, err)
 }
 
-// headLimit reports whether name is a metadata file that belongs in a Head, and returns its maximum size.
+// headLimit reports whether name is a metadata file (checksums, manifest or signature), and returns its maximum size.
+// Such files are read into memory.
 func headLimit(name string) (limit int64, ok bool) {
 	switch {
 	case name == SumsName:
@@ -100,7 +101,8 @@ func headLimit(name string) (limit int64, ok bool) {
 	return 0, false
 }
 
-// readHead adds the content of e to head if e is a metadata file. It enforces the limits on their size and number.
+// readHead reads the archive entry e from r into head if it is a metadata file (checksums, manifest or signature). It
+// enforces the limits on their size and number.
 func readHead(head map[string][]byte, e entry, r io.Reader) error {
 	limit, ok := headLimit(e.name)
 	if !ok {

@@ -76,8 +76,11 @@ func (d *Dir) LocalPath() string {
 	return ""
 }
 
+// blobs returns the directory that holds the complete files, which are named by their digest.
 func (d *Dir) blobs() string { return filepath.Join(d.path, "sha256") }
-func (d *Dir) tmp() string   { return filepath.Join(d.path, "tmp") }
+
+// tmp returns the directory for files that are still being written.
+func (d *Dir) tmp() string { return filepath.Join(d.path, "tmp") }
 
 // blobPath returns the directory and the full path of a blob. digest must be valid.
 func (d *Dir) blobPath(digest Digest) (dir, name string) {

@@ -90,6 +90,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 	if err := w.Sync(); err != nil {
 		return "", err
 	}
+	// A locked file stays open until it is renamed, so that Sweep does not take it for abandoned.
 	if !locked {
 		if err := f.Close(); err != nil {
 			return "", err
@@ -211,7 +212,8 @@ func (d *Dir) Sweep(ctx context.Context) error {
 	return nil
 }
 
-// removeStale removes a temporary file unless its writer still seems to be alive.
+// removeStale removes a temporary file that an interrupted Put has left behind. It spares a file that its writer still
+// locks or, where locking is unavailable, that was modified within staleAfter.
 func (d *Dir) removeStale(path string, info fs.FileInfo) error {
 	f, err := d.fsys.Open(path)
 	if err != nil {

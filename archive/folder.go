@@ -54,15 +54,17 @@ func isSafePath(name string) bool {
 	return true
 }
 
-// relativeName returns name relative to the enclosing folder, or "" for the folder itself. elsewhere is true for an
-// entry outside the folder that can be ignored: a desktop's file, or a parent directory.
+// relativeName strips the folder that encloses an archive's files from the entry name. It returns "" for the folder
+// itself. elsewhere is true for an entry outside the folder that can be ignored: a parent directory, or a file such as
+// .DS_Store.
 func (f folder) relativeName(name string) (inner string, elsewhere bool) {
 	name = strings.TrimPrefix(name, "./")
 	inner, ok := strings.CutPrefix(name, f.top)
 	return inner, !ok && isSafePath(name)
 }
 
-// check validates name with checkName, unless f.loose is set.
+// check returns an error if an archive entry has an unsafe name. It accepts any name during the preliminary scan
+// (f.loose), which only looks for a folder that encloses all files.
 func (f folder) check(name string) error {
 	if err := checkName(name); err != nil && !f.loose {
 		return err
@@ -70,7 +72,8 @@ func (f folder) check(name string) error {
 	return nil
 }
 
-// add adds name to names and refuses a duplicate, unless f.loose is set.
+// add records the name of an archive entry in names, and refuses a duplicate. It does nothing during the preliminary
+// scan (f.loose), which only looks for a folder that encloses all files.
 func (f folder) add(names *nameSet, name string, dir bool) error {
 	if f.loose {
 		return nil
@@ -89,8 +92,8 @@ func isDesktopArtifact(name string) bool {
 		(dir == "" || checkName(strings.TrimSuffix(dir, "/")) == nil)
 }
 
-// dropLitter removes from h the files that desktops and archivers have added. It keeps every file that sha256sums
-// lists, whatever its name.
+// dropLitter removes from h.Sizes the files that file managers and archivers add, such as .DS_Store, so that the
+// archive is not refused for having unlisted files. It keeps every file that sha256sums lists, whatever its name.
 func (h *Head) dropLitter() {
 	sums, err := parseSums(h.Sums)
 	if err != nil {

@@ -72,6 +72,7 @@ func byteName(c byte) string {
 	return fmt.Sprintf("the byte %#02x", c)
 }
 
+// reservedOnWindows reports whether a path component names a Windows device, such as NUL or com1.txt.
 func reservedOnWindows(part string) bool {
 	stem, _, _ := strings.Cut(strings.ToLower(part), ".")
 	switch stem {
@@ -93,6 +94,7 @@ func (s *nameSet) add(name string, dir bool) *Error {
 		s.kind = make(map[string]byte)
 	}
 	key := strings.ToLower(name)
+	// The kinds are 'f' for a file, 'd' for a directory, and 'p' for a parent that another name implies.
 	switch was := s.kind[key]; {
 	case was == 'f' || was == 'd':
 		return refuse(DuplicateName, name, "another entry has the same name, ignoring case")

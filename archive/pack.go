@@ -182,7 +182,8 @@ type packMember struct {
 	open   func() (io.ReadCloser, error)
 }
 
-// member reads f once to compute its size and checksums.
+// member prepares f for being written into an archive. It reads the file in advance for its size and checksums, which
+// are written before its content.
 func (f PackFile) member() (packMember, error) {
 	m := packMember{name: f.Name, exec: f.Executable || strings.HasPrefix(f.Name, "bin/"), open: f.Open}
 	if m.open == nil {
@@ -210,7 +211,8 @@ func contentMember(name string, b []byte) packMember {
 	}
 }
 
-// copyTo writes the file's content to w. It fails if the content has changed since the first read.
+// copyTo writes the content of a file that is being packed to w. It fails if the file has changed since its size and
+// digest were computed.
 func (m packMember) copyTo(w io.Writer) error {
 	r, err := m.open()
 	if err != nil {

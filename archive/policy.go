@@ -247,7 +247,8 @@ func (p Policy) Admit(r Release) error {
 	return p.admit(r.Manifest)
 }
 
-// admit checks the product, counter and validity period of m against p.
+// admit returns an error if the manifest m describes a release that p forbids: one of another product, a downgrade (its
+// release counter is below the minimum, p.Floor), or one outside its validity period.
 func (p Policy) admit(m Manifest) error {
 	switch {
 	case m.Product != p.Product:
@@ -264,7 +265,8 @@ func (p Policy) admit(m Manifest) error {
 	return nil
 }
 
-// downgradeError returns the error for a release whose counter is missing or below floor.
+// downgradeError returns the error that refuses a release as a downgrade. The counter increases with each release, and
+// that of m is missing or below floor, the lowest one accepted.
 func downgradeError(m Manifest, floor uint64) *Error {
 	no := fmt.Sprintf("releases with a counter below %d are no longer accepted here", floor)
 	switch {

@@ -65,7 +65,8 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 	return err
 }
 
-// defaultComment returns the trusted comment that names a release in its signature. m is zero if there is no manifest.
+// defaultComment returns the text that names a release inside its signature (minisign's trusted comment), for signers
+// who supply none. m is zero if there is no manifest.
 func defaultComment(m Manifest, h Head) string {
 	switch {
 	case m.Version == "":
@@ -86,8 +87,8 @@ func plainText(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xfffd })
 }
 
-// placeSignature returns the name for the signature of the key id, and whether
-// a file of that name is there already.
+// placeSignature chooses the file name for a new signature by the key id, and reports whether the archive already has
+// that file. The name is sha256sums.minisig, unless another key's signature occupies it; then it includes id.
 func placeSignature(h Head, id string) (name string, replaces bool) {
 	const first = SumsName + signatureSuffix
 	b, taken := h.Signatures[first]

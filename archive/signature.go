@@ -39,6 +39,7 @@ func signatureNameID(name string) (id string, ok bool) {
 	return id, true
 }
 
+// signatureName returns the file name for an additional signature by the key id: sha256sums.<id>.minisig.
 func signatureName(id string) string { return SumsName + "." + id + signatureSuffix }
 
 // parseSignature parses the four lines of a minisign signature, with LF or CRLF line endings. It does not check the

@@ -125,6 +125,7 @@ func gzipError(err error) error {
 // tarContent reads the content of one file, and fails if the archive ends before the file does.
 type tarContent struct{ l *io.LimitedReader }
 
+// Read reads one file of a tar archive, and fails if the archive ends before the file's declared size.
 func (c *tarContent) Read(p []byte) (int, error) {
 	if c.l.N == 0 {
 		return 0, io.EOF

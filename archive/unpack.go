@@ -33,7 +33,8 @@ type unpacker struct {
 	put []Digest // the blobs that this unpacker has added to the store
 }
 
-// unpack stores sums and every file that the store lacks. It first calls checkSpace, if that is not nil.
+// unpack copies the files of a release from its archive into the store, skipping those that are already there. sums is
+// the content of sha256sums, which is stored too. checkSpace, if not nil, can first refuse for lack of free space.
 func (u *unpacker) unpack(ctx context.Context, sums []byte, checkSpace func(context.Context, Unpacking) error) error {
 	need := Unpacking{Release: u.release}
 	missing := make(map[Digest]File)
@@ -169,7 +170,8 @@ func (u *unpacker) putOne(ctx context.Context, d Digest, r io.Reader, name strin
 	return fmt.Errorf("unpack %s: %w", quoteName(name), err)
 }
 
-// undo deletes the blobs that u has stored. It returns the original error why, joined with any errors from deleting.
+// undo cleans up after an archive has failed its check, by deleting the files that u has unpacked into the store. It
+// returns the original error why, joined with any errors from deleting.
 func (u *unpacker) undo(ctx context.Context, why error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
 	defer cancel()

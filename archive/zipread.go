@@ -10,7 +10,8 @@ import (
 	"io"
 )
 
-// checkContiguous checks that the local entries fill the archive up to the offset directory, without gaps or overlaps.
+// checkContiguous checks that the zip entries fill the archive up to the central directory, whose offset is directory.
+// Gaps could hide data, and overlapping entries could make a zip bomb.
 func (z *zipContainer) checkContiguous(r io.ReaderAt, directory int64) error {
 	var at int64
 	for i := range z.entries {
@@ -135,6 +136,8 @@ type zipContent struct {
 	fail error
 }
 
+// Read returns decompressed bytes of a zip entry, and fails if they do not match its declared size and CRC. Errors are
+// permanent.
 func (c *zipContent) Read(p []byte) (int, error) {
 	if c.fail != nil {
 		return 0, c.fail

@@ -18,6 +18,8 @@ func (f File) Copy(ctx context.Context, dst, src string) error {
 	return nil
 }
 
+// copy gives the file dst the Linux file capabilities of src, and reads them back to verify that. If the process may
+// not set them itself, it runs the configured command.
 func (f File) copy(ctx context.Context, dst, src string) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
@@ -73,7 +75,8 @@ func (f File) Check(ctx context.Context, dst, src string) error {
 	return nil
 }
 
-// check tries the copy on a temporary empty file at dst. An existing dst is only compared with src.
+// check tests before an upgrade whether the file capabilities of src can be copied to dst, by trying that on a
+// temporary empty file. An existing dst is only compared with src.
 func (f File) check(ctx context.Context, dst, src string) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)

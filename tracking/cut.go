@@ -29,7 +29,8 @@ func (r Run) CutWork() *CutWork {
 	return r.Cut
 }
 
-// noteCut adds l, an event about aborted work, to r.Cut, without changing copies of r.
+// noteCut counts l, an event about requests or jobs that a restart has aborted. It keeps the first few in r.Cut, so
+// that they remain when the event log drops old lines. It does not change copies of r.
 func (r *Run) noteCut(l Line) {
 	c := CutWork{Run: r.ID}
 	if old := r.CutWork(); old != nil {

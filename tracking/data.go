@@ -41,7 +41,8 @@ func (r *Run) NoteData(d DataOutcome) {
 	}
 }
 
-// ownData returns r.Data, or the zero value if r.Data was left over from another run.
+// ownData returns what a rollback in this run did to a member's application data. It returns the zero value if r.Data
+// belongs to an earlier run, from which an older library version may have carried it over.
 func (r Run) ownData() DataOutcome {
 	if r.Data.Run != r.ID {
 		return DataOutcome{}

@@ -46,6 +46,8 @@ type entryJSON struct {
 	Data []byte  `json:"data,omitempty"` // used instead of Text if the value is not UTF-8
 }
 
+// encode returns the content of a File store's file: all keys and revisions as JSON, with a checksum. Values are stored
+// as text if they are valid UTF-8, and otherwise in base64.
 func (d document) encode() ([]byte, error) {
 	store := storeJSON{Counter: d.Counter, Keys: make(map[string]entryJSON, len(d.Keys))}
 	for key, e := range d.Keys {
@@ -71,6 +73,7 @@ func sum(data []byte) string {
 	return hex.EncodeToString(s[:])
 }
 
+// decodeDocument parses the content of a File store's file, and validates its format version, checksum and keys.
 func decodeDocument(data []byte) (document, error) {
 	var file fileJSON
 	if err := json.Unmarshal(data, &file); err != nil {

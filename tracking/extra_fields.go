@@ -14,7 +14,8 @@ type (
 	plainBack     Back
 )
 
-// decodeNested is like decode, but also accepts null, which stands for an absent nested object.
+// decodeNested decodes a nested JSON object into the struct that v points to, and returns the unknown fields, so that
+// they can be written back. It accepts null as an absent object.
 func decodeNested(data []byte, v any) (Extra, error) {
 	if string(data) == "null" {
 		return "", nil

@@ -132,8 +132,8 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	return revision(next.Counter), nil
 }
 
-// handleWriteError returns the error to report for a failed write. It marks f as broken unless the previous content doc
-// is certainly still on disk, and would survive a crash.
+// handleWriteError returns the error to report for a failed write. Unless the previous content doc is certainly still
+// on disk and would survive a crash, it also makes later calls on f fail, because memory and disk may disagree.
 func (f *File) handleWriteError(doc document, cause error) error {
 	if !errors.Is(cause, durable.ErrUnsynced) {
 		now, err := readDocument(f.path)

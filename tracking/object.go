@@ -33,6 +33,8 @@ func jsonName(f reflect.StructField) string {
 	return name
 }
 
+// extraOf returns the field Extra of the struct s, which preserves the JSON fields that this library version does not
+// know.
 func extraOf(s reflect.Value) reflect.Value { return s.FieldByName("Extra") }
 
 // decode reads the JSON object in data into v, a pointer to a zero struct, and
@@ -71,7 +73,8 @@ func decode(data []byte, v any) (Extra, error) {
 	return Extra(data), err
 }
 
-// decodeField reads data into the zero value f, and fills the Extra of its objects.
+// decodeField decodes the JSON in data into the zero value f. Each struct within f keeps its unknown JSON fields in its
+// field Extra, so that data from newer binaries survive a rewrite.
 func decodeField(data []byte, f reflect.Value) error {
 	switch {
 	case !isBare(f.Type()) || string(data) == "null":
@@ -93,8 +96,8 @@ func decodeField(data []byte, f reflect.Value) error {
 	return err
 }
 
-// encode returns v, a struct without JSON methods, as a JSON object with its Extra added.
-// The fields of v win. They come first and keep their order, which cutLog relies on.
+// encode returns v, a struct without JSON methods, as a JSON object that includes the unknown fields which decode saved
+// in v.Extra. The fields of v win a conflict. They come first and keep their order, which cutLog relies on.
 func encode(v any) ([]byte, error) {
 	s := reflect.ValueOf(v)
 	data, err := json.Marshal(v)
@@ -136,8 +139,8 @@ func encode(v any) ([]byte, error) {
 	return []byte("{" + strings.Join(fields, ",") + "}"), nil
 }
 
-// encodeField returns the JSON of f, including the unknown fields of its objects. f must not be nil, and its type must
-// satisfy isBare.
+// encodeField returns the JSON of f, including the unknown fields that were saved when it was decoded. f must be a
+// struct without JSON methods, or a non-nil pointer to or slice of such structs.
 func encodeField(f reflect.Value) (_ []byte, err error) {
 	if f = reflect.Indirect(f); f.Kind() == reflect.Struct {
 		return encode(f.Interface())
@@ -151,8 +154,8 @@ func encodeField(f reflect.Value) (_ []byte, err error) {
 	return json.Marshal(list)
 }
 
-// hasExtra reports whether v or an object nested in it has a non-empty Extra that package json would omit. The type of
-// v must satisfy isBare.
+// hasExtra reports whether v or an object nested in it holds unknown JSON fields (a non-empty Extra), which
+// json.Marshal would lose. v must be a struct without JSON methods, or a pointer to or slice of such structs.
 func hasExtra(v reflect.Value) bool {
 	switch v = reflect.Indirect(v); v.Kind() {
 	case reflect.Slice:

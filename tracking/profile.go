@@ -147,8 +147,8 @@ func (r Run) Profile() (Profile, bool) {
 	}, true
 }
 
-// finalState returns r.FinalState, or builds a summary if that is empty, because clients expect the key after every
-// run.
+// finalState returns the text that describes how the run ended, for the status in Digital Rebar Provision's format. If
+// r.FinalState is empty, it builds a summary, because clients of that format expect one after every run.
 func (r Run) finalState() string {
 	if r.FinalState != "" {
 		return r.FinalState

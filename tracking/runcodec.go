@@ -19,8 +19,8 @@ type RunCodec struct {
 // JSON string, where its quotes would be escaped.
 var logField = []byte(`,"log":[`)
 
-// cutLog splits an encoded run into the JSON object without its transcript, and the elements of the transcript array.
-// It returns false if the transcript is not the last field.
+// cutLog splits an encoded run into the JSON object without its event log, and the elements of the log's array, so that
+// callers can avoid decoding the long log. It returns false if the log is not the last field.
 func cutLog(data []byte) (run, lines []byte, found bool) {
 	head, lines, found := bytes.Cut(data, logField)
 	lines, ended := bytes.CutSuffix(lines, []byte("]}"))
@@ -46,8 +46,9 @@ func (c *RunCodec) Decode(data []byte) (Run, error) {
 	return DecodeRun(data)
 }
 
-// read replaces the cache with raw, the elements of a transcript array, decoding only the lines that are not cached
-// yet. It reports whether it could parse them.
+// read updates the cache of decoded event log lines to match raw, the elements of the log's JSON array, and reports
+// whether it could parse them. A log loses lines at the front and gains them at the end. So read looks for a tail of
+// the cache with which raw begins, and decodes only the rest.
 func (c *RunCodec) read(raw []byte) bool {
 	for dropped := range c.ends {
 		from := 0
@@ -75,8 +76,8 @@ func (c *RunCodec) read(raw []byte) bool {
 	return ok
 }
 
-// add decodes the lines in raw and appends them to the cache. at is the offset of raw in c.raw. add reports whether it
-// could parse them.
+// add decodes raw, a comma-separated list of event log lines in JSON, and caches each line with its end offset. at is
+// the offset of raw in c.raw. add reports whether it could parse them.
 func (c *RunCodec) add(raw []byte, at int) bool {
 	for more := true; more; {
 		n := objectEnd(raw)
@@ -123,7 +124,8 @@ func (c *RunCodec) Encode(r Run) ([]byte, error) {
 	return append(data, "]}"...), nil
 }
 
-// cachedJSON returns the encoding of l from the last decoded value, or nil if that did not contain l.
+// cachedJSON returns the JSON of the event log line l from the last decoded run, which saves encoding it again. It
+// returns nil if that run did not contain l.
 func (c *RunCodec) cachedJSON(l Line) []byte {
 	i, found := slices.BinarySearchFunc(c.lines, l.Seq, func(l Line, seq int) int { return l.Seq - seq })
 	if !found || c.lines[i] != l {

@@ -5,9 +5,10 @@ import (
 	"reflect"
 )
 
-// knownEnd returns the length of the JSON value that data begins with, if its objects have only
-// the exact field names of the bare type t. Otherwise it returns -1, as it may for white space or
-// null: the value is then decoded field by field. Package json validates the syntax.
+// knownEnd checks whether JSON has no unknown fields to preserve, so that a plain json.Unmarshal into t suffices. It
+// returns the length of the value that data begins with, if its objects have only the exact field names of t. Otherwise
+// it returns -1, as it may for white space or null. t is a struct without JSON methods, or a pointer to or slice of
+// such structs. The syntax is not validated.
 func knownEnd(data []byte, t reflect.Type) int {
 	switch {
 	case t.Kind() == reflect.Pointer:

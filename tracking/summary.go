@@ -37,6 +37,7 @@ func DecodeGist(data []byte) (Gist, error) {
 	return decodeGist(data)
 }
 
+// decodeGist decodes only the ID, status and active turns from the JSON of a run.
 func decodeGist(data []byte) (Gist, error) {
 	if _, err := checkFormat(data); err != nil {
 		return Gist{}, fmt.Errorf("tracking: decode %s: %w", KeyRun, err)

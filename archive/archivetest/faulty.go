@@ -116,6 +116,7 @@ type faultyReader struct {
 	err  error
 }
 
+// Read passes r.left more bytes through, and then fails with the injected error.
 func (r *faultyReader) Read(p []byte) (int, error) {
 	if r.left == 0 && len(p) > 0 {
 		return 0, fmt.Errorf("archivetest: read: %w", r.err)

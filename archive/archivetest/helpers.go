@@ -97,6 +97,8 @@ type cancellingReader struct {
 	left   int64
 }
 
+// Read cancels the context of the Put under test, but yields up to c.left more zero bytes, so that the store must
+// notice the cancellation itself.
 func (c *cancellingReader) Read(p []byte) (int, error) {
 	c.cancel()
 	if c.left == 0 {
@@ -115,6 +117,7 @@ type barrierReader struct {
 	all <-chan struct{}
 }
 
+// Read announces its first call on m.in and then waits for m.all, so that several calls of Put are certain to overlap.
 func (m *barrierReader) Read(p []byte) (int, error) {
 	if m.in != nil {
 		m.in <- struct{}{}

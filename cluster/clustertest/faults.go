@@ -25,7 +25,8 @@ type rule struct {
 	check          func(incident, context.Context) error
 }
 
-// faults returns one fault for each of the hooks Stop, CutOff and Stall, whether or not c sets that hook.
+// faults returns the failures that the suite can inject into a member, each with the rules that a backend must obey
+// meanwhile. There is one for each of the hooks Stop, CutOff and Stall, whether or not c sets that hook.
 func (c Cluster) faults() []fault {
 	unreachable := []rule{
 		{"unreachable", "The others list an unreachable member as an unhealthy voter, and each other as healthy.",
@@ -56,7 +57,8 @@ func (c Cluster) faults() []fault {
 	}
 }
 
-// untested returns the rules for which c lacks a hook, each as "hook/rule".
+// untested names the contract rules that the suite cannot check, because c lacks the function that injects the fault or
+// writes an entry. Each name has the form "hook/rule".
 func (c Cluster) untested() (names []string) {
 	for _, f := range c.faults() {
 		for _, r := range append(f.rules, recovery()) {
@@ -118,7 +120,8 @@ func (c Cluster) testFault(ctx context.Context, g group, f fault, leader bool) (
 	return slices.DeleteFunc(found, func(v violation) bool { return v.err == nil }), nil
 }
 
-// checkDuringFault injects f, commits an entry that the victim misses, and checks the rules of f.
+// checkDuringFault injects the fault f into the member in.victim, and commits a log entry that this member misses. It
+// returns the result of each rule that must hold meanwhile, and ends the fault.
 func (c Cluster) checkDuringFault(ctx context.Context, in incident, f fault) ([]violation, error) {
 	var writer, checks sync.WaitGroup
 	defer writer.Wait()
@@ -180,6 +183,7 @@ func call(ctx context.Context, f func(context.Context) error) error {
 // A timeLimited is a Membership whose Members fails after callTimeout.
 type timeLimited struct{ cluster.Membership }
 
+// Members calls the backend under test, and fails if that takes longer than callTimeout.
 func (p timeLimited) Members(ctx context.Context) ([]cluster.Member, error) {
 	var all []cluster.Member
 	err := call(ctx, func(ctx context.Context) (err error) { all, err = p.Membership.Members(ctx); return err })

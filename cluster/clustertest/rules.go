@@ -9,9 +9,11 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
+// isVictim reports whether m is the member into which the test has injected a fault.
 func (in incident) isVictim(m cluster.Member) bool { return m.ID == in.victim.Self() }
 
-// unreachable checks that the other members list the victim as an unhealthy voter, and each other as healthy.
+// unreachable checks that the other members list the stopped or cut-off member (the victim) as an unhealthy voter, and
+// each other as healthy.
 func (in incident) unreachable(ctx context.Context) error {
 	wrong := func(m cluster.Member) bool { return !m.Voter || m.Healthy == in.isVictim(m) }
 	return in.rest.until(ctx, func(all []view) error {
@@ -24,13 +26,13 @@ func (in incident) unreachable(ctx context.Context) error {
 	})
 }
 
-// failover checks that the members other than the victim agree on a leader among themselves.
+// failover checks that, while one member is stopped or cut off, the others agree on a leader among themselves.
 func (in incident) failover(ctx context.Context) error {
 	_, err := in.rest.awaitLeader(ctx)
 	return err
 }
 
-// majoritySyncs checks that Sync eventually succeeds on all members except the victim.
+// majoritySyncs checks that, while one member is stopped or cut off, Sync eventually succeeds on all others.
 func (in incident) majoritySyncs(ctx context.Context) error {
 	return in.rest.retry(ctx, func(ctx context.Context) error { return syncs(ctx, in.rest) })
 }
@@ -49,7 +51,8 @@ func (in incident) isolatedView(ctx context.Context) error {
 	})
 }
 
-// sync calls Sync on the victim, with a context that soon ends with errCause.
+// sync calls Sync on the member with the injected fault. That call may rightly block, so its context soon expires, with
+// a cause that callers can recognize.
 func (in incident) sync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, in.rest.quiet, errCause)
 	defer cancel()
@@ -64,7 +67,8 @@ func (in incident) isolatedSync(ctx context.Context) error {
 	return nil
 }
 
-// stalledView checks that Members works on the stalled victim, and sets Replicated for it.
+// stalledView checks that Members works on a member that responds but has stopped applying the log. That member must
+// also declare that its data are a replica (Member.Replicated).
 func (in incident) stalledView(ctx context.Context) error {
 	return in.rest.retry(ctx, func(ctx context.Context) error {
 		members, err := in.victim.Members(ctx)
@@ -75,8 +79,8 @@ func (in incident) stalledView(ctx context.Context) error {
 	})
 }
 
-// stalledSync checks that Sync on the stalled victim blocks until its context is done. It retries on a leader, whose
-// entry may not be committed yet, and after errors such as those of an election.
+// stalledSync checks that Sync blocks until its context is done on a member that has stopped applying the log. It
+// retries on a leader, whose entry may not be committed yet, and after errors such as those of an election.
 func (in incident) stalledSync(ctx context.Context) error {
 	var early error
 	err := in.rest.retry(ctx, func(ctx context.Context) error {

@@ -153,12 +153,14 @@ func (s *Sim) index(id cluster.MemberID) int {
 	return slices.IndexFunc(s.members, func(m cluster.Member) bool { return m.ID == id })
 }
 
+// lead makes id the only leader of the simulated cluster. The caller holds s.mu.
 func (s *Sim) lead(id cluster.MemberID) {
 	for i := range s.members {
 		s.members[i].Leader = s.members[i].ID == id
 	}
 }
 
+// wake makes blocked calls of Sync check the cluster again. The caller holds s.mu.
 func (s *Sim) wake() {
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -183,6 +185,7 @@ func (s *Sim) successor(from, to cluster.MemberID) (cluster.MemberID, error) {
 func (s *Sim) checkTransferSupported(leader cluster.MemberID) error {
 	err := error(nil)
 	if s.transfer != nil {
+		// By convention, a transfer to the leader itself only asks whether transfers are supported.
 		_, err = s.transfer(leader, leader)
 	} else if !slices.ContainsFunc(s.members, func(m cluster.Member) bool { return m.Voter && m.ID != leader }) {
 		err = fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)
@@ -230,6 +233,8 @@ func (m simMember) Sync(ctx context.Context) error {
 	}
 }
 
+// TransferLeadership moves the simulated leadership if m leads. A transfer to m itself only reports whether transfers
+// are supported.
 func (m simMember) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("clustertest: transfer leadership of %s: %w", m.id, context.Cause(ctx))

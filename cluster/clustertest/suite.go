@@ -87,8 +87,8 @@ func TestCluster(t *testing.T, newCluster func(t *testing.T) Cluster) {
 	})
 }
 
-// logUntested logs the rules for which c lacks a hook. It does not skip the test: some hooks make no sense for a
-// backend, and a CI may reject skipped tests.
+// logUntested logs the contract rules that cannot be checked, because c lacks a hook that they need, such as one to
+// stop a member. It does not skip the test: some hooks make no sense for a backend, and a CI may reject skipped tests.
 func (c Cluster) logUntested(t *testing.T) {
 	t.Helper()
 	if names := c.untested(); len(names) > 0 {
@@ -96,10 +96,13 @@ func (c Cluster) logUntested(t *testing.T) {
 	}
 }
 
+// newGroup bundles the members under test with the default time limits: timeout to wait for an expected event, and
+// quiet to watch for one that must not happen.
 func newGroup(handles []cluster.Membership) group {
 	return group{handles: handles, timeout: 30 * time.Second, quiet: 300 * time.Millisecond}
 }
 
+// testClauses checks each rule of the Membership contract in its own subtest, on a new cluster.
 func testClauses(t *testing.T, newCluster func(t *testing.T) []cluster.Membership) {
 	for _, c := range clauses() {
 		t.Run(c.name, func(t *testing.T) {
@@ -168,7 +171,8 @@ func (g group) until(ctx context.Context, ok func([]view) error) error {
 	})
 }
 
-// keepChecking calls check at every interval until g.quiet has passed, and returns its first error.
+// keepChecking verifies that a condition stays true: it calls check at every interval for the duration g.quiet, and
+// returns its first error.
 func (g group) keepChecking(interval time.Duration, check func() error) error {
 	end := time.After(g.quiet)
 	tick := time.NewTicker(interval)

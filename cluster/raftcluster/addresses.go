@@ -35,7 +35,8 @@ type address struct {
 	failed   bool // the last lookup failed
 }
 
-// urlOf returns the cached base URL of s without blocking, and starts a lookup if one is due.
+// urlOf returns the cached base URL of the upgrade API of s without blocking, and starts a lookup if one is due. Until
+// one succeeds, it returns the raft address as a raft:// URL, which only members can use.
 func (a *addresses) urlOf(s raft.Server) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -31,7 +31,9 @@ func (m *Member) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	return encodeReply(result, err), nil
 }
 
-// execute decodes a request, carries it out on the local member, and returns the result.
+// execute decodes a member's request, carries it out locally, and returns the result. A request is a ping, a query for
+// the log index that an up-to-date member must have applied, or a read or compare-and-swap of the shared upgrade
+// record.
 func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) < 2 || request[0] != wireVersion {
 		return nil, fmt.Errorf("%s does not know this request: %w", m.c.Local, tracking.ErrFormat)
@@ -69,8 +71,9 @@ var errHungUp = errors.New("it closed the connection, as a version without leade
 // leader that is shutting down may hang up too.
 const maxHungUp = 3
 
-// onLeader runs an idempotent request on the current leader, and retries temporary failures until ctx is done. If the
-// leader lacks this package, only askIndex fails early, because a starting server would otherwise wait for it in vain.
+// onLeader runs an idempotent request on the current leader, and retries temporary failures until ctx is done. A leader
+// that keeps closing connections without a reply probably runs a binary without this library. The request of Sync
+// (askIndex) then fails early, because a starting server would otherwise wait in vain.
 func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 	var last error // the last error, which is more informative than that of ctx
 	hungUp := 0

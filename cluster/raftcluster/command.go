@@ -30,6 +30,7 @@ const (
 // errNotCommand is returned, wrapped, for data that are not an encoded command.
 var errNotCommand = errors.New("not a command of this package")
 
+// encode serializes the compare-and-swap c for the raft log. decodeCommand is its inverse.
 func (c command) encode() []byte {
 	b := make([]byte, 0, len(magic)+2+len(c.id)+2*binary.MaxVarintLen64+len(c.key)+len(c.value))
 	b = append(b, magic...)

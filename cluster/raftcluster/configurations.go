@@ -41,7 +41,8 @@ const maxUnconfirmed = 8
 // index to that entry.
 const storeDelay = 10 * time.Millisecond
 
-// servers returns all servers that are or may be in the effective raft configuration, sorted by ID.
+// servers returns all servers that are or may be in the effective raft configuration, sorted by ID. While a membership
+// change is not known to be committed, that includes the servers from before and after it.
 func (m *Member) servers() []listedServer {
 	c := &m.configs
 	c.mu.Lock()
@@ -60,8 +61,9 @@ func byID(servers []raft.Server) {
 	stable.Sort(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
-// observe records the latest configuration, and marks it as committed once the commit index covers its entry. last is
-// the last log index, which is exact only on the leader. The caller holds c.mu.
+// observe tracks whether latest, raft's newest list of members, is committed, which raft does not expose. It notes
+// last, the last log index, as an upper bound for the entry of that list, and marks the list as committed once commit
+// reaches that bound. On a follower, last may lag, so it is used only after storeDelay. The caller holds c.mu.
 func (c *configurations) observe(latest []raft.Server, leads bool, last, commit uint64, now time.Time) {
 	n := len(c.unconfirmed)
 	if n == 0 && slices.Equal(latest, c.committed) {
@@ -81,7 +83,8 @@ func (c *configurations) observe(latest []raft.Server, leads bool, last, commit 
 	}
 }
 
-// list returns the servers of all configurations that may be in effect, sorted by ID. The caller holds c.mu.
+// list merges the committed raft configuration with those not yet known to be committed, any of which may be in effect.
+// It returns their servers sorted by ID, and marks as confirmed those that are the same in all. The caller holds c.mu.
 func (c *configurations) list(latest []raft.Server) []listedServer {
 	all := make([]listedServer, 0, len(latest))
 	if len(c.unconfirmed) == 0 {

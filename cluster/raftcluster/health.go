@@ -30,9 +30,9 @@ type probeResult struct {
 	at      time.Time
 }
 
-// healthy reports for each of servers whether its membership is confirmed and it answered a probe. It reuses results
-// younger than maxAge. If any result is too old, it probes all members again, concurrently, so that the results have a
-// similar age. Concurrent callers share the probes.
+// healthy reports for each of servers whether it answered a health probe. A server that an uncommitted membership
+// change affects counts as unhealthy. Results younger than maxAge are reused. If any is too old, all members are probed
+// again, concurrently, so that the results have a similar age. Concurrent callers share the probes.
 func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge time.Duration) ([]bool, error) {
 	needsProbe := func(s listedServer) bool { return m.needsProbe(s) && !cluster.Ignored(ctx, cluster.MemberID(s.ID)) }
 	answers := make([]*probeResult, len(servers))
@@ -76,7 +76,8 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 	return healthy, nil
 }
 
-// needsProbe reports whether the health of s depends on a probe: s is another member, and its membership is confirmed.
+// needsProbe reports whether s must be contacted to learn its health. That is unnecessary for the local member, and for
+// one that an uncommitted membership change affects, which counts as unhealthy anyway.
 func (m *Member) needsProbe(s listedServer) bool { return s.ID != m.c.Local && s.confirmed }
 
 // recent reports whether a is a probe of s that is still running, or finished less than maxAge ago. a may be nil.

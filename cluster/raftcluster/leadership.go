@@ -34,7 +34,8 @@ func (l *leadership) observe(r *raft.Raft, local raft.ServerID) {
 	l.setInitial(leader)
 }
 
-// setInitial records the leader that was read at startup, unless an observation has arrived, which is newer.
+// setInitial records the leader that was read at startup, unless raft has meanwhile reported a leader change, which is
+// newer.
 func (l *leadership) setInitial(leader raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,8 +44,8 @@ func (l *leadership) setInitial(leader raft.ServerID) {
 	}
 }
 
-// setObserved records the leader from an observation, or "" if there is none. On a follower, the gap between two
-// leaders does not count as a change.
+// setObserved records the leader that raft has just reported, or "" if there is none. On a follower, the gap between
+// two leaders does not count as a change.
 func (l *leadership) setObserved(leader raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,8 +67,8 @@ func (l *leadership) note(leader raft.ServerID) {
 	l.changed = make(chan struct{})
 }
 
-// watch returns how often leadership has changed, and a channel that is closed
-// at the next observation.
+// watch returns how often leadership has changed, and a channel that is closed when raft next reports a new leader or
+// the loss of one.
 func (l *leadership) watch() (changes uint64, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

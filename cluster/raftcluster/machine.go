@@ -77,12 +77,14 @@ func (m *Machine) Apply(index uint64, data []byte) any {
 	return m.swap(c)
 }
 
-// swap applies a compare-and-swap, or returns the original result if c was applied recently. The caller holds m.mu.
+// swap applies a compare-and-swap from the raft log. A retry may put a command into the log twice, so one that has
+// recently succeeded only gets its original result. The caller holds m.mu.
 func (m *Machine) swap(c command) outcome {
 	if i := slices.IndexFunc(m.recent, func(d appliedSwap) bool { return d.id == c.id }); i >= 0 {
 		return outcome{rev: m.recent[i].rev}
 	}
 	v, found := m.values[c.key]
+	// If the writer saw a later revision than m has, then m lacks writes, perhaps of a snapshot it never restored.
 	m.origin.missesWrites = m.origin.missesWrites || c.old > v.rev // revisions of a key grow
 	if v.rev != c.old {
 		return outcome{err: conflict(v.rev, c.old)}

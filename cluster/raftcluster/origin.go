@@ -15,8 +15,9 @@ type origin struct {
 	missesWrites bool   // a command expected a revision that the Machine never had
 }
 
-// setStartSnapshot records the index of the snapshot that raft started from, or 0 if none, unless m has already written
-// or restored a snapshot.
+// setStartSnapshot records the index of the snapshot that raft started from, or 0 if none, so that checkUsable can
+// detect an application that failed to restore m from it. It does nothing if m has already written or restored a
+// snapshot.
 func (m *Machine) setStartSnapshot(index uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -25,8 +26,8 @@ func (m *Machine) setStartSnapshot(index uint64) {
 	}
 }
 
-// originKnown reports whether m has written or restored a snapshot. Only with NoSnapshotRestoreOnStart can raft have a
-// snapshot that m has not seen.
+// originKnown reports whether m has written or restored a snapshot. Join uses it to detect that raft started from a
+// snapshot without restoring it (NoSnapshotRestoreOnStart), which would lose the upgrade record.
 func (m *Machine) originKnown() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

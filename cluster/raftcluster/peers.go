@@ -41,6 +41,8 @@ type peers struct {
 	transport *http.Transport
 }
 
+// newPeers creates the HTTP transport for requests to other members, and starts looking up the URLs of their upgrade
+// APIs.
 func newPeers(c JoinConfig) *peers {
 	p := &peers{c: c, addresses: &addresses{lookup: c.URL, log: c.Logger, known: map[raft.ServerID]*address{}}}
 	p.transport = &http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: idleTimeout}
@@ -57,8 +59,9 @@ func (p *peers) servers() []raft.Server {
 // hostOf encodes a raft address, which may be any string, as a valid URL host name.
 func hostOf(addr raft.ServerAddress) string { return hex.EncodeToString([]byte(addr)) }
 
-// dial connects to the member whose address hostOf has encoded in host, and sends the greeting. Raft's stream layers
-// take no context, so a cancelled request leaves the connection to the next one.
+// dial connects to the member whose raft address is hex-encoded in host. It sends the greeting, a prefix that
+// distinguishes the connection from raft's own on a shared port. Raft's stream layers take no context, so a cancelled
+// request leaves the connection to the next one.
 func (p *peers) dial(_ context.Context, _, host string) (net.Conn, error) {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
@@ -86,6 +89,7 @@ type dialedConn struct {
 	hungUp   atomic.Bool
 }
 
+// Read reads from the connection, and notes whether the peer has replied or has closed it without a reply.
 func (c *dialedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
@@ -95,13 +99,15 @@ func (c *dialedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Write writes to the connection, and notes whether the peer has closed it without a reply.
 func (c *dialedConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.noteHangUp(err)
 	return n, err
 }
 
-// noteHangUp sets c.hungUp if err shows that the peer closed the connection before sending any data.
+// noteHangUp sets c.hungUp if err shows that the peer closed the connection before sending any data. A raft member
+// whose binary lacks this library reacts that way.
 func (c *dialedConn) noteHangUp(err error) {
 	byOther := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	if byOther && !c.received.Load() {
@@ -109,7 +115,8 @@ func (c *dialedConn) noteHangUp(err error) {
 	}
 }
 
-// call implements Call by posting the request to askPath on the member to.
+// call posts request to the member to over HTTP, and returns the reply. It returns errHungUp if that member closes the
+// connection without sending anything, as a binary without this library does.
 func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byte, error) {
 	var conn atomic.Pointer[dialedConn]
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {

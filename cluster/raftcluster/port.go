@@ -86,8 +86,8 @@ type shared struct {
 	exposure exposure
 }
 
-// Accept returns the next connection without reading from it. Raft's first Read routes the connection, so a silent
-// client cannot block the accept loop.
+// Accept returns the next connection on the port that raft shares with this library. Only its first Read decides which
+// of the two gets it, so a silent client cannot block the accept loop.
 func (s *shared) Accept() (net.Conn, error) {
 	c, err := s.StreamLayer.Accept()
 	if err != nil {
@@ -110,6 +110,8 @@ type sniffingConn struct {
 	diverted atomic.Bool
 }
 
+// Read reads for raft, on a port that raft shares with this library. If the first byte identifies one of the library's
+// connections, Read diverts it to the library's listener, and raft sees io.EOF.
 func (c *sniffingConn) Read(p []byte) (int, error) {
 	if c.diverted.Load() {
 		return 0, io.EOF
@@ -119,6 +121,7 @@ func (c *sniffingConn) Read(p []byte) (int, error) {
 		return n, err
 	}
 	c.sniffed = true
+	// Note whether the port lacks authentication, for a warning before upgrades.
 	c.port.exposure.accepted(c.port, c.Conn)
 	if p[0] != greeting[0] {
 		return n, err
@@ -128,6 +131,7 @@ func (c *sniffingConn) Read(p []byte) (int, error) {
 	return 0, io.EOF
 }
 
+// Close closes the connection for raft, unless it was diverted to this library's listener, which then owns it.
 func (c *sniffingConn) Close() error {
 	if c.diverted.Load() {
 		return nil
@@ -138,7 +142,8 @@ func (c *sniffingConn) Close() error {
 // passTimeout is how long a diverted connection waits to be accepted. Accepting begins only with Join.
 const passTimeout = 5 * time.Second
 
-// pass hands c to members.Accept. It closes c if the port closes or passTimeout expires first.
+// pass hands c, which arrived on raft's port but is meant for this library, to the library's listener. It closes c if
+// the port closes or passTimeout expires first.
 func (s *shared) pass(c net.Conn) {
 	t := time.NewTimer(passTimeout)
 	defer t.Stop()
@@ -157,6 +162,7 @@ type replayConn struct {
 	first []byte
 }
 
+// Read first returns the bytes that were consumed to identify the protocol, and then reads from the connection.
 func (c *replayConn) Read(p []byte) (int, error) {
 	if len(c.first) == 0 {
 		return c.Conn.Read(p)
@@ -169,6 +175,7 @@ func (c *replayConn) Read(p []byte) (int, error) {
 // members is the side of a shared port that carries requests between members.
 type members struct{ s *shared }
 
+// Accept returns the next connection on raft's port that carries this library's requests instead of raft's.
 func (m members) Accept() (net.Conn, error) {
 	select {
 	case c := <-m.s.calls:
@@ -192,6 +199,8 @@ type greeted struct {
 	done bool
 }
 
+// Read first consumes the greeting, the fixed prefix with which members begin a connection, and returns io.EOF if that
+// is wrong.
 func (c *greeted) Read(p []byte) (int, error) {
 	if !c.done {
 		var prefix [len(greeting)]byte
@@ -199,6 +208,7 @@ func (c *greeted) Read(p []byte) (int, error) {
 			return 0, io.EOF // a client that is not a member gets no response
 		}
 		c.done = true
+		// Note whether the port lacks authentication, for a warning before upgrades.
 		c.port.exposure.accepted(c.port, c.Conn)
 	}
 	return c.Conn.Read(p)
@@ -210,6 +220,7 @@ type greeter struct {
 	exposure *exposure
 }
 
+// Accept returns the next connection, wrapped so that its first Read requires the fixed prefix that members send.
 func (g greeter) Accept() (net.Conn, error) {
 	c, err := g.Listener.Accept()
 	if err != nil {

@@ -48,7 +48,8 @@ func (s secure) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, 
 // ListenTCP that is known from the start. For an application's own layer it is inferred from accepted connections.
 type exposure struct{ addr atomic.Pointer[string] }
 
-// openPort returns the address of the port if it is known to be unauthenticated, and otherwise "". e may be nil.
+// openPort returns the address of the members' port if it is known to accept unauthenticated connections, and otherwise
+// "". A pre-upgrade check warns about such a port. e may be nil.
 func (e *exposure) openPort() string {
 	if e == nil || e.addr.Load() == nil {
 		return ""
@@ -56,7 +57,8 @@ func (e *exposure) openPort() string {
 	return *e.addr.Load()
 }
 
-// openAt records that addr accepts unauthenticated connections, unless it is a loopback address.
+// openAt records that addr accepts unauthenticated connections, so that a pre-upgrade check can warn about it. It
+// ignores loopback addresses.
 func (e *exposure) openAt(addr net.Addr) {
 	if a, ok := addr.(*net.TCPAddr); ok && !a.IP.IsLoopback() {
 		text := a.String()
@@ -64,8 +66,9 @@ func (e *exposure) openAt(addr net.Addr) {
 	}
 }
 
-// accepted marks the port of l as unauthenticated if c is plain TCP, or TLS without a client certificate. Other
-// connection types are assumed to be secure. Call it after the first read, when the handshake is complete.
+// accepted infers from the incoming connection c whether the port of l lacks authentication, which a pre-upgrade check
+// warns about. That is so if c is plain TCP, or TLS without a client certificate. Other connection types are assumed to
+// be secure. Call it after the first read, when the handshake is complete.
 func (e *exposure) accepted(l net.Listener, c net.Conn) {
 	if b, ok := c.(*replayConn); ok {
 		c = b.Conn

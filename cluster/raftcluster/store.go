@@ -145,6 +145,7 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the leader %s: %w; %w", m.c.Local, err, errRefused)
 	}
+	// This read only checks that the local state is complete.
 	if _, _, err := s.c.Machine.load(c.key); err != nil {
 		return nil, fmt.Errorf("the leader %s: %w", m.c.Local, err)
 	}
@@ -208,13 +209,14 @@ const blindPollInterval = time.Second
 // seen.
 type position struct{ counter, leaderChanges uint64 }
 
-// String encodes p for the caller of Wait. boot identifies the issuing Store: see parsePosition.
+// String encodes p as the token with which a caller of Wait asks for later changes. boot identifies the issuing Store,
+// so that a token from before a restart is recognized.
 func (p position) String(boot string) tracking.Revision {
 	return tracking.Revision(fmt.Sprintf("%d.%d.%s", p.counter, p.leaderChanges, boot))
 }
 
-// parsePosition decodes a position that this Store has issued. It rejects those of an earlier process, because the
-// changes since then are unknown.
+// parsePosition decodes a token that Wait has returned, which counts the writes and leader changes that the caller has
+// seen. It rejects the tokens of an earlier process, because the changes since then are unknown.
 func (s *Store) parsePosition(since tracking.Revision) (position, bool) {
 	parts := strings.Split(string(since), ".")
 	if len(parts) != 3 || parts[2] != s.boot {

@@ -116,14 +116,16 @@ func (m *Member) appliedSoon(ctx context.Context, index uint64) bool {
 	return m.awaitApplied(ctx, index) == nil
 }
 
-// indexIn returns the index of the last barrier, and whether that was written in term.
+// indexIn returns the log index of the last raft Barrier that this member completed, and whether that was in term. If
+// so, the leader's commit index is current, and a read may not need another Barrier.
 func (b *barrier) indexIn(term uint64) (index uint64, known bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.index, b.term == term && b.index > 0
 }
 
-// advance records a completed barrier, unless a later one is already known.
+// advance records the term and log index of a completed raft Barrier, so that later reads in that term can avoid
+// writing another. It keeps a later one if that is already known.
 func (b *barrier) advance(term, index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

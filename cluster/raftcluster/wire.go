@@ -37,6 +37,7 @@ func statusErrors() map[byte]error {
 	return map[byte]error{statusRetry: errAgain, statusConflict: tracking.ErrConflict, statusNewer: tracking.ErrFormat}
 }
 
+// encodeReply encodes the result of another member's request or, if err is set, its text and a status for its kind.
 func encodeReply(result []byte, err error) []byte {
 	if err == nil {
 		return append([]byte{wireVersion, statusOK}, result...)
@@ -50,6 +51,8 @@ func encodeReply(result []byte, err error) []byte {
 	return append([]byte{wireVersion, status}, err.Error()...)
 }
 
+// decodeReply returns the result in another member's reply, or the error that it reports, in a form that errors.Is can
+// match.
 func decodeReply(reply []byte) ([]byte, error) {
 	if len(reply) < 2 {
 		return nil, fmt.Errorf("a reply of %d bytes: %w", len(reply), errAgain)

@@ -61,9 +61,11 @@ func withOptionalMethods(f *wrapped) raft.FSM {
 	return f
 }
 
+// isRecord reports whether the log entry l writes the shared upgrade record rather than the application's data.
 func isRecord(l *raft.Log) bool { return string(l.Extensions) == recordEntry }
 
-// Apply implements raft.FSM.
+// Apply implements raft.FSM. It passes l to the upgrade record or to the application's state machine. It also notifies
+// f.replica, which tracks rejected entries and checksums to detect a release that damages the data.
 func (f *wrapped) Apply(l *raft.Log) any {
 	defer f.applied.Store(l.Index) // only after the entry has taken effect
 	if isRecord(l) {
@@ -84,7 +86,9 @@ func (f configured) StoreConfiguration(index uint64, c raft.Configuration) {
 
 type batching struct{ *wrapped }
 
-// ApplyBatch implements raft.BatchingFSM.
+// ApplyBatch implements raft.BatchingFSM. It applies the entries of the upgrade record itself, and passes the others to
+// the application in batches. It splits the batch at a marker, an entry at which members compute a checksum to compare
+// their data.
 func (f batching) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	var own []*raft.Log
@@ -128,7 +132,8 @@ func (f batchingConfigured) StoreConfiguration(index uint64, c raft.Configuratio
 // application's snapshot follow.
 const recordHead = "leaderlast record before a snapshot 1\n"
 
-// Snapshot implements raft.FSM.
+// Snapshot implements raft.FSM. It returns the application's snapshot, prefixed with the upgrade record if f.snapshots
+// is set and the record was ever written. It fails while an upgrade postpones snapshots.
 func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.replica.Snapshotting(); err != nil {
 		return nil, err
@@ -162,7 +167,8 @@ func (s *withRecord) Persist(sink raft.SnapshotSink) error {
 	return s.FSMSnapshot.Persist(sink)
 }
 
-// Restore implements raft.FSM.
+// Restore implements raft.FSM. If f.snapshots is set, it restores the upgrade record from the start of the snapshot, or
+// empties it if the snapshot has none. The application restores the rest.
 func (f *wrapped) Restore(r io.ReadCloser) error {
 	f.applied.Store(0)
 	f.replica.Restoring()

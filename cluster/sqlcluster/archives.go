@@ -27,6 +27,8 @@ type archives struct{ *Fleet }
 
 var errAbandoned = errors.New("the database no longer has the upload, after a long pause or a failover: try again")
 
+// Put implements archive.Store. It uploads an archive to the database, and then removes obsolete copies. After a
+// failure it deletes the partial upload.
 func (a archives) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	id := newTag()
 	got, err := a.upload(ctx, id, want, r)
@@ -114,6 +116,8 @@ func fill(ctx context.Context, r io.Reader, buffer []byte) ([]byte, error) {
 	return buffer[:filled], context.Cause(ctx)
 }
 
+// Delete implements archive.Store. It hides the archive by clearing its digest. The data are removed once no member is
+// reading them.
 func (a archives) Delete(ctx context.Context, d archive.Digest) error {
 	if !d.Valid() {
 		d = "" // an invalid digest matches nothing, and PostgreSQL may reject it as text

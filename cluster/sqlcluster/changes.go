@@ -21,8 +21,9 @@ type point struct {
 	Tag string
 }
 
-// logChange returns SQL that appends to the change log of topic, and drops the oldest entry. The statement must have a
-// CTE named head with the new rev and tag. names is SQL for the array of changed keys or members.
+// logChange returns SQL that appends to the change log of topic ("record" or "members"), and drops the oldest entry.
+// Members poll that log to learn what to reread. The statement must have a CTE named head with the new revision, rev,
+// and its random tag. names is SQL for the array of changed keys or members.
 func logChange(topic, names string) string {
 	return `,
 	logged AS (INSERT INTO @changes (fleet, topic, rev, tag, names) SELECT $1, '` + topic + `', rev, tag, ` + names + ` FROM head),
@@ -30,8 +31,9 @@ func logChange(topic, names string) string {
 		AND rev = (SELECT rev FROM head) - ` + strconv.Itoa(keptChanges) + `)`
 }
 
-// isLogged returns an SQL condition that holds if the change log of topic contains the given point, and thus all later
-// changes.
+// isLogged returns an SQL condition that holds if the change log of topic still has the revision rev, and thus all
+// later changes. Otherwise a poller must reread everything. The random tag distinguishes revision numbers that repeat
+// after the database has lost commits.
 func isLogged(topic, rev, tag string) string {
 	return `EXISTS (SELECT FROM @changes WHERE fleet = $1 AND topic = '` + topic + `' AND rev = ` + rev + ` AND tag = ` + tag + `)`
 }
@@ -58,10 +60,12 @@ type change struct {
 	key string
 }
 
-// restart discards the history, and begins a new epoch at the given point.
+// restart discards the cached list of changed keys, which may have a gap, and continues from the revision at. The new
+// random epoch invalidates all earlier positions, so that Wait reports to their holders that any key may have changed.
 func (h *history) restart(at point) { *h = history{epoch: newTag(), at: at, floor: at.Rev} }
 
-// advance notes that keys have changed up to at.
+// advance caches the keys that a poll has found changed up to the revision at, for Wait to report. It drops the oldest
+// changes beyond keptChanges; h.floor is the revision after which the list is still complete.
 func (h *history) advance(at point, keys []string) {
 	if extra := len(h.changes) - keptChanges; extra > 0 {
 		h.floor, h.changes = h.changes[extra-1].rev, h.changes[extra:]
@@ -72,10 +76,13 @@ func (h *history) advance(at point, keys []string) {
 	}
 }
 
-// position returns the current end of the history, in the form that Wait returns.
+// position returns the token with which a caller of Wait asks for later changes: the latest revision, prefixed with a
+// random epoch that changes whenever the history has a gap.
 func (h *history) position() string { return h.epoch + "." + strconv.FormatInt(h.at.Rev, 10) }
 
-// after returns the keys that have changed after position. known is false if the history does not cover that position.
+// after returns the keys that have changed after position, a token from an earlier Wait. known is false if the cached
+// changes cannot answer that: the token is from another process or from before a gap (another epoch), or is too old
+// (below h.floor).
 func (h *history) after(position string) (keys []string, known bool) {
 	epoch, number, _ := strings.Cut(position, ".")
 	rev, err := strconv.ParseInt(number, 10, 64)

@@ -35,6 +35,8 @@ type lane struct {
 	limit time.Duration // timeout of a statement, including its wait for the lane and its retries
 }
 
+// newDatabase returns the executor of a fleet's SQL statements. It has two queues (lanes), each running one statement
+// at a time, so that other work cannot delay heartbeats. Invalid arguments are reported by every statement.
 func newDatabase(db *sql.DB, c Config) *database {
 	d := &database{
 		pool: newPool(db), fleet: c.Name, schema: c.Schema, invalid: c.check(),
@@ -70,7 +72,8 @@ const withHere = `WITH here AS (
 	WHERE f.fleet = $1 AND h.fleet = $1 AND NOT pg_is_in_recovery()
 		AND (SELECT max(needs) FROM @version) <= ` + schemaVersion + ` AND ` + hasKeys + `)`
 
-// run executes s on the lane l, within the lane's time limit.
+// run executes the SQL statement s, within the time limit of l. A lane such as l is a queue that runs one statement at
+// a time, and so uses at most one connection.
 //
 // If ctx is done, run returns but s continues, because drivers cancel a statement by discarding its connection. run
 // also returns on time if the driver misses the deadline, as lib/pq does when packets are dropped. The lane stays
@@ -126,6 +129,7 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	// Each connection that was idle or kept while the server restarted or failed over fails once.
 	spare := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
+	// suspect is set once an error suggests that tables or rows are missing.
 	suspect, schemaChecks := false, 0
 	for try := 0; ; try++ {
 		conn, err := d.pool.get(ctx)
@@ -144,6 +148,7 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 		if notPrimary { // after a failover the pool may hold connections to the former primary
 			endSession(running, conn)
 		} else if err == nil {
+			// The fleet exists, so from now on missing tables mean data loss, and must not be recreated.
 			d.expected.Store(true)
 		}
 		answered := err == nil || code != "" || errors.Is(err, sql.ErrNoRows)
@@ -172,7 +177,8 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	}
 }
 
-// query runs s once.
+// query runs s once on conn, and scans its result. It prepends the WITH clause that all statements share, and passes
+// the fleet's name as $1.
 func (d *database) query(ctx context.Context, conn *sql.Conn, s *statement) error {
 	text, args := d.expand(withHere+s.text), append([]any{d.fleet}, s.args...)
 	if s.rows == nil {

@@ -27,8 +27,9 @@ type pollResult struct {
 	Duty    bool  // this member must call reapMembers
 }
 
-// round polls the database once, and then does what the result requires of m: joining, handling missed heartbeats of
-// others, or sweeping archives. m may be nil. In an idle fleet, a round is one statement.
+// round polls the database once, and then does what the result requires of the local member m: joining the fleet,
+// handling missed heartbeats of others (n.Duty) or, as the leader, deleting obsolete archives. m may be nil. In an idle
+// fleet, a round is one statement.
 func (p *poller) round(m *membership) error {
 	ctx := context.Background() // a round serves many callers, and each statement has its own deadline
 	for range 10 {
@@ -62,8 +63,8 @@ func (p *poller) round(m *membership) error {
 	return errors.New("could not join yet, since other members keep leaving")
 }
 
-// poll sends the heartbeat of m, unless m is nil, and updates the cached history and membership. It never creates a
-// member's row.
+// poll sends the heartbeat of the local member m, unless m is nil. The same statement fetches which keys and members
+// have changed since the last poll, and poll caches that for Wait and Members. It never creates a member's row.
 func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	var id cluster.MemberID
 	if m != nil {

@@ -53,13 +53,14 @@ func newPoller(db *database, c Config) *poller {
 	return &poller{db: db, config: c, wake: make(chan struct{}, 1), roundEnd: make(chan struct{}), promised: c.Heartbeat}
 }
 
-// interval returns the time between two heartbeats in a fleet of n.
+// interval returns the time between two heartbeats in a fleet of n members: the configured heartbeat, or longer if the
+// database would otherwise get more than beatsPerSecond.
 func interval(heartbeat time.Duration, n int) time.Duration {
 	return max(heartbeat, time.Duration(n)*time.Second/beatsPerSecond)
 }
 
-// pollDelay returns the time between two polls of a process that has been inactive for idle. It grows from fastestPoll
-// to interval.
+// pollDelay returns the time between two polls of the database. idle is the time since the last activity, such as a
+// write. Other members are likely to react to that soon, so the delay starts at fastestPoll and grows to interval.
 func pollDelay(idle, interval time.Duration) time.Duration {
 	return min(max(idle/4, fastestPoll), interval)
 }
@@ -71,7 +72,8 @@ func (p *poller) interval() time.Duration {
 	return p.promised
 }
 
-// startOrWake starts the goroutine, or wakes it. The caller holds p.mu.
+// startOrWake starts the goroutine that polls the database, or makes it reconsider when the next poll is due. The
+// caller holds p.mu.
 func (p *poller) startOrWake() {
 	if !p.running {
 		p.running = true
@@ -80,7 +82,8 @@ func (p *poller) startOrWake() {
 	wait.Signal(p.wake)
 }
 
-// loop runs each round when it is due, until there is neither a live member nor a waiter.
+// loop polls the database whenever a poll is due or requested, and wakes the callers that wait for its result. It
+// returns once this process neither sends heartbeats nor has such callers.
 func (p *poller) loop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,8 +140,8 @@ func (p *poller) swapped() {
 	}
 }
 
-// await waits until the given round has completed, and returns the error of the latest round. The caller holds p.mu,
-// which is released while waiting.
+// await waits until the database poll with the number round has completed, and returns the error of the latest poll.
+// The caller holds p.mu, which is released while waiting.
 func (p *poller) await(ctx context.Context, round int) error {
 	if err := errors.Join(p.db.invalid, context.Cause(ctx)); err != nil {
 		return err
@@ -162,7 +165,8 @@ func (p *poller) await(ctx context.Context, round int) error {
 	return p.err
 }
 
-// awaitFresh requests an immediate round that begins after the call, and waits for it. The caller holds p.mu.
+// awaitFresh requests an immediate poll of the database, and waits for it. A poll that is already running does not
+// count, since its result may predate the call. The caller holds p.mu.
 func (p *poller) awaitFresh(ctx context.Context) error {
 	p.urgent = p.urgent || ctx.Err() == nil
 	return p.await(ctx, p.begun+1)
@@ -179,6 +183,7 @@ func (p *poller) refresh(ctx context.Context) error {
 func (p *poller) wait(ctx context.Context, since string) (keys []string, now string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// If the cached changes do not cover since, poll first, so that the returned position is current.
 	if _, known := p.history.after(since); known {
 		err = context.Cause(ctx)
 	} else {

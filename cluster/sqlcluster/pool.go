@@ -38,18 +38,20 @@ type pool struct {
 	renewed time.Time
 }
 
+// newPool returns a pool that borrows connections from the application's db, and can reserve one between statements.
 func newPool(db *sql.DB) *pool {
 	return &pool{db: db, kept: make(chan *sql.Conn, 1), late: make(chan struct{}, maxLateDials)}
 }
 
-// keepUntil keeps a connection from the next statement until shortly after ctx is done.
+// keepUntil lets p reserve a database connection between statements, so that heartbeats continue if the application
+// takes all others. The reservation ends shortly after ctx is done, which leaves time to leave the fleet.
 func (p *pool) keepUntil(ctx context.Context) {
 	p.setMember(true)
 	context.AfterFunc(ctx, func() { time.AfterFunc(leaveTime, func() { p.setMember(false) }) })
 }
 
-// setMember sets whether this process is a member, which may keep a connection between statements. It returns any
-// connection that is kept now to the *sql.DB.
+// setMember sets whether this process is a fleet member, which may reserve a connection for its heartbeats. It returns
+// any connection that is reserved now to the *sql.DB.
 func (p *pool) setMember(member bool) {
 	p.mu.Lock()
 	p.member, p.renewed = member, time.Now()
@@ -61,7 +63,9 @@ func (p *pool) setMember(member bool) {
 	}
 }
 
-// keeps reports whether a connection is to be kept. The caller holds p.mu.
+// keeps reports whether to reserve a connection between statements, so that heartbeats need not wait for one. A fleet
+// member does so if the application's pool is limited but can spare one, or is unlimited but connecting has been slow.
+// The caller holds p.mu.
 func (p *pool) keeps() bool {
 	most := p.db.Stats().MaxOpenConnections
 	return p.member && (most >= minPoolToKeep || most == 0 && p.slow)
@@ -81,7 +85,8 @@ func (p *pool) closed() bool {
 	return !errors.Is(err, context.Canceled)
 }
 
-// get returns a connection, which the caller passes to put.
+// get returns a database connection, which the caller passes to put. It prefers the one that p has reserved, and
+// otherwise waits for the application's *sql.DB.
 func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 	select {
 	case conn = <-p.kept:
@@ -92,6 +97,7 @@ func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 		conn.Close()
 	default:
 	}
+	// If the *sql.DB has capacity, give it dialTime before competing for the reserved connection.
 	var delay time.Duration
 	if !p.full() {
 		delay = dialTime
@@ -104,8 +110,9 @@ func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 	return conn, err
 }
 
-// renew exchanges the kept connection from time to time, since database/sql applies ConnMaxLifetime only to those that
-// are returned. It gets the new one first: otherwise a burst of requests could take both.
+// renew returns the reserved connection kept or, from time to time, a replacement, since database/sql applies
+// ConnMaxLifetime only to connections that are returned. It gets the new one first: otherwise a burst of requests could
+// take both.
 func (p *pool) renew(ctx context.Context, kept *sql.Conn) *sql.Conn {
 	p.mu.Lock()
 	due := time.Since(p.renewed) >= renewEvery && !p.full()
@@ -126,7 +133,8 @@ func (p *pool) renew(ctx context.Context, kept *sql.Conn) *sql.Conn {
 	return conn
 }
 
-// await waits for a connection of the *sql.DB and, after delay, also for the one that another statement is using.
+// await returns whichever comes first: a connection from the *sql.DB or, after delay, the reserved connection (p.kept)
+// when another statement releases it.
 func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var kept *sql.Conn
@@ -172,6 +180,7 @@ func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
 	case <-ctx.Done():
 	}
 	select {
+	// p.late limits how many attempts may continue in the background.
 	case p.late <- struct{}{}:
 	default:
 		cancel()
@@ -204,7 +213,8 @@ func endSession(ctx context.Context, conn *sql.Conn) {
 	_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 }
 
-// put keeps conn if it is usable and none is kept yet. Otherwise it returns conn to the *sql.DB.
+// put releases conn after a statement. If conn is usable, and p should reserve a connection for heartbeats but has
+// none, p keeps it. Otherwise it returns to the application's *sql.DB.
 func (p *pool) put(conn *sql.Conn, usable bool) {
 	defer p.busy.Add(-1)
 	p.mu.Lock()
@@ -218,8 +228,9 @@ func (p *pool) put(conn *sql.Conn, usable bool) {
 	}
 }
 
-// extend returns the context for a statement whose deadline is ctx. Drivers close the connection of a cancelled
-// statement, so the cancellation is delayed while that connection could not be replaced.
+// extend returns a context for a statement that may outlast ctx by up to maxOverrun. Drivers close the connection of a
+// cancelled statement, so the cancellation is delayed while the application's pool is full and heartbeats could get no
+// other.
 func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc) {
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	irreplaceable := func() bool {
@@ -238,7 +249,8 @@ func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc)
 	return extended, func() { stop(); cancel() }
 }
 
-// exhausted returns an error that wraps cause if the application holds every connection, and otherwise nil.
+// exhausted diagnoses the timeout cause. If the application holds every database connection and this package has none,
+// it returns an error that says so. Otherwise it returns nil.
 func (p *pool) exhausted(cause error) error {
 	if !p.full() || p.busy.Load() > 0 || len(p.kept) > 0 {
 		return nil

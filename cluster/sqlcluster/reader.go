@@ -36,6 +36,8 @@ type reader struct {
 	closed   bool
 }
 
+// Open implements archive.Store. It waits for one of the slots that limit concurrent downloads from the database, and
+// returns a reader that verifies the digest.
 func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	if !d.Valid() {
 		return nil, 0, fmt.Errorf("sqlcluster: open archive %.80q: %w", d, fs.ErrNotExist)
@@ -51,8 +53,8 @@ func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	return r, r.size, nil
 }
 
-// acquire waits for one of the fleet's limited reader slots, and leases it. The first call also selects the stored copy
-// of the archive.
+// acquire waits for one of the slots that limit concurrent archive downloads from the database, and leases it. The
+// first call also selects the stored copy of the archive.
 func (r *reader) acquire() error {
 	for began := time.Now(); ; {
 		var (
@@ -88,7 +90,8 @@ func (r *reader) acquire() error {
 	}
 }
 
-// fetch gets a batch that begins with the chunk that holds r.offset, and renews the lease if that is due.
+// fetch loads the next chunks of the archive into r.data, beginning with the one that holds r.offset. It also renews
+// the lease on r's download slot when that is due, and waits for a new slot if the lease was lost.
 func (r *reader) fetch() error {
 	n := r.offset / chunkSize
 	for {
@@ -137,6 +140,7 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
+// Read reads the archive, and verifies its digest at the end unless a Seek has moved the offset.
 func (r *reader) Read(p []byte) (int, error) {
 	switch {
 	case r.closed:
@@ -162,6 +166,7 @@ func (r *reader) read(p []byte) (int, error) {
 	return n, nil
 }
 
+// Seek implements io.Seeker. Moving the offset turns off the digest check, which needs a sequential read.
 func (r *reader) Seek(offset int64, whence int) (int64, error) {
 	switch whence {
 	case io.SeekCurrent:
@@ -178,7 +183,8 @@ func (r *reader) Seek(offset int64, whence int) (int64, error) {
 	return offset, nil
 }
 
-// Close releases the reader's slot. It never fails, because the lease expires anyway.
+// Close frees the reader's download slot for other members. It never fails, because the lease on the slot expires
+// anyway.
 func (r *reader) Close() error {
 	if !r.closed {
 		r.closed = true
@@ -187,7 +193,8 @@ func (r *reader) Close() error {
 	return nil
 }
 
-// release frees the reader's slot, and sweeps the archive if it was deleted while being read.
+// release frees the reader's download slot for other members. If the archive was deleted while being read, it removes
+// the data now.
 func (r *reader) release() {
 	var deleted bool
 	ctx := context.WithoutCancel(r.ctx)

@@ -30,6 +30,8 @@ func (r record) Load(ctx context.Context, key string) ([]byte, tracking.Revision
 	return value, tracking.Revision(rev), nil
 }
 
+// Swap implements tracking.Store: it writes value if key still has the revision old. The new revision ends in a random
+// tag, by which Swap recognizes its own write even after a retry.
 func (r record) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	if err := tracking.Check(key, value); err != nil {
 		return "", err

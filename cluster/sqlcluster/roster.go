@@ -33,8 +33,9 @@ const isCurrent = `f.fleet = $1 AND f.rev = here.rev`
 const removeKeys = `,
 	emptied AS (DELETE FROM @record WHERE fleet = $1 AND key = ANY (ARRAY(SELECT unnest(keys) FROM gone)))`
 
-// enter inserts or updates the row of m as healthy, and makes m the leader if there is none. It does nothing if the
-// fleet's count of Leave calls no longer equals leaves, because m itself may have left.
+// enter joins the fleet: it inserts or updates the row of m as healthy, and makes m the leader if there is none.
+// interval is the time between its heartbeats. leaves is the fleet's count of Leave calls at the last poll. If that has
+// changed, enter does nothing, because m itself may have left.
 func (m *membership) enter(ctx context.Context, leaves int64, interval time.Duration) error {
 	var entered bool
 	err := m.db.run(ctx, m.db.beats, &statement{

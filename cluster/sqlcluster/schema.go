@@ -68,6 +68,7 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 		}
 	}
 	if missing := slices.DeleteFunc(tables(), has); len(missing) > 0 {
+		// Recreating the tables of a fleet that has existed would hide the loss of its data.
 		if d.expected.Load() {
 			return d.missingError("the table " + tablePrefix + missing[0].name + " is")
 		}
@@ -93,7 +94,9 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	return err
 }
 
-// checkContents reports whether the tables have the rows of the fleet. It fails if those must not be created.
+// checkContents reports whether the tables have the initial rows of the fleet, which the caller otherwise creates. It
+// fails if creating them would be wrong: the tables lack their keys, as during a restore, or the fleet has existed
+// before, so its rows were lost.
 func (d *database) checkContents(ctx context.Context, conn *sql.Conn) (complete bool, err error) {
 	var keys bool
 	err = conn.QueryRowContext(ctx, d.expand(`SELECT `+hasKeys+`, EXISTS (SELECT FROM @version)
@@ -111,7 +114,8 @@ func (d *database) checkContents(ctx context.Context, conn *sql.Conn) (complete 
 	return complete, err
 }
 
-// missingError returns the error for a part of an existing fleet that the database lacks. what ends with its verb.
+// missingError returns the error for a table or rows that the database has lost. what begins the message, as in "the
+// table x is".
 func (d *database) missingError(what string) error {
 	return fmt.Errorf("%s missing from schema %s, although this member has used the fleet before: restore the "+
 		"database; or, if it is permanently lost, restart one member with <PRODUCT>_NEW_DATABASE=1 in its environment",

@@ -29,7 +29,8 @@ type faulty struct {
 	fault func(op, key string) (bool, error)
 }
 
-// intercept consults f.fault, runs call if permitted, and returns the error to report.
+// intercept injects faults into a store operation. f.fault decides whether call runs, and which error replaces its
+// result, so an operation can take effect and still appear to fail.
 func (f faulty) intercept(op, key string, call func() error) error {
 	apply, err := f.fault(op, key)
 	if apply {

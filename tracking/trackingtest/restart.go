@@ -34,6 +34,7 @@ type restartClause struct {
 	check          func(ctx context.Context, s tracking.Store, restart func() tracking.Store, p pair) error
 }
 
+// restartClauses returns the rules that a Store must obey across a restart, each with its check.
 func restartClauses() []restartClause {
 	return []restartClause{
 		{"values survive", "When Swap returns nil the value is durable, and so is its revision.", valuesSurvive},
@@ -107,10 +108,13 @@ func wantFreshRevisions(ctx context.Context, s tracking.Store, restart func() tr
 	return nil
 }
 
+// freshRevisionsAfterRestart checks that a restarted store does not reuse a key's earlier revisions.
 func freshRevisionsAfterRestart(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
 	return wantFreshRevisions(ctx, s, restart, []string{"A", "B", "C"}, []string{"D", "E", "F", "G"})
 }
 
+// freshRevisionsAfterEmptyRestart checks that a store does not reuse the revisions of a key that was emptied before a
+// restart.
 func freshRevisionsAfterEmptyRestart(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
 	return wantFreshRevisions(ctx, s, restart, []string{"A", "B", ""}, []string{"A", "B", "", "A"})
 }

@@ -45,7 +45,7 @@ type pair struct {
 	quiet   time.Duration // how long to watch for an event that must not happen
 }
 
-// both calls f twice, with the two handles in either order.
+// both runs the check f twice, exchanging the roles of the two clients of the store under test.
 func (p pair) both(f func(s, other tracking.Store) error) error {
 	if err := f(p.a, p.b); err != nil {
 		return fmt.Errorf("first handle: %w", err)
@@ -114,6 +114,7 @@ func wantConflict(ctx context.Context, s tracking.Store, key string, old trackin
 	return nil
 }
 
+// storeClauses returns the rules of the Store contract that need no restart, each with its check.
 func storeClauses() []clause {
 	return slices.Concat(swapClauses(), emptyClauses(), valueClauses(), waitClauses())
 }

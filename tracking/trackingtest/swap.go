@@ -37,6 +37,7 @@ func absent(ctx context.Context, p pair) error {
 	})
 }
 
+// swapThenLoad checks that both clients of a store read a value and its revision as soon as one has written it.
 func swapThenLoad(ctx context.Context, p pair) error {
 	return p.both(func(s, other tracking.Store) error {
 		for i := range 5 {
@@ -180,6 +181,7 @@ func detectsABA(ctx context.Context, p pair) error {
 // errCause is the cause with which the checks cancel a context.
 var errCause = errors.New("the caller has changed its mind")
 
+// swapCancelled checks that Swap with a cancelled context returns the cause, and changes nothing.
 func swapCancelled(ctx context.Context, p pair) error {
 	rev, err := swap(ctx, p.a, "k", "", "before")
 	if err != nil {

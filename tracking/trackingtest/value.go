@@ -48,6 +48,7 @@ func emptiedNotAbsent(ctx context.Context, p pair) error {
 	return err
 }
 
+// freshRevisionsAfterEmptying checks that emptying a key does not make the store reuse or accept its earlier revisions.
 func freshRevisionsAfterEmptying(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "A", "B", "", "A", "B", "", "A")
 	if err != nil {
@@ -115,6 +116,7 @@ func tooLarge(ctx context.Context, p pair) error {
 	return wantValue(ctx, p.a, "k", rev, "small")
 }
 
+// keysAccepted checks that the store accepts unusual valid keys, and keeps similar ones apart.
 func keysAccepted(ctx context.Context, p pair) error {
 	keys := []string{
 		"plan", "Plan", "PLAN", "member/m1", "member-m1", "member.m1", "member_m1", "member", "member/", "/member", "member//m1",

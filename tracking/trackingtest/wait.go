@@ -23,7 +23,7 @@ func waitClauses() []clause {
 	}
 }
 
-// position returns the current position of s, for a later Wait.
+// position returns a token for the current state of s, with which a later Wait asks for the changes since.
 func (p pair) position(ctx context.Context, s tracking.Store) (now tracking.Revision, err error) {
 	err = p.bounded(ctx, func(ctx context.Context) error {
 		_, now, err = s.Wait(ctx, "")

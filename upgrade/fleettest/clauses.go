@@ -13,7 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// fleetClauses returns the clauses that TestFleet checks.
+// fleetClauses returns the rules that TestFleet checks on a fleet backend. Those marked timed depend on timing, and are
+// retried if they fail.
 func fleetClauses() []clause {
 	return []clause{
 		{"join", "Join makes id a member at any time, and all come to see it as healthy.", joins, once},
@@ -318,7 +319,8 @@ func rejoins(ctx context.Context, f backend) error {
 	return nil
 }
 
-// barrier checks that the record's position changes with every write, and not with heartbeats.
+// barrier checks that the token which Wait returns changes with every write to the record, and not with heartbeats. Two
+// equal tokens thus prove that nothing was written in between.
 func barrier(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b")
 	if err != nil {

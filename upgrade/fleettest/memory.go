@@ -65,7 +65,7 @@ func (m *Memory) Handle() *Handle { return &Handle{m: m} }
 // heartbeats.
 func (m *Memory) SetAway(unreachable bool) { m.change(func() { m.unreachable = unreachable }) }
 
-// lock takes the lock, and brings the members up to date.
+// lock locks m.mu, and then applies the missed heartbeats and evictions that have become due since the last call.
 func (m *Memory) lock() {
 	m.mu.Lock()
 	m.settle()

@@ -79,6 +79,7 @@ func (m *Memory) beat(h *Handle) {
 		m.members[h.id] = mb
 	}
 	if h.row != nil && h.row != mb {
+		// The member's keys were deleted with it, so make its next Wait report any key as changed.
 		h.rejoins++
 		m.wake()
 	}
@@ -96,6 +97,7 @@ func (m *Memory) remove(id cluster.MemberID) {
 	}
 }
 
+// healthy reports whether id is a member whose last heartbeat is recent enough.
 func (m *Memory) healthy(id cluster.MemberID) bool {
 	mb := m.members[id]
 	return mb != nil && mb.silent < m.config.Silence
@@ -130,6 +132,7 @@ func (s membership) Members(ctx context.Context) (all []cluster.Member, err erro
 	return all, err
 }
 
+// Sync only checks that the backend is reachable, because all members read the same memory and cannot lag.
 func (s membership) Sync(ctx context.Context) error { return s.h.reach(ctx, "sync") }
 
 func (s membership) TransferLeadership(ctx context.Context, to cluster.MemberID) error {

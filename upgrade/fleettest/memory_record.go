@@ -18,6 +18,7 @@ type value struct {
 	data []byte // never changed
 }
 
+// revision returns the number of the write that stored v, or "" if the key has no value.
 func (v value) revision() tracking.Revision {
 	if v.swap == 0 {
 		return ""

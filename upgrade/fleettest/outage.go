@@ -14,7 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// outageClauses returns the clauses that TestOutage checks.
+// outageClauses returns the rules that a fleet backend must obey during and after an outage. Those marked timed depend
+// on timing, and are retried if they fail.
 func outageClauses() []clause {
 	return []clause{
 		{"calls fail", "While the backend is away calls fail, in bounded time even if ctx has no deadline.", callsFail, once},

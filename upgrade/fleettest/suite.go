@@ -74,7 +74,8 @@ const (
 	timed = 3 // for clauses that a correct backend fails if the machine pauses long enough to miss heartbeats
 )
 
-// runClauses runs each clause as a parallel subtest, with a new backend for each attempt.
+// runClauses checks each rule of the contract in a parallel subtest. It retries rules that depend on timing, with a new
+// backend for each attempt.
 func runClauses(t *testing.T, clauses []clause, newBackend func(*testing.T) backend) {
 	for _, c := range clauses {
 		t.Run(c.name, func(t *testing.T) {
@@ -91,7 +92,8 @@ func runClauses(t *testing.T, clauses []clause, newBackend func(*testing.T) back
 	}
 }
 
-// try checks c, and then ends the processes that it has started.
+// try checks the contract rule c once, with a timeout. Cancelling the context afterwards stops the heartbeats of the
+// members that the check has started.
 func (c clause) try(ctx context.Context, f backend) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, fmt.Errorf("the clause %q takes too long", c.name))
 	defer cancel()

@@ -223,8 +223,9 @@ func (h *rehearser) restart() error {
 	return h.deployment.start()
 }
 
-// noteUpgrade records which keys signed the installed release. It returns an error if the new version has lost its feed
-// address, of which the server only warns while the feed is turned off.
+// noteUpgrade records which keys signed the installed release, so that the next one can be signed alike. It returns an
+// error if the new version has lost the address of its feed for automatic updates. The server only warns of that,
+// because a rehearsal turns the feed off.
 func (h *rehearser) noteUpgrade(status api.Status) error {
 	if status.Run != nil {
 		h.signers = status.Run.SignedBy

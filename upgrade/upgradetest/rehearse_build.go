@@ -23,7 +23,9 @@ const sourceFormat = `{{$dir := .Dir}}{{with .Module}}{{if not (or .Replace .).V
 // pathInFlags matches an absolute path in compiler flags, such as -I/usr/include or -modfile=/src/go.mod.
 const pathInFlags = `(?:^|[\s\[=,'"])(?:-[A-Za-z]+)?(/[^\s\],'"]*)`
 
-// buildBoth builds Old and New. Keys that only the new version has are not replaced, so a wrong key stays wrong.
+// buildBoth builds the old binary from the git revision h.Revision, and the new one from the working tree. In both,
+// test keys replace the public release keys of the old version. A key that only the new version has is not replaced, so
+// that the rehearsal detects a wrong one.
 func (h *rehearser) buildBoth() error {
 	old, err := h.exportRevision()
 	if err != nil {
@@ -42,8 +44,9 @@ func (h *rehearser) buildBoth() error {
 	return nil
 }
 
-// build builds one version with throw-away keys, from the working tree if the export is zero.
-// The keys in the source of an export join the keyring first.
+// build compiles the server from the checkout from or, if that is zero, from the working tree, and returns the binary's
+// path. An overlay replaces public release keys in the source with throw-away keys, so that the test can sign releases.
+// Only a checkout, which is the old version, adds to the keys to replace.
 func (h *rehearser) build(version string, from export) (binary string, err error) {
 	listed, err := h.goTool(from.dir, "list", version, "-deps", "-f", sourceFormat)
 	if err != nil {
@@ -87,7 +90,8 @@ func (h *rehearser) build(version string, from export) (binary string, err error
 	return binary, h.verifyKeys(binary)
 }
 
-// pathsInFlags returns the absolute paths in the flags of cgo directives, of the environment and of BuildFlags.
+// pathsInFlags returns the absolute paths in the flags of cgo directives, of the environment and of BuildFlags. The
+// caller checks that none makes the old version's build read from the working tree.
 func (h *rehearser) pathsInFlags(directives []string) (paths []string) {
 	env, err := h.tool("", "go", "env", "GOFLAGS", "CGO_CPPFLAGS", "CGO_CFLAGS", "CGO_CXXFLAGS", "CGO_LDFLAGS")
 	h.server.Must(err)
@@ -99,7 +103,8 @@ func (h *rehearser) pathsInFlags(directives []string) (paths []string) {
 	return paths
 }
 
-// verifyKeys returns an error if go build has ignored the replacement of a key.
+// verifyKeys returns an error if the built binary still has a real public key instead of the throw-away key with which
+// the test signs releases.
 func (h *rehearser) verifyKeys(binary string) error {
 	content, err := os.ReadFile(binary)
 	for public, key := range h.keys {

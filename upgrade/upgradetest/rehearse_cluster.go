@@ -36,7 +36,9 @@ func (e memberError) Error() string {
 
 func (e memberError) Unwrap() error { return e.error }
 
-// start starts the members that are stopped, and waits until all are healthy and one serves a request.
+// start starts the members that are stopped, and waits until all are healthy and one serves a request. The first call
+// also records the old binary's digest, and whether that binary already fails requests as a leader or follower, so that
+// the new one is not blamed for it.
 func (c *clustered) start() error {
 	if err := c.startStopped(); err != nil {
 		return err
@@ -99,6 +101,8 @@ func (c *clustered) upgrade() error {
 	return cmp.Or(c.expectOldMembers(0), c.noteUpgrade(c.status))
 }
 
+// rollBack rolls the cluster back under traffic, and checks that all members run the old version again. It notes the
+// upgrade's ID first, so that this rollback is not mistaken for an automatic one.
 func (c *clustered) rollBack() error {
 	c.undone = c.status.Run.ID
 	if err := c.serving(func() error { return c.run(c.finished, []string{"rollback", "--yes"}) }); err != nil {
@@ -161,7 +165,8 @@ func (c *clustered) serving(action func() error) error {
 	return err
 }
 
-// failOver sends one request, to one member after another until it succeeds.
+// failOver sends one request, to one member after another until it succeeds. It begins at the index first, and returns
+// the number of failed attempts.
 func (c *clustered) failOver(ctx context.Context, first int) (failed int, err error) {
 	last := make([]error, len(c.members))
 	served := servertest.Poll(callTimeout, func() bool {
@@ -181,8 +186,8 @@ func (c *clustered) failOver(ctx context.Context, first int) (failed int, err er
 	return failed, ctx.Err()
 }
 
-// verify calls Check on every member. The leader's version goes first, so that the other version then has to read what
-// the first has both written and read.
+// verify calls the user's Check function on every member that is in service. Members with the leader's version go
+// first, so that the other version must then read the data that their checks have written.
 func (c *clustered) verify(step string) error {
 	leaderIsNew := c.isNew(c.leader())
 	for _, isNew := range []bool{leaderIsNew, !leaderIsNew} {

@@ -15,7 +15,8 @@ type export struct {
 	dir      string // the test's directory in the checkout
 }
 
-// exportRevision checks out Revision without changing the repository.
+// exportRevision checks out the old version, h.Revision, into a temporary directory for building. It does not change
+// the repository.
 func (h *rehearser) exportRevision() (e export, err error) {
 	out, err := h.tool("", "git", "rev-parse", "--show-toplevel", "--show-prefix",
 		"--verify", "--end-of-options", h.Revision+"^{commit}")
@@ -80,7 +81,8 @@ func (h *rehearser) checkOut(repository, commit, dir string) (err error) {
 	return nil
 }
 
-// verify returns an error if one of the paths that the build of the revision reads leads into the working tree.
+// verify returns an error if one of paths, the inputs of the old version's build, leads into the working tree instead
+// of the checkout. The old binary would then contain new code.
 func (e export) verify(paths []string) error {
 	for _, path := range paths {
 		target, err := filepath.EvalSymlinks(path)

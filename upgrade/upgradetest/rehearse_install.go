@@ -23,6 +23,7 @@ func (h *rehearser) install() error {
 	if err != nil && h.New != "" {
 		return fmt.Errorf("read Rehearsal.New: %w", err)
 	}
+	// Rehearsal.New may be a finished archive instead of a binary.
 	if _, err := archive.ReadHead(bytes.NewReader(content), int64(len(content))); err == nil {
 		h.release, h.keys = filepath.Join(s.Root, "release"), nil // it needs the real keys
 		s.WriteFile(h.release, content, 0o644)

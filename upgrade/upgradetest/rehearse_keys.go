@@ -44,7 +44,8 @@ func findKeys(text string) (keys []string) {
 // A keyring maps the text of each replaced public key to its throw-away key. A nil keyring stays empty.
 type keyring map[string]archive.PrivateKey
 
-// add generates a throw-away key for each public key that has none yet.
+// add generates a throw-away key for each public key that has none yet. The rehearsal substitutes these for the real
+// keys, so that it can sign releases. A nil keyring stays empty.
 func (k keyring) add(keys ...string) (err error) {
 	for _, public := range keys {
 		if k != nil && k[public].IsZero() && err == nil {
@@ -54,7 +55,8 @@ func (k keyring) add(keys ...string) (err error) {
 	return err
 }
 
-// replace replaces the public keys in text, but not keyPlaceholder, which has other meanings in source code.
+// replace substitutes the test's throw-away keys for the real public keys in text. It leaves the placeholder "{key}"
+// alone, which has other meanings in source code.
 func (k keyring) replace(text string) string {
 	for public, key := range k {
 		if public != keyPlaceholder {

@@ -75,7 +75,8 @@ func (c *clustered) verifyUnder(step string, wantNew bool) error {
 	return fmt.Errorf("that version has not gained and kept leadership in %d attempts", attempts)
 }
 
-// restartLeader keeps the leader stopped until another member has taken over.
+// restartLeader forces a change of leader: it stops the leader, and starts it again once another member has taken over.
+// It returns errFixedLeader if leadership does not move even then.
 func (c *clustered) restartLeader(leader *member) error {
 	leader.stop()
 	err := c.await(callTimeout, func() error {

@@ -56,8 +56,8 @@ func (h *rehearser) configure() error {
 	return nil
 }
 
-// startAdvice names what may be wrong with the settings. Unknown placeholders are not refused, because the server's own
-// configuration may use braces.
+// startAdvice returns the hint to print if the server under test does not start. It lists unknown placeholders in the
+// settings, which are not refused because the server's own configuration may use braces.
 func (h *rehearser) startAdvice() string {
 	advice := "Make sure that Args, Env or Files give the old version its address, {addr}, and its key."
 	if len(h.unknown) > 0 {
@@ -66,7 +66,8 @@ func (h *rehearser) startAdvice() string {
 	return advice
 }
 
-// expand replaces the placeholders and the public keys in the author's settings for m.
+// expand returns the user's settings in texts with placeholders such as {addr} filled in for member m, and with the
+// test's throw-away keys in place of public keys.
 func (h *rehearser) expand(m *member, texts ...string) (expanded []string) {
 	for _, text := range texts {
 		m.Must(h.keys.add(findKeys(text)...))
@@ -83,7 +84,9 @@ func (h *rehearser) expand(m *member, texts ...string) (expanded []string) {
 	return expanded
 }
 
-// expandLists replaces {peers:TEXT} and {join:TEXT}. TEXT may contain pairs of braces, as JSON does.
+// expandLists expands the placeholders in a setting of member m that refer to other members: {peers:TEXT} repeats TEXT
+// for every member, and {join:TEXT} fills it in for the member that m joins. TEXT may contain pairs of braces, as JSON
+// does.
 func (h *rehearser) expandLists(m *member, text string) string {
 	at := regexp.MustCompile(`\{(peers|join):`).FindStringSubmatchIndex(text)
 	if at == nil {
@@ -103,7 +106,9 @@ func (h *rehearser) expandLists(m *member, text string) string {
 	return text
 }
 
-// list expands one {peers:text} or {join:text} placeholder for member m. kind is "peers" or "join".
+// list expands one placeholder in a setting of member m. For the kind "peers", it fills in text for every member,
+// separated by commas. For "join", it fills in text for the first member, which the others join, or returns "" if m is
+// that member.
 func (h *rehearser) list(m *member, kind, text string) string {
 	listed := h.members
 	if kind == "join" {

@@ -13,8 +13,10 @@ func (s standalone) start() error {
 	return s.server.awaitStart(callTimeout, s.send)
 }
 
+// send sends the user's test request to the server.
 func (s standalone) send() error { return s.request(s.server.Context(), s.server, callTimeout) }
 
+// upgrade installs the new version under traffic, and inspects the resulting status.
 func (s standalone) upgrade() error {
 	if err := s.watch("--yes", s.release); err != nil {
 		return err
@@ -39,6 +41,8 @@ func (s standalone) watch(args ...string) error {
 	})
 }
 
+// verify calls the user's Check function after the named step. A standalone server counts as its own leader.
 func (s standalone) verify(step string) error { return s.check(step, s.server, s.server) }
 
+// explain returns the advice for a failed step unchanged. Only a cluster has more to add.
 func (standalone) explain(_ string, _ error, advice string) string { return advice }

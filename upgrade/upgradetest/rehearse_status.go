@@ -63,7 +63,8 @@ func (c *clustered) failure() error {
 	return nil
 }
 
-// leaderFailed reports whether the library has rejected the release as the leader.
+// leaderFailed reports whether the upgrade was stopped because the new version failed while it led the cluster. Either
+// the run gives that reason or, outside a fleet, a rollback has begun that the rehearsal did not request.
 func (c *clustered) leaderFailed() bool {
 	run := c.status.Run
 	return run != nil && (run.Reason != nil && *run.Reason == reasons.LeaderFailed ||

@@ -30,13 +30,17 @@ type record struct {
 	ran      []string             // versions that ran on all members, the latest last
 }
 
+// newRecord returns the empty history from which the simulation checks its invariants. Only the oldest version has run
+// so far.
 func newRecord() record {
 	return record{asked: map[string]time.Time{}, granted: map[string]bool{}, commits: map[string]int{}, ran: versions[:1:1]}
 }
 
 const restartLease = 30 * time.Second // the default of upgrade.Config
 
-// checkCall checks that a process is entitled to the call o, at the moment when it makes the call.
+// checkCall reports a violated invariant if a simulated process makes the call o without being entitled to it: for
+// example, if it prepares a binary outside its turn, or stops the application without permission to restart. Each
+// message begins with the invariant's number.
 func (w *world) checkCall(o *op) {
 	p, m := o.p, o.p.m
 	w.checkClients(o)
@@ -87,7 +91,9 @@ func (w *world) checkCall(o *op) {
 	}
 }
 
-// checkResult checks the machine's files after the call o has ended with err, and counts and logs the call.
+// checkResult checks the machine's files after the call o has ended with err, and counts and logs the call. A binary
+// may be replaced only once per attempt, and not by the calls that prepare or clean up. v is the injected fault, if
+// any.
 func (w *world) checkResult(o *op, v verdict, err error) {
 	m := o.p.m
 	switch o.what {
@@ -138,6 +144,7 @@ func (w *world) sawMembers(ctx context.Context, p *process, all []cluster.Member
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p.members = slices.Clone(all)
+	// A read without a caller comes from the control loop, not from an API request.
 	if ctx.Value(caller{}) == nil {
 		p.own.members = p.members
 	}
@@ -167,12 +174,14 @@ func (w *world) loaded(ctx context.Context, p *process, key string, value []byte
 		return
 	}
 	p.sawRun(r)
+	// A read without a caller comes from the control loop, not from an API request.
 	if ctx.Value(caller{}) == nil {
 		p.own.run = r
 	}
 }
 
-// sawRun remembers the process's own turn in r, the latest run that it has read or written.
+// sawRun remembers the process's own turn in r, the latest run that it has read or written. The invariant checks judge
+// the process by what it knew.
 func (p *process) sawRun(r tracking.Run) {
 	p.turn, p.turnRun = nil, r.ID
 	if t := r.Turn(p.m.name); t != nil {
@@ -239,7 +248,7 @@ func (w *world) allRun(version string) bool {
 }
 
 // checkEnd checks the final state of the simulation: every member serves, none is on trial, and no files are left over.
-// It always returns true.
+// It records any violation, and always returns true, which its caller passes on as "simulation complete".
 func (w *world) checkEnd() bool {
 	for _, m := range w.currentMembers() {
 		if left := m.leftovers(); len(left) > 0 {

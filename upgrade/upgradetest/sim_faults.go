@@ -149,8 +149,9 @@ func (w *world) restarted() (*machine, bool) {
 	return nil, false
 }
 
-// endFaults stops injecting faults, heals partitions and delays, and starts the machines that are down. Machines that
-// are never ready stay so until unstick.
+// endFaults begins the last phase of the simulation, in which the upgrade must complete. It stops injecting faults,
+// heals partitions and delays, and starts the machines that are down. A readiness check that was made to fail
+// permanently (m.stuck) keeps failing until a run has failed.
 func (w *world) endFaults() {
 	w.calm = true
 	w.log.add("", "from here on nothing goes wrong")
@@ -168,7 +169,8 @@ func (w *world) endFaults() {
 	}
 }
 
-// unstick lets all machines become ready again. It is called after a run has failed.
+// unstick removes the injected failures of all machines' readiness checks. It is called after a run has failed, so that
+// the next one can succeed.
 func (w *world) unstick() {
 	for _, name := range w.order {
 		m := w.machines[name]

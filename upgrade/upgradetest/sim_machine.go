@@ -24,7 +24,8 @@ import (
 // versions lists the versions of the simulated server, oldest first.
 var versions = []string{"1.0.0", "1.1.0", "1.2.0"}
 
-// script returns the simulated binary: a shell script that answers a probe as the given version of kvd.
+// script returns the simulated binary of the test server kvd: a shell script that reports the given version when the
+// library starts it briefly to identify it.
 func script(version string) string {
 	features := ""
 	if knowsWaves(version) {
@@ -39,8 +40,8 @@ echo %s
 `, version, runtime.GOOS, runtime.GOARCH, features, version)
 }
 
-// knowsWaves reports whether a version supports upgrades in waves. The last one does not: it stands for a binary built
-// with an older library version.
+// knowsWaves reports whether a simulated version supports upgrading several members at once (in waves). The last one
+// does not: it stands for a binary built with an older library version.
 func knowsWaves(version string) bool { return version != versions[2] }
 
 // A machine holds the state of one member that outlives its processes. All fields are guarded by the world's mutex.

@@ -37,6 +37,7 @@ const (
 	killAfter          // it is carried out, but the process dies before the reply
 )
 
+// String describes the injected fault, as a suffix for the call's name in the event log. It is "" if there is none.
 func (v verdict) String() string {
 	return [...]string{"", " is lost", " is carried out, the reply is lost", " never happens", " is carried out"}[v]
 }
@@ -119,8 +120,9 @@ func goroutineEntry() string {
 	return f.Function
 }
 
-// exit ends the calling goroutine of a dead process, so that the code after the call o never runs. Deferred functions
-// still run, since they only release that process's resources. For a soft op, it returns an error instead.
+// exit ends the calling goroutine of a killed simulated process, so that the code after the call o never runs. Deferred
+// functions still run, since they only release that process's resources. If o.soft is set, as for calls whose result
+// other goroutines wait for, it returns an error instead.
 func (p *process) exit(o *op) error {
 	if o.soft {
 		return errKilled

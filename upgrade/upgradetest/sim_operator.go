@@ -164,6 +164,7 @@ func (w *world) drive(now time.Time) (done bool) {
 		w.violate("L1: nothing goes wrong since %v, and run %s is still %q: %s", now.Sub(w.calmAt), run.ID, run.Status, describeWaiting(run))
 		return false
 	}
+	// After the operator's last command, give the members two minutes to clean up.
 	if !w.wiped.IsZero() {
 		return now.Sub(w.wiped) > 2*time.Minute && w.checkEnd()
 	}
@@ -183,7 +184,8 @@ func (w *world) drive(now time.Time) (done bool) {
 	return false
 }
 
-// nextCommand returns the simulated operator's next command for the state of run, or "" to wait.
+// nextCommand returns the simulated operator's next command for the state of run, or "" to wait. Once fault injection
+// has ended (w.calm), it steers towards a finished upgrade and its cleanup, and requires the run w.expect to succeed.
 func (w *world) nextCommand(run tracking.Run) string {
 	if w.calm && w.expect != "" && run.ID == w.expect && run.Status == tracking.Failed && !w.stuck() &&
 		run.Reason != reasons.Cancelled && !lacksRollbackTarget(run) {
@@ -290,7 +292,8 @@ func (w *world) voters() (n int) {
 	return 0
 }
 
-// stuck reports whether a member is never ready.
+// stuck reports whether an injected fault makes some member's readiness check fail permanently, in which case a run may
+// rightly fail.
 func (w *world) stuck() bool {
 	return slices.ContainsFunc(w.currentMembers(), func(m *machine) bool { return m.stuck })
 }

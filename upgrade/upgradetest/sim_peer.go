@@ -77,13 +77,15 @@ type resetReader struct{}
 
 func (resetReader) Read([]byte) (int, error) { return 0, errReset }
 
-// truncatesBody decides at random whether to cut off a response body.
+// truncatesBody decides at random whether to cut off a response body. That simulates a broken connection between
+// members, and happens only while faults are injected.
 func (w *world) truncatesBody() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !w.calm && w.lossy > 0 && w.chance(w.lossy)
 }
 
+// newHandler returns the upgrade API of the simulated process, which admits every caller.
 func (p *process) newHandler() (http.Handler, error) {
 	return httpapi.New(httpapi.Config{
 		Upgrader: p.Orchestrator, Authorize: func(*http.Request, httpapi.Right) error { return nil },

@@ -81,7 +81,8 @@ func (o *op) weight() float64 {
 	return 1.5
 }
 
-// lateness returns a random delay for the call o, usually 0.
+// lateness returns a random delay to inject into the call o, usually 0. Delays are more likely on a slow machine, and
+// stop when fault injection ends (w.calm).
 func (w *world) lateness(o *op) time.Duration {
 	p := w.late
 	if o.p.m.slow {

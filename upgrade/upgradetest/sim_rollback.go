@@ -6,15 +6,17 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// ranOnAll appends version to the history of versions that ran on all members, unless it is already the latest.
+// ranOnAll appends version to the history of versions that ran on all members, unless it is already the latest. The
+// simulation checks the targets of rollbacks against that history.
 func (w *world) ranOnAll(version string) {
 	if i := len(w.ran) - 1; i < 0 || w.ran[i] != version {
 		w.ran = append(w.ran, version)
 	}
 }
 
-// noteRunStart records the version that all members run when a run begins. It may not be recorded yet, if the previous
-// run was cancelled just after the last member installed it.
+// noteRunStart adds the version that all members run to the history of valid rollback targets, if the change from old
+// to now starts a run. That version may be missing if the previous run was cancelled just after the last member
+// installed it.
 func (w *world) noteRunStart(old, now tracking.Run) {
 	begins := now.Status == tracking.Working && (old.ID != now.ID || old.Status != now.Status)
 	if all := w.machines[w.order[0]].installed(); begins && w.allRun(all) {
@@ -30,6 +32,7 @@ func (w *world) checkRollbackTarget(now tracking.Run) {
 	}
 	last := w.ran[len(w.ran)-1]
 	if !w.allRun(last) && !w.lackOnlyNewcomers(last) {
+		// An upgrade from last is incomplete, so last itself is the target and must not be skipped below.
 		last = ""
 	}
 	for _, version := range slices.Backward(w.ran) {
@@ -45,7 +48,8 @@ func (w *world) checkRollbackTarget(now tracking.Run) {
 }
 
 // lackOnlyNewcomers reports whether every member without version has never had it installed, as is the case for members
-// that joined with an older version.
+// that joined with an older version. If so, version still counts as the cluster's current one when a rollback target is
+// checked.
 func (w *world) lackOnlyNewcomers(version string) bool {
 	return !slices.ContainsFunc(w.currentMembers(), func(m *machine) bool {
 		return m.installed() != version && slices.Contains(m.everInstalled, version)
@@ -110,8 +114,8 @@ func (w *world) checkForgets(p *process) {
 	}
 }
 
-// checkCommitted checks a write that marks a run as committed. That may happen only once, and only while the run is
-// finished or has no status.
+// checkCommitted checks a write that finalizes an upgrade, after which members delete their previous binaries. That may
+// happen only once, and only while the run is finished or has no status.
 func (w *world) checkCommitted(old, now tracking.Run) {
 	if old.ID != now.ID || old.Committed.Equal(now.Committed) {
 		return

@@ -21,7 +21,8 @@ var statusTransitions = map[tracking.Status][]tracking.Status{
 	tracking.Failed:   {tracking.None, tracking.Staging, tracking.Working},
 }
 
-// checkSwap checks that p's change of the run from old to now is a legal transition.
+// checkSwap checks that p's change of the run from old to now is a legal transition. The simulation calls it for every
+// write of the run. Run.Boot identifies the coordinating process, and Run.Takeover counts how often that has changed.
 func (w *world) checkSwap(p *process, old, now tracking.Run) {
 	same := old.ID == now.ID
 	if now.Rev != old.Rev+1 {
@@ -33,6 +34,7 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 	if now.Boot != old.Boot && (now.Boot != p.boot || !p.leads()) {
 		w.violate("10: %s, which does not lead, lets %q coordinate", p.name, now.Boot)
 	}
+	// A rollback is created as finished if the cancelled upgrade has left nothing to undo.
 	untouched := !same && old.GoesBack() && now.Phase == "untouched" && now.Status == tracking.Finished
 	// A rollback may also replace a staging run.
 	back := !same && now.Kind == tracking.KindRollback && now.Status == tracking.Working
@@ -112,7 +114,8 @@ func (w *world) checkTranscript(old, now tracking.Run) {
 	}
 }
 
-// versionUnknown reports whether a run's final state text marks the version of member as unknown or outdated.
+// versionUnknown reports whether state, the closing summary of a run, gives the version of member as "?" or "last
+// known". The simulation then does not compare it with the installed version.
 func versionUnknown(state, member string) bool {
 	_, is, _ := strings.Cut(state, member+" ")
 	is, _, _ = strings.Cut(is, ", ")
@@ -198,8 +201,9 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 	}
 }
 
-// checkSafeToStop checks that, in p's view, the cluster stays available without member. gate names the gate that p has
-// let the member pass.
+// checkSafeToStop checks that the cluster, as the coordinator p sees it, stays available while member restarts. If the
+// operator has allowed an outage, it suffices that the others are healthy. gate names the decision in the message: "A"
+// for granting the turn, "B" for permitting the restart.
 func (w *world) checkSafeToStop(gate string, p *process, member string) {
 	if len(p.members) == 1 {
 		return
@@ -218,7 +222,9 @@ func (w *world) checkSafeToStop(gate string, p *process, member string) {
 	}
 }
 
-// checkDropped checks that p was allowed to remove the turn t from the run.
+// checkDropped checks that p was allowed to remove the turn t from the run. That depends on how far the member's
+// upgrade has come, and on whether p is the coordinator or that member. old and now are the run before and after p's
+// write.
 func (w *world) checkDropped(p *process, old, now tracking.Run, t tracking.Turn) {
 	coordinator, own := p.boot == old.Boot, p.m.name == t.Member
 	ok := false

@@ -33,7 +33,9 @@ func (w *world) badOnTrial() bool {
 	return slices.ContainsFunc(w.currentMembers(), func(m *machine) bool { return m.trial.bad })
 }
 
-// checkConfirm is called when p confirms its new binary. It checks that the trial was passed, or ended legitimately.
+// checkConfirm is called when p confirms its new binary, which ends the trial in which it would roll back
+// automatically. It reports a violation unless the coordinator has accepted p, p was ready for long enough, or one of
+// the exceptions below applies.
 func (w *world) checkConfirm(p *process) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

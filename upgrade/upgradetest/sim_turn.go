@@ -8,7 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// checkTurn checks that p was allowed to change a member's turn from the state was to the state is.
+// checkTurn checks that p was allowed to change a member's turn from the state was to the state is. Each transition
+// belongs either to the coordinator or to the member itself, whose processes before and after the restart have the IDs
+// OldBoot and NewBoot. old and now are the run before and after p's write.
 func (w *world) checkTurn(p *process, old, now tracking.Run, was, is tracking.Turn) {
 	coordinator, own := p.boot == old.Boot, p.m.name == is.Member
 	ok := false
@@ -95,6 +97,7 @@ func (p *process) longestReady() time.Duration {
 }
 
 // networkReliable reports whether this simulation has had no delays, losses, partitions or injected leaderless periods.
+// Checks that depend on timing apply only then.
 func (w *world) networkReliable() bool {
 	return w.late == 0 && w.lossy == 0 && w.seen["a machine is slow"] == 0 && w.seen["a machine is cut off"] == 0 &&
 		w.seen["nobody leads for a while"] == 0

@@ -24,6 +24,7 @@ func (p *process) mayStayDrained() bool {
 	}
 	switch t.State {
 	case tracking.Prepared:
+		// Waiting at gate "B", the pre-restart gate, means that the coordinator has refused the restart for now.
 		w := cmp.Or(t.Waiting, p.own.run.Waiting)
 		return w == nil || w.Gate != "B" || w.Member != p.m.name
 	case tracking.Restarting, tracking.TurnFailed: // the application may already be stopped
@@ -32,7 +33,9 @@ func (p *process) mayStayDrained() bool {
 	return false
 }
 
-// checkClients checks, at the call o, that the process does not stay drained needlessly.
+// checkClients checks that a process that has stopped accepting requests for a restart (drained) does not keep its
+// clients waiting needlessly. Its call o must not be a second drain, a leadership transfer, the removal of the new
+// binary, or a wait for anything but its restart.
 func (w *world) checkClients(o *op) {
 	p := o.p
 	if p.drained == 0 {

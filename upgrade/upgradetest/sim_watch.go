@@ -10,7 +10,9 @@ import (
 // These checks cover members that fail after they were accepted. The simulation's kills count as crashes, so even a
 // good release may be rolled back on a member, or fail as the leader.
 
-// checkLateFailure checks a turn that is created as failed, which records the failure of an already accepted member.
+// checkLateFailure checks p's report, the new failed turn t, that a member has failed after its upgrade was accepted.
+// Only the coordinator may report that, with an explanation, and not in a rollback. The member must have had the new
+// version and, unless it failed as the leader, must have rolled back.
 func (w *world) checkLateFailure(p *process, old, now tracking.Run, t tracking.Turn) {
 	w.seen["an accepted member fails: "+t.Reason]++
 	switch m := w.machines[t.Member]; {
@@ -26,7 +28,7 @@ func (w *world) checkLateFailure(p *process, old, now tracking.Run, t tracking.T
 }
 
 // rollbackUnreported reports whether member has rolled back locally during the upgrade r, and the coordinator may not
-// know that yet.
+// know that yet. The invariant checks then excuse a coordinator that treats the member as upgraded.
 func (w *world) rollbackUnreported(r tracking.Run, member string) bool {
 	m := w.machines[member]
 	late := m.justRolledBack() || m.proc == nil || !w.networkReliable()

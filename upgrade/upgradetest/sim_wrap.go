@@ -91,6 +91,7 @@ type store struct {
 	s tracking.Store
 }
 
+// Load lets the simulation schedule or fail the read, and records what the process saw, for the invariant checks.
 func (s store) Load(ctx context.Context, key string) (value []byte, rev tracking.Revision, err error) {
 	err = s.p.do(ctx, op{what: "load", key: key}, func() (err error) {
 		value, rev, err = s.s.Load(ctx, key)
@@ -105,6 +106,7 @@ func (s store) Load(ctx context.Context, key string) (value []byte, rev tracking
 	return value, rev, nil
 }
 
+// Swap lets the simulation schedule or fail the write, and checks the new value against the invariants.
 func (s store) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (rev tracking.Revision, err error) {
 	err = s.p.do(ctx, op{what: "swap", key: key}, func() (err error) {
 		rev, err = s.s.Swap(ctx, key, old, value)
@@ -117,6 +119,7 @@ func (s store) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	return rev, nil
 }
 
+// Wait lets the simulation schedule both the start of the wait and, if it blocked, its return.
 func (s store) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
 	var begun, ended int // step counts before and after the wait
 	err = s.p.do(ctx, op{what: "wait", soft: true}, func() (err error) {
@@ -144,6 +147,7 @@ type membership struct {
 
 func (m membership) Self() cluster.MemberID { return m.c.Self() }
 
+// Members lets the simulation schedule or fail the call, and records what the process saw, for the invariant checks.
 func (m membership) Members(ctx context.Context) (all []cluster.Member, err error) {
 	err = m.p.do(ctx, op{what: "members"}, func() (err error) {
 		all, err = m.c.Members(ctx)
@@ -155,6 +159,8 @@ func (m membership) Members(ctx context.Context) (all []cluster.Member, err erro
 	return all, err
 }
 
+// Sync lets the simulation schedule or fail the call. It records the result, to check later that an accepted member had
+// caught up and stayed ready.
 func (m membership) Sync(ctx context.Context) error {
 	err := m.p.do(ctx, op{what: "sync"}, func() error { return m.c.Sync(ctx) })
 	m.p.m.w.mu.Lock()
@@ -166,11 +172,13 @@ func (m membership) Sync(ctx context.Context) error {
 	return err
 }
 
-// notReady ends the process's current period of readiness.
+// notReady ends the process's current period of readiness. It remembers the longest one, to check later that a new
+// binary was ready for long enough before it was accepted.
 func (p *process) notReady() {
 	p.longest, p.readyAt = p.longestReady(), time.Time{}
 }
 
+// TransferLeadership lets the simulation schedule the transfer, and possibly refuse, ignore or misdirect it.
 func (m membership) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	return m.p.do(ctx, op{what: "transfer", key: string(to)}, func() error {
 		return m.p.m.w.simulateTransfer(m.p, string(to), func() error { return m.c.TransferLeadership(ctx, to) })
@@ -183,6 +191,7 @@ type blobs struct {
 	s archive.Store
 }
 
+// Put stores a blob, once the simulation has scheduled the call and unless it injects a fault.
 func (b blobs) Put(ctx context.Context, want archive.Digest, r io.Reader) (d archive.Digest, err error) {
 	err = b.p.do(ctx, op{what: "put", key: short(want), soft: true}, func() (err error) {
 		d, err = b.s.Put(ctx, want, r)
@@ -191,6 +200,7 @@ func (b blobs) Put(ctx context.Context, want archive.Digest, r io.Reader) (d arc
 	return d, err
 }
 
+// Open opens a blob, once the simulation has scheduled the call and unless it injects a fault.
 func (b blobs) Open(ctx context.Context, d archive.Digest) (r io.ReadSeekCloser, size int64, err error) {
 	err = b.p.do(ctx, op{what: "open", key: short(d), soft: true}, func() (err error) {
 		r, size, err = b.s.Open(ctx, d)
@@ -199,6 +209,7 @@ func (b blobs) Open(ctx context.Context, d archive.Digest) (r io.ReadSeekCloser,
 	return r, size, err
 }
 
+// Delete deletes a blob, once the simulation has scheduled the call and unless it injects a fault.
 func (b blobs) Delete(ctx context.Context, d archive.Digest) error {
 	return b.p.do(ctx, op{what: "delete", key: string(d)}, func() error { return b.s.Delete(ctx, d) })
 }
@@ -231,6 +242,7 @@ type replacer struct {
 	r upgrade.Replacer
 }
 
+// Prepare writes the new binary next to the installed one, as a call that the simulation schedules and may fail.
 func (r replacer) Prepare(ctx context.Context, v archive.Verified) (prepared upgrade.Prepared, err error) {
 	// The op is soft, because other goroutines of the process wait for the caller. A process that dies here gets an
 	// error, and does nothing after that.
@@ -241,6 +253,7 @@ func (r replacer) Prepare(ctx context.Context, v archive.Verified) (prepared upg
 	return prepared, err
 }
 
+// PrepareBack prepares the previous binary for a rollback, as a call that the simulation schedules and may fail.
 func (r replacer) PrepareBack(ctx context.Context) (prepared upgrade.Prepared, err error) {
 	err = r.p.do(ctx, op{what: "prepare", key: "back", soft: true}, func() (err error) {
 		prepared, err = r.r.PrepareBack(ctx)
@@ -249,18 +262,22 @@ func (r replacer) PrepareBack(ctx context.Context) (prepared upgrade.Prepared, e
 	return prepared, err
 }
 
+// Forget deletes the previous binary, as a call that the simulation schedules and may fail.
 func (r replacer) Forget(ctx context.Context) error {
 	return r.p.do(ctx, op{what: "forget"}, func() error { return r.r.Forget(ctx) })
 }
 
+// Commit installs the prepared binary, as a call that the simulation schedules and may fail.
 func (r replacer) Commit(ctx context.Context) error {
 	return r.p.do(ctx, op{what: "commit"}, func() error { return r.r.Commit(ctx) })
 }
 
+// Discard removes the prepared binary, as a call that the simulation schedules and may fail.
 func (r replacer) Discard(ctx context.Context) error {
 	return r.p.do(ctx, op{what: "discard"}, func() error { return r.r.Discard(ctx) })
 }
 
+// Restore reinstalls the previous binary, as a call that the simulation schedules and may fail.
 func (r replacer) Restore(ctx context.Context) error {
 	return r.p.do(ctx, op{what: "restore"}, func() error { return r.r.Restore(ctx) })
 }

@@ -60,7 +60,8 @@ func (n *Node) answerCalls(c *conn) {
 	}
 }
 
-// answer serves one call on the local member. It never forwards the call.
+// answer serves one call on the local member: a request for its raftcluster.Member, an application command to commit,
+// or a membership change. It never forwards the call.
 func (n *Node) answer(ctx context.Context, kind byte, body []byte) reply {
 	switch kind {
 	case kindAsk:

@@ -76,6 +76,7 @@ func (c *caller) call(ctx context.Context, to raft.Server, kind byte, body []byt
 	}
 	interrupted := context.AfterFunc(ctx, func() { l.SetDeadline(time.Unix(1, 0)) })
 	r, err := l.ask(kind, body)
+	// interrupted is AfterFunc's stop function: false means that ctx has ended, so l cannot be reused.
 	if !interrupted() || err != nil {
 		l.Close()
 		if err == nil {
@@ -159,6 +160,7 @@ func (c *caller) watch(l *callConn) {
 	var timeout net.Error
 	timedOut := errors.As(err, &timeout) && timeout.Timeout()
 	if c.drop(l) {
+		// getConn interrupts the Peek with an expired deadline, so a timeout means that l is still open.
 		l.alive = timedOut
 		return
 	}

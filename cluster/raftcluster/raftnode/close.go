@@ -69,6 +69,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		}
 		n.client.CloseIdleConnections()
 	}
+	// The store may be closed only if raft has stopped using it.
 	safe := true
 	if ended != nil {
 		safe = bounded("raft", ended)

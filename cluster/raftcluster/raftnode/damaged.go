@@ -11,7 +11,8 @@ import (
 // joining the cluster again.
 var ErrDamaged = errors.New("the data are damaged")
 
-// damaged wraps cause in ErrDamaged, with instructions for repairing the member.
+// damaged returns the error for raft files that cannot be read: it wraps cause in ErrDamaged, with instructions for
+// rebuilding the member from the others.
 func (n *Node) damaged(cause error) error {
 	return fmt.Errorf("%w: %w; the other members have them: Remove %s at another member, move %s away, start it again with an empty Bootstrap and the others in Trust, and have another member Join it",
 		ErrDamaged, cause, n.c.ID, n.c.Dir)

@@ -40,7 +40,8 @@ type remembered struct {
 	index uint64
 }
 
-// put caches the outcome of a command, and evicts the oldest ones beyond the limits.
+// put caches the outcome of the command at a log index, so that a retry of it is not applied twice. It evicts the
+// oldest outcomes beyond the limits, and sets m.floor to the index of the last one evicted.
 func (m *outcomeCache) put(id commandID, index uint64, o outcome) {
 	if m.by == nil {
 		m.by = map[commandID]outcome{}
@@ -57,7 +58,8 @@ func (m *outcomeCache) put(id commandID, index uint64, o outcome) {
 	}
 }
 
-// encode serializes m for a snapshot. decodeOutcomeCache is its inverse.
+// encode serializes the outcomes of recent commands for a snapshot, so that a restored member still recognizes their
+// retries. They follow m.floor, the log index up to which outcomes were evicted.
 func (m *outcomeCache) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, m.floor)
 	for _, r := range m.order {
@@ -71,6 +73,8 @@ func (m *outcomeCache) encode() []byte {
 	return b
 }
 
+// decodeOutcomeCache reads from a snapshot the outcomes of recent commands, which keep retries from being applied
+// twice. They follow floor, the log index up to which outcomes were evicted.
 func decodeOutcomeCache(b []byte) (*outcomeCache, error) {
 	const fixed = len(commandID{}) + 8 + 1 + 4
 	damaged := errors.New("the list of applied commands is truncated")

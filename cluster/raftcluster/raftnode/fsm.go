@@ -40,6 +40,8 @@ type fsm struct {
 	applied atomic.Uint64 // index of the last entry that has taken effect
 }
 
+// newFSM returns a raft state machine that holds the shared upgrade record beside the application's state machine app,
+// which may be nil.
 func newFSM(app raft.FSM, log hclog.Logger) *fsm {
 	return &fsm{
 		app: app, machine: &raftcluster.Machine{}, replica: replica.New(app, true), log: log, seen: &outcomeCache{},
@@ -50,7 +52,8 @@ func newFSM(app raft.FSM, log hclog.Logger) *fsm {
 // wrapRecord returns the log entry for a command of the upgrade record.
 func wrapRecord(command []byte) []byte { return append([]byte{tagRecord}, command...) }
 
-// wrapApp returns the log entry for an application command. See appHeader.
+// wrapApp returns the log entry for an application command. id lets the state machine recognize a retry. appliedBefore,
+// an index that was applied before the first attempt, shows whether its cache of IDs reaches back far enough for that.
 func wrapApp(id commandID, appliedBefore uint64, command []byte) []byte {
 	entry := make([]byte, 0, appHeader+len(command))
 	entry = append(entry, tagApp)
@@ -59,11 +62,13 @@ func wrapApp(id commandID, appliedBefore uint64, command []byte) []byte {
 	return append(entry, command...)
 }
 
-// Apply implements raft.FSM.
+// Apply implements raft.FSM. The first byte of the entry selects the upgrade record or the application's state machine.
+// An entry of an unknown kind has no effect, and each such kind is logged once.
 func (f *fsm) Apply(l *raft.Log) any {
 	defer f.applied.Store(l.Index) // only after the entry has taken effect
 	switch {
 	case len(l.Data) > 0 && l.Data[0] == tagRecord:
+		// This entry may ask for a checksum of the application's data, which members then compare.
 		f.replica.Marked(l.Data)
 		return f.machine.Apply(l.Index, l.Data[1:])
 	case len(l.Data) >= appHeader && l.Data[0] == tagApp:
@@ -124,7 +129,8 @@ func (f *fsm) callApp(l *raft.Log) outcome {
 // with its length), and the application's snapshot.
 const snapshotMagic = "leaderlast raft snapshot 1\n"
 
-// Snapshot implements raft.FSM.
+// Snapshot implements raft.FSM. It puts the applied index, the outcomes of recent commands and the upgrade record
+// before the application's snapshot. It fails while an upgrade postpones snapshots.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.replica.Snapshotting(); err != nil {
 		return nil, err
@@ -154,7 +160,7 @@ type snapshot struct {
 	app  raft.FSMSnapshot // nil if there is none
 }
 
-// Persist implements raft.FSMSnapshot.
+// Persist implements raft.FSMSnapshot. It writes the library's state, followed by the application's snapshot.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := sink.Write(s.head); err != nil {
 		sink.Cancel()
@@ -173,7 +179,8 @@ func (s *snapshot) Release() {
 	}
 }
 
-// Restore implements raft.FSM.
+// Restore implements raft.FSM. It reads the applied index, the outcomes of recent commands and the upgrade record, and
+// passes the rest of the snapshot to the application.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	f.replica.Restoring()

@@ -43,8 +43,8 @@ func Listen(ctx context.Context, file func(name string, open func() (*os.File, e
 	}
 }
 
-// differs reports whether addr is known to differ from the bound address. It does not resolve host names, which would
-// keep other members waiting.
+// differs reports whether the configured address addr is known to differ from that of an inherited socket, which must
+// then be replaced. It does not resolve host names, which would keep other members waiting.
 func differs(bound net.Addr, addr string) bool {
 	have, ok := bound.(*net.TCPAddr)
 	host, service, err := net.SplitHostPort(addr)

@@ -26,7 +26,8 @@ func PeerID(r *http.Request) (raft.ServerID, bool) {
 	return c.id, true
 }
 
-// servePeers serves Config.Peers to members.
+// servePeers starts an HTTP server for requests from other members, which arrive on the node's TLS port. Config.Peers
+// handles them.
 func (n *Node) servePeers() {
 	q := newQueue(n.port.listener.Addr())
 	n.port.protocols[protoPeer] = func(c *conn) { q.push(c) }
@@ -68,6 +69,8 @@ func (n *Node) servePeer(w http.ResponseWriter, r *http.Request) {
 // its scheme is http or https.
 func (n *Node) PeerClient() *http.Client { return n.client }
 
+// newPeerClient returns an HTTP client for the upgrade APIs of other members. It finds the member that a URL belongs
+// to, and connects to its raft port with mutual TLS.
 func (n *Node) newPeerClient() *http.Client {
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		s, err := n.byURL(addr)

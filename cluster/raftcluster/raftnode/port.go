@@ -115,7 +115,8 @@ func (p *port) accept(config *tls.Config) {
 	}
 }
 
-// startHandshake begins the handshake of c, and ends the oldest if there are too many.
+// startHandshake begins the TLS handshake of c in the background, or closes c if the port is closed. If too many
+// handshakes are pending, it aborts the oldest, so that idle clients cannot lock members out.
 func (p *port) startHandshake(c net.Conn, config *tls.Config) {
 	p.mu.Lock()
 	if p.conns == nil {
@@ -281,7 +282,8 @@ type refusals struct {
 
 const refusalBurst = 20
 
-// allow reports whether a warning may be logged at t and, if so, how many were suppressed since the last one.
+// allow reports whether a warning may be logged at t and, if so, how many were suppressed since the last one. It
+// permits a burst of refusalBurst warnings, and then one per second.
 func (r *refusals) allow(t time.Time) (log bool, suppressed int) {
 	r.used, r.last = max(0, r.used-t.Sub(r.last).Seconds()), t
 	if r.used+1 > refusalBurst {

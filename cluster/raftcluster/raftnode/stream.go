@@ -20,6 +20,7 @@ type queue struct {
 	once  sync.Once
 }
 
+// newQueue returns a net.Listener for connections that were accepted elsewhere and are passed to push.
 func newQueue(addr net.Addr) *queue {
 	return &queue{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
 }
@@ -61,8 +62,8 @@ type stream struct {
 	node *Node
 }
 
-// take hands a connection to raft's transport. Its handler is a task of the port
-// until it closes the connection, so that Close can wait for it.
+// take hands an incoming connection to raft's transport, which can read from it as long as the peer is a member. The
+// connection counts as a running task until it is closed, so that Node.Close can wait for it.
 func (s *stream) take(c *conn) {
 	if !s.node.port.tasks.begin() {
 		c.Close()
@@ -76,8 +77,9 @@ func (s *stream) take(c *conn) {
 // removedLeaderGrace is how long a removed leader may keep sending to its followers, which must learn of the removal.
 const removedLeaderGrace = 5 * time.Second
 
-// membershipCheck returns a function that fails once id is no longer a member. A removed leader passes for another
-// removedLeaderGrace. The function is not safe for concurrent use.
+// membershipCheck returns a function that fails once id is no longer a member, which ends its raft connection. A
+// removed leader passes for another removedLeaderGrace, because its followers must still learn of the removal. The
+// function is not safe for concurrent use.
 func (n *Node) membershipCheck(id raft.ServerID) func() error {
 	var removed time.Time
 	return func() error {
@@ -104,6 +106,8 @@ type raftConn struct {
 	port        *port
 }
 
+// Read returns io.EOF once the peer has been removed from the cluster. It also reports a local close as io.EOF, which
+// raft does not log as an error.
 func (q raftConn) Read(p []byte) (int, error) {
 	n, err := q.conn.Read(p)
 	if errors.Is(err, net.ErrClosed) {

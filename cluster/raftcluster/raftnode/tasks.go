@@ -27,6 +27,7 @@ func (t *tasks) begin() bool {
 	return true
 }
 
+// end marks a task as finished. After close, the last one to finish unblocks wait.
 func (t *tasks) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

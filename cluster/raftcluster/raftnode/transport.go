@@ -13,7 +13,8 @@ type transport struct {
 	*raft.NetworkTransport
 }
 
-// AppendEntriesPipeline is part of raft.Transport.
+// AppendEntriesPipeline implements raft.Transport. It adds a timeout to the pipeline's sends, which could otherwise
+// block forever and keep raft from shutting down.
 func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	p, err := t.NetworkTransport.AppendEntriesPipeline(id, target)
 	if err != nil {

@@ -33,8 +33,10 @@ var (
 	listen  = flag.String("listen", "", "address to listen on")
 )
 
+// has reports whether this binary should show the named flaw, which a test selects for the new version only.
 func has(flaw string) bool { return version == "1.1.0" && os.Getenv("FLAW") == flaw }
 
+// main runs a small server for tests of Rehearse. Environment variables select its protocol and a deliberate flaw.
 func main() {
 	if os.Args[0] == "worker" {
 		time.Sleep(time.Minute)

@@ -39,8 +39,10 @@ var (
 	fixed   = flag.String("fixed", "", "ID=HOST of all members, for a membership with a fixed leader")
 )
 
+// has reports whether this binary should show the named flaw, which a test selects for the new version only.
 func has(flaw string) bool { return version == "1.1.0" && os.Getenv("FLAW") == flaw }
 
+// main runs one member of a small raft cluster, for tests of Rehearse.
 func main() {
 	self := daemon.New(daemon.Config{Product: "tags", Version: version, Keys: []string{"release.pub"}})
 	flag.Parse()
@@ -120,6 +122,7 @@ func (s *set) serve(l net.Listener) error {
 	}
 }
 
+// handle serves a request to join the cluster or to add a word, and misbehaves as the selected flaw requires.
 func (s *set) handle(request []string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -147,6 +150,8 @@ func (s *set) handle(request []string) error {
 	return err
 }
 
+// Apply adds a word to the set. The old version ignores or crashes on newer entry formats, so that tests can simulate
+// an incompatible release.
 func (s *set) Apply(l *raft.Log) any {
 	format, word := l.Data[0], string(l.Data[1:])
 	switch {
