@@ -17,6 +17,9 @@ func TestMethodsDoNotAssignToTheirView(t *testing.T) {
 	names, _ := filepath.Glob("*.go")
 	files, methods := token.NewFileSet(), 0
 	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
 		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
