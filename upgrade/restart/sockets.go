@@ -264,7 +264,7 @@ func (s *Sockets) Draining() <-chan struct{} {
 // fs.ErrInvalid if the client was at fault, and with any other error if the server failed. Only the first call of done
 // counts. An HTTP handler can use it to report a response that has status 200 but is wrong.
 //
-// name is the kind of request, such as "lookup". Keep client input out of it: at most 64 names and HTTP routes are
+// name is the kind of request, such as "lookup". Keep client input out of it: at most 128 names and HTTP routes are
 // counted separately.
 func (s *Sockets) Request(name string) (done func(error)) { return s.meter.Request(name) }
 
