@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
 )
@@ -52,6 +53,7 @@ func (f Failure) Reword(format string, args ...any) Failure {
 // FailedWith returns the versions that were rolled back on this machine for the given cause.
 func (j Journal) FailedWith(cause Cause) (versions []string) {
 	for _, f := range j.Failed {
+		versions = slices.DeleteFunc(versions, func(v string) bool { return v == f.Version }) // an earlier build
 		if f.Cause == cause {
 			versions = append(versions, f.Version)
 		}

@@ -64,3 +64,13 @@ func TestHadReadyError(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheLastBuildOfAVersionCounts(t *testing.T) {
+	var j Journal
+	j.Blame(FailedBinary{Program: "a", Version: "2", Cause: CauseNextUpgrade})
+	j.Blame(FailedBinary{Program: "b", Version: "3", Cause: CauseNextUpgrade})
+	j.Blame(FailedBinary{Program: "c", Version: "2", Cause: CauseDied})
+	if got := j.FailedWith(CauseNextUpgrade); len(got) != 1 || got[0] != "3" {
+		t.Errorf("got %q, want only version 3", got)
+	}
+}
