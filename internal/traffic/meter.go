@@ -69,11 +69,14 @@ func (m *Meter) Take() Sample {
 		}
 	}
 	s.Reached = m.unjudged.take().Begun > 0 || len(s.Routes) > 0
+	if own.withholds() {
+		wait.Signal(m.active)
+	}
 	return s
 }
 
-// Active returns a channel that is ready once something has been counted since the last Take, so that the caller of
-// Take can sleep while the server is idle.
+// Active returns a channel that is ready once something has been counted since the last Take, or if that Take has
+// withheld streams. Until then, the caller of Take may sleep.
 func (m *Meter) Active() <-chan struct{} {
 	if m == nil {
 		return nil

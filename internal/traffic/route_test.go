@@ -87,3 +87,15 @@ func TestRouteFillsCacheLines(t *testing.T) {
 		t.Errorf("%d bytes, of which %d are shared", unsafe.Sizeof(route{}), unsafe.Offsetof(route{}.streams))
 	}
 }
+
+// Streams are withheld for a number of samples, so a caller that slept meanwhile would withhold them for longer.
+func TestMeterStaysActiveWhileStreamsAreWithheld(t *testing.T) {
+	m := New()
+	subscribe(m)(true)
+	for second := range lastingSeconds + 2 {
+		m.Take()
+		if active := len(m.Active()) > 0; active != (second < lastingSeconds) {
+			t.Errorf("in second %d, active is %v", second, active)
+		}
+	}
+}

@@ -147,3 +147,13 @@ func (t *table) take() map[string]Counts {
 	}
 	return all
 }
+
+// withholds reports whether any route holds back the count of its streams after a recent abort: see takeStreams.
+func (t *table) withholds() bool {
+	for _, r := range t.routes {
+		if r.distrust > 0 {
+			return true
+		}
+	}
+	return t.other.distrust > 0
+}

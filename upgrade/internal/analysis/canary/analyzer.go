@@ -98,7 +98,8 @@ func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, last ti
 	a.mu.Lock()
 	judging := a.current != nil && a.current.judge != nil || a.facts.Run.Status == tracking.Working
 	a.mu.Unlock()
-	if s.Reached || s.Dropped != 0 || judging || a.c.Started.Baking() || !a.c.Ready() {
+	// A sample of a full route table may evict a route, so it cannot be repeated.
+	if s.Reached || s.Dropped != 0 || s.Full || judging || a.c.Started.Baking() || !a.c.Ready() {
 		return 0
 	}
 	untilUsage := rule.ResourceInterval - a.usage.seconds

@@ -3,6 +3,7 @@ package canary
 import (
 	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,5 +72,17 @@ func TestSleepChangesNoSample(t *testing.T) {
 	got, _ := sampleFor61Seconds(t, tracking.None, clients)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("samples (-awake +sleeping):\n%s", diff)
+	}
+}
+
+// Each sample of a full table may evict a route, so it must not be repeated.
+func TestFullRouteTableIsSampledEverySecond(t *testing.T) {
+	_, wakeups := sampleFor61Seconds(t, tracking.None, func(m *traffic.Meter) {
+		for i := range traffic.MaxRoutes {
+			m.Track([]string{"job-" + strconv.Itoa(i)})
+		}
+	})
+	if wakeups != 61 {
+		t.Errorf("%d wake-ups, want one every second", wakeups)
 	}
 }
