@@ -117,7 +117,7 @@ func checkSyntax(b []byte) error {
 	default:
 		// The offset follows the first byte of the offending character up to Go 1.26, and its last byte since 1.27.
 		switch what := plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1)))); {
-		case what == "a typographic quote":
+		case what == plaintext.TypographicQuote:
 			why = `there is a typographic character; use plain quotes: "`
 		case what != "":
 			why = "there is " + what

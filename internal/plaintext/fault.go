@@ -27,6 +27,9 @@ func Fault(b []byte) string {
 	return ""
 }
 
+// TypographicQuote is the result of [DescribeOddChar] for a curly quote or guillemet.
+const TypographicQuote = "a typographic quote"
+
 // DescribeOddChar describes the first invisible or look-alike character in s, or returns "" if there is none.
 func DescribeOddChar(s string) string {
 	for i, r := range s {
@@ -37,7 +40,7 @@ func DescribeOddChar(s string) string {
 		case r == '\u00a0', r == utf8.RuneError && s[i] == 0xa0:
 			return "a non-breaking space"
 		case strings.ContainsRune("“”„‘’«»", r):
-			return "a typographic quote"
+			return TypographicQuote
 		case unicode.IsControl(r) && !strings.ContainsRune("\t\r\n", r):
 			return fmt.Sprintf("the control character %#02x", r)
 		}

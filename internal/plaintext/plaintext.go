@@ -110,6 +110,9 @@ func Value(s string) string { return Trim(strings.Trim(Trim(s), `"'“”`)) }
 // columns.
 func Cell(s string) string { return Value(strings.TrimRight(Trim(s), ",;")) }
 
+// IsUTF16 is the result of [DescribeEncoding] for UTF-16.
+const IsUTF16 = "is in UTF-16"
+
 // DescribeEncoding describes signs that an editor has changed the encoding or line endings of b. It is for error
 // messages about files that must stay byte for byte, and continues the phrase "the file ...". It returns "" if there is
 // no such sign.
@@ -119,7 +122,7 @@ func DescribeEncoding(b []byte) string {
 	case bytes.HasPrefix(b, []byte(marks[0])):
 		return "begins with a byte-order mark"
 	case wide, bytes.HasPrefix(b, []byte(marks[1])), bytes.HasPrefix(b, []byte(marks[2])):
-		return "is in UTF-16"
+		return IsUTF16
 	case bytes.Contains(b, []byte("\r\n")):
 		return "has Windows line ends"
 	case bytes.Contains(b, []byte{'\r'}):

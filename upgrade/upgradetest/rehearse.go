@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/nextupgrade"
 )
 
 // A Rehearsal describes the server that [Rehearse] tests. Set Request, Check, and either Revision or Old and New.
@@ -231,7 +229,7 @@ func (h *rehearser) noteUpgrade(status api.Status) error {
 		h.signers = status.Run.SignedBy
 	}
 	for _, line := range status.Transcript.Lines {
-		if strings.Contains(line.Text, nextupgrade.LostFeed) {
+		if reportsLostFeed(line.Text) {
 			return fmt.Errorf("%s; if that is intended, add next-upgrade to its SkipChecks", line.Text)
 		}
 	}

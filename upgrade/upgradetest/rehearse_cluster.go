@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -215,14 +216,14 @@ func (c *clustered) verifyMember(step string, m *member) error {
 	}
 	end := time.Now().Add(callTimeout)
 	first := attempt()
-	for err, delay := first, pollInterval; err != nil; delay = min(2*delay, callTimeout/6) {
+	for err, tries := first, 0; err != nil; tries++ {
 		if err.Error() != first.Error() {
 			err = fmt.Errorf("%w\nThe last attempt: %w", first, err)
 		}
 		if time.Now().After(end) {
 			return memberError{m, err}
 		}
-		time.Sleep(delay)
+		time.Sleep(backoff.Delay(tries, pollInterval, callTimeout/6))
 		if cause := c.settle(); cause != nil {
 			return errors.Join(cause, err)
 		}

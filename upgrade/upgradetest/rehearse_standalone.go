@@ -2,7 +2,6 @@ package upgradetest
 
 import (
 	"fmt"
-	"strings"
 )
 
 // A standalone is the deployment of one server.
@@ -34,7 +33,7 @@ func (s standalone) rollBack() error { return s.watch("rollback", "--yes", "--wa
 func (s standalone) watch(args ...string) error {
 	return s.underTraffic(s.send, func() error {
 		_, err := s.server.command(append(args, "--timeout", commandTimeout.String())...)
-		if err != nil && strings.Contains(err.Error(), "still trying") {
+		if err != nil && reportsLostServer(err.Error()) {
 			err = fmt.Errorf("%w\nThe command has lost the server. Both versions must use the same upgrade directory", err)
 		}
 		return err

@@ -25,6 +25,7 @@ const (
 )
 
 // LostFeed is the warning for a build that has lost its feed, on a server whose environment hides that.
+// Rehearsals of all library versions look for this text, so it must not change.
 const LostFeed = "sets no Feed, unlike its predecessor: servers that rely on that setting would get no more releases"
 
 // A Config has the settings of the running binary: see upgrade.Config.

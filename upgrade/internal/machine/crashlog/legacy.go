@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 )
 
@@ -26,3 +27,7 @@ func Cut(seen string) (rest string, lines []string) {
 	text, _ := strconv.Unquote(quoted)
 	return rest, head([]byte(text))
 }
+
+// watchdogLine matches a message from the watchdog, which writes to the same log. The watchdog is a process of
+// the previous binary, so every library version has to begin its lines this way.
+var watchdogLine = lazy.Regexp(`(?m)^upgrade: the process \d+ that watched .*$`)

@@ -21,9 +21,6 @@ const (
 // crashLine matches the first line of a crash report from the Go runtime.
 var crashLine = lazy.Regexp(`(?m)^(panic: |fatal error: |SIG[A-Z]+: )`)
 
-// watchdogLine matches a message from the watchdog, which writes to the same log.
-var watchdogLine = lazy.Regexp(`(?m)^upgrade: the process \d+ that watched .*$`)
-
 // Lines returns the beginning of the first panic in the log text or, if there is no panic, the last lines of text. The
 // lines are cleaned and limited by [Bounded].
 func Lines(text []byte) []string {

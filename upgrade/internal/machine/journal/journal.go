@@ -191,11 +191,6 @@ func (j *Journal) NoteReadable(why string) {
 	}
 }
 
-// ManualInstall is the default value of Trouble, stored while nothing is wrong. Older library versions lack
-// ReplacedManually. If such a binary is installed manually, it ends its turn with this message instead of overwriting
-// itself.
-const ManualInstall = "another program was put in place by hand while the upgrade worked, and stays"
-
 // ForRun returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
 // binary. A different binary found later was installed manually. Trouble is preset to the message that older library
 // versions report in that case.

@@ -36,3 +36,8 @@ func (f Failure) HadReadyError(err error) bool {
 	return f.ReadyError == NotReady(err).ReadyError ||
 		f.Cause == "" && strings.Contains(f.Why, "is not ready: "+err.Error())
 }
+
+// ManualInstall is the default value of Trouble, stored while nothing is wrong. Older library versions lack
+// ReplacedManually. If such a binary is installed manually, it ends its turn with this message instead of overwriting
+// itself. All versions compare Trouble with this value, so it is part of the stored format.
+const ManualInstall = "another program was put in place by hand while the upgrade worked, and stays"

@@ -51,7 +51,7 @@ func wrongPassword(path, password string) error {
 // password.
 func passwordFault(text string) string {
 	for _, whole := range []string{text, text + "\n"} { // trimming removed half of a UTF-16 newline
-		if plaintext.DescribeEncoding([]byte(whole)) == "is in UTF-16" {
+		if plaintext.DescribeEncoding([]byte(whole)) == plaintext.IsUTF16 {
 			return "is in UTF-16 without a byte-order mark: save it as UTF-8"
 		}
 	}
