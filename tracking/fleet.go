@@ -38,7 +38,8 @@ type FleetState struct {
 	// only if it ends with Oldest, because older library versions do not update it.
 	Limits []string `json:"limits,omitempty"`
 
-	// Retracted lists the releases whose ban on rollbacks an operator has lifted. See [Retraction].
+	// Retracted lists the releases that had declared their data migration irreversible, until an operator stated that
+	// it changed nothing. See [Retraction].
 	Retracted []Retraction `json:"retracted,omitempty"`
 
 	// CatchingUp lists the members that are behind Target and may now restart to install it, outside any run.

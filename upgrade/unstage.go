@@ -14,12 +14,12 @@ import (
 // be stopped, once the cancellation is stored in the record. Repeating it within a minute succeeds.
 //
 // During a rolling restart, Unstage only cancels the restart and returns immediately. A member that is already
-// restarting completes its turn. Set opt.Restart, so that a late or repeated call removes nothing; otherwise such a
-// call also removes the result of an ended restart.
+// restarting completes its turn. Set opt.Restart to the ID of the restart, so that a late or repeated call removes
+// nothing; otherwise such a call also removes the result of an ended restart.
 //
-// With opt.SchemaUnchanged, Unstage retracts that version's call of [Started.NoWayBack], so that older fleet members
-// may serve again. This is refused (NotRetractable) after the version is committed, and while a member serves with that
-// version or a newer one.
+// If opt.SchemaUnchanged names a version, Unstage retracts that version's call of [Started.NoWayBack], so that older
+// fleet members may serve again. This is refused (NotRetractable) after [Orchestrator.Commit] has finalized the version,
+// and while a member serves with that version or a newer one.
 func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	if opt.SchemaUnchanged != "" {
 		return o.update(ctx, func(v decide.View) (*tracking.Run, error) {

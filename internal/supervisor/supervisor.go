@@ -80,8 +80,8 @@ func (t table) of(pid int, label string) (name string, waits int, first bool) {
 	for child := pid; ; {
 		up := t(child).parent
 		above := t(up).name
-		adopted := t.orphan(child)
-		if above == Launchd { // each job leads a process group
+		adopted := t.orphan(child) // its original parent has exited, so this one would not restart it
+		if above == Launchd {      // each job leads a process group
 			adopted = adopted || !isJob(label) || t(child).group != child
 		}
 		switch {

@@ -140,7 +140,8 @@ type StatusFleet struct {
 	// newer member serves. If the migration has failed, see [UnstageOptions.SchemaUnchanged].
 	Migration string `json:"migration,omitempty"`
 
-	// LostRollback is a release whose rollback the database has lost. Repeat that rollback before a commit.
+	// LostRollback is a release that was rolled back, although the database no longer shows that, for example after a
+	// failover or a restore. Repeat the rollback before you finalize the upgrade with the commit command.
 	LostRollback string `json:"lost_rollback,omitempty"`
 }
 

@@ -170,8 +170,8 @@ func checkProfileName(c *call, p tracking.Profile) error {
 	return nil
 }
 
-// noProfile returns the 404 refusal for a status document ("profile") that does not exist, worded as clients of Digital
-// Rebar Provision know it.
+// noProfile returns the 404 refusal for a status document ("profile") that does not exist, worded as in the API of
+// Digital Rebar Provision, a product whose clients also work with this API.
 func noProfile() *api.Refusal {
 	return &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchProfile, Message: "Not Found"}
 }

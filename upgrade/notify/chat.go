@@ -42,7 +42,7 @@ func summary(e upgrade.Ending) string {
 	if text += " " + e.Text; e.CancelNote.Reason != "" {
 		text += " Cancelled because: " + e.CancelNote.Reason
 	}
-	if e.Cut != nil {
+	if e.Cut != nil { // restarts have aborted requests or jobs
 		text = strings.TrimSuffix(text, ".") + ". Work was cut on " + situation.CutText(e.Cut) + "."
 	}
 	return withEvidence(text, e.Analysis)

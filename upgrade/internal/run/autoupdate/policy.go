@@ -79,13 +79,15 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	if err != nil {
 		return p, err
 	}
-	// Turning automatic updates off must work while a member is down. The key already exists in that case.
+	// Turning automatic updates off must work while a member is down. The members were checked when the first policy
+	// was stored.
 	if autoDownloads(p) || s.shared.rev == "" {
 		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
 			return p, err
 		}
 	}
 	err = f.updateShared(ctx, func(sh *sharedState) (bool, error) {
+		// Older library versions cannot read a policy with these two options, so each is stored beside it.
 		stored := p
 		stored.RetryRolledBack, sh.RetryPolicy = false, nil
 		stored.Rollout.FetchByWave, sh.FetchPolicy = false, nil
