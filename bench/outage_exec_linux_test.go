@@ -27,8 +27,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A baselineServer is a key-value server to compare upgrades with. It restarts on a signal, in a way that depends on its
-// job:
+// A baselineServer is a key-value server to compare upgrades with. It restarts on a signal, in a way that depends on
+// its job:
 //   - "outage-exec" calls exec without keeping its listener, so connections are dropped or refused.
 //   - "outage-tableflip" hands its listener over to a new process with tableflip.
 //   - "outage-beside" does the same with package restart, and is the subject of that comparison.

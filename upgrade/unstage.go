@@ -18,8 +18,8 @@ import (
 // nothing; otherwise such a call also removes the result of an ended restart.
 //
 // If opt.SchemaUnchanged names a version, Unstage retracts that version's call of [Started.NoWayBack], so that older
-// fleet members may serve again. This is refused (NotRetractable) after [Orchestrator.Commit] has finalized the version,
-// and while a member serves with that version or a newer one.
+// fleet members may serve again. This is refused (NotRetractable) after [Orchestrator.Commit] has finalized the
+// version, and while a member serves with that version or a newer one.
 func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	if opt.SchemaUnchanged != "" {
 		return o.update(ctx, func(v decide.View) (*tracking.Run, error) {

@@ -10,9 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// BenchmarkCost counts what real servers with the default heartbeat ask of a real PostgreSQL: at rest for each member and second,
-// and beyond that for each member while a release is staged and rolled, without and with a
-// "status --watch". A fleet of 100 should cost each member no more than 1.5 times what one of 10 does. It takes many minutes:
+// BenchmarkCost counts what real servers with the default heartbeat ask of a real PostgreSQL: at rest for each member
+// and second, and beyond that for each member while a release is staged and rolled, without and with a "status
+// --watch". A fleet of 100 should cost each member no more than 1.5 times what one of 10 does. It takes many minutes:
 //
 //	go -C examples/fleet test -run '^$' -bench Cost -benchtime 1x -timeout 1h
 func BenchmarkCost(b *testing.B) {

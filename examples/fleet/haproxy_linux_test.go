@@ -88,7 +88,8 @@ func TestRollsBehindHAProxy(t *testing.T) {
 		f.settled(nth(i), f.members...)
 	}
 
-	// HAProxy has seen restarts coming. It may have missed some on a stalled machine, which costs a wait and no request.
+	// HAProxy has seen restarts coming. It may have missed some on a stalled machine, which costs a wait and no
+	// request.
 	log, err := os.ReadFile(filepath.Join(f.dir, "haproxy.log"))
 	check(t, err)
 	warned := strings.Count(string(log), "is DOWN, reason: Layer7 wrong status, code: 503")

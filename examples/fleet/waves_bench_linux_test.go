@@ -16,14 +16,14 @@ import (
 // defaultMinHealthy is the default of upgrade.Config.MinHealthy.
 const defaultMinHealthy = 10 * time.Second
 
-// BenchmarkWaves rolls real servers with default settings in waves of 1,5%,25%, behind a HAProxy that asks for their health
-// every second. The run is timed from its start to its end on record; the release is staged before. Its baseline is
-// waves × (start-up + MinHealthy), and the ratio should be at most 1.5. The start-up is the median of five plain starts of one
-// server in the idle fleet, from the start of its process until /healthz answers 200. No request should fail, and no more
-// swaps of the key "run" should be lost than succeed.
+// BenchmarkWaves rolls real servers with default settings in waves of 1,5%,25%, behind a HAProxy that asks for their
+// health every second. The run is timed from its start to its end on record; the release is staged before. Its baseline
+// is waves × (start-up + MinHealthy), and the ratio should be at most 1.5. The start-up is the median of five plain
+// starts of one server in the idle fleet, from the start of its process until /healthz answers 200. No request should
+// fail, and no more swaps of the key "run" should be lost than succeed.
 //
-// If HAProxy keeps idle connections to a server, as it does by default, the server waits LameDuck for them in each turn.
-// 100 members need 10 GB of disk:
+// If HAProxy keeps idle connections to a server, as it does by default, the server waits LameDuck for them in each
+// turn. 100 members need 10 GB of disk:
 //
 //	go -C examples/fleet test -run '^$' -bench Waves/members=100/idle=closed -benchtime 1x -timeout 1h -v
 func BenchmarkWaves(b *testing.B) {

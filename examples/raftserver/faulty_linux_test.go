@@ -45,10 +45,10 @@ var atOnce = append([]fault{
 
 var lateOnce = []fault{{faults.ExitsLate, `died before it (became ready|was confirmed)`}, late[1]}
 
-// TestFaultyReleases upgrades real three-member clusters to various faulty releases, and also kills the processes that roll
-// them back. In the end the previous binary must be installed and serving, and the record must name the member, the
-// reason and the next step. The other members keep their processes. As in TestProof, no acknowledged write is lost and
-// nothing is left behind.
+// TestFaultyReleases upgrades real three-member clusters to various faulty releases, and also kills the processes that
+// roll them back. In the end the previous binary must be installed and serving, and the record must name the member,
+// the reason and the next step. The other members keep their processes. As in TestProof, no acknowledged write is lost
+// and nothing is left behind.
 func TestFaultyReleases(t *testing.T) { runGroups(t, clusters+2, faultyReleaseGroups()) } // these wait for even more of it
 
 func faultyReleaseGroups() []*group {

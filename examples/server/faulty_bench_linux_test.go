@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 )
 
-// BenchmarkAutomaticRollback measures the time from the crash of a faulty release until the old version responds, for each
-// restart method. The baseline is a plain start of the old version. The time includes the supervisor's delay
+// BenchmarkAutomaticRollback measures the time from the crash of a faulty release until the old version responds, for
+// each restart method. The baseline is a plain start of the old version. The time includes the supervisor's delay
 // (ms/backoff), but the ratio does not.
 func BenchmarkAutomaticRollback(b *testing.B) {
 	for _, method := range []string{"exec", "hand-over", "exit"} {

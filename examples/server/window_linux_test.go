@@ -32,7 +32,8 @@ func TestWaitsForTheDisk(t *testing.T) {
 		h.put("count", strconv.Itoa(n))
 	}
 	h.stage()
-	// A drain waits until an open connection has had one more answer. So there is one after the compaction, however slow the client.
+	// A drain waits until an open connection has had one more answer. So there is one after the compaction, however
+	// slow the client.
 	h.http = &http.Client{Transport: &http.Transport{}}
 	defer h.http.CloseIdleConnections()
 	calls := h.call()

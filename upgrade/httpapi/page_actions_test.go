@@ -141,7 +141,8 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 	f := newShown(pageStates()["working"])
 	b := openPage(t, showing(t, f))
 	b.AwaitText("The upgrade to 1.1.0 is in progress")
-	// The server answers at once, and the second click comes as soon as the page has nothing more to wait for but its timer.
+	// The server answers at once, and the second click comes as soon as the page has nothing more to wait for but its
+	// timer.
 	asked := browsertest.Eval[[]string](b, `(async (asked = []) => {
 		request = async path => asked.push(path)
 		$('actions').firstChild.click()

@@ -9,7 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// BenchmarkPageDraw measures in Chromium how long the page takes to draw and lay out a status in which five members have moved on.
+// BenchmarkPageDraw measures in Chromium how long the page takes to draw and lay out a status in which five members
+// have moved on.
 func BenchmarkPageDraw(b *testing.B) {
 	for _, n := range []int{100, 1000} {
 		b.Run(fmt.Sprint("members=", n), func(b *testing.B) {

@@ -99,7 +99,8 @@ func turn(began, left, back, ended float64) *api.StatusTurn {
 	return &api.StatusTurn{Began: at(began), Left: at(left), Back: at(back), Ended: at(ended)}
 }
 
-// fleetState is a fleet of n in three zones, of which the first done have the new version, and the next busy are on trial.
+// fleetState is a fleet of n in three zones, of which the first done have the new version, and the next busy are on
+// trial.
 func fleetState(n, done, busy int) upgrade.Status {
 	s := pageStates()["working"]
 	s.Product, s.Members, s.Fleet, s.Left = "shop", nil, &api.StatusFleet{CatchingUp: []string{}}, 4*time.Minute

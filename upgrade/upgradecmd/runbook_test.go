@@ -10,7 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
 )
 
-// These screens of the runbook come from a scripted server. The tests of examples/raftserver see the others on a real cluster.
+// These screens of the runbook come from a scripted server. The tests of examples/raftserver see the others on a real
+// cluster.
 func TestRunbookScreens(t *testing.T) {
 	book := termtest.Runbook{Path: filepath.Join(here, "../../docs/operating.md"), Update: *update}
 	for _, screen := range (crowd{n: 1000, waves: "1,5%,25%"}).screens(8) {

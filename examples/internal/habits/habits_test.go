@@ -43,7 +43,8 @@ type habitCase struct {
 	then    func(s *app, all []answer) // checks the answers at first, after the upgrade and after the rollback
 	own     func(s *start)             // removes the values that differ between starts
 
-	// handOverError is set if two such servers cannot run at once. A hand-over must then fail harmlessly, with this text.
+	// handOverError is set if two such servers cannot run at once. A hand-over must then fail harmlessly, with this
+	// text.
 	handOverError string
 }
 

@@ -1,4 +1,5 @@
-// Package page is the status page for browsers: one document that holds no data, and asks the HTTP API for all that it shows.
+// Package page is the status page for browsers: one document that holds no data, and asks the HTTP API for all that it
+// shows.
 //
 // There is no build step. [Document] puts page.css and the scripts into page.html, in this order:
 //

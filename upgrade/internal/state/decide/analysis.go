@@ -23,7 +23,8 @@ const (
 	ByPolicy = "the automatic upgrade"
 )
 
-// A release that gets automatic retries, from the feed or in a catch-up, is tried MaxTries times in all, RetryGap apart.
+// A release that gets automatic retries, from the feed or in a catch-up, is tried MaxTries times in all, RetryGap
+// apart.
 const (
 	MaxTries = 3
 	RetryGap = 24 * time.Hour

@@ -25,8 +25,8 @@ import (
 // checks, or a turn in which it has changed nothing yet.
 const SkipTimeout = 30 * time.Second
 
-// sharedStoreTimeout is how long staging waits for the fleet's store if only one member has the archive. Without that copy,
-// the loss of that member leaves others unable to catch up. The limit keeps a broken store from blocking a fix.
+// sharedStoreTimeout is how long staging waits for the fleet's store if only one member has the archive. Without that
+// copy, the loss of that member leaves others unable to catch up. The limit keeps a broken store from blocking a fix.
 const sharedStoreTimeout = 2 * time.Minute
 
 // serves reports whether a fleet member can be relied on to serve clients: it sends heartbeats, is ready, can read the
@@ -206,8 +206,8 @@ func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
 	return s
 }
 
-// LeaveFleet returns the write with which the local member releases its turn or catch-up slot before it leaves the fleet,
-// or the zero Step if it has neither.
+// LeaveFleet returns the write with which the local member releases its turn or catch-up slot before it leaves the
+// fleet, or the zero Step if it has neither.
 //
 // If the new binary has been unhealthy for a while, the turn fails instead. Platforms shut such servers down gracefully
 // and replace them, which would otherwise let a bad release spread through the fleet.

@@ -22,8 +22,8 @@ const MaxCatchingUp = 3
 // slotPoll is how often a member that waits to catch up checks the health of the others.
 const slotPoll = 2 * time.Second
 
-// CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs an
-// older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
+// CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs
+// an older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
 func (v *View) CatchUpKind() (kind string) {
 	f, own := v.Run.Fleet, v.Local.Version
 	switch to := f.Target.Version; {
@@ -85,8 +85,8 @@ func (v *View) MayCatchUp() bool {
 		(r.Status != tracking.Working || v.catchesUpInRun())
 }
 
-// CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an estimate from
-// heartbeats, because followers do not read the other reports. PermitCatchUp makes the exact check.
+// CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an
+// estimate from heartbeats, because followers do not read the other reports. PermitCatchUp makes the exact check.
 func (v *View) CatchUpDelayReason() string {
 	slots := v.slots()
 	others := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })

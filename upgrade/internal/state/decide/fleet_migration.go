@@ -69,7 +69,8 @@ func (v *View) upToDateMember() string {
 	return ""
 }
 
-// outageAfterMigration reports whether members are too old for the shared data, and no newer one serves. It needs the reports.
+// outageAfterMigration reports whether members are too old for the shared data, and no newer one serves. It needs the
+// reports.
 func (v *View) outageAfterMigration() bool {
 	return v.Run.Fleet.Oldest != "" && v.upToDateMember() == "" &&
 		slices.ContainsFunc(v.reportingIDs(), func(id string) bool { return v.tooOld(v.runningVersion(id)) })

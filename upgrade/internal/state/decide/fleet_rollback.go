@@ -211,8 +211,8 @@ func (v *View) endLostTurn(t tracking.Turn) Step {
 	return s
 }
 
-// OlderLibraryWarning returns sentences that warn of the limitations of binaries without FeatureFleetRollback, or "" if the
-// fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
+// OlderLibraryWarning returns sentences that warn of the limitations of binaries without FeatureFleetRollback, or "" if
+// the fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
 func (v *View) OlderLibraryWarning(staged string) string {
 	earlier := memberIDsWhere(v.Members, func(id string) bool {
 		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, FeatureFleetRollback)

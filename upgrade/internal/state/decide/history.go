@@ -23,8 +23,8 @@ func Before(ran []string, version string) string {
 	return ""
 }
 
-// TargetFromHistory returns the rollback target that follows from the version history, or "" if there is none. It ignores members
-// that are unreachable or have not reported a version.
+// TargetFromHistory returns the rollback target that follows from the version history, or "" if there is none. It
+// ignores members that are unreachable or have not reported a version.
 func (v *View) TargetFromHistory() string {
 	if to := v.recordedTarget(); to != "" {
 		return to

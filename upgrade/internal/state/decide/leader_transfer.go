@@ -21,8 +21,8 @@ import (
 // turn takes the same steps. If the backend cannot transfer leadership (errors.ErrUnsupported), or there is no other
 // voter, the leader restarts as the leader, after all others, and the transcript notes that.
 
-// MustTransferLeadership reports whether the local member must transfer leadership before it restarts. A standalone server need
-// not, nor does a leader that goes last and cannot transfer leadership.
+// MustTransferLeadership reports whether the local member must transfer leadership before it restarts. A standalone
+// server need not, nor does a leader that goes last and cannot transfer leadership.
 func (v *View) MustTransferLeadership(t tracking.Turn) bool {
 	return v.Leads() && !v.Standalone() && !v.mayRestartAsLeader(t)
 }

@@ -41,7 +41,8 @@ type LocalBinary struct {
 	// Irreversible reports whether the running binary has forbidden a rollback, because it migrates its data. It is
 	// false in a fleet, which records a shared minimum version instead.
 	Irreversible bool
-	// CommitApplied reports whether this process has applied the operator's recorded commit by deleting the previous binary.
+	// CommitApplied reports whether this process has applied the operator's recorded commit by deleting the previous
+	// binary.
 	CommitApplied bool
 	// OldProcessRunning reports whether an old process is still running on this machine after a socket hand-over.
 	OldProcessRunning bool
@@ -49,8 +50,8 @@ type LocalBinary struct {
 
 // LocalRelease describes this member's copy of the release that the run installs.
 type LocalRelease struct {
-	// VerifiedSums identifies the release that this member has verified and stored, as Run.Archive.Sums does. It is "" if
-	// there is none.
+	// VerifiedSums identifies the release that this member has verified and stored, as Run.Archive.Sums does. It is ""
+	// if there is none.
 	VerifiedSums string
 	// ArchiveMissing reports whether the archive was missing from the local store when last needed, or was rejected.
 	ArchiveMissing bool
@@ -64,8 +65,8 @@ type LocalRelease struct {
 
 // LocalTurn describes what delays this member's turn, and how the turn has failed, if it has.
 type LocalTurn struct {
-	// NotReadyReason is the error text of the application's Ready hook, or "". The control loop calls the hook only before
-	// preparing or draining, and then decides again.
+	// NotReadyReason is the error text of the application's Ready hook, or "". The control loop calls the hook only
+	// before preparing or draining, and then decides again.
 	NotReadyReason string
 	// Busy is the application's request to postpone the turn, as the report should show it. It is set only in the
 	// control loop.
@@ -78,8 +79,8 @@ type LocalTurn struct {
 	InstalledManually bool
 	// NeedsCleanup reports whether a turn may have left a drain, a prepared binary or an open journal entry behind.
 	NeedsCleanup bool
-	// RunEndedInJournal reports whether the journal shows that the recorded run has ended. If the record disagrees, it was
-	// restored from a backup.
+	// RunEndedInJournal reports whether the journal shows that the recorded run has ended. If the record disagrees, it
+	// was restored from a backup.
 	RunEndedInJournal bool
 }
 
@@ -145,13 +146,13 @@ type LocalTimers struct {
 	RequestedFor map[string]time.Duration
 	// HealthyFor is how long each rejoining member has been continuously healthy.
 	HealthyFor map[string]time.Duration
-	// WrongBinaryFor is the time since a member in its turn was seen to have restarted with the wrong binary. Other members have
-	// no entry.
+	// WrongBinaryFor is the time since a member in its turn was seen to have restarted with the wrong binary. Other
+	// members have no entry.
 	WrongBinaryFor map[string]time.Duration
 	// AbsentFor is how long each fleet member that is restarting or catching up has missed its heartbeats.
 	AbsentFor map[string]time.Duration
-	// WaitedFor is how long the coordinator has waited for each member's checks. The key "" holds the age of the run's own
-	// wait: at a gate, or for a fleet's staging to make progress.
+	// WaitedFor is how long the coordinator has waited for each member's checks. The key "" holds the age of the run's
+	// own wait: at a gate, or for a fleet's staging to make progress.
 	WaitedFor map[string]time.Duration
 	// CoordinatedFor is how long this member has coordinated the run since the run was last paused.
 	CoordinatedFor time.Duration
@@ -192,8 +193,8 @@ type LocalFleet struct {
 	// Withheld reports whether this member stays out of service until it has caught up.
 	Withheld bool
 
-	// IrreversibleUnshared reports whether the application has declared the running binary irreversible, and the fleet's record
-	// does not show that yet.
+	// IrreversibleUnshared reports whether the application has declared the running binary irreversible, and the
+	// fleet's record does not show that yet.
 	IrreversibleUnshared bool
 	// Fallback is the version that a local rollback would restore, or "" if there is none.
 	Fallback string

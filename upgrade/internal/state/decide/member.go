@@ -125,7 +125,8 @@ func (v *View) Holds(r tracking.Report) bool {
 	return r.Holds != "" && r.Holds == v.Run.Archive.Sums && r.HoldsFor == v.Run.ID
 }
 
-// LineRolledBack is the type of the transcript line with which a member reports its local rollback, which fails its turn.
+// LineRolledBack is the type of the transcript line with which a member reports its local rollback, which fails its
+// turn.
 const LineRolledBack = "member.put-back"
 
 // LineWarning is the type of a transcript line that is repeated in the result of the run.
@@ -241,8 +242,8 @@ func (v *View) restartRefused(t tracking.Turn) bool {
 	return t.Asked != "" && w != nil && w.Gate == GatePreRestart
 }
 
-// ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared state, and
-// the transcript explains why.
+// ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared
+// state, and the transcript explains why.
 func (v *View) ReturnPermission(t tracking.Turn) Step {
 	why := "it was granted for an earlier request" // by another process, or before the drain was undone
 	switch {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// The search for fleets: every order in which a few replicas restart, join, leave, miss heartbeats and are evicted, with
-// the real Next in the loop. It is coarser than the search for clusters, which covers what both have in common:
+// The search for fleets: every order in which a few replicas restart, join, leave, miss heartbeats and are evicted,
+// with the real Next in the loop. It is coarser than the search for clusters, which covers what both have in common:
 //
 //   - A read of the record and the step that follows from it are one event. A member that decides to restart is down
 //     from then on.

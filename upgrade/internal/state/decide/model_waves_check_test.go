@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The invariants of the search for waves. They go by the servers and by a tally of their own; from the run they take the
-// states of the turns and the number of the wave.
+// The invariants of the search for waves. They go by the servers and by a tally of their own; from the run they take
+// the states of the turns and the number of the wave.
 //
 //	W1   a wave has at most its size, and begins when the one before has ended
 //	W2   the second wave begins only after an accepted canary

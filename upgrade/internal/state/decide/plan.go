@@ -32,8 +32,8 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 	})
 }
 
-// OrderReason explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed means
-// that leadership cannot be transferred.
+// OrderReason explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed
+// means that leadership cannot be transferred.
 func (v *View) OrderReason(m cluster.Member, first, fixed bool) string {
 	var voters, needed int
 	if first { // count the voters once, not for each member

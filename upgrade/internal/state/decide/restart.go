@@ -57,7 +57,8 @@ func (v *View) Restarting() error {
 		Remedy:  "wait until it has ended, or cancel it"}
 }
 
-// BeginRestart returns the run with the restart r in progress, or a refusal if the record or the membership rule it out.
+// BeginRestart returns the run with the restart r in progress, or a refusal if the record or the membership rule it
+// out.
 func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	switch run := v.Run; {
 	case run.Restart.InProgress():

@@ -48,8 +48,8 @@ func (v *View) LeadsForward(to string) bool {
 	return newer
 }
 
-// RollbackPlan returns what a rollback would do now: its target, the members that would roll back, and those that cannot.
-// Both the status and the rollback itself are built from this result, so they cannot disagree.
+// RollbackPlan returns what a rollback would do now: its target, the members that would roll back, and those that
+// cannot. Both the status and the rollback itself are built from this result, so they cannot disagree.
 func (v *View) RollbackPlan() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
@@ -139,8 +139,8 @@ func (v *View) ResumesRollback() bool {
 	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
 }
 
-// AllOnTarget reports whether all reachable members, except those in without, run the current run's target version. It is
-// false if there are none.
+// AllOnTarget reports whether all reachable members, except those in without, run the current run's target version. It
+// is false if there are none.
 func (v *View) AllOnTarget(without []string) bool {
 	rest := slices.DeleteFunc(v.reportingIDs(), func(id string) bool { return slices.Contains(without, id) })
 	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runningVersion(id) != v.Run.Archive.Version })
@@ -219,9 +219,9 @@ func MissingTargetRemedy(id, to string) string {
 		"or install a newer release, which brings all members to one version", to, id)
 }
 
-// CheckRollbackExclusions returns a refusal if a rollback cannot start. cannot has the refusals of the members that are unable to roll
-// back, and without lists the members that the operator excludes. A reachable member may be excluded only if it cannot
-// roll back, and still counts toward the quorum.
+// CheckRollbackExclusions returns a refusal if a rollback cannot start. cannot has the refusals of the members that are
+// unable to roll back, and without lists the members that the operator excludes. A reachable member may be excluded
+// only if it cannot roll back, and still counts toward the quorum.
 func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) error {
 	if v.Fleet { // a fleet automatically skips members that lack the target
 		for _, refusal := range cannot {

@@ -25,8 +25,8 @@ const (
 	nextPoll = time.Second            // poll interval of a member whose turn is announced
 	turnPoll = 250 * time.Millisecond // poll interval of the leader, and of members in their turn
 
-	// The leader rests between two steps, unless it has lost a swap. A real one does not, and is done a little sooner; but each of
-	// its steps looks through all members, and the simulation would take ten times as long.
+	// The leader rests between two steps, unless it has lost a swap. A real one does not, and is done a little sooner;
+	// but each of its steps looks through all members, and the simulation would take ten times as long.
 	leaderRest = 400 * time.Millisecond
 )
 

@@ -163,8 +163,8 @@ type Launch struct {
 	To          string // in a rollback, the target version that the caller names
 }
 
-// ApplyTo copies the operator's options into p. Allowing an outage, excluding members or restoring data also changes the
-// plan's ID.
+// ApplyTo copies the operator's options into p. Allowing an outage, excluding members or restoring data also changes
+// the plan's ID.
 func (l Launch) ApplyTo(p *tracking.Plan) {
 	p.Forgotten, p.Rules.AllowOutage, p.Rules.PauseAfter = l.Forget, l.AllowOutage, l.PauseAfter
 	p.Rules.RestoreData, p.Rules.BakeTime = l.RestoreData, max(l.BakeTime, 0)
@@ -277,8 +277,8 @@ func (v *View) EndTurns(excluded []string, by string) (next tracking.Run, ends b
 	return next, ends
 }
 
-// ExcludeMembers returns the run with the given members excluded by the operator by. If outage is set, it also allows an
-// outage while one of the others restarts.
+// ExcludeMembers returns the run with the given members excluded by the operator by. If outage is set, it also allows
+// an outage while one of the others restarts.
 func (v *View) ExcludeMembers(excluded []string, outage bool, by string) tracking.Run {
 	next := v.Draft()
 	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)

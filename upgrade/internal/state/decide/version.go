@@ -6,9 +6,9 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// RunVersion returns the version that the run installs, or "" while that is unknown. For an archive without manifest.json,
-// the version comes from probing the new binary at the start. Older library versions do not record that result, so it
-// is then taken from a member that is done.
+// RunVersion returns the version that the run installs, or "" while that is unknown. For an archive without
+// manifest.json, the version comes from probing the new binary at the start. Older library versions do not record that
+// result, so it is then taken from a member that is done.
 //
 //go:noinline
 func (v *View) RunVersion() string {

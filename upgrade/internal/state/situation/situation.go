@@ -205,8 +205,8 @@ func HeldUp(s *api.Status) bool {
 		(len(InFlightIDs(s)) == 0 || s.ObservedAt.Sub(w.Since) >= LongWait)
 }
 
-// NeedsIntervention reports whether s waits for something that a person has to fix. A member that has just restarted can
-// cause such a wait for a moment, so it has to last.
+// NeedsIntervention reports whether s waits for something that a person has to fix. A member that has just restarted
+// can cause such a wait for a moment, so it has to last.
 func NeedsIntervention(s *api.Status) bool {
 	w := s.Waiting
 	return w != nil && ReasonOf(w.Reason).Wait == Manual &&
