@@ -18,8 +18,10 @@ func InfoOf(i fs.FileInfo) Info {
 // syncDirPath does nothing, because Windows cannot sync a directory.
 func syncDirPath(string) error { return nil }
 
+// syncOpenDir does nothing, because Windows cannot sync a directory.
 func syncOpenDir(*os.File) error { return nil }
 
+// hasHardLinks returns false, because a file's link count is read only on Unix.
 func hasHardLinks(fs.FileInfo) bool { return false }
 
 // Writable always returns nil. On Windows, only an attempt to write shows whether a directory is writable.

@@ -14,6 +14,7 @@ type owner struct{}
 // findOwner returns the user to run PostgreSQL as, which on this system is always the current user.
 func findOwner() (owner, error) { return owner{}, nil }
 
+// makeDir creates a temporary directory for PostgreSQL in parent, and returns its absolute path.
 func (owner) makeDir(parent string) (string, error) {
 	dir, err := os.MkdirTemp(parent, "postgres")
 	if err != nil {

@@ -2,6 +2,7 @@ package supervisor
 
 import "golang.org/x/sys/unix"
 
+// lookUp returns the kernel's process table entry for pid, or the zero process if it cannot be read.
 func lookUp(pid int) process {
 	k, err := unix.SysctlKinfoProc("kern.proc.pid", pid)
 	if err != nil {

@@ -192,6 +192,7 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) 
 			continue
 		}
 		t.endStreams()
+		// leftToStop: the application's stop functions will close hijacked and non-HTTP connections after the drain.
 		switch v, seq, at := s.assess(t, now, s.long.leftToStop.Load()); v {
 		case frozen, exempt:
 		case expired:
@@ -289,8 +290,9 @@ func (s *Sockets) thawLate() bool {
 func (s *Sockets) busyError() *BusyError {
 	e := &BusyError{Bound: s.c.DrainBound}
 	now := s.now()
-	var opaque []*tracker
+	var opaque []*tracker // connections whose requests are invisible: hijacked, or of a server not passed to Attach
 	for _, t := range s.connections() {
+		// With leftToStop, the application's stop functions will close the opaque connections after the drain.
 		switch v, _, _ := s.assess(t, now, s.long.leftToStop.Load()); {
 		case t.opaque():
 			if v.blocks() {
@@ -299,9 +301,9 @@ func (s *Sockets) busyError() *BusyError {
 		case v == serving, v == inGrace, v == expired:
 			e.Requests = t.appendRequests(e.Requests, func(*request) bool { return true })
 		case v == partial:
-			e.Half++
+			e.Half++ // part-way through a request or a response
 		case v.blocks() && !t.h2c.Load():
-			e.Restless++
+			e.Restless++ // no request in flight, but not yet silent for Config.Quiet
 		}
 	}
 	e.Unattached, e.peers = len(opaque), describePeers(opaque)

@@ -86,6 +86,7 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 	}
 	if cutoff.InRollback(ctx) {
 		left := s.busyError()
+		// Half counts partly transferred requests and responses; Unattached, busy connections with invisible requests.
 		cutoff.Unfinished(ctx).Store(int64(len(left.Requests)+left.Half+left.Unattached) + s.long.cut.Load())
 	}
 	d.waited = time.Since(d.begun)

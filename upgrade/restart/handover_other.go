@@ -9,10 +9,12 @@ import (
 	"runtime"
 )
 
+// checkHandOver always fails, because a restart that passes the sockets to a new process is implemented only on Unix.
 func (s *Sockets) checkHandOver(context.Context, HandOverConfig, string) error {
 	return fmt.Errorf("restart: hand-over: %s cannot pass sockets to a child, let a supervisor restart the server: %w", runtime.GOOS, errors.ErrUnsupported)
 }
 
+// restartHandOver always fails, because a restart that passes the sockets to a new process is implemented only on Unix.
 func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path string) error {
 	return s.checkHandOver(ctx, c, path)
 }

@@ -34,6 +34,7 @@ func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path stri
 		err = s.checkStart(path)
 	}
 	if err == nil && !cutoff.InRollback(ctx) {
+		// checkNoStandby fails while the old process of the last hand-over can still take over again.
 		err = cmp.Or(s.checkNoStandby(), c.checkOverlap(ctx))
 	}
 	if err == nil {
@@ -145,6 +146,7 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	}
 	stopEarly := context.Background()
 	if h.hooks.Begin != nil {
+		// standbyWork counts the work that this process still has while it stands by to replace a failed successor.
 		if stopEarly, err = h.hooks.Begin(h.standbyWork); err != nil {
 			return err
 		}
@@ -310,7 +312,7 @@ func (h *handOver) finishAndExit(ctx context.Context) {
 		g.acceptor.Close() // otherwise clients would hang in the queue if the successor exited now
 	}
 	r := h.retire(ctx)
-	if h.hooks.EndStandby != nil {
+	if h.hooks.EndStandby != nil { // announce that this process can no longer replace a failed successor
 		h.hooks.EndStandby(linger.Terms{Limit: h.c.MaxOld, Holds: h.remainingWork})
 	}
 	h.child.send([]byte{msgReleased})

@@ -53,7 +53,7 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 	switch end, closes := s.graceEnd(t, v, leftToStop); {
 	case t.raw == nil && (v == quiet || v == recent): // idle, and cannot be frozen because the listener is not ours
 		return exempt, seq, 0
-	case t.opaque() && s.c.CloseAfter < 0:
+	case t.opaque() && s.c.CloseAfter < 0: // hijacked or non-HTTP, and the drain must never close it
 		return serving, seq, 0 // it fails the drain, as a request does
 	case end > now:
 		return inGrace, seq, end
@@ -106,7 +106,7 @@ func (t *tracker) newestOrdinary() time.Time {
 // closeOverdue closes a connection for which a restart can wait no longer. For the restart's Report, it counts as cut
 // if an ordinary HTTP request was in flight, and otherwise as a closed long-lived connection.
 func (s *Sockets) closeOverdue(t *tracker) {
-	if t.opaque() || t.newestOrdinary().IsZero() {
+	if t.opaque() || t.newestOrdinary().IsZero() { // opaque: hijacked or non-HTTP
 		s.long.closed.Add(1)
 	} else {
 		s.long.cut.Add(1)
@@ -162,6 +162,7 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 // after the drain.
 func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 	for _, t := range s.connections() {
+		// Skip opaque (hijacked or non-HTTP) connections, whose requests the library cannot see.
 		if v, _, _ := s.assess(t, s.now(), stopFollows); v.blocks() && !t.opaque() {
 			list = t.appendRequests(list, func(q *request) bool {
 				return !q.poll && (q.kind != ordinary || time.Since(q.since) > s.c.DrainBound)

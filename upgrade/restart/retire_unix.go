@@ -174,7 +174,7 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 		poll(last, func() bool { _, unsettled, _, _ := s.settle(false); return unsettled == 0 })
 		s.closeAll(func(t *tracker) bool { // or else a server's Shutdown would wait for them
 			v, _, _ := t.judge(s.now())
-			return t.raw != nil && (v == serving || t.opaque())
+			return t.raw != nil && (v == serving || t.opaque()) // opaque: hijacked or non-HTTP, so possibly busy
 		})
 	}
 }

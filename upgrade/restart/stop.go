@@ -78,6 +78,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 		for _, stop := range s.stops.all() {
 			s.stops.err = errors.Join(s.stops.err, s.runStop(ctx, stop))
 		}
+		// Opaque connections are those whose requests the library cannot see, such as hijacked or non-HTTP ones.
 		if !s.awaitClients(ctx, begun, nil, (*tracker).opaque) {
 			s.closeAll((*tracker).opaque)
 		}
@@ -93,6 +94,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 // it closes those connections, and also hijacked ones, which cannot be attributed to a stop function. Other connections
 // are left to later stop functions.
 func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
+	// A connection is orphaned if it is opaque (hijacked or non-HTTP) and its listener has been closed.
 	orphaned := func(t *tracker) bool { return t.opaque() && isClosed(t.gate.closed) }
 	var err error
 	begun, returned := s.now(), make(chan struct{})

@@ -10,8 +10,17 @@ import (
 
 const supported = false
 
-func now() mark                                         { return mark{} }
-func openOwn(string, int) (*os.File, error)             { return nil, errors.ErrUnsupported }
-func crashOutputFree() bool                             { return false }
-func catchCrash(string)                                 {}
+// now returns the zero position in the server's log, because a failed binary's output is captured only on Linux.
+func now() mark { return mark{} }
+
+// openOwn always fails, because the files that capture a failed binary's output are used only on Linux.
+func openOwn(string, int) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+// crashOutputFree returns false, because only Linux can show that the application has not used debug.SetCrashOutput.
+func crashOutputFree() bool { return false }
+
+// catchCrash does nothing, because the Go runtime's crash reports are copied to a file only on Linux.
+func catchCrash(string) {}
+
+// linesBetween returns nil, because reading the server's log between two positions is implemented only on Linux.
 func linesBetween(context.Context, mark, mark) []string { return nil }

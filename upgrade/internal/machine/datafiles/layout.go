@@ -49,6 +49,7 @@ func (w location) layout() layout {
 	default:
 		l.home = l.path
 	}
+	// Existing copies may be in any of these places. legacyHome is the one that older library versions use.
 	for _, home := range []string{l.home, l.path, l.legacyHome(), spare} {
 		if home != "" && !slices.Contains(l.homes, home) {
 			l.homes = append(l.homes, home)

@@ -75,7 +75,7 @@ func (s *Set) clearOwnCopy(l layout) error {
 // them.
 func (s *Set) BeginTurn(legacy bool) error {
 	l := s.layout()
-	n, err := l.readNote()
+	n, err := l.readNote()            // the data's state file
 	if err == nil && s.trial.Load() { // a rollback ends the trial
 		n, err = s.finishTrial(l, n)
 	}

@@ -53,7 +53,7 @@ func (l layout) releaseSpace() { _ = os.Remove(l.sparePath()) }
 // completeMove performs the remaining steps of n.Move, which replaces the data with a copy: the data moves to Out, and
 // then the copy In takes its place. It persists its progress after each step and returns the updated note.
 func (l layout) completeMove(n note) (note, error) {
-	m := n.Move
+	m := n.Move // the note n is the content of the data's state file
 	var err error
 	if m.Step == "" {
 		if _, err := os.Lstat(m.In); err != nil {

@@ -13,7 +13,7 @@ import (
 // the data still needs restoring.
 func (s *Set) Returned() (version, outcome string) {
 	l := s.layout()
-	n, _ := l.readNote() // any later change reports the error
+	n, _ := l.readNote() // read the data's state file; any later change reports the error
 	for _, k := range l.keptCopies() {
 		if k.path == n.Copy {
 			return k.version, tracking.DataUnchecked
@@ -61,5 +61,6 @@ func (s *Set) Withhold(from, to string) error {
 		return err
 	}
 	k, _ := l.latest(to)
+	// In the data's state file, Unjudged marks a copy that is restored only with the operator's consent.
 	return l.writeNote(note{Unjudged: k.path, Outcome: l.unchecked(to, from, k.path)})
 }

@@ -17,6 +17,7 @@ import (
 func (s *Set) Status(version string) api.StatusData {
 	l := s.layout()
 	d := api.StatusData{Path: l.path, Replicated: l.Replicated, Copies: []api.DataFile{}, Aside: []api.DataFile{}}
+	// The note is the data's state file, in which the last rollback has recorded its outcome.
 	if n, err := l.readNote(); err == nil && n.Outcome.For == version && (n.Outcome.Path == "" || exists(n.Outcome.Path)) {
 		d.Outcome, d.Text, d.Rest = n.Outcome.State, n.Outcome.Text, n.Outcome.Path
 	}
@@ -62,6 +63,7 @@ type Needs struct {
 // Needs determines the space and permissions required to copy the data. It is safe to call while the data is open.
 func (s *Set) Needs() Needs {
 	l := s.layout()
+	// "Earlier" and "legacy" refer to a binary with an older library version, which supports fewer data locations.
 	n := Needs{Path: l.path, Dir: filepath.Dir(l.home), EarlierCopies: l.legacyCanCopy(),
 		EarlierRestores: l.legacyCanRestore() && l.legacyHome() == l.path}
 	if !exists(n.Dir) {

@@ -85,7 +85,7 @@ func (l layout) source(n note, to string) (keptCopy, bool) {
 // trial and the restore is never undone.
 func (s *Set) PlanRestore(by, to string) error {
 	l := s.layout()
-	n, err := l.readNote()
+	n, err := l.readNote()               // the data's state file, which will hold the plan
 	if err != nil || n.Move.Step != "" { // an interrupted move takes precedence
 		return err
 	}
@@ -136,7 +136,7 @@ func (l layout) restore(n note) (note, error) {
 // undoRestore reverses the data restore of a failed rollback. It reinstates this version's data, and keeps the restored
 // data as the other version's copy.
 func (s *Set) undoRestore(l layout, n note) error {
-	u := n.Undo
+	u := n.Undo // the restore to reverse, as recorded in the data's state file
 	n = note{Move: move{Out: u.Copy, In: u.Aside}, Outcome: l.unchanged(s.Version, u.Aside, verdict{})}
 	// If the other version wrote nothing, the restored data can simply become its copy again.
 	fresh := l.untouched(u) && !exists(u.Copy)

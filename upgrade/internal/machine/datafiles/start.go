@@ -35,7 +35,7 @@ func (s *Set) Prepare(start Start) error {
 	s.trial.Store(start.UpgradedFrom != "")
 	s.rebuilt.Store(start.UpgradedFrom == s.Version)
 	announced := s.loadLocation(start.Program)
-	if start.Beside {
+	if start.Beside { // another process is using the data
 		return nil
 	}
 	l := s.layout()
@@ -69,7 +69,7 @@ func (s *Set) Prepare(start Start) error {
 			return err
 		}
 	case n.Trial == "" || n.Trial != start.Run:
-		n = note{}
+		n = note{} // a new trial discards the stored state of the data
 	}
 	if !s.NoCopy && !n.Uncopied {
 		n, err = s.copyForPrevious(l, n, start)
@@ -110,15 +110,16 @@ func (l layout) resume(version string, rollback bool) (note, error) {
 // copyForPrevious copies the data for a rollback to the previous version. It copies only once per trial, since an
 // earlier start may have damaged the data. The previous binary has ensured that no older copy is at the path.
 func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
-	if start.PreviousIsLegacy {
+	if start.PreviousIsLegacy { // the previous binary has an older version of this library
 		return s.copyForLegacy(l, n, start)
 	}
 	path := l.copyPath(start.UpgradedFrom)
+	// A power failure may have left a finished copy under its temporary name. restoreName renames it to path.
 	if err := restoreName(path); err != nil || exists(path) {
 		return n, err
 	}
 	if !exists(l.path) && mayWrite(filepath.Dir(l.home)) == nil { // the next start must not copy what this one creates
-		n.Trial, n.Uncopied = start.Run, true
+		n.Trial, n.Uncopied = start.Run, true // the caller saves n in the data's state file
 	}
 	return n, l.copy(path, l.path)
 }
@@ -127,7 +128,7 @@ func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
 // only one place and always removes it after a rollback, so a second copy is made under a timestamped name, which it
 // ignores.
 func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
-	if n.Trial == start.Run {
+	if n.Trial == start.Run { // the data's state file shows that an earlier start has handled this trial
 		return n, nil
 	}
 	version := start.UpgradedFrom
@@ -199,7 +200,7 @@ func (s *Set) Confirmed() {
 		return
 	}
 	l := s.layout()
-	n, err := l.readNote()
+	n, err := l.readNote() // the data's state file
 	if err == nil {
 		_, err = s.finishTrial(l, n)
 	}

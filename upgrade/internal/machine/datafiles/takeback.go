@@ -39,7 +39,7 @@ func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err erro
 			return err
 		}
 	}
-	was := n
+	was := n // the content of the data's state file, which is rewritten only if it changes
 	n = n.afterTrial()
 	n.Unjudged = ""
 	if n.Outcome.For != s.Version {

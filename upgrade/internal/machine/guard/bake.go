@@ -32,7 +32,7 @@ func (s *Started) startServing() (bool, error) {
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
 		return s.countRelapse(), nil
 	}
-	s.duplicate = s.Lock.Besides()
+	s.duplicate = s.Lock.Besides() // another server process runs the same binary
 	if s.duplicate {
 		return false, nil
 	}
@@ -143,7 +143,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 	err = s.Journal.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(journal.RollbackTarget{Old: b.Program, OldVersion: b.Version, New: own, NewVersion: s.Identity.Version}, why)
 		j.Kept = &journal.RollbackTarget{Run: b.Run, Old: own, OldVersion: s.Identity.Version, New: b.Program, NewVersion: b.Version}
-		j.Excused, j.Tell = true, nil
+		j.Excused, j.Tell = true, nil // do not blame this binary, or report a rollback to the application
 		j.Bake.Failed, j.Bake.Running, j.Bake.Barred = "", false, s.Identity.Version+" "+why.Why
 	})
 	if err != nil {

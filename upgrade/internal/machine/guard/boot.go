@@ -149,7 +149,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 	if s.counted { // the count already includes this start
 		before.Starts = max(0, j.Starts-1)
 	}
-	unfit := s.unfit(j)
+	unfit := s.unfit(j) // why this process fails its self-check (version, capabilities), or ""
 	f, err := s.Look(before, unfit != "")
 	if err != nil {
 		return err
@@ -202,6 +202,7 @@ func (s *Started) MarkNotified() error {
 // necessary. unfit is true if this process has failed its self-check, and applies only if it runs the new binary.
 func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	f := journal.Found{Phase: j.Phase, Confirmed: j.Confirmed, NoWayBack: j.NoWayBack, Runs: swap.Foreign, Previous: swap.Missing}
+	// Spent: the new binary has used up its allowed starts, or a failure is already recorded.
 	f.Spent = j.Guard != nil && j.Guard.Limit > 0 && (j.Starts >= j.Guard.Limit || j.Why != "")
 	if j.Confirmed || j.Phase != journal.PhaseReplacing && j.Phase != journal.PhaseRunning && j.Phase != journal.PhaseReturning {
 		return f, nil
@@ -212,6 +213,7 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	if err != nil {
 		return f, err
 	}
+	// Beside: another server process already runs the new binary, as its lock on that file shows.
 	f.Unfit, f.Beside = unfit && f.Runs == swap.NewBinary, f.Runs == swap.NewBinary && s.Lock.Besides()
 	// The previous binary matters only if a rollback is due or unfinished.
 	if !f.Spent && !f.Unfit && f.Phase != journal.PhaseReturning || f.Phase == journal.PhaseReturning && f.Runs != swap.NewBinary {

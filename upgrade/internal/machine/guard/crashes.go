@@ -28,9 +28,10 @@ func (s *Started) continues(process string) bool { return process != "" && proce
 func (s *Started) countRelapse() bool {
 	next := s.Journal.Now()
 	if next.Phase == journal.PhaseReturning {
-		next.NoteReturn()
+		next.NoteReturn() // record the unfinished rollback in Setback, the entry for the last automatic one
 	}
 	b := next.Setback
+	// Besides: another server process runs this binary, so this start does not indicate a crash.
 	if !b.Monitors(s.Identity.Version, journal.Crashes) || s.Lock.Besides() {
 		return false
 	}
@@ -45,7 +46,7 @@ func (s *Started) countRelapse() bool {
 	return nil == s.Journal.Note(func(j *journal.Journal) {
 		j.Setback = b
 		if b.CrashesLeft <= 0 {
-			j.Excuse(b.Version)
+			j.Excuse(b.Version) // the release may be installed again
 		}
 	})
 }

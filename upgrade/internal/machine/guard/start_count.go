@@ -162,7 +162,7 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 	if s.UpgradedFrom == "" || j.Confirmed {
 		return
 	}
-	s.noteIsolation()
+	s.noteIsolation() // record how long the binary has run without ever reaching its fleet's database
 	first, unhealthy := s.Trial.takeUnhealthyTime(j.Guard, s.At, time.Now())
 	if !first && unhealthy == 0 && stopped.Why == "" {
 		return

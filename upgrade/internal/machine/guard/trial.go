@@ -181,6 +181,7 @@ func (s *Started) watch(g journal.Guard) {
 			}
 			return
 		case <-lasts.C:
+			// Once canary analysis has prolonged the trial, the start stays counted, so that late crashes add up too.
 			if !s.keepCount() {
 				s.markSurvived(journal.Failure{})
 			}
@@ -192,6 +193,7 @@ func (s *Started) watch(g journal.Guard) {
 				continue
 			}
 			why, j := s.Trial.verdict(g, time.Now()), s.Journal.Now()
+			// Isolated: the binary has never reached its fleet's database, although the application has called Run.
 			advice, isolated := MoreTime, s.Isolated() && s.Trial.hasRun()
 			if isolated {
 				why, advice = journal.CauseOther.Failure(whyIsolated), ""
@@ -200,7 +202,8 @@ func (s *Started) watch(g journal.Guard) {
 				why, advice, isolated = journal.CauseOther.Failure(whyExhausted), "", false
 			}
 			rollsBack := why.Why != "" && !j.NoWayBack
-			if rollsBack && !s.hasStandby(j) { // a standby process checks the files itself
+			// After a hand-over, the old process may be standing by to take over again. It checks the files itself.
+			if rollsBack && !s.hasStandby(j) {
 				if err := s.checkRollback(); err != nil {
 					rollsBack = false
 					s.Trial.setStuck(fmt.Sprintf("%s, and is left in place: %v", why.Why, err))
@@ -212,7 +215,7 @@ func (s *Started) watch(g journal.Guard) {
 				continue
 			}
 			if isolated {
-				s.excuseIsolation()
+				s.excuseIsolation() // mark the binary as suspect, not failed: the database may really be down
 			}
 			if err := s.rollBack(why.Reword("%s%s", why.Why, advice)); err != nil {
 				s.Trial.fail(err)

@@ -6,13 +6,29 @@ package guard
 // nothing.
 type WatchdogConn struct{}
 
-func (*WatchdogConn) inherit()         {}
-func (*WatchdogConn) Say(Message)      {}
-func (*WatchdogConn) StartHeartbeats() {}
-func (*WatchdogConn) Over()            {}
-func (*WatchdogConn) Watched() bool    { return false }
-func (*WatchdogConn) Hand() func()     { return func() {} }
+// inherit does nothing, because only on Unix does the previous binary pass on a connection to a watchdog process.
+func (*WatchdogConn) inherit() {}
 
-func endProbeSignals()                 {}
+// Say discards the message, because this platform has no watchdog process to receive it.
+func (*WatchdogConn) Say(Message) {}
+
+// StartHeartbeats does nothing, because this platform has no watchdog process that checks for a frozen server.
+func (*WatchdogConn) StartHeartbeats() {}
+
+// Over does nothing, because this platform has no watchdog process to dismiss.
+func (*WatchdogConn) Over() {}
+
+// Watched returns false, because no watchdog process monitors the server on this platform.
+func (*WatchdogConn) Watched() bool { return false }
+
+// Hand returns a no-op undo function, because this platform has no watchdog connection to pass to the next binary.
+func (*WatchdogConn) Hand() func() { return func() {} }
+
+// endProbeSignals does nothing, because upgrade.Probe installs its temporary handler for stop signals only on Unix.
+func endProbeSignals() {}
+
+// interceptStop returns a no-op. On Unix it keeps a stop signal during startup from counting as a crash.
 func (*Started) interceptStop() func() { return func() {} }
-func stopWatchdog(int)                 {}
+
+// stopWatchdog does nothing, because this platform has no watchdog process.
+func stopWatchdog(int) {}

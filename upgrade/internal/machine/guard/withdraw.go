@@ -14,7 +14,8 @@ func (s *Started) Withdraw(why journal.Failure, excused bool) error {
 	if s.UpgradedFrom == "" || j.Guard == nil || j.NoWayBack {
 		return nil // there is no automatic rollback
 	}
-	if !s.hasStandby(j) { // a standby process checks the files itself
+	// After a hand-over, the old process may be standing by to take over again. It checks the files itself.
+	if !s.hasStandby(j) {
 		if err := s.CheckRestorable(context.Background()); err != nil {
 			return err
 		}

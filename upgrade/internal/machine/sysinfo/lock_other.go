@@ -12,6 +12,7 @@ import (
 // A ProgramLock lets servers that run the same binary detect each other. It is not supported on this operating system.
 type ProgramLock struct{}
 
+// Hold always fails, because the lock by which servers of the same binary detect each other exists only on Linux.
 func Hold(p binfile.Program) (*ProgramLock, error) {
 	return nil, fmt.Errorf("upgrade: lock %s: %w", p.Path, errors.ErrUnsupported)
 }
@@ -22,11 +23,14 @@ func Locked(string) bool { return false }
 // Adopt returns nil, since there is no lock on the binary to take over on this operating system.
 func Adopt(binfile.Program, int) *ProgramLock { return nil }
 
+// Fd returns -1, because the binary is not locked on this operating system, so there is no file descriptor.
 func (*ProgramLock) Fd() int { return -1 }
 
 // Besides returns false, since other servers that run the same binary cannot be detected on this operating system.
 func (*ProgramLock) Besides() bool { return false }
 
+// Shared always fails, because other servers that run the same binary can be detected only on Linux.
 func (*ProgramLock) Shared() (bool, error) { return false, errors.ErrUnsupported }
 
+// Close does nothing, because there is no lock on the binary to release on this operating system.
 func (*ProgramLock) Close() error { return nil }

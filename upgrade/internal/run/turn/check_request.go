@@ -44,7 +44,7 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 			report.Program = path.Base(f.Name)
 		}
 	}
-	skip := waiveIfOutdated(&v, c.Skipped(&v, opt))
+	skip := waiveIfOutdated(&v, c.Skipped(&v, opt)) // a binary that is too old for its fleet need not be ready
 	m := c.machine(skip)
 	m.Release, m.Staged, m.Ready = rel, rel != nil && opt.Head == nil, c.Health.Ready
 	if opt.Probe && m.Staged && v.Run.Status == tracking.Staged {

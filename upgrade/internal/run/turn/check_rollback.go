@@ -166,7 +166,7 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	m := c.machine(skip)
 	m.RollbackDigest = target.Old
 	if c.Data != nil {
-		m.NextIsLegacy = c.Data.previousHasOlderLibrary
+		m.NextIsLegacy = c.Data.previousHasOlderLibrary // the binary to start next is the previous one
 	}
 	if restore { // an earlier failure of the target may have been caused by the data
 		m.Failed = nil

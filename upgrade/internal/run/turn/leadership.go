@@ -33,6 +33,7 @@ func (h *transferState) observe(l *decide.Local) {
 // backoff. It does not rely on the result, because the next observation shows which member leads.
 func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string) error {
 	for _, m := range v.Members {
+		// Rule out members that may not be applying the replicated log, or whose data may be corrupt.
 		if id := string(m.ID); id != t.Self && v.UnfitToLead(id) { // a backend may fall back to any healthy voter
 			ctx = cluster.Ignore(ctx, m.ID)
 		}

@@ -120,6 +120,7 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	changed := errors.Is(err, swap.ErrChanged) // the running binary was replaced meanwhile
 	if err == nil || changed {
 		var readErr error
+		// Remember the file that the new binary will replace. replaced is true if it was installed manually.
 		if replaced, readErr = t.Binaries.NoteDisplaced(ctx, target); readErr != nil {
 			err, changed = errors.Join(err, readErr), false
 		}

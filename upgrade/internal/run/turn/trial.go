@@ -235,7 +235,7 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide
 		j.Phase, j.Confirmed, j.Run, j.Origin, j.Attempt = journal.PhaseRunning, accepted, r.ID, r.Origin, own.Attempt
 		j.New, j.NewVersion = archive.Digest(own.Digest), t.Started.Identity.Version
 		if accepted {
-			j.NoteReadable("")
+			j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
 			j.Accept()
 			j.Bake = bake
 		}

@@ -34,8 +34,9 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, member bool) (deci
 			t.Log.Warn("cannot write the journal", "error", err)
 		}
 	}
-	// As in its turn, the binary need not be ready if the previous one was not. An outdated one may never be.
+	// As in its turn, the binary need not be ready if the previous one was not.
 	skipped := j.Run == r.ID && health.Waives(r) || j.Run != r.ID && v.TargetWaivesReadiness()
+	// Nor need an outdated binary, which is too old to serve its fleet's clients and may never become ready.
 	waived := !j.WasReady && (j.IsRollback() || skipped) || v.Outdated() != ""
 	_, problem, err := t.checkHealth(ctx, member, !waived)
 	if err != nil {
@@ -48,6 +49,7 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, member bool) (deci
 		rules = *j.Guard
 	}
 	state := decide.Trial{RollbackAt: t.deadline()}
+	// Passed: healthy for MinHealthy. Stays: it has not passed by its deadline, but cannot be rolled back.
 	state.Passed, state.Stays = t.Started.Standing(rules)
 	state.Passed = state.Passed && t.extendForAnalysis(ctx, v, nil, true).IsZero()
 	return state, nil
@@ -76,7 +78,7 @@ func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 	}
 	err := t.editJournal(func(j *journal.Journal) {
 		j.Phase, j.Confirmed = journal.PhaseRunning, true
-		j.NoteReadable("")
+		j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
 		if accepted {
 			j.Accept()
 			j.Bake = bake
