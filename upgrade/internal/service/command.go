@@ -65,10 +65,10 @@ func (c *Config) Command() *cobra.Command {
 	})
 }
 
-// awaitSocket returns an error if there is no socket at path. If the directory exists, it waits briefly for a server
-// that is starting or recreating its socket. A longer wait would delay every command for a stopped server.
+// awaitSocket returns an error if there is no socket at path. If the directory exists, it first waits for as long as a
+// running server may need to recreate the socket.
 func awaitSocket(ctx context.Context, path string) error {
-	for end := time.Now().Add(1500 * time.Millisecond); ; {
+	for end := time.Now().Add(socketCheck + time.Second); ; {
 		_, err := os.Stat(path)
 		_, noDir := os.Stat(filepath.Dir(path))
 		if !errors.Is(err, fs.ErrNotExist) || noDir != nil || time.Now().After(end) || wait.For(ctx, 50*time.Millisecond) != nil {
@@ -86,7 +86,7 @@ func (c *Config) noServer(dir string, err error) error {
 			Remedy:  "run the command as one of them, with sudo for example"}
 	}
 	lacks := "there is no " + socketName + " in it"
-	hint := "if this is its directory, it recreates a deleted socket within five seconds, or logs why not"
+	hint := "if this is its directory, its log says why it has no socket"
 	if _, err := os.Stat(dir); err != nil {
 		lacks = "there is no such directory"
 		hint = "if it cannot create this directory, its log says that upgrades are disabled"
