@@ -102,7 +102,8 @@ func (f *FleetState) UnmarshalJSON(data []byte) (err error) {
 // Terms are the rules of a finished run that also apply to fleet members that install its release later. They are valid
 // only while Of equals [FleetState.SetBy], because older library versions do not update them.
 type Terms struct {
-	// Of is the ID of the finished run.
+	// Of is the ID of the finished run whose rules these are. They are outdated if another run has set the fleet's
+	// target version since.
 	Of string `json:"of"`
 
 	// Chain is the [Run.Chain] of the finished run: the ID of its first attempt.

@@ -108,8 +108,8 @@ func (e Ending) Took() time.Duration {
 	return e.Ended.Sub(e.Started)
 }
 
-// Ending returns the result of r, or false if r has not ended. The result remains available after r was removed, until
-// another release is staged.
+// Ending returns the result of r, or false if r has not ended. Discarding an ended run resets its Status to None, but
+// its result remains available until another release is staged.
 func (r Run) Ending() (Ending, bool) {
 	if r.ID == "" || r.Ended.IsZero() {
 		return Ending{}, false

@@ -31,8 +31,9 @@ const (
 	// WatchAuto, the default, starts a watchdog if the restart method detects no supervisor that would restart a
 	// crashed server (restart.Method.Alone).
 	WatchAuto Watch = iota
-	// WatchAlways always starts a watchdog, for example under a supervisor that gives up after the first crash. If the
-	// supervisor does restart the server, two servers will run.
+	// WatchAlways always starts a watchdog, a process that rolls back and restarts the server if its new binary
+	// crashes. Use it, for example, under a supervisor that gives up after the first crash. If the supervisor does
+	// restart the server, two servers will run.
 	WatchAlways
 	// WatchNever starts no watchdog. Use it under a supervisor that the library cannot detect.
 	WatchNever

@@ -74,8 +74,8 @@ type FeedPolicy struct {
 	// "patch" below version 1.
 	Only string `json:"only,omitempty"`
 
-	// MinAge is how long a release must have been offered to this cluster before it is taken automatically. With
-	// AutoInstall the default is a day. A negative value means no delay.
+	// MinAge is how long a release must have been offered to this cluster before it is downloaded or installed
+	// automatically. The default is a day with AutoInstall, and otherwise no delay. A negative value means no delay.
 	MinAge time.Duration `json:"min_age_ns,omitempty"`
 	// BakeTime is how long the members monitor a new version after an automatic upgrade. The default is the server's
 	// Config.BakeTime, or else an hour. A negative value disables the monitoring.

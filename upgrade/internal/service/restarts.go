@@ -69,7 +69,8 @@ func drainWithCleanup(ctx context.Context, drain drainFunc, cleanup func()) (fun
 	}, nil
 }
 
-// begin records that a step of a restart has begun. Call end if the step fails or is undone.
+// begin records that a step of a restart, such as Drain or Stop, has begun, so that main does not return when the
+// application's servers shut down. Call end if the step fails or is undone.
 func (r *restarts) begin() (end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -73,7 +73,8 @@ func (m *Monitor) Wake() {
 // bake returns the current state of the bake time from the journal.
 func (m *Monitor) bake() journal.Bake { return m.c.Started.Journal.Now().Bake }
 
-// Status returns the state of this member's bake time, or nil if none is running or has failed.
+// Status returns the state of this member's bake time, the monitoring after an upgrade, while that is running or after
+// it has failed. Otherwise it returns nil, also for a watch, which only counts crashes until its run ends.
 func (m *Monitor) Status() *api.StatusBake {
 	b := m.bake()
 	if !b.Active() && b.Failed == "" || b.IsWatch() { // the run reports the end of a watch
