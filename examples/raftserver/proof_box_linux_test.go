@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/procstat"
 )
 
 // A box is a member with a supervisor that the test controls. If the test stops the process, it stays down until the
@@ -161,14 +161,11 @@ func (b *box) freeze() {
 		b.f.t.Fatal(err)
 	}
 	for limit := time.Now().Add(waitLimit); ; time.Sleep(time.Millisecond) {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		var name string
-		var state rune
-		if _, e := fmt.Sscanf(string(stat), "%d %s %c", &pid, &name, &state); err == nil && e == nil && state == 'T' {
+		if procstat.Of(pid).State == "T" {
 			return
 		}
 		if time.Now().After(limit) {
-			b.f.t.Fatalf("%s does not stand still: %s", b.id, stat)
+			b.f.t.Fatalf("%s does not stand still: %+v", b.id, procstat.Of(pid))
 		}
 	}
 }

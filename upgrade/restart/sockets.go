@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // Defaults for the drain's time limits in [Config].
@@ -276,8 +277,5 @@ func (s *Sockets) notify() {
 	if !s.hasWaiter.Load() {
 		return
 	}
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.changed)
 }

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // An op is a call from a simulated process that waits for the simulation loop to schedule it.
@@ -61,10 +63,7 @@ func (p *process) do(ctx context.Context, o op, call func() error) error {
 	if dead {
 		return p.exit(&o)
 	}
-	select {
-	case w.arrived <- struct{}{}:
-	default:
-	}
+	wait.Signal(w.arrived)
 	var v verdict
 	select {
 	case v = <-o.grant:

@@ -3,7 +3,6 @@ package screen
 import (
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/stable"
@@ -44,7 +43,7 @@ func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusM
 	for i := range order {
 		order[i] = i
 	}
-	sort.SliceStable(order, func(a, b int) bool { return urgency(&all[order[a]]) > urgency(&all[order[b]]) })
+	stable.Sort(order, func(a, b int) int { return urgency(&all[b]) - urgency(&all[a]) })
 	keep := make(map[int]bool, n)
 	for _, i := range order[:n] {
 		keep[i] = true
