@@ -86,7 +86,7 @@ func TestBakeWithoutASupervisor(t *testing.T) {
 		server, watchdog = h.watchdog(watchdog)
 		h.await(0, fmt.Sprintf("during its bake time: pid=%d", watchdog)) // and is ready
 		h.holds("1.1.0")
-		h.until("the watcher has the server's socket", func() bool { return shareSocket(server, watchdog) })
+		h.until("the watchdog has the server's socket", func() bool { return shareSocket(server, watchdog) })
 		killed(t, server)
 		h.until("the server has ended", func() bool { return h.alive()[server] == "" })
 		h.http.CloseIdleConnections()
@@ -110,7 +110,7 @@ func TestBakeEndsOnRequest(t *testing.T) {
 	h.watchdog(0)
 	h.holds("1.1.0")
 	h.operate(0, "commit", "--yes")
-	h.until("the watcher has ended", func() bool { return len(h.alive()) == 1 })
+	h.until("the watchdog has ended", func() bool { return len(h.alive()) == 1 })
 }
 
 // A supervisor keeps restarting a version that no longer reaches Boot.

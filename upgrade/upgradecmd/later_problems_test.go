@@ -12,15 +12,15 @@ func TestGoldenProblemsAfterARun(t *testing.T) {
 		s    setup
 		code int
 	}{
-		{"amiss-status", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: status}, CodeOK},
-		{"amiss-status-plain", setup{script: "cluster-finished", change: hasLaterProblems, args: status}, CodeOK},
-		{"amiss-status-none", setup{script: "cluster-finished", width: 80, change: func(s *script) { isGone(s); m2Replaced(s) }, args: status}, CodeOK},
-		{"amiss-end", setup{script: "cluster-working", width: 80, change: endsWithProblems, args: watch}, CodeOK},
-		{"amiss-end-plain", setup{script: "cluster-working", change: endsWithProblems, args: watch}, CodeOK},
-		{"amiss-other-version", setup{script: "cluster-finished", width: 80, change: m2Back, args: status}, CodeOK},
-		{"amiss-commit", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: commit, stdin: "n\n"}, CodeRefused},
-		{"amiss-committed", setup{script: "cluster-finished", change: hasLaterProblems, args: append(commit, "--yes")}, CodeOK},
-		{"amiss-alone", setup{script: "alone-finished", single: true, width: 80, change: standaloneGone, args: status}, CodeOK},
+		{"problems-status", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: status}, CodeOK},
+		{"problems-status-plain", setup{script: "cluster-finished", change: hasLaterProblems, args: status}, CodeOK},
+		{"problems-status-none", setup{script: "cluster-finished", width: 80, change: func(s *script) { isGone(s); m2Replaced(s) }, args: status}, CodeOK},
+		{"problems-end", setup{script: "cluster-working", width: 80, change: endsWithProblems, args: watch}, CodeOK},
+		{"problems-end-plain", setup{script: "cluster-working", change: endsWithProblems, args: watch}, CodeOK},
+		{"problems-other-version", setup{script: "cluster-finished", width: 80, change: m2Back, args: status}, CodeOK},
+		{"problems-commit", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: commit, stdin: "n\n"}, CodeRefused},
+		{"problems-committed", setup{script: "cluster-finished", change: hasLaterProblems, args: append(commit, "--yes")}, CodeOK},
+		{"problems-alone", setup{script: "alone-finished", single: true, width: 80, change: standaloneGone, args: status}, CodeOK},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := run(t, c.s)

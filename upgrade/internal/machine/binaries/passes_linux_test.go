@@ -96,6 +96,6 @@ func TestOverwrittenInPlace(t *testing.T) {
 	}
 	set.KeepBoth(t.Context(), running)
 	if manual, err := set.NoteDisplaced(t.Context(), archive.DigestOf(nil)); !manual || err != nil {
-		t.Errorf("by hand: %v, %v", manual, err)
+		t.Errorf("installed manually: %v, %v", manual, err)
 	}
 }

@@ -33,6 +33,6 @@ func TestWatchdogIsNotifiedOfOutage(t *testing.T) {
 	})
 	writeEnd.Close()
 	if words, err := io.ReadAll(readEnd); err != nil || strings.Count(string(words), string(MsgExtend)) < limits {
-		t.Errorf("the watcher has heard %q in %d times its limit: %v", words, limits, err)
+		t.Errorf("the watchdog has heard %q in %d times its limit: %v", words, limits, err)
 	}
 }
