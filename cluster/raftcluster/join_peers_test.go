@@ -135,7 +135,7 @@ func TestJoinRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole := raftcluster.JoinConfig{Raft: s.raft, Local: s.id, FSM: raftcluster.Wrap(s.kv), Logs: s.logs, Members: members, Upgrades: http.NotFoundHandler()}
-	for want, spoil := range map[string]func(*raftcluster.JoinConfig){
+	for want, fault := range map[string]func(*raftcluster.JoinConfig){
 		"JoinConfig.Raft is required":                    func(c *raftcluster.JoinConfig) { c.Raft = nil },
 		"JoinConfig.Local is required":                   func(c *raftcluster.JoinConfig) { c.Local = "" },
 		"JoinConfig.FSM is required":                     func(c *raftcluster.JoinConfig) { c.FSM = nil },
@@ -145,7 +145,7 @@ func TestJoinRefuses(t *testing.T) {
 		"JoinConfig.Upgrades is required":                func(c *raftcluster.JoinConfig) { c.Upgrades = nil },
 	} {
 		c := whole
-		spoil(&c)
+		fault(&c)
 		if _, err := raftcluster.Join(c); !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}

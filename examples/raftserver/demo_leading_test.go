@@ -12,7 +12,7 @@ import (
 // Each promise of --break LEADING is a problem if it was not kept.
 func TestJudgeLeading(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil func(d *demo)
+		fault func(d *demo)
 		want  string // the promise; "" if all are kept
 	}{
 		"all kept":            {func(*demo) {}, ""},
@@ -35,7 +35,7 @@ func TestJudgeLeading(t *testing.T) {
 		d.watch.failed = tracking.Ending{Result: tracking.EndFailed, Reason: reasons.LeaderFailed, FailedMember: "m2",
 			Analysis: &tracking.Analysis{Leader: true, Verdict: tracking.VerdictFailed}}
 		d.sum.Handoffs, d.sum.Writes.Errors = append(d.sum.Handoffs, leadership{Member: "m1"}), 5
-		c.spoil(d)
+		c.fault(d)
 		d.judgeLeading()
 		problems := strings.Join(d.sum.Problems, "\n")
 		if c.want == "" && problems != "" || !strings.HasPrefix(problems, c.want) {

@@ -33,7 +33,7 @@ func good() *demo {
 // Each unmet expectation results in a problem that describes it.
 func TestJudgeUpgrade(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil func(d *demo)
+		fault func(d *demo)
 		want  string // part of the problem; "" if there is none
 	}{
 		"all well":              {func(*demo) {}, ""},
@@ -55,7 +55,7 @@ func TestJudgeUpgrade(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := good()
-			c.spoil(d)
+			c.fault(d)
 			d.judgeUpgrade()
 			problems := strings.Join(d.sum.Problems, "\n")
 			if c.want == "" && problems != "" || !strings.Contains(problems, c.want) {
@@ -82,7 +82,7 @@ func TestJudgeStandalone(t *testing.T) {
 // Each unmet expectation of a failed run results in a problem.
 func TestJudgeFailed(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil func(d *demo)
+		fault func(d *demo)
 		want  string
 	}{
 		"all well":        {func(*demo) {}, ""},
@@ -103,7 +103,7 @@ func TestJudgeFailed(t *testing.T) {
 			}
 			s := &d.sum
 			s.Status, s.FailedMember, s.FailedReason, s.FinalState, s.Total = "failed", "m2", "PutBack", "failed: m2 runs 1.0.0 again", ms(10*time.Second)
-			c.spoil(d)
+			c.fault(d)
 			d.judgeFailed()
 			problems := strings.Join(s.Problems, "\n")
 			if c.want == "" && problems != "" || !strings.Contains(problems, c.want) {

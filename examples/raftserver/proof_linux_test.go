@@ -100,7 +100,7 @@ func runGroups(t *testing.T, most int, groups []*group) {
 		t.Parallel()
 		most = 2 // besides those of another test
 	}
-	freeSpace := make(chan struct{}, most)
+	slots := make(chan struct{}, most)
 	var done sync.WaitGroup
 	defer done.Wait()
 	names := chosenOf(t, groups)
@@ -108,9 +108,9 @@ func runGroups(t *testing.T, most int, groups []*group) {
 		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, t.Name()+"/"+g.name+"/") }) {
 			continue
 		}
-		freeSpace <- struct{}{}
+		slots <- struct{}{}
 		done.Go(func() {
-			defer func() { <-freeSpace }()
+			defer func() { <-slots }()
 			t.Run(g.name, func(t *testing.T) {
 				g.t, g.binary, g.chosen = t, binary, names
 				g.play(g)

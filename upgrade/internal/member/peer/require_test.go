@@ -18,7 +18,7 @@ import (
 // member, and nothing is written to the record.
 func TestStageAsksEveryMember(t *testing.T) {
 	for name, x := range map[string]struct {
-		spoil  func(c *Crowd)
+		fault  func(c *Crowd)
 		reason string
 		member string
 		text   string
@@ -44,7 +44,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 	} {
 		InBubble(t, name, func(t *testing.T) {
 			c := NewCrowd(t, "m1", "m2", "m3")
-			x.spoil(c)
+			x.fault(c)
 			_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 100})
 			no := WantRefusal(t, err, upgrade.NotReady, x.reason)
 			if no.Member != x.member || !strings.Contains(no.Message, x.text) {
