@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Fuzzes every target of the module for a time, one after the other: internal/testsupport/fuzz.sh 10m.
-# What it finds is kept as a seed in the package's testdata, and fails every test from then on.
+# Runs each fuzz target of the module for the given duration: internal/testsupport/fuzz.sh 10m.
+# A failing input is saved in the package's testdata, where ordinary test runs pick it up.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-time=${1:?for how long each, 10m say}
+time=${1:?give the duration per target, such as 10m}
 
 found=0
 while IFS=: read -r file name; do
 	package=./$(dirname "$file")
 	printf '\n== %s %s\n' "$package" "$name"
-	# To minimise each new input takes most of the time, if it may.
+	# Without a limit, minimizing new inputs would take most of the time.
 	go test "$package" -run '^$' -fuzz "^$name\$" -fuzztime "$time" -fuzzminimizetime 20x
 	found=$((found + 1))
 done < <(git grep -oE '^func Fuzz[A-Za-z0-9]+' -- '*_test.go' | sed 's/:func /:/')

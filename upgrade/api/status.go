@@ -20,7 +20,8 @@ type Status struct {
 	ObservedAt time.Time `json:"observed_at"`
 	// ObservedBy is the ID of the responding member.
 	ObservedBy string `json:"observed_by"`
-	// Stale reports that the cluster did not respond, so that the status comes from this member's own copy.
+	// Stale reports that the cluster did not respond, so that the status comes from this member's own copy. Only a
+	// custom backend of the HTTP API sets it; an Orchestrator returns an error in that case.
 	Stale bool `json:"stale"`
 	// Revision is the revision of the shared upgrade state.
 	Revision uint64 `json:"revision"`

@@ -10,9 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A world is everything that the model knows at one moment. What is shared with
-// the shipped code (the run, the reports, the steps that were decided) is
-// interned, so that a world is small and two equal ones are the same bytes.
+// A world is one state of the model. Runs, reports and steps are interned, so that a world is small and equal worlds
+// have the same bytes.
 type world struct {
 	run    uint32 // in model.runs
 	plan   uint8  // number of the run that the plan in the record is for, plus one
