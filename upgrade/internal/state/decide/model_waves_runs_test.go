@@ -61,6 +61,8 @@ func TestWaveModel(t *testing.T) {
 			waveConfig{rollout: r{Waves: "3", MaxDown: "2", ByZone: true}, votes: "v---v", zones: "aaaba", releasedJoins: true}},
 		{"released leader and promotions", slow, 3, 0, b{join: 1, waveBudgets: x{move: 1, promote: 2}},
 			waveConfig{rollout: r{Waves: "2"}, votes: "v--v", releasedJoins: true}},
+		{"released leader whose own failure was tolerated", small, 2, 0, b{join: 1, unhealthy: 1, waveBudgets: x{move: 1}},
+			waveConfig{rollout: tolerant, votes: "v-v", releasedJoins: true}},
 		{"released leader and a budget", slow, 4, 0, b{join: 1, unhealthy: 1, waveBudgets: x{move: 1}},
 			waveConfig{rollout: tolerant, votes: "v---v", releasedJoins: true}},
 	} {

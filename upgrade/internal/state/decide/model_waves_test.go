@@ -89,6 +89,9 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 // nextOfRelease imitates Next as of commit 4e0a1bc. That version preserves Rollout, Wave and Turn.Waiting without
 // reading them, judges each turn as if it were the only one, and treats the loss of its turn as an acceptance.
 func nextOfRelease(v View) Step {
+	if v.Run.Turn(v.Self) == nil {
+		v.Local.RollbackReason = "" // that version reports a rollback only in its turn
+	}
 	switch {
 	case v.Local.Trial != nil:
 		return Step{Do: ActAccept}
