@@ -14,7 +14,8 @@ func TestGoldenProblemsAfterARun(t *testing.T) {
 	}{
 		{"problems-status", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: status}, CodeOK},
 		{"problems-status-plain", setup{script: "cluster-finished", change: hasLaterProblems, args: status}, CodeOK},
-		{"problems-status-none", setup{script: "cluster-finished", width: 80, change: func(s *script) { isGone(s); m2Replaced(s) }, args: status}, CodeOK},
+		{"problems-status-none", setup{script: "cluster-finished", width: 80, args: status,
+			change: func(s *script) { isGone(s); m2Replaced(s) }}, CodeOK},
 		{"problems-end", setup{script: "cluster-working", width: 80, change: endsWithProblems, args: watch}, CodeOK},
 		{"problems-end-plain", setup{script: "cluster-working", change: endsWithProblems, args: watch}, CodeOK},
 		{"problems-other-version", setup{script: "cluster-finished", width: 80, change: m2Back, args: status}, CodeOK},
