@@ -21,7 +21,7 @@ type Status struct {
 	// ObservedBy is the ID of the responding member.
 	ObservedBy string `json:"observed_by"`
 	// Stale reports that the cluster did not respond, so that the status comes from this member's own copy. Only a
-	// custom backend of the HTTP API sets it; an Orchestrator returns an error in that case.
+	// custom backend of the HTTP API sets it. An Orchestrator returns an error instead of a stale status.
 	Stale bool `json:"stale"`
 	// Revision is the revision of the shared upgrade state.
 	Revision uint64 `json:"revision"`
