@@ -151,8 +151,18 @@ func (s app) beginUpgrade(flags ...string) {
 	s.prints("start --yes "+strings.Join(flags, " "), 0)
 }
 
-// onTrial returns the process of the release, whose trial has begun.
-func (s app) onTrial() int { s.Helper(); s.beginUpgrade(); return s.serves(release) }
+// onTrial returns the process of the release, whose trial has begun. In a hand-over both processes accept connections
+// for a moment, so it also waits until only the release does.
+func (s app) onTrial() int {
+	s.Helper()
+	old := s.serves(previous)
+	s.beginUpgrade()
+	pid := s.serves(release)
+	if pid != old {
+		s.AwaitLog(previous + " has stopped accepting")
+	}
+	return pid
+}
 
 // baking returns the process of the release, which has been accepted and has a watchdog.
 func (s app) baking() int {

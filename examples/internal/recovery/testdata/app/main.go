@@ -108,6 +108,12 @@ func main() {
 	l, err := self.Listen("tcp", os.Getenv("ADDR"))
 	must(err)
 	must(self.Sockets.Attach(srv))
+	if self.HandOver != nil {
+		go func() {
+			<-self.Sockets.Draining()
+			log.Println(version, "has stopped accepting")
+		}()
+	}
 	self.Add(func() error { return srv.Serve(l) }, srv.Shutdown)
 	must(self.Run(context.Background()))
 }
