@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -222,12 +221,12 @@ func (s app) awaitServing(version string) {
 }
 
 // openStream requests a response that never ends.
-func (s app) openStream() io.Closer {
+func (s app) openStream() *http.Response {
 	s.Helper()
 	res, err := http.Get("http://" + s.Addr + "/stream")
 	s.Must(err)
 	s.Cleanup(func() { res.Body.Close() })
-	return res.Body
+	return res
 }
 
 // reconnectStream opens a stream to the version that is being installed. An earlier stream counts as traffic after
@@ -235,8 +234,14 @@ func (s app) openStream() io.Closer {
 func (s app) reconnectStream(version string) {
 	s.Helper()
 	s.AwaitLog("serving: version=" + version) // polling the old process could hold up the drain
-	s.awaitServing(version)
-	s.openStream()
+	s.Await(version+" has accepted a stream", func() bool {
+		stream := s.openStream()
+		if stream.Header.Get("Version") == version {
+			return true
+		}
+		stream.Body.Close() // both processes accept for a moment
+		return false
+	})
 }
 
 func (s app) alive(sessions ...*session) {

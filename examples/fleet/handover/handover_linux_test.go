@@ -280,7 +280,7 @@ func TestFailedDrainBlamesNoRelease(t *testing.T) {
 	s := begin(t, "release", "stream")
 	stream := s.openStream()
 	contains(t, s.install(upgradecmd.CodeFailed, v1), "not started")
-	stream.Close()
+	stream.Body.Close()
 	exits := s.Expect(s.Upgrade("retry", "--yes", "--watch"))
 	s.reconnectStream(v1)
 	exits(0)

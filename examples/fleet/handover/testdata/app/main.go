@@ -78,6 +78,7 @@ func serveHTTP(self *httpserver.Server) {
 
 func handle(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/stream" {
+		w.Header().Set("Version", version)
 		http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	} else if r.Header.Get("Upgrade") == "" {
