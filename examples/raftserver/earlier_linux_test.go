@@ -107,7 +107,7 @@ func testEarlier(t *testing.T, commit string) {
 	switchVersion(old, "rollback", demoNew, demoOld, "rollback", "--yes", "--watch")
 	order(old, d.nodes[1], "unstage", "--yes") // otherwise the next rollback would refer to the same run
 	forward := []string{"rollback", "--yes", "--watch"}
-	if !committest.Before(commit, committest.Fourth) {
+	if !committest.Before(commit, committest.Third) {
 		forward = append(forward, "--to", demoNew) // a version that was rolled back must be named
 	}
 	switchVersion(now, "rollback", demoOld, demoNew, forward...)

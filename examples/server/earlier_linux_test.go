@@ -65,7 +65,7 @@ func testEarlier(t *testing.T, commit string) {
 			e.featuresAreOwn(!committest.Before(commit, committest.Third))
 			e.runCommand(e.old, "unstage", "--yes") // otherwise the next rollback would refer to the same run
 			forward := []string{"rollback", "--yes"}
-			if !committest.Before(commit, committest.Fourth) {
+			if !committest.Before(commit, committest.Third) {
 				forward = append(forward, "--to", "1.1.0") // a version that was rolled back must be named
 			}
 			e.switchVersion(e.now, statusSummary{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, forward...)
