@@ -15,6 +15,14 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 )
 
+// outlastReplies waits for raft's default election timeout if r, which has just been cut off, is the leader. Sync
+// relies on replies in flight arriving within that time, and the forced elections of these tests would skip it.
+func outlastReplies(r *raft.Raft) {
+	if r.State() == raft.Leader {
+		time.Sleep(raft.DefaultConfig().ElectionTimeout)
+	}
+}
+
 // hookedFleet returns three members made by New, with all hooks.
 func hookedFleet(t *testing.T) (c clustertest.Cluster) {
 	f := newFleet(t, 3)
@@ -40,6 +48,7 @@ func hookedFleet(t *testing.T) (c clustertest.Cluster) {
 		setDown(s)
 		f.cut(s)
 		if s.raft.State() == raft.Leader {
+			outlastReplies(s.raft)
 			f.elect(f.others(s)[0])
 		}
 		return func() { f.connect(); setDown(nil) }
@@ -105,7 +114,10 @@ func hookedJoined(t *testing.T) (c clustertest.Cluster) {
 		}
 	}
 	c.CutOff = func(id cluster.MemberID) func() {
-		lose(servers[id], func() { p.isolate(servers[id].addr) })
+		lose(servers[id], func() {
+			p.isolate(servers[id].addr)
+			outlastReplies(servers[id].raft)
+		})
 		return func() { p.isolate("") }
 	}
 	c.Stall = func(id cluster.MemberID) func() {

@@ -20,6 +20,10 @@ import (
 // A leader first confirms its leadership, and a follower asks the leader for the index to reach. The local commit index
 // is not used, because it is 0 after a start. Raft does not signal applied entries, so Sync polls at intervals that
 // grow from 1 ms to 50 ms.
+//
+// The confirmation is [raft.Raft.VerifyLeader], which also counts replies to earlier requests, and those of non-voters.
+// A replaced leader can therefore pass until it steps down, for example if a reply was delayed beyond an election. Sync
+// then misses the entries of the new leader.
 func (m *Member) Sync(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("raftcluster: sync: %w", context.Cause(ctx))

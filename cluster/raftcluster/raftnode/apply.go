@@ -207,5 +207,6 @@ func (n *Node) awaitFuture(ctx context.Context, f raft.Future) reply {
 }
 
 // Barrier waits until this member has applied everything that the cluster had committed at the time of the call. Call
-// it before reading the state machine to avoid stale reads. It works on any member.
+// it before reading the state machine to avoid stale reads. It works on any member. See [raftcluster.Member.Sync] for a
+// rare exception just after a leader change.
 func (n *Node) Barrier(ctx context.Context) error { return n.member.Sync(ctx) }

@@ -75,7 +75,11 @@ func hookedSite(t *testing.T) (c clustertest.Cluster) {
 		}
 	}
 	c.CutOff = func(id cluster.MemberID) func() {
-		lose(members[id], func() { p.isolate(id) })
+		lose(members[id], func() {
+			p.isolate(id)
+			// Sync relies on replies in flight arriving within an election timeout, which the forced election would skip.
+			time.Sleep(raft.DefaultConfig().ElectionTimeout)
+		})
 		return func() { p.isolate(""); connect(nil) }
 	}
 	c.Stall = func(id cluster.MemberID) func() {
