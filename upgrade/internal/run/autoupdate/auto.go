@@ -70,12 +70,19 @@ func (s step) blockedOn(member *api.PeerFeed) bool {
 	return member.Obstacle != nil && s.release != nil && obstacleVersion(member) == s.release.Version
 }
 
-// reconcile does one housekeeping task on the record, and reports whether one was due. It unstages a withdrawn release,
-// reassigns the download of an unreachable member, or stores which releases have been tried.
+// reconcile does one housekeeping task on the record, and reports whether one was due. It unstages a withdrawn or
+// rolled-back release, reassigns the download of an unreachable member, or stores which releases have been tried.
 func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err error) {
 	j := s.shared.Download
+	if j != nil && j.Run == s.run.ID && s.staged() && s.predatesRollback(j) {
+		// A member has written the lost rollback back between the download's last check and its staging.
+		return true, f.unstage(ctx, s.run.ID, func(v *decide.View) tracking.Run {
+			return v.RemoveRestored(j.Version + " was rolled back")
+		})
+	}
 	if ours := j != nil && j.Run == s.run.ID || s.run.By == autoBy; ours && s.staged() && f.Withdrawn(s.run.Archive.Version) != "" {
-		if err := f.unstage(ctx, s.run.ID); err != nil {
+		remove := func(v *decide.View) tracking.Run { return v.Tombstone("the feed, which has withdrawn it").Run }
+		if err := f.unstage(ctx, s.run.ID, remove); err != nil {
 			return false, err
 		}
 		// Otherwise an operator would seem to have unstaged it.
@@ -122,15 +129,15 @@ func (f *Follower) updateIfUnchanged(ctx context.Context, s *survey, change func
 	})
 }
 
-// unstage discards a release that the maintainer has withdrawn, by removing its run from the record. It does nothing if
+// unstage discards a staged release, by replacing its run in the record with the result of remove. It does nothing if
 // that run has started or was replaced.
-func (f *Follower) unstage(ctx context.Context, run string) error {
+func (f *Follower) unstage(ctx context.Context, run string, remove func(*decide.View) tracking.Run) error {
 	defer f.c.Record.Wake()
 	return f.c.Record.Update(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status != tracking.Staged && v.Run.Status != tracking.Staging {
 			return nil, nil
 		}
-		next := v.Tombstone("the feed, which has withdrawn it").Run
+		next := remove(&v)
 		return &next, nil
 	})
 }

@@ -99,6 +99,8 @@ func (x *facts) hasArchive(digest string) bool {
 func (f *Follower) requestDownload(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
 	a, _ := r.For(s.platforms)
 	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.downloader
+	known := s.lastRollback(r.Version)
+	j.KnownRollback = &known
 	if s.view.Fleet && f.Report().Problem == nil { // the others have not seen the feed that this one has just read
 		j.Member = f.c.Self
 	}

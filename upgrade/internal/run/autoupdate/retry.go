@@ -86,6 +86,23 @@ func (x *facts) addFleetRollbacks() {
 	}
 }
 
+// lastRollback returns when a fleet rolled version back. It returns the zero time if it has not, or has installed the
+// version again since.
+func (x *facts) lastRollback(version string) time.Time {
+	for _, o := range decide.Outcomes(&x.run) {
+		if o.BackTo != "" && x.feedSpelling(o.Version) == version {
+			return o.At
+		}
+	}
+	return time.Time{}
+}
+
+// predatesRollback reports whether the download j was requested before a fleet rolled its release back. Such a download
+// runs again when a backup of the database is restored.
+func (x *facts) predatesRollback(j *job) bool {
+	return j.KnownRollback != nil && x.lastRollback(j.Version).After(*j.KnownRollback)
+}
+
 // addLocalRollbacks adds the versions that a member has rolled back on its own machine to x.attempts, which determines
 // what is retried. Only the rollback in r.Setback is known to be automatic. The others count as an operator's, and
 // prevent a retry. Excused means that the previous binary failed in the same way.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -50,6 +51,10 @@ type job struct {
 	Note tracking.Note `json:"note,omitzero"` // the requester's note
 
 	FetchByWave bool `json:"fetch_by_wave,omitempty"`
+
+	// KnownRollback is when a fleet had last rolled the release back, as of the request; the zero time if it had not.
+	// It is nil if an older library version wrote the job.
+	KnownRollback *time.Time `json:"known_rollback,omitempty"`
 }
 
 // running reports whether the download j exists, and has neither completed nor failed.

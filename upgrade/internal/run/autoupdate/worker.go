@@ -117,8 +117,8 @@ func (f *Follower) validateJob(ctx context.Context, j job) (s *survey, r *feed.R
 		}
 	}
 	r, why := s.resolve(j.Version)
-	if outcome := s.whyNotRetried(j.Version); outcome != "" && j.By == autoBy { // a restored record may revive an old download
-		why = waiting(reasons.TriedBefore, "to try it again: "+retryCommand(j.Version), "%s %s", j.Version, outcome)
+	if s.predatesRollback(&j) || j.By == autoBy && s.whyNotRetried(j.Version) != "" { // a restore may revive an old download
+		why = waiting(reasons.TriedBefore, "to try it again: "+retryCommand(j.Version), "%s %s", j.Version, s.tried[j.Version])
 	}
 	if why != nil {
 		return s, nil, a, api.RefuseFeed(why)
@@ -135,7 +135,7 @@ func (f *Follower) validateJob(ctx context.Context, j job) (s *survey, r *feed.R
 // failures for a minute.
 func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err error) {
 	s, _, a, err := f.validateJob(ctx, j)
-	if s != nil && s.hasArchive(j.Digest) {
+	if s != nil && s.hasArchive(j.Digest) && !s.predatesRollback(&j) {
 		return s.run.ID, nil
 	}
 	if err != nil {

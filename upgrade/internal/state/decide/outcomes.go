@@ -164,7 +164,7 @@ func (v View) repairRecord() Step {
 		r.Add(v.Now, v.Self, "member.note", text)
 		if wouldUndo(&r, o) {
 			v.Run = r
-			r = v.removeRestored(text)
+			r = v.RemoveRestored(text)
 		}
 	}
 	return writeRun(r)
@@ -178,10 +178,10 @@ func wouldUndo(r *tracking.Run, o tracking.Outcome) bool {
 	return installs && !named && r.Status != tracking.None && r.Status != tracking.Finished
 }
 
-// removeRestored returns the run ended and removed, without waiting for its turns, so that it cannot be started or
+// RemoveRestored returns the run ended and removed, without waiting for its turns, so that it cannot be started or
 // retried. It is for a run that reappeared when the database lost commits, and would reinstall a release that members
 // remember rolling back.
-func (v View) removeRestored(why string) tracking.Run {
+func (v View) RemoveRestored(why string) tracking.Run {
 	if r := &v.Run; UnderWay(r) {
 		r.Reason, r.Ended, r.FinalState = reasons.RecordRestored, v.Now, "failed: "+why
 	}
