@@ -208,9 +208,9 @@ func (s *Started) StillStarting() { s.ensureGuard().StillStarting() }
 // count as a crash, however soon after the start it comes. Do not call it when the server exits because of an error. It
 // may be called more than once, and [Started.AskedToEndBy] calls it for you.
 //
-// There is one exception. If a binary on trial is overdue to become healthy, through its own fault, the shutdown is
-// taken as the operator's verdict, and the next start rolls back. A binary is overdue after three times the previous
-// binary's startup time, but never in its first 30 seconds.
+// There is one exception. If a newly installed binary is overdue to become healthy, and no outage of the cluster
+// explains that, the shutdown is taken as the operator's verdict, and the next start rolls back. A binary is overdue
+// after three times the previous binary's startup time, but never in its first 30 seconds.
 func (s *Started) AskedToEnd() { s.ensureGuard().AskedToEnd() }
 
 // AskedToEndBy calls [Started.AskedToEnd] as soon as ctx is done, so that a requested shutdown does not count as a

@@ -21,8 +21,8 @@ type Clock struct {
 	ahead   map[time.Time]time.Duration // how far each was in the future when it was first seen
 }
 
-// New returns a Clock that has seen no timestamp yet. skew is added to the wall clock, so that tests can step it; it
-// may be nil.
+// New returns a Clock that ignores all later jumps of the wall clock when it measures the age of timestamps. skew is
+// added to the wall clock, so that tests can make it jump; it may be nil.
 func New(skew func() time.Duration) *Clock {
 	c := &Clock{start: time.Now(), skew: skew, origins: map[time.Time]time.Time{}, ahead: map[time.Time]time.Duration{}}
 	c.wallStart = c.wall(c.start)
@@ -69,7 +69,7 @@ func (c *Clock) Correct(stamp time.Time) time.Time {
 	return corrected
 }
 
-// Since returns the age of stamp.
+// Since returns the age of stamp, not counting jumps of the wall clock.
 func (c *Clock) Since(stamp time.Time) time.Duration { return c.Now().Sub(c.Correct(stamp)) }
 
 // Implausible reports whether stamp was more than a day in the future when the Clock first saw it. Such a timestamp was

@@ -106,11 +106,12 @@ type Status struct {
 // StatusAnalysis is the result of an upgrade's canary analysis, which compares each new binary's responses and resource
 // use with those of the previous binary.
 type StatusAnalysis struct {
-	// Evidence is the comparison from one member: one that failed or is degraded, or else one on trial, or else the
-	// first that was judged.
+	// Evidence is the comparison from one member: one that failed or is degraded, or else one whose comparison is
+	// in progress, or else the first that has a result.
 	Evidence tracking.Analysis `json:"evidence"`
 
-	// Alarm describes the problem while at least a quarter of the judged members are degraded.
+	// Alarm describes the problem while at least a quarter of the members compared so far are degraded: they do worse
+	// with the new binary, but not badly enough for a rollback.
 	Alarm string `json:"alarm,omitempty"`
 	// Held reports that the run is paused because of Alarm, until the alarm clears or an operator resumes.
 	Held bool `json:"held,omitempty"`

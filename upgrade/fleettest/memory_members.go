@@ -32,7 +32,8 @@ func (h *Handle) Join(ctx context.Context, id cluster.MemberID, keys []string) c
 	return membership{h}
 }
 
-// Leave removes the member id and its keys. If that member's process still sends heartbeats, it joins again.
+// Leave removes the member id and its entries in the shared record. If that member's process still sends heartbeats, it
+// joins again.
 func (h *Handle) Leave(ctx context.Context, id cluster.MemberID) error {
 	return h.do(ctx, "leave", func() error {
 		h.m.remove(id)

@@ -18,7 +18,7 @@ type Subscriber interface {
 	Feed() api.Feed
 
 	// PeerEndBake ends this member's post-upgrade monitoring. Another member requests this before it commits the
-	// upgrade.
+	// upgrade, which deletes the previous binaries.
 	PeerEndBake(ctx context.Context) error
 }
 

@@ -124,7 +124,7 @@ func (s *Server) CatchUp(ctx context.Context) error {
 
 // ListenAndServe serves srv on srv.Addr and performs this server's part in upgrades. The listening socket stays open
 // across a restart, so clients wait briefly and no request is lost. A cluster member opens its port immediately, but
-// accepts clients only once it is up to date: see [Config.SyncTimeout].
+// accepts clients only once its data have caught up with the cluster: see [Config.SyncTimeout].
 //
 // ListenAndServe returns nil when SIGTERM, SIGINT or an upgrade has stopped the server. It also returns nil as soon as
 // you call srv.Shutdown or srv.Close, unless that is part of a restart.

@@ -278,8 +278,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	return q
 }
 
-// Answer stores the traffic baseline and the announcement of a leadership transfer from the leader's question q. If
-// this member becomes the next leader, it is judged against that baseline.
+// Answer stores what the leader has attached to its health query q: its traffic baseline, and the announcement of a
+// leadership transfer. If this member becomes the next leader, it is judged against that baseline.
 func (m *Monitor) Answer(q peer.Question) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
