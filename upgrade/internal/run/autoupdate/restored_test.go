@@ -46,7 +46,7 @@ func stageFromFeed(f *enginetest.Servers, how string) {
 // stagedOnlyByName checks that 1.1.0 is not staged, and that it stays staged once an operator has requested it again.
 func stagedOnlyByName(f *enginetest.Servers) {
 	f.T.Helper()
-	if f.Rest(2 * time.Minute); f.Run().Status != tracking.None {
+	if f.Rest(10 * time.Minute); f.Run().Status != tracking.None {
 		f.T.Fatalf("%s is %s", f.Run().Archive.Version, f.Run().Status)
 	}
 	stageFromFeed(f, "named")
@@ -56,7 +56,7 @@ func stagedOnlyByName(f *enginetest.Servers) {
 }
 
 func TestRestoredDownloadStagesNoRolledBackRelease(t *testing.T) {
-	for _, how := range []string{"automatic", "latest", "named"} {
+	for _, how := range []string{"install", "automatic", "latest", "named"} {
 		enginetest.InBubble(t, how, func(t *testing.T) {
 			f, site := followingFleet(t)
 			backup := make(chan func(), 1)
@@ -66,11 +66,17 @@ func TestRestoredDownloadStagesNoRolledBackRelease(t *testing.T) {
 					backup <- f.Backend.Backup()
 				}
 			})
-			stageFromFeed(f, how)
-			if _, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{}); err != nil {
+			var err error
+			if how == "install" {
+				_, err = f.At("a").Feed().SetPolicy(f.Ctx, api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1, BakeTime: -1})
+			} else {
+				stageFromFeed(f, how)
+				_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{})
+			}
+			if err != nil {
 				t.Fatal(err)
 			}
-			f.Ends(tracking.Finished)
+			f.Until(func(r tracking.Run) bool { return r.Status == tracking.Finished })
 			f.Rest(10 * time.Second)
 			if _, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{}); err != nil {
 				t.Fatal(err)
