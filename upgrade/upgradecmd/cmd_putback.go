@@ -21,7 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// putBack returns the command that rolls one machine back by changing its files directly, without asking the server.
+// putBack returns the command that rolls one machine back by changing its files directly.
 func (t *tree) putBack() *cobra.Command {
 	cmd := leaf("put-back", "Roll back locally when the server does not respond",
 		`Stop a hung or crashing server and restore its previous binary. Run this on the

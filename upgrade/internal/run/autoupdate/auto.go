@@ -75,7 +75,7 @@ func (s step) blockedOn(member *api.PeerFeed) bool {
 func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err error) {
 	j := s.shared.Download
 	if j != nil && j.Run == s.run.ID && s.staged() && s.predatesRollback(j) {
-		// A member has written the lost rollback back between the download's last check and its staging.
+		// The lost rollback returned to the record after the download's last check, so the release was still staged.
 		return true, f.unstage(ctx, s.run.ID, func(v *decide.View) tracking.Run {
 			return v.RemoveRestored(j.Version + " was rolled back")
 		})
