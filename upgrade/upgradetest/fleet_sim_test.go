@@ -19,8 +19,9 @@ import (
 // operator performs upgrades and rollbacks while servers are added, scaled in, killed and frozen, and the backend
 // becomes unreachable or loses commits. fleet_check_test.go has the invariants.
 //
-// The seed chooses these events, and the duration of each backend call. The Go runtime orders goroutines that are ready
-// at the same instant, so a seed usually repeats its events, but not always.
+// The seed fixes the setup: the size of the fleet, MinAvailable, the bad release and the operator's goals. It does not
+// fix the events. The Go runtime shuffles goroutines and timers that are ready at the same instant, and each such swap
+// changes all later draws.
 
 // The times of a simulated fleet.
 const (

@@ -23,16 +23,18 @@ var rareInFleets = []string{
 	"failed: PutBack", "failed: Vanished", "finished: rollback", "the fleet is halted", "done: commit", "done: migrate",
 }
 
-// The test runs the first seeds, or the requested ones. The proof tier runs more, until all rare events have occurred.
+// The test runs the requested seeds, or new ones until all rare events have occurred. A seed does not repeat its
+// events, so the test belongs to the proof tier. Write each finding as a scripted test in internal/run/fleet.
 func TestFleetSimulation(t *testing.T) {
-	first, least, most := uint64(1), uint64(10), uint64(0)
+	tiertest.Need(t, tiertest.Proof)
+	first := tiertest.Seed(t)
+	least, most := first+39, first+199
 	switch {
 	case *fleetSeeds != "":
 		first, least = seedRange(t, *fleetSeeds)
-	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
-		least = 2
-	case tiertest.Runs(t, tiertest.Proof):
-		least, most = 40, 200
+		most = 0
+	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.Proof):
+		least, most = first+1, 0
 	}
 	seen := map[string]int{}
 	missing := func(what string) bool { return seen[what] == 0 }
@@ -40,8 +42,8 @@ func TestFleetSimulation(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			out := simulateFleet(t, seed, nil)
 			if out.err != nil {
-				t.Errorf("seed %d: %v\n%s\nagain: go test ./upgrade/upgradetest -run TestFleetSimulation -upgradetest.fleet=%[1]d",
-					seed, out.err, out.log)
+				t.Errorf("%v\n%s\nsame setup, other events: go test ./upgrade/upgradetest -run TestFleetSimulation "+
+					"-upgradetest.fleet=%d", out.err, out.log, seed)
 			}
 			for what, n := range out.seen {
 				seen[what] += n
@@ -51,14 +53,6 @@ func TestFleetSimulation(t *testing.T) {
 	logCounts(t, seen)
 	if most > 0 && slices.ContainsFunc(rareInFleets, missing) {
 		t.Errorf("%d seeds do not show all of %q", most, rareInFleets)
-	}
-}
-
-// In this seed, a failover loses the upgrade to the version that a later rollback makes the target.
-func TestFleetGetsTheArchiveOfItsTarget(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	if out := simulateFleet(t, 331, nil); out.err != nil {
-		t.Errorf("%v\n%s", out.err, out.log)
 	}
 }
 
@@ -73,12 +67,13 @@ func seedRange(t *testing.T, text string) (first, last uint64) {
 
 // The simulation must detect misconfigured applications within a few seeds, and name the violated invariant.
 func TestBrokenFleetsAreFound(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() || raceEnabled {
 		t.Skip("takes several simulations")
 	}
 	for _, tc := range []struct {
 		name, want string
-		seed       uint64 // a seed known to detect it, which is tried first
+		seed       uint64 // a seed that often detects it, which is tried first
 		configure  func(*upgrade.Config)
 	}{
 		{"nobody has to serve", "F2", 1, func(c *upgrade.Config) { c.MinAvailable = "0" }},
