@@ -74,7 +74,7 @@ func TestServersOfOneFile(t *testing.T) {
 		t.Errorf("after its exec: %+v", c)
 	}
 
-	// A process that runs the binary without a lock is only mentioned.
+	// A process that runs the binary without a lock does not count.
 	command := exec.Command(path, "-test.run=^TestPrereqsElsewhere$")
 	command.Env = append(os.Environ(), prereqsElsewhereKey+"=")
 	command.SysProcAttr = &syscall.SysProcAttr{Ptrace: true} // it stops right after its exec
@@ -88,7 +88,7 @@ func TestServersOfOneFile(t *testing.T) {
 	if _, err := syscall.Wait4(command.Process.Pid, &status, 0, nil); err != nil || !status.Stopped() {
 		t.Fatalf("%v, %v", status, err)
 	}
-	if c := checkOf(t, p, "binary-shared"); c.Result != api.Pass || !strings.Contains(c.Seen, fmt.Sprint(command.Process.Pid)) {
+	if c := checkOf(t, p, "binary-shared"); c.Result != api.Pass {
 		t.Errorf("with a command: %+v", c)
 	}
 }

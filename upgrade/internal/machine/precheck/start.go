@@ -58,7 +58,7 @@ func (p Machine) archivePlatform(context.Context) finding {
 }
 
 // binaryShared checks that no other server has locked the same binary. Processes that run it without a lock are
-// subcommands, and are only mentioned.
+// subcommands, and do not count. Only a failure lists the machine's processes, which is costly, to name the server.
 func (p Machine) binaryShared(context.Context) finding {
 	if p.Lock == nil {
 		return notRun("the binary is not locked: the server is not running, or its file system does not support locks")
@@ -67,15 +67,11 @@ func (p Machine) binaryShared(context.Context) finding {
 	if err != nil {
 		return notRun("%v", err)
 	}
-	servers, others, _ := sysinfo.OthersRunning(p.Program.Info)
 	if !shared {
-		if n := len(others); n > 0 {
-			return passes("no other server; %d other process(es) of the same binary: %s", n, pids(others))
-		}
-		return passes("no other process runs it")
+		return passes("no other server has locked it")
 	}
 	seen, command := p.Program.Path+" is locked by another server", sysinfo.ShellLine("sudo", "fuser", "-v", p.Program.Path)
-	if len(servers) > 0 {
+	if servers, _, _ := sysinfo.OthersRunning(p.Program.Info); len(servers) > 0 {
 		seen += ": process " + pids(servers)
 		command = sysinfo.ShellLine("ps", "-o", "pid,user,lstart,args", "-p", strings.ReplaceAll(pids(servers), " ", ""))
 	}
