@@ -81,6 +81,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices, Output: &o.output,
 		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End,
 		FromFeed: o.feed.Archive, Detours: o.feed.Detours, Disabled: o.c.disabledBy,
+		FeedState: o.feed.Known, AtPath: o.binaries.AtPath,
 		Reread:  func() { _ = o.PeerLook(context.Background()) },
 		Observe: o.observeOwn, ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },

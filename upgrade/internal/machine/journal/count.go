@@ -47,7 +47,7 @@ func (s *Store) Precount() {
 // Count durably records a start of the new binary. It syncs the journal's directory, which also makes the rename of a
 // binary in that directory durable.
 func (s *Store) Count() error {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	j, path := s.j.counted(), binfile.JournalPath(s.binary)
 	defer durable.FreeLater(path)()

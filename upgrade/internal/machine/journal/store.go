@@ -16,9 +16,10 @@ type Store struct {
 	mu      sync.Mutex // held while the file is written, never while waiting for anything else
 	binary  binfile.Program
 	j       Journal
-	sealed  bool // a rollback has begun, so further changes are refused
-	lent    bool // another process writes the journal
-	renamed bool // a rollback has renamed the binary, and that may not be durable yet
+	changes uint64 // see Changes
+	sealed  bool   // a rollback has begun, so further changes are refused
+	lent    bool   // another process writes the journal
+	renamed bool   // a rollback has renamed the binary, and that may not be durable yet
 }
 
 // NewStore returns a Store for p with an empty journal. It does not read the file.
@@ -26,7 +27,7 @@ func NewStore(p binfile.Program) *Store { return &Store{binary: p} }
 
 // Open reads the journal of p into s. After an error, the journal cannot be written.
 func (s *Store) Open(p binfile.Program) (Journal, error) {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	var err error
 	s.binary = p
@@ -43,7 +44,7 @@ var errConfirmed = errors.New("it was confirmed at the same moment, and stays in
 // Seal durably applies the change that begins a rollback, and makes later changes by this process fail. It returns an
 // error if the binary is already confirmed.
 func (s *Store) Seal(change func(*Journal)) error {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	if s.j.Confirmed && s.j.Phase == PhaseRunning {
 		return errConfirmed
@@ -55,7 +56,7 @@ func (s *Store) Seal(change func(*Journal)) error {
 
 // SealInMemory is like [Store.Seal] but does not write the file, for a process that is unable to. It may follow a Seal.
 func (s *Store) SealInMemory(change func(*Journal)) error {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	if s.j.Confirmed && s.j.Phase == PhaseRunning {
 		return errConfirmed
@@ -72,7 +73,7 @@ func (s *Store) NoteCut(text string) {
 	if text == "" {
 		return
 	}
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	s.j.Cuts = append(slices.Clip(s.j.Cuts), Cut{Run: s.j.Run, Text: text})
 	_ = s.save(s.j)
@@ -85,10 +86,23 @@ func (s *Store) Now() Journal {
 	return s.j
 }
 
+// Changes returns a number that increases whenever the result of Now may have changed.
+func (s *Store) Changes() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.changes
+}
+
+// lockForChange locks s.mu. Every method that may change s.j must use it.
+func (s *Store) lockForChange() {
+	s.mu.Lock()
+	s.changes++
+}
+
 // Settle replaces the journal of a completed rollback with j, in memory only. j is written with the next change. Until
 // then, another start would find the old state and reach the same result.
 func (s *Store) Settle(j Journal) {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	s.j, s.renamed = j, true
 }
@@ -121,7 +135,7 @@ func (s *Store) Lend() {
 // Reload rereads the journal, which another process may have written, and lets this process change it again after a
 // failed hand-over.
 func (s *Store) Reload() error {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	j, err := Load(s.binary)
 	s.lent = false
@@ -133,7 +147,7 @@ func (s *Store) Reload() error {
 
 // Edit changes the journal durably. After an error nothing has changed.
 func (s *Store) Edit(change func(*Journal)) error {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	return s.write(change)
 }
@@ -165,7 +179,7 @@ func (s *Store) write(change func(*Journal)) error {
 
 // Note changes the journal like Edit, but keeps the change in memory even if writing the file fails.
 func (s *Store) Note(change func(*Journal)) error {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	if err := s.writable(); err != nil {
 		return err
@@ -176,7 +190,7 @@ func (s *Store) Note(change func(*Journal)) error {
 
 // Refuse makes every later write fail with err, because another process owns the journal.
 func (s *Store) Refuse(err error) {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	s.j.Broken = err
 }
@@ -184,7 +198,7 @@ func (s *Store) Refuse(err error) {
 // Sweep removes temporary journal files left by crashed processes, and the file that reserves space for a full disk if
 // it is no longer needed.
 func (s *Store) Sweep() error {
-	s.mu.Lock()
+	s.lockForChange()
 	defer s.mu.Unlock()
 	err := errors.Join(durable.SweepTemps(binfile.JournalPath(s.binary)), durable.SweepTemps(binfile.SparePath(s.binary)))
 	if !s.j.InFlight() {

@@ -91,12 +91,25 @@ func (f *Follower) Report() *api.PeerFeed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.loadLocal()
+	own := f.known()
+	return &own
+}
+
+// Known is like Report, but does not check the state file. It is zero if no feed is configured.
+func (f *Follower) Known() api.PeerFeed {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.known()
+}
+
+// known returns the state of this member's feed. The caller holds f.mu.
+func (f *Follower) known() api.PeerFeed {
 	own := f.own
 	own.Received = f.received.Load()
 	if f.signed != nil {
 		own.Serial = f.signed.Serial
 	}
-	return &own
+	return own
 }
 
 // Signed returns this member's copy of the feed file, after a poll if fresh is set. It implements api.Feed.

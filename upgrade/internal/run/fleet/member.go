@@ -49,6 +49,8 @@ type Parts struct {
 	ObserveAll func(context.Context) (decide.View, error) // also reads the reports
 	ObserveRun func(context.Context) (decide.View, error) // omits the members, so it works before Join
 	Report     func(context.Context) api.PeerReport       // returns this member's report, without readiness
+	FeedState  func() api.PeerFeed                        // the feed's part of that report, without I/O
+	AtPath     func(context.Context) string               // see api.PeerReport.AtPath
 	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
 	EndBake    func() error
 	Reread     func() // makes the engine read the record again
@@ -75,6 +77,9 @@ type Member struct {
 	poolErrors         chan error    // from checkPoolError to alarmOnPool
 	irreversibleShared bool          // the record has this process's NoWayBack; only the loop uses it
 	answering          sync.Mutex    // held while the answers are written
+
+	reportExpires time.Time // only refreshPeerReport uses these two
+	reported      reportSources
 
 	mu           sync.Mutex
 	view         decide.View // the loop's latest view, without the reports

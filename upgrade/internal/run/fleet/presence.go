@@ -177,10 +177,31 @@ func outdatedNotice(v *decide.View) api.Notice {
 	}
 }
 
-// refreshPeerReport rebuilds this member's status report. If it has changed, the control loop publishes it in the
-// shared record, where other members read it.
+// reportSources identifies the state from which a peer report is built.
+type reportSources struct {
+	journal uint64 // see journal.Store.Changes
+	feed    api.PeerFeed
+	atPath  string
+}
+
+// maxReportAge is how long a peer report may miss a change that reportSources does not cover, such as the removal of
+// the feed's state file.
+const maxReportAge = 10 * time.Second
+
+// refreshPeerReport rebuilds this member's status report, unless it is still current. If it has changed, the control
+// loop publishes it in the shared record, where other members read it.
 func (m *Member) refreshPeerReport(ctx context.Context) {
+	// Read the sources first, so that the next call notices a change during Report.
+	sources := reportSources{m.started.Journal.Changes(), m.FeedState(), m.AtPath(ctx)}
+	if sources == m.reported && time.Now().Before(m.reportExpires) {
+		return
+	}
 	r := m.Report(ctx)
+	m.reported, m.reportExpires = sources, time.Time{}
+	// These parts change with time, or with files that others write, so a report that has one expires at once.
+	if r.Bake == nil && !r.Setback.Pending && len(r.Old) == 0 && r.Data == nil {
+		m.reportExpires = time.Now().Add(maxReportAge)
+	}
 	m.mu.Lock()
 	// Avoid needless writes: the end of the bake time shifts slightly all the time, and by minutes while its run is
 	// working.
