@@ -1,25 +1,27 @@
-package peer
+package peer_test
 
 import (
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
 // A certificate that may expire during the run blocks it, and one that expires soon causes a warning. An automatically
 // renewed certificate passes, however short its lifetime.
 func TestCertificateCheck(t *testing.T) {
 	const day, run = 24 * time.Hour, 3 * time.Hour
-	now := time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
+	now := time.Now().UTC()
 	for name, c := range map[string]struct {
 		life, left time.Duration
 		result     api.Result
 		severity   api.Severity
 		text       string
 	}{
-		"new":                     {365 * day, 300 * day, api.Pass, api.Warning, "2027-10-16"},
+		"new":                     {365 * day, 300 * day, api.Pass, api.Warning, now.Add(300 * day).Format(time.DateOnly)},
 		"within two weeks":        {365 * day, 13 * day, api.Fail, api.Warning, "The certificate of m3 expires soon."},
 		"a month, three weeks on": {30 * day, 9 * day, api.Pass, api.Warning, "valid until"},
 		"a month, nearly over":    {30 * day, 5 * day, api.Fail, api.Warning, "expires soon"},
@@ -29,7 +31,13 @@ func TestCertificateCheck(t *testing.T) {
 		"an hour, not renewed":    {time.Hour, 5 * time.Minute, api.Fail, api.Blocker, "may expire before"},
 	} {
 		end := now.Add(c.left)
-		k := certificateCheck("m3", Certificate{From: end.Add(-c.life), Until: end}, run, now)
+		srv, client := certified(t, end.Add(-c.life), end)
+		others := peer.NewOthers("m1", peer.NewClient(client, ""), nil, nil)
+		checks := others.CheckCertificates(t.Context(), []cluster.Member{{ID: "m3", Addr: srv.URL}}, run)
+		if len(checks) != 1 {
+			t.Fatalf("%s: %+v", name, checks)
+		}
+		k := checks[0]
 		if k.Result != c.result || k.Severity != c.severity || !strings.Contains(k.Title+" "+k.Seen, c.text) {
 			t.Errorf("%s: %+v", name, k)
 		}

@@ -1,4 +1,4 @@
-package peer
+package peer_test
 
 import (
 	"crypto/ecdsa"
@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
 // certified starts a loopback server whose certificate has the given validity period, and is trusted by the client.
@@ -52,14 +53,14 @@ func TestCertificateOfAMember(t *testing.T) {
 	for name, end := range map[string]time.Time{"valid": now.Add(time.Hour), "expired": now.Add(-time.Hour)} {
 		t.Run(name, func(t *testing.T) {
 			srv, client := certified(t, end.Add(-24*time.Hour), end)
-			p, m := NewClient(client, ""), cluster.Member{ID: "m3", Addr: srv.URL}
+			p, m := peer.NewClient(client, ""), cluster.Member{ID: "m3", Addr: srv.URL}
 			got, err := p.Certificate(t.Context(), m, 0)
 			if err != nil || !got.Until.Equal(end) || got.Lifetime() != 24*time.Hour {
 				t.Errorf("%+v, %v", got, err)
 			}
 			want := "m2 answers at " + strings.TrimPrefix(srv.URL, "https://") + ", which should be the address of m3"
 			if end.Before(now) {
-				want = "its certificate expired on " + end.Format(minuteLayout)
+				want = "its certificate expired on " + end.Format("2006-01-02 15:04 UTC")
 			}
 			if _, err := p.Report(t.Context(), m); err == nil || p.LastFailure(m) != want {
 				t.Errorf("%q, want %q (%v)", p.LastFailure(m), want, err)
@@ -76,8 +77,8 @@ func TestCertificateOfAMember(t *testing.T) {
 			}
 		})
 	}
-	if c, err := NewClient(nil, "").Certificate(t.Context(), cluster.Member{ID: "m1", Addr: "http://127.0.0.1:1"},
-		0); err != nil || c != (Certificate{}) {
+	if c, err := peer.NewClient(nil, "").Certificate(t.Context(), cluster.Member{ID: "m1", Addr: "http://127.0.0.1:1"},
+		0); err != nil || c != (peer.Certificate{}) {
 		t.Errorf("without TLS %+v, %v", c, err)
 	}
 }
@@ -86,7 +87,7 @@ func TestCertificateOfAMember(t *testing.T) {
 func TestCertificateAtAnIPv6Address(t *testing.T) {
 	srv, client := certified(t, time.Now(), time.Now().Add(time.Hour))
 	m := cluster.Member{ID: "m3", Addr: strings.Replace(srv.URL, "127.0.0.1", "[::ffff:7f00:1]", 1)}
-	if got, err := NewClient(client, "").Certificate(t.Context(), m, 0); err != nil || got.Until.IsZero() {
+	if got, err := peer.NewClient(client, "").Certificate(t.Context(), m, 0); err != nil || got.Until.IsZero() {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -1,10 +1,10 @@
-package peer
+package peer_test
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
 // A holder sends an archive in pieces.
@@ -46,31 +49,50 @@ func (p *pieces) Read(b []byte) (int, error) {
 
 func (*pieces) Close() error { return nil }
 
+// A sink is a store that discards an archive, and a log that ends the download at its first failure.
+type sink struct {
+	archive.Store
+	fail context.CancelCauseFunc
+}
+
+func (sink) Put(_ context.Context, d archive.Digest, r io.Reader) (archive.Digest, error) {
+	_, err := io.Copy(io.Discard, r)
+	return d, err
+}
+
+func (s sink) Info(_ string, args ...any) {
+	if err, failed := args[len(args)-1].(error); failed {
+		s.fail(err)
+	}
+}
+
 // A download is abandoned if the member sends nothing or only a trickle, but not if the link is merely slow.
 func TestStalledDownload(t *testing.T) {
 	for name, c := range map[string]struct {
-		from holder
-		want error
+		from    holder
+		stalled bool
 	}{
-		"silent": {holder{1 << 20, 1, time.Hour}, errStalled},
-		"drips":  {holder{1 << 20, 1, time.Second}, errStalled},
-		"slow":   {holder{1 << 20, 4 << 10, time.Second}, nil},
-		"small":  {holder{100, 50, time.Second}, nil},
+		"silent": {holder{1 << 20, 1, time.Hour}, true},
+		"drips":  {holder{1 << 20, 1, time.Second}, true},
+		"slow":   {holder{1 << 20, 4 << 10, time.Second}, false},
+		"small":  {holder{100, 50, time.Second}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := NewClient(&http.Client{Transport: c.from}, "")
+			ctx, fail := context.WithCancelCause(t.Context())
+			defer fail(nil)
+			run := tracking.Run{Archive: tracking.Archive{Size: c.from.size}}
+			run.Add(time.Now(), "m2", "archive.verified", "")
 			began := time.Now()
-			body, err := p.openArchive(t.Context(), cluster.Member{ID: "m2", Addr: "http://m2"}, archive.Digest("sha256:00"), 0, c.from.size)
-			if err != nil {
-				t.Fatal(err)
+			err := peer.Fetcher{
+				Self: "m1", Peers: peer.NewClient(&http.Client{Transport: c.from}, ""),
+				Record: trackingtest.NewMemory(), Cluster: cluster.Single("m2", "http://m2"),
+				Store: sink{}, Log: sink{fail: fail}, CheckSpace: func(int64) error { return nil },
+			}.Fetch(ctx, &run, func(string, string) {})
+			if (err != nil) != c.stalled || c.stalled && !strings.Contains(err.Error(), "arrived in 10s") {
+				t.Errorf("%s: %v", name, err)
 			}
-			defer body.Close()
-			n, err := io.Copy(io.Discard, body)
-			if !errors.Is(err, c.want) || c.want == nil && (err != nil || n != c.from.size) {
-				t.Errorf("%s: %d bytes, %v", name, n, err)
-			}
-			if took := time.Since(began); c.want != nil && took > 2*blobIdle {
-				t.Errorf("%s: given up after %v", name, took)
+			if took := time.Since(began); c.stalled && took > 20*time.Second {
+				t.Errorf("%s: abandoned after %v", name, took)
 			}
 		})
 	}

@@ -1,4 +1,4 @@
-package peer
+package peer_test
 
 import (
 	"io"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -17,13 +18,13 @@ type transportFunc func(*http.Request) (*http.Response, error)
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // askingM2 returns the Others of m1, whose requests to m2 go to h.
-func askingM2(h http.HandlerFunc) *Others {
+func askingM2(h http.HandlerFunc) *peer.Others {
 	client := &http.Client{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
 		w := httptest.NewRecorder()
 		h(w, r)
 		return w.Result(), nil
 	})}
-	return NewOthers("m1", NewClient(client, ""), nil, slog.New(slog.DiscardHandler))
+	return peer.NewOthers("m1", peer.NewClient(client, ""), nil, slog.New(slog.DiscardHandler))
 }
 
 func pair(m2 tracking.Report) decide.View {

@@ -1,20 +1,25 @@
-package peer
+package peer_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
+// A Ready hook that is merely slow does not make its member unready.
 func TestReadyTimedOut(t *testing.T) {
-	for report, want := range map[*api.PeerReport]bool{
-		{Trouble: "another wording", ReadyTimedOut: true}:       true,
-		{Trouble: health.ErrTimedOut.Error() + " within 250ms"}: true, // all that an older member writes or reads
-		{Trouble: "no database"}:                                false,
-	} {
-		if got := readyTimedOut(report); got != want {
-			t.Errorf("%q: got %v, want %v", report.Trouble, got, want)
-		}
+	own := health.New(health.Config{Life: lifecycle.New("m1")})
+	unready := new(peer.Others).Unready(t.Context(), decide.View{}, map[string]api.PeerReport{
+		"slow":    {Trouble: "another wording", ReadyTimedOut: true},
+		"older":   {Trouble: health.ErrTimedOut.Error() + " within 250ms"}, // all that an older member writes or reads
+		"failing": {Trouble: "no database"},
+	}, own)
+	if !slices.Equal(unready, []string{"failing"}) {
+		t.Errorf("not ready: %q", unready)
 	}
 }

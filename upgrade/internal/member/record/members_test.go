@@ -1,4 +1,4 @@
-package record
+package record_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
 
 // ignoring reports a member that it may ignore as unhealthy, as raftcluster does.
@@ -30,7 +31,7 @@ func TestExcludedMemberReturns(t *testing.T) {
 		for _, id := range []cluster.MemberID{"m1", "m2", "m3"} {
 			sim.Add(cluster.Member{ID: id, Voter: true, Healthy: true, Leader: id == "m1"})
 		}
-		r := New(Config{Self: "m1", Cluster: ignoring{sim.Member("m1")}})
+		r := record.New(record.Config{Self: "m1", Cluster: ignoring{sim.Member("m1")}})
 		run := tracking.Run{Status: tracking.Working, Forgotten: []string{"m2"}}
 		wants := func(when string, want bool) {
 			t.Helper()
@@ -43,7 +44,7 @@ func TestExcludedMemberReturns(t *testing.T) {
 		wants("away", false)
 		sim.SetHealthy("m2", true)
 		wants("not asked again so soon", false)
-		time.Sleep(excludedInterval)
+		time.Sleep(10 * time.Second)
 		wants("back", true)
 		wants("back", true)
 		sim.SetHealthy("m2", false)

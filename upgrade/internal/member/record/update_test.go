@@ -1,4 +1,4 @@
-package record
+package record_test
 
 import (
 	"errors"
@@ -15,14 +15,18 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // recordOver returns the Record of the standalone server m1.
-func recordOver(store tracking.Store) *Record {
-	return New(Config{
-		Self: "m1", Store: store, Cluster: cluster.Single("m1", "http://m1"),
-		Life: lifecycle.New("m1"), Log: slog.New(slog.DiscardHandler),
+func recordOver(store tracking.Store) *record.Record {
+	return recordIn(cluster.Single("m1", "http://m1"), store)
+}
+
+func recordIn(members cluster.Membership, store tracking.Store) *record.Record {
+	return record.New(record.Config{
+		Self: "m1", Store: store, Cluster: members, Life: lifecycle.New("m1"), Log: slog.New(slog.DiscardHandler),
 	})
 }
 
@@ -34,7 +38,7 @@ func addLine(v decide.View, text string) (*tracking.Run, error) {
 	return &r, nil
 }
 
-func transcript(t *testing.T, r *Record) (texts []string) {
+func transcript(t *testing.T, r *record.Record) (texts []string) {
 	t.Helper()
 	run, err := r.Run(t.Context())
 	if err != nil {
@@ -60,7 +64,7 @@ func TestUpdateBeginsAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 		case 2:
-			return nil, fmt.Errorf("not yet: %w", ErrRetry)
+			return nil, fmt.Errorf("not yet: %w", record.ErrRetry)
 		}
 		return addLine(v, "ours")
 	})
@@ -114,13 +118,12 @@ func TestReaderReadsOnlyChanges(t *testing.T) {
 	sim.Add(cluster.Member{ID: "m1", Healthy: true, Voter: true})
 	sim.Add(cluster.Member{ID: "m2", Healthy: true, Voter: true, Leader: true})
 	var loads []string
-	r := recordOver(trackingtest.Faulty(store, func(op, key string) (bool, error) {
+	r := recordIn(sim.Member("m1"), trackingtest.Faulty(store, func(op, key string) (bool, error) {
 		if op == trackingtest.OpLoad {
 			loads = append(loads, key)
 		}
 		return true, nil
 	}))
-	r.c.Cluster = sim.Member("m1")
 	reader := r.NewReader()
 	reads := func(when string, want ...string) {
 		t.Helper()
