@@ -1,4 +1,4 @@
-package canary
+package canary_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
@@ -28,7 +29,7 @@ func sampleFor61Seconds(t *testing.T, status tracking.Status, clients func(*traf
 	synctest.Test(t, func(t *testing.T) {
 		var times []time.Time
 		meter := traffic.New()
-		a := New(Config{
+		a := canary.New(canary.Config{
 			Started: guard.Complete(&guard.Started{}), Meter: meter,
 			Usage: func() traffic.Usage { return traffic.Usage{} }, Ready: func() bool { return true },
 			Sampled: func(s traffic.Sample, usage *rule.Resources) {
@@ -40,7 +41,7 @@ func sampleFor61Seconds(t *testing.T, status tracking.Status, clients func(*traf
 				times = append(times, time.Now())
 			},
 		})
-		a.Observe(Facts{Run: tracking.Run{Status: status}})
+		a.Observe(canary.Facts{Run: tracking.Run{Status: status}})
 		ctx, cancel := context.WithTimeout(t.Context(), 61500*time.Millisecond)
 		defer cancel()
 		go clients(meter)

@@ -25,15 +25,13 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 )
 
 const ballast = 200 << 20
 
-// BenchmarkReplicate distributes a 200 MB archive from one member to all others over loopback, each hashing and syncing
-// what it receives. It alternates with a baseline, in which as many receivers copy, hash and sync the same file from a
-// plain server. Memory is the growth of the whole process, with all members. "staged" is a complete Stage, including
-// upload, verification and unpacking.
+// BenchmarkReplicate stages a 200 MB archive on a cluster over loopback, including upload, distribution, verification
+// and unpacking. It alternates with a baseline, in which as many receivers copy, hash and sync the same file from a
+// plain server. Memory is the growth of the whole process, with all members.
 //
 //	go test -run '^$' -bench Replicate -benchtime 5x ./upgrade/internal/run/staging
 func BenchmarkReplicate(b *testing.B) {
@@ -41,29 +39,7 @@ func BenchmarkReplicate(b *testing.B) {
 		b.Run(fmt.Sprintf("members=%d", n), func(b *testing.B) {
 			var ours, plain, memory []float64
 			for range b.N {
-				b.StopTimer()
-				c, run := bigCrowd(b, n)
-				b.StartTimer()
-				took, peak := measured(b, func() { pullAll(c, run) })
-				b.StopTimer()
-				ours, memory = append(ours, took.Seconds()), append(memory, peak)
-				file := bigFile(b, c)
-				took, _ = measured(b, func() { copyAll(b, file, n-1) })
-				plain = append(plain, took.Seconds())
-				emptyStores(c)
-				b.StartTimer()
-			}
-			b.ReportMetric(median(ours), "s/pull")
-			b.ReportMetric(median(plain), "s/copy")
-			b.ReportMetric(median(ours)/median(plain), "ratio")
-			b.ReportMetric(maxOf(memory), "MB-peak-all")
-			b.ReportMetric(maxOf(memory)/float64(n), "MB-peak/member")
-			b.ReportMetric(0, "ns/op")
-		})
-		b.Run(fmt.Sprintf("staged/members=%d", n), func(b *testing.B) {
-			var ours, memory []float64
-			for range b.N {
-				c, _ := bigCrowd(b, n)
+				c := bigCrowd(b, n)
 				file := bigFile(b, c)
 				emptyStores(c)
 				for _, m := range c.Members {
@@ -83,17 +59,20 @@ func BenchmarkReplicate(b *testing.B) {
 				for _, m := range c.Members {
 					m.Stop()
 				}
+				took, _ = measured(b, func() { copyAll(b, file, n-1) })
+				plain = append(plain, took.Seconds())
 				emptyStores(c)
 			}
 			b.ReportMetric(median(ours), "s/stage")
-			b.ReportMetric(maxOf(memory)/float64(n), "MB-peak/member")
+			b.ReportMetric(median(plain), "s/copy")
+			b.ReportMetric(slices.Max(memory)/float64(n), "MB-peak/member")
 			b.ReportMetric(0, "ns/op")
 		})
 	}
 }
 
 // bigCrowd returns a cluster that is not running, and whose first member has an archive.
-func bigCrowd(b *testing.B, n int) (*Crowd, tracking.Run) {
+func bigCrowd(b *testing.B, n int) *Crowd {
 	b.Helper()
 	c := CrowdWith(b, func(id string, c *upgrade.Config) {
 		dir, err := archive.OpenDir(filepath.Join(filepath.Dir(c.Started.Program.Path), "store"))
@@ -120,26 +99,10 @@ func bigCrowd(b *testing.B, n int) (*Crowd, tracking.Run) {
 		})
 		w.CloseWithError(err)
 	}()
-	count := &counter{r: r}
-	d, err := c.Members["m1"].Blobs.Put(b.Context(), "", count)
-	if err != nil {
+	if _, err := c.Members["m1"].Blobs.Put(b.Context(), "", r); err != nil {
 		b.Fatal(err)
 	}
-	run := tracking.Run{ID: "R", Status: tracking.Staging, Archive: tracking.Archive{Digest: string(d), Sums: "sums", Size: count.n}}
-	run.Add(time.Now(), "m1", "archive.verified", "received")
-	write(c, tracking.KeyRun, run.Encode)
-	return c, run
-}
-
-type counter struct {
-	r io.Reader
-	n int64
-}
-
-func (c *counter) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n += int64(n)
-	return n, err
+	return c
 }
 
 func write(c *Crowd, key string, encode func() ([]byte, error)) {
@@ -155,23 +118,6 @@ func write(c *Crowd, key string, encode func() ([]byte, error)) {
 	if err != nil {
 		c.T.Fatal(err)
 	}
-}
-
-// pullAll has all members fetch the archive, and report when they have it.
-func pullAll(c *Crowd, run tracking.Run) {
-	var all sync.WaitGroup
-	for id, m := range c.Members {
-		if id == "m1" {
-			continue
-		}
-		all.Go(func() {
-			if err := (*Private[*staging.Stager](m.Orchestrator)).Fetch(c.T.Context(), run); err != nil {
-				c.T.Error(err)
-			}
-			write(c, tracking.KeyMember+id, tracking.Report{Member: id, Holds: "sums", HoldsFor: "R"}.Encode)
-		})
-	}
-	all.Wait()
 }
 
 // emptyStores empties the stores and the record.
@@ -273,5 +219,3 @@ func median(x []float64) float64 {
 	slices.Sort(x)
 	return x[len(x)/2]
 }
-
-func maxOf(x []float64) float64 { return slices.Max(x) }

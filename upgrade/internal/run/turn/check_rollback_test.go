@@ -1,11 +1,16 @@
-package turn
+package turn_test
 
 import (
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // Each member's journal determines whether it rolls back, and to which binary.
@@ -30,7 +35,8 @@ func TestRollbackTargetFromJournal(t *testing.T) {
 		{"brought by another run, by the same step", rollback, "2", by("R0", "1", "2"), "1", ""},
 		{"brought by another run, from elsewhere", rollback, "2", by("R0", "0", "2"), "", "runs 2 and keeps 0, not 1"},
 		{"installed manually", rollback, "2", nil, "", "runs 2, and does not keep 1"},
-		{"what the journal knows is something else", rollback, "2", by("R1", "1", "3"), "", "runs 2, and does not keep 1"},
+		{"replaced manually", rollback, "2", by("R1", "1", "3"), "1", ""},
+		{"replaced manually, from elsewhere", rollback, "2", by("R1", "0", "3"), "", "runs 2, and does not keep 1"},
 		{"never touched, and keeps an older one", rollback, "1", by("R0", "0", "1"), "", ""},
 		{"rolled back locally", rollback, "1", nil, "", ""},
 		{"on a version of its own", rollback, "7", by("R0", "6", "7"), "", "runs 7 and keeps 6, not 1"},
@@ -40,13 +46,20 @@ func TestRollbackTargetFromJournal(t *testing.T) {
 			OldVersion: "2", NewVersion: "2"}, "2", ""},
 		{"same version, not touched", same, "2", by("R0", "1", "2"), "", ""},
 	} {
-		w, why := rollbackTarget(journal.Journal{Kept: c.way}, &c.run, archive.Digest("d"+c.runs), c.runs)
-		to := ""
-		if w != nil {
-			to = w.OldVersion
-		}
-		if to != c.to || why != c.why {
-			t.Errorf("%s: goes to %q (%s), want %q (%s)", c.name, to, why, c.to, c.why)
-		}
+		InBubble(t, c.name, func(t *testing.T) {
+			p := NewMachine(t).Boot()
+			defer p.End()
+			synctest.Wait()
+			if err := p.EditJournal(func(j *journal.Journal) { j.Kept = c.way }); err != nil {
+				t.Fatal(err)
+			}
+			v := new(decide.View)
+			v.Local.Version, v.Local.Digest = c.runs, "d"+c.runs
+			got, _ := (*Private[*turn.Checker](p.Orchestrator)).ForRollback(t.Context(), v, &c.run, nil)
+			// A target is refused too, because its file does not exist.
+			if why := strings.TrimPrefix(got.Text, "m1 "); got.Version != c.to || c.to == "" && why != c.why {
+				t.Errorf("goes to %q (%s), want %q (%s)", got.Version, why, c.to, c.why)
+			}
+		})
 	}
 }

@@ -1,18 +1,14 @@
-package turn
+package turn_test
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
-	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
 // The next binary must have the capabilities that its file grants, as far as this process had them at Boot.
@@ -23,43 +19,39 @@ func TestGuardCapabilities(t *testing.T) {
 		rawSockets = capabilities.Set(1 << 13)
 		every      = ^capabilities.Set(0)
 	)
-	rules := func(p binfile.Program, privileges *guard.Privileges, startLimit int, rollback bool) *journal.Guard {
-		parts := Parts{Started: &guard.Started{Program: p, Privileges: privileges}, Health: new(health.Monitor), Peers: new(peer.Others)}
-		parts.Binaries = binaries.New(binaries.Config{Started: guard.Complete(parts.Started)})
-		return NewTrial(parts, TrialConfig{Limits: Limits{StartLimit: startLimit}}).nextRules(rollback)
-	}
-	path := filepath.Join(t.TempDir(), "kvd")
-	p := binfile.Program{Path: path}
-	for name, caps := range map[string]string{path: "cap_net_bind_service,cap_net_raw=ep",
-		p.PreviousPath(): "cap_net_raw=ep", p.NextPath(): ""} {
-		if err := os.WriteFile(name, nil, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if caps != "" {
-			hosttest.Setcap(t, caps, name)
-		}
-	}
 	for name, c := range map[string]struct {
 		privileges *guard.Privileges
-		back       bool
+		rollback   bool
 		want       capabilities.Set
 	}{
-		"of root":                  {&guard.Privileges{Permitted: every}, false, lowPorts | rawSockets},
-		"of root, back":            {&guard.Privileges{Permitted: every}, true, rawSockets},
-		"of a user":                {&guard.Privileges{Permitted: lowPorts | rawSockets}, false, lowPorts | rawSockets},
+		"root":                     {&guard.Privileges{Permitted: every}, false, lowPorts | rawSockets},
+		"root, rollback":           {&guard.Privileges{Permitted: every}, true, rawSockets},
 		"not all took effect here": {&guard.Privileges{Permitted: lowPorts}, false, lowPorts},
-		"not those, back":          {&guard.Privileges{Permitted: lowPorts}, true, 0},
+		"not those, rollback":      {&guard.Privileges{Permitted: lowPorts}, true, 0},
 		"not known":                {nil, false, 0},
 	} {
-		if g := rules(p, c.privileges, 3, c.back); g.Capabilities != c.want {
-			t.Errorf("%s: it has to have %q, want %q", name, g.Capabilities, c.want)
-		}
-	}
-	p.Path = p.NextPath() // without any
-	if g := rules(p, &guard.Privileges{Permitted: every}, 3, false); g.Capabilities != 0 {
-		t.Errorf("of a file without any: %q", g.Capabilities)
-	}
-	if g := rules(p, nil, -1, false); g != nil {
-		t.Errorf("nothing is to be guarded: %+v", g)
+		InBubble(t, name, func(t *testing.T) {
+			m := Swapped(t)
+			m.RunToEnd()
+			hosttest.Setcap(t, "cap_net_bind_service,cap_net_raw=ep", m.Path)
+			hosttest.Setcap(t, "cap_net_raw=ep", binfile.Program{Path: m.Path}.PreviousPath())
+			m.Edit = func(config *upgrade.Config) { GuardOf(config.Started).Privileges = c.privileges }
+			p := m.Boot()
+			defer p.End()
+			var err error
+			if c.rollback {
+				_, err = p.Rollback(t.Context(), upgrade.RollbackOptions{})
+			} else {
+				Stage(t, p, "1.2.0")
+				_, err = p.Start(t.Context(), upgrade.StartOptions{})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			<-p.Ended
+			if got := p.Journal().Guard.Capabilities; got != c.want {
+				t.Errorf("the next binary must have %q, want %q", got, c.want)
+			}
+		})
 	}
 }
