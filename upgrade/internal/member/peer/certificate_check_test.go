@@ -15,13 +15,14 @@ import (
 func TestCertificateCheck(t *testing.T) {
 	const day, run = 24 * time.Hour, 3 * time.Hour
 	now := time.Now().UTC()
+	far := now.Add(300 * day).Format(time.DateOnly)
 	for name, c := range map[string]struct {
 		life, left time.Duration
 		result     api.Result
 		severity   api.Severity
 		text       string
 	}{
-		"new":                     {365 * day, 300 * day, api.Pass, api.Warning, now.Add(300 * day).Format(time.DateOnly)},
+		"new":                     {365 * day, 300 * day, api.Pass, api.Warning, far},
 		"within two weeks":        {365 * day, 13 * day, api.Fail, api.Warning, "The certificate of m3 expires soon."},
 		"a month, three weeks on": {30 * day, 9 * day, api.Pass, api.Warning, "valid until"},
 		"a month, nearly over":    {30 * day, 5 * day, api.Fail, api.Warning, "expires soon"},

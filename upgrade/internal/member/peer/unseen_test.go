@@ -40,6 +40,7 @@ func TestRecoveredMemberIsNotReportedDown(t *testing.T) {
 			f.Machines[id].Edit = func(c *Config) {
 				c.Cluster = laggingMembership{c.Cluster, &unheard}
 				if id == "m3" {
+					c.ConfirmTimeout = time.Minute
 					UnreadyAs(c, "1.1.0", "no licence")
 				}
 			}

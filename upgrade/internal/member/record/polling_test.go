@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -15,6 +16,7 @@ import (
 // The members of a large cluster poll rarely, but that delays nothing: a member is nudged when it gets its turn, and
 // notices when it becomes the leader.
 func TestClusterOfMany(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, dies := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leader dies %v", dies), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
