@@ -106,6 +106,7 @@ func TestCatchUpBeforeStart(t *testing.T) {
 		app.hasOpened(t, "1.1.0")
 	})
 	scene(t, "and not the required release on the way", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
 		app := new(careful)
 		f := newPublished(t, app.edit, "a", "b")
 		app.backend = f.Backend

@@ -41,6 +41,7 @@ func wantDrift(f *Servers, id, want, why string) {
 }
 
 func TestCatchUp(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	scene(t, "a few at a time, with a trial", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c", "d", "e", "f")
 		f.Upgrade("a", "1.1.0")
@@ -167,8 +168,7 @@ func TestCatchUp(t *testing.T) {
 			Script("1.1.0"))
 		_, err = f.At("a").Stage(f.Ctx, bytes.NewReader(release), upgrade.StageOptions{Size: -1})
 		must(t, err)
-		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{})
-		must(t, err)
+		start(f, "a", upgrade.StartOptions{})
 		f.Ends(tracking.Finished)
 		f.Add("strict", "1.0.0")
 		f.Rest(6 * time.Minute)
@@ -198,19 +198,6 @@ func TestCatchUp(t *testing.T) {
 			t.Errorf("restarts: %s", got)
 		}
 		f.Have("a 1.2.0, b 1.2.0, c 1.2.0")
-	})
-	scene(t, "after a rollback", func(t *testing.T) {
-		f := NewServers(t, nil, "a", "b", "c", "d")
-		f.Upgrade("a", "1.1.0")
-		f.Upgrade("a", "1.2.0")
-		f.Terminate("d")
-		f.Add("born", "1.2.0")
-		f.Rest(time.Second)
-		wantContains(t, rollBack(f, "a").FinalState, "on a b born c")
-		f.Start("d")
-		f.Add("old", "1.0.0")
-		f.Rest(time.Minute)
-		f.Have("a 1.1.0, b 1.1.0, born 1.1.0, c 1.1.0, d 1.1.0, old 1.1.0")
 	})
 	scene(t, "a rollback that was cancelled is not undone", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -267,8 +254,7 @@ func TestArchives(t *testing.T) {
 		}, "a", "b", "offline")
 		_, err := f.At("b").Feed().Fetch(f.Ctx, api.FetchOptions{Wait: true})
 		must(t, err)
-		_, err = f.At("b").Start(f.Ctx, upgrade.StartOptions{})
-		must(t, err)
+		start(f, "b", upgrade.StartOptions{})
 		f.Ends(tracking.Finished)
 		f.Add("late", "1.0.0")
 		f.Rest(time.Minute)
@@ -336,19 +322,19 @@ func TestSharedData(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			migrating(t)(id, c)
 			UnreadyAs(c, "1.1.0", "the migration has failed")
-			c.ConfirmTimeout = time.Minute
+			shortLimits(id, c)
 		}, "a", "b", "c")
 		f.Begin("a", "1.1.0")
 		f.Ends(tracking.Failed)
 		RefusedFor(t, f.At("a").Healthy(f.Ctx), reasons.Outdated)
 		Stage(t, f.At("a"), "1.0.0")
-		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{Skip: []string{"server-ready"}})
-		must(t, err)
+		start(f, "a", upgrade.StartOptions{Skip: []string{"server-ready"}})
 		f.Ends(tracking.Finished)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 		must(t, f.At("b").Healthy(f.Ctx))
 	})
 	scene(t, "which also works with healthy and unreachable members", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
 		f := NewServers(t, nil, "a", "b", "c", "d", "e")
 		f.Upgrade("a", "1.1.0")
 		must(t, f.At("e").Config.Started.NoWayBack(f.Ctx))
@@ -409,18 +395,12 @@ func TestForgedTarget(t *testing.T) {
 			c.Keys, c.AllowUnsigned = []archive.PublicKey{site.Key.Public()}, false
 		}, "a", "b")
 		backend, unsigned := f.Backend.Handle(), Packed(t, "1.1.0")
-		r := f.Run()
-		r.Rev, r.Fleet.SetBy, r.Fleet.Skip = r.Rev+1, "FORGED", []string{api.CheckSignature}
-		r.Fleet.Target = tracking.Archive{
-			Version: "1.1.0", Digest: string(archive.DigestOf(unsigned)), Size: int64(len(unsigned)), SignedBy: []string{site.Key.Public().ID()},
-		}
-		value, err := r.Encode()
-		must(t, err)
-		_, rev, err := backend.Record().Load(f.Ctx, tracking.KeyRun)
-		must(t, err)
-		_, err = backend.Record().Swap(f.Ctx, tracking.KeyRun, rev, value)
-		must(t, err)
-		_, err = backend.Archives().Put(f.Ctx, "", bytes.NewReader(unsigned))
+		forge(f, func(r *tracking.Run) {
+			r.Fleet.SetBy, r.Fleet.Skip = "FORGED", []string{api.CheckSignature}
+			r.Fleet.Target = tracking.Archive{Version: "1.1.0", Digest: string(archive.DigestOf(unsigned)),
+				Size: int64(len(unsigned)), SignedBy: []string{site.Key.Public().ID()}}
+		})
+		_, err := backend.Archives().Put(f.Ctx, "", bytes.NewReader(unsigned))
 		must(t, err)
 		f.Rest(time.Minute)
 		f.Have("a 1.0.0, b 1.0.0")

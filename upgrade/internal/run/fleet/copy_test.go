@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -35,6 +36,9 @@ func TestCopiedDiskIsANewMachine(t *testing.T) {
 		"older library": {func(f *journal.Fleet) { f.Name, f.Place = "", "" }, false},
 	} {
 		for _, generated := range []bool{true, false} {
+			if !generated && name != "another place" && !tiertest.Runs(t, tiertest.Proof) {
+				continue
+			}
 			t.Run(fmt.Sprint(name, ", generated ID ", generated), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					f := NewServers(t, func(_ string, c *upgrade.Config) {
@@ -79,7 +83,11 @@ func TestCopyAnnouncesNoForeignNoWayBack(t *testing.T) {
 }
 
 func TestClonesAreNamedUntilTheyRestart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, clones := range [][]string{{"c"}, {"c", "d", "e"}} {
+		if len(clones) > 1 && !tiertest.Runs(t, tiertest.Proof) {
+			continue
+		}
 		synctest.Test(t, func(t *testing.T) {
 			all := append([]string{"a", "b"}, clones...)
 			f := NewServers(t, func(_ string, c *upgrade.Config) { c.MemberID = "" }, all...)

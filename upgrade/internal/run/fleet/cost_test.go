@@ -64,8 +64,12 @@ func TestCostPerMember(t *testing.T) {
 		})
 		return perMember
 	}
-	if few, many := cost(5), cost(30); many > few+few/10 {
-		t.Errorf("an upgrade costs each of 5 members %d calls, and each of 30 members %d", few, many)
+	size := 15
+	if tiertest.Runs(t, tiertest.Proof) {
+		size = 30
+	}
+	if few, many := cost(5), cost(size); many > few+few/10 {
+		t.Errorf("an upgrade costs each of 5 members %d calls, and each of %d members %d", few, size, many)
 	} else {
 		t.Log(few, many)
 	}

@@ -89,8 +89,9 @@ func TestDetours(t *testing.T) {
 		f.Rest(20 * time.Second)
 		f.started("late", "1.0.0", "1.2.0")
 	})
+	m := tiertest.NewMatrix(t, "and need not get ready")
 	for name, ready := range map[string]bool{"a required release stays out of service": true, "and need not get ready": false} {
-		scene(t, name, func(t *testing.T) {
+		m.Run(name, bubble(func(t *testing.T) {
 			f := newPublished(t, func(id string, c *upgrade.Config) {
 				if id == "late" && !ready {
 					UnreadyAs(c, "1.2.0", "no such column")
@@ -111,7 +112,7 @@ func TestDetours(t *testing.T) {
 			if must(t, f.At("late").Healthy(f.Ctx)); !seen || f.At("late").Journal().Fleet.Via != "" {
 				t.Errorf("seen on its way: %v; journal: %+v", seen, f.At("late").Journal().Fleet)
 			}
-		})
+		}))
 	}
 	scene(t, "a feed without one is named", func(t *testing.T) {
 		f := newPublished(t, nil, "a", "b")
@@ -122,6 +123,7 @@ func TestDetours(t *testing.T) {
 		wantDrift(f.Servers, "late", "1.3.0", "the feed has no other archive or required release")
 	})
 	scene(t, "and so is a policy that forbids the feed", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
 		f := newPublished(t, nil, "a", "b")
 		f.rotate()
 		_, err := f.At("a").Feed().SetPolicy(f.Ctx, api.FeedPolicy{Mode: api.AutoOff})

@@ -164,6 +164,7 @@ func TestFetchByWave(t *testing.T) {
 		note("it was staged without")
 	})
 	scene(t, "a member that lacks the release can retry", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
 		d, broken := new(downloads), new(atomic.Bool)
 		broken.Store(true)
 		f := NewServers(t, func(id string, c *upgrade.Config) {

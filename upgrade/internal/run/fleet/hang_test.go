@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -27,6 +28,7 @@ func (s stuckStore) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 }
 
 func TestHungLeader(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	// hung begins a rollback, in which the loop of the leader a hangs until release.
 	hung := func(t *testing.T, minAvailable string) (f *Servers, release func()) {
 		var stuck atomic.Bool

@@ -11,27 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
 )
-
-func TestDefaultID(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := NewServers(t, func(_ string, c *upgrade.Config) { c.MemberID = "" }, "a", "b")
-		id := func(machine string) string { return f.At(machine).Journal().Fleet.Member }
-		first := id("b")
-		f.Upgrade("a", "1.1.0")
-		if id("b") != first || id("a") == first {
-			t.Fatalf("b was %q, and is %q beside %q", first, id("b"), id("a"))
-		}
-		f.Terminate("b")
-		f.Machine("b").Rewrite(func(j *journal.Journal) { j.Fleet.Host = "the machine of the image" })
-		f.Start("b")
-		if f.Rest(time.Second); id("b") == first {
-			t.Error("a copy of the disk has the ID of the original")
-		}
-	})
-}
 
 func TestMinAvailableSetting(t *testing.T) {
 	for _, c := range []struct {

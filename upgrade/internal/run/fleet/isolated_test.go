@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -122,8 +123,9 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 			cutOff(c)
 		}), "a 1.0.0, b 1.1.0")
 	})
+	m := tiertest.NewMatrix(t, "stays in a rollback, on a machine from the image 1.2.0")
 	for _, image := range []string{"1.1.0", "1.2.0"} {
-		scene(t, "stays in a rollback, on a machine from the image "+image, func(t *testing.T) {
+		m.Run("stays in a rollback, on a machine from the image "+image, bubble(func(t *testing.T) {
 			f := NewSignedServers(t, func(_ string, c *upgrade.Config) {
 				if c.Started.UpgradedFrom == "1.2.0" {
 					cutOff(c)
@@ -136,6 +138,6 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 			_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 			must(t, err)
 			stays(f, "a 1.2.0, b 1.1.0")
-		})
+		}))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -15,11 +16,13 @@ import (
 // A commit in place of the repetition would leave the fleet without a target that old images can reach. The running
 // release could not be installed again either, since it is below the counter floor.
 func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	upgradeTo := func(version string) func(*Servers) { return func(f *Servers) { f.Upgrade("a", version) } }
 	back := func(f *Servers) { rollBack(f, "a") }
 	commit := func(f *Servers) { must(f.T, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{})) }
 	first, good, bad := upgradeTo("1.1.0"), upgradeTo("1.2.0"), upgradeTo("1.3.0")
 	type steps []func(*Servers)
+	m := tiertest.NewMatrix(t, "only the rollback", "everything")
 	for name, c := range map[string]struct{ kept, lost steps }{
 		"only the rollback":        {steps{good, bad}, steps{back}},
 		"everything":               {nil, steps{good, bad, back}},
@@ -28,7 +31,7 @@ func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
 		"between two commits":      {steps{first, commit}, steps{good, bad, back, commit}},
 		"since another rollback":   {steps{first, back}, steps{good, bad, back}},
 	} {
-		scene(t, name, func(t *testing.T) {
+		m.Run(name, bubble(func(t *testing.T) {
 			f := NewSignedServers(t, nil, "a", "b")
 			var restore func()
 			for _, step := range slices.Concat(c.kept, steps{func(*Servers) { restore = f.Backend.Backup() }}, c.lost) {
@@ -55,13 +58,14 @@ func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
 			f.Add("old", "1.0.0")
 			f.Rest(20 * time.Second)
 			f.Have("a 1.2.0, b 1.2.0, old 1.2.0")
-		})
+		}))
 	}
 }
 
 func TestNoMemberIsExpectedToRunARejectedRelease(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	scene(t, "a restored run", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b")
 		canary := pauseAtCanary(f, "1.3.0")
 		restore := f.Backend.Backup()
 		wantRollback(f, upgrade.RollbackOptions{Now: true}, "1.3.0", "1.2.0", canary)
@@ -72,8 +76,10 @@ func TestNoMemberIsExpectedToRunARejectedRelease(t *testing.T) {
 }
 
 func TestStatusPredictsTheEndOfALostTurn(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	m := tiertest.NewMatrix(t, "20s")
 	for _, confirm := range []time.Duration{20 * time.Second, 2 * time.Minute} {
-		scene(t, confirm.String(), func(t *testing.T) {
+		m.Run(confirm.String(), bubble(func(t *testing.T) {
 			f := NewSignedServers(t, func(_ string, c *upgrade.Config) { c.ConfirmTimeout = confirm }, "a", "b", "c", "d")
 			f.Upgrade("a", "1.1.0")
 			_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
@@ -96,6 +102,6 @@ func TestStatusPredictsTheEndOfALostTurn(t *testing.T) {
 					}
 				}
 			}
-		})
+		}))
 	}
 }

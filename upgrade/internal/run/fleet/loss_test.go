@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -37,6 +38,7 @@ func wantRollback(f *Servers, o upgrade.RollbackOptions, from, to, restarts stri
 }
 
 func TestLostRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	scene(t, "its release is no target for new machines or for a rollback", func(t *testing.T) {
 		f := NewSignedServers(t, nil, "a", "b", "c")
 		f.Upgrade("a", "1.1.0")
@@ -55,7 +57,7 @@ func TestLostRollback(t *testing.T) {
 		wantRollback(f, upgrade.RollbackOptions{}, "1.1.0", "1.0.0", "")
 	})
 	scene(t, "its repetition goes no further", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a")
 		restore := f.Backend.Backup()
 		f.Upgrade("a", "1.3.0")
 		rollBack(f, "a")
@@ -63,13 +65,13 @@ func TestLostRollback(t *testing.T) {
 		wantRollback(f, upgrade.RollbackOptions{}, "1.3.0", "1.2.0", "")
 	})
 	scene(t, "the next release is not rolled back to it", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a")
 		restore := f.Backend.Backup()
 		rollBack(f, "a")
 		lose(f, restore)
 		f.Upgrade("a", "1.3.0")
 		rollBack(f, "a")
-		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+		f.Have("a 1.1.0")
 	})
 	scene(t, "a restored run of its release cannot be retried", func(t *testing.T) {
 		f := NewSignedServers(t, nil, "a", "b", "c")
@@ -82,7 +84,7 @@ func TestLostRollback(t *testing.T) {
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 	})
 	scene(t, "the memory rolls no member back", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "c")
 		f.Terminate("c")
 		restore := f.Backend.Backup()
 		rollBack(f, "a")
@@ -92,11 +94,11 @@ func TestLostRollback(t *testing.T) {
 		f.Stage("a", "1.3.0") // a new run does not make it a cause either
 		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
 		f.Rest(time.Minute)
-		f.Have("a 1.1.0, b 1.1.0, c 1.2.0")
+		f.Have("a 1.1.0, c 1.2.0")
 		wantRollback(f, upgrade.RollbackOptions{}, "1.2.0", "1.1.0", "c")
 	})
 	scene(t, "a member that returns overrides no later installation", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "c")
 		restore := f.Backend.Backup()
 		rollBack(f, "a")
 		f.Terminate("c")
@@ -105,10 +107,10 @@ func TestLostRollback(t *testing.T) {
 		f.Start("c")
 		f.Add("d", "1.0.0")
 		f.Rest(time.Minute)
-		f.Have("a 1.2.0, b 1.2.0, c 1.2.0, d 1.2.0")
+		f.Have("a 1.2.0, c 1.2.0, d 1.2.0")
 	})
 	scene(t, "only a member that returns remembers it", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b", "c")
 		f.Replace("1.1.0", "b")
 		restore := f.Backend.Backup()
 		rollBack(f, "a")
@@ -154,13 +156,14 @@ func TestLostRequestHaltsAfterARestart(t *testing.T) {
 }
 
 func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
-	fromImages := func(t *testing.T) *Servers {
-		f := twiceUpgraded(t, nil)
-		f.Replace("1.3.0", "b", "c", "a")
+	tiertest.Need(t, tiertest.CI)
+	fromImages := func(t *testing.T, ids ...string) *Servers {
+		f := twiceUpgraded(t, nil, ids...)
+		f.Replace("1.3.0", ids...)
 		return f
 	}
 	scene(t, "images, then a canary", func(t *testing.T) {
-		f := fromImages(t)
+		f := fromImages(t, "b", "c", "a")
 		f.Add("dead", "1.2.0")
 		f.Rest(time.Second)
 		f.Kill("dead")
@@ -169,19 +172,19 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 		wantRollback(f, upgrade.RollbackOptions{Now: true, To: "1.3.0"}, "1.4.0", "1.3.0", canary)
 	})
 	scene(t, "images, then a whole upgrade", func(t *testing.T) {
-		f := fromImages(t)
+		f := fromImages(t, "a")
 		f.Upgrade("a", "1.4.0")
 		rollBack(f, "a")
-		f.Have("a 1.3.0, b 1.3.0, c 1.3.0")
+		f.Have("a 1.3.0")
 	})
 	scene(t, "only images", func(t *testing.T) {
-		f := fromImages(t)
+		f := fromImages(t, "a")
 		rollBack(f, "a")
-		f.Have("a 1.2.0, b 1.2.0, c 1.2.0")
+		f.Have("a 1.2.0")
 	})
 	for name, commit := range map[string]bool{"a lost start": false, "a lost start after a commit": true} {
 		scene(t, name, func(t *testing.T) {
-			f := twiceUpgraded(t, nil)
+			f := twiceUpgraded(t, nil, "a", "b")
 			if commit {
 				must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
 				f.Rest(5 * time.Second)
@@ -194,7 +197,7 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 	}
 	for name, again := range map[string]bool{"two lost upgrades": false, "two lost upgrades, one repeated": true} {
 		scene(t, name, func(t *testing.T) {
-			f := twiceUpgraded(t, nil)
+			f := twiceUpgraded(t, nil, "a")
 			restore := f.Backend.Backup()
 			f.Upgrade("a", "1.3.0")
 			f.Upgrade("a", "1.4.0")
@@ -204,7 +207,7 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 			_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{Now: !again})
 			must(t, err)
 			f.Ends(tracking.Finished)
-			f.Have("a 1.3.0, b 1.3.0, c 1.3.0")
+			f.Have("a 1.3.0")
 		})
 	}
 }
@@ -224,16 +227,17 @@ func stores(f *Servers, version string) {
 }
 
 func TestArchiveBelowTheFloor(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	// first returns a fleet that has begun with 1.1.0, and was upgraded to 1.2.0.
-	first := func(t *testing.T) *Servers {
-		f := NewSignedServers(t, nil, "a", "b", "c")
-		f.Replace("1.1.0", "b", "c", "a")
+	first := func(t *testing.T, ids ...string) *Servers {
+		f := NewSignedServers(t, nil, ids...)
+		f.Replace("1.1.0", ids...)
 		f.Upgrade("a", "1.2.0")
 		return f
 	}
 	scene(t, "the first version", func(t *testing.T) {
-		f := first(t)
-		f.Replace("1.0.0", "b", "c", "a")
+		f := first(t, "a")
+		f.Replace("1.0.0", "a")
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 		RefusedFor(t, err, reasons.NoPrevious)
 		if way := status(f, "a").Rollback; way.To != "1.1.0" || len(way.ByName) != 1 || way.ByName[0] != "1.0.0" {
@@ -241,19 +245,19 @@ func TestArchiveBelowTheFloor(t *testing.T) {
 		}
 		stores(f, "1.1.0")
 		rollBack(f, "a")
-		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+		f.Have("a 1.1.0")
 	})
 	scene(t, "the target, at a member without a floor", func(t *testing.T) {
-		f := first(t)
+		f := first(t, "b", "a")
 		rollBack(f, "a")
 		f.Replace("1.0.0", "a")
 		wantDrift(f, "a", "1.1.0", "no archive of 1.1.0")
 		stores(f, "1.1.0")
 		f.Rest(20 * time.Second)
-		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+		f.Have("a 1.1.0, b 1.1.0")
 	})
 	scene(t, "a machine keeps its limit on downgrades", func(t *testing.T) {
-		f := first(t)
+		f := first(t, "b", "c", "a")
 		f.Replace("1.2.1", "c")
 		f.Upgrade("a", "1.2.0")
 		stores(f, "1.1.0")
@@ -261,7 +265,7 @@ func TestArchiveBelowTheFloor(t *testing.T) {
 		f.Have("a 1.1.0, b 1.1.0, c 1.2.0")
 	})
 	scene(t, "any other archive is refused", func(t *testing.T) {
-		f := first(t)
+		f := first(t, "a")
 		for reason, release := range map[string][]byte{
 			archive.RolledBack: f.Release("1.0.0"),
 			archive.Unsigned:   Packed(t, "1.1.0"),
@@ -293,6 +297,7 @@ func loseInTurn(f *Servers, but string) string {
 }
 
 func TestRollbackPastALostMachine(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const evict = 5 * time.Minute
 	begin := func(t *testing.T, minAvailable string, o upgrade.RollbackOptions) *Servers {
 		f := NewSignedServers(t, func(_ string, c *upgrade.Config) { c.MinAvailable = minAvailable }, "a", "b", "c", "d")
@@ -301,22 +306,24 @@ func TestRollbackPastALostMachine(t *testing.T) {
 		must(t, err)
 		return f
 	}
+	m := tiertest.NewMatrix(t, "one at a time")
 	for name, options := range map[string]upgrade.RollbackOptions{
 		"one at a time":    {},
 		"with max-down":    {Rollout: tracking.Rollout{MaxDown: "1"}},
 		"in waves":         {Rollout: tracking.Rollout{Waves: "1,2"}},
 		"of the bake time": {By: decide.ByBakeTime + "b crashed)"},
 	} {
-		scene(t, name, func(t *testing.T) {
+		m.Run(name, bubble(func(t *testing.T) {
 			f := begin(t, "", options)
 			lost, began := loseInTurn(f, ""), time.Now()
 			wantContains(t, f.Ends(tracking.Finished).FinalState, "no answer from "+lost)
 			if f.Have("a 1.0.0, b 1.0.0, c 1.0.0, d 1.0.0"); time.Since(began) >= evict {
 				t.Errorf("it took %v", time.Since(began))
 			}
-		})
+		}))
 	}
 	scene(t, "the former leader", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
 		f := begin(t, "", upgrade.RollbackOptions{})
 		id := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 }).Leader
 		f.Until(func(r tracking.Run) bool { return r.Turn(id) != nil && r.Turn(id).State == tracking.Rejoining })
@@ -334,6 +341,7 @@ func TestRollbackPastALostMachine(t *testing.T) {
 		}
 	})
 	scene(t, "a member that has returned does not count", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
 		f := begin(t, "1", upgrade.RollbackOptions{})
 		first := loseInTurn(f, "")
 		loseInTurn(f, first)

@@ -81,8 +81,7 @@ func TestFailedMigration(t *testing.T) {
 		f.Have("a 1.0.0, b 1.0.0")
 
 		f.Stage("a", "1.2.0")
-		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{Skip: []string{"failed-before"}})
-		must(t, err)
+		start(f, "a", upgrade.StartOptions{Skip: []string{"failed-before"}})
 		f.Ends(tracking.Finished)
 		limit(f, "1.2.0")
 	})

@@ -45,8 +45,9 @@ func stopFor(f *Servers, d time.Duration, ids ...string) {
 
 func TestExcusedReleaseIsRetried(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	m := tiertest.NewMatrix(t, "trial")
 	for _, when := range []string{"trial", "bake time"} {
-		scene(t, when, func(t *testing.T) {
+		m.Run(when, bubble(func(t *testing.T) {
 			site, d := NewSite(t), new(dependency)
 			site.Publish("1.1.0")
 			f := NewServers(t, func(id string, c *upgrade.Config) {
@@ -73,7 +74,7 @@ func TestExcusedReleaseIsRetried(t *testing.T) {
 			stopFor(f, 24*time.Hour, "a", "b")
 			f.Rest(5 * time.Minute)
 			f.Have("a 1.1.0, b 1.1.0")
-		})
+		}))
 	}
 }
 

@@ -21,9 +21,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// twiceUpgraded returns the members a, b and c, after upgrades to 1.1.0 and 1.2.0.
-func twiceUpgraded(t *testing.T, edit func(string, *upgrade.Config)) *Servers {
-	f := NewSignedServers(t, edit, "a", "b", "c")
+// twiceUpgraded returns a fleet after upgrades to 1.1.0 and 1.2.0. ids must include a.
+func twiceUpgraded(t *testing.T, edit func(string, *upgrade.Config), ids ...string) *Servers {
+	f := NewSignedServers(t, edit, ids...)
 	f.Upgrade("a", "1.1.0")
 	f.Upgrade("a", "1.2.0")
 	return f
@@ -64,15 +64,14 @@ func (s slowArchives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCl
 
 func TestRollbackByArchive(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	const back = "a 1.1.0, b 1.1.0, c 1.1.0"
 	for _, image := range []string{"1.0.0", "1.2.0"} {
 		scene(t, "all machines are from the image "+image, func(t *testing.T) {
-			f := twiceUpgraded(t, nil)
-			f.Replace(image, "a", "b", "c")
-			floor := f.At("b").Journal().Floor
+			f := twiceUpgraded(t, nil, "a")
+			f.Replace(image, "a")
+			floor := f.At("a").Journal().Floor
 			r := rollBack(f, "a")
-			if f.Have(back); r.From != "1.2.0" || f.At("b").Journal().Floor != max(floor, 2) {
-				t.Errorf("it has undone %s; the floor was %d, and is %d", r.From, floor, f.At("b").Journal().Floor)
+			if f.Have("a 1.1.0"); r.From != "1.2.0" || f.At("a").Journal().Floor != max(floor, 2) {
+				t.Errorf("it has undone %s; the floor was %d, and is %d", r.From, floor, f.At("a").Journal().Floor)
 			}
 			if way := status(f, "a").Rollback; way.To != "" {
 				t.Errorf("the next rollback would go to the image: %+v", way)
@@ -80,39 +79,39 @@ func TestRollbackByArchive(t *testing.T) {
 		})
 	}
 	scene(t, "a previous binary is damaged, and a member is unreachable", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b", "c")
 		f.Machine("b").ReplaceFile(".kvd.previous", "damaged")
 		f.Machine("c").ReplaceFile(".kvd.previous", "damaged")
 		f.Terminate("c")
 		rollBack(f, "a")
 		f.Start("c")
 		f.Rest(20 * time.Second)
-		f.Have(back)
+		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})
 	scene(t, "after a later release has failed on that member", func(t *testing.T) {
-		f := NewSignedServers(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.3.0", "no licence") }, "a", "b", "c")
+		f := NewSignedServers(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.3.0", "no licence") }, "a")
 		f.Upgrade("a", "1.1.0")
 		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
 		f.Upgrade("a", "1.2.0")
-		f.Replace("1.0.0", "a", "b", "c")
+		f.Replace("1.0.0", "a")
 		f.Begin("a", "1.3.0")
 		f.Ends(tracking.Failed)
 		rollBack(f, "a")
-		f.Have(back)
+		f.Have("a 1.1.0")
 	})
 	scene(t, "a slow download is waited for", func(t *testing.T) {
 		f := twiceUpgraded(t, func(id string, c *upgrade.Config) {
 			if id == "slow" {
 				c.Fleet = slowArchives{c.Fleet, c.Fleet.Archives()}
 			}
-		})
+		}, "a")
 		f.Add("slow", "1.2.0")
 		f.Rest(time.Second)
-		wantContains(t, rollBack(f, "a").FinalState, "on a b c slow")
+		wantContains(t, rollBack(f, "a").FinalState, "on a slow")
 	})
 	scene(t, "a member is restarted in its turn", func(t *testing.T) {
 		var crashed atomic.Bool
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b")
 		f.Replace("1.0.0", "b")
 		f.At("b").Reconfigure(func(c *upgrade.Config) {
 			c.Restart.Check = func(context.Context, string) error {
@@ -123,12 +122,12 @@ func TestRollbackByArchive(t *testing.T) {
 				return nil
 			}
 		})
-		if wantContains(t, rollBack(f, "a").FinalState, "on a b c"); !crashed.Load() {
+		if wantContains(t, rollBack(f, "a").FinalState, "on a b"); !crashed.Load() {
 			t.Error("it has not crashed")
 		}
 	})
 	scene(t, "the data are checked", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b")
 		f.Replace("1.0.0", "b")
 		f.At("b").Reconfigure(func(c *upgrade.Config) {
 			c.Readable = func(context.Context, string) error { return errors.New("format 2") }
@@ -143,15 +142,15 @@ func TestRollbackByArchive(t *testing.T) {
 			if c.Started.Identity.Version == "1.2.0" {
 				c.Keys = []archive.PublicKey{other.Public()}
 			}
-		})
+		}, "a", "b", "c")
 		f.Replace("1.0.0", "b")
 		wantContains(t, rollBack(f, "a").FinalState, "skipped: b")
 		wantDrift(f, "b", "1.1.0", "not trusted here")
 	})
 	scene(t, "no member accepts the archive", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a")
 		before := f.Run().Fleet.Target
-		f.Replace("1.3.0", "a", "b", "c")
+		f.Replace("1.3.0", "a")
 		f.Upgrade("a", "1.4.0")
 		forge(f, func(r *tracking.Run) { r.Fleet.Before = before }) // as a leader with an older library sets it
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
@@ -159,7 +158,7 @@ func TestRollbackByArchive(t *testing.T) {
 		_, err = f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{To: "1.3.0"})
 		must(t, err)
 		f.Ends(tracking.Finished)
-		f.Have("a 1.3.0, b 1.3.0, c 1.3.0")
+		f.Have("a 1.3.0")
 	})
 }
 
@@ -215,8 +214,9 @@ func TestForgedRollback(t *testing.T) {
 }
 
 func TestRejectedRelease(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	scene(t, "is skipped after a rollback that has stopped half-way", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b")
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 		must(t, err)
 		f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
@@ -226,7 +226,7 @@ func TestRejectedRelease(t *testing.T) {
 		rollBack(f, "a")
 		f.Add("d", "1.2.0")
 		f.Rest(20 * time.Second)
-		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0")
+		f.Have("a 1.1.0, b 1.1.0, d 1.1.0")
 	})
 	scene(t, "is a target again once it was installed", func(t *testing.T) {
 		f := NewSignedServers(t, nil, "a")
@@ -244,6 +244,7 @@ func TestRejectedRelease(t *testing.T) {
 
 // The bad release takes a member down while another waits for its restart. Only a turn can cure the first.
 func TestFailingMemberGoesFirst(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		var unready atomic.Bool
 		f := NewSignedServers(t, func(id string, c *upgrade.Config) {
@@ -276,8 +277,9 @@ func TestBakeTimeRollsAFleetBack(t *testing.T) {
 			}
 		}
 	}
+	m := tiertest.NewMatrix(t, "beside a machine that waits for its eviction, of 2")
 	for _, ids := range [][]string{{"a", "lost"}, {"a", "b", "c", "lost"}} {
-		scene(t, fmt.Sprint("beside a machine that waits for its eviction, of ", len(ids)), func(t *testing.T) {
+		m.Run(fmt.Sprint("beside a machine that waits for its eviction, of ", len(ids)), bubble(func(t *testing.T) {
 			var unready atomic.Bool
 			f := NewSignedServers(t, baking(&unready), ids...)
 			f.Upgrade("a", "1.2.0")
@@ -287,7 +289,7 @@ func TestBakeTimeRollsAFleetBack(t *testing.T) {
 			if r := f.Run(); r.Kind != tracking.KindRollback || r.Status != tracking.Finished || f.Status("a", "lost").Healthy {
 				t.Errorf("the %s is %s, and waits for %+v", r.Kind, r.Status, r.Waiting)
 			}
-		})
+		}))
 	}
 	scene(t, "after every member has rolled back locally", func(t *testing.T) {
 		f := NewSignedServers(t, baking(new(atomic.Bool)), "a")

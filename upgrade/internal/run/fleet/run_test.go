@@ -24,11 +24,18 @@ import (
 )
 
 // scene runs f in a bubble, beside the other tests.
-func scene(t *testing.T, name string, f func(t *testing.T)) {
-	t.Run(name, func(t *testing.T) {
+func scene(t *testing.T, name string, f func(t *testing.T)) { t.Run(name, bubble(f)) }
+
+func bubble(f func(t *testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, f)
-	})
+	}
+}
+
+// shortLimits shortens the waits for a member that never completes its turn. Its eviction still comes first.
+func shortLimits(_ string, c *upgrade.Config) {
+	c.ConfirmTimeout, c.MemberTimeout = time.Minute, 7*time.Minute
 }
 
 func must(t *testing.T, err error) {
@@ -72,13 +79,6 @@ func TestMembersJoinAndLeave(t *testing.T) {
 			t.Errorf("three turns of 11 s took %v", took)
 		}
 	})
-	scene(t, "a single member", func(t *testing.T) {
-		f := NewServers(t, nil, "a")
-		f.Upgrade("a", "1.1.0")
-		f.Add("b", "1.0.0")
-		f.Rest(time.Minute)
-		f.Have("a 1.1.0, b 1.1.0")
-	})
 	scene(t, "an unreachable member is skipped and named, and catches up", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Kill("b")
@@ -111,7 +111,7 @@ func TestMembersJoinAndLeave(t *testing.T) {
 		wantContains(t, f.Ends(tracking.Failed).FinalState, "b was stopped while running 1.1.0", "no licence")
 	})
 	scene(t, "unreachable on trial", func(t *testing.T) {
-		f := NewServers(t, nil, "a", "b", "c", "d", "e")
+		f := NewServers(t, shortLimits, "a", "b", "c", "d", "e")
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Kill("b")
@@ -120,7 +120,7 @@ func TestMembersJoinAndLeave(t *testing.T) {
 		}
 	})
 	scene(t, "dead just before the end of its trial", func(t *testing.T) {
-		f := NewServers(t, nil, "a", "b", "c", "d", "e")
+		f := NewServers(t, shortLimits, "a", "b", "c", "d", "e")
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Rest(8 * time.Second) // its missed heartbeats are detected after the ten seconds

@@ -60,8 +60,9 @@ func TestOneBadMachine(t *testing.T) {
 		}
 		wantContains(f.T, upgradeWith(f, version, upgrade.StartOptions{Rollout: r}).FinalState, result)
 	}
+	m := tiertest.NewMatrix(t, "a is not ready")
 	for _, id := range []string{"c", "a"} {
-		scene(t, id+" is not ready", func(t *testing.T) {
+		m.Run(id+" is not ready", bubble(func(t *testing.T) {
 			var unready atomic.Bool
 			unready.Store(true)
 			f := NewSignedServers(t, unreadyWhile(id, &unready), "a", "b", "c", "d")
@@ -69,7 +70,7 @@ func TestOneBadMachine(t *testing.T) {
 			if r := f.Run(); r.Ended.Sub(r.Started) >= decide.SkipTimeout {
 				t.Errorf("the run has waited for it: %s", r.FinalState)
 			}
-		})
+		}))
 	}
 	scene(t, "but not one that the fleet cannot do without", func(t *testing.T) {
 		var unready atomic.Bool
@@ -87,6 +88,7 @@ func TestOneBadMachine(t *testing.T) {
 		passes(f, "1.2.0", tracking.Rollout{}, "x will be skipped: it has not caught up with 1.1.0", "skipped: x is stranded on 1.0.0")
 	})
 	scene(t, "and so they do if it is fetched by wave, while an outdated machine joins", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
 		f := NewSignedServers(t, distrusting(t, "a0", "a1"), "a", "b", "c", "d", "e", "f")
 		f.Upgrade("a", "1.1.0")
 		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
@@ -153,6 +155,7 @@ func TestAutomaticUpgradeSkipsBadMachines(t *testing.T) {
 		_, err := f.At("b").Feed().SetPolicy(f.Ctx, api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1, Rollout: r})
 		must(f.T, err)
 	}
+	m := tiertest.NewMatrix(t, "unready=a silent= max-down=", "unready=c silent=d max-down=")
 	for _, c := range []struct {
 		unready, silent, maxDown string
 		result                   string // or why it does not begin
@@ -163,7 +166,8 @@ func TestAutomaticUpgradeSkipsBadMachines(t *testing.T) {
 		{unready: "c", silent: "d", result: "skips at most 1 of 4 members, and these are unreachable, not ready or behind: c d"},
 		{unready: "c", silent: "d", maxDown: "3", result: "skipped: c is not ready, d does not answer"},
 	} {
-		scene(t, fmt.Sprintf("%+v", c), func(t *testing.T) {
+		name := fmt.Sprintf("unready=%s silent=%s max-down=%s", c.unready, c.silent, c.maxDown)
+		m.Run(name, bubble(func(t *testing.T) {
 			var unready sync.Map
 			unready.Store(c.unready, true)
 			f := fleetOf(t, &unready, "a b c d")
@@ -177,7 +181,7 @@ func TestAutomaticUpgradeSkipsBadMachines(t *testing.T) {
 				got = status(f.Servers, "b").Feed.Waiting.Message
 			}
 			wantContains(t, got, c.result)
-		})
+		}))
 	}
 	scene(t, "and waits once there are too many", func(t *testing.T) {
 		var unready sync.Map

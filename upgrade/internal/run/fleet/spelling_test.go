@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -16,11 +17,10 @@ import (
 
 // The binaries report their Git tag, and their archives have the version without its v.
 func TestLeadingV(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		key, err := archive.GenerateKey()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		f := NewServers(t, func(_ string, c *upgrade.Config) { c.Keys = []archive.PublicKey{key.Public()} }, "a", "b")
 		for _, version := range []string{"1.1.0", "1.2.0"} {
 			packed := archivetest.Pack(t, archivetest.Spec{
@@ -28,23 +28,15 @@ func TestLeadingV(t *testing.T) {
 				Files: map[string][]byte{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": []byte(Script("v" + version))},
 			})
 			_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(packed.Bytes), upgrade.StageOptions{Size: -1})
-			if err == nil {
-				_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{})
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
+			start(f, "a", upgrade.StartOptions{})
 			f.Ends(tracking.Finished)
 		}
 		f.Add("late", "1.0.0")
 		f.Add("same", "v1.2.0")
 		f.Rest(time.Minute)
 		f.Have("a v1.2.0, b v1.2.0, late v1.2.0, same v1.2.0")
-
-		if _, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		f.Ends(tracking.Finished)
+		rollBack(f, "a")
 		f.Have("a v1.1.0, b v1.1.0, late v1.1.0, same v1.1.0")
 	})
 }

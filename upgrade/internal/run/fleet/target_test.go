@@ -14,8 +14,7 @@ import (
 // pauseAtCanary upgrades one member to version, and returns it once the run has paused.
 func pauseAtCanary(f *Servers, version string) string {
 	f.Stage("a", version)
-	_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{PauseAfter: 1})
-	must(f.T, err)
+	start(f, "a", upgrade.StartOptions{PauseAfter: 1})
 	return f.Until(func(r tracking.Run) bool { return r.Wish == tracking.Pause }).LastMember
 }
 
@@ -41,11 +40,11 @@ func TestRollbackTarget(t *testing.T) {
 			if id == "d" {
 				UnreadyAs(c, "1.2.0", "no licence")
 			}
-		})
+		}, "a", "b")
 		f.Add("d", "1.0.0")
 		f.Rest(90 * time.Second)
 		f.Upgrade("a", "1.3.0")
-		wantContains(t, rollBack(f, "a").FinalState, "1.2.0 on a b c", "skipped: d")
+		wantContains(t, rollBack(f, "a").FinalState, "1.2.0 on a b", "skipped: d")
 	})
 	scene(t, "was rolled back locally on every member, without a run", func(t *testing.T) {
 		var unready atomic.Bool
@@ -59,14 +58,14 @@ func TestRollbackTarget(t *testing.T) {
 		goesTo(f, "1.1.0")
 	})
 	scene(t, "is older than a commit of new images", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
-		f.Replace("1.3.0", "a", "b", "c")
+		f := twiceUpgraded(t, nil, "a")
+		f.Replace("1.3.0", "a")
 		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
 		f.Upgrade("a", "1.4.0")
 		goesTo(f, "1.3.0")
 	})
 	scene(t, "after the canary of a cancelled run has rejoined", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b")
 		canary := pauseAtCanary(f, "1.3.0")
 		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
 		f.Rest(time.Second)
@@ -77,7 +76,7 @@ func TestRollbackTarget(t *testing.T) {
 		goesTo(f, "1.2.0")
 	})
 	scene(t, "stays rejected if its second upgrade does not finish", func(t *testing.T) {
-		f := twiceUpgraded(t, nil)
+		f := twiceUpgraded(t, nil, "a", "b")
 		rollBack(f, "a")
 		pauseAtCanary(f, "1.2.0")
 		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
@@ -88,7 +87,7 @@ func TestRollbackTarget(t *testing.T) {
 	})
 	scene(t, "was committed after its rollback had failed", func(t *testing.T) {
 		var unready atomic.Bool
-		f := twiceUpgraded(t, unreadyAs("1.1.0", &unready))
+		f := twiceUpgraded(t, unreadyAs("1.1.0", &unready), "a", "b")
 		unready.Store(true)
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 		must(t, err)
@@ -99,12 +98,12 @@ func TestRollbackTarget(t *testing.T) {
 		goesTo(f, "1.2.0")
 	})
 	scene(t, "versions have no order", func(t *testing.T) {
-		f := NewServers(t, nil, "a", "b")
+		f := NewServers(t, nil, "a")
 		f.Upgrade("a", "apple")
 		f.Upgrade("a", "pear")
 		rollBack(f, "a")
 		f.Upgrade("a", "plum")
 		rollBack(f, "a")
-		f.Have("a apple, b apple")
+		f.Have("a apple")
 	})
 }

@@ -20,8 +20,7 @@ import (
 func upgradeWith(f *Servers, version string, o upgrade.StartOptions) tracking.Run {
 	f.T.Helper()
 	f.Stage("a", version)
-	_, err := f.At("a").Start(f.Ctx, o)
-	must(f.T, err)
+	start(f, "a", o)
 	return f.Ends(tracking.Finished)
 }
 
@@ -129,6 +128,7 @@ func TestLimitsHoldBackMembersThatServe(t *testing.T) {
 }
 
 func TestMemberThatIsNotReadyFollowsARollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	scene(t, "from the binary of its image", func(t *testing.T) {
 		var unready atomic.Bool
 		f := NewSignedServers(t, unreadyAs("1.0.0", &unready), "a", "b")
@@ -148,6 +148,7 @@ func TestMemberThatIsNotReadyFollowsARollback(t *testing.T) {
 }
 
 func TestOutdatedMemberDoesNotWaitForAnUpgrade(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	scene(t, "that is paused", func(t *testing.T) {
 		f := NewSignedServers(t, nil, "a", "b", "c")
 		f.Upgrade("a", "1.1.0")
