@@ -56,4 +56,6 @@
 //	objection.go  stopping an automatic run that the policy or the feed no longer permits
 //	notices.go    notifying the application
 //	legacy.go     reading the reports of older library versions
+//
+// The tests with complete members are in the directory scenariotest.
 package autoupdate

@@ -1,4 +1,4 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"errors"
@@ -25,15 +25,7 @@ func TestPolicyWithARollout(t *testing.T) {
 		if got := s.status("m2").Policy.Rollout; got != p.Rollout {
 			t.Errorf("the policy has %+v", got)
 		}
-	})
-}
-
-func TestAutomaticRunsHaveTheRollout(t *testing.T) {
-	play(t, three, nil, func(t *testing.T, s *scene) {
-		p := atOnce
-		p.Rollout = tracking.Rollout{Waves: "1,50%", MaxFailures: 1}
 		s.site.Publish("1.1.0")
-		s.policy(p)
 		s.after(poll)
 		s.waits("1.1.0", "UpToDate")
 		if got := s.Machines["m1"].Run().Rules.Rollout; got != p.Rollout {

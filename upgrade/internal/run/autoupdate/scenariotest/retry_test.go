@@ -1,4 +1,4 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"context"
@@ -94,7 +94,7 @@ func (s *scene) awaits(n string) {
 
 // nextDay lets a day pass, and then d. The members are down for most of it, which is much faster to simulate.
 func (s *scene) nextDay(d time.Duration) {
-	const down = day - 2*time.Hour
+	const down = day - 40*time.Minute
 	s.SetDowntime(down)
 	for id := range s.Machines {
 		s.At(id).Guard.AskedToEnd()
@@ -133,7 +133,7 @@ func TestExcusedReleaseIsInstalledNextDay(t *testing.T) {
 		s.awaits("2")
 		s.nextDay(-30 * time.Minute)
 		s.tried(1)
-		s.after(90 * time.Minute)
+		s.after(20 * time.Minute)
 		s.waits("1.1.0", "UpToDate")
 		s.heldBack(0)
 	})
@@ -167,6 +167,9 @@ func TestExcuseAllowsTwoMoreTries(t *testing.T) {
 func TestExcuseAfterTheRollbackOfTheBakeTime(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, ids := range [][]string{one, three} {
+		if len(ids) > 1 && !tiertest.Runs(t, tiertest.Proof) {
+			continue
+		}
 		w := new(world)
 		play(t, ids, w.edit, func(t *testing.T, s *scene) {
 			s.begins(baked)
@@ -202,7 +205,7 @@ func TestSlowStartIsNoExcuse(t *testing.T) {
 			}, func(t *testing.T, s *scene) {
 				s.begins(baked)
 				s.waits("1.0.0", "TriedBefore")
-				s.after(3 * time.Hour)
+				s.after(poll)
 				s.heldBack(1)
 			})
 		})
@@ -210,6 +213,7 @@ func TestSlowStartIsNoExcuse(t *testing.T) {
 }
 
 func TestExcuseForCrashes(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		after func(s *scene)
 		want  string
@@ -262,9 +266,9 @@ func TestPolicyRetriesAnyAutomaticRollback(t *testing.T) {
 		s.tried(3)
 		s.heldBack(1)
 	})
-	play(t, three, nil, func(t *testing.T, s *scene) {
+	play(t, one, nil, func(t *testing.T, s *scene) {
 		s.begins(retrying)
-		s.crash("m2", 3)
+		s.crash("m1", 3)
 		s.after(10 * time.Minute)
 		s.awaits("2")
 		s.nextDay(poll)

@@ -1,4 +1,4 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"strings"
@@ -8,7 +8,7 @@ import (
 
 // The refusal of one release neither delays its fix, nor is reported as that of the fix.
 func TestObstacleEndsWithItsRelease(t *testing.T) {
-	play(t, one, nil, func(t *testing.T, s *scene) {
+	play(t, one, hourly, func(t *testing.T, s *scene) {
 		s.site.Prefix = "0." // so the binary reports another version than its archive
 		s.begins(atOnce)
 		s.waits("1.0.0", "PrerequisiteFailed")

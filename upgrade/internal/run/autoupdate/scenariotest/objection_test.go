@@ -1,4 +1,4 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -29,6 +30,7 @@ func objections() map[string]func(*scene) {
 func playBusy(t *testing.T, ids []string, busy string, edit func(*upgrade.Config), story func(s *scene, free func())) {
 	var done atomic.Bool
 	play(t, ids, func(c *upgrade.Config) {
+		hourly(c)
 		if string(c.Cluster.Self()) == busy {
 			c.Busy = func(context.Context) string { return map[bool]string{false: "a backup runs"}[done.Load()] }
 		}
@@ -38,10 +40,10 @@ func playBusy(t *testing.T, ids []string, busy string, edit func(*upgrade.Config
 	}, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")
 		s.policy(atOnce)
-		if s.after(10 * time.Minute); s.run().WaitsFor() == nil || s.run().WaitsFor().Reason != reasons.MemberBusy {
+		if s.after(3 * time.Minute); s.run().WaitsFor() == nil || s.run().WaitsFor().Reason != reasons.MemberBusy {
 			t.Fatalf("the run does not wait: %+v", s.run())
 		}
-		story(s, func() { done.Store(true); s.after(10 * time.Minute) })
+		story(s, func() { done.Store(true); s.after(3 * time.Minute) })
 	})
 }
 
@@ -66,6 +68,7 @@ func TestObjectionEndsARunThatHasChangedNothing(t *testing.T) {
 				}
 				s.site.Edit("1.1.0", func(r *feed.Release) { r.Withdrawn = "" })
 				s.policy(atOnce)
+				s.refresh()
 				s.after(poll)
 				s.waits("1.1.0", reasons.UpToDate) // the release was not blamed
 			})
@@ -74,8 +77,10 @@ func TestObjectionEndsARunThatHasChangedNothing(t *testing.T) {
 }
 
 func TestObjectionPausesAnyOtherRun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	m := tiertest.NewMatrix(t, "withdrawal")
 	for name, object := range objections() {
-		t.Run(name, func(t *testing.T) {
+		m.Run(name, func(t *testing.T) {
 			playBusy(t, three, "m3", nil, func(s *scene, free func()) {
 				object(s)
 				if free(); s.Versions() != "m1 1.0.0, m2 1.1.0, m3 1.0.0" || s.run().Wish != tracking.Pause {
@@ -96,6 +101,7 @@ func TestObjectionPausesAnyOtherRun(t *testing.T) {
 }
 
 func TestObjectionStopsNoRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	playBusy(t, three, "m3", nil, func(s *scene, _ func()) {
 		_, err := s.At("m1").Rollback(s.Ctx, upgrade.RollbackOptions{By: "jane", Now: true})
 		s.Must(err)
@@ -108,6 +114,7 @@ func TestObjectionStopsNoRollback(t *testing.T) {
 }
 
 func TestObjectionYieldsToNoWayBack(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, first := range map[string]bool{"NoWayBack first": true, "the objection first": false} {
 		t.Run(name, func(t *testing.T) {
 			var canary atomic.Pointer[upgrade.Started]
@@ -168,6 +175,7 @@ func TestLostPolicyHaltsAFleet(t *testing.T) {
 }
 
 func TestLostRollbackBarsItsRelease(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct{ by, after string }{
 		"requested": {"jane", "1.0.0"},
 		"automatic": {"the bake time (b crashed)", "1.1.0"}, // the policy retries it a day later
@@ -178,7 +186,7 @@ func TestLostRollbackBarsItsRelease(t *testing.T) {
 				policy.RetryRolledBack = true
 				s.must(s.At("a").Feed().SetPolicy(s.Ctx, policy))
 				restore := s.Backend.Backup()
-				s.Rest(10 * time.Minute)
+				s.Rest(3 * time.Minute)
 				s.Have("a 1.1.0, b 1.1.0")
 				s.must(s.At("a").Rollback(s.Ctx, upgrade.RollbackOptions{By: c.by}))
 				s.Ends(tracking.Finished)
@@ -187,7 +195,16 @@ func TestLostRollbackBarsItsRelease(t *testing.T) {
 				s.must(nil, s.At("a").Resume(s.Ctx, upgrade.PauseOptions{}))
 				s.Rest(poll)
 				s.Have("a 1.0.0, b 1.0.0")
-				s.Rest(24 * time.Hour)
+				if name == "automatic" && tiertest.Runs(t, tiertest.Proof) { // the only day with members running
+					s.Rest(day)
+				} else {
+					s.Terminate("a")
+					s.Terminate("b")
+					s.Rest(day)
+					s.Start("a")
+					s.Start("b")
+					s.Rest(poll)
+				}
 				s.Have(strings.ReplaceAll("a @, b @", "@", c.after))
 			})
 		})

@@ -1,4 +1,4 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"testing"

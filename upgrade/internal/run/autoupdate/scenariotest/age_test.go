@@ -1,4 +1,4 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -81,6 +82,7 @@ func TestAgeRunsOnlyWhileOffered(t *testing.T) {
 }
 
 func TestFleetCountsNoPauseAndNoStep(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	playFleet(t, func(t *testing.T, s *fleetScene) {
 		s.must(s.At("a").Feed().SetPolicy(s.Ctx, aged))
 		for _, paused := range []bool{false, true, false} {
@@ -156,6 +158,7 @@ func TestFirstSeenInTheFutureIsReplaced(t *testing.T) {
 }
 
 func TestClockStepShortensNoOtherWait(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	last := 1.0
 	for name, c := range map[string]struct {
 		world           *world

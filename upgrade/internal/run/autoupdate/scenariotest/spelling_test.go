@@ -1,8 +1,7 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"testing"
-	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -14,7 +13,7 @@ func TestLeadingV(t *testing.T) {
 		s.begins(atOnce)
 		s.waits("v1.1.0", "UpToDate")
 		s.RollsBack("m1", upgrade.RollbackOptions{By: "jane"})
-		s.after(25 * time.Hour)
+		s.nextDay(poll)
 		s.waits("1.0.0", "TriedBefore")
 	})
 }

@@ -1,4 +1,6 @@
-package autoupdate_test
+// Package scenariotest tests automatic updates with complete members. In the directory of package autoupdate, whose own
+// tests use unexported names, these tests would make Go compile the engine a second time.
+package scenariotest
 
 import (
 	"bytes"
@@ -42,6 +44,7 @@ func play(t *testing.T, ids []string, edit func(*upgrade.Config), story func(*te
 		s := &scene{site: enginetest.NewSite(t)}
 		s.Cluster = enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 			s.site.Follow(c)
+			c.FeedOptions.Interval = interval
 			c.Notify = func(_ context.Context, n upgrade.Notice) error {
 				s.mu.Lock()
 				defer s.mu.Unlock()
@@ -93,8 +96,13 @@ func (s *scene) policy(p api.FeedPolicy) {
 // atOnce installs without waiting, and without a bake time.
 var atOnce = api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1, BakeTime: -1}
 
-// poll is long enough for the next poll, and for the upgrade that it brings.
-const poll = 75 * time.Minute
+const (
+	interval = 5 * time.Minute // between the polls of a scene
+	poll     = 2 * interval    // long enough for the next poll, and for the upgrade that it brings
+)
+
+// hourly restores the default interval, for a test in which no regular poll may be due.
+func hourly(c *upgrade.Config) { c.FeedOptions.Interval = 0 }
 
 func (s *scene) fetch(at, version string) error {
 	_, err := s.At(at).Feed().Fetch(s.Ctx, api.FetchOptions{By: "jane", Version: version, Wait: true})
@@ -117,10 +125,10 @@ func TestNotifyModeWritesNothing(t *testing.T) {
 			t.Errorf("polled during the start: %v", s.site.Asked(""))
 		}
 		s.waits("1.0.0", "FeedNotRead")
-		s.after(3*time.Hour - time.Minute)
+		s.after(3*interval - time.Minute)
 		s.waits("1.0.0", "PolicyTells")
 		if got := s.site.Asked(""); !slices.Equal(got, []string{"m1", "m1", "m1"}) || s.sentNotices() != "release.available 1.1.0" {
-			t.Errorf("in three hours %v have asked, and it told: %s", got, s.sentNotices())
+			t.Errorf("in three intervals %v have asked, and it told: %s", got, s.sentNotices())
 		}
 		offered, err := s.At("m3").Feed().Available(s.Ctx, true)
 		if s.Must(err); offered.Latest != "1.1.0" || offered.Releases[0].Notes != "Notes of 1.1.0" || slices.Contains(s.site.Asked(""), "m3") {
@@ -142,14 +150,14 @@ func TestNotifyModeWritesNothing(t *testing.T) {
 func TestOffMeansNoRequest(t *testing.T) {
 	play(t, three, nil, func(t *testing.T, s *scene) {
 		s.policy(api.FeedPolicy{Mode: api.AutoOff})
-		s.after(3 * time.Hour)
+		s.after(poll)
 		if s.waits("1.0.0", "PolicyTells"); len(s.site.Asked("")) > 0 {
 			t.Errorf("%v have asked", s.site.Asked(""))
 		}
 	})
 	t.Setenv("KVD_FEED", "off")
 	play(t, three[:1], nil, func(t *testing.T, s *scene) {
-		s.after(3 * time.Hour)
+		s.after(poll)
 		_, err := s.At("m1").Feed().Available(s.Ctx, true)
 		if enginetest.RefusedFor(t, err, "NoFeed"); len(s.site.Asked("")) > 0 {
 			t.Errorf("%v have asked", s.site.Asked(""))
@@ -201,7 +209,7 @@ func TestBadFeed(t *testing.T) {
 }
 
 func TestExpiredFeed(t *testing.T) {
-	play(t, three[:1], func(c *upgrade.Config) { c.FeedOptions.Interval = 24 * time.Hour }, func(t *testing.T, s *scene) {
+	play(t, three[:1], nil, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")
 		s.SetDowntime(181 * 24 * time.Hour)
 		s.At("m1").Kill(enginetest.ErrKilled)
@@ -212,7 +220,7 @@ func TestExpiredFeed(t *testing.T) {
 		s.waits("1.0.0", "FeedExpired")
 		enginetest.RefusedFor(t, s.fetch("m1", ""), "FeedExpired")
 		s.site.Edit("1.1.0", func(*feed.Release) {})
-		s.after(27 * time.Hour)
+		s.after(poll)
 		s.waits("1.1.0", "UpToDate")
 	})
 }
@@ -306,7 +314,7 @@ func TestOthersPollIfTheLeaderCannot(t *testing.T) {
 			}
 		})
 		s.policy(atOnce)
-		s.after(poll)
+		s.after(2 * poll) // the leader fails three times first
 		s.waits("1.1.0", "UpToDate")
 		if asked := s.site.Asked(".zip"); len(asked) != 1 || asked[0] == "m1" { // the first member to reach the source
 			t.Errorf("%v have downloaded", asked)
@@ -318,7 +326,7 @@ func TestOthersPollIfTheLeaderCannot(t *testing.T) {
 func TestWritesOnlyOnceAllHaveAnswered(t *testing.T) {
 	play(t, three, nil, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")
-		s.SetDowntime(time.Hour)
+		s.SetDowntime(interval)
 		s.At("m3").Kill(enginetest.ErrKilled)
 		s.after(time.Minute)
 		enginetest.RefusedFor(t, s.fetch("m2", ""), "MemberUnhealthy")
@@ -329,7 +337,7 @@ func TestWritesOnlyOnceAllHaveAnswered(t *testing.T) {
 		if n := s.Machines["m1"].Ops.Load() + s.Machines["m2"].Ops.Load(); n > 0 {
 			t.Fatalf("the record was written %d times", n)
 		}
-		s.after(time.Hour)
+		s.after(interval)
 		s.policy(api.FeedPolicy{Mode: api.AutoInstall})
 		s.At("m3").Kill(enginetest.ErrKilled)
 		s.after(time.Minute)
@@ -338,32 +346,33 @@ func TestWritesOnlyOnceAllHaveAnswered(t *testing.T) {
 }
 
 func TestWindowAndAge(t *testing.T) {
-	play(t, three, nil, func(t *testing.T, s *scene) {
+	play(t, one, nil, func(t *testing.T, s *scene) {
 		began := time.Now()
 		s.site.Publish("1.1.0")
 		s.site.Edit("1.1.0", func(r *feed.Release) { r.Published = r.Published.AddDate(-1, 0, 0) }) // which does not make it old
-		s.policy(api.FeedPolicy{Mode: api.AutoInstall, MinAge: 3 * time.Hour, Window: "Sat 01:00 1h"})
-		s.after(90 * time.Minute)
-		if w := s.waits("1.0.0", "TooYoung"); w.Until.Sub(began).Truncate(10*time.Minute) != 3*time.Hour {
+		s.policy(api.FeedPolicy{Mode: api.AutoInstall, MinAge: 20 * time.Minute, Window: "Sat 00:05 10m"})
+		s.after(10 * time.Minute)
+		if w := s.waits("1.0.0", "TooYoung"); w.Until.Sub(began).Truncate(10*time.Minute) != 20*time.Minute {
 			t.Errorf("too young until %v", w.Until)
 		}
-		s.policy(api.FeedPolicy{Mode: api.AutoInstall, MinAge: 3 * time.Hour, Window: "Sat 05:00 1m"})
-		s.after(2 * time.Hour)
-		if w := s.waits("1.0.0", "OutsideWindow"); w.Until.Sub(began) != 5*time.Hour {
+		s.policy(api.FeedPolicy{Mode: api.AutoInstall, MinAge: 20 * time.Minute, Window: "Sat 00:35 1m"})
+		s.after(15 * time.Minute)
+		if w := s.waits("1.0.0", "OutsideWindow"); w.Until.Sub(began) != 35*time.Minute {
 			t.Errorf("closed until %v", w.Until)
 		}
-		s.after(100 * time.Minute)
+		s.after(20 * time.Minute)
 		s.waits("1.1.0", "UpToDate")
-		if r := s.Machines["m1"].Run(); r.Started.Sub(began) != 5*time.Hour || r.Rules.BakeTime != time.Hour || !r.Committed.IsZero() {
+		if r := s.run(); r.Started.Sub(began) != 35*time.Minute || r.Rules.BakeTime != time.Hour ||
+			!r.Committed.IsZero() {
 			t.Errorf("started %v with %+v", r.Started, r.Rules)
 		}
 		s.site.Publish("1.2.0")
 		s.policy(atOnce)
-		_, err := s.At("m2").Feed().Available(s.Ctx, true)
+		_, err := s.At("m1").Feed().Available(s.Ctx, true)
 		s.Must(err)
 		s.waits("1.1.0", "Baking")
-		s.after(poll)
-		if w := s.waits("1.1.0", "DailyLimit"); w.Until.Sub(began) != 29*time.Hour {
+		s.after(time.Hour)
+		if w := s.waits("1.1.0", "DailyLimit"); w.Until.Sub(began) != day+35*time.Minute {
 			t.Errorf("limited until %v", w.Until)
 		}
 		s.Must(s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}))
@@ -383,8 +392,7 @@ func TestReleaseIsNotRetried(t *testing.T) {
 			s.MustRollBackTo("1.0.0")
 			s.policy(atOnce)
 		}},
-		"rolled back locally": {edit: func(c *upgrade.Config) { enginetest.UnreadyAs(c, "1.1.0", "no licence") },
-			story: func(s *scene) { s.policy(atOnce) }},
+		"rolled back locally": {edit: (&world{ready: badRelease}).edit, story: func(s *scene) { s.policy(atOnce) }},
 		"unstaged": {story: func(s *scene) {
 			s.policy(api.FeedPolicy{Mode: api.AutoDownload})
 			s.after(5 * time.Minute)
@@ -419,6 +427,7 @@ func TestReleaseIsNotRetried(t *testing.T) {
 }
 
 func TestStopsForAnOperator(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Run("what a person has staged", func(t *testing.T) {
 		play(t, three, nil, func(t *testing.T, s *scene) {
 			s.site.Publish("1.1.0")
@@ -486,13 +495,13 @@ func TestStopsForAnOperator(t *testing.T) {
 
 func TestWithdrawn(t *testing.T) {
 	withdraw := func(r *feed.Release) { r.Withdrawn = "loses data" }
-	play(t, three, nil, func(t *testing.T, s *scene) {
+	play(t, three, hourly, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")
-		s.policy(api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1, Window: "Sat 00:30 1h"})
-		s.after(10 * time.Minute)
+		s.policy(api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1, Window: "Sat 00:10 1h"})
+		s.after(5 * time.Minute)
 		s.waits("1.0.0", "OutsideWindow")
 		s.site.Edit("1.1.0", withdraw) // the window opens before the next poll
-		s.after(30 * time.Minute)
+		s.after(10 * time.Minute)
 		if s.waits("1.0.0", "Withdrawn"); s.Machines["m1"].Run().Status != tracking.None {
 			t.Fatalf("it is still staged:\n%s", s.Machines["m1"].Transcript())
 		}
@@ -513,6 +522,7 @@ func TestWithdrawn(t *testing.T) {
 }
 
 func TestRequiredRelease(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	play(t, three, nil, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0", "1.2.0")
 		s.site.Edit("1.1.0", func(r *feed.Release) { r.Required, r.Commit = true, true })

@@ -1,4 +1,4 @@
-package autoupdate_test
+package scenariotest
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -40,7 +41,7 @@ func playFleet(t *testing.T, story func(*testing.T, *fleetScene)) {
 		s.Servers = enginetest.NewServers(t, func(id string, c *upgrade.Config) {
 			c.Cluster = cluster.Single(cluster.MemberID(id), "")
 			s.site.Follow(c)
-			c.Cluster, c.MinHealthy = nil, time.Second
+			c.Cluster, c.MinHealthy, c.FeedOptions.Interval = nil, time.Second, interval
 			c.Notify = func(_ context.Context, n upgrade.Notice) error {
 				if n.Type == "release.available" {
 					s.announced.Add(1)
@@ -88,6 +89,7 @@ func (b slowBody) Read(p []byte) (int, error) {
 }
 
 func TestSlowHostCostsALateMemberSeconds(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		ending string
 		pause  time.Duration
@@ -153,7 +155,7 @@ func TestFleetAsksNoHostWhenOff(t *testing.T) {
 		s.must(s.At("a").Feed().SetPolicy(s.Ctx, api.FeedPolicy{Mode: api.AutoOff}))
 		s.latest()
 		s.Add("late", "1.0.0")
-		s.Rest(2 * time.Hour)
+		s.Rest(poll)
 		s.must(s.At("late").Status(s.Ctx))
 		s.Have("a 1.1.0, b 1.1.0, late 1.1.0")
 		if asked := slices.Compact(s.site.Asked("")); !slices.Equal(asked, []string{"a"}) {
