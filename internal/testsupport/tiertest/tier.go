@@ -5,7 +5,7 @@
 //	proof  also the long matrices and repetitions; make proof
 //
 // A test that omits work for a later tier reports that tier as its attribute "tier". .ci/run reads
-// it from the output of go test -json, and reruns only those tests in the later tier.
+// it from the output of go test -json, and runs only those tests again in the ci tier.
 package tiertest
 
 import (

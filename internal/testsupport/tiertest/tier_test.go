@@ -50,3 +50,35 @@ func TestUnknownTierFails(t *testing.T) {
 		t.Errorf("got %q", r.calls)
 	}
 }
+
+func TestMatrix(t *testing.T) {
+	for tier, want := range map[Tier]string{CI: "b", Proof: "abc"} {
+		t.Setenv(variable, string(tier))
+		ran := ""
+		m := &Matrix{early: []string{"b", "renamed"}}
+		for _, name := range []string{"a", "b", "c"} {
+			if m.selects(&recorder{TB: t}, name) {
+				ran += name
+			}
+		}
+		if missing := m.missing(); ran != want || len(missing) != 1 || missing[0] != "renamed" {
+			t.Errorf("the %s tier runs %q, want %q; missing cases: %q", tier, ran, want, missing)
+		}
+	}
+}
+
+func TestSeed(t *testing.T) {
+	t.Setenv(seedVariable, "")
+	t.Setenv(variable, string(CI))
+	if got := Seed(t); got != 1 {
+		t.Errorf("the seed before a merge is %d, want 1", got)
+	}
+	t.Setenv(variable, string(Proof))
+	if a, b, c := Seed(t), Seed(t), Seed(t); a == b && b == c {
+		t.Errorf("the proof tier always draws %d", a)
+	}
+	t.Setenv(seedVariable, "7")
+	if got := Seed(t); got != 7 {
+		t.Errorf("the requested seed is 7, got %d", got)
+	}
+}
