@@ -88,8 +88,12 @@ func (b build) mark(marks map[string]bool, where string, v map[string]any) {
 // release continues from the other's writes and drops no field.
 func TestBuildsWithExtraFields(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	states := []tracking.State{tracking.Prepared}
+	if tiertest.Runs(t, tiertest.Proof) {
+		states = append(states, "", tracking.Granted, tracking.Rejoining)
+	}
 	for _, later := range []string{"1.1.0", "1.0.0"} {
-		for _, state := range []tracking.State{"", tracking.Granted, tracking.Prepared, tracking.Rejoining} {
+		for _, state := range states {
 			InBubble(t, fmt.Sprintf("%s has more, the leader dies while m3 is %q", later, state), func(t *testing.T) {
 				f := NewCluster(t, "m1", "m2", "m3")
 				all := &builds{t: t, marks: map[string]bool{}}
@@ -126,7 +130,7 @@ func TestBuildsWithNewerFormat(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Granted, tracking.Prepared, tracking.Rejoining} {
 		InBubble(t, string(state), func(t *testing.T) {
-			f := NewCluster(t, "m1", "m2", "m3")
+			f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
 			swap := func(old, by string) (before []byte) {
 				before, rev, err := f.Record.Load(t.Context(), tracking.KeyRun)
 				if err != nil {
@@ -149,7 +153,7 @@ func TestBuildsWithNewerFormat(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(2 * time.Hour)
+			time.Sleep(6 * time.Minute)
 			if _, err := f.At("m3").Status(t.Context()); !errors.Is(err, tracking.ErrFormat) {
 				t.Errorf("Status = %v, want tracking.ErrFormat", err)
 			}

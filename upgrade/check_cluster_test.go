@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -193,6 +194,7 @@ func (c *staticCluster) record(_ *testing.T, p *Proc) tracking.Store { return p.
 // After a partial upgrade, the members run two versions. On every member, the plan starts from the version that ran on
 // all of them, which is also the rollback target.
 func TestClusterPlanOfTwoVersions(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
 		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {

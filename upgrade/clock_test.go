@@ -65,6 +65,10 @@ func settles(f *Cluster) {
 // A one-hour clock jump on the leader or its successor neither fails nor delays a run, because limits use elapsed time.
 func TestClocksJump(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	states := []tracking.State{tracking.Prepared, tracking.Rejoining}
+	if tiertest.Runs(t, tiertest.Proof) {
+		states = append(states, tracking.Granted, tracking.Claimed, tracking.Restarting, tracking.Accepted)
+	}
 	for _, by := range []time.Duration{time.Hour, -time.Hour} {
 		ends := func(t *testing.T, f *Cluster, within time.Duration) {
 			t.Helper()
@@ -83,7 +87,7 @@ func TestClocksJump(t *testing.T) {
 			f.Start("m3", StartOptions{})
 			ends(t, f, time.Minute)
 		})
-		for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted} {
+		for _, state := range states {
 			for _, dies := range []bool{false, true} {
 				name := fmt.Sprintf("set by %v while m2 is %s", by, state)
 				if dies {

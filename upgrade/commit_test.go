@@ -51,7 +51,7 @@ func TestClusterCommit(t *testing.T) {
 		}
 		synctest.Wait()
 		down := f.Machines["m3"]
-		f.Away = time.Hour
+		f.Away = 2 * time.Minute
 		f.At("m3").Kill(ErrKilled)
 		synctest.Wait()
 		if err := f.At("m1").Commit(t.Context(), CommitOptions{By: "jane"}); err != nil {
@@ -61,7 +61,7 @@ func TestClusterCommit(t *testing.T) {
 		if keeps(f.Machines["m1"]) || keeps(f.Machines["m2"]) || !keeps(down) || notified.Load() != 2 || deaf.Load() != 2 {
 			t.Errorf("told %d, m2 asked %d times; m1 keeps: %v", notified.Load(), deaf.Load(), keeps(f.Machines["m1"]))
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(15 * time.Minute)
 		if keeps(down) || notified.Load() != 3 {
 			t.Errorf("m3 is back, and keeps: %v; told %d", keeps(down), notified.Load())
 		}

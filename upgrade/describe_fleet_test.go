@@ -169,7 +169,7 @@ func TestRetryRepeated(t *testing.T) {
 // The status describes a pause and a resume.
 func TestClusterPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
+		f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Rejoining), func() {
 			if err := f.At("m3").Pause(f.Ctx, PauseOptions{By: "jane"}); err != nil {
 				t.Error(err)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -68,6 +69,7 @@ func TestDrift(t *testing.T) {
 
 // A run that stopped half-way has left two versions. Neither is drift.
 func TestNoDriftAfterHalfARun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
 		f.Rest()

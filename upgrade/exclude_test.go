@@ -13,10 +13,13 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
+// shortTimeout is for tests that outwait MemberTimeout, because running members make simulated time expensive.
+func shortTimeout(c *Config) { c.MemberTimeout = 3 * time.Minute }
+
 // waitingForDeadMember returns a cluster whose run waits because m5 died before its turn.
 func waitingForDeadMember(t *testing.T) *Cluster {
 	t.Helper()
-	f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
+	f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3", "m4", "m5")
 	f.Once(InState("m2", tracking.Accepted), func() { f.Sim.SetHealthy("m5", false) })
 	f.Start("m1", StartOptions{})
 	if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Gate == "A" }); err != nil {
@@ -33,14 +36,15 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 		f.SetDowntime(24 * time.Hour)
 		f.At("m5").Dies() // or it would report that it has stalled, and be restarted
 		w := f.Machines["m1"].Run().Waiting
-		if left := time.Until(w.Until); w.Reason != "MemberUnhealthy" || left > time.Hour || left < 59*time.Minute || !strings.Contains(w.Do, "retry --forget m5") {
+		if left := time.Until(w.Until); w.Reason != "MemberUnhealthy" || left > 3*time.Minute || left < 2*time.Minute ||
+			!strings.Contains(w.Do, "retry --forget m5") {
 			t.Errorf("waits %+v, for %v", w, left)
 		}
 		// Time does not count while the run is paused.
 		if err := f.At("m1").Pause(t.Context(), PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(4 * time.Minute)
 		if err := f.At("m1").Resume(t.Context(), PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +53,7 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 		if r.Status != tracking.Failed || r.FailedMember != "m5" || r.Reason != "MemberUnhealthy" || !strings.Contains(r.FinalState, "retry --forget m5") {
 			t.Errorf("ended %s at %s for %s: %s", r.Status, r.FailedMember, r.Reason, r.FinalState)
 		}
-		if took := time.Since(began); took < time.Hour || took > time.Hour+time.Minute {
+		if took := time.Since(began); took < 3*time.Minute || took > 4*time.Minute {
 			t.Errorf("waited %v", took)
 		}
 	})
@@ -174,7 +178,7 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 func TestRollbackIncludesReturnedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		f.SetDowntime(time.Hour)
+		f.SetDowntime(5 * time.Minute)
 		f.At("m3").Kill(ErrKilled)
 		time.Sleep(10 * time.Second)
 		f.SetDowntime(time.Second)
@@ -185,7 +189,7 @@ func TestRollbackIncludesReturnedMember(t *testing.T) {
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.1.0" {
 			t.Fatalf("ended %s, %s: %s", r.Status, f.Versions(), r.FinalState)
 		}
-		time.Sleep(2 * time.Hour) // it is back
+		time.Sleep(6 * time.Minute) // it is back
 		second, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
 		if err != nil || second == first {
 			t.Fatalf("again: %s after %s, %v", second, first, err)

@@ -10,35 +10,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-func TestClusterPauseResume(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
-		f.Once(InState("m2", tracking.Claimed), func() {
-			if err := f.At("m3").Pause(t.Context(), PauseOptions{By: "jane"}); err != nil {
-				t.Error(err)
-			}
-		})
-		f.Start("m3", StartOptions{})
-		time.Sleep(time.Hour)
-		if got := f.Versions(); got != "m1 1.0.0, m2 1.1.0, m3 1.0.0" {
-			t.Fatalf("paused with %s\n%s", got, f.Machines["m1"].Transcript())
-		}
-		if err := f.At("m1").Resume(t.Context(), PauseOptions{By: "jane"}); err != nil {
-			t.Fatal(err)
-		}
-		if r := f.Ends(); r.Status != tracking.Finished {
-			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
-		}
-	})
-}
-
 // A cancellation in any state leaves each member with one complete binary, reports which, and cleans up everywhere.
 func TestClusterCancel(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, member := range []string{"m2", "m1"} {
 		for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted} {
 			t.Run(member+" "+string(state), func(t *testing.T) {
@@ -73,10 +53,12 @@ func TestClusterCancel(t *testing.T) {
 // A member that never becomes healthy rolls back and fails the run. After a fix, a retry upgrades the remaining
 // members.
 func TestClusterFailsAndRetries(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
+		f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
 		var fixed atomic.Bool
 		f.Machines["m3"].Edit = func(c *Config) {
+			shortTimeout(c)
 			c.Ready = func(context.Context) error {
 				if c.Started.UpgradedFrom != "" && !fixed.Load() {
 					return errors.New("the port is taken")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -53,6 +54,7 @@ func TestClusterWithoutLeadershipTransfer(t *testing.T) {
 
 // A leader that dies is replaced, and the run goes on, whatever the state it was in.
 func TestClusterLeaderDies(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted} {
 		for _, member := range []string{"m2", "m1"} {
 			t.Run(member+" "+string(state), func(t *testing.T) {

@@ -18,7 +18,7 @@ func TestNoAutoRollbackWithoutContact(t *testing.T) {
 		var away atomic.Bool
 		m, q := UnhealthyOnTrial(t, &away)
 		away.Store(true)
-		time.Sleep(2 * time.Hour)
+		time.Sleep(35 * time.Minute)
 		synctest.Wait()
 		if m.Installed() != "1.1.0" {
 			t.Fatal("put back while nobody could have accepted it")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -115,6 +116,7 @@ func TestAutoRollbackOfHang(t *testing.T) {
 
 // A binary that serves but is never ready for long enough is also rolled back.
 func TestAutoRollbackIfNeverHealthy(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, ready := range map[string]func(age time.Duration) error{
 		"never ready": func(time.Duration) error { return errors.New("no licence") },
 		"flaps": func(age time.Duration) error {

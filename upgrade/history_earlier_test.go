@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -57,6 +58,7 @@ func (f olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Re
 
 // Rollback works with binaries of the first library release, both as the initial version and as one in between.
 func TestRollbackPastOlderLibrary(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, version := range []string{"1.0.0", "1.1.0"} {
 		InBubble(t, version, func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3")

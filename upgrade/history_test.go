@@ -1,18 +1,18 @@
 package upgrade_test
 
 import (
-	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A partially installed release is not a rollback target, even if a member ran it right before the next one.
 func TestRollbackPastAReleaseThatStopped(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.UpgradePartly("1.1.0")
@@ -32,6 +32,7 @@ func TestRollbackPastAReleaseThatStopped(t *testing.T) {
 
 // A release that did not run on all members does not displace the earlier rollback target.
 func TestRollbackAfterReleasesThatFailed(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		f.UpgradePartly("1.2.0")
@@ -67,15 +68,13 @@ func TestRollbackSkipsRejectedRelease(t *testing.T) {
 
 // An automatic rollback preserves the earlier rollback target.
 func TestRollbackAfterAutoRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		f := Upgraded(t, "m1", "m2", "m3")
+		f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
+		f.MustUpgrade("1.1.0")
 		bad := func(c *Config) {
-			c.Ready = func(context.Context) error {
-				if c.Started.Identity.Version == "1.2.0" {
-					return errors.New("the port is taken")
-				}
-				return nil
-			}
+			shortTimeout(c)
+			UnreadyAs(c, "1.2.0", "the port is taken")
 		}
 		for _, m := range f.Machines {
 			m.Edit = bad

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -83,7 +84,7 @@ func wantRolledBack(m *Machine, version, from string) {
 		if s := p.Guard; s.PutBackFrom != from || !strings.Contains(s.PutBackWhy, "jane") || s.UpgradedFrom != "" {
 			m.T.Errorf("told %q %q, on trial after %q", s.PutBackFrom, s.PutBackWhy, s.UpgradedFrom)
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(35 * time.Minute) // longer than a trial may take
 		if got := p.Binaries.PreviousVersion(); got == from {
 			m.T.Errorf("a rollback would go to %s again", got)
 		}
@@ -96,6 +97,7 @@ func wantRolledBack(m *Machine, version, from string) {
 
 // An accepted binary can be rolled back locally without a server, whatever has been tried since.
 func TestLocalRollbackOfAccepted(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	hotfixFails := func(m *Machine) {
 		beginsUpgrade(m, "1.2.0")
 		m.DiesAtEachStart()
@@ -258,6 +260,7 @@ func TestLocalRollbackOfCompanions(t *testing.T) {
 
 // A run does not upgrade a member again that was rolled back locally after its turn.
 func TestLocalRollbackDuringRun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{PauseAfter: 1})

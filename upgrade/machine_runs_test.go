@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -57,6 +58,7 @@ func TestUpgradeStandalone(t *testing.T) {
 // The process is killed at every operation on the record, before it is applied
 // and after; whatever it was, the next process goes on and finishes.
 func TestKilledAnywhere(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, after := range []bool{false, true} {
 		for n := 1; ; n++ {
 			done := false

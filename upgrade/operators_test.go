@@ -73,16 +73,15 @@ func TestTwoOperators(t *testing.T) {
 		}, []string{"rollback", "commit", "unstage", "stage"}, false},
 		{"while one rolls back", justRolledBack, []string{"retry", "rollback", "unstage", "commit"}, true},
 	} {
-		if testing.Short() {
-			c.asks = c.asks[:2]
-		}
 		for i, one := range c.asks {
 			for _, other := range c.asks[i:] {
 				if one == other && i > 1 {
 					continue // this pair has nothing to do with rollbacks
 				}
 				t.Run(fmt.Sprintf("%s, %s and %s", c.when, one, other), func(t *testing.T) {
-					if !testing.Short() && (i > 0 || other != c.asks[1]) {
+					if i > 0 {
+						tiertest.Need(t, tiertest.Proof)
+					} else if other != c.asks[1] {
 						tiertest.Need(t, tiertest.CI)
 					}
 					t.Parallel()
@@ -129,7 +128,7 @@ func TestTwoOperators(t *testing.T) {
 func settled(f *Cluster, t *testing.T, outcome string) {
 	t.Helper()
 	f.Ends()
-	time.Sleep(10 * time.Minute)
+	time.Sleep(2 * time.Minute)
 	synctest.Wait()
 	m := f.Machines["m1"]
 	r := m.Run()

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -36,6 +37,7 @@ func TestNeverReady(t *testing.T) {
 
 // MemberTimeout does not restart with each process.
 func TestBudgetOutlivesProcesses(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, func(c *Config) {
 			c.StartLimit = -1 // disable automatic rollback

@@ -200,6 +200,7 @@ func TestClusterRollbackAfterFailed(t *testing.T) {
 
 // The retry of a failed rollback undoes the same upgrade.
 func TestClusterRollbackFailsAndRetries(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, again := range []string{"retry", "rollback"} {
 		t.Run(again, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

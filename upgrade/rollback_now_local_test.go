@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -17,6 +18,7 @@ import (
 // If a member rolls back locally before a requested rollback begins, the result must not claim that nothing was
 // replaced, or suggest a commit that would delete the rollback target of an earlier upgrade.
 func TestRollbackNowAfterLocalRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		f.Sim.Lead("m1")

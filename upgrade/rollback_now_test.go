@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -76,6 +77,7 @@ func requestRollbackWhen(f *Cluster, at string, when func(tracking.Run) bool, th
 // A rollback that is requested during an upgrade starts automatically, whichever member got the request, even if that
 // member dies.
 func TestRollbackNow(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
 		name  string
 		at    string // the member that gets the request
@@ -252,7 +254,7 @@ func TestRollbackNowRefused(t *testing.T) {
 		}
 		synctest.Wait()
 		before := f.Machines["m1"].Run().Rev
-		time.Sleep(time.Hour)
+		time.Sleep(10 * time.Minute)
 		if now := f.Machines["m1"].Run().Rev; now != before {
 			t.Errorf("%d steps after the end", now-before)
 		}

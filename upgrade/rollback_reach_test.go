@@ -125,7 +125,7 @@ func TestRollbackReachesKeptBinary(t *testing.T) {
 			restored(func(f *Cluster) { f.RollsBack("m1", RollbackOptions{}) }, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
 	} {
 		for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
-			if len(ids) > 1 && (!c.cluster || testing.Short()) {
+			if len(ids) > 1 && (!c.cluster || !tiertest.Runs(t, tiertest.Proof)) {
 				continue
 			}
 			InBubble(t, fmt.Sprint(name, ", ", len(ids)), func(t *testing.T) {
@@ -166,6 +166,7 @@ func TestCommitAfterRestoredCommit(t *testing.T) {
 // After a partial upgrade, a rollback undoes only that, however often it is requested. The version before must be
 // named.
 func TestRollbackGoesFurtherByName(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
 		offers(f, "1.1.0 [m2] []")
@@ -185,6 +186,7 @@ func TestRollbackGoesFurtherByName(t *testing.T) {
 // The refusal names a replaced machine before anything is written. The others can roll back without it, and it counts
 // toward their quorum, so no outage is needed.
 func TestRollbackExcludesMemberWithoutPrevious(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
 		name, at, leader string
 		replaced         []string

@@ -64,20 +64,12 @@ func TestRollbackAfterItsCommit(t *testing.T) {
 
 // If all members have rolled back automatically, they run one version and there is nothing to commit.
 func TestCommitAfterAutoRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
-		for _, m := range f.Machines {
-			m.Edit = func(c *Config) {
-				c.Ready = func(context.Context) error {
-					if c.Started.Identity.Version != "1.0.0" {
-						return errors.New("the port is taken")
-					}
-					return nil
-				}
-			}
-			f.At(m.ID).Kill(ErrKilled) // so that it takes the new configuration
-		}
-		time.Sleep(5 * time.Second)
+		f := NewClusterWith(t, func(c *Config) {
+			shortTimeout(c)
+			UnreadyAs(c, "1.1.0", "the port is taken")
+		}, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		if r := f.Ends(); r.Status != tracking.Failed || r.Reason != "PutBack" {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
@@ -149,7 +141,7 @@ func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 		if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(2 * time.Minute)
 		_, err := f.At("m1").Start(t.Context(), StartOptions{})
 		RefusedFor(t, err, "RunInProgress")
 		err = f.At("m1").Commit(t.Context(), CommitOptions{})

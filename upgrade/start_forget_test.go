@@ -90,9 +90,9 @@ func TestClusterStartForgets(t *testing.T) {
 // A run pauses automatically after PauseAfter members, and only once.
 func TestClusterPausesAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
+		f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{By: "jane", PauseAfter: 1})
-		time.Sleep(time.Hour)
+		time.Sleep(4 * time.Minute)
 		if got := f.Versions(); got != "m1 1.0.0, m2 1.1.0, m3 1.0.0" {
 			t.Fatalf("paused with %s\n%s", got, f.Machines["m1"].Transcript())
 		}

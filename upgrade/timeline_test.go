@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -12,6 +13,7 @@ import (
 // The status has the times of all turns, even those that the transcript has dropped, and an accurate estimate of the
 // remaining time.
 func TestStatusTimesTheTurns(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := enginetest.NewClusterWith(t, func(c *upgrade.Config) { c.MinHealthy = 10 * time.Second },
 			"m1", "m2", "m3", "m4", "m5", "m6", "m7", "m8", "m9")

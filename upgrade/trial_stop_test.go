@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -17,6 +18,7 @@ import (
 
 // Stopping a binary that is long overdue to become healthy causes a rollback. Other requested shutdowns do not.
 func TestStopOfOverdueBinaryRollsBack(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	guarded := func(change func(*journal.Guard)) func(*Machine) {
 		return func(m *Machine) { m.Rewrite(func(j *journal.Journal) { change(j.Guard) }) }
 	}

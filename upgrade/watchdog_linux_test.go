@@ -34,7 +34,7 @@ type watchedTest struct {
 
 func startWatched(t *testing.T, how string) *watchedTest {
 	t.Helper()
-	if testing.Short() {
+	if tiertest.Need(t, tiertest.CI); testing.Short() {
 		t.Skip("starts processes")
 	}
 	self, err := os.ReadFile("/proc/self/exe")
@@ -202,7 +202,7 @@ func (w *watchedTest) end(version string) {
 
 // The watchdog rolls back a failed binary, and clients wait until the previous one serves.
 func TestWatchdogRollsBack(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	cases := tiertest.NewMatrix(t, "exits", "is killed", "hangs before Boot", "stops", "dies in its rollback")
 	t.Parallel() // it waits most of the time
 	for how, why := range map[string]string{
 		"exits":                "died before it became ready (exit status 3)",
@@ -216,10 +216,7 @@ func TestWatchdogRollsBack(t *testing.T) {
 
 		"exits, and clients left slowly": "died before it became ready (exit status 3)",
 	} {
-		t.Run(how, func(t *testing.T) {
-			if how == "stops" {
-				tiertest.Need(t, tiertest.CI)
-			}
+		cases.Run(how, func(t *testing.T) {
 			t.Parallel()
 			w := startWatched(t, how)
 			stop := func(string) {}
@@ -238,9 +235,9 @@ func TestWatchdogRollsBack(t *testing.T) {
 
 // The watchdog exits when there is nothing left to monitor.
 func TestWatchdogExits(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	cases := tiertest.NewMatrix(t, "confirmed", "does not execute", "SIGTERM")
 	t.Parallel() // it waits most of the time
-	t.Run("confirmed", func(t *testing.T) {
+	cases.Run("confirmed", func(t *testing.T) {
 		t.Parallel()
 		w := startWatched(t, "confirmed")
 		if got := w.line("unwatched"); !strings.HasSuffix(got, `children ""`) {
@@ -248,7 +245,7 @@ func TestWatchdogExits(t *testing.T) {
 		}
 		w.end("v2")
 	})
-	t.Run("does not execute", func(t *testing.T) {
+	cases.Run("does not execute", func(t *testing.T) {
 		t.Parallel()
 		w := startWatched(t, "does not execute")
 		if got := w.line("stays"); !strings.Contains(got, "exec format error") || !strings.HasSuffix(got, `watched false, children ""`) {
@@ -256,28 +253,28 @@ func TestWatchdogExits(t *testing.T) {
 		}
 		w.end("v1")
 	})
-	t.Run("ends when asked", func(t *testing.T) {
+	cases.Run("ends when asked", func(t *testing.T) {
 		t.Parallel()
 		w := startWatched(t, "ends when asked")
 		w.line("serves")
 		w.cmd.Process.Signal(syscall.SIGTERM)
 		w.end("v2")
 	})
-	t.Run("SIGTERM", func(t *testing.T) {
+	cases.Run("SIGTERM", func(t *testing.T) {
 		t.Parallel()
 		w := startWatched(t, "is asked to stop")
 		w.line("serves")
 		w.cmd.Process.Signal(syscall.SIGTERM) // which it does not handle
 		w.end("v2")
 	})
-	t.Run("Ctrl-C", func(t *testing.T) {
+	cases.Run("Ctrl-C", func(t *testing.T) {
 		t.Parallel()
 		w := startWatched(t, "is asked to stop")
 		w.line("serves")
 		syscall.Kill(-w.cmd.Process.Pid, syscall.SIGINT)
 		w.end("v2")
 	})
-	t.Run("killed", func(t *testing.T) {
+	cases.Run("killed", func(t *testing.T) {
 		t.Parallel()
 		w := startWatched(t, "watcher is killed")
 		if got := w.line("unwatched"); !strings.HasSuffix(got, `children ""`) {
@@ -290,13 +287,14 @@ func TestWatchdogExits(t *testing.T) {
 
 // After a requested shutdown in any state of the trial, the port is free for an immediate start.
 func TestWatchdogReleasesSockets(t *testing.T) {
+	cases := tiertest.NewMatrix(t, "ends when asked")
 	t.Parallel() // it waits most of the time
 	for how, state := range map[string]string{
 		"is asked to stop": "serves", // before Boot, and has no handler
 		"ends when asked":  "serves",
 		"confirmed":        "unwatched",
 	} {
-		t.Run(how, func(t *testing.T) {
+		cases.Run(how, func(t *testing.T) {
 			t.Parallel()
 			w := startWatched(t, how)
 			w.line(state)
@@ -314,9 +312,10 @@ func TestWatchdogReleasesSockets(t *testing.T) {
 
 // A port that the new binary closes is free, even during its trial.
 func TestWatchdogReleasesClosedSocket(t *testing.T) {
+	cases := tiertest.NewMatrix(t, "closes")
 	t.Parallel()
 	for _, how := range []string{"closes", "closes before Boot"} { // the latter does not notify the watchdog
-		t.Run(how, func(t *testing.T) {
+		cases.Run(how, func(t *testing.T) {
 			t.Parallel()
 			w := startWatched(t, how)
 			w.line("closed")

@@ -369,10 +369,10 @@ func (r countedReplacer) Prepare(ctx context.Context, rel archive.Verified) (upg
 // All members of a wave get to each step together, and swap one value.
 func TestNobodyStarvesInTheWidestWave(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("starts 56 members")
+	members, widest := 16, 14
+	if tiertest.Runs(t, tiertest.Proof) && !testing.Short() {
+		members, widest = 56, 50
 	}
-	const members = 56
 	var prepared atomic.Int64
 	inWaveFleet(t, members, func(_ int, c *upgrade.Config) {
 		c.Replacer = countedReplacer{&upgrade.Executable{Program: c.Started.Program}, &prepared}
@@ -381,7 +381,7 @@ func TestNobodyStarvesInTheWidestWave(t *testing.T) {
 		r := f.Ends(tracking.Finished)
 		f.upgraded(strings.Join(f.ids, " "))
 		t.Logf("%d swaps were lost, and %d succeeded, in %v", f.lost, f.won, r.Ended.Sub(r.Started))
-		if f.most != 50 || f.lost > f.won || prepared.Load() != members {
+		if f.most != widest || f.lost > f.won || int(prepared.Load()) != members {
 			t.Errorf("%d turns were in flight, and Prepare was called %d times", f.most, prepared.Load())
 		}
 	})
