@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -77,7 +78,7 @@ func TestMoments(t *testing.T) {
 	t.Run("upload", func(t *testing.T) {
 		r := moments(t, "moments-upload", setup{script: "alone", single: true, width: 80, args: []string{"upgrade", "stage", file}},
 			100*time.Millisecond, 400*time.Millisecond, 600*time.Millisecond, 2*s, 4*s)
-		if r.server.got >= 41_000_000 {
+		if r.server.got >= 1_000_000 {
 			t.Errorf("the upload went on to its end, %d bytes", r.server.got)
 		}
 	})
@@ -148,6 +149,7 @@ func TestGap(t *testing.T) {
 
 // An outage longer than a member's time limit does not count as a failed upgrade.
 func TestPatience(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	gone := func(s *script) {
 		s.AtOnce = []change{{After: "2s", Down: []string{"m1", "m2", "m3"}}}
 	}
@@ -242,7 +244,7 @@ func TestHeartbeat(t *testing.T) {
 // A slow upload is reported every 30 seconds, and a stalled one is aborted.
 func TestSlowUpload(t *testing.T) {
 	makeArchive(t)
-	slow := func(s *script) { s.Rate = 100_000 }
+	slow := func(s *script) { s.Rate = 2500 }
 	r := run(t, setup{script: "alone", single: true, change: slow, args: []string{"upgrade", "stage", "./provd-4.12.0.zip"}})
 	if text := r.text(); strings.Count(text, " upload ") < 14 || r.code != CodeOK {
 		t.Errorf("exit code %d:\n%s", r.code, text)

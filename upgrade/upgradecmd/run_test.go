@@ -241,7 +241,7 @@ func golden(t *testing.T, name, text string) {
 	}
 }
 
-// makeArchive goes to a directory that holds provd-4.12.0.zip, 41.2 MB, the same
+// makeArchive goes to a directory that holds provd-4.12.0.zip, 1 MB, the same
 // bytes each time, and notes.txt.
 func makeArchive(t *testing.T) {
 	t.Helper()
@@ -260,7 +260,7 @@ var archiveDir = sync.OnceValues(func() (string, error) {
 	if err := os.WriteFile(filepath.Join(dir, "notes.txt"), []byte("no archive"), 0o644); err != nil {
 		return dir, err
 	}
-	return dir, packZeros(filepath.Join(dir, "provd-4.12.0.zip"), 38_000_000, 3_200_000)
+	return dir, packZeros(filepath.Join(dir, "provd-4.12.0.zip"), 950_000, 80_000)
 })
 
 // packZeros writes a release whose two binaries have these sizes.

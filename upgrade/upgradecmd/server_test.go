@@ -139,7 +139,7 @@ func (f *fakeServer) poll(r *http.Request) (*http.Response, error) {
 // stage takes an upload at the speed of the script.
 func (f *fakeServer) stage(r *http.Request) (*http.Response, error) {
 	defer r.Body.Close()
-	buf := make([]byte, 64<<10)
+	buf := make([]byte, 1<<10)
 	var n int64
 	began := time.Now()
 	for {
