@@ -45,14 +45,17 @@ func TestEveryReasonHasAnAdviceScene(t *testing.T) {
 	}
 }
 
-// Each advised command is run on fresh servers, after the manual step if one is advised.
+// Each advised command is run on fresh servers, after the manual step if one is advised. Before a merge, a scene runs
+// its first command, and any other that no earlier scene has run.
 func TestAdvisedStepsWork(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	all, followed := tiertest.Runs(t, tiertest.Proof), map[string]bool{}
 	for _, s := range adviceScenes(t) {
 		t.Run(strings.TrimSpace(s.reason+" "+s.name), func(t *testing.T) {
 			commands, manual := strings.CutPrefix(s.advice, manualStep)
-			for command := range strings.SplitSeq(commands, "; ") {
-				if command != "" {
+			for i, command := range strings.Split(strings.TrimPrefix(commands, "; "), "; ") {
+				if command != "" && (all || i == 0 || !followed[command]) {
+					followed[command] = true
 					enginetest.InBubble(t, command, func(t *testing.T) { newDrill(t, s).follow(s, command, manual) })
 				}
 			}

@@ -71,9 +71,14 @@ func fitsScreen(t *testing.T, name, text string, columns int) {
 // plainColumns is ample for a machine-readable line, but too small for a list of members.
 const plainColumns = 600
 
+// Before a merge the fleet has 1,000 members.
 func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for _, c := range []crowd{{n: 10_000, waves: "1"}, {n: 10_000, waves: "1,5%,25%", long: true, sick: true}} {
+	crowds := []crowd{{n: 1000, waves: "1,5%,25%", long: true, sick: true}}
+	if tiertest.Runs(t, tiertest.Proof) {
+		crowds = []crowd{{n: 10_000, waves: "1"}, {n: 10_000, waves: "1,5%,25%", long: true, sick: true}}
+	}
+	for _, c := range crowds {
 		v := term.View{Width: 80, Height: 24, Brief: true, Now: begun, Loc: time.UTC,
 			Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
 		plain := v

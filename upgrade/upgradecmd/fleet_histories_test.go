@@ -43,17 +43,20 @@ const unreleased = 99
 
 func nth(release int) string { return fmt.Sprintf("1.%d.0", release) }
 
-func TestFleetHistories(t *testing.T) {
-	seeds := uint64(1)
+func TestFleetHistories(t *testing.T) { histories(t, drawHistory) }
+
+// histories plays a few fixed scripts, and many new ones in the proof tier. A seed fixes only the script, so its
+// assertions must hold under every interleaving.
+func histories(t *testing.T, draw func(t *testing.T, seed uint64)) {
+	tiertest.Need(t, tiertest.CI)
+	first, seeds := tiertest.Seed(t), uint64(3)
 	if tiertest.Runs(t, tiertest.Proof) {
 		seeds = 150
-	} else if tiertest.Runs(t, tiertest.CI) {
-		seeds = 10
 	}
-	for seed := range seeds {
+	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { drawHistory(t, seed) })
+			synctest.Test(t, func(t *testing.T) { draw(t, seed) })
 		})
 	}
 }

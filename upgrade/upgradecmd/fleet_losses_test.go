@@ -3,18 +3,15 @@ package upgradecmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -37,20 +34,7 @@ type lossyHistory struct {
 	runs     map[string]string // the version that each machine has started last
 }
 
-func TestFleetHistoriesWithLosses(t *testing.T) {
-	seeds := uint64(1)
-	if tiertest.Runs(t, tiertest.Proof) {
-		seeds = 150
-	} else if tiertest.Runs(t, tiertest.CI) {
-		seeds = 10
-	}
-	for seed := range seeds {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { drawLossyHistory(t, seed) })
-		})
-	}
-}
+func TestFleetHistoriesWithLosses(t *testing.T) { histories(t, drawLossyHistory) }
 
 func drawLossyHistory(t *testing.T, seed uint64) {
 	time.Sleep(time.Until(begun))

@@ -161,7 +161,7 @@ func TestPasswords(t *testing.T) {
 // A key with a password signs once that is given. To encrypt and decrypt one takes
 // a gigabyte and some seconds each.
 func TestEncryptedKey(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() || raceDetector {
 		t.Skip("takes a gigabyte and some seconds, with -race minutes")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 )
 
@@ -106,6 +107,7 @@ func TestPublishComparesKeys(t *testing.T) {
 }
 
 func TestPublishReportsOnlyWhatItKnows(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const lost, lacks, both = "although 1.0.0 has", "which signs this release", "--key next.key"
 	type release struct{ embeds, flags, warning string } // a slash separates the contents of two platforms
 	first := release{"release", "--new", ""}
