@@ -84,7 +84,7 @@ func TestExpiresWhileWorking(t *testing.T) {
 		}
 		synctest.Wait()
 		f.Away = time.Second
-		time.Sleep(day + 2*time.Hour)
+		time.Sleep(day + time.Hour + time.Minute)
 		f.Once(InState("m4", tracking.Claimed), func() { f.At("m4").Kill(ErrKilled) })
 		if err := f.At("m1").Resume(f.Ctx, PauseOptions{}); err != nil {
 			t.Fatal(err)

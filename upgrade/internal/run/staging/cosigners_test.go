@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -36,6 +37,7 @@ func signedRelease(t *testing.T, version string, keys ...archive.PrivateKey) ([]
 
 // 1.0.0 trusts only the key a, and installs 1.1.0, which a, b and c have signed. Then 1.2.0 is installed.
 func TestCosignedReleaseStaysATarget(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	keys := map[rune]archive.PrivateKey{'a': newKey(t), 'b': newKey(t), 'c': newKey(t), 'd': newKey(t)}
 	release, forged := signedRelease(t, "1.1.0", keys['a'], keys['b'], keys['c'])
 	_, other := signedRelease(t, "9.0.0", keys['a'], keys['b'], keys['c'])

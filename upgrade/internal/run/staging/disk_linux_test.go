@@ -26,6 +26,9 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
+// unit scales the disks and archives of these tests.
+const unit = 128 << 10
+
 // A disk is a small file system with an archive store. It records the lowest free space during writes.
 type disk struct {
 	archive.Store
@@ -53,11 +56,12 @@ func (l noSpaceLog) Debug(msg string, args ...any) {
 	}
 }
 
-func newDisk(t testing.TB, size string) *disk {
+func newDisk(t testing.TB, size int) *disk {
 	t.Helper()
 	hosttest.Needs(t, os.Geteuid() == 0, "root")
 	d := &disk{t: t, dir: t.TempDir(), lacks: make(chan struct{})}
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "mode=0700,size="+size, "kvd-test", d.dir).CombinedOutput(); err != nil {
+	options := fmt.Sprint("mode=0700,size=", size)
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", options, "kvd-test", d.dir).CombinedOutput(); err != nil {
 		hosttest.Needs(t, false, fmt.Sprintf("to mount a tmpfs: %v: %s", err, out))
 	}
 	t.Cleanup(func() {
@@ -162,17 +166,17 @@ func fullRefusal(t testing.TB, err error, member string) {
 // nothing of it.
 func TestDiskReserveIsKept(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	d := newDisk(t, "32m")
+	d := newDisk(t, 32*unit)
 	c := CrowdWith(t, on(map[string]*disk{"m1": d}), "m1")
 	m := c.Members["m1"]
-	_, err := m.Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 << 20})
+	_, err := m.Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 * unit})
 	fullRefusal(t, err, "m1")
 	if d.puts.Load() > 0 {
 		t.Error("something was written for an archive that was known not to fit")
 	}
-	_, err = c.Stage("m1", compressible(c, "1.1.0", 31<<20))
+	_, err = c.Stage("m1", compressible(c, "1.1.0", 31*unit))
 	fullRefusal(t, err, "m1")
-	big := c.Release("1.1.0", 40<<20)
+	big := c.Release("1.1.0", 40*unit)
 	_, err = m.Stage(t.Context(), bytes.NewReader(big.Bytes), upgrade.StageOptions{Size: -1})
 	if no := WantRefusal(t, err, upgrade.NoSpace, "StoreFull"); !strings.Contains(no.Message, "nearly full") {
 		t.Errorf("%s", no.Message)
@@ -181,7 +185,7 @@ func TestDiskReserveIsKept(t *testing.T) {
 	if !c.Empty("m1") || c.Run().Status != tracking.None {
 		t.Errorf("something is left, run %s", c.Run().Status)
 	}
-	if _, err := c.Stage("m1", c.Release("1.1.0", 10<<20)); err != nil {
+	if _, err := c.Stage("m1", c.Release("1.1.0", 10*unit)); err != nil {
 		t.Error(err)
 	}
 	d.wantReserve()
@@ -189,8 +193,8 @@ func TestDiskReserveIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The operator can skip that check.
-	d.fill(1 << 20)
-	small := c.Release("1.1.0", 100<<10)
+	d.fill(unit)
+	small := c.Release("1.1.0", unit/10)
 	_, err = c.Stage("m1", small)
 	fullRefusal(t, err, "m1")
 	if _, err := m.Stage(t.Context(), bytes.NewReader(small.Bytes), upgrade.StageOptions{Size: -1, Skip: []string{"store-space"}}); err != nil {
@@ -202,16 +206,16 @@ func TestDiskReserveIsKept(t *testing.T) {
 // unpacked size from the archive's head.
 func TestFreeSpaceOnEveryMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk(t, "32m")
+		d := newDisk(t, 32*unit)
 		c := CrowdWith(t, on(map[string]*disk{"m3": d}), "m1", "m2", "m3")
-		_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 << 20})
+		_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 * unit})
 		fullRefusal(t, err, "m3")
-		_, err = c.Stage("m1", compressible(c, "1.1.0", 31<<20))
+		_, err = c.Stage("m1", compressible(c, "1.1.0", 31*unit))
 		fullRefusal(t, err, "m3")
 		if r := c.Run(); r.Status != tracking.None || r.Rev != 0 || d.puts.Load() > 0 || !c.Empty("m1") {
 			t.Errorf("run %s, revision %d; %d blobs were written on m3", r.Status, r.Rev, d.puts.Load())
 		}
-		if _, err := c.Stage("m1", c.Release("1.1.0", 5<<20)); err != nil {
+		if _, err := c.Stage("m1", c.Release("1.1.0", 5*unit)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -231,10 +235,10 @@ func withoutSpaceReports(m *Member) {
 	})
 }
 
-// packs are an archive of 30 MiB, and a small one that unpacks to that size.
+// packs are an archive of 30 units, and a small one that unpacks to that size.
 var packs = map[string]func(*Crowd) archivetest.Packed{
-	"the archive":   func(c *Crowd) archivetest.Packed { return c.Release("1.1.0", 30<<20) },
-	"what is in it": func(c *Crowd) archivetest.Packed { return compressible(c, "1.1.0", 30<<20) },
+	"the archive":   func(c *Crowd) archivetest.Packed { return c.Release("1.1.0", 30*unit) },
+	"what is in it": func(c *Crowd) archivetest.Packed { return compressible(c, "1.1.0", 30*unit) },
 }
 
 // If a member turns out to lack space only after the archive is in the record, staging ends for all members.
@@ -242,7 +246,7 @@ func TestNoSpaceAfterUpload(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
 		InBubble(t, "for "+name, func(t *testing.T) {
-			d := newDisk(t, "32m")
+			d := newDisk(t, 32*unit)
 			c := CrowdWith(t, on(map[string]*disk{"m2": d}), "m1", "m2")
 			withoutSpaceReports(c.Members["m1"])
 			_, err := c.Stage("m1", pack(c))
@@ -252,7 +256,7 @@ func TestNoSpaceAfterUpload(t *testing.T) {
 			}
 			emptyEverywhere(c)
 			d.wantReserve()
-			if _, err := c.Stage("m1", c.Release("1.1.0", 5<<20)); err != nil {
+			if _, err := c.Stage("m1", c.Release("1.1.0", 5*unit)); err != nil {
 				t.Error(err)
 			}
 		})
@@ -279,12 +283,9 @@ func TestWaitsForFreeSpace(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
 		t.Run("for "+name, func(t *testing.T) {
-			if name == "the archive" {
-				tiertest.Need(t, tiertest.CI)
-			}
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk(t, "96m")
+				d := newDisk(t, 96*unit)
 				ctx, gone := context.WithCancel(t.Context())
 				defer gone()
 				c := CrowdWith(t, func(id string, c *upgrade.Config) {
@@ -294,7 +295,7 @@ func TestWaitsForFreeSpace(t *testing.T) {
 					}
 				}, "m1", "m2")
 				withoutSpaceReports(c.Members["m1"])
-				empty := d.fill(20 << 20)
+				empty := d.fill(20 * unit)
 				p := pack(c)
 				opt := upgrade.StageOptions{Size: int64(len(p.Bytes))}
 				if _, err := c.Members["m1"].Stage(ctx, bytes.NewReader(p.Bytes), opt); err == nil {
@@ -335,9 +336,9 @@ func TestOldArchiveFreesSpace(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, status := range []tracking.Status{tracking.Finished, tracking.Failed} {
 		InBubble(t, string(status), func(t *testing.T) {
-			disks := map[string]*disk{"m1": newDisk(t, "64m"), "m2": newDisk(t, "64m")}
+			disks := map[string]*disk{"m1": newDisk(t, 64*unit), "m2": newDisk(t, 64*unit)}
 			c := CrowdWith(t, on(disks), "m1", "m2")
-			first, next := c.Release("1.1.0", 20<<20), c.Release("1.2.0", 21<<20)
+			first, next := c.Release("1.1.0", 20*unit), c.Release("1.2.0", 21*unit)
 			if _, err := c.Stage("m1", first); err != nil {
 				t.Fatal(err)
 			}
