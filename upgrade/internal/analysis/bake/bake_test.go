@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -138,6 +139,7 @@ func TestPasses(t *testing.T) {
 }
 
 func TestCrashLoop(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, members := range map[string][]string{"one": {"m2"}, "two": {"m1", "m3"}} {
 		t.Run(name, func(t *testing.T) {
 			play(t, three, func(t *testing.T, s *scene) {
@@ -219,6 +221,7 @@ func TestUnhealthyWithoutTheRecord(t *testing.T) {
 }
 
 func TestOnlyTheAlarm(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for want, prepare := range map[string]func(s *scene){
 		"1.0.0 cannot read the data any more":       func(s *scene) { s.Must(s.At("m2").Guard.NoWayBack(s.Ctx)) },
 		"1.0.0 cannot read the data: unreadable m2": func(s *scene) { s.faults.Store("unreadable m2", true) },
@@ -248,6 +251,7 @@ func TestOnlyTheAlarm(t *testing.T) {
 }
 
 func TestRolledBackOnce(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	play(t, three, func(t *testing.T, s *scene) {
 		s.Once(func(r tracking.Run) bool { return r.Kind == tracking.KindRollback }, func() {
 			go s.At("m1").Unstage(s.Ctx, upgrade.UnstageOptions{By: "jane"})
@@ -284,6 +288,7 @@ func TestCommitEndsIt(t *testing.T) {
 
 // Each start sets its own bake time. The next upgrade is not rolled back for a failure of the previous one.
 func TestNextUpgrade(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	play(t, three, func(t *testing.T, s *scene) {
 		s.crash("m2", 2)
 		enginetest.Stage(t, s.At("m1"), "1.2.0")
@@ -321,6 +326,7 @@ func TestCrashesWhileTheNextTurnPrepares(t *testing.T) {
 }
 
 func TestCanaryAfterAnEarlierRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	play(t, three, func(t *testing.T, s *scene) {
 		s.MustRollBackTo("1.0.0")
 		enginetest.Stage(t, s.At("m1"), "1.1.0")

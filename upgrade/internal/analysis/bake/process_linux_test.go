@@ -197,8 +197,9 @@ func (a *app) stopsWhileStarting(stage string) {
 
 func TestExecAndSignalsAreNoCrashes(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	cases := tiertest.NewMatrix(t, "watchdog")
 	for name, watched := range map[string]bool{"watchdog": true, "supervisor": false} {
-		t.Run(name, func(t *testing.T) {
+		cases.Run(name, func(t *testing.T) {
 			a := newApp(t, watched)
 			answer := a.serves("1.1.0", "")
 			for range 3 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -32,14 +33,16 @@ func crash(c *enginetest.Replicated, member string, times int) {
 const onlyM3 = "m1 1.0.0, m2 1.0.0, m3 1.1.0, m4 1.0.0, m5 1.0.0"
 
 func TestWatchLastsUntilTheRunEnds(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const text = "m2 rolled back to 1.0.0: 1.1.0 crashed 3 times after its trial"
 	paused := func(c *enginetest.Replicated) {
 		c.Start("m1", upgrade.StartOptions{PauseAfter: 2})
 		c.AwaitLine("", "run.paused")
 	}
-	watched(t, "however long that takes", enginetest.App{}, func(t *testing.T, c *enginetest.Replicated) {
+	impatient := enginetest.App{Edit: func(c *upgrade.Config) { c.MemberTimeout = 4 * time.Minute }}
+	watched(t, "however long that takes", impatient, func(t *testing.T, c *enginetest.Replicated) {
 		paused(c)
-		c.After(90 * time.Minute)
+		c.After(12 * time.Minute) // longer than any timeout
 		crash(c, "m2", 3)
 		c.WantEnd(reasons.PutBack, text, onlyM3)
 		if c.At("m2").Journal().Bake.Active() {
@@ -77,6 +80,7 @@ func TestWatchLastsUntilTheRunEnds(t *testing.T) {
 }
 
 func TestReadableCounts(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	// answer is what the hook of the new version returns: 0 for nil, 1 for an error, and 2 for no answer.
 	with := func(answer *atomic.Int32) enginetest.App {
 		return enginetest.App{Edit: func(c *upgrade.Config) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -16,10 +17,12 @@ import (
 
 // The second member has its turn, and is still draining when the first one raises the alarm.
 func TestAlarmHoldsThePreRestartGate(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "until it ends", func(t *testing.T) {
 		drained := make(chan bool, 10)
 		clients := newClients(t, func(p *process) bool { return p.isNew() && p.age() > 4*time.Second })
 		f := clients.cluster(func(c *upgrade.Config) {
+			shortTimeout(c)
 			if shortMinHealthy(c); c.Cluster.Self() == "m3" {
 				c.Drain = func(context.Context) (func(), error) {
 					time.Sleep(25 * time.Second)
@@ -29,7 +32,7 @@ func TestAlarmHoldsThePreRestartGate(t *testing.T) {
 			}
 		}, "m1", "m2", "m3")
 		f.Start("m1", upgrade.StartOptions{})
-		rest(70 * time.Minute) // longer than any timeout
+		rest(12 * time.Minute) // longer than any timeout
 		wantVersions(t, f, onlyTheCanary)
 		wantAlarm(t, f.At("m1"), "on m2", true)
 		if len(drained) != 2 {
@@ -63,6 +66,7 @@ func replaceMachines(f *enginetest.Servers, old ...string) {
 }
 
 func TestEndOfAnAlarm(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		do   func(*testing.T, *clients, *enginetest.Servers)
 		want string // in the notice; "" if the alarm stands
@@ -138,6 +142,7 @@ func TestEndOfAnAlarm(t *testing.T) {
 }
 
 func TestCancellingAHeldRunOverrulesNothing(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "the canary keeps the release", func(t *testing.T) {
 		_, f := heldCluster(t)
 		f.Unstage()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -15,6 +16,7 @@ import (
 )
 
 func TestLengthOfTrials(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const s = time.Second
 	for name, c := range map[string]struct {
 		noTraffic, standalone bool
@@ -64,6 +66,7 @@ func TestLengthOfTrials(t *testing.T) {
 
 // The canary of an automatic run is on trial for longer than the time that it had to become ready.
 func TestProlongedTrial(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "survives a short time without readiness", func(t *testing.T) {
 		f := newClients(t, never).cluster(func(c *upgrade.Config) {
 			born := time.Now()
@@ -121,19 +124,23 @@ func TestFirstErrorsAreNoPass(t *testing.T) {
 // heldCluster returns a cluster whose canary m2 is degraded.
 func heldCluster(t *testing.T) (*clients, *enginetest.Cluster) {
 	c := newClients(t, oneInTen)
-	f := c.cluster(nil, "m1", "m2", "m3")
+	f := c.cluster(shortTimeout, "m1", "m2", "m3")
 	f.Start("m1", upgrade.StartOptions{})
 	rest(time.Minute)
 	wantAlarm(t, f.At("m3"), "% of its requests, up from 0.0%", true)
 	return c, f
 }
 
+// shortTimeout is for tests that outwait MemberTimeout.
+func shortTimeout(c *upgrade.Config) { c.MemberTimeout = 10 * time.Minute }
+
 const onlyTheCanary, allMembers = "m1 1.0.0, m2 1.1.0, m3 1.0.0", "m1 1.1.0, m2 1.1.0, m3 1.1.0"
 
 func TestDegradationHoldsTheRun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "until an operator resumes", func(t *testing.T) {
 		c, f := heldCluster(t)
-		rest(70 * time.Minute) // longer than any timeout
+		rest(12 * time.Minute) // longer than any timeout
 		wantVersions(t, f, onlyTheCanary)
 		if alarms := c.alarms(); len(alarms) != 1 || alarms[0].Analysis.After.Failed == 0 {
 			t.Errorf("alarms: %+v", alarms)
@@ -192,6 +199,7 @@ func TestDegradationHoldsTheRun(t *testing.T) {
 }
 
 func TestAlarmNeedsAQuarterOfTheMembers(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		c := newClients(t, never)
 		f := c.fleet("a", "b", "c", "d", "e")
@@ -212,6 +220,7 @@ func TestAlarmNeedsAQuarterOfTheMembers(t *testing.T) {
 }
 
 func TestTroubleAfterTheRun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		bakeTime, after time.Duration
 		unstage, alarms bool

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // In these clusters only the leader accepts requests, as with writes to a raft store.
 func TestChangeOfLeaderIsNoRegression(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		ledBefore  cluster.MemberID
 		noTransfer bool
@@ -49,6 +51,7 @@ func TestChangeOfLeaderIsNoRegression(t *testing.T) {
 }
 
 func TestEvidencePrefersAMemberWithTraffic(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "the canary had none", func(t *testing.T) {
 		clients := newClients(t, nil)
 		f := clients.cluster(nil, "m1", "m2", "m3")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
@@ -111,6 +112,7 @@ func TestFailuresThatCauseNoRollback(t *testing.T) {
 }
 
 func TestRollbackIsNotJudged(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := newClients(t, func(p *process) bool { return !p.isNew() && p.start > 1 }).cluster(nil, "m1", "m2", "m3")
 		f.MustUpgrade(newVersion)
@@ -165,6 +167,7 @@ func TestCancelledCanaryFinishesItsTrial(t *testing.T) {
 }
 
 func TestAllowanceForUnluckyMembers(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	firstStartOn := func(members string) func(*process) bool {
 		return func(p *process) bool { return p.isNew() && p.start == 1 && strings.Contains(members, p.member) }
 	}
@@ -201,6 +204,7 @@ func TestAllowanceForUnluckyMembers(t *testing.T) {
 }
 
 func TestNoAllowanceForVotersOrOtherFailures(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "a voter", func(t *testing.T) {
 		f := newClients(t, func(p *process) bool { return p.isNew() && p.member == "m3" && p.start == 1 }).cluster(nil, "m1", "m2", "m3")
 		if r := f.UpgradesTo(newVersion); r.FailedMember != "m3" {

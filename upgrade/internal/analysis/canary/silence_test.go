@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -13,6 +14,7 @@ import (
 func shortMinHealthy(c *upgrade.Config) { c.MinHealthy = 3 * time.Second }
 
 func TestSilenceIsNotAPass(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const s = time.Second
 	for name, c := range map[string]struct {
 		edit    func(*upgrade.Config)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -30,6 +31,7 @@ func returns(scheme string, sum []byte, err error) ChecksumFunc {
 }
 
 func TestHookAcceptsRelease(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	// The witnesses must not answer for the position of another comparison.
 	overtaken := func(c *upgrade.Config) {
 		correct, store, first := c.Checksum, c.Tracking, c.Started.UpgradedFrom != ""
@@ -60,6 +62,7 @@ func TestHookAcceptsRelease(t *testing.T) {
 }
 
 func TestHookWithoutAnswerHoldsTheRun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	held := func(t *testing.T, c *Replicated) {
 		c.After(3 * time.Minute)
 		c.Want(OnlyM2)

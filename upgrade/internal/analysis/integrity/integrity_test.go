@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -98,6 +99,7 @@ func TestWrongReplicaIsRolledBackAndHealed(t *testing.T) {
 }
 
 func TestGoodReleaseIsNotBlamed(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, app := range map[string]App{
 		"clients begin to send only invalid entries": {Apply: rejects(func(_ *Replica, i uint64) bool { return i > 242 })},
 		"a third of the entries always fails":        {Apply: rejects(func(_ *Replica, i uint64) bool { return i%3 == 0 })},
@@ -150,6 +152,7 @@ func TestOldMembersDisagree(t *testing.T) {
 }
 
 func TestLastingDamage(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	lateInAnEndlessTrial := App{
 		Apply: rejects(func(r *Replica, _ uint64) bool { return r.New && time.Since(r.Born) > 9*time.Minute }),
 		Edit: func(c *upgrade.Config) {

@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -201,6 +202,7 @@ func TestWarnsWithoutAResultOfThePredecessor(t *testing.T) {
 }
 
 func TestRollbackIsNeverChecked(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	eachDeadEnd(t, func(s *scene, _ string) {
 		deadEnd := s.next
 		s.next = nil
@@ -245,6 +247,7 @@ type unstartable struct{ error }
 func (unstartable) Unstartable() {}
 
 func TestOnlyTheBuildCounts(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		during  func(*scene) // between the two processes
 		warning string
@@ -306,6 +309,7 @@ func (s *scene) editFeed(edit func(*feed.Feed), keys ...archive.PrivateKey) {
 }
 
 func TestKeyRotationPasses(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	trusting := func(keys ...archive.PrivateKey) func(*upgrade.Config) {
 		return func(c *upgrade.Config) {
 			c.Keys = nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -27,6 +28,7 @@ func stall(r *Replica) { r.Stalled = true }
 
 // The member stalls in the very step after which the next one would rely on it.
 func TestNoStepReliesOnAStalledMember(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, tc := range map[string]struct {
 		when     func(tracking.Run) bool
 		versions string

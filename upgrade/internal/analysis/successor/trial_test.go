@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -54,6 +55,7 @@ func minHealthy(d time.Duration) func(*upgrade.Config) {
 func transferred(c *Replicated) time.Time { return c.AwaitLine("m1", "leader.hands-over").At }
 
 func TestGoodRelease(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, tc := range map[string]struct {
 		app     App
 		length  time.Duration
@@ -148,6 +150,7 @@ func TestBadLeaderIsRolledBack(t *testing.T) {
 
 // The failures before an interruption are excused, so the time in which they occurred is no evidence either.
 func TestInterruptedTrialIsNoPass(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, tc := range map[string]struct {
 		interim cluster.MemberID
 		length  time.Duration
@@ -190,6 +193,7 @@ func TestInterruptedTrialIsNoPass(t *testing.T) {
 
 // A leader that becomes a follower discards its traffic history, and the routes in its meter.
 func TestBriefLossOfLeadershipKeepsTheEvidence(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	interrupt := func(c *Replicated, leader string) {
 		c.Sim.Lead("")
 		c.At(leader).Wake()
@@ -214,6 +218,7 @@ func TestBriefLossOfLeadershipKeepsTheEvidence(t *testing.T) {
 
 // A member that has left the release, or is leaving it, has no previous binary. That is no reason to keep the release.
 func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	slow := func(r *Replica) time.Duration {
 		if !r.New && time.Since(r.Born) < time.Second { // the first report after a rollback
 			return 20 * time.Second
@@ -269,6 +274,7 @@ func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 }
 
 func TestCancelledTrialIsNoPass(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	cancel := func(c *Replicated) {
 		c.Must(c.At("m1").Unstage(c.Ctx, upgrade.UnstageOptions{}))
 		c.After(5 * time.Second)
@@ -387,6 +393,7 @@ func TestElectedLeaderIsOnTrialToo(t *testing.T) {
 }
 
 func TestDegradedLeaderHoldsTheRun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	n := 0
 	oneInTen := func(r *Replica) (bool, error) {
 		if r.Leads {
@@ -397,8 +404,9 @@ func TestDegradedLeaderHoldsTheRun(t *testing.T) {
 		}
 		return r.Leads, nil
 	}
-	play(t, "", App{Request: oneInTen}, func(t *testing.T, c *Replicated) {
-		c.After(70 * time.Minute) // longer than a turn may take
+	impatient := func(c *upgrade.Config) { c.MemberTimeout = 10 * time.Minute }
+	play(t, "", App{Request: oneInTen, Edit: impatient}, func(t *testing.T, c *Replicated) {
+		c.After(12 * time.Minute) // longer than a turn may take
 		c.Want(ButM1)
 		if a := c.Status().Analysis; !a.Held || !strings.Contains(a.Alarm, "as the leader") || c.Leaders() != "m1 m2" {
 			t.Fatalf("analysis: %+v; leaders: %s", a, c.Leaders())
@@ -410,6 +418,7 @@ func TestDegradedLeaderHoldsTheRun(t *testing.T) {
 
 // If no rollback is possible, the old leader upgrades at once, and a failure only raises the alarm.
 func TestNoTrialWithoutRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, app := range map[string]App{
 		"NoWayBack": {Edit: func(c *upgrade.Config) {
 			if c.Started.UpgradedFrom != "" {
@@ -484,6 +493,7 @@ func TestPlanShowsLeaderTrial(t *testing.T) {
 }
 
 func TestAlarmOfALeaderNeedsALeadersPass(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	var requests int
 	var broken atomic.Bool
 	followersServe := false
@@ -502,11 +512,11 @@ func TestAlarmOfALeaderNeedsALeadersPass(t *testing.T) {
 			transferred(c)
 			c.After(2 * time.Minute)
 			c.Unstage()
-			if c.After(30 * time.Minute); alarm(c) == "" {
+			if c.After(12 * time.Minute); alarm(c) == "" {
 				t.Fatal("a cancellation has ended the alarm")
 			}
 			c.Sim.Lead("m1")
-			if c.After(30 * time.Minute); alarm(c) == "" {
+			if c.After(12 * time.Minute); alarm(c) == "" {
 				t.Fatal("a change of leader has ended the alarm")
 			}
 		})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -61,6 +62,7 @@ func (s olderLeader) Swap(ctx context.Context, key string, old tracking.Revision
 }
 
 func TestBusy(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	start := func(t *testing.T, j *jobs, ids string) *Cluster {
 		f := NewClusterWith(t, j.inCluster, strings.Fields(ids)...)
 		f.Start("m1", StartOptions{})
@@ -185,6 +187,7 @@ func TestBusy(t *testing.T) {
 }
 
 func TestBusyInAFleet(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, fetchByWave := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("waves, fetch by wave ", fetchByWave), func(t *testing.T) {
 			j, waves := busyOn("b", "d"), tracking.Rollout{Waves: "1,2", FetchByWave: fetchByWave}

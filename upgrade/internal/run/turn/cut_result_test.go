@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -36,6 +37,7 @@ func wantCut(t *testing.T, where string, c *tracking.CutWork, total int, text st
 }
 
 func TestCutWorkIsInTheResult(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	// on edits the members that run the version.
 	on := func(version string, edit func(*Config)) func(*Config) {
 		return func(c *Config) {
@@ -152,6 +154,7 @@ func TestCatchUpNotifiesOfCutWork(t *testing.T) {
 
 // Stop outlasts the defaults of RestartLease, of ConfirmTimeout, and of the time after which a member counts as hung.
 func TestLongStop(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	slow := func(c *Config) {
 		c.StopTimeout, c.ConfirmTimeout = 10*time.Minute, time.Minute
 		c.Stop = func(context.Context) error { time.Sleep(5 * time.Minute); return nil }

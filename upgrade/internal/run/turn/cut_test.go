@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -76,6 +77,7 @@ func allHooksHang(c *Config, d *deadlock) {
 }
 
 func TestRollbackDespiteHooks(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		flaw func(*Config, *deadlock)
 		line string
@@ -92,6 +94,9 @@ func TestRollbackDespiteHooks(t *testing.T) {
 		}},
 	} {
 		for _, ids := range []string{"m1", "m1 m2 m3"} {
+			if ids != "m1" && name != "all hang" && !tiertest.Runs(t, tiertest.Proof) {
+				continue
+			}
 			InBubble(t, name+"/"+ids, func(t *testing.T) {
 				f := deadlocked(t, c.flaw, strings.Fields(ids)...)
 				if r := rollBackFor(f, 8*time.Minute); r.Status != tracking.Finished {
@@ -127,6 +132,7 @@ func TestBakeRollbackDespiteHooks(t *testing.T) {
 }
 
 func TestCatchUpRollbackDespiteHooks(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		d := &deadlock{t: t}
 		f := NewServers(t, func(_ string, c *Config) { d.in(allHooksHang)(c) }, "a", "b", "c")

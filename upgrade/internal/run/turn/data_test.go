@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -105,6 +106,7 @@ func (r replica) Members(ctx context.Context) ([]cluster.Member, error) {
 
 // A member that cannot restore its data is named before anything begins.
 func TestRestoreIsRefused(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		edit           func(*Config)
 		reason, member string

@@ -12,18 +12,21 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
+// shortTimeout is for tests that outwait MemberTimeout, or ConfirmTimeout, which is half of it.
+func shortTimeout(c *Config) { c.MemberTimeout = 6 * time.Minute }
+
 // A member that returns after its turn has timed out does not change the failed run. A retry finds that it runs the new
 // binary, and does not restart it.
 func TestClusterBackTooLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
-		f.Away = 2 * time.Hour
+		f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
+		f.Away = 7 * time.Minute
 		f.Start("m1", StartOptions{})
 		r := f.Ends()
 		if r.Status != tracking.Failed || r.FailedMember != "m2" || r.Reason != "MemberTimeout" {
 			t.Fatalf("ended %s at %s for %s: %s", r.Status, r.FailedMember, r.Reason, r.FinalState)
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(3 * time.Minute)
 		synctest.Wait()
 		if now := f.Machines["m1"].Run(); now.FinalState != r.FinalState || now.Status != r.Status || len(now.Turns) > 0 {
 			t.Errorf("it is %s now: %s", now.Status, now.FinalState)

@@ -49,6 +49,7 @@ func (h hiddenReplacer) Discard(ctx context.Context) error {
 // A binary that an operator installs over the new one stays, whatever happened to the new one. A rename that was lost
 // is repeated.
 func TestManualRepair(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	starts := map[string]func(t *testing.T, m *Machine){
 		"it was never started": func(*testing.T, *Machine) {},
 		"it hung, and was stopped": func(t *testing.T, m *Machine) {
@@ -130,6 +131,9 @@ func TestManualRepair(t *testing.T) {
 func TestManualInstallStays(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const release, same = "1.1.0", "1.0.0"
+	cases := tiertest.NewMatrix(t, "before its turn, 1.3.0, started", "granted, 1.3.0", "claimed, 1.3.0",
+		"prepared, 1.3.0", "restarting, 1.3.0", "before its turn, 1.1.0", "prepared, 1.1.0, started",
+		"before its turn, 1.0.0", "prepared, 1.0.0")
 	for _, when := range []struct {
 		name string
 		is   func(tracking.Run) bool
@@ -149,7 +153,7 @@ func TestManualInstallStays(t *testing.T) {
 				// Another copy of the running binary is replaced only if it was installed before the new one was
 				// prepared.
 				stays := version == "1.3.0" || version == same && !started && (when.name == "prepared" || when.name == "restarting")
-				InBubble(t, name, func(t *testing.T) {
+				test := func(t *testing.T) {
 					f := NewCluster(t, "m1", "m2", "m3")
 					m3 := f.Machines["m3"]
 					f.Once(when.is, func() {
@@ -185,7 +189,8 @@ func TestManualInstallStays(t *testing.T) {
 						string(b) == Script(version) {
 						t.Error("it is kept as the program from before")
 					}
-				})
+				}
+				cases.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 			}
 		}
 	}
@@ -272,6 +277,7 @@ func TestManualInstallWhilePreparing(t *testing.T) {
 
 // A rollback does not replace a manually installed binary either.
 func TestManualInstallStaysInRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, started := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			f := Upgraded(t, "m1", "m2", "m3")

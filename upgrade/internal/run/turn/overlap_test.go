@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -55,6 +56,7 @@ func overlapping(t *testing.T, h *HandOverScenario) *Proc {
 // If the new process fails, the old one keeps serving without a restart, and its binary is restored. The record and the
 // journal give the reason.
 func TestFailedHandOverResumes(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	unready := func(c *Config) { c.Ready = func(context.Context) error { return errors.New("no licence") } }
 	for name, c := range map[string]struct {
 		h   HandOverScenario

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -37,6 +38,7 @@ func backup(f *Cluster) (restore func()) {
 
 // A run that a restored backup brings back does not continue, whatever its state and its later outcome.
 func TestRestoredRunIsEnded(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	rollBack := func(f *Cluster) {
 		if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
 			f.T.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -76,6 +77,7 @@ func (l *failingServer) begin(t *testing.T) *Proc {
 // A binary that rolls itself back first makes that durable. It then drains its clients and stops the application,
 // before the previous binary starts.
 func TestLocalRollbackShutsDown(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		l := &failingServer{}
 		p := l.begin(t)
@@ -91,6 +93,7 @@ func TestLocalRollbackShutsDown(t *testing.T) {
 
 // Whichever step hangs, the previous binary is started once the time limits expire.
 func TestLocalRollbackDespiteHang(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		freed := make(chan struct{})
 		var hangs, hung atomic.Bool
@@ -131,6 +134,7 @@ func TestLocalRollbackDespiteHang(t *testing.T) {
 
 // A server that is asked to stop during the rollback exits, and its next start runs the previous binary.
 func TestLocalRollbackAskedToStop(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		var p *Proc
 		l := &failingServer{}
@@ -156,6 +160,7 @@ func TestLocalRollbackAskedToStop(t *testing.T) {
 // If the previous binary cannot be started, the process exits if the application was stopped, and otherwise keeps
 // serving.
 func TestLocalRollbackCannotStart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, stops := range []bool{true, false} {
 		InBubble(t, fmt.Sprint("stops ", stops), func(t *testing.T) {
 			l := &failingServer{new: func(c *Config, l *failingServer) {

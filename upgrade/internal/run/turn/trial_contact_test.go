@@ -23,11 +23,11 @@ func TestShutOut(t *testing.T) {
 	for name, cut := range map[string]bool{"others answer": false, "nobody answers": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := NewCluster(t, "m1", "m2", "m3")
+				f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
 				var out atomic.Bool
 				out.Store(true)
 				f.Machines["m2"].Edit = func(c *Config) {
-					if c.Started.Identity.Version != "1.1.0" {
+					if shortTimeout(c); c.Started.Identity.Version != "1.1.0" {
 						return
 					}
 					if cut {
@@ -42,7 +42,7 @@ func TestShutOut(t *testing.T) {
 				}
 				f.Start("m1", StartOptions{})
 				if cut {
-					time.Sleep(50 * time.Minute)
+					time.Sleep(5 * time.Minute)
 					synctest.Wait()
 					if got := f.Machines["m2"].Installed(); got != "1.1.0" {
 						t.Errorf("m2 runs %s: put back although it reached nobody", got)

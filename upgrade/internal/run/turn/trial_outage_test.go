@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -54,6 +55,7 @@ func (s flakyStore) Swap(ctx context.Context, key string, old tracking.Revision,
 // While the record is unreachable for all members, a trial pauses, with or without a turn. The binary is neither
 // accepted nor rolled back, and gets its remaining time afterwards.
 func TestOutageStopsTheTrial(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct{ cancelled, blocks, cured bool }{
 		"in its turn":                     {},
 		"in its turn, gets healthy":       {cured: true},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -346,6 +347,7 @@ func TestRollbackEndsATrial(t *testing.T) {
 
 // A rollback also ends the trial of a hotfix whose previous binary is not the rollback target.
 func TestRollbackPastATrial(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, at := range []string{"m1", "m2"} {
 		InBubble(t, at, func(t *testing.T) {
 			b := newUnreadyTrial(t, func(c *Config) {
@@ -388,6 +390,7 @@ func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 
 // A trial that cannot roll back ends when its time is up, so that a fix can be installed.
 func TestTrialWithoutRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, edit := range map[string]func(*Config){
 		"no guard": func(c *Config) { c.StartLimit = -1 },
 		"closed": func(c *Config) {

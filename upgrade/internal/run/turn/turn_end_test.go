@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -43,6 +44,7 @@ func (l *fleetLog) logger() *slog.Logger {
 // A member that is stopped during its turn logs that, since the operator is referred to its log. The turn's own restart
 // is not logged that way.
 func TestShutdownInTurnIsLogged(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	soaks := func(r tracking.Run) bool {
 		return r.Waiting != nil && r.Waiting.Reason == "Soaking" && r.Waiting.Member == "m2"
 	}

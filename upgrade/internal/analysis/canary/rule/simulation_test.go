@@ -19,6 +19,7 @@ func runs(t *testing.T, quick, proof int) int {
 }
 
 func TestSimulatedBadReleases(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	n := runs(t, 100, 2000)
 	for i, c := range []struct {
 		name            string
@@ -59,6 +60,7 @@ func TestSimulatedBadReleases(t *testing.T) {
 }
 
 func TestSimulatedGoodReleases(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	n, rolledBack := runs(t, 1100, 40_000), 0
 	for i, c := range []struct {
 		rate float64
@@ -112,6 +114,7 @@ func fleetRun(w *world) (fails bool, rolledBack int) {
 }
 
 func TestSimulatedFleet(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	n := runs(t, 5, 2000)
 	r, failed, withRollback := rand.New(rand.NewPCG(3, 0)), 0, 0
 	for range n {
