@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // Each variant lacks one rule for fleets, and must violate the corresponding invariant.
 func TestFleetModelVariants(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	type b = fleetBudgets
 	for _, c := range []struct {
 		name, breaks string

@@ -238,6 +238,7 @@ func (c restartSearch) explore() (states int, broken string) {
 }
 
 func TestModelRestart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	faults := 1
 	if tiertest.Runs(t, tiertest.Proof) {
 		faults = 3

@@ -11,9 +11,9 @@ func TestModelRoles(t *testing.T) {
 		// Releases that cannot lead. With timeouts, only the invariants are judged.
 		{modelConfig{members: 3, late: true, patient: true, release: failsAsLeader}, small},
 		{modelConfig{members: 3, late: true, patient: true, release: hangsAsLeader}, small},
-		{modelConfig{members: 3, late: true, release: failsAsLeader}, small},
-		{modelConfig{members: 3, late: true, patient: true, release: crashesAsLeader}, middle},
-		{modelConfig{members: 3, late: true, patient: true, release: failsAsLeader, budget: budgets{move: 1}}, middle},
+		{modelConfig{members: 3, late: true, release: failsAsLeader}, middle},
+		{modelConfig{members: 3, late: true, patient: true, release: crashesAsLeader}, slow},
+		{modelConfig{members: 3, late: true, patient: true, release: failsAsLeader, budget: budgets{move: 1}}, slow},
 		{modelConfig{members: 3, checked: true, patient: true, release: failsAsLeader}, middle},
 		{modelConfig{members: 3, late: true, release: hangsAsLeader}, slow},
 		{modelConfig{members: 3, late: true, release: crashesAsLeader}, slow},
@@ -26,7 +26,7 @@ func TestModelRoles(t *testing.T) {
 		{modelConfig{members: 3, late: true, release: failsAsLeader, budget: budgets{localRollback: 1}}, slow},
 		{modelConfig{members: 3, late: true, release: failsAsLeader, budget: budgets{stall: 1}}, slow},
 		// Local rollbacks.
-		{modelConfig{members: 3, late: true, release: crashesAsFollower}, small},
+		{modelConfig{members: 3, late: true, release: crashesAsFollower}, middle},
 		{modelConfig{members: 3, checked: true, budget: budgets{localRollback: 1}}, middle},
 		{modelConfig{members: 3, checked: true, release: crashesAsFollower}, slow},
 		{modelConfig{members: 3, checked: true, budget: budgets{localRollback: 1, move: 1}}, slow},
@@ -34,7 +34,7 @@ func TestModelRoles(t *testing.T) {
 		// Stalled members.
 		{modelConfig{members: 3, late: true, release: stallsAsFollower, budget: budgets{stall: 1}}, small},
 		{modelConfig{members: 3, checked: true, budget: budgets{stall: 1}}, middle},
-		{modelConfig{members: 3, late: true, release: stallsAsFollower, budget: budgets{stall: 1, now: 1}}, middle},
+		{modelConfig{members: 3, late: true, release: stallsAsFollower, budget: budgets{stall: 1, now: 1}}, slow},
 		{modelConfig{members: 3, late: true, release: stallsAsFollower, budget: budgets{stall: 1, back: 1}}, slow},
 		{modelConfig{members: 3, checked: true, budget: budgets{stall: 1, move: 1}}, slow},
 		{modelConfig{members: 3, checked: true, budget: budgets{stall: 1, now: 1}}, slow},

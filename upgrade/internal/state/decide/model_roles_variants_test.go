@@ -11,7 +11,7 @@ import (
 
 // Each property of TestModelRoles is violated by a variant that lacks the rule behind it.
 func TestModelRolesVariants(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	fromLastTurn := func(r release, b budgets) modelConfig {
 		return modelConfig{members: 3, late: true, patient: true, release: r, budget: b}
 	}

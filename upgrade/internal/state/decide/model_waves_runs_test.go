@@ -3,10 +3,12 @@ package decide
 import (
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 func TestWaveModel(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	type (
 		b = fleetBudgets
 		x = waveBudgets

@@ -68,7 +68,7 @@ func (c *crowd) hold(n *node) {
 var byWave = tracking.Rollout{Waves: growing.Waves, FetchByWave: true}
 
 func TestThousandMembersFetchByWaveInTenMinutes(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	c := upgradeWithin(t, 1000, byWave, 10*time.Minute)
 	t.Logf("%v, the canary restarts after %v, %d swaps, %d lost, largest value %d bytes",
