@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -62,6 +63,7 @@ func canaryStates() map[string]upgrade.Status {
 }
 
 func TestPageShowsCanaryAnalysis(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["none"])
 	b := openPage(t, showing(t, f))

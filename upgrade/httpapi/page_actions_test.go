@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -19,6 +20,7 @@ import (
 
 // The page shows a refusal with its reason and remedy, including commands.
 func TestPageExplainsRefusals(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
 	f.setPlan(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
@@ -101,6 +103,7 @@ func openForRetries(t *testing.T, f *pageFake) (*browsertest.Browser, <-chan str
 
 // Retrying a binary that was rolled back requires skipping a check, which the page offers.
 func TestPageRetriesAfterALocalRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	b, asked := openForRetries(t, newShown(pageStates()["failed"]))
 	b.Click("Retry")
@@ -113,6 +116,7 @@ func TestPageRetriesAfterALocalRollback(t *testing.T) {
 
 // The page offers to unblock a waiting run, after a typed confirmation.
 func TestPageEndsAWait(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["waiting"])
 	b, asked := openForRetries(t, f)
@@ -137,6 +141,7 @@ func TestPageEndsAWait(t *testing.T) {
 
 // Resume takes the place of Pause, so no button can be pressed for a moment after that.
 func TestPagePausesOnADoubleClick(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["working"])
 	b := openPage(t, showing(t, f))
@@ -159,6 +164,7 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 
 // Discarding and cancelling use the same request, so the dialog closes if another operator starts the run.
 func TestPageClosesAnOutdatedDialog(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
 	b := openPage(t, showing(t, f))
@@ -173,6 +179,7 @@ func TestPageClosesAnOutdatedDialog(t *testing.T) {
 
 // A member that has had no turn responds to a cancellation only after another member's turn. The dialog closes sooner.
 func TestPageCancelsDuringATurn(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	status := pageStates()["working"]
 	f := newShown(status)
@@ -204,6 +211,7 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 
 // An oversized file is not sent. If a skippable check fails, the operator can skip it and upload again.
 func TestPageUploads(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	file := func(name string, size int) string {
 		path := filepath.Join(t.TempDir(), name)
@@ -257,6 +265,7 @@ func (f *uploads) Stage(ctx context.Context, body io.Reader, o upgrade.StageOpti
 
 // The release of the feed is shown with its notes, as text, and the download is of that release.
 func TestPageOffersARelease(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	const notes = "Faster <img src=x>\n\n- and smaller"
 	f := &offering{newShown(pageStates()["offered"]), offer{notes: notes, fetched: make(chan string, 1)}}

@@ -140,10 +140,11 @@ func look(t *testing.T, b *browsertest.Browser, state string, check func(where s
 	}
 }
 
-// axe returns a function that fails the test if axe-core finds an accessibility violation.
+// axe returns a function that fails the test if axe-core finds an accessibility violation. Only the proof
+// tier downloads and runs it.
 func axe(t *testing.T, b *browsertest.Browser) func(where string) {
 	t.Helper()
-	if !tiertest.Runs(t, tiertest.CI) {
+	if !tiertest.Runs(t, tiertest.Proof) {
 		return func(string) {}
 	}
 	dir := t.TempDir()
@@ -202,6 +203,7 @@ func TestPageForReadOnlyCallers(t *testing.T) {
 // The page shows a restart as planned while it takes the usual time. After that, it reports the missing response and
 // gives advice.
 func TestPageWithoutAnAnswer(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	for _, c := range []struct {
 		name     string
@@ -236,6 +238,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 
 // The page shows what happened to the data, and lists what a commit removes.
 func TestPageShowsDataOutcome(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	status := pageStates()["finished"]
 	status.Members[1].Data = &api.StatusData{Outcome: "unchecked", Text: "the data were changed by <b>1.1.0</b>", Rest: "/srv/db.saved",
@@ -261,6 +264,7 @@ func TestPageTimeline(t *testing.T) {
 
 // A fleet of 1,000 is a grid by zone. A change in a few members updates only their cells.
 func TestPageOfALargeFleet(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(fleetState(1000, 400, 40))
 	b := openPage(t, showing(t, f))
@@ -280,6 +284,7 @@ func TestPageOfALargeFleet(t *testing.T) {
 
 // A page that is open outlives a rollback to a server that sends no situation.
 func TestPageWithAnOlderServer(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	status := pageStates()["failed"]
 	h := showing(t, newShown(status))

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -271,6 +272,7 @@ func TestClientAsksAgainWhenBusy(t *testing.T) {
 
 // A page whose long poll is refused retries after a pause, and reports no outage.
 func TestPageAboveTheLongPollLimit(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	status := pageStates()["staged"]
 	for i := range status.Members {
