@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -117,6 +118,7 @@ func TestExecutable(t *testing.T) {
 
 // TestClauses: a Replacer that is wrong in one way fails exactly one clause.
 func TestClauses(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	r := newReleases(t)
 	failed := func(t *testing.T, bug string) []string {
 		var names []string

@@ -58,13 +58,15 @@ func TestRoleSimulation(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	n := uint64(len(defects))
 	first, last := uint64(0), 2*n-1
+	seen := map[string]int{}
 	switch {
 	case *roleSeeds != "":
 		first, last = seedRange(t, *roleSeeds)
 	case tiertest.Runs(t, tiertest.Proof):
-		last = 10*n - 1
+		for from, i := tiertest.Seed(t), uint64(0); i < 8*n; i++ {
+			simulateDefect(t, from+i, seen)
+		}
 	}
-	seen := map[string]int{}
 	for seed := first; seed <= last; seed++ {
 		simulateDefect(t, seed, seen)
 	}

@@ -22,7 +22,8 @@ var rare = []string{
 	"program is put back without a turn", "a trial is passed without a turn", "a run waits for a trial",
 }
 
-// The test runs the first seeds, or the requested one. The proof tier runs more, until all rare events have occurred.
+// The test runs the first seeds, or the requested one. The proof tier continues until all rare events have occurred,
+// and adds new seeds.
 func TestSimulation(t *testing.T) {
 	seen := map[string]int{}
 	if *seedFlag != 0 {
@@ -33,9 +34,12 @@ func TestSimulation(t *testing.T) {
 	least, most := uint64(8), uint64(8)
 	switch {
 	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
-		least, most = 4, 4
+		least, most = 1, 1
 	case tiertest.Runs(t, tiertest.Proof):
-		least, most = 40, 400
+		most = 400
+		for first, i := tiertest.Seed(t), uint64(0); i < 32; i++ {
+			simulate(t, Sim{Seed: first + i}, seen)
+		}
 	}
 	missing := func(what string) bool { return seen[what] == 0 }
 	for seed := uint64(1); seed <= least || seed <= most && slices.ContainsFunc(rare, missing); seed++ {

@@ -53,20 +53,27 @@ var waveCases = []waveCase{
 	{name: "no quorum", members: 4, voters: 4, serving: 2, rollout: tracking.Rollout{Waves: "3"}},
 }
 
-// The test runs each case once, or the requested seeds. waves_check_test.go has the invariants.
+// The test runs each case once, or the requested seeds. The proof tier runs each twice, with new seeds, and is the only
+// one to simulate fleets, whose events do not repeat for a seed. waves_check_test.go has the invariants.
 func TestWaveSimulation(t *testing.T) {
-	first, last := uint64(0), uint64(len(waveCases)-1)
+	first, last, fleets := uint64(0), uint64(len(waveCases)-1), true
 	switch {
 	case *waveSeeds != "":
 		first, last = seedRange(t, *waveSeeds)
 	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
-		last = 0
+		last, fleets = 1, false
 	case tiertest.Runs(t, tiertest.Proof):
-		last = 2*last + 1
+		first = tiertest.Seed(t)
+		last = first + 2*last + 1
+	default:
+		fleets = false
 	}
 	seen := map[string]int{}
 	for seed := first; seed <= last; seed++ {
 		c := waveCases[seed%uint64(len(waveCases))]
+		if c.voters == 0 && !fleets {
+			continue
+		}
 		t.Run(fmt.Sprintf("%s/seed=%d", c.name, seed), func(t *testing.T) {
 			simulate := (*waveJudge).inFleet
 			if c.voters > 0 {

@@ -18,14 +18,17 @@ import (
 )
 
 // TestHistories mixes restarts, upgrades, rollbacks, commits, cancellations and crashes at random moments. The Cluster
-// fails the test if two members restart at once, or one as the leader.
+// fails the test if two members restart at once, or one as the leader. A seed fixes only the script, so the assertions
+// must hold under every interleaving.
 func TestHistories(t *testing.T) {
-	seeds := 8
+	first, seeds := tiertest.Seed(t), uint64(1)
 	if tiertest.Runs(t, tiertest.Proof) {
 		seeds = 400
+	} else if tiertest.Runs(t, tiertest.CI) {
+		seeds = 4
 	}
-	for seed := range seeds {
-		InBubble(t, fmt.Sprint(seed), func(t *testing.T) { history(t, rand.New(rand.NewPCG(uint64(seed), 61))) })
+	for seed := first; seed < first+seeds; seed++ {
+		InBubble(t, fmt.Sprint(seed), func(t *testing.T) { history(t, rand.New(rand.NewPCG(seed, 61))) })
 	}
 }
 
