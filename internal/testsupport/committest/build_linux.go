@@ -19,7 +19,7 @@ const module = "github.com/leaderlast/leaderlast"
 // Build builds the package pkg, such as "examples/server", as of the commit with the given full hash, and returns the
 // path of the binary. values are assignments for the linker's -X flag, such as "main.version=1.0.0".
 //
-// All output is stored under dir, which the caller must remove, for example in TestMain. Each binary is built only once
+// The binary is stored under dir, which the caller must remove, for example in TestMain. Each binary is built only once
 // per dir, even for concurrent callers. They share the file, so install a copy of it.
 //
 // The source comes from the Git history of the checkout. If the commit is missing, as in a shallow clone or the module
@@ -57,14 +57,23 @@ func requireCommit(t testing.TB, commit string) {
 	}
 }
 
-// build exports commit into dir and builds pkg there, reusing earlier results. If main is not "", that file is first
-// copied to pkg as its main.go.
+// build exports commit and builds pkg into dir, reusing earlier results. If main is not "", that file is first copied
+// to pkg as its main.go.
+//
+// The export stays in the user's cache directory. Its path is part of the keys of Go's build cache, so a fixed path
+// lets all tests share one compilation. With -trimpath, the standard library and the dependencies would be compiled a
+// second time.
 func build(dir, commit, pkg, main string, values []string) (string, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	exports := filepath.Join(cache, "leaderlast-released")
+	if err := errors.Join(os.MkdirAll(dir, 0o755), os.MkdirAll(exports, 0o755)); err != nil {
 		return "", err
 	}
 	// All commits share the lock. With an empty build cache, concurrent builds would each compile every dependency.
-	lock, err := os.Create(filepath.Join(filepath.Dir(dir), "committest.lock"))
+	lock, err := os.Create(filepath.Join(exports, "lock"))
 	if err != nil {
 		return "", err
 	}
@@ -72,7 +81,7 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", os.NewSyscallError("flock", err)
 	}
-	source := filepath.Join(dir, "source")
+	source := filepath.Join(exports, commit)
 	if err := createOnce(source, func(to string) error { return export(commit, to) }); err != nil {
 		return "", err
 	}
@@ -94,7 +103,7 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 		for _, v := range values {
 			flags += " -X " + v
 		}
-		cmd := exec.Command("go", "build", "-mod=readonly", "-trimpath", "-buildvcs=false",
+		cmd := exec.Command("go", "build", "-mod=readonly", "-buildvcs=false",
 			"-ldflags", flags, "-o", to, module+"/"+pkg)
 		cmd.Dir = filepath.Join(source, pkg)      // the package may be in a nested module
 		cmd.Env = append(os.Environ(), "GOWORK=") // use the exported source's go.work, if any

@@ -10,6 +10,20 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
+// The ci tier runs this test before those that start servers, so that they find the released commits compiled.
+func TestReleasedCommitsCompile(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	dir := t.TempDir()
+	for _, commit := range selected(t, First) {
+		Build(t, dir, commit, "examples/server")
+		Build(t, dir, commit, "examples/raftserver")
+	}
+	for _, commit := range selected(t, Third) {
+		Build(t, dir, commit, "examples/fleet")
+	}
+	Build(t, dir, Second, "examples/server") // the last commit without waves and data checks
+}
+
 // All callers get the same binary, built from the requested commit.
 func TestBuild(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)

@@ -14,9 +14,10 @@ const (
 	Second = "4e0a1bc4f140101593b055dcc1c222481387ce01" // adds data copies
 	Third  = "7fdcf13a5e5055421dbbe4a88816ba292cd36047" // adds feeds, bake time, fleets and waves
 	Fourth = "9f6fcb3c099b82bb584734cf36b838c70002406f" // adds canary analysis, rollback by archive, fetch by wave
+	Fifth  = "f7a15277d582f4fb4419246e5988cfb84889566b" // adds the trials of a cluster, learned routes, rolling restarts
 )
 
-func released() []string { return []string{First, Second, Third, Fourth} }
+func released() []string { return []string{First, Second, Third, Fourth, Fifth} }
 
 // Before reports whether commit was released before other.
 func Before(commit, other string) bool {
@@ -31,6 +32,7 @@ func Each(t *testing.T, test func(t *testing.T, commit string)) {
 }
 
 // Since is like [Each], but omits the commits before first. Use it for a feature that first introduced.
+// Before a merge, only the newest commit is tested, unless first is the oldest.
 func Since(t *testing.T, first string, test func(t *testing.T, commit string)) {
 	t.Helper()
 	for _, commit := range selected(t, first) {
@@ -45,8 +47,12 @@ func Since(t *testing.T, first string, test func(t *testing.T, commit string)) {
 func selected(t testing.TB, first string) []string {
 	t.Helper()
 	commits := released()[slices.Index(released(), first):]
-	if len(commits) <= 2 || tiertest.Runs(t, tiertest.Proof) {
+	if len(commits) == 1 || tiertest.Runs(t, tiertest.Proof) {
 		return commits
 	}
-	return []string{first, commits[len(commits)-1]}
+	newest := commits[len(commits)-1]
+	if first == First {
+		return []string{First, newest}
+	}
+	return []string{newest}
 }

@@ -13,7 +13,7 @@ type recorder struct {
 
 func (r *recorder) Attr(_, value string) { r.deferred = value }
 
-// A test that omits commits is marked, so that make proof runs it again.
+// A test that omits commits is marked, as having work left for the proof tier.
 func TestSelected(t *testing.T) {
 	all := released()
 	n := len(all)
@@ -24,8 +24,7 @@ func TestSelected(t *testing.T) {
 	}{
 		{"", First, []string{First, all[n-1]}, "proof"},
 		{"ci", First, []string{First, all[n-1]}, "proof"},
-		{"ci", Second, []string{Second, all[n-1]}, "proof"},
-		{"ci", all[n-2], all[n-2:], ""},
+		{"ci", Second, all[n-1:], "proof"},
 		{"ci", all[n-1], all[n-1:], ""},
 		{"proof", First, all, ""},
 		{"proof", Second, all[1:], ""},
