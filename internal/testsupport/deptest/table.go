@@ -73,7 +73,7 @@ var table = []row{
 			"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "internal/linger", "internal/durable",
 			"internal/scan", "internal/mtls"}, Others: []string{hclog, cobra}},
 
-	{Package: "upgrade/internal/run/autoupdate", Engine: []string{"machine/precheck", "member/events",
+	{Package: "upgrade/internal/run/autoupdate/...", Engine: []string{"machine/precheck", "member/events",
 		"member/lifecycle", "member/peer", "member/record", "release/download", "release/feed", "release/window",
 		"state/decide", "state/rollout", "state/situation"},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "internal/..."}},
