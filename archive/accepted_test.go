@@ -178,6 +178,7 @@ func damage(r *rand.Rand, b []byte) []byte {
 
 // However a text file is saved, typed or pasted, it either keeps its meaning or is refused.
 func TestAcceptedTextsKeepTheirMeaning(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	key, h := newKey(t), goodHead(t)
 	secret, err := key.Text("")
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/spf13/afero"
 )
 
@@ -44,6 +45,7 @@ func staged(t testing.TB, s archive.Store, spec archivetest.Spec) archivetest.Pa
 // Whatever call to the store fails, Check fails, names the cause, and leaves
 // the store as it was.
 func TestCheckFaults(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	files := map[string][]byte{"LICENSE": []byte("free"), "bin/linux/amd64/client": bytes.Repeat([]byte("client"), 100_000)}
 	fail := errors.New("failed on request")
 	for _, format := range []archive.Format{archive.Zip, archive.TarGzip} {

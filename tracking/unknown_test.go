@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // objectsIn adds every object of the decoded JSON value v to found, by its path.
@@ -27,6 +29,7 @@ func objectsIn(v any, path string, found map[string]map[string]any) {
 
 // The objects are found by reflection, so a new type is tested as soon as the record uses it.
 func TestEveryObjectKeepsUnknownFields(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	var codec RunCodec
 	keepsUnknownFields(t, "run", DecodeRun, Run.Encode)
 	keepsUnknownFields(t, "RunCodec", codec.Decode, codec.Encode)

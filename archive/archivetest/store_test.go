@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func TestMemory(t *testing.T) {
@@ -270,6 +271,7 @@ func brokenStores() map[string]func() archive.Store {
 
 // Each clause must be broken by its store, and by no other.
 func TestClauses(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	stores := brokenStores()
 	for name, newStore := range stores {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -17,8 +18,9 @@ import (
 // it.
 func TestDatabaseUnreachable(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "on trial")
 	for name, held := range map[string]fileFault{"on trial": notReady, "at the start": slowStart} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pg := ownPostgres(t)
 			settings := quick

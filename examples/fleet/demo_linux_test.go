@@ -42,6 +42,7 @@ test -f faults.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$from" "$o
 }
 
 func TestDemo(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	sharedPostgres(t) // the demo starts its own server, but needs the same binaries
 	d := startDemo(t, "--json")
@@ -86,7 +87,7 @@ func TestDemoBreaksAtTheStart(t *testing.T) {
 }
 
 func TestDemoStopsErrorsAtTheCanary(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	d := startDemo(t, "--members", "3", "--break", "ERRORS", "--database", sharedPostgres(t).URL())
 	if err := d.Wait(); err != nil {

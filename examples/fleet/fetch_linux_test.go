@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -36,6 +37,7 @@ func TestFetchByWave(t *testing.T) {
 // A released binary joins a fleet that has staged a release by wave, and comes to lead it. If it is too old to fetch
 // by wave, plan reports that, and all members fetch the release at once.
 func TestEarlierLeadsAFetchByWave(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
 		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)

@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // Using only the web page, an operator uploads a release and sees its canary fail, with no other member changed. The
 // next release succeeds in waves. The fleet has 21 members, the fewest for which the page shows a summary.
 func TestPageOfAFailedCanary(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	long(t)
 	settings := quick
 	settings.Token, settings.Heartbeat = "token-of-the-test", 0

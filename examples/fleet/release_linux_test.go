@@ -72,7 +72,7 @@ func rehearseFleet(t *testing.T, migrates bool) (checked map[string]int, leaders
 }
 
 func TestRehearseFleet(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	checked, leaders := rehearseFleet(t, false)
 	if diff := cmp.Diff(map[string]int{
 		"start " + v0: 3, "old leader " + v0: 1, "old leader " + v1: 2, "new leader " + v0: 1, "new leader " + v1: 2,

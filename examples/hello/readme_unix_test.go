@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // readmeCommands returns the blocks of commands in a section of the README.
@@ -45,6 +46,7 @@ func TestReadmeFirstCommands(t *testing.T) {
 // Only the home directory and the server's address are the test's own. The workspace may download
 // modules that the tests themselves do not need.
 func TestReadmeYourServer(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("links a program twice, and upgrades it")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
@@ -61,6 +62,7 @@ func startMember(t *testing.T, id, dir, addr, members, join string) (*runningMem
 // All members were stopped, and start one after another. Members that join through the first find its port open,
 // although there is no leader yet. No client reads stale data.
 func TestColdStart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	ca, err := democerts.New()
 	if err != nil {
 		t.Fatal(err)

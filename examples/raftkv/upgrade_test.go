@@ -15,7 +15,7 @@ import (
 )
 
 func TestUpgrade(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("builds servers, and upgrades them")
 	}

@@ -20,7 +20,7 @@ import (
 // If one member lacks free space for an archive, no member keeps it, and the database on the same disk still accepts
 // writes. Once there is space, the same commands upgrade the cluster.
 func TestFullDisk(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	hosttest.Needs(t, os.Geteuid() == 0, "root, to mount a small disk")
 	ctx := t.Context()
 	must := func(err error) {

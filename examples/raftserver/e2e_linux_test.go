@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
@@ -30,7 +29,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 	defer os.RemoveAll(dir)
 	binary := filepath.Join(dir, product)
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+firstVersion+" -X main.spoilt="+faultPlaceholder, "-o", binary, ".")
-	if tiertest.Selected() != tiertest.Quick {
+	if tiertest.Selected() == tiertest.Proof {
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // a binary with cgo cannot drop its capabilities
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -73,7 +72,7 @@ mv "$cached.$$" "$cached"
 func TestMain(m *testing.M) {
 	proctest.Guard()
 	flag.Parse()
-	proctest.Overlap(3) // clusters at a time
+	proctest.Overlap(2) // clusters at a time
 	var err error
 	if sharedDir, err = os.MkdirTemp("", "raftkvd-go-"); err == nil {
 		err = os.WriteFile(filepath.Join(sharedDir, "go"), []byte(cachingGoScript), 0o755)
@@ -101,47 +100,14 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	return showtest.Start(t, binary, []string{path}, append([]string{"demo"}, args...)...)
 }
 
-// runDemo runs a demo that must succeed. It repeats the demo if the machine stalled for long enough to cause an
-// election, which voids the demo's expectations.
+// runDemo runs a demo that must succeed.
 func runDemo(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
-	for try := 1; ; try++ {
-		late := measureStalls()
-		d := startDemo(t, args...)
-		err := d.Wait()
-		stood := late()
-		switch {
-		case err == nil:
-			return d
-		case stood < 500*time.Millisecond || try == 3:
-			t.Fatalf("the demo ends with %v", err)
-		}
-		t.Logf("shown again: the machine stood still for %v, and the demo ended with %v:\n%s", stood, err, d.Errs.Text())
+	d := startDemo(t, args...)
+	if err := d.Wait(); err != nil {
+		t.Fatalf("the demo ends with %v", err)
 	}
-}
-
-// measureStalls starts measuring this process's scheduling delays. The returned function, which must be called, returns
-// the longest.
-func measureStalls() func() time.Duration {
-	stop, most := make(chan struct{}), make(chan time.Duration)
-	go func() {
-		const pause = 10 * time.Millisecond
-		worst := time.Duration(0)
-		for {
-			began := time.Now()
-			select {
-			case <-stop:
-				most <- worst
-				return
-			case <-time.After(pause):
-				worst = max(worst, time.Since(began)-pause)
-			}
-		}
-	}()
-	return func() time.Duration {
-		close(stop)
-		return <-most
-	}
+	return d
 }
 
 // demoSummary runs a demo, and returns its summary.
@@ -165,6 +131,7 @@ func demoSummary(t *testing.T, args ...string) summary {
 
 func TestDemo(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	matrix := tiertest.NewMatrix(t, "3", "errors")
 	for name, c := range map[string]struct{ args, want string }{
 		"3":        {"--member-timeout 3m", "✓ the leader goes last"},
 		"5":        {"--member-timeout 3m --members 5", "✓ the leader goes last"},
@@ -173,10 +140,8 @@ func TestDemo(t *testing.T) {
 		"leading":  {"--break LEADING", "✓ the new leader gives up leadership"},
 		"apply":    {"--break APPLY", "✓ no replica is reported damaged"},
 	} {
-		if !chosen(t, name) {
-			continue
-		}
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
+			t.Parallel()
 			d := runDemo(t, strings.Fields(c.args)...)
 			text := d.Out.Text() + d.Errs.Text()
 			for _, want := range []string{"✓ serving", "upgrade sign", c.want, "✓ no acknowledged write is lost"} {
@@ -205,11 +170,8 @@ func fitsTwoScreens(t *testing.T, text string) {
 }
 
 func TestDemoJSON(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	for _, size := range []int{1, 3} {
-		if !chosen(t, fmt.Sprint(size)) {
-			continue
-		}
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := demoSummary(t, "--members", fmt.Sprint(size), "--member-timeout", "3m")
 			if len(s.Members) != size || len(s.Order) != size || s.Status != "finished" || s.Lost != 0 || s.Writes.Sent == 0 || s.Writes.Failed != 0 ||
@@ -253,14 +215,11 @@ func TestDemoBroken(t *testing.T) {
 
 // Ctrl-C stops the demo at any point, and leaves nothing behind.
 func TestDemoInterrupted(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	for name, when := range map[string]string{
 		"while it serves":     "✓ serving",
 		"while it hands over": demoOld + "    leader",
 	} {
-		if !chosen(t, name) {
-			continue
-		}
 		t.Run(name, func(t *testing.T) {
 			d := startDemo(t)
 			d.Out.Await(when)

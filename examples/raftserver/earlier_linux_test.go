@@ -151,7 +151,7 @@ func summarize(t *testing.T, status []byte) statusSummary {
 // One member has this library and starts the upgrade, which an older library version coordinates. Another crashes in
 // the bake time and rolls back to that version, which may be too old to report why. The others follow.
 func TestEarlierBake(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	committest.Each(t, func(t *testing.T, commit string) {
 		ctx, d := t.Context(), newTestDemo(t)

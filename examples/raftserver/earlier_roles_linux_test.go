@@ -19,7 +19,7 @@ import (
 
 // The leader is a member of the last released commit that has no leader's trial, no watch and no checksums.
 func TestEarlierLeader(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	released := committest.Build(t, sharedDir, committest.Fourth, "examples/raftserver", "main.version="+firstVersion)
 	for name, test := range map[string]func(*testing.T, *testCluster){

@@ -49,7 +49,7 @@ var lateOnce = []fault{{faults.ExitsLate, `died before it (became ready|was conf
 // roll them back. In the end the previous binary must be installed and serving, and the record must name the member,
 // the reason and the next step. The other members keep their processes. As in TestProof, no acknowledged write is lost
 // and nothing is left behind.
-func TestFaultyReleases(t *testing.T) { runGroups(t, clusters+2, faultyReleaseGroups()) } // these wait for even more of it
+func TestFaultyReleases(t *testing.T) { runGroups(t, faultyReleaseGroups()) }
 
 func faultyReleaseGroups() []*group {
 	// Long enough for a release to crash three times, even on a busy machine.
@@ -80,7 +80,6 @@ func faultyReleaseGroups() []*group {
 	} {
 		all = append(all, &group{
 			name: row.name, play: row.run, size: 3, args: row.args, supervised: true, watched: strings.HasPrefix(row.name, "Watched"),
-			usual: func(string) bool { return row.name != "KilledExit" }, // kills at the same points as with exec
 		})
 	}
 	return all

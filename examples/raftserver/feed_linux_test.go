@@ -87,7 +87,7 @@ func (n *line) carry(ctx context.Context, to io.Writer, from io.Reader) {
 // A cluster follows a feed behind nginx. The download is interrupted, and the leader changes during it. Afterwards one
 // member crashes in the bake time, and all roll back.
 func TestFeedBehindNginx(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	hosttest.Tool(t, "nginx")
 	t.Parallel()
 	addresses, err := freeAddresses(2)

@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A form derives a realistic variant from a valid input, which is a text or the path of a folder.
@@ -20,6 +21,7 @@ type form func(t testing.TB, good string) string
 // Files produced by people, editors, Windows, spreadsheets and archivers either work like the originals, or are refused
 // with the actual cause.
 func TestFilesAsPeopleMakeThem(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("runs many archivers")
 	}

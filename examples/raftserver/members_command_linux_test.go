@@ -9,12 +9,14 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // Members can be listed, removed and added again from the command line, also from another machine with a token and the
 // CA certificate.
 func TestMembersCommand(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -20,7 +20,7 @@ import (
 // Every member shows the panic of a release that has failed on one of them. The panic is in no file of the others, and
 // so not in the record. An older library version shows it only if it can ask the failed member.
 func TestEarlierOutput(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	const words = "it panics at once"
 	ctx, d := t.Context(), newTestDemo(t)
 	must := func(t *testing.T, err error) {

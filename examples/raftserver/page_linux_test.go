@@ -33,7 +33,7 @@ func (f *fleet) pins() (pins []string) {
 // A member's page shows the whole upgrade. While that member is down, the page uses another one, and its buttons keep
 // working.
 func TestPage(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	g := &group{t: t, size: 3, binary: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long
 	f := g.start()
 	f.t = t

@@ -4,16 +4,9 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
-
-// clusters is how many clusters run concurrently. They mostly wait.
-const clusters = 4
 
 // TestProof upgrades real clusters while it injects the failures that an upgrade must survive. In every scenario,
 // proof_check and proof_monitor verify from outside that:
@@ -22,7 +15,7 @@ const clusters = 4
 //   - a run finishes only when all processes run the target, and nothing restarts afterwards;
 //   - the record is the same everywhere, and names the running versions;
 //   - nothing is left behind, and no acknowledged write is lost.
-func TestProof(t *testing.T) { runGroups(t, clusters, proofs()) }
+func TestProof(t *testing.T) { runGroups(t, proofs()) }
 
 func proofs() []*group {
 	early, late := turnStates[:6], turnStates[6:]
@@ -32,35 +25,23 @@ func proofs() []*group {
 		name   string
 		play   func(g *group, states []string)
 		states []string
-		usual  map[int][]string // by cluster size, the states that are tried in one turn each
 	}{
-		{"Killed", killed, early, map[int][]string{1: {"claimed", "restarting"}, 3: early, 5: {"prepared", "restarting"}}},
-		{"KilledLate", killed, late, map[int][]string{1: {"swapped", "accepted"}, 3: late, 5: {"done"}}},
-		{"Cancelled", cancelled, append(before, early...), map[int][]string{3: append(before, early...)}},
-		{"CancelledLate", cancelled, late, map[int][]string{3: late}},
-		{"Frozen", frozen, turnStates, map[int][]string{3: nil}},
-		{"Away", away, nil, map[int][]string{3: nil}},
-		{"CancelledAbsent", cancelledAbsent, append(before, turnStates...),
-			map[int][]string{3: {"staged", "prepared", "restarting"}}},
-		{"Back", rollbackScenarios, nil, map[int][]string{3: nil}},
-		{"KilledMember", killedMembers, turnStates, map[int][]string{3: {"claimed", "swapped"}}},
+		{"Killed", killed, early},
+		{"KilledLate", killed, late},
+		{"Cancelled", cancelled, append(before, early...)},
+		{"CancelledLate", cancelled, late},
+		{"Frozen", frozen, turnStates},
+		{"Away", away, nil},
+		{"CancelledAbsent", cancelledAbsent, append(before, turnStates...)},
+		{"Back", rollbackScenarios, nil},
+		{"KilledMember", killedMembers, turnStates},
 	} {
 		for _, size := range []int{3, 5, 1} {
 			if size == 1 && slices.Contains([]string{"Frozen", "Away", "CancelledAbsent", "Back"}, row.name) {
 				continue // these need other members
 			}
-			states, any := row.usual[size]
-			usual := map[string]bool{}
-			for i, state := range states {
-				turn := i % size
-				if state == "handing" {
-					turn = size - 1
-				}
-				usual[turnName(state, turn)] = true
-			}
 			all = append(all, &group{
 				name: fmt.Sprint(row.name, size), play: func(g *group) { row.play(g, row.states) }, size: size,
-				usual: func(scenario string) bool { return usual[scenario] || any && !strings.Contains(scenario, "/") },
 			})
 		}
 	}
@@ -70,9 +51,8 @@ func proofs() []*group {
 // A group runs its scenarios one after the other on the same cluster, and on a new
 // one after a failure.
 type group struct {
-	name  string
-	play  func(g *group)
-	usual func(scenario string) bool
+	name string
+	play func(g *group)
 
 	binary              []byte // the unpatched build
 	size, later         int    // numbers of initial members, and of members that may join later
@@ -85,8 +65,8 @@ type group struct {
 	listed *[]string // if set, collects the scenario names instead of running them
 }
 
-// runGroups runs the selected scenarios of the groups. most limits how many groups run concurrently.
-func runGroups(t *testing.T, most int, groups []*group) {
+// runGroups runs the selected scenarios of the groups, each group in a parallel subtest.
+func runGroups(t *testing.T, groups []*group) {
 	if testing.Short() {
 		t.Skip("real processes take minutes")
 	}
@@ -95,34 +75,27 @@ func runGroups(t *testing.T, most int, groups []*group) {
 			t.Skip("needs /proc/locks:", err)
 		}
 	}
-	binary := built(t)
-	if !tiertest.Runs(t, tiertest.CI) {
-		t.Parallel()
-		most = 2 // besides those of another test
-	}
-	slots := make(chan struct{}, most)
-	var done sync.WaitGroup
-	defer done.Wait()
-	names := chosenOf(t, groups)
+	t.Parallel()
 	for _, g := range groups {
-		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, t.Name()+"/"+g.name+"/") }) {
+		if g.chosen = g.chosenFor(t); len(g.chosen) == 0 {
 			continue
 		}
-		slots <- struct{}{}
-		done.Go(func() {
-			defer func() { <-slots }()
-			t.Run(g.name, func(t *testing.T) {
-				g.t, g.binary, g.chosen = t, binary, names
-				g.play(g)
-			})
+		t.Run(g.name, func(t *testing.T) {
+			t.Parallel()
+			g.t, g.binary = t, built(t)
+			g.play(g)
 		})
 	}
 }
 
-func (g *group) scenarios() (names []string) {
+// scenarios returns the full names of the group's scenarios, as subtests of test.
+func (g *group) scenarios(test string) (names []string) {
 	g.listed = &names
 	g.play(g)
 	g.listed = nil
+	for i, name := range names {
+		names[i] = test + "/" + g.name + "/" + name
+	}
 	return names
 }
 

@@ -158,7 +158,7 @@ func TestRollingRestart(t *testing.T) {
 
 // Without the Startable hook, a bad setting on two members takes only the first one down.
 func TestRollingRestartStopsAtTheFirstMember(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	c := newTestCluster(t)
 	c.memberArgs = []string{"--confirm-timeout", "20s"}

@@ -54,8 +54,9 @@ func TestRejectedEntries(t *testing.T) {
 func TestCrashAsLeader(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "watchdog")
 	for name, supervised := range map[string]bool{"supervisor": true, "watchdog": false} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newTestCluster(t)
 			if !supervised {

@@ -250,7 +250,7 @@ var incidents = []struct {
 
 // TestOperating breaks a cluster in each way that docs/operating.md describes, and runs the commands shown there.
 func TestOperating(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("breaks a cluster")
 	}

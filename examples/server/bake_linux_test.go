@@ -134,8 +134,9 @@ func TestBakeUnderASupervisor(t *testing.T) {
 func TestBakeKeepsTheData(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "found out by the previous version")
 	for name, known := range map[string]bool{"known before": true, "found out by the previous version": false} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := baking(t, build{version: "1.1.0", format: "2"}, func(h *deployment) {
 				h.env = append(h.env, "SUPERVISOR_ENABLED=1")

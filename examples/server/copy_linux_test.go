@@ -42,9 +42,10 @@ func TestAcknowledged(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	type cell struct{ method, format string }
-	for _, c := range some(t, 1, []cell{{"exec", "1"}, {"exec", "2"}, {"hand-over", "1"}, {"hand-over", "2"}}) {
+	matrix := tiertest.NewMatrix(t, "exec format 2")
+	for _, c := range []cell{{"exec", "1"}, {"exec", "2"}, {"hand-over", "1"}, {"hand-over", "2"}} {
 		method, format := c.method, c.format
-		t.Run(method+" format "+format, func(t *testing.T) {
+		matrix.Run(method+" format "+format, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 			h.env = h.marked()

@@ -60,8 +60,9 @@ func (h *deployment) kept() (names []string) {
 func TestFormat(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	for _, method := range some(t, 1, []string{"exec", "hand-over"}) {
-		t.Run(method, func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "exec")
+	for _, method := range []string{"exec", "hand-over"} {
+		matrix.Run(method, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 			h.env = h.marked()

@@ -74,6 +74,7 @@ func TestSecondStage(t *testing.T) {
 
 // If the new binary fails its probe, the run is refused before anything changes.
 func TestBinaryThatDoesNotStart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	was := k.fresh()
@@ -156,6 +157,7 @@ func post(t testing.TB, s *httptest.Server, path string, body []byte, length int
 }
 
 func TestBodyCutShortByMiddleware(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	key := newKey(t)
 	good := mock(t, "1.1.0", 2, key, nil)
@@ -177,6 +179,7 @@ func TestBodyCutShortByMiddleware(t *testing.T) {
 }
 
 func TestLegacyUploadInACluster(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	key := newKey(t)
 	members := &cluster.Static{Local: cluster.Member{ID: "a", Addr: "http://a", Voter: true}, Peers: []cluster.Member{

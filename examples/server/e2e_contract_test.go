@@ -74,8 +74,9 @@ func TestContract(t *testing.T) {
 		tls   bool
 		proto int
 	}
-	for _, c := range some(t, 1, []protocol{{"HTTP1", false, 1}, {"HTTP2 over TLS", true, 2}}) {
-		t.Run(c.name, func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "HTTP2 over TLS")
+	for _, c := range []protocol{{"HTTP1", false, 1}, {"HTTP2 over TLS", true, 2}} {
+		matrix.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			var config kvdConfig
 			transport := &http.Transport{ForceAttemptHTTP2: c.proto == 2}
@@ -341,6 +342,7 @@ func (c *contract) legacy() {
 
 // During an upgrade, each response is complete, and comes entirely from the old or the new binary.
 func TestEveryAnswerIsWhole(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	ctx, stop := context.WithCancel(t.Context())

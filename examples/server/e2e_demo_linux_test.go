@@ -45,7 +45,7 @@ mkdir -p "${out%/*}" && cp '` + builds.dir + `'/"$version/${out##*/}" "$out"
 }
 
 func TestDemo(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("builds four programs")
 	}
@@ -68,13 +68,13 @@ func TestDemo(t *testing.T) {
 
 // Ctrl-C stops the demo at any point, and leaves nothing behind.
 func TestDemoInterrupted(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	type moment struct {
 		name     string
 		when     string // interrupt after this output; at once if ""
 		prebuilt bool
 	}
-	for _, c := range some(t, 1, []moment{
+	for _, c := range []moment{
 		{"while it builds", "", false},
 		{"after the build", "built", true},
 		{"while it packs", "$ kvd upgrade pack", true},
@@ -83,7 +83,7 @@ func TestDemoInterrupted(t *testing.T) {
 		{"while it starts", "$ kvd upgrade start", true},
 		{"while it upgrades", "claimed", true},
 		{"while it restarts", "restarting", true},
-	}) {
+	} {
 		t.Run(c.name, func(t *testing.T) {
 			if testing.Short() && !c.prebuilt {
 				t.Skip("builds programs")

@@ -11,9 +11,11 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func TestDiskFullHalfway(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if os.Geteuid() != 0 {
 		hosttest.Needs(t, false, "root: it mounts a small file system")
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A trace is a snapshot of everything that an upload could change.
@@ -90,6 +91,7 @@ func isNextJournal(name string) bool { return strings.HasPrefix(name, "..kvd.upg
 
 // A server's arguments may contain a password. The next binary needs them, but they must never be written to disk.
 func TestArgumentsAreNotWritten(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	whole(t, k.upgrade("1.1.0", 2))

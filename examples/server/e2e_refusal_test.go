@@ -22,6 +22,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // An entry is a file of an archive that a test takes apart.
@@ -102,6 +103,7 @@ func (k *kvd) unchanged(t testing.TB, was trace) {
 }
 
 func TestBadArchivesAreRefused(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	was := k.fresh()
@@ -178,6 +180,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 }
 
 func TestBadRequestsAreRefused(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	was := k.fresh()
@@ -244,6 +247,7 @@ func (k *kvd) dial(t testing.TB, path, header string) *net.TCPConn {
 }
 
 func TestBrokenUploadsAreRefused(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	was := k.fresh()

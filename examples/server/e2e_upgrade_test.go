@@ -128,7 +128,7 @@ func TestUpgrade(t *testing.T) {
 
 // Three consecutive upgrades work, both after an unstage and directly after a finished run.
 func TestThreeUpgrades(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	for i, version := range []string{"1.1.0", "1.2.0", "1.3.0"} {
@@ -158,6 +158,7 @@ func TestThreeUpgrades(t *testing.T) {
 // If the server was started through a symbolic link, the link's target is replaced. A companion is only found next to
 // that target.
 func TestUpgradeBehindALink(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	var link, target string
 	k := startKVD(t, kvdConfig{prepare: func(k *kvd, cmd *exec.Cmd) {

@@ -13,7 +13,7 @@ import (
 // A released binary and this version take turns as publisher and as server. Each reads the feed,
 // the policy and the feed's state file that the other has written.
 func TestEarlierFeed(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	committest.Since(t, committest.Third, testEarlierFeed)
 }

@@ -34,8 +34,9 @@ func TestEarlier(t *testing.T) {
 }
 
 func testEarlier(t *testing.T, commit string) {
+	matrix := tiertest.NewMatrix(t, "hand-over")
 	for method, why := range map[string]string{"exec": `exit status 3`, "hand-over": `exited with status 3`} {
-		t.Run(method, func(t *testing.T) {
+		matrix.Run(method, func(t *testing.T) {
 			t.Parallel()
 			old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
 			kvctl := committest.Build(t, builds.dir, commit, "examples/server/kvctl", "main.version=1.0.0")
@@ -96,7 +97,7 @@ func (e *earlier) featuresAreOwn(want bool) {
 // After an operator manually restores a binary with an older library version, because the release hangs, that binary
 // does not install the release again.
 func TestEarlierManualRollback(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}

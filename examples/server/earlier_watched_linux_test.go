@@ -15,7 +15,7 @@ import (
 // that connects right after it crashes is still served, by the restored binary. After a stop, the port is free for the
 // next start.
 func TestEarlierWatchdog(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}

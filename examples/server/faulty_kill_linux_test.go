@@ -61,7 +61,8 @@ func TestFaultyReleaseKilled(t *testing.T) {
 		ends    string // how the supervised processes exited
 		kill    func(h *deployment, s *supervisor, log int)
 	}
-	for _, c := range some(t, 1, []victim{
+	matrix := tiertest.NewMatrix(t, "the guard at the rename")
+	for _, c := range []victim{
 		{"the old one between swap and exec", "exec", faults.ExitsAtOnce, "5m", `exited 2 times`, "[signal: killed exit status 3 exit status 3]", func(h *deployment, s *supervisor, log int) {
 			// tampered with before the run
 		}},
@@ -94,8 +95,8 @@ func TestFaultyReleaseKilled(t *testing.T) {
 				h.await(log, "spoilt:")
 				h.tamper("execve:signal=KILL", h.binary)
 			}},
-	}) {
-		t.Run(c.name, func(t *testing.T) {
+	} {
+		matrix.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), 0, 0)
 			h.env = h.marked()
@@ -146,7 +147,7 @@ func (h *deployment) next(from int, text string) int {
 // A good release that is killed on every start is rolled back. The operator retries it, and once it is accepted, kills
 // no longer roll it back.
 func TestRetry(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--supervised", "--start-limit", "1", "--min-healthy", "10s", "--confirm-timeout", "5m"}
@@ -175,6 +176,7 @@ func TestRetry(t *testing.T) {
 // If the supervisor gives up before the guard acts, the count of starts is preserved, and the next manual start rolls
 // back.
 func TestSupervisorGivesUp(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--supervised", "--start-limit", "2", "--confirm-timeout", "5m"}

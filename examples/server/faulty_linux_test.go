@@ -100,8 +100,9 @@ func TestFaultyRelease(t *testing.T) {
 			cells = append(cells, cell{w, method})
 		}
 	}
-	for _, c := range some(t, 3, cells) {
-		t.Run(c.name()+" "+c.method, func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "corrupts format 2 exec", "other-version exec", "hangs hand-over", "start exit")
+	for _, c := range cells {
+		matrix.Run(c.name()+" "+c.method, func(t *testing.T) {
 			t.Parallel()
 			c.run(t, c.method)
 		})

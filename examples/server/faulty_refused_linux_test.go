@@ -19,8 +19,9 @@ import (
 func TestFaultyReleaseRefused(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	for _, method := range some(t, 1, [][]string{{"exec"}, {"hand-over"}, {"exit", "--supervised"}}) {
-		t.Run(method[0], func(t *testing.T) { t.Parallel(); refusals(t, append([]string{"--restart"}, method...)) })
+	matrix := tiertest.NewMatrix(t, "exec")
+	for _, method := range [][]string{{"exec"}, {"hand-over"}, {"exit", "--supervised"}} {
+		matrix.Run(method[0], func(t *testing.T) { t.Parallel(); refusals(t, append([]string{"--restart"}, method...)) })
 	}
 }
 

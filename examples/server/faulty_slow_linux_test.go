@@ -13,7 +13,7 @@ import (
 // A release is rolled back if each start outlasts StartTime, but exits or is stopped by its supervisor before it has
 // been healthy for long enough.
 func TestFaultyReleaseFailsSlowly(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("waits for starts that last")
 	}
@@ -22,7 +22,7 @@ func TestFaultyReleaseFailsSlowly(t *testing.T) {
 		fault faults.Kind
 		asked bool
 	}
-	for _, c := range some(t, 1, []slow{{faults.ExitsLate, false}, {faults.NeverReady, true}}) {
+	for _, c := range []slow{{faults.ExitsLate, false}, {faults.NeverReady, true}} {
 		t.Run(string(c.fault), func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())

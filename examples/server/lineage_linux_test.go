@@ -81,11 +81,12 @@ func TestLineage(t *testing.T) {
 		why    string
 		rounds int
 	}
-	for _, c := range some(t, 1, []lineage{
+	matrix := tiertest.NewMatrix(t, "hand-over")
+	for _, c := range []lineage{
 		{"exec, watched", []string{"--confirm-timeout", "10s"}, faults.Hangs, `did not become ready within 10s`, 4},
 		{"hand-over", []string{"--confirm-timeout", "5m", "--restart", "hand-over"}, faults.ExitsAtOnce, `exited with status 3`, 6},
-	}) {
-		t.Run(c.name, func(t *testing.T) {
+	} {
+		matrix.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 			h.env = append(unsupervised(h.marked()), "GOGC=off") // keeps the garbage collector from hiding a leak
@@ -132,13 +133,9 @@ func TestLineage(t *testing.T) {
 // After many upgrades, a server has the same resources and files as after two versions. Hand-overs take longer, because
 // each old process waits for its clients.
 func TestLongLineage(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	lengths := map[string]int{"exec": 20, "hand-over": 6}
-	if tiertest.Runs(t, tiertest.Proof) {
-		lengths = map[string]int{"exec": 200, "hand-over": 60}
-	}
-	for method, binaries := range lengths {
+	for method, binaries := range map[string]int{"exec": 200, "hand-over": 60} {
 		t.Run(method, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())

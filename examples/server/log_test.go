@@ -3,11 +3,14 @@ package main
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // With --log-json each line of the log is an object, also that of the next version, and the
 // steps of an upgrade have the names there that docs/monitoring.md promises.
 func TestLogJSON(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{args: []string{"--log-json"}})
 	k.upgrade("1.1.0", 2)

@@ -144,8 +144,9 @@ func TestManagers(t *testing.T) {
 			all = append(all, m)
 		}
 	}
+	matrix := tiertest.NewMatrix(t, "supervisord")
 	for _, m := range all {
-		t.Run(m.name, func(t *testing.T) {
+		matrix.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			m.without = m.line
 			s := m.runs(t, "--restart hand-over")
@@ -176,7 +177,7 @@ func TestManagers(t *testing.T) {
 
 // A binary in a container image is not upgraded, and check suggests an alternative. A binary on a volume is upgraded.
 func TestContainer(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	all := managers()
 	m := all[len(all)-1]
@@ -200,7 +201,7 @@ func TestContainer(t *testing.T) {
 
 // When put-back kills a hung version, it lets the service manager start the previous one, so only one server runs.
 func TestPutBackManaged(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	all := managers()
 	m := all[slices.IndexFunc(all, func(m manager) bool { return m.name == "OpenRC" })]
@@ -220,7 +221,7 @@ func TestPutBackManaged(t *testing.T) {
 // With the documented configuration of each service manager, upgrades succeed, faulty releases roll back, and a stop
 // waits for clients.
 func TestManaged(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	type cell struct {
 		manager
@@ -230,11 +231,7 @@ func TestManaged(t *testing.T) {
 	for _, m := range managers() {
 		cells = append(cells, cell{m, "exec"}, cell{m, "exit"})
 	}
-	ways := supervisedFaults()
-	if !tiertest.Runs(t, tiertest.CI) {
-		ways = nil // they take half a minute
-	}
-	for _, c := range some(t, 1, cells) {
+	for _, c := range cells {
 		t.Run(c.name+"/"+c.method, func(t *testing.T) {
 			t.Parallel()
 			args := "--min-healthy 200ms --confirm-timeout 15s --restart " + c.method
@@ -243,7 +240,7 @@ func TestManaged(t *testing.T) {
 			}
 			s := c.runs(t, args)
 			s.installs("1.1.0", 2)
-			s.testFailures(ways...)
+			s.testFailures(supervisedFaults()...)
 		})
 	}
 }

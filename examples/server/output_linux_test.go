@@ -60,6 +60,7 @@ func TestOutput(t *testing.T) {
 	}
 	t.Parallel()
 	const panicked = "panic: this version was spoilt"
+	matrix := tiertest.NewMatrix(t, "panic", "next start")
 	for name, c := range map[string]struct {
 		way        faults.Kind
 		args       []string
@@ -75,7 +76,7 @@ func TestOutput(t *testing.T) {
 		"command":    {way: faults.Hangs, command: true, want: "way=hangs"},
 		"hand-over":  {way: faults.ExitsAtOnce, args: []string{"--restart", "hand-over"}, want: "way=ends-at-once"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 			h.env, h.args = unsupervised(h.marked()), append([]string{"--confirm-timeout", "5m"}, c.args...)

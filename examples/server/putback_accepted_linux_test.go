@@ -82,7 +82,7 @@ func TestPutBackAcceptedDead(t *testing.T) {
 }
 
 func TestEarlierPutBackAcceptedDead(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	committest.Each(t, putBackDead)
 }
@@ -108,7 +108,7 @@ func putBackDead(t *testing.T, commit string) {
 
 // The previous binary runs put-back while a supervisor keeps restarting the accepted one.
 func TestPutBackAcceptedCrashLoop(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	var s *supervisor
 	h := accepted(t, "", func(h *deployment) {
@@ -132,6 +132,7 @@ func TestPutBackAcceptedCrashLoop(t *testing.T) {
 
 // While put-back holds its lock, a server that is started opens nothing.
 func TestStartWaitsForPutBack(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	lock, err := os.Create(h.beside(".kvd.upgrade.lock"))

@@ -23,19 +23,20 @@ func TestPutBackCommand(t *testing.T) {
 		t.Skip("builds versions that hang")
 	}
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "watched", "supervised")
 	for name, c := range map[string]putBackCase{
 		"watched":        {by: "kvd", starts: startedByWatchdog},
 		"nobody watches": {unwatched: true, by: "copy", starts: "this command has started it"},
 		"supervised":     {supervised: true, by: ".kvd.previous", starts: "supervisord has started it"},
 		"handed over":    {args: []string{"--restart", "hand-over"}, by: "kvd", starts: "it never stopped"},
 	} {
-		t.Run(name, c.run)
+		matrix.Run(name, c.run)
 	}
 }
 
 // The previous binary or the hung one has an older library version. The oldest has no put-back command.
 func TestEarlierPutBackCommand(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	committest.Each(t, func(t *testing.T, commit string) {
 		t.Run("watches", putBackCase{before: commit, by: "kvd", starts: startedByWatchdog}.run)

@@ -13,12 +13,12 @@ import (
 // A rollback target that crashes on trial remains available for another rollback, whichever process restored the newer
 // binary.
 func TestRollbackAgain(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("waits for programs to be well")
 	}
 	t.Parallel()
-	for _, by := range some(t, 1, []string{"guard", "watcher"}) {
+	for _, by := range []string{"guard", "watcher"} {
 		t.Run(by, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())

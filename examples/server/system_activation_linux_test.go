@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // TestActivatedSocket starts the server with socket activation. The server and the next version use that same socket,
 // and no connection is refused.
 func TestActivatedSocket(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t)
 	l := proctest.Listen(t)

@@ -59,8 +59,9 @@ func TestCapabilitiesBySudo(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "sudo", "visudo", "setcap", "getcap", "useradd", "userdel", "unshare", "nsenter", "setpriv")
 	name, uid, gid := systemUser(t)
+	matrix := tiertest.NewMatrix(t, "own program")
 	for _, owner := range []int{uid, 0} {
-		t.Run(map[int]string{uid: "own program", 0: "program of root"}[owner], func(t *testing.T) {
+		matrix.Run(map[int]string{uid: "own program", 0: "program of root"}[owner], func(t *testing.T) {
 			if b, err := os.ReadFile("/proc/sys/fs/protected_hardlinks"); owner == 0 && (err != nil || strings.TrimSpace(string(b)) != "1") {
 				hosttest.Needs(t, false, "fs.protected_hardlinks=1")
 			}
@@ -184,6 +185,7 @@ func (h *deployment) unchanged(want map[string]fileState) {
 
 // A server that runs as root sets capabilities itself, and needs no tool.
 func TestCapabilitiesByRoot(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "setcap")
 	h := install(t, t.TempDir(), 0, 0)

@@ -29,7 +29,8 @@ func TestFaults(t *testing.T) {
 		path   string // affected path, relative to the test's directory
 		end    string // "finished", or part of the expected final state
 	}
-	for _, c := range some(t, 2, []fault{
+	matrix := tiertest.NewMatrix(t, "flush of the archive", "no space for the binary", "rename of the binary")
+	for _, c := range []fault{
 		{"flush of the archive", true, "fsync:error=EIO:when=1", "", ""},
 		{"rename of the archive", true, renames + ":error=EPERM", "data/archives/sha256/" + sum[:2] + "/" + sum, ""},
 		{"the disk is read-only", true, renames + ":error=EROFS", "data/archives/sha256/" + sum[:2] + "/" + sum, ""},
@@ -46,8 +47,8 @@ func TestFaults(t *testing.T) {
 		{"rename of the companion", false, renames + ":error=EPERM", "installed/kvctl", "not permitted"},
 		{"rename of the binary", false, renames + ":error=EPERM", "installed/kvd", "not permitted"},
 		{"flush of the directory", false, "fsync:error=EIO", "installed", "input/output error"},
-	}) {
-		t.Run(c.name, func(t *testing.T) {
+	} {
+		matrix.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), 0, 0)
 			h.serve()

@@ -145,7 +145,12 @@ func TestKilled(t *testing.T) {
 		there  string // installed version after the kill
 		kill   func(h *deployment)
 	}
-	for _, c := range some(t, 2, []moment{
+	matrix := tiertest.NewMatrix(t,
+		"during the upload",
+		"between the companion and the server",
+		"between the rename and the exec",
+	)
+	for _, c := range []moment{
 		{"during the upload", false, "1.0.0", func(h *deployment) {
 			r, w := io.Pipe()
 			defer r.Close()
@@ -239,8 +244,8 @@ func TestKilled(t *testing.T) {
 			h.reach("member.rejoining")
 			h.kill()
 		}},
-	}) {
-		t.Run(c.name, func(t *testing.T) {
+	} {
+		matrix.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), 0, 0)
 			h.args = []string{"--min-healthy", "1s", "--supervised"} // by this test
@@ -287,6 +292,7 @@ func TestKilled(t *testing.T) {
 // The new binary passes its probe, but then cannot be executed. The old one is restored and restarts, and no connection
 // is refused meanwhile.
 func TestExecFails(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t)
 	h := install(t, t.TempDir(), 0, 0)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -109,18 +110,15 @@ func TestPowerCutAfterTheEnd(t *testing.T) {
 // TestPowerCuts cuts the power at random moments of upgrades. The installed binary is always complete and has its
 // capabilities, and the upgrade resumes.
 func TestPowerCuts(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	needsRoot(t, "mkfs.ext4", "mount", "setcap", "sync")
-	random := seeded(t)
+	random := rand.New(rand.NewPCG(tiertest.Seed(t), 0))
 	release := packed(t, "1.1.0", 2, builds.key, nil)
 	moments := []string{"run.staged: ", "run.started: ", "member.claimed: ", "member.prepared: ", "member.restarting: ",
 		"member.rejoining: ", "member.done: ", "run.finished: "}
 	ends := map[string]int{}
-	cuts := 2
-	if tiertest.Runs(t, tiertest.Proof) {
-		cuts = 10
-	}
+	const cuts = 10
 	for range cuts {
 		p := powerUp(t)
 		sh(t, "sync", "-f", p.dir)

@@ -122,12 +122,13 @@ func TestSystemd(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	type cell struct{ method, unit, args string }
-	for _, c := range some(t, 1, []cell{
+	matrix := tiertest.NewMatrix(t, "exit")
+	for _, c := range []cell{
 		{"exec", "kvd.service", ""},
 		{"hand-over", "kvd-handover.service", ""},
 		{"exit", "kvd.service", "--restart exit"},
-	}) {
-		t.Run(c.method, func(t *testing.T) {
+	} {
+		matrix.Run(c.method, func(t *testing.T) {
 			t.Parallel()
 			u := startUnit(t, c.unit, c.args+" --min-healthy 200ms --confirm-timeout 15s")
 			began := u.property("MainPID")
@@ -171,7 +172,7 @@ func TestSystemdRollingRestart(t *testing.T) {
 // An older library version hands over to the current one, and back. If a release fails, before or after it serves, the
 // previous binary keeps serving. The remaining process is always a child of systemd.
 func TestSystemdEarlier(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	committest.Each(t, testSystemdEarlier)
 }

@@ -47,7 +47,8 @@ func TestWatchdogRollsBack(t *testing.T) {
 		inside bool // the release rolls itself back, so the process survives
 		unused bool // it has never accepted a client
 	}
-	for _, c := range some(t, 1, []meeting{
+	matrix := tiertest.NewMatrix(t, "ends-at-once")
+	for _, c := range []meeting{
 		{fault: faults.ExitsBeforeBoot, why: `died before it became ready \(exit status 3\)`, unused: true},
 		{fault: faults.ExitsAtOnce, why: `died before it was confirmed \(exit status 3\)`, unused: true},
 		{fault: faults.Start, why: `died before it was confirmed \(exit status 1\)`},
@@ -56,8 +57,8 @@ func TestWatchdogRollsBack(t *testing.T) {
 		{fault: faults.OtherVersion, why: lies, inside: true},
 		{fault: faults.NoCapabilities, why: poor, inside: true},
 		{fault: faults.NeverReady, why: never, flags: []string{"--confirm-timeout", "10s"}, inside: true},
-	}) {
-		t.Run(string(c.fault), func(t *testing.T) {
+	} {
+		matrix.Run(string(c.fault), func(t *testing.T) {
 			t.Parallel()
 			h, started := startUnsupervised(t, c.fault, append([]string{"--confirm-timeout", "5m"}, c.flags...)...)
 			before, pid := h.states(), h.pid
@@ -158,6 +159,7 @@ func TestWatchdogExits(t *testing.T) {
 // A server that panics while stopping for an upgrade is restarted, even without a supervisor. After enough attempts the
 // run fails, and the server keeps serving.
 func TestWatchdogAfterPanicInStop(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "setcap")
 	h := installWithAttributes(t, faults.None)

@@ -16,6 +16,7 @@ func TestWatchdogWithStopAndStart(t *testing.T) {
 	}
 	t.Parallel()
 	needsRoot(t, "setcap")
+	matrix := tiertest.NewMatrix(t, "on trial")
 	for _, state := range []struct {
 		name, line string // the server is stopped when it logs line
 		fault      faults.Kind
@@ -28,7 +29,7 @@ func TestWatchdogWithStopAndStart(t *testing.T) {
 		{name: "accepted", line: "member.accepted: ", minHealthy: "100ms"},
 		{name: "finished", line: "run.finished: ", minHealthy: "100ms"},
 	} {
-		t.Run(state.name, func(t *testing.T) {
+		matrix.Run(state.name, func(t *testing.T) {
 			t.Parallel()
 			h, _ := startUnsupervised(t, state.fault, "--confirm-timeout", "5m", "--min-healthy", state.minHealthy)
 			h.put("color", "blue")

@@ -133,7 +133,7 @@ func TestPort69(t *testing.T) {
 }
 
 func TestDemo(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	binary, err := linktest.Link(".", nil, "main.version")
 	path := filepath.Join(t.TempDir(), "tftp")

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -106,6 +107,7 @@ func (l lines) await(text string) {
 
 // If the command socket cannot be created, the server still serves, logs the reason, and creates it later.
 func TestSocketTrouble(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, block := range map[string]func(path string) (io.Closer, error){
 		"a file": func(path string) (io.Closer, error) { return os.Create(path) },
 		"another server": func(path string) (io.Closer, error) {

@@ -25,6 +25,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -177,6 +178,7 @@ func command(t *testing.T, s *Server, args ...string) (int, string) {
 
 // If no server is found, the command reports where it looked, what is missing, and the right directory.
 func TestCommandsElsewhere(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	work := t.TempDir()
 	t.Chdir(work)
 	asked := func(dir string, code int, want ...string) {

@@ -226,7 +226,7 @@ func TestSystemdSandbox(t *testing.T) {
 // Hand-overs work from and to older library versions. The oldest starts its successor as its own child, which systemd
 // does not wait for; systemd adopts the successor once the old process has exited.
 func TestSystemdHandOverFromEarlier(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("builds earlier versions, and boots a systemd")
 	}

@@ -34,6 +34,7 @@ func TestRehearseBuildsTheRevision(t *testing.T) {
 	}
 	hosttest.Tool(t, "git")
 	const leak = "from the working tree"
+	matrix := tiertest.NewMatrix(t, "symbolic link", "submodule", "ignored file", "absolute replace")
 	for name, c := range map[string]struct{ script, flag, includes, refusal string }{
 		"coverage":      {script: `value v.go old; release; value v.go new`, flag: "-cover"},
 		"path variable": {script: `value v.go old; release; value v.go new`, flag: "-ldflags=-X=main.home=$PWD"},
@@ -59,10 +60,7 @@ func TestRehearseBuildsTheRevision(t *testing.T) {
 		"lost submodule commit": {refusal: "submodule dep",
 			script: `value dep/v.go old dep; (cd dep; commit); release; cd dep; rm -rf .git; value v.go new dep; commit`},
 	} {
-		t.Run(name, func(t *testing.T) {
-			if c.flag == "-trimpath" {
-				tiertest.Need(t, tiertest.Proof) // it compiles the runtime again
-			}
+		matrix.Run(name, func(t *testing.T) {
 			if strings.HasPrefix(c.script, "cgo") {
 				hosttest.Tool(t, "gcc")
 				t.Setenv("CGO_ENABLED", "1")

@@ -113,7 +113,8 @@ func TestRehearseCluster(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
-	t.Run("each version leads, and every member is checked", func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "each version leads, and every member is checked", "leader loses writes")
+	matrix.Run("each version leads, and every member is checked", func(t *testing.T) {
 		t.Parallel()
 		r, dirs, last := tagsRehearsal(bin, ""), map[string]string{}, map[string]map[string]string{}
 		check := r.Check
@@ -141,28 +142,23 @@ func TestRehearseCluster(t *testing.T) {
 			t.Errorf("checked members (-want +got):\n%s", diff)
 		}
 	})
-	for flaw, c := range map[string]struct {
-		tier tiertest.Tier
-		want []string
-	}{
-		"leader refuses":       {tiertest.Proof, []string{failsAsLeader, "refused"}},
-		"leader is unreliable": {tiertest.Proof, []string{failsAsLeader, "refused"}},
-		"leader crashes":       {tiertest.Proof, []string{"fails as the leader"}},
-		"leader loses writes":  {tiertest.CI, []string{failsAsLeader, "Rehearsal.Check: it has"}},
-		"wrong values":         {tiertest.CI, []string{appliesWrongly, `step "old leader" failed: member m`, `"W0"`}},
-		"rejects entries":      {tiertest.Proof, []string{`step "old leader" failed`, "rejected log entry"}},
-		"follower refuses":     {tiertest.Proof, []string{failsAsFollower, "Rehearsal.Request", "refused"}},
-		"new entries":          {tiertest.CI, []string{unreadable, "Rehearsal.Check: it has"}},
-		"fatal entries":        {tiertest.Proof, []string{unreadable, "has exited"}},
+	for flaw, want := range map[string][]string{
+		"leader refuses":       {failsAsLeader, "refused"},
+		"leader is unreliable": {failsAsLeader, "refused"},
+		"leader crashes":       {"fails as the leader"},
+		"leader loses writes":  {failsAsLeader, "Rehearsal.Check: it has"},
+		"wrong values":         {appliesWrongly, `step "old leader" failed: member m`, `"W0"`},
+		"rejects entries":      {`step "old leader" failed`, "rejected log entry"},
+		"follower refuses":     {failsAsFollower, "Rehearsal.Request", "refused"},
+		"new entries":          {unreadable, "Rehearsal.Check: it has"},
+		"fatal entries":        {unreadable, "has exited"},
 	} {
-		t.Run(flaw, func(t *testing.T) {
-			tiertest.Need(t, c.tier)
+		matrix.Run(flaw, func(t *testing.T) {
 			t.Parallel()
-			expectOutput(t, tagsRehearsal(bin, flaw), c.want...)
+			expectOutput(t, tagsRehearsal(bin, flaw), want...)
 		})
 	}
-	t.Run("the watchdog hides no crash", func(t *testing.T) {
-		tiertest.Need(t, tiertest.Proof)
+	matrix.Run("the watchdog hides no crash", func(t *testing.T) {
 		t.Parallel()
 		r := tagsRehearsal(bin, "follower crashes once")
 		r.Check = func(_ context.Context, step Step) error {
@@ -182,8 +178,7 @@ func TestRehearseCluster(t *testing.T) {
 		"fixed leader":      {3, "-fixed={peers:{member}={host}}", "NOT TESTED: the same member leads"},
 		"separate clusters": {3, "-join=", "the number of members is 1 instead of 3"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			tiertest.Need(t, tiertest.Proof)
+		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := tagsRehearsal(bin, "")
 			r.Members, r.Args[len(r.Args)-1] = c.members, c.lastArg

@@ -44,7 +44,8 @@ func TestRehearse(t *testing.T) {
 }
 
 func testFromSource(t *testing.T, testsPath string) {
-	t.Run("key rotation passes", func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "key rotation passes")
+	matrix.Run("key rotation passes", func(t *testing.T) {
 		p := newProject(t, testsPath)
 		// The old version builds only if its deleted file is restored, and the untracked one is hidden.
 		must(t, os.Remove(filepath.Join(p.dir, "keys.go")))
@@ -58,7 +59,7 @@ func testFromSource(t *testing.T, testsPath string) {
 			t.Errorf("the working tree has changed from\n%s\nto\n%s", before, after)
 		}
 	})
-	t.Run("wrong key, which the old version names but does not trust", func(t *testing.T) {
+	matrix.Run("wrong key, which the old version names but does not trust", func(t *testing.T) {
 		p, revoked := newProject(t, testsPath), newKey(t).Public()
 		p.write("revoked.go", "package main // no longer trusted: "+revoked.String())
 		p.run("git", "add", ".")
@@ -68,7 +69,7 @@ func testFromSource(t *testing.T, testsPath string) {
 		p.expect(t, "TestUpgrade", upgradetest.Rehearsal{},
 			`step "next release" failed`, "exited with code 6", "could not be replaced")
 	})
-	t.Run("vendored dependency has changed", func(t *testing.T) {
+	matrix.Run("vendored dependency has changed", func(t *testing.T) {
 		p := &project{t: t, dir: filepath.Join(t.TempDir(), "server"), testsPath: testsPath}
 		p.write("main.go", `package main; import _ "example.com/dep"; func main() {}`)
 		p.write("dep/go.mod", "module example.com/dep\ngo 1.25\n")
@@ -82,13 +83,22 @@ func testFromSource(t *testing.T, testsPath string) {
 		// This error comes only after both versions have been built.
 		p.expect(t, "TestLines", upgradetest.Rehearsal{Revision: "v1.0.0"}, "is not a binary that calls")
 	})
-	t.Run("unknown revision", func(t *testing.T) {
+	matrix.Run("unknown revision", func(t *testing.T) {
 		newProject(t, testsPath).expect(t, "TestLines", upgradetest.Rehearsal{Revision: "v0.9.0"},
 			`read revision "v0.9.0"`, "git fetch")
 	})
 }
 
 func testBinaries(t *testing.T, p *project, with func(flaw string) upgradetest.Rehearsal) {
+	matrix := tiertest.NewMatrix(t,
+		"rejects the data",
+		"migrates",
+		"drops requests",
+		"no key",
+		"same binary",
+		"signed archive/wrong key",
+		"test binary is killed in a trial",
+	)
 	for flaw, want := range map[string][]string{
 		"none":                {passed},
 		"rejects the data":    {`step "upgrade" failed`, "exited with code 4", `1.1.0 cannot read "format 1"`},
@@ -101,7 +111,7 @@ func testBinaries(t *testing.T, p *project, with func(flaw string) upgradetest.R
 		"cannot restart":      {`step "upgrade" failed`, "exited with code 4", "next-upgrade", "200"},
 		"no feed":             {`step "upgrade" failed: 1.1.0 sets no Feed`},
 	} {
-		t.Run(flaw, func(t *testing.T) { p.expect(t, "TestLines", with(flaw), want...) })
+		matrix.Run(flaw, func(t *testing.T) { p.expect(t, "TestLines", with(flaw), want...) })
 	}
 	for name, c := range map[string]struct {
 		change func(r *upgradetest.Rehearsal)
@@ -124,14 +134,14 @@ func testBinaries(t *testing.T, p *project, with func(flaw string) upgradetest.R
 		"wrong flag": {func(r *upgradetest.Rehearsal) { r.Args = []string{"-port"} },
 			`step "start" failed: the server has exited`},
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			r := with("none")
 			c.change(&r)
 			p.expect(t, "TestLines", r, c.want)
 		})
 	}
 	for flaw, want := range map[string]string{"none": passed, "wrong key": `step "next release" failed`} {
-		t.Run("signed archive/"+flaw, func(t *testing.T) {
+		matrix.Run("signed archive/"+flaw, func(t *testing.T) {
 			r, key, s := with(flaw), newKey(t), servertest.New(t)
 			s.Pack("signed.zip", servertest.Release{Binary: r.New, Keys: []archive.PrivateKey{key},
 				Manifest: archive.Manifest{Product: "ledger", Version: "1.1.0", Counter: 7}})
@@ -139,14 +149,14 @@ func testBinaries(t *testing.T, p *project, with func(flaw string) upgradetest.R
 			p.expect(t, "TestLines", r, want)
 		})
 	}
-	t.Run("another server is not upgraded", func(t *testing.T) {
+	matrix.Run("another server is not upgraded", func(t *testing.T) {
 		r, other := with("none"), servertest.New(t)
 		other.Start(other.Command(r.Old, "-listen", other.Addr))
 		other.AwaitLog("serving")
 		r.Env = append(r.Env, "LEDGER_DIR="+other.Path("ledger-upgrades"))
 		p.expect(t, "TestLines", r, "the upgrade commands reach another server")
 	})
-	t.Run("test binary is killed in a trial", func(t *testing.T) {
+	matrix.Run("test binary is killed in a trial", func(t *testing.T) {
 		cmd, tmp := p.test(t, "TestLines", with("long trial"))
 		must(t, cmd.Start())
 		inTrial := servertest.Poll(2*time.Minute, func() bool {

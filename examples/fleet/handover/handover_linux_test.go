@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -27,8 +28,9 @@ func contains(t *testing.T, text string, parts ...string) {
 // Sessions outlast three upgrades and a release that crashes, and the commit waits for them.
 func TestSessionsSurvive(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "daemon")
 	for _, kind := range []string{"daemon", "http", "fleet"} {
-		t.Run(kind, func(t *testing.T) {
+		matrix.Run(kind, func(t *testing.T) {
 			s := begin(t, kind, "crash-"+v3)
 			traffic := s.StartTraffic(func() error {
 				c, err := s.dial()
@@ -109,6 +111,7 @@ func TestCutWorkIsReported(t *testing.T) {
 			s.Must(syscall.Kill(old.pid, signal))
 		}
 	}
+	matrix := tiertest.NewMatrix(t, "signal")
 	for name, c := range map[string]struct {
 		file, message string
 		then          func(s app, old *session)
@@ -123,7 +126,7 @@ func TestCutWorkIsReported(t *testing.T) {
 			s.alive(second)
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := begin(t, c.file)
 			old := s.open(v0)
 			s.install(0, v1)
@@ -140,8 +143,9 @@ func TestCutWorkIsReported(t *testing.T) {
 // A rollback stops the processes of the versions that it undoes, and no others.
 func TestRollback(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "daemon")
 	for _, kind := range []string{"daemon", "fleet"} {
-		t.Run(kind, func(t *testing.T) {
+		matrix.Run(kind, func(t *testing.T) {
 			s := begin(t, kind)
 			first := s.open(v0)
 			s.install(0, v1)
@@ -227,8 +231,9 @@ func TestOldProcessInAFleet(t *testing.T) {
 // While a successor starts, the old process serves, but leaves record and journal alone.
 func TestOneWriter(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "daemon")
 	for _, kind := range []string{"daemon", "fleet"} {
-		t.Run(kind, func(t *testing.T) {
+		matrix.Run(kind, func(t *testing.T) {
 			s := begin(t, kind, "hang-"+v1)
 			s.beginTrial(v1)
 			s.awaitEvent(v1 + " hangs")

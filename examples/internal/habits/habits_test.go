@@ -155,12 +155,27 @@ func TestHabits(t *testing.T) {
 		t.Skip("links a program, and upgrades it")
 	}
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t,
+		"clears its environment",
+		"takes activated sockets itself",
+		"loads an env file",
+		"changes its directory",
+		"sets its umask, by hand-over",
+		"locks a PID file, by hand-over",
+		"drops root",
+		"loses its directory",
+		"widens its address",
+		"leaves its socket file",
+		"loses its key",
+		"shuts down when it drains",
+		"leaves its worker running",
+	)
 	for _, l := range lives {
-		t.Run(l.name, func(t *testing.T) {
+		matrix.Run(l.name, func(t *testing.T) {
 			t.Parallel()
 			l.live(newApp(t))
 		})
-		t.Run(l.name+", by hand-over", func(t *testing.T) {
+		matrix.Run(l.name+", by hand-over", func(t *testing.T) {
 			t.Parallel()
 			s := newApp(t)
 			s.handOver = true

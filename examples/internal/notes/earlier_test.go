@@ -21,12 +21,13 @@ func earlier(t *testing.T) string {
 // After a rollback, an older library version removes the data copy that it knows of. Another copy remains.
 func TestLocalRollbackToOlderLibrary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	matrix := tiertest.NewMatrix(t, "behind a link, with a check")
 	for name, c := range map[string]struct{ data, hooks, serves string }{
 		"without a check":                 {"notes.db", "", "1.0.0 cannot read them"},
 		"behind a link, with a check":     {"link.db", "check", "1.0.0 1"},
 		"its binary among them, with one": {"../app", "check", "1.0.0 cannot read them"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newOperator(t, c.data, c.hooks)
 			s.Must(os.Symlink("../disk.db", s.Path("link.db")))
@@ -47,7 +48,7 @@ func TestLocalRollbackToOlderLibrary(t *testing.T) {
 // The outgoing binary restores the data, so that this also works for older library versions. If the rollback fails, the
 // newer binary gets its own data back, and the copy still exists.
 func TestRestoreForOlderLibrary(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "format")
 	s.install(earlier(t))
@@ -73,7 +74,7 @@ func TestRestoreForOlderLibrary(t *testing.T) {
 // On trial, an older library version removes the copies of all other versions, and does not start if it cannot make its
 // own.
 func TestUpgradeToOlderLibrary(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "format")
 	s.install(s.Tool)

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -14,11 +13,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
-)
-
-var (
-	first = flag.Uint64("notes.seed", 0, "the seed of the first history")
-	seeds = flag.Uint64("notes.histories", 4, "how many histories are drawn")
 )
 
 // A history is a model of the events on one server so far.
@@ -37,7 +31,11 @@ type history struct {
 // note is deleted unless the operator confirmed the removal of its file.
 func TestHistories(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for seed := *first; seed < *first+*seeds; seed++ {
+	first, histories := tiertest.Seed(t), uint64(1)
+	if tiertest.Runs(t, tiertest.Proof) {
+		histories = 12 // one for each combination of hooks and data
+	}
+	for seed := first; seed < first+histories; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			hooks := []string{"", "check", "format", "check format"}[seed%4]

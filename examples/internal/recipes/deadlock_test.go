@@ -31,11 +31,12 @@ func TestRollbackOfDeadlock(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	const counted = "1 with an HTTP request in flight"
+	matrix := tiertest.NewMatrix(t, "full log pipe")
 	for fault, want := range map[string][]string{
 		"full log pipe": {"the restart cuts 1 request", counted},
 		"Release fails": {counted},
 	} {
-		t.Run(fault, func(t *testing.T) {
+		matrix.Run(fault, func(t *testing.T) {
 			s := start(t, "deadlock", "FAULT="+fault)
 			s.upgrade(good)(0)
 			hanging, err := http.Get("http://" + s.Addr)

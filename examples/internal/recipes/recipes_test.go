@@ -100,8 +100,9 @@ func (s *app) load(recipe string) (stop func()) {
 // Queries that arrive after the stop functions have closed the sockets reach the next binary.
 func TestNothingIsLost(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	matrix := tiertest.NewMatrix(t, "udp", "tcp", "framework")
 	for recipe := range protocols {
-		t.Run(recipe, func(t *testing.T) {
+		matrix.Run(recipe, func(t *testing.T) {
 			s := start(t, recipe)
 			stop := s.load(recipe)
 			finish := s.upgradeUntil(good, "1.0.0 closes its database")
@@ -114,7 +115,7 @@ func TestNothingIsLost(t *testing.T) {
 			s.ask(recipe)("1.0.0")
 			stop()
 		})
-		t.Run(recipe+" never ready", func(t *testing.T) {
+		matrix.Run(recipe+" never ready", func(t *testing.T) {
 			s := start(t, recipe, "CONFIRM=10s")
 			stop := s.load(recipe)
 			finish := s.upgradeUntil(neverReady, neverReady+" closes its database")
@@ -129,12 +130,13 @@ func TestNothingIsLost(t *testing.T) {
 // Queries that a release has not read when it crashes or fails are answered after the rollback.
 func TestReleaseExits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	matrix := tiertest.NewMatrix(t, "udp", "framework")
 	for _, c := range []struct{ recipe, release, at string }{
 		{"udp", crashes, "crashes"},
 		{"tcp", fails, "closes its database"},
 		{"framework", fails, "closes its database"}, // exits unexpectedly, but without an error
 	} {
-		t.Run(c.recipe, func(t *testing.T) {
+		matrix.Run(c.recipe, func(t *testing.T) {
 			s := start(t, c.recipe)
 			finish := s.upgradeUntil(c.release, c.release+" "+c.at)
 			time.Sleep(500 * time.Millisecond) // long enough for the watchdog to release a closed socket
@@ -147,6 +149,7 @@ func TestReleaseExits(t *testing.T) {
 
 // If the new binary cannot be installed after the stop functions have run, the old one restarts with its sockets.
 func TestRestartFailsAfterTheStops(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	s := start(t, "tcp")
 	finish := s.upgradeUntil(good, "1.0.0 closes its database")
 	late := s.ask("tcp")
@@ -157,6 +160,7 @@ func TestRestartFailsAfterTheStops(t *testing.T) {
 
 // A client that never stops sending does not fail the upgrade, and is served again by the next binary.
 func TestBusyClient(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	s := start(t, "tcp")
 	c, err := net.Dial("tcp", s.Addr)
 	s.Must(err)
@@ -171,6 +175,7 @@ func TestBusyClient(t *testing.T) {
 
 // A worker runs until the restart, and finishes its job before its database closes.
 func TestWorker(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	s := start(t, "worker")
 	finish := s.upgradeUntil(good, "1.0.0 finishes its job")
 	if log := s.ServerLog(); strings.Contains(log, "closes its database") || !strings.Contains(log, "restarting into") {
@@ -182,6 +187,7 @@ func TestWorker(t *testing.T) {
 // On SIGTERM the stop functions run, and the process exits cleanly. That does not fail a trial, and the watchdog exits
 // too.
 func TestSIGTERM(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, recipe := range []string{"udp", "framework"} {
 		t.Run(recipe, func(t *testing.T) {
 			s := start(t, recipe, "MIN_HEALTHY=10m")
@@ -199,6 +205,7 @@ func TestSIGTERM(t *testing.T) {
 
 // The commands keep their exit codes under a root command that discards errors.
 func TestExitCodesUnderAFramework(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	s := start(t, "framework")
 	for line, code := range map[string]int{
 		"status": 0, "rollback --yes": upgradecmd.CodeRefused, "status --nosuch": upgradecmd.CodeUsage, "nosuch": upgradecmd.CodeUsage,
@@ -209,6 +216,7 @@ func TestExitCodesUnderAFramework(t *testing.T) {
 
 // The recipes for two listeners, for another command line and for log/slog.
 func TestTwoListeners(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	secure := httptest.NewUnstartedServer(nil) // for its certificate, and a client that trusts it
 	secure.EnableHTTP2 = true
 	secure.StartTLS()

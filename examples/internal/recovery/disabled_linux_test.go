@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -88,12 +89,13 @@ func TestStartFailsWhereServingIsUnsafe(t *testing.T) {
 // The binary has no watchdog, so it must roll itself back.
 func TestDisabledOnTrialRollsBack(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "missing key")
 	for name, disable := range map[string]func(app){
 		"missing key":          func(s app) { s.Must(os.Remove(s.Path("release.pub"))) },
 		"unwritable directory": func(s app) { s.chmod("app-upgrades", 0o500) },
 		"closed directory":     func(s app) { s.chmod("app-upgrades", 0) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := install(t, "UNWATCHED="+both)
 			s.Start(s.unprivileged())
 			s.serves(previous)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -53,8 +54,9 @@ func TestPausesDoNotCount(t *testing.T) {
 			s.signal(syscall.SIGCONT, pid)
 		},
 	}
+	matrix := tiertest.NewMatrix(t, "Ctrl-Z", "debugger")
 	for name, during := range pauses {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := start(t, shortConfirm)
 			pid := s.baking()
 			if during(s, pid); s.serves(release) != pid {
@@ -67,8 +69,9 @@ func TestPausesDoNotCount(t *testing.T) {
 func TestPutBackWaitsForAnAnswer(t *testing.T) {
 	t.Parallel()
 	const command = "put-back --yes --program app"
+	matrix := tiertest.NewMatrix(t, "frozen watchdog")
 	for name, handOver := range map[string]string{"frozen watchdog": "", "frozen old process": both} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := start(t, longTrial, "HAND_OVER="+handOver)
 			s.onTrial()
 			s.signal(syscall.SIGSTOP, s.Processes()...)
@@ -77,7 +80,7 @@ func TestPutBackWaitsForAnAnswer(t *testing.T) {
 		})
 	}
 	for name, dir := range map[string]string{"hanging start": "app-upgrades", "hanging start, no endpoint": "elsewhere"} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := start(t, longTrial)
 			s.onTrial()
 			s.pauseAt(previous + " boots")

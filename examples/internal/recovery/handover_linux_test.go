@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -22,12 +23,13 @@ func TestRollbackByExec(t *testing.T) {
 		s.prints("check", 0, "has opened tcp "+side.Addr().String()+" without the library")
 		return s
 	}
-	t.Run("works", func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "works")
+	matrix.Run("works", func(t *testing.T) {
 		s := deadEnd(t)
 		s.prints("rollback --yes --watch", 0, "restarts by exec, because the hand-over failed")
 		s.serves(previous)
 	})
-	t.Run("SIGTERM", func(t *testing.T) {
+	matrix.Run("SIGTERM", func(t *testing.T) {
 		s := deadEnd(t)
 		reached, resume := s.pauseAt(release + " stops")
 		s.prints("rollback --yes", 0)
@@ -36,7 +38,7 @@ func TestRollbackByExec(t *testing.T) {
 		resume()
 		s.staysStopped()
 	})
-	t.Run("the target crashes", func(t *testing.T) {
+	matrix.Run("the target crashes", func(t *testing.T) {
 		s := deadEnd(t)
 		s.WriteFile(previous+" boots", []byte("exits"), 0o644)
 		s.prints("rollback --yes --watch", upgradecmd.CodeFailed)

@@ -18,8 +18,9 @@ import (
 func TestDescriptorLeak(t *testing.T) {
 	t.Parallel()
 	const limit = "ulimit -n 200"
+	matrix := tiertest.NewMatrix(t, "alone")
 	for name, env := range map[string]string{"watchdog": "WATCHED", "alone": "UNWATCHED", "hand-over": "HAND_OVER"} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := install(t, shortConfirm, "MIN_HEALTHY=5s", "LEAKS="+release, env+"="+both)
 			s.startAfter(limit)
 			before := s.serves(previous)
@@ -33,7 +34,7 @@ func TestDescriptorLeak(t *testing.T) {
 			}
 		})
 	}
-	t.Run("bake time, by a handler", func(t *testing.T) {
+	matrix.Run("bake time, by a handler", func(t *testing.T) {
 		s := install(t, shortConfirm)
 		s.startAfter(limit)
 		s.baking()
@@ -80,9 +81,10 @@ func newGroup(s app, l limit) string {
 // The release alone needs more than the limit. Under a hand-over it stays smaller than the process that stands by.
 func TestMemoryAndThreadsRunOut(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "memory,exec", "threads,hand-over")
 	for fault, limit := range limits {
 		for method, handOver := range map[string]string{"exec": "", "hand-over": both} {
-			t.Run(fault+","+method, func(t *testing.T) {
+			matrix.Run(fault+","+method, func(t *testing.T) {
 				s := install(t, longTrial, "LARGE="+previous, "HAND_OVER="+handOver)
 				s.startAfter(limited(s, limit))
 				before := s.serves(previous)
@@ -99,8 +101,9 @@ func TestMemoryAndThreadsRunOut(t *testing.T) {
 // No thread can be created from the trial on, as if the release's child processes had used up the limit.
 func TestStandbyHasSpareThreads(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "in the trial")
 	for _, moment := range []string{"in the trial", "after the rollback"} {
-		t.Run(moment, func(t *testing.T) {
+		matrix.Run(moment, func(t *testing.T) {
 			s := install(t, longTrial, "HAND_OVER="+both, "BLOCKS="+previous, "GOMAXPROCS=2")
 			group := newGroup(s, limits["threads"])
 			s.startAfter(enter(group))
@@ -132,7 +135,8 @@ func TestOOMScoreIsRestored(t *testing.T) {
 		return strings.TrimSpace(string(text))
 	}
 	const raise = "echo 999 >/proc/self/oom_score_adj"
-	t.Run("accepted", func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "accepted")
+	matrix.Run("accepted", func(t *testing.T) {
 		s := install(t, "HAND_OVER="+both)
 		s.startAfter(raise)
 		s.baking()
@@ -141,7 +145,7 @@ func TestOOMScoreIsRestored(t *testing.T) {
 			return len(all) == 2 && score(all[0]) == "999" && score(all[1]) == "999"
 		})
 	})
-	t.Run("old process killed", func(t *testing.T) {
+	matrix.Run("old process killed", func(t *testing.T) {
 		s := install(t, longTrial, "HAND_OVER="+both)
 		s.startAfter(raise)
 		old, pid := s.serves(previous), s.onTrial()
@@ -165,8 +169,9 @@ func TestStopAfterAHang(t *testing.T) {
 // The disk fills up during the trial.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "watchdog")
 	for name, env := range map[string]string{"watchdog": "WATCHED", "standby": "HAND_OVER", "put-back": "UNWATCHED"} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			tiertest.Need(t, tiertest.CI)
 			t.Parallel()
 			disk := hosttest.Mount(t, "tmpfs", "tmpfs", 0, "size=200m") // first, so that it outlasts the server
@@ -193,8 +198,9 @@ func TestFullDisk(t *testing.T) {
 // A supervisor restarts the server, and the third start that has run out of a resource is the last.
 func TestNextStartAfterExhaustion(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "threads")
 	for fault, limit := range limits {
-		t.Run(fault, func(t *testing.T) {
+		matrix.Run(fault, func(t *testing.T) {
 			s := install(t, longTrial, "UNWATCHED="+both)
 			s.Start(s.Command("sh", "-c", limited(s, limit)+" && for i in 1 2 3 4; do ./app; done"))
 			s.serves(previous)
@@ -211,8 +217,9 @@ func TestNextStartAfterExhaustion(t *testing.T) {
 // The watchdog and put-back are other processes, so the leak does not affect them.
 func TestDescriptorLeakFromOutside(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "watchdog")
 	for _, name := range []string{"watchdog", "put-back"} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := install(t, longTrial)
 			s.startAfter("ulimit -n 200")
 			pid := s.onTrial()

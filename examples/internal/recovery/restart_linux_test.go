@@ -37,7 +37,9 @@ func (s app) awaitRestart(what string, done func(*tracking.Restart) bool) (r *tr
 
 // The procedures of SECURITY.md. The server stops trusting old.pub, and then installs a release signed with new.pub.
 func TestRestartReplacesKeys(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "one of two is deleted")
 	for name, c := range map[string]struct {
 		keys  string
 		steps []string // a restart follows each
@@ -46,7 +48,7 @@ func TestRestartReplacesKeys(t *testing.T) {
 		"another is configured":   {"old.pub", []string{"rm old.pub && echo new.pub >keys.conf"}},
 		"the only one is deleted": {"old.pub", []string{"rm old.pub", "cp new.pub old.pub"}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			if c.keys == "old.pub" {
 				tiertest.Need(t, tiertest.Proof)
 			}
@@ -105,10 +107,11 @@ func TestRestartByExecWithABadSetting(t *testing.T) {
 
 func TestRestartByHandOverWithABadSetting(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "exits", "cancelled")
 	for name, file := range map[string]string{
 		"exits": previous + " boots", "unready": "unready.conf", "cancelled": "unready.conf",
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := start(t, shortConfirm, "HAND_OVER="+both)
 			old := s.serves(previous)
 			stop := s.StartTraffic(s.request)

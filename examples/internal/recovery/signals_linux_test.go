@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -42,8 +43,9 @@ func (s app) startInTerminal(command string) (terminal *os.File, closed <-chan s
 
 func TestTerminalClosesWithTheServer(t *testing.T) {
 	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "exec ./app,exit1")
 	for _, c := range [][2]string{{direct, "panic"}, {direct, "exit1"}, {direct, "exit0"}, {script, "exit1"}} {
-		t.Run(c[0]+","+c[1], func(t *testing.T) {
+		matrix.Run(c[0]+","+c[1], func(t *testing.T) {
 			s := install(t, longTrial)
 			_, closed := s.startInTerminal(c[0])
 			s.onTrial()
@@ -53,7 +55,7 @@ func TestTerminalClosesWithTheServer(t *testing.T) {
 			s.awaitStatus(`"PutBack"`)
 		})
 	}
-	t.Run("bake time", func(t *testing.T) {
+	matrix.Run("bake time", func(t *testing.T) {
 		s := install(t)
 		s.startInTerminal(direct)
 		pid := s.baking()
@@ -66,6 +68,7 @@ func TestSignalledServerStaysStopped(t *testing.T) {
 	t.Parallel()
 	closeIt := func(_ app, terminal *os.File) { terminal.Close() }
 	hangUpAll := func(s app, _ *os.File) { s.signal(syscall.SIGHUP, s.Processes()...) }
+	matrix := tiertest.NewMatrix(t, "closed, handled", "Ctrl-C")
 	for name, c := range map[string]struct {
 		command, handler string
 		stop             func(app, *os.File)
@@ -76,7 +79,7 @@ func TestSignalledServerStaysStopped(t *testing.T) {
 		"SIGHUP to all handled": {direct, "1", hangUpAll},
 		"Ctrl-C":                {direct, "", func(_ app, terminal *os.File) { terminal.WriteString("\x03") }},
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			s := install(t, longTrial, "ON_HUP="+c.handler)
 			terminal, _ := s.startInTerminal(c.command)
 			s.onTrial()
@@ -98,19 +101,20 @@ func TestCtrlCReachesTheRecoveredServer(t *testing.T) {
 
 func TestHandOverInATerminal(t *testing.T) {
 	t.Parallel()
-	t.Run("its command", func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "its command")
+	matrix.Run("its command", func(t *testing.T) {
 		s := install(t, "HAND_OVER="+both)
 		s.startInTerminal(direct)
 		s.prints("--yes RELEASE", upgradecmd.CodeRefused, "is the command of its terminal")
 	})
-	t.Run("a script", func(t *testing.T) {
+	matrix.Run("a script", func(t *testing.T) {
 		s := install(t, "HAND_OVER="+both)
 		_, closed := s.startInTerminal(script)
 		s.prints("--yes RELEASE", 0)
 		<-closed
 		s.prints("status", 0, release)
 	})
-	t.Run("rollback", func(t *testing.T) {
+	matrix.Run("rollback", func(t *testing.T) {
 		s := install(t, "HAND_OVER="+release)
 		s.startInTerminal(direct)
 		s.prints("--yes --skip-check next-upgrade RELEASE", 0)
@@ -127,21 +131,22 @@ func TestLogRotation(t *testing.T) {
 		s.signal(syscall.SIGHUP, s.Processes()...)
 		s.AwaitLog(release + " reloads")
 	}
-	t.Run("trial", func(t *testing.T) {
+	matrix := tiertest.NewMatrix(t, "trial", "put-back")
+	matrix.Run("trial", func(t *testing.T) {
 		s := start(t, longTrial, "ON_HUP=reload")
 		s.onTrial()
 		rotate(s)
 		s.fault("panic")
 		s.serves(previous)
 	})
-	t.Run("no handler", func(t *testing.T) {
+	matrix.Run("no handler", func(t *testing.T) {
 		s := start(t, longTrial)
 		s.onTrial()
 		s.signal(syscall.SIGHUP, s.Processes()...)
 		s.AwaitLog("it was stopped by SIGHUP")
 		s.staysStopped()
 	})
-	t.Run("bake time", func(t *testing.T) {
+	matrix.Run("bake time", func(t *testing.T) {
 		s := start(t, "ON_HUP=reload")
 		pid := s.baking()
 		rotate(s)
@@ -150,7 +155,7 @@ func TestLogRotation(t *testing.T) {
 		s.servesInPlaceOf(release, pid)
 	})
 	for _, stage := range []string{"initializes", "boots"} {
-		t.Run("successor "+stage, func(t *testing.T) {
+		matrix.Run("successor "+stage, func(t *testing.T) {
 			s := start(t, "HAND_OVER="+both)
 			reached, resume := s.pauseAt(release + " " + stage)
 			s.beginUpgrade()
@@ -167,7 +172,7 @@ func TestLogRotation(t *testing.T) {
 			s.staysStopped()
 		})
 	}
-	t.Run("put-back", func(t *testing.T) {
+	matrix.Run("put-back", func(t *testing.T) {
 		s := start(t, longTrial)
 		s.onTrial()
 		reached, resume := s.pauseAt(previous + " boots")

@@ -30,13 +30,14 @@ func TestWavesBesideReleased(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	matrix := tiertest.NewMatrix(t, "it inherits a wave with two who are promoted")
 	for name, test := range map[string]func(*testing.T, binaries){
 		"it runs, or is the target":                    releasedTakesPart,
 		"it joins in a wave":                           releasedJoins,
 		"it inherits a wave with two who are promoted": releasedInherits,
 		"it inherits a bad release":                    releasedInheritsBadRelease,
 	} {
-		t.Run(name, func(t *testing.T) {
+		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, p)
 		})

@@ -50,7 +50,7 @@ func main() {
 )
 
 func TestInstall(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	h := newHome(t)
 	t.Run("one server", func(t *testing.T) {
 		h := h.in(t)
@@ -85,7 +85,6 @@ func TestInstall(t *testing.T) {
 		h.build("earlier", "mine leaderlast:member:m1")
 	})
 	t.Run("examples", func(t *testing.T) {
-		tiertest.Need(t, tiertest.Proof) // compiles both examples again, and repeats their demos
 		h := h.in(t)
 		h.write("elsewhere/nothing", "")
 		h.run("elsewhere", "go", "install", module+"/examples/server@latest", module+"/examples/raftserver@latest")
