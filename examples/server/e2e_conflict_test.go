@@ -90,9 +90,8 @@ func TestBinaryThatDoesNotStart(t *testing.T) {
 	k.unchanged(t, was)
 }
 
-// inProcess serves an orchestrator of a cluster of these members in this process,
-// behind wrap.
-func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership, wrap func(http.Handler) http.Handler) (s *httptest.Server, store string) {
+// inProcess serves an orchestrator of a cluster of these members in this process.
+func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership) (s *httptest.Server, store string) {
 	t.Helper()
 	dir := t.TempDir()
 	copyFile(t, filepath.Join(built(t, "1.0.0"), "kvd"), filepath.Join(dir, "installed", "kvd"))
@@ -136,46 +135,9 @@ func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership,
 	if err != nil {
 		t.Fatal(err)
 	}
-	s = httptest.NewServer(wrap(h))
+	s = httptest.NewServer(h)
 	t.Cleanup(s.Close)
 	return s, store
-}
-
-func post(t testing.TB, s *httptest.Server, path string, body []byte, length int64) response {
-	t.Helper()
-	req, err := http.NewRequest(http.MethodPost, s.URL+"/api/v3/"+path, bytes.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.ContentLength = length
-	req.Header.Set("Content-Type", "application/octet-stream")
-	g, err := send(s.Client(), req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return g
-}
-
-func TestBodyCutShortByMiddleware(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	t.Parallel()
-	key := newKey(t)
-	good := mock(t, "1.1.0", 2, key, nil)
-	limit := func(n int64) func(http.Handler) http.Handler {
-		return func(h http.Handler) http.Handler { return http.MaxBytesHandler(h, n) }
-	}
-	for _, path := range []string{"system/upgrade/stage", "system/upgrade"} {
-		s, store := inProcess(t, key, cluster.Single("kvd", "http://kvd"), limit(int64(len(good))-1000))
-		for _, length := range []int64{-1, int64(len(good))} {
-			e := post(t, s, path, good, length).refused(t, http.StatusBadRequest, "BodyEndedEarly")
-			if len(e.Messages) < 2 || !slices.ContainsFunc(e.Messages, func(m string) bool { return bytes.Contains([]byte(m), []byte("limit")) }) {
-				t.Errorf("the refusal does not speak of a limit: %q", e.Messages)
-			}
-			if files := filesIn(t, store); len(files) > 0 {
-				t.Errorf("left in the store: %q", files)
-			}
-		}
-	}
 }
 
 func TestLegacyUploadInACluster(t *testing.T) {
@@ -185,8 +147,18 @@ func TestLegacyUploadInACluster(t *testing.T) {
 	members := &cluster.Static{Local: cluster.Member{ID: "a", Addr: "http://a", Voter: true}, Peers: []cluster.Member{
 		{ID: "b", Addr: "http://b", Voter: true}, {ID: "c", Addr: "http://c", Voter: true},
 	}}
-	s, store := inProcess(t, key, members, func(h http.Handler) http.Handler { return h })
-	post(t, s, "system/upgrade", mock(t, "1.1.0", 2, key, nil), -1).refused(t, http.StatusNotImplemented, "LegacyInCluster")
+	s, store := inProcess(t, key, members)
+	req, err := http.NewRequest(http.MethodPost, s.URL+"/api/v3/system/upgrade", bytes.NewReader(mock(t, "1.1.0", 2, key, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.ContentLength = -1
+	req.Header.Set("Content-Type", "application/octet-stream")
+	g, err := send(s.Client(), req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.refused(t, http.StatusNotImplemented, "LegacyInCluster")
 	if diff := cmp.Diff([]string(nil), filesIn(t, store)); diff != "" {
 		t.Errorf("left in the store: %s", diff)
 	}

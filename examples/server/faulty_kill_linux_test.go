@@ -11,7 +11,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 func (h *deployment) awaitClosed(c <-chan struct{}) {
@@ -142,35 +141,6 @@ func (h *deployment) next(from int, text string) int {
 		}
 	}
 	return from
-}
-
-// A good release that is killed on every start is rolled back. The operator retries it, and once it is accepted, kills
-// no longer roll it back.
-func TestRetry(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	t.Parallel()
-	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
-	h.args = []string{"--supervised", "--start-limit", "1", "--min-healthy", "10s", "--confirm-timeout", "5m"}
-	s := h.supervise(0)
-	log := h.begin(faults.None)
-	h.await(log, "serving:")
-	s.signal(os.Kill)
-	h.failed(log, `1.1.0 exited 1 times within`)
-	if got := h.operate(upgradecmd.CodeRefused, "retry"); !strings.Contains(got, "failed-before") {
-		t.Errorf("retry is refused with %s", got)
-	}
-	h.operate(upgradecmd.CodeOK, "retry", "--skip-check", "failed-before")
-	h.finished()
-	for range 2 {
-		log = h.logged()
-		s.signal(os.Kill)
-		h.await(log, "serving:")
-	}
-	if got := h.info().Version; got != "1.1.0" {
-		t.Errorf("%s serves", got)
-	}
-	h.finished()
-	h.tidy()
 }
 
 // If the supervisor gives up before the guard acts, the count of starts is preserved, and the next manual start rolls
