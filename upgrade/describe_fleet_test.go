@@ -1,7 +1,6 @@
 package upgrade_test
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -50,7 +48,7 @@ func states(s Status) string {
 	return strings.Join(all, ", ")
 }
 
-// All members report the same status before, during and after a run.
+// All members report the same status before, during and after a run. The leader goes last.
 func TestClusterStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -82,9 +80,16 @@ func TestClusterStatus(t *testing.T) {
 				t.Errorf("m3 has until %v", u)
 			}
 		})
+		begin := time.Now()
 		f.Start("m2", StartOptions{By: "jane"})
 		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
+		}
+		if got := strings.Join(f.Out, " "); got != "m2 m3 m1" || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+			t.Errorf("went away in the order %s, want the leader last; now %s", got, f.Versions())
+		}
+		if took := time.Since(begin); took > 45*time.Second {
+			t.Errorf("took %v: four trials and three restarts, and nothing else takes time", took)
 		}
 		if !looked {
 			t.Error("nobody looked")
@@ -106,12 +111,7 @@ func TestClusterStatus(t *testing.T) {
 func TestClusterPlanBeforeStaging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		data := Packed(t, "1.1.0")
-		head, err := archive.ReadHead(bytes.NewReader(data), int64(len(data)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		plan, err := f.At("m3").Plan(f.Ctx, CheckOptions{Head: &head})
+		plan, err := f.At("m3").Plan(f.Ctx, CheckOptions{Head: headIn(t, Packed(t, "1.1.0"))})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -13,28 +12,6 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
-
-func TestUpgradeCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
-		begin := time.Now()
-		f.Start("m2", StartOptions{By: "jane"})
-		r := f.Ends()
-		t.Logf("\n%s", f.Machines["m1"].Transcript())
-		if r.Status != tracking.Finished {
-			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
-		}
-		if got := fmt.Sprint(f.Out); got != "[m2 m3 m1]" {
-			t.Errorf("went away in the order %s, want the leader last", got)
-		}
-		if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-			t.Error(got)
-		}
-		if took := time.Since(begin); took > 45*time.Second {
-			t.Errorf("took %v: four trials and three restarts, and nothing else takes time", took)
-		}
-	})
-}
 
 func TestClusterWithoutLeadershipTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

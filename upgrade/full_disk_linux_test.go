@@ -214,15 +214,8 @@ func TestReadOnlyFromTheSwapOn(t *testing.T) {
 		q.Dies()
 		m.Damaged = false
 		remount("rw")
-		for range 3 {
-			s, err := m.Start()
-			if err != nil {
-				t.Fatal(err)
-			}
-			GuardOf(s).Trial.End()
-		}
-		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
-			t.Fatalf("installed %s: %v", m.Installed(), err)
+		if m.DiesAtEachStart(); m.Installed() != "1.0.0" {
+			t.Fatalf("installed %s", m.Installed())
 		}
 		wantRollbackReported(m, "exited 3 times within 1m0s of its start")
 	})

@@ -91,8 +91,11 @@ func TestStartsThatLast(t *testing.T) {
 	})
 }
 
-// A binary that hangs before it serves is rolled back at its deadline.
+// A binary that hangs before it serves is rolled back at its deadline. The reason names the setting that raises it.
 func TestAutoRollbackOfHang(t *testing.T) {
+	if !strings.Contains(guard.MoreTime, "confirm timeout") {
+		t.Fatal(guard.MoreTime)
+	}
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		s, err := m.Start()
@@ -110,7 +113,7 @@ func TestAutoRollbackOfHang(t *testing.T) {
 		if m.Installed() != "1.0.0" {
 			t.Fatalf("installed %s", m.Installed())
 		}
-		WantRolledBack(t, m, "did not become ready within 30m0s")
+		WantRolledBack(t, m, "did not become ready within 30m0s"+guard.MoreTime)
 	})
 }
 
@@ -159,15 +162,8 @@ func TestAutoRollbackIfNeverHealthy(t *testing.T) {
 func TestAutoRollbackIsReportedUntilRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
-		for range 3 {
-			s, err := m.Start()
-			if err != nil {
-				t.Fatal(err)
-			}
-			GuardOf(s).Trial.End() // simulates a crash
-		}
-		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
-			t.Fatalf("installed %s: %v", m.Installed(), err)
+		if m.DiesAtEachStart(); m.Installed() != "1.0.0" {
+			t.Fatalf("installed %s", m.Installed())
 		}
 		for i := range 2 { // a third crash of the previous binary would excuse the release
 			s, err := m.Start()

@@ -107,23 +107,3 @@ func drive(m *Machine, p *Proc) {
 		}
 	}
 }
-
-func TestThreeUpgradesInOneLife(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := NewMachine(t)
-		for _, version := range []string{"1.1.0", "1.2.0", "1.3.0"} {
-			p := m.Boot()
-			Stage(t, p, version)
-			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			<-p.Ended
-			if r := m.RunToEnd(); r.Status != tracking.Finished {
-				t.Fatalf("%s: %s", version, r.FinalState)
-			}
-			if got := m.Installed(); got != version {
-				t.Fatalf("installed %s, not %s", got, version)
-			}
-		}
-	})
-}

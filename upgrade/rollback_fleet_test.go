@@ -58,6 +58,10 @@ func TestClusterRollback(t *testing.T) {
 				t.Errorf("left over at %s: %v", id, left)
 			}
 		}
+		// After its commit, a rollback is neither started again nor reported as started.
+		f.Must(f.At("m2").Commit(t.Context(), CommitOptions{}))
+		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		RefusedFor(t, err, "Committed")
 	})
 }
 

@@ -75,7 +75,8 @@ func TestRollbackReachesKeptBinary(t *testing.T) {
 			synctest.Wait()
 			saved := f.BackUp()
 			for _, version := range since {
-				f.Install(version)
+				f.MustUpgrade(version)
+				f.Rest()
 			}
 			f.Restore(saved)
 		}

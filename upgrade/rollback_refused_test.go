@@ -39,29 +39,6 @@ func TestRollbackOfNothing(t *testing.T) {
 	})
 }
 
-// After its commit, a rollback is neither started again nor reported as started.
-func TestRollbackAfterItsCommit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := Upgraded(t, "m1", "m2", "m3")
-		id, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r := f.Ends(); r.Status != tracking.Finished {
-			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
-		}
-		synctest.Wait()
-		if again, err := f.At("m2").Rollback(t.Context(), RollbackOptions{}); err != nil || again != id {
-			t.Errorf("repeated: %s, %v; want %s", again, err, id)
-		}
-		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{})
-		RefusedFor(t, err, "Committed")
-	})
-}
-
 // If all members have rolled back automatically, they run one version and there is nothing to commit.
 func TestCommitAfterAutoRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)

@@ -71,16 +71,3 @@ type fixableError struct {
 }
 
 func (k fixableError) Fix() (text, command string) { return k.text, k.command }
-
-// A check that cannot be skipped is not reported as unknown.
-func TestSkipMandatoryCheck(t *testing.T) {
-	for id, reason := range map[string]string{
-		"archive-signature": "CheckNotSkippable", "two-voters": "CheckNotSkippable", "binary-path": "CheckNotSkippable",
-		"nonsense": "CheckUnknown",
-	} {
-		var no *api.Refusal
-		if !errors.As(ValidateSkip([]string{id}), &no) || no.Reason != reason || !strings.Contains(no.Message, id) {
-			t.Errorf("%s: %v", id, no)
-		}
-	}
-}

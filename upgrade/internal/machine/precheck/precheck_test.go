@@ -222,6 +222,9 @@ func TestValidateSkip(t *testing.T) {
 		{[]string{"container", "binary-shared", "no-new-privileges", "restart-method", "binary-in-package"}, "", ""},
 		{[]string{"container", "all"}, "CheckUnknown", `"all"`},
 		{[]string{"dir-writable", "container", "file-system"}, "CheckNotSkippable", "dir-writable, file-system"},
+		{[]string{"archive-signature"}, "CheckNotSkippable", "archive-signature"},
+		{[]string{"two-voters"}, "CheckNotSkippable", "two-voters"},
+		{[]string{"binary-path"}, "CheckNotSkippable", "binary-path"},
 	} {
 		err := ValidateSkip(test.ids)
 		if test.reason == "" {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,14 +16,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
-
-// checkOn returns the result of the check id on member from a report.
-func checkOn(r upgrade.CheckReport, member, id string) (k upgrade.Check) {
-	if i := slices.IndexFunc(r.Checks, func(k upgrade.Check) bool { return k.Member == member && k.ID == id }); i >= 0 {
-		k = r.Checks[i]
-	}
-	return k
-}
 
 // headOf returns the part of an archive that the check command sends before an upload.
 func headOf(t *testing.T, text []byte) *archive.Head {
@@ -57,22 +48,22 @@ func TestCheckAsksEveryMember(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if k := checkOn(r, "m3", "restart-method"); r.Ready || k.Result != upgrade.Fail ||
+			if k := CheckOf(r.Checks, "m3", "restart-method"); r.Ready || k.Result != upgrade.Fail ||
 				!strings.Contains(k.Seen, "no way to restart here") {
 				t.Errorf("%s says of m3: %+v, ready %v", id, k, r.Ready)
 			}
-			if k := checkOn(r, "m2", "archive-signature"); k.Result != upgrade.Fail || k.Fix.Where != "m2" {
+			if k := CheckOf(r.Checks, "m2", "archive-signature"); k.Result != upgrade.Fail || k.Fix.Where != "m2" {
 				t.Errorf("%s says of m2: %+v", id, k)
 			}
-			if k := checkOn(r, "m1", "binary-path"); k.Result != upgrade.Pass {
+			if k := CheckOf(r.Checks, "m1", "binary-path"); k.Result != upgrade.Pass {
 				t.Errorf("%s says of m1: %+v", id, k)
 			}
-			if k := checkOn(r, "", "members-own"); k.Result != upgrade.Pass {
+			if k := CheckOf(r.Checks, "", "members-own"); k.Result != upgrade.Pass {
 				t.Errorf("%s: %+v", id, k)
 			}
 		}
 		r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{Skip: []string{"restart-method"}})
-		if k := checkOn(r, "m3", "restart-method"); err != nil || k.Result != upgrade.Skipped || !r.Ready {
+		if k := CheckOf(r.Checks, "m3", "restart-method"); err != nil || k.Result != upgrade.Skipped || !r.Ready {
 			t.Errorf("without an archive, and that skipped: %+v, %v, %v", k, r.Ready, err)
 		}
 	})
@@ -102,15 +93,15 @@ func TestCheckAmongVersions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		k := checkOn(r, "", "members-own")
+		k := CheckOf(r.Checks, "", "members-own")
 		if k.Result != upgrade.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") ||
 			k.Seen != "m3 runs an earlier version, which does not support this request" {
 			t.Errorf("%+v", k)
 		}
-		if checkOn(r, "m2", "binary-path").Result != upgrade.Pass || checkOn(r, "m3", "binary-path").ID != "" {
+		if CheckOf(r.Checks, "m2", "binary-path").Result != upgrade.Pass || CheckOf(r.Checks, "m3", "binary-path").ID != "" {
 			t.Error("not as asked")
 		}
-		if k := checkOn(r, "m3", "server-ready"); k.Result != upgrade.Fail || r.Ready {
+		if k := CheckOf(r.Checks, "m3", "server-ready"); k.Result != upgrade.Fail || r.Ready {
 			t.Errorf("whether it is ready it says all the same: %+v", k)
 		}
 	})
@@ -127,8 +118,8 @@ func TestChecksOfAllAtOnce(t *testing.T) {
 			for _, outage := range []bool{false, true} {
 				all.Go(func() {
 					r, err := m.Check(ctx, upgrade.CheckOptions{AllowOutage: outage})
-					if err != nil || checkOn(r, "", "members-own").Result != upgrade.Pass {
-						t.Errorf("%s: %+v, %v", id, checkOn(r, "", "members-own"), err)
+					if err != nil || CheckOf(r.Checks, "", "members-own").Result != upgrade.Pass {
+						t.Errorf("%s: %+v, %v", id, CheckOf(r.Checks, "", "members-own"), err)
 					}
 				})
 			}
@@ -145,7 +136,7 @@ func TestCheckExplainsUnreachableMember(t *testing.T) {
 		c.Sim.SetHealthy("m3", false)
 		r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{})
 		want := "m3: nothing listens at " + strings.TrimPrefix(c.Members["m3"].Srv.URL, "http://")
-		if k := checkOn(r, "", "members-healthy"); err != nil || k.Result != upgrade.Fail || k.Seen != want ||
+		if k := CheckOf(r.Checks, "", "members-healthy"); err != nil || k.Result != upgrade.Fail || k.Seen != want ||
 			!strings.HasSuffix(k.Fix.Text, " permanently removed, continue without it: --forget m3") {
 			t.Errorf("%+v, %v\nwant %s", k, err, want)
 		}
@@ -169,7 +160,7 @@ func TestCheckProbesTheNewBinary(t *testing.T) {
 				want = upgrade.Fail
 			}
 			for id := range c.Members {
-				if k := checkOn(r, id, "new-program-starts"); k.Result != want {
+				if k := CheckOf(r.Checks, id, "new-program-starts"); k.Result != want {
 					t.Errorf("probe %v, %s: %+v", probe, id, k)
 				}
 			}

@@ -3,7 +3,6 @@ package turn_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -90,23 +89,5 @@ func TestStillStarting(t *testing.T) {
 			t.Fatal("stays, and nothing goes on")
 		}
 		WantRolledBack(t, m, "did not become ready within 2m10s after it last reported that it was still starting"+guard.MoreTime)
-	})
-}
-
-// A rollback for a timeout names the setting that raises the limit.
-func TestTimeNamesItsSetting(t *testing.T) {
-	if !strings.Contains(guard.MoreTime, "confirm timeout") {
-		t.Fatal(guard.MoreTime)
-	}
-	synctest.Test(t, func(t *testing.T) {
-		m := Swapped(t)
-		s, err := m.Start()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer GuardOf(s).Trial.End()
-		time.Sleep(30*time.Minute + time.Second)
-		synctest.Wait()
-		WantRolledBack(t, m, "did not become ready within 30m0s"+guard.MoreTime)
 	})
 }
