@@ -66,6 +66,7 @@ func TestDatabaseUnreachable(t *testing.T) {
 // A failover loses the commits that staged a release, and the members detect that. No member catches up until an
 // operator resumes, and then the fleet works as before.
 func TestFailoverLosesCommits(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	pg := ownPostgres(t)
 	f := newFleet(t, pg.URL(), quick).grow(2)
@@ -98,6 +99,7 @@ func TestFailoverLosesCommits(t *testing.T) {
 
 // A member's rows are deleted when it leaves or is evicted. An archive is kept only while a late member may need it.
 func TestNothingIsLeftInTheDatabase(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	settings := quick
 	settings.Evict = 4 * time.Second
 	f := startFleet(t, 4, settings)

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A released binary creates the fleet's tables and coordinates an upgrade in waves to this version.
 // A late member catches up from the released binary, and all members roll back to it.
 func TestEarlier(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
 		f := newFleet(t, ownPostgres(t).URL(), quick)

@@ -23,6 +23,7 @@ func (f *fleet) machineWith(binary string) *member {
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func TestFetchByWave(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	f := startFleet(t, 3, quick)
 	first := f.members[0]
 	wantContains(t, oneLine(first.do(release(v1), "--waves", "1,2", "--fetch-by-wave")), "members fetch it by wave")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -33,6 +34,7 @@ func (m *member) stays(version string) {
 // older one upgrades. A member that was created with the bad release has no previous binary, and installs the archive
 // in its turn.
 func TestCatchUpAfterRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	f := startFleet(t, 3, quick)
 	m1, m2, away := f.members[0], f.members[1], f.members[2]
 	m1.roll(v1)
@@ -53,6 +55,7 @@ func TestCatchUpAfterRollback(t *testing.T) {
 // A late member on which the release fails rolls back and does not retry, even after a restart. A manually installed
 // binary also stays. Both members serve, and show as drift.
 func TestMembersThatDoNotCatchUp(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	f := startFleet(t, 2, quick)
 	f.members[0].roll(v1)
 	f.settled(v1, f.members...)
@@ -102,6 +105,7 @@ func TestIrreversibleUpgradeAppliesToAllMembers(t *testing.T) {
 // Before a commit, an older member serves while it catches up. After a commit, it goes out of service and notifies the
 // application until it has caught up.
 func TestCommitOutdatesOlderMembers(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	f := startFleet(t, 2, quick)
 	f.members[0].roll(v1)
 	f.settled(v1, f.members...)

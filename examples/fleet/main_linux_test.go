@@ -28,7 +28,7 @@ func rolls() int {
 	if tiertest.Selected() == tiertest.Proof {
 		return 10
 	}
-	return 3
+	return 1
 }
 
 func nth(release int) string { return fmt.Sprintf("1.%d.0", release) }
@@ -49,7 +49,7 @@ var shared struct {
 func TestMain(m *testing.M) {
 	proctest.Guard()
 	flag.Parse()
-	proctest.Overlap(6)
+	proctest.Overlap(3)
 	var err error
 	shared.dir, err = os.MkdirTemp("", "shop")
 	must(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -29,6 +30,7 @@ func client(t *testing.T, pg *localpg.Server, tool string, args ...string) strin
 
 // The primary goes silent during a run, and its streaming replica is promoted. The URL is that of docs/fleet.md.
 func TestReplicaIsPromotedDuringARun(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	pg := ownPostgres(t)
 	replica, err := pg.Replica(t.Context())
@@ -58,6 +60,7 @@ func TestReplicaIsPromotedDuringARun(t *testing.T) {
 
 // The test follows both procedures of docs/fleet.md: restoring a dump that lacks a rollback, and starting anew.
 func TestRestoreAndStartAnew(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	pg := ownPostgres(t)
 	url, dump := strings.Replace(pg.URL(), "/postgres?", "/shop?", 1), filepath.Join(t.TempDir(), "dump")

@@ -4,11 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // A release that cannot connect gets no clients, and is rolled back on its canary.
 func TestReleaseWithoutDatabase(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	settings := quick
 	settings.ConfirmTimeout = 15 * time.Second
 	f := startFleet(t, 2, settings)
@@ -19,6 +21,7 @@ func TestReleaseWithoutDatabase(t *testing.T) {
 
 // The canary dies after NoWayBack. One command brings the others back, and its next starts roll it back.
 func TestFailedMigration(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	settings := quick
 	settings.Unwatched = true
 	f := startFleet(t, 2, settings)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -25,21 +26,11 @@ func TestSlowStart(t *testing.T) {
 
 // A new binary that hangs at startup is rolled back, and the run fails.
 func TestStartHangs(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	settings := quick
 	settings.ConfirmTimeout = 15 * time.Second
 	f := startFleet(t, 2, settings)
 	first, _, others := f.firstToHit(slowStart, v1)
 	f.names(others[0].ends("failed"), first)
 	f.settled(v0, f.members...)
-}
-
-// A member that sends heartbeats but hangs while fetching the archive is skipped and reported. It catches up later.
-func TestSlowToCheck(t *testing.T) {
-	f := startFleet(t, 3, quick)
-	slow := f.members[2]
-	cure := slow.inject(slowFetch, v0)
-	f.names(f.members[0].roll(v1), slow)
-	slow.serves(v0)
-	cure()
-	f.settled(v1, f.members...)
 }

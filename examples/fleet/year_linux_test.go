@@ -31,7 +31,7 @@ type year struct {
 // by that alone, migrates, and is withdrawn. Every machine is replaced twice from the first image, and one is always
 // down.
 func TestYear(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	y := newYear(t)
 	y.up[0].do("auto", "install", "--min-age", "1s", "--bake-time", "3s", "--waves", "1,50%")

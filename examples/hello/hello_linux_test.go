@@ -79,9 +79,6 @@ func (b *box) get(ctx context.Context) (string, error) {
 // The smallest server upgrades itself without losing a request, and rolls back a release that cannot start.
 func TestHello(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("links a program, and upgrades it")
-	}
 	binary, err := linktest.Link(".", nil, "main.version", "main.addr")
 	if err != nil {
 		t.Fatal(err)

@@ -47,9 +47,6 @@ func TestReadmeFirstCommands(t *testing.T) {
 // modules that the tests themselves do not need.
 func TestReadmeYourServer(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("links a program twice, and upgrades it")
-	}
 	blocks := readmeCommands(t, "Your server")
 	if len(blocks) != 2 {
 		t.Fatalf("want one block of commands for each terminal, found %q", blocks)

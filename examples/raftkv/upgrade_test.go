@@ -16,9 +16,6 @@ import (
 
 func TestUpgrade(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() {
-		t.Skip("builds servers, and upgrades them")
-	}
 	hosttest.Needs(t, exec.Command("git", "cat-file", "-e", "HEAD:./main.go").Run() == nil, "the Git history")
 	rehearseCluster(t)
 }

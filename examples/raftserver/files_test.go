@@ -22,9 +22,6 @@ type form func(t testing.TB, good string) string
 // with the actual cause.
 func TestFilesAsPeopleMakeThem(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("runs many archivers")
-	}
 	d := newFileFixture(t)
 	for _, kind := range []struct {
 		file    string

@@ -17,9 +17,6 @@ import (
 // CA certificate.
 func TestMembersCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	d := newTestDemo(t)
 	if err := os.WriteFile(d.Binary, release(built(t), 0, faults.None), 0o755); err != nil {
 		t.Fatal(err)

@@ -57,9 +57,6 @@ func recipes(t *testing.T) []string {
 // accept.
 func TestRecipe(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("has openssl make many keys")
-	}
 	hosttest.Tool(t, "openssl")
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", recipes(t)[0])
@@ -251,9 +248,6 @@ var incidents = []struct {
 // TestOperating breaks a cluster in each way that docs/operating.md describes, and runs the commands shown there.
 func TestOperating(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() {
-		t.Skip("breaks a cluster")
-	}
 	for _, tool := range []string{"openssl", "unzip"} {
 		hosttest.Tool(t, tool)
 	}

@@ -111,9 +111,6 @@ func TestFormat(t *testing.T) {
 // after the supervisor gives up.
 func TestIrreversibleUpgrade(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("waits for starts that do not last")
-	}
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--no-way-back", "--supervised", "--start-limit", "2", "--min-healthy", "10s"}

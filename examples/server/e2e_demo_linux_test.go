@@ -46,9 +46,6 @@ mkdir -p "${out%/*}" && cp '` + builds.dir + `'/"$version/${out##*/}" "$out"
 
 func TestDemo(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() {
-		t.Skip("builds four programs")
-	}
 	t.Parallel()
 	d := startDemo(t, false, "--json")
 	if err := d.Wait(); err != nil {

@@ -26,9 +26,6 @@ type statusSummary struct{ Status, Kind, From, To, Runs, Keeps string }
 // faulty release. Each version reads the other's data, record and journal, and their commands report the same status.
 func TestEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("builds an earlier version, and upgrades it")
-	}
 	t.Parallel()
 	committest.Each(t, testEarlier)
 }
@@ -98,9 +95,6 @@ func (e *earlier) featuresAreOwn(want bool) {
 // does not install the release again.
 func TestEarlierManualRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() {
-		t.Skip("builds an earlier version, and upgrades it")
-	}
 	t.Parallel()
 	committest.Each(t, testEarlierManualRollback)
 }

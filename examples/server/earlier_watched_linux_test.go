@@ -16,9 +16,6 @@ import (
 // next start.
 func TestEarlierWatchdog(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() {
-		t.Skip("builds an earlier version, and upgrades it")
-	}
 	t.Parallel()
 	committest.Each(t, testEarlierWatched)
 }

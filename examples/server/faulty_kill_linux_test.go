@@ -45,9 +45,6 @@ func (h *deployment) begin(w faults.Kind) (log int) {
 // Killing the process that is responsible for a rollback does not change the outcome.
 func TestFaultyReleaseKilled(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("waits for starts that do not last")
-	}
 	t.Parallel()
 	needsRoot(t, "strace")
 	const rename = "?rename,renameat,?renameat2:signal=KILL"

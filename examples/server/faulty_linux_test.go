@@ -85,9 +85,6 @@ func (w faultCase) arguments() []string {
 // With each fault and each restart method, the run fails, and the old version ends up installed and serving.
 func TestFaultyRelease(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("builds a version for each way, and waits for each")
-	}
 	t.Parallel()
 	needsRoot(t, "setcap")
 	type cell struct {

@@ -14,9 +14,6 @@ import (
 // been healthy for long enough.
 func TestFaultyReleaseFailsSlowly(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() {
-		t.Skip("waits for starts that last")
-	}
 	t.Parallel()
 	type slow struct {
 		fault faults.Kind

@@ -70,9 +70,6 @@ func more(now, before []string) (more []string) {
 // A process leaks no resources across upgrades, automatic and manual rollbacks, and failed hand-overs.
 func TestLineage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("upgrades a server again and again")
-	}
 	t.Parallel()
 	type lineage struct {
 		name   string

@@ -55,9 +55,6 @@ func wantOutput(t testing.TB, s upgrade.Status, words string) {
 // The first status that shows a failed run includes the output of the failed binary, whichever process rolled it back.
 func TestOutput(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("builds versions that are no good")
-	}
 	t.Parallel()
 	const panicked = "panic: this version was spoilt"
 	matrix := tiertest.NewMatrix(t, "panic", "next start")

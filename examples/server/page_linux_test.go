@@ -13,9 +13,6 @@ import (
 // page then shows the failure.
 func TestPageOfAHang(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("upgrades a server through a browser")
-	}
 	t.Parallel()
 	k := startKVD(t, kvdConfig{args: []string{"--confirm-timeout", "10m"},
 		prepare: func(k *kvd, cmd *exec.Cmd) { cmd.Env = k.marked() }}) // another process serves in the end

@@ -32,9 +32,6 @@ func openPage(t *testing.T, k *kvd) (b *browsertest.Browser, archive func(b buil
 // keyboard.
 func TestPage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("upgrades a server through a browser")
-	}
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	user, _ := k.login()

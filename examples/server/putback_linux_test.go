@@ -19,9 +19,6 @@ import (
 // Whichever process was responsible for restarts then starts the old version.
 func TestPutBackCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("builds versions that hang")
-	}
 	t.Parallel()
 	matrix := tiertest.NewMatrix(t, "watched", "supervised")
 	for name, c := range map[string]putBackCase{

@@ -14,9 +14,6 @@ import (
 // binary.
 func TestRollbackAgain(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() {
-		t.Skip("waits for programs to be well")
-	}
 	t.Parallel()
 	for _, by := range []string{"guard", "watcher"} {
 		t.Run(by, func(t *testing.T) {

@@ -35,9 +35,6 @@ func startUnsupervised(t *testing.T, next faults.Kind, args ...string) (h *deplo
 // Without a supervisor, a faulty release still ends with the old version installed and serving.
 func TestWatchdogRollsBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("builds a version for each way, and waits for each")
-	}
 	t.Parallel()
 	needsRoot(t, "setcap")
 	type meeting struct {

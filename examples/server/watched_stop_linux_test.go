@@ -11,9 +11,6 @@ import (
 // Stopping and immediately starting a server, in any state of an upgrade, results in exactly one serving process.
 func TestWatchdogWithStopAndStart(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("upgrades a server for each state")
-	}
 	t.Parallel()
 	needsRoot(t, "setcap")
 	matrix := tiertest.NewMatrix(t, "on trial")

@@ -87,9 +87,6 @@ func (s *tftpd) serves(version string) {
 // release that crashes: at curl, and at slow clients that never repeat a request.
 func TestPort69(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("links a program, and upgrades it")
-	}
 	t.Parallel()
 	hosttest.Needs(t, os.Getuid() == 0, "root")
 	for _, tool := range []string{"curl", "sudo", "unshare", "setpriv"} {

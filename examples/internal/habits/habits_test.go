@@ -151,9 +151,6 @@ var lives = []habitCase{
 // the first. That holds for restarts by exec and by hand-over.
 func TestHabits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("links a program, and upgrades it")
-	}
 	t.Parallel()
 	matrix := tiertest.NewMatrix(t,
 		"clears its environment",
@@ -237,9 +234,6 @@ func (l habitCase) live(s *app) {
 // was originally started.
 func TestPutBackByOperator(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("links a program, and upgrades it")
-	}
 	t.Parallel()
 	s := newApp(t)
 	s.env = []string{"LONG_TRIAL=yes"}

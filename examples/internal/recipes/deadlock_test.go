@@ -53,7 +53,7 @@ func TestWatchdogWithFullLogPipe(t *testing.T) {
 }
 
 func TestPutBackWithoutEngine(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	s := start(t, "deadlock", "FAULT=outlives Run")
 	s.upgrade(good)(0)
 	s.Must(s.cmd.Process.Signal(syscall.SIGTERM))

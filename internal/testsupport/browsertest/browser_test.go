@@ -16,9 +16,6 @@ import (
 // would also pass if neither reached them.
 func TestErrorsAndPicturesArrive(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `<!doctype html>
 			<button onclick="console.error('it broke'); this.textContent = 'Done'">Go</button>`)

@@ -27,9 +27,6 @@ func TestReleasedCommitsCompile(t *testing.T) {
 // All callers get the same binary, built from the requested commit.
 func TestBuild(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	if testing.Short() {
-		t.Skip("builds a server")
-	}
 	requireCommit(t, First)
 	dir := t.TempDir()
 	var made [3]os.FileInfo
