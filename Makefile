@@ -6,9 +6,9 @@ check:
 test:
 	go test ./...
 
-## proof: like check, with all scenarios, matrices and repetitions
+## proof: run all scenarios, matrices and repetitions, or one PART of them (CONTRIBUTING.md)
 proof:
-	.ci/run proof
+	.ci/proof $(PART)
 
 ## soak: simulate upgrades with new seeds for SOAK (1h); a failure prints its seed
 SOAK ?= 1h

@@ -16,7 +16,7 @@ jobs:
   check:
     # A virtual machine, not a container: the tests mount disks and boot systemd.
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
         with:
@@ -25,8 +25,10 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           go-version: "1.26"
-          cache: false # it saves the runner's cache, and the tests run as root
-      - run: sudo env "PATH=$PATH" CI=true .ci/run
+          cache-dependency-path: "**/go.sum"
+      # The tests run as root, with the runner's caches, which setup-go restores and saves.
+      - run: sudo env "PATH=$PATH" "GOCACHE=$(go env GOCACHE)" "GOMODCACHE=$(go env GOMODCACHE)" CI=true .ci/run
+      - run: sudo chown -R "$USER" "$(go env GOCACHE)" "$(go env GOMODCACHE)"
 
   newest-go:
     # The quick tier with the version of Go that a new user installs.
@@ -40,5 +42,4 @@ jobs:
         with:
           go-version: stable
           check-latest: true
-          cache: false # Go's test cache misses changes in the binaries that tests build
-      - run: go test ./...
+      - run: go test -count=1 ./... # Go's test cache misses changes in the binaries that tests build

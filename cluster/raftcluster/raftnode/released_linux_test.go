@@ -24,7 +24,7 @@ type stored struct {
 }
 
 // An upgrade opens the log, the snapshots and the term that an older library version has written, and after a rollback
-// that version opens ours. .ci/run also runs this with a newer raft.
+// that version opens ours. make proof also runs this with a newer raft.
 func TestDataOfReleasedCommits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

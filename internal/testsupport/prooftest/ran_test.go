@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-var results = flag.String("prooftest.results", "", "directory with the output of go test -json of all steps of .ci/run")
+var results = flag.String("prooftest.results", "", "directory with the output of go test -json of all steps")
 
 // mayBeSkipped are the tests that no step of .ci/run has to run.
 var mayBeSkipped = []string{
@@ -28,8 +28,8 @@ var mayBeSkipped = []string{
 	"internal/testsupport/prooftest.TestAllRan", // runs after all others
 }
 
-// Each test that docs/proofs.md names has passed in some step of .ci/run, and so has each
-// test and subtest that one of the steps skipped, unless it belongs to a later tier.
+// Each test and subtest that a step skipped has passed in another, unless it belongs to a later tier. Before a merge,
+// each row of docs/proofs.md also has a test that has passed. A part of make proof covers only some of the rows.
 func TestAllRan(t *testing.T) {
 	if *results == "" {
 		t.Skip("needs the results of .ci/run")
@@ -47,26 +47,29 @@ func TestAllRan(t *testing.T) {
 		defer f.Close()
 		all = append(all, f)
 	}
-	var required []string
-	for _, m := range named.FindAllStringSubmatch(read(t, "docs/proofs.md"), -1) {
-		required = append(required, m[1]+"."+m[2])
+	var required [][]string
+	for line := range strings.Lines(read(t, "docs/proofs.md")) {
+		var row []string
+		for _, m := range named.FindAllStringSubmatch(line, -1) {
+			row = append(row, m[1]+"."+m[2])
+		}
+		if len(row) > 0 && tiertest.Selected() != tiertest.Proof {
+			required = append(required, row)
+		}
 	}
 	missing, err := notPassed(io.MultiReader(all...), required, tiertest.Selected())
 	if err != nil {
 		t.Fatalf("read the results in %s: %v", *results, err)
 	}
 	for _, name := range missing {
-		t.Errorf("%s has passed in no step of .ci/run: fix it, or give it a step that does not skip it", name)
+		t.Errorf("%s has passed in no step: fix it, or give it a step that does not skip it", name)
 	}
 }
 
-// notPassed reads events of go test -json, and returns the tests that never passed although they are
-// required, or were skipped and belong to tier, as "package.Test/subtest".
-func notPassed(events io.Reader, required []string, tier tiertest.Tier) ([]string, error) {
+// notPassed reads events of go test -json, and returns the tests that never passed although they were skipped and
+// belong to tier, as "package.Test/subtest". It adds each required list of which no test passed.
+func notPassed(events io.Reader, required [][]string, tier tiertest.Tier) ([]string, error) {
 	passed, wanted, later := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, name := range required {
-		wanted[name] = true
-	}
 	for d := json.NewDecoder(events); ; {
 		var e struct{ Action, Package, Test, Key, Value string }
 		if err := d.Decode(&e); errors.Is(err, io.EOF) {
@@ -85,6 +88,11 @@ func notPassed(events io.Reader, required []string, tier tiertest.Tier) ([]strin
 		}
 	}
 	maps.DeleteFunc(wanted, func(name string, _ bool) bool { return passed[name] })
+	for _, row := range required {
+		if !slices.ContainsFunc(row, func(name string) bool { return passed[name] }) {
+			wanted[strings.Join(row, " or ")] = true
+		}
+	}
 	return slices.Sorted(maps.Keys(wanted)), nil
 }
 
@@ -101,11 +109,12 @@ func TestNotPassed(t *testing.T) {
 {"Action":"skip","Package":"MODULE/upgrade/upgradetest","Test":"TestSoak"}
 {"Action":"skip","Package":"MODULE/without/tests"}
 `, "MODULE", deptest.Module)
-	got, err := notPassed(strings.NewReader(events), []string{"a.TestPassed", "a.TestAbsent", "a.TestFailed"}, tiertest.CI)
+	rows := [][]string{{"a.TestAbsent", "a.TestPassed"}, {"a.TestAbsent", "a.TestFailed"}}
+	got, err := notPassed(strings.NewReader(events), rows, tiertest.CI)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]string{"a.TestAbsent", "a.TestFailed", "a.TestPartly/cell", "b.TestPassed"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"a.TestAbsent or a.TestFailed", "a.TestPartly/cell", "b.TestPassed"}, got); diff != "" {
 		t.Error(diff)
 	}
 	if _, err := notPassed(strings.NewReader(`{"Action":"pa`), nil, tiertest.CI); err == nil {
@@ -113,7 +122,7 @@ func TestNotPassed(t *testing.T) {
 	}
 }
 
-// Only make proof has to run a test of the proof tier, unless a promise depends on that test.
+// Only make proof has to run a test of the proof tier, unless a row has no other test.
 func TestNotPassedByTier(t *testing.T) {
 	const events = `
 {"Action":"attr","Package":"a","Test":"TestLong","Key":"tier","Value":"ci"}
@@ -126,7 +135,7 @@ func TestNotPassedByTier(t *testing.T) {
 		tiertest.CI:    {"a.TestLong", "a.TestPromise"},
 		tiertest.Proof: {"a.TestLong", "a.TestMatrix", "a.TestPromise"},
 	} {
-		got, err := notPassed(strings.NewReader(events), []string{"a.TestPromise"}, tier)
+		got, err := notPassed(strings.NewReader(events), [][]string{{"a.TestPromise"}}, tier)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, %v; want %q", tier, got, err, want)
 		}
