@@ -15,11 +15,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
 
 func TestJoinMembership(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	t.Run("1", func(t *testing.T) {
 		t.Parallel()

@@ -10,8 +10,8 @@ import (
 // scenarioTiers has the scenarios of TestProof and TestFaultyReleases that run before a merge, one for each mechanism.
 // All others belong to the proof tier.
 var scenarioTiers = map[string]tiertest.Tier{
-	"TestProof/Killed3/handing/turn3":         tiertest.Quick,
-	"TestProof/KilledLate3/swapped/turn2":     tiertest.CI,
+	"TestProof/Killed3/handing/turn3":         tiertest.CI,
+	"TestProof/KilledLate3/swapped/turn2":     tiertest.Quick,
 	"TestProof/Cancelled3/prepared/turn2":     tiertest.CI,
 	"TestProof/Frozen3/permitted":             tiertest.CI,
 	"TestProof/Away3/Joins":                   tiertest.CI,

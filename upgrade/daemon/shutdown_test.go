@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // warnings makes s log its warnings to the buffer. Read it after Run has returned.
@@ -102,6 +104,7 @@ func TestAwaitDrainInARestart(t *testing.T) {
 }
 
 func TestFrameworkReturnsBeforeHealthDelay(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, balanced := range []bool{false, true} {
 		s := booted(t)
 		log := warnings(s)

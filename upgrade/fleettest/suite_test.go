@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 )
@@ -14,6 +15,7 @@ func newMemory(*testing.T) (handle func() upgrade.Fleet, setAway func(bool)) {
 }
 
 func TestMemoryKeepsTheContract(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	fleettest.TestFleet(t, func(t *testing.T) func() upgrade.Fleet {
 		handle, _ := newMemory(t)
 		return handle

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 const rules = "../../docs/leaderlast.rules.yml"
@@ -28,6 +30,7 @@ func read(t *testing.T, files ...string) (all string) {
 }
 
 func TestRules(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	promtool(t, "", "check", "rules", rules)
 	promtool(t, "", append([]string{"test", "rules"}, ruleTests...)...)
 }

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func TestExecKeepsProcess(t *testing.T) {
@@ -94,6 +96,7 @@ func TestExecWithoutDrain(t *testing.T) {
 }
 
 func TestExecFails(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	bad := invalidBinary(t)
 	for _, tt := range []struct {
@@ -256,6 +259,7 @@ func TestListenFDs(t *testing.T) {
 
 // Children that are forked while a restart fails or succeeds hold no socket.
 func TestChildrenHoldNoSocket(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		skip(t, "needs /proc")

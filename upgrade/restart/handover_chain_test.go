@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // No second restart begins while one is under way, or while its predecessor can take over again. One that only
@@ -50,6 +52,7 @@ func TestHandOverOneAtATime(t *testing.T) {
 
 // No matter when the old process is killed, the successor serves, including the clients in the queue.
 func TestHandOverSurvivesKill(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, released := range []bool{false, true} {
 		for _, when := range []string{"before it is ready", "before it is confirmed", "while the last leave"} {
 			t.Run(fmt.Sprintf("released=%v/%s", released, when), func(t *testing.T) {

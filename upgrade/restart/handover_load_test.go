@@ -12,6 +12,7 @@ import (
 )
 
 func TestHandOverUnderLoad(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, tt := range []struct {
 		name     string
 		server   serverConfig

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // quick returns c with short limits, for tests without slow clients.
@@ -207,6 +209,7 @@ func until(t *testing.T, addr string, pid int) (last int) {
 
 // The old process answers its requests in flight. Those that outlast Linger are cut and counted.
 func TestHandOverLinger(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	c := quick(serverConfig{Until: UntilReady})
 	c.Linger = 3 * time.Second

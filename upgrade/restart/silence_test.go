@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A stall stops one goroutine of a server until a drain has taken its connection for idle.
@@ -55,6 +57,7 @@ func serveStalling(t *testing.T, configure func(*http.Server, *stall)) (st *stal
 
 // The time that the server needs for its part of a TLS handshake is not the client's silence.
 func TestDrainWaitsForSlowHandshake(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	for name, h2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
 		t.Run(name, func(t *testing.T) {
@@ -95,6 +98,7 @@ func TestDrainWaitsForSlowHandshake(t *testing.T) {
 
 // A request that the server has not read yet is not silence either.
 func TestDrainWaitsForUnreadRequest(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	st, addr := serveStalling(t, func(srv *http.Server, st *stall) {
 		srv.ConnState = func(_ net.Conn, state http.ConnState) {

@@ -56,6 +56,7 @@ func TestDrainBeforeAStop(t *testing.T) {
 // Each stop function runs once, after the previous server's connections have closed. A later server's connections stay
 // open until its own stop.
 func TestStopsOneAfterTheOther(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	const closeAfter = time.Second // each stop has to close its listener within that time
 	s := newSockets(t, Config{CloseAfter: closeAfter})

@@ -55,6 +55,7 @@ func TestCommandsInAFleet(t *testing.T) {
 }
 
 func TestCommandsNameSkippedMembers(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(begun))
 		f := enginetest.NewServers(t, func(id string, c *upgrade.Config) {

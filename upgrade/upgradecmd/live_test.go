@@ -243,6 +243,7 @@ func TestHeartbeat(t *testing.T) {
 
 // A slow upload is reported every 30 seconds, and a stalled one is aborted.
 func TestSlowUpload(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	makeArchive(t)
 	slow := func(s *script) { s.Rate = 2500 }
 	r := run(t, setup{script: "alone", single: true, change: slow, args: []string{"upgrade", "stage", "./provd-4.12.0.zip"}})

@@ -4,14 +4,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // Each command that restarts a server prompts on a terminal if that server has dropped privileges. Without a terminal,
 // or with --yes, it continues.
-func TestAsksAboutNextStart(t *testing.T) { testAsksAbout(t, api.CheckNextStart) }
+func TestAsksAboutNextStart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	testAsksAbout(t, api.CheckNextStart)
+}
 
-func TestAsksAboutUncopiedData(t *testing.T) { testAsksAbout(t, "data-copy") }
+func TestAsksAboutUncopiedData(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	testAsksAbout(t, "data-copy")
+}
 
 func testAsksAbout(t *testing.T, check string) {
 	dropped := func(s *script) {

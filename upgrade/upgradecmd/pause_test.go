@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -26,6 +27,7 @@ func TestPausedWhileWatched(t *testing.T) {
 
 // The operator's flags reach the server unchanged.
 func TestFlagsOfARun(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
 		script string
 		args   []string

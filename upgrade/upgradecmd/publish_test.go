@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
@@ -246,6 +247,7 @@ func TestMirror(t *testing.T) {
 }
 
 func TestEndlessNotesAreRefused(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	_, err := os.Stat("/dev/zero")
 	hosttest.Needs(t, err == nil, "/dev/zero")
 	m := newMaintainer(t)
@@ -284,6 +286,7 @@ func TestMirrorSkipsAMissingOldArchive(t *testing.T) {
 }
 
 func TestPublishAsksForTheChannelOfAnUnknownSuffix(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	m := newMaintainer(t)
 	m.publish("1.0.0+build.7", "--new --counter 1")
 	for _, v := range []string{"2.0.0-M1", "2.0.0-ea.3", "2.0.0-0.3.7", "2.0.0rc1", "2.0.0-3-gabc1234", "2.0.0-dirty"} {

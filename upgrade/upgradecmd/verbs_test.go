@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -224,6 +225,7 @@ func TestUnstageAfterRollback(t *testing.T) {
 
 // The server may restart right after accepting a rollback, and the record may hold no earlier run.
 func TestRollbackThroughARestart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	away := func(s *script) {
 		s.Back = append(slices.Clone(s.Back[:1]), append([]change{{After: "1ms", Down: []string{"m1"}}, {After: "3s", Up: []string{"m1"}}}, s.Back[1:]...)...)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
@@ -27,6 +28,7 @@ func (c *openCounter) Open(path string) (durable.File, error) {
 
 // However fast the disk is, Commit rereads a large binary only if it was touched.
 func TestLargeBinaryIsHashedOnce(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	large := swaptest.Release{"server": strings.Repeat("2", slowToRead)}
 	for _, touched := range []bool{false, true} {
 		in := install(t, swaptest.Release{"server": "v1"})

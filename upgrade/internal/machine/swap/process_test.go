@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/testsupport/faultfs"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
@@ -234,6 +235,7 @@ func TestExecutableOrdinaryUser(t *testing.T) {
 
 // TestExecutableKilled kills a real process before each operation.
 func TestExecutableKilled(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if r := role(t); r != nil {
 		var n int
 		fmt.Sscan(r["n"], &n)

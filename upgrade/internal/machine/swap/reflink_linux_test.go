@@ -12,11 +12,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // If the file system can share blocks, the new binary shares them with the store, and is still verified.
 func TestPrepareSharesBlocks(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	disk, free := hosttest.SharingDisk(t)
 	const size = 64<<20 + 123 // not whole blocks
 	data := make([]byte, size)

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/testsupport/faultfs"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // rolledBack returns an installation that was rolled back from v2 to v1, and the pair of those binaries.
@@ -103,6 +104,7 @@ func TestExecutableExchange(t *testing.T) {
 // TestExecutableExchangeFaults fails every operation, both once and persistently. A target that cannot be set aside is
 // dropped so that the binary can be restored. Once set aside, it is never lost.
 func TestExecutableExchangeFaults(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	in, j := rolledBack(t)
 	count := &faultfs.FS{Under: quick{}}
 	aside := 0
