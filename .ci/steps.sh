@@ -35,8 +35,8 @@ main() {
 	for name in tools ${*:-$all}; do
 		printf '\n== %s\n' "$name"
 		TIMEFORMAT="$name %R %U %S"
-		set +e # "(...) || failed=..." would turn off -e inside the step
-		{ time (set -e && "step_$name") 2>&1 </dev/null; } 2>>"$work/times"
+		set +e # "run_step || ..." would turn off -e inside the step
+		{ time run_step "$name"; } 2>>"$work/times"
 		local status=$?
 		set -e
 		[ $status = 0 ] || failed+=" $name"
@@ -51,6 +51,8 @@ main() {
 		exit 1
 	fi
 }
+
+run_step() { (set -e && "step_$1") 2>&1 </dev/null; }
 
 step_tools() {
 	if [ "${CI:-}" = true ] && [ "$(id -u)" = 0 ]; then
