@@ -68,7 +68,7 @@ func (f *fleet) haproxy(tool, options string) (addr string) {
 	return addr
 }
 
-// Three servers behind a real HAProxy are upgraded. No request fails, although none is retried.
+// Three servers behind a real HAProxy are upgraded repeatedly. No request fails, although none is retried.
 func TestRollsBehindHAProxy(t *testing.T) {
 	long(t)
 	tool := haproxyTool(t)

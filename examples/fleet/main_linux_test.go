@@ -28,7 +28,7 @@ func rolls() int {
 	if tiertest.Selected() == tiertest.Proof {
 		return 10
 	}
-	return 1
+	return 3
 }
 
 func nth(release int) string { return fmt.Sprintf("1.%d.0", release) }
