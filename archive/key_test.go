@@ -95,7 +95,7 @@ func TestMinisignKeys(t *testing.T) {
 
 	mustRun(t, dir, "", minisign, "-GW", "-p", "plain.pub", "-s", "plain.key")
 	passwords := map[string]string{"plain": ""}
-	if tiertest.Runs(t, tiertest.CI) { // each use of a password takes seconds, on purpose
+	if tiertest.Runs(t, tiertest.Proof) { // each use of a password takes seconds, on purpose
 		passwords["locked"] = password
 		mustRun(t, dir, password+"\n"+password+"\n", minisign, "-G", "-p", "locked.pub", "-s", "locked.key")
 		for _, wrong := range []string{"", "wrong"} {

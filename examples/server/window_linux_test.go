@@ -18,7 +18,7 @@ import (
 // times, as listed in package upgrade/internal/run/turn. The new binary is durably installed, and its start counted,
 // before it opens its data.
 func TestWaitsForTheDisk(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	needsRoot(t, "strace")
 	h := install(t, t.TempDir(), 0, 0)
