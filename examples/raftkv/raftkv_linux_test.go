@@ -82,7 +82,7 @@ func write(ctx context.Context, members []*member, key, value string) error {
 // Three members upgrade themselves, the leader last, while clients write, and nothing
 // that was acknowledged is lost.
 func TestRoll(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
+	tiertest.Need(t, tiertest.CI)
 	binary, err := linktest.Link(".", nil, "main.version")
 	if err != nil {
 		t.Fatal(err)
