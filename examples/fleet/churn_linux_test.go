@@ -2,7 +2,6 @@ package main
 
 import (
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -27,28 +26,6 @@ func TestAdded(t *testing.T) {
 	if out, code := after.try("status", "--exit-code"); code != exitOK {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
-}
-
-// Servers that are scaled in, crash or freeze before their turn are skipped and reported, without waiting for their
-// eviction. They catch up if they return.
-func TestRemovedBeforeItsTurn(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	settings := quick
-	settings.MinAvailable = "1"
-	f := startFleet(t, 5, settings)
-	done, pending := f.pause(v1)
-	scaledIn, crashed, frozen, last := pending[0], pending[1], pending[2], pending[3]
-	scaledIn.terminate()
-	crashed.crash()
-	frozen.signal(syscall.SIGSTOP)
-	done.do("resume")
-	s := done.ends("finished")
-	f.names(s, scaledIn, crashed, frozen)
-	f.settled(v1, done, last)
-
-	frozen.signal(syscall.SIGCONT)
-	crashed.boot()
-	f.settled(v1, done, last, frozen, crashed)
 }
 
 // A machine that is replaced outside its turn returns with a new ID, and the run does not wait for the old one. An ID

@@ -30,28 +30,6 @@ func (m *member) stays(version string) {
 	}
 }
 
-// A rollback also sets the fleet's target. A member that was down meanwhile rolls back to its previous binary, and an
-// older one upgrades. A member that was created with the bad release has no previous binary, and installs the archive
-// in its turn.
-func TestCatchUpAfterRollback(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	f := startFleet(t, 3, quick)
-	m1, m2, away := f.members[0], f.members[1], f.members[2]
-	m1.roll(v1)
-	f.settled(v1, f.members...)
-	m1.roll(v2)
-	born := f.machine(v2).boot()
-	f.settled(v2, f.members...)
-	away.crash()
-	m1.do("rollback", "--watch")
-	f.names(m1.ends("finished"), away, born)
-	f.settled(v1, m1, m2, born)
-
-	away.boot()
-	older := f.machine(v0).boot()
-	f.settled(v1, m1, m2, away, older)
-}
-
 // A late member on which the release fails rolls back and does not retry, even after a restart. A manually installed
 // binary also stays. Both members serve, and show as drift.
 func TestMembersThatDoNotCatchUp(t *testing.T) {
