@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -49,7 +50,7 @@ func (h *inheritedFile) open() (*os.File, error) {
 // dupFile returns a duplicate of f without changing its blocking mode.
 func dupFile(f *os.File, name string) (*os.File, error) {
 	fd, err := unix.FcntlInt(uintptr(descriptor(f)), unix.F_DUPFD_CLOEXEC, firstFD)
-	if err != nil {
+	if runtime.KeepAlive(f); err != nil {
 		return nil, os.NewSyscallError("dup", err)
 	}
 	return os.NewFile(uintptr(fd), name), nil

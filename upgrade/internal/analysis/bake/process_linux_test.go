@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // addrEnv makes the test binary an application that listens there. Its version is at the end of its file.
@@ -56,6 +57,7 @@ func application(addr string) {
 	began := time.Now().UnixNano()
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, version, " ", os.Getpid(), began) })
 	http.HandleFunc("/exec", func(http.ResponseWriter, *http.Request) { _ = syscall.Exec(path, os.Args, os.Environ()) })
+	http.HandleFunc("/gc", func(http.ResponseWriter, *http.Request) { runtime.GC() })
 	http.HandleFunc("/exit", func(http.ResponseWriter, *http.Request) { os.Exit(0) })
 	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil {
 		log.Fatal(err)
@@ -225,6 +227,20 @@ func TestExecAndSignalsAreNoCrashes(t *testing.T) {
 			a.serves("1.1.0", answer)
 			a.crashes(1)
 		})
+	}
+}
+
+// Under a supervisor, Probe locks the binary to count the start, and Boot takes that lock over.
+func TestLockOutlastsGarbageCollections(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	a := newApp(t, false)
+	a.stop()
+	a.start()
+	a.serves("1.1.0", "")
+	for range 10 {
+		if a.get("/gc"); !sysinfo.Locked(a.path("app")) {
+			t.Fatal("the server has lost the lock on its binary")
+		}
 	}
 }
 

@@ -61,7 +61,6 @@ type Started struct {
 	unreached time.Duration // how long earlier starts of this trial were isolated
 
 	Lock     *sysinfo.ProgramLock // held for the life of the process; nil if locking failed
-	lockFD   int                  // descriptor of the lock that Probe has taken, or -1
 	Watchdog WatchdogConn
 
 	Back RestoreFunc // restores the previous binary; nil selects the built-in Replacer
@@ -131,7 +130,7 @@ func NewStarted(id Identity) *Started {
 	waits := startup.Getenv(WaitsEnv)
 	startup.Unsetenv(WaitsEnv)
 	s := Complete(&Started{Identity: id, BootID: NewID(8), At: time.Now(), Start: startup.Get(), waits: waits})
-	s.lockFD, s.counted = countedByProbe()
+	s.counted = countedByProbe()
 	startup.Unsetenv(BegunEnv)
 	s.Watchdog.inherit()
 	return s
@@ -379,7 +378,7 @@ func (s *Started) keepsTarget(j journal.Journal) bool {
 // lockBinary locks the binary p, or adopts the lock taken by Probe. Other starts of the same binary then detect this
 // process and stay out of its trial.
 func (s *Started) lockBinary(p binfile.Program) {
-	s.Lock = sysinfo.Adopt(p, s.lockFD)
+	s.Lock = probeLock.Swap(nil)
 	if s.Lock == nil {
 		s.Lock, _ = sysinfo.Hold(p) // Run reports a failure
 	}

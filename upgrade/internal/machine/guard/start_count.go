@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
@@ -16,20 +17,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// BegunEnv informs Boot that Probe has counted this start: "<pid>:<descriptor of the lock on the binary, or -1>". Boot
-// removes it.
+// BegunEnv informs Boot that Probe has counted this start. Its value is the PID. Boot removes it.
 const BegunEnv = "LEADERLAST_BEGUN"
 
+// probeLock holds the lock on the binary from Probe until Boot takes it over. Without this reference, the garbage
+// collector would close the lock.
+var probeLock atomic.Pointer[sysinfo.ProgramLock]
+
 // countedByProbe reports whether upgrade.Probe has already recorded this start in the journal at the top of main, so
-// that Boot does not count it twice. lock is the descriptor of its lock on the binary, or -1.
-func countedByProbe() (lock int, ok bool) {
-	pid, text, _ := strings.Cut(startup.Getenv(BegunEnv), ":")
-	lock, err := strconv.Atoi(text)
-	if err != nil || pid != strconv.Itoa(os.Getpid()) {
-		return -1, false
-	}
-	return lock, true
-}
+// that Boot does not count it twice.
+func countedByProbe() bool { return startup.Getenv(BegunEnv) == strconv.Itoa(os.Getpid()) }
 
 // Begin counts the start of a binary on trial at the top of main, and rolls back if the limit is reached. upgrade.Probe
 // calls it. Without it, a binary that exits or hangs before Boot, while reading flags or configuration, would be
@@ -54,7 +51,7 @@ func Begin(id Identity, back RestoreFunc) {
 		return
 	}
 	untilBoot.begin(p)
-	if _, ok := countedByProbe(); ok || MonitoredExternally() {
+	if countedByProbe() || MonitoredExternally() {
 		return
 	}
 	s := NewStarted(id)
@@ -129,7 +126,8 @@ func (s *Started) countEarly() bool {
 	default:
 		return false
 	}
-	startup.Setenv(BegunEnv, fmt.Sprintf("%d:%d", os.Getpid(), s.Lock.Fd()))
+	probeLock.Store(s.Lock)
+	startup.Setenv(BegunEnv, strconv.Itoa(os.Getpid()))
 	return true
 }
 
@@ -146,7 +144,7 @@ func (s *Started) count() error {
 
 // startupTimeout runs when limit has expired, and rolls back the binary if it has not reached Boot.
 func (s *Started) startupTimeout(limit time.Duration) {
-	if _, ok := countedByProbe(); ok && s.checkRollback() == nil {
+	if countedByProbe() && s.checkRollback() == nil {
 		_ = s.rollBack(journal.CauseUnready.Failure("did not become ready within %v%s", limit, MoreTime))
 	}
 }

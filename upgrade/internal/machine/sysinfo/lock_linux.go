@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -42,25 +41,6 @@ func Hold(p binfile.Program) (*ProgramLock, error) {
 		return nil, fmt.Errorf("upgrade: lock %s: %w", p.Path, err)
 	}
 	return &ProgramLock{file: f}, nil
-}
-
-// Adopt wraps fd, the descriptor with which upgrade.Probe locked the running binary p. It returns nil if fd does not
-// refer to that file.
-func Adopt(p binfile.Program, fd int) *ProgramLock {
-	var s unix.Stat_t
-	own, ok := p.Info.Sys().(*syscall.Stat_t)
-	if fd < 0 || unix.Fstat(fd, &s) != nil || !ok || s.Dev != own.Dev || s.Ino != own.Ino {
-		return nil
-	}
-	return &ProgramLock{file: os.NewFile(uintptr(fd), p.Path)}
-}
-
-// Fd returns the lock's file descriptor, for [Adopt]. It returns -1 if l is nil.
-func (l *ProgramLock) Fd() int {
-	if l == nil {
-		return -1
-	}
-	return int(l.file.Fd())
 }
 
 // Besides reports whether another server is known to hold a lock on the same binary. It returns false if l is nil or

@@ -20,12 +20,6 @@ func Hold(p binfile.Program) (*ProgramLock, error) {
 // Locked always returns false, since this operating system has no such locks.
 func Locked(string) bool { return false }
 
-// Adopt returns nil, since there is no lock on the binary to take over on this operating system.
-func Adopt(binfile.Program, int) *ProgramLock { return nil }
-
-// Fd returns -1, because the binary is not locked on this operating system, so there is no file descriptor.
-func (*ProgramLock) Fd() int { return -1 }
-
 // Besides returns false, since other servers that run the same binary cannot be detected on this operating system.
 func (*ProgramLock) Besides() bool { return false }
 
