@@ -125,6 +125,11 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.job }}: {{ $labels.version }} performs worse than the previous version. Next: upgrade status"
+  - alert: UpgradeReplicaDamaged
+    expr: leaderlast_alarm_info{source="damage"}
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} has a damaged replica. Next: upgrade status"
   - alert: UpgradeReleaseHeldBack
     expr: max by (job) (leaderlast_feed_info{reason="TriedBefore"})
     for: 1h

@@ -23,6 +23,9 @@ type Analysis struct {
 	// Leader is set if the member was judged as the leader. Before is then the traffic of the old leader.
 	Leader bool `json:"leader,omitempty"`
 
+	// Crashes is the number of crashes of the new binary, if they are the reason for the verdict.
+	Crashes int `json:"crashes,omitempty"`
+
 	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its
 	// requests".
 	Text string `json:"text"`

@@ -263,6 +263,10 @@ type Run struct {
 	// Analysis is the state of canary analysis. It may be left over from another run, so read it with [Run.Analyzed].
 	Analysis RunAnalysis `json:"analysis,omitzero"`
 
+	// Alarms holds the alarms of releases that earlier runs installed, oldest first. They pause no run. In each, Held
+	// means that an operator has overruled it.
+	Alarms []RunAnalysis `json:"earlier_alarms,omitempty"`
+
 	// Cut lists the requests, connections and jobs that restarts aborted. It may be left over from another run, so read
 	// it with [Run.CutWork].
 	Cut *CutWork `json:"cut,omitempty"`
@@ -775,6 +779,9 @@ type Rejoin struct {
 	// AnalyzedUntil is set while canary analysis delays the acceptance of the new binary, and is the latest end of that
 	// delay. Soaking is then set too.
 	AnalyzedUntil time.Time `json:"analyzed_until,omitzero"`
+
+	// Awaits says what canary analysis does until AnalyzedUntil, as in "is waiting for client requests". It may be "".
+	Awaits string `json:"awaits,omitempty"`
 
 	// PutBackAt is when the member will roll back to its previous binary unless it is healthy by then. It is zero if
 	// there is no such deadline.

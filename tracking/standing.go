@@ -15,6 +15,9 @@ type Standing struct {
 	// NoRollback explains why the member's new binary must not be rolled back automatically, or is "".
 	NoRollback string `json:"no_rollback,omitempty"`
 
+	// Crashes counts the crashes of the member's binary, while that is observed after its acceptance.
+	Crashes int `json:"crashes,omitempty"`
+
 	// Run is the ID of the run that LeaderCrashes and LeaderFailure refer to.
 	Run string `json:"run,omitempty"`
 

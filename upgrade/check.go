@@ -64,7 +64,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 			break
 		}
 	}
-	o.askVersions(ctx, &v)
+	alarms := o.alarms(&v, o.askVersions(ctx, &v))
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
 	}
@@ -102,7 +102,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if v.Fleet {
 		c.Checks = append(c.Checks, v.MembersServing())
 	}
-	c.Checks = append(c.Checks, v.CheckAlarm()...)
+	c.Checks = append(c.Checks, v.CheckAlarms(alarms)...)
 	precheck.Skip(c.Checks, opt.Skip)
 	c.Checks = v.ExcuseMembers(c.Checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
 	if byWave {

@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Run performs this member's part in upgrades until ctx is done, and then returns nil. No upgrade makes progress
@@ -63,6 +64,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer runInBackground(background, o.bake.Run)()
 	defer runInBackground(background, o.feed.Run)()
 	go o.old.Report(background, o.self, o.asOld, o.record, o.notices)
+	go o.notices.WatchDamage(background, func() []api.Alarm { own := o.ownAlarms(); return situation.MemberAlarms(&own) })
 	go o.notices.WatchLocal(background, func() (tracking.Run, *tracking.Waiting) {
 		r := o.snapshot.Load().Run
 		return r, localWait(o.life, o.shortage.Load(), &r)
@@ -78,6 +80,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("upgrade: %w", err)
 	}
+	o.started.RunEnds()
 	o.turn.LogInterrupted()
 	o.turn.Undrain()
 	o.rolling.Undrain()
@@ -203,6 +206,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 		return 0, o.readFailed(ctx, err)
 	}
 	o.successor.Observe(&v)
+	o.bake.Observe(&v)
 	o.progress.Observe(ctx, &v)
 	v.Local.Standing = o.standing()
 	// Reread the run at the next step: a trial's clock runs only while the record is readable, and a stalled replica

@@ -2,10 +2,12 @@ package upgrade
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -54,6 +56,9 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 // ignore it after a restart.
 func (o *Orchestrator) standing() tracking.Standing {
 	s := tracking.Standing{Stalled: o.progress.Stalled(), Damaged: o.integrity.Damaged()}
+	if b := o.bake.Observation(); b != nil {
+		s.Crashes = b.Crashes
+	}
 	if o.successor.Report(&s); s != (tracking.Standing{}) {
 		s.Boot = o.started.BootID
 	}
@@ -80,6 +85,18 @@ func (o *Orchestrator) askVersions(ctx context.Context, v *decide.View) map[stri
 	own.Keeps = o.binaries.Kept()
 	v.Reports[v.Self] = own
 	return o.peers.Versions(ctx, v)
+}
+
+// alarms returns the alarms in v, in this member's state, and in answers, the reports of the other members.
+func (o *Orchestrator) alarms(v *decide.View, answers map[string]PeerReport) []api.Alarm {
+	all := map[string]PeerReport{o.self: o.ownAlarms()}
+	maps.Copy(all, answers)
+	return v.Alarms(all)
+}
+
+// ownAlarms returns the fields of this member's report that can hold an alarm.
+func (o *Orchestrator) ownAlarms() PeerReport {
+	return PeerReport{Member: o.self, Version: o.started.Identity.Version, Bake: o.bake.Status(), Damaged: o.integrity.Damaged()}
 }
 
 // timers wraps decide.Timers with the real clock and a lock, because the loop and the requests share it.

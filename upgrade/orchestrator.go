@@ -208,6 +208,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
 		WhyNoRollback: o.checker.WhyNoRollback, Unreadable: o.checker.Unreadable, Rollback: o.Rollback, Disabled: c.StartLimit < 0,
+		Vouches: o.checker.Vouches, Unserved: o.canary.Unserved, MinHealthy: c.MinHealthy,
 		Cluster: c.Cluster, Record: o.record, Health: o.health, Peers: o.peers, Notices: o.notices, Log: log,
 	})
 	o.feed = o.newFollower(o.notices)

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -45,16 +46,26 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 //   - If canary analysis has paused the run, its alarm is overridden for the rest of the run.
 //   - If the run is not paused but waits for a busy member, [Config.Busy] is ignored for the rest of the run.
 //   - If a fleet is halted because its database has lost commits, the halt ends. A pause then stays in effect.
-//   - If canary analysis has raised an alarm and the run has ended, the alarm and the analysis both end.
+//   - If no run is in progress, the alarms of all releases end. That also ends the observation on members whose
+//     bake time has raised one. A damaged replica needs a repair instead.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
 		return err
 	}
 	overruled := false
 	if err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		r := v.OverruleAlarm(opt.By)
-		overruled = r != nil
-		return r, nil
+		if v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
+			return nil, nil
+		}
+		alarms := o.alarms(&v, o.askVersions(ctx, &v))
+		ended, err := o.bake.EndAlarms(ctx, &v, alarms)
+		if err != nil {
+			return nil, record.Unavailable(err)
+		}
+		if overruled = overruled || ended || v.Run.Analyzed().Alarm != "" || len(v.Run.Alarms) > 0; !overruled {
+			return nil, nil
+		}
+		return v.OverruleAlarms(opt.By), nil
 	}); overruled || err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (o *Orchestrator) localReport() PeerReport {
 		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
 		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
-		Setback: o.bake.Setback(), Old: o.old.Running(), Damaged: o.integrity.Damaged(),
+		Setback: o.bake.Setback(), Observation: o.bake.Observation(), Old: o.old.Running(), Damaged: o.integrity.Damaged(),
 	}
 	for _, failed := range j.Failed {
 		r.Failed = append(r.Failed, failed.Version)

@@ -106,9 +106,16 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.WayBack += v.OlderLibraryWarning(earlier)
 	}
 	p.Data = o.data.Describe(&p, peerReports)
-	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
+	analyzed := len(pending) > 0 && !slices.Contains(o.checker.Skipped(&v, opt), api.CheckCanary)
+	if analyzed {
+		p.Cost = append(p.Cost, o.canary.DescribeTrial(o.c.MinHealthy, v.Standalone()))
+	}
+	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 || analyzed {
 		earlier := opt.Head == nil && o.checker.StagedHasOlderLibrary(ctx, &v.Run)
-		p.Bake = bake.Plan{Length: length, To: p.To, OlderLibrary: earlier, Copies: o.data.Copies(), NoRollback: o.c.StartLimit < 0}.Describe(&v)
+		p.Bake = bake.Plan{
+			Length: length, To: cmp.Or(p.To, "the release"), OlderLibrary: earlier, Copies: o.data.Copies(),
+			NoRollback: o.c.StartLimit < 0, Vouched: o.checker.Vouches(),
+		}.Describe(&v)
 	}
 	for _, k := range c.Checks {
 		if k.Result == Fail {

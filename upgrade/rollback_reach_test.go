@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -267,14 +268,23 @@ func (w earlierWire) RoundTrip(r *http.Request) (*http.Response, error) {
 // Members that cannot be asked are judged by their reports, and by what they find in the run.
 func TestRollbackAmongEarlierMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewClusterWith(t, func(c *Config) { c.PeerClient.Transport = earlierWire{c.PeerClient.Transport} }, "m1", "m2", "m3")
+		var tooNew atomic.Bool
+		f := NewClusterWith(t, func(c *Config) {
+			c.PeerClient.Transport = earlierWire{c.PeerClient.Transport}
+			c.Readable = func(context.Context, string) error {
+				if tooNew.Load() && c.Cluster.Self() == "m2" {
+					return errors.New("too new")
+				}
+				return nil
+			}
+		}, "m1", "m2", "m3")
 		f.Install("1.1.0")
 		replace(f, "m3")
 		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
 		if no := RefusedFor(t, err, "NoPrevious"); no.Member != "m3" {
 			t.Error(no)
 		}
-		f.At("m2").Reconfigure(func(c *Config) { c.Readable = func(context.Context, string) error { return errors.New("too new") } })
+		tooNew.Store(true)
 		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}})
 		f.Must(err)
 		if r := f.Ends(); r.FailedMember != "m2" || !strings.Contains(r.FinalState, "no member was changed") {

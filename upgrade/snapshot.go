@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A Snapshot is one member's cached view of the upgrade state, as of its last read of the shared record. Use it for
@@ -52,6 +53,9 @@ type Snapshot struct {
 
 	// Bake is the state of this member's monitoring after an upgrade, or nil if there is nothing to report.
 	Bake *api.StatusBake
+	// Alarms lists the alarms of releases in Run, and those of this member.
+	Alarms []api.Alarm
+
 	// Feed is the state of automatic updates, at most a few minutes old. It is nil if no feed is configured, and right
 	// after startup.
 	Feed *api.StatusFeed
@@ -62,6 +66,8 @@ type Snapshot struct {
 func (o *Orchestrator) Snapshot() Snapshot {
 	s := *o.snapshot.Load()
 	s.Bake, s.Feed, s.Analysis = o.bake.Status(), o.feed.Snapshot(), o.canary.Result()
+	own := o.ownAlarms()
+	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&own)...)
 	if o.fleet != nil {
 		s.NotServing, s.MinAvailable = o.fleet.NotServing()
 	}

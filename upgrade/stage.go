@@ -14,11 +14,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Stage reads a release archive from body, verifies it, and returns once every member has fetched and verified it. It
 // installs nothing; call [Orchestrator.Start] for that. The archive replaces a run that has ended, or the staged run
-// that opt.Replace names. Staging the same archive again succeeds.
+// that opt.Replace names. Staging the same archive again succeeds. If its upgrade has finished and every member runs
+// it, that changes nothing, and Start returns the finished run.
 //
 // If a member is slow or becomes unreachable, Stage fails after [Config.StageTimeout]. The members keep fetching, and
 // staging the same archive again waits for them.
@@ -88,7 +90,9 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	}
 	var st Staged
 	supply, err := upload.VerifySupply(ctx, &v)
-	if supply != nil {
+	if done := o.installed(ctx, &v, d); done != nil {
+		return *done, nil
+	} else if supply != nil {
 		st, err = Staged{Release: *supply, Stored: true}, o.fleet.Supply(ctx, staging.Describe(d, *supply), opt.By)
 	} else if err == nil {
 		st, err = o.publish(ctx, v, upload, d, opt)
@@ -123,7 +127,7 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	switch v.Run.Status {
 	case tracking.Staging, tracking.Staged, tracking.Working:
 	default:
-		return nil, nil
+		return o.installed(ctx, &v, opt.Digest), nil
 	}
 	same := func(d archive.Digest) bool { return string(d) == v.Run.Archive.Digest }
 	if v.Replaceable() && !same(opt.Digest) {
@@ -170,6 +174,22 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 		return nil, err
 	}
 	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true, FetchByWave: byWave}, nil
+}
+
+// installed describes the archive with digest d if an upgrade to it has finished and every member runs it, so that
+// nothing is left to stage. Otherwise it returns nil.
+func (o *Orchestrator) installed(ctx context.Context, v *decide.View, d archive.Digest) *Staged {
+	if d == "" || string(d) != v.Run.Archive.Digest {
+		return nil
+	}
+	if s, err := o.Status(ctx); err != nil || !situation.Installed(&s, string(d)) {
+		return nil
+	}
+	rel, err := o.staging.Release(ctx, &v.Run)
+	if err != nil {
+		return nil // the upload replaces the lost archive
+	}
+	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true}
 }
 
 // replaces reports whether an upload may replace the staged run r. run is the ID that the operator has asked to

@@ -8,10 +8,12 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -85,8 +87,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			}
 		}
 		sm.Data, sm.Bake = peerReports[sm.ID].Data, peerReports[sm.ID].Bake
+		sm.Observation = cmp.Or(peerReports[sm.ID].Observation, sm.Observation)
 		if sm.ID == o.self && r.Status != tracking.Working {
-			sm.Data, sm.Bake = o.data.Status(), o.bake.Status()
+			sm.Data, sm.Bake, sm.Observation = o.data.Status(), o.bake.Status(), o.bake.Observation()
 		}
 		sm.Old = o.old.On(sm.ID, &v, peerReports)
 		s.Members = append(s.Members, sm)
@@ -112,7 +115,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if s.Waves != nil {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
-	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()
+	s.Left, s.Analysis, s.Alarms = v.TimeLeft(s.Waves), v.StatusAnalysis(), o.alarms(&v, peerReports)
 	if s.Analysis != nil {
 		s.Analysis.Route = o.peers.Route(ctx, &v, s.Analysis.Evidence, peerReports, o.successor.Route)
 	}
@@ -121,6 +124,10 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
 	moves := len(rollback.Members) > 0 || repeats
 	s.Actions = decide.Actions(&r, commits, moves && !v.ResumesRollback())
+	overrulable := slices.ContainsFunc(s.Alarms, func(a api.Alarm) bool { return a.Source != situation.AlarmDamage })
+	if overrulable && r.Status != tracking.Working && len(s.Actions) > 0 {
+		s.Actions = decide.Union([]string{"resume"}, s.Actions)
+	}
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // an expired archive would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}

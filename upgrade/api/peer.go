@@ -78,6 +78,8 @@ type PeerReport struct {
 	Failed []string `json:"failed,omitempty"`
 	// Bake is the state of the member's monitoring after an upgrade, if any.
 	Bake *StatusBake `json:"bake,omitempty"`
+	// Observation is as in [StatusMember].
+	Observation *StatusBake `json:"observation,omitempty"`
 	// Feed is the member's view of the release feed, or nil if no feed is configured.
 	Feed *PeerFeed `json:"feed,omitempty"`
 

@@ -92,6 +92,8 @@ type Status struct {
 	// has made one.
 	Analysis *StatusAnalysis `json:"analysis,omitempty"`
 
+	// Alarms lists the alarms that are raised and not overruled. Servers with older library versions omit it.
+	Alarms []Alarm `json:"alarms,omitempty"`
 	// RollingRestart is the rolling restart in progress, or else the latest one since the last run. It is nil if there
 	// is none.
 	RollingRestart *tracking.Restart `json:"rolling_restart,omitempty"`
@@ -101,6 +103,19 @@ type Status struct {
 	// HandOver reports whether the responding member restarts by a socket hand-over in which the old process takes over
 	// again if the new one fails.
 	HandOver bool `json:"hand_over,omitempty"`
+}
+
+// An Alarm is a problem with a running release or a replica that needs an operator's attention.
+type Alarm struct {
+	// Source is "canary" for crashes and worse service, "bake" for a failure in the bake time, or "damage" for a
+	// damaged replica.
+	Source string `json:"source"`
+	// Version is the version that has raised the alarm, or that the damaged member runs.
+	Version string `json:"version"`
+	// Member is the ID of the affected member. It is empty for the source "canary", which counts all members.
+	Member string `json:"member,omitempty"`
+	// Text describes the problem.
+	Text string `json:"text"`
 }
 
 // StatusAnalysis is the result of an upgrade's canary analysis, which compares each new binary's responses and resource
@@ -386,6 +401,9 @@ type StatusMember struct {
 	// It is nil during a run.
 	Bake *StatusBake `json:"bake,omitempty"`
 
+	// Observation is set while the member observes its new version after accepting it, which includes any bake time.
+	// During a run, it is set only after a crash, and has no Until. Its Alarm is never set: see [Status.Alarms].
+	Observation *StatusBake `json:"observation,omitempty"`
 	// Old lists the old processes that still run on the member's machine after a socket hand-over, oldest first.
 	Old []OldProcess `json:"old_processes,omitempty"`
 }

@@ -148,6 +148,8 @@ func (d *Data) Attach(c *upgrade.Config) {
 		}
 		files.Confirmed()
 	}
+	files.Attached.Store(true)
+	files.OwnHook.Store(readable != nil)
 	c.Readable = func(ctx context.Context, version string) error {
 		if err := files.Readable(ctx, version); err != nil || readable == nil {
 			return err

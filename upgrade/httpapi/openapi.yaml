@@ -809,6 +809,7 @@ components:
         version: { type: string, description: Of the new binary }
         verdict: { type: string, description: "pending, passed, not-judged, degraded or failed" }
         at: { $ref: "#/components/schemas/Time" }
+        crashes: { type: integer, description: Set if crashes are the reason for the verdict }
         text: { type: string, description: Explains the verdict; continues a sentence that begins with the version }
         before: { $ref: "#/components/schemas/Traffic" }
         after: { $ref: "#/components/schemas/Traffic" }
@@ -1080,6 +1081,7 @@ components:
         no_way_back: { type: boolean }
         failed: { $ref: "#/components/schemas/Texts" }
         bake: { $ref: "#/components/schemas/Bake" }
+        observation: { $ref: "#/components/schemas/Bake" }
         old_processes: { $ref: "#/components/schemas/OldProcesses" }
         feed:
           type: object
@@ -1099,7 +1101,7 @@ components:
         seen: { type: [object, "null"], additionalProperties: { type: string } }
     Bake:
       type: object
-      description: The bake time of a member
+      description: The bake time of a member, or its whole observation of a new version
       properties:
         version: { type: string }
         until: { type: string, format: date-time, description: Left out once it is over }
@@ -1315,6 +1317,17 @@ components:
         max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
         feed: { $ref: "#/components/schemas/Feed" }
         waves: { $ref: "#/components/schemas/Waves" }
+        alarms:
+          type: array
+          description: The alarms that are raised and not overruled
+          items:
+            type: object
+            required: [source, version, text]
+            properties:
+              source: { type: string, description: "canary, bake or damage" }
+              version: { type: string }
+              member: { type: string }
+              text: { type: string }
         analysis:
           type: object
           description: Canary analysis of the run; absent until a member has compared the two binaries
@@ -1487,5 +1500,6 @@ components:
           description: "the last lines of the program that has failed on it in this run, or its panic; only for who may run upgrades"
         previous_revoked: { $ref: "#/components/schemas/Texts" }
         bake: { $ref: "#/components/schemas/Bake" }
+        observation: { $ref: "#/components/schemas/Bake" }
         old_processes: { $ref: "#/components/schemas/OldProcesses" }
         data: { $ref: "#/components/schemas/Data" }

@@ -153,6 +153,11 @@ func redactStatus(s api.Status) api.Status {
 			run.Message = summary(text(run.FailedMember), text(run.Reason))
 		}
 	}
+	s.Alarms = edited(s.Alarms, func(a *api.Alarm) {
+		if a.Source == situation.AlarmBake {
+			a.Text = redactedNotice
+		}
+	})
 	s.Members = edited(s.Members, func(m *api.StatusMember) {
 		m.ProgramPath, m.Output, m.Silent = "", nil, ""
 		if message := summary("", text(m.Reason)); m.Message != nil && !situation.QuotesNoError(text(m.Reason)) {

@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A Config configures the collector that [New] returns.
@@ -92,8 +93,9 @@ func New(c Config) prometheus.Collector {
 			[]string{"period"}},
 		{&m.latency, "canary_latency_seconds", "Geometric mean latency of the period's successful requests.",
 			[]string{"period"}},
-		{&m.canaryAlarm, "canary_alarm", "1 if canary analysis has raised an alarm for the run; otherwise 0.",
+		{&m.canaryAlarm, "canary_alarm", "1 if canary analysis has raised an alarm for the version; otherwise 0.",
 			[]string{"version"}},
+		{&m.alarms, "alarm_info", "An alarm that is raised, and not overruled.", []string{"source", "version"}},
 		{&m.expiry, "certificate_expiry_timestamp_seconds", "Earliest expiry of this member's certificates.", nil},
 	} {
 		*d.to = prometheus.NewDesc("leaderlast_"+d.name, d.help, d.labels, nil)
@@ -111,7 +113,7 @@ type collector struct {
 	feed, available, problem, feedExpiry, withdrawn, bake, alarm    *prometheus.Desc
 	wave, failures, rollback, serving, needed                       *prometheus.Desc
 	verdict, period, requests, errorRatio, rejectedRatio, latency   *prometheus.Desc
-	canaryAlarm                                                     *prometheus.Desc
+	canaryAlarm, alarms                                             *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -174,8 +176,18 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		setTime(m.bake, b.Until, b.Version)
 		set(m.alarm, oneIf(b.Alarm != ""), b.Version)
 	}
-	if a := r.Analyzed(); a.Evidence != nil || a.Alarm != "" {
-		set(m.canaryAlarm, oneIf(a.Alarm != ""), r.Archive.Version)
+	canary := map[string]bool{} // by version
+	if r.Analyzed().Evidence != nil {
+		canary[r.Archive.Version] = false
+	}
+	for _, a := range decide.RunAlarms(&r) {
+		canary[cmp.Or(a.Version, r.Archive.Version)] = true
+	}
+	for _, a := range s.Alarms {
+		set(m.alarms, 1, a.Source, a.Version)
+	}
+	for version, raised := range canary {
+		set(m.canaryAlarm, oneIf(raised), version)
 	}
 	if s.Analysis != nil {
 		m.collectAnalysis(*s.Analysis, set)

@@ -37,6 +37,7 @@ var busy = Config{
 			Before: tracking.Traffic{Seconds: 600, Requests: 1000, Failed: 1, Rejected: 20,
 				Latency: 12 * time.Millisecond},
 			After: tracking.Traffic{Seconds: 16, Requests: 40, Failed: 30, Rejected: 10}},
+		Alarms:       []api.Alarm{{Source: "damage", Version: "1.1.0"}},
 		MinAvailable: 2,
 		Last:         &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
 		Run: tracking.Run{
@@ -74,7 +75,8 @@ func samples(text string) string {
 }
 
 func TestMetrics(t *testing.T) {
-	const all = `bake_alarm{version="1.1.0"} 1
+	const all = `alarm_info{source="damage",version="1.1.0"} 1
+bake_alarm{version="1.1.0"} 1
 bake_end_timestamp_seconds{version="1.1.0"} 11
 canary_alarm{version="1.1.0"} 1
 canary_error_ratio{period="after"} 0.75

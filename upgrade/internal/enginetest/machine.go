@@ -26,7 +26,9 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -95,17 +97,19 @@ func (m *Machine) Leftovers() []string {
 	return slices.DeleteFunc(m.ExtraFiles(), func(name string) bool { return strings.HasPrefix(name, ".kvd.kept.") })
 }
 
-// ExtraFiles returns the files in the binary's directory, other than the binary, the previous binary and the journal.
-// They include additional rollback targets unless all members run one version.
+// ExtraFiles returns the files in the binary's directory, other than the binary, the previous binary and the journal,
+// with its spare during an observation. They include additional rollback targets unless all members run one version.
 func (m *Machine) ExtraFiles() []string {
 	entries, err := os.ReadDir(filepath.Dir(m.Path))
 	if err != nil {
 		m.T.Fatal(err)
 	}
 	var left []string
+	j, _ := journal.Load(binfile.Program{Path: m.Path})
 	for _, e := range entries {
-		switch e.Name() {
-		case "kvd", ".kvd.previous", ".kvd.upgrade.json":
+		switch name := e.Name(); {
+		case name == "kvd", name == ".kvd.previous", name == ".kvd.upgrade.json":
+		case name == ".kvd.upgrade.json.spare" && j.Idle() && j.Bake.Observation().Observed:
 		default:
 			left = append(left, e.Name())
 		}

@@ -32,7 +32,7 @@ type Proc struct {
 	Config upgrade.Config // as passed to New; see Reconfigure
 }
 
-// Reconfigure waits until the process is idle, and calls edit on its Config. Only changes to Readable, Committed,
+// Reconfigure waits until the process is idle, and calls edit on its Config. Only changes to Committed,
 // Restart.Check, Restart.Restart and the transport of PeerClient take effect.
 func (p *Proc) Reconfigure(edit func(*upgrade.Config)) {
 	synctest.Wait()
@@ -52,12 +52,6 @@ func (p *Proc) reconfigurable() upgrade.Config {
 	c.Restart.Restart = func(ctx context.Context, path string) error { return now().Restart.Restart(ctx, path) }
 	if c.Restart.Check != nil {
 		c.Restart.Check = func(ctx context.Context, path string) error { return now().Restart.Check(ctx, path) }
-	}
-	c.Readable = func(ctx context.Context, version string) error {
-		if hook := now().Readable; hook != nil {
-			return hook(ctx, version)
-		}
-		return nil
 	}
 	c.Committed = func(ctx context.Context) error {
 		if hook := now().Committed; hook != nil {

@@ -28,3 +28,15 @@ tests:
       exp_annotations:
         summary: >-
           kvd: a release is held back, because it failed, was rolled back or was cancelled. Next: upgrade available
+- name: a damaged replica, until it is repaired
+  interval: 1m
+  input_series:
+  - {series: 'leaderlast_alarm_info{job="kvd",instance="m1",source="damage",version="1.1"}', values: '1 1 stale'}
+  - {series: 'leaderlast_alarm_info{job="kvd",instance="m2",source="bake",version="1.1"}', values: '1 1 1 1'}
+  alert_rule_test:
+  - eval_time: 1m
+    alertname: UpgradeReplicaDamaged
+    exp_alerts:
+    - exp_labels: {job: kvd, instance: m1, source: damage, version: "1.1", severity: critical}
+      exp_annotations: {summary: "m1 has a damaged replica. Next: upgrade status"}
+  - {eval_time: 3m, alertname: UpgradeReplicaDamaged, exp_alerts: []}

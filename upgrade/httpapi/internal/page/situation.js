@@ -136,6 +136,11 @@ function notices(top) {
       baking.version + ' is in its bake time until ' + new Date(baking.until).toLocaleTimeString([], { timeStyle: 'short' }),
       'It is rolled back if it keeps crashing or stays unhealthy.'] })
   }
+  const observed = status.members.map(m => m.observation).filter(o => o?.until).sort((a, b) => byName(a.until, b.until)).at(-1)
+  if (observed && !baking) {
+    all.push({ tone: 'calm', lines: [observed.version + ' is observed until '
+      + new Date(observed.until).toLocaleTimeString([], { timeStyle: 'short' }), 'Crashes and worse service raise the alarm.'] })
+  }
   return all
 }
 

@@ -241,7 +241,7 @@ func TestOnlyTheAlarm(t *testing.T) {
 						s.faults.Store("unready m3", true) // m3 could roll back, but m2 cannot
 						want = "it is not rolled back"
 					}
-					s.after(10 * time.Minute)
+					s.after(7 * time.Minute)
 					s.runs(allNew, 0)
 					s.alarmed(want)
 				})
@@ -270,12 +270,12 @@ func TestCommitEndsIt(t *testing.T) {
 		enginetest.RefusedFor(t, s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}), "Baking")
 		s.SetDowntime(time.Second)
 		s.after(10 * time.Minute)
-		if !s.At("m2").Guard.Baking() {
+		if !s.At("m2").Guard.Observed() {
 			t.Fatal("a commit that was refused has ended the bake time")
 		}
 		s.Once(func(r tracking.Run) bool { return !r.Committed.IsZero() }, func() {
 			for _, id := range three {
-				if s.At(id).Guard.Baking() {
+				if s.At(id).Guard.Observed() {
 					t.Errorf("%s still bakes when the commit is written", id)
 				}
 			}
@@ -295,6 +295,7 @@ func TestNextUpgrade(t *testing.T) {
 		_, err := s.At("m1").Start(s.Ctx, upgrade.StartOptions{BakeTime: -1})
 		s.Must(err)
 		s.Ends()
+		s.after(11 * time.Minute)
 		s.crash("m2", 4)
 		s.runs("m1 1.2.0, m2 1.2.0, m3 1.2.0", 0)
 		s.MustUpgrade("1.3.0")

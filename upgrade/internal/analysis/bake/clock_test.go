@@ -42,7 +42,7 @@ func TestMissedCommitEndsIt(t *testing.T) {
 		before := ledger.Now().Bake
 		s.Must(s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}))
 		s.Must(ledger.Edit(func(j *journal.Journal) { j.Bake = before }))
-		if s.after(time.Minute); s.At("m1").Guard.Baking() {
+		if s.after(time.Minute); s.At("m1").Guard.Observed() {
 			t.Error("the bake time continues after the commit")
 		}
 	})

@@ -2,6 +2,7 @@ package bake
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -10,11 +11,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// End durably ends this member's bake time, after which it no longer rolls back automatically.
+// End durably ends this member's observation, after which it no longer rolls back automatically.
 func (m *Monitor) End() error {
-	if !m.c.Started.Baking() {
+	if !m.c.Started.Observed() {
 		return nil
 	}
 	return m.c.Started.Journal.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
@@ -47,6 +49,25 @@ func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string
 			Message: strings.Join(unconfirmed, " and ") + " has not confirmed the end of its bake time, and might still roll back automatically",
 			Remedy:  "bring it back, or wait; then commit"}
 	}
-	ended = len(baking) > 0 || m.c.Started.Baking()
+	ended = len(baking) > 0 || m.c.Started.Observed()
 	return ended, m.End()
+}
+
+// EndAlarms ends the bake time on the members of v that have one of the alarms from it, for an operator who overrules
+// them. It reports whether there were any.
+func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Alarm) (ended bool, err error) {
+	var others []cluster.Member
+	for _, a := range alarms {
+		if member, _ := v.MemberOf(a.Member); a.Source == situation.AlarmBake && a.Member != m.c.Self {
+			others = append(others, member)
+		} else if a.Source == situation.AlarmBake {
+			ended, err = true, m.End()
+		}
+	}
+	if len(others) > 0 {
+		if failed := m.c.Peers.EndBake(ctx, others); len(failed) > 0 {
+			err = errors.New(strings.Join(failed, " and ") + " has not confirmed the end of its alarm")
+		}
+	}
+	return ended || len(others) > 0, err
 }

@@ -54,7 +54,7 @@ func TestFlappingDoesNotPass(t *testing.T) {
 			s.after(45 * time.Minute)
 			s.flap(unready, 20)
 			s.runs("m1 1.1.0", 0)
-			if log := s.log.String(); s.At("m1").Guard.Baking() || strings.Contains(log, "bake.passed") != passes {
+			if log := s.log.String(); s.At("m1").Guard.Observed() == passes || strings.Contains(log, "bake.passed") != passes {
 				t.Errorf("unready for %v in each minute:\n%s", unready, log)
 			}
 		})

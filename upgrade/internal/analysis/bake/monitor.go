@@ -36,8 +36,11 @@ type Config struct {
 
 	LastRun func() tracking.Run // returns the run that the control loop last saw
 	Observe func(context.Context) (decide.View, error)
-	// Both are methods of turn.Checker.
+	// These are methods of turn.Checker.
 	WhyNoRollback, Unreadable func(context.Context) (why string, known bool)
+	Vouches                   func() bool
+	Unserved                  func() string // canary.Analyzer.Unserved
+	MinHealthy                time.Duration
 	Rollback                  func(context.Context, api.RollbackOptions) (string, error)
 	Disabled                  bool // the application has turned automatic rollback off
 
@@ -49,11 +52,12 @@ type Config struct {
 	Log     record.Logger
 }
 
-// A Monitor watches the running binary during its bake time. It is safe for concurrent use.
+// A Monitor observes the running binary after its acceptance. It is safe for concurrent use.
 type Monitor struct {
 	c                  Config
 	wakeup, dataWakeup chan struct{}
-	peerChecks         int // calls of findPeerRollback
+	peerChecks         int    // calls of findPeerRollback
+	outcome            string // the last one that rollBackInRun has logged
 
 	mu    sync.Mutex
 	spent time.Duration // elapsed time not yet subtracted from the journal's Bake.Left
@@ -73,28 +77,29 @@ func (m *Monitor) Wake() {
 // bake returns the current state of the bake time from the journal.
 func (m *Monitor) bake() journal.Bake { return m.c.Started.Journal.Now().Bake }
 
-// Status returns the state of this member's bake time, the monitoring after an upgrade, while that is running or after
-// it has failed. Otherwise it returns nil, also for a watch, which only counts crashes until its run ends.
+// Status returns the state of this member's bake time while that is running, after it has failed, and while its alarm
+// lasts. Otherwise it returns nil.
 func (m *Monitor) Status() *api.StatusBake {
 	b := m.bake()
-	if !b.Active() && b.Failed == "" || b.IsWatch() { // the run reports the end of a watch
+	if !b.Active() && b.Failed == "" || b.IsWatch() && b.Alarm == "" { // the run reports a failure in a watch
 		return nil
 	}
 	s := &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Alarm: b.Alarm}
 	if b.Failed != "" && s.Alarm == "" {
 		s.Alarm = m.describeLocalRollback(b)
 	}
-	if b.Watches(m.c.Started.Identity.Version) {
-		s.Until = time.Now().Add(max(m.remaining(b), 0)).UTC()
+	if b.Watches(m.c.Started.Identity.Version) && !b.IsWatch() {
+		s.Until = time.Now().Add(max(m.elapsed(b).Left, 0)).UTC()
 	}
 	return s
 }
 
-// remaining returns how much of the bake time b is left.
-func (m *Monitor) remaining(b journal.Bake) time.Duration {
+// elapsed returns b with the time subtracted that has passed since it was saved.
+func (m *Monitor) elapsed(b journal.Bake) journal.Bake {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return b.Left - m.spent
+	b.Left -= m.spent
+	return b
 }
 
 // edit changes the bake time b in the journal, unless that has ended meanwhile. change must not read the journal,
@@ -144,13 +149,16 @@ type unreadyStreak struct {
 	blamable time.Duration // the part since the record was last unreadable
 }
 
-// watch monitors the binary until its bake time, whose initial state is first, is over. At each tick it advances the
-// countdown and checks readiness and crashes. On a failure it raises the alarm and requests a rollback.
+// watch monitors the binary until its observation, whose initial state is first, is over. At each tick it advances the
+// countdown, and in a bake time checks readiness and crashes. On a failure it raises the alarm and requests a rollback.
 func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	tick, unreadyLimit := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
 	if first.IsWatch() {
-		tick = time.Second
+		tick, unreadyLimit = time.Second, maxUnhealthy
 	}
+	m.mu.Lock()
+	m.spent = 0
+	m.mu.Unlock()
 	var streak unreadyStreak
 	recent := unreadyWindow{window: 2 * unreadyLimit}
 	last, faulty, flapped := time.Now(), false, false
@@ -168,9 +176,23 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			r.Chain() == b.Run && !r.Committed.IsZero(): // committed while this machine was suspended
 			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
 		case b.IsWatch():
-			m.extendWatch(b)
+			m.countDown(b, elapsed)
+			m.noteHealthy(b)
+			m.rollBackInRun(ctx, b)
+			if b.Alarm != "" { // from the bake time
+				m.checkReady(ctx, b, &streak, elapsed)
+				if recent.add(streak.cause, elapsed) == 0 && !b.Crashing {
+					m.edit(b, func(b *journal.Bake) { b.Alarm = "" })
+				}
+			}
+			if tick = time.Second; !m.elapsed(m.bake()).Observation().Observed {
+				m.finish(b)
+			}
 		default:
 			m.countDown(b, elapsed)
+			if b.Failed == "" {
+				m.noteHealthy(b)
+			}
 			m.checkReady(ctx, b, &streak, elapsed)
 			fault := m.fault(b, streak, unreadyLimit)
 			flapping := ""
@@ -192,24 +214,12 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			}
 			m.notify(ctx)
 			// A streak that began within the bake time extends it until the outcome is known.
-			if b = m.bake(); m.remaining(b) <= 0 && (streak.total == 0 || streak.total > 2*unreadyLimit) {
+			if b = m.bake(); m.elapsed(b).Left <= 0 && (streak.total == 0 || streak.total > 2*unreadyLimit) {
 				m.finish(b)
 			}
 		}
 		wait.For(ctx, tick)
 	}
-}
-
-// extendWatch keeps b from expiring while the server runs. b has no fixed length: it counts the new binary's crashes
-// until the whole cluster is upgraded. extendWatch also sets b.Running, by which the next start detects a crash.
-func (m *Monitor) extendWatch(b journal.Bake) {
-	lapses, ending := time.Now().Add(Grace).UTC(), m.c.Started.Ending()
-	m.edit(b, func(b *journal.Bake) {
-		b.Running = b.Running || !ending
-		if b.Failed == "" && lapses.Sub(b.Lapses) > Grace/6 {
-			b.Lapses = lapses
-		}
-	})
 }
 
 // adjustForClockStep postpones the expiry of the bake time by any forward step of the wall clock, so that a clock jump
@@ -223,29 +233,34 @@ func (m *Monitor) adjustForClockStep(before time.Duration) (stepped time.Duratio
 	return stepped
 }
 
-// countDown subtracts elapsed from the remaining bake time, and occasionally saves the result in the journal. While the
-// upgrade is still in progress, it keeps the bake time at its full length.
+// countDown subtracts elapsed from the remaining time, and occasionally saves the result in the journal. While the
+// upgrade is still in progress, it keeps the observation at its full length.
 func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	r := m.c.LastRun()
-	rolling := r.Chain() == b.Run && r.Status == tracking.Working
+	rolling, saveAfter := r.Chain() == b.Run && r.Status == tracking.Working, min(b.Time/10, time.Minute)
+	if b.IsWatch() { // the control loop notes the end of its run
+		rolling, saveAfter = !b.Observation().Late, time.Minute
+	}
 	m.mu.Lock()
 	m.spent += elapsed
 	if rolling {
 		m.spent = 0
 	}
-	spent, due := m.spent, m.spent >= min(b.Time/10, time.Minute)
+	spent, due := m.spent, m.spent >= saveAfter
 	if due {
 		m.spent = 0
 	}
 	m.mu.Unlock()
-	lapses, baking := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Baking()
+	lapses, baking := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Observed() && !b.IsWatch()
 	m.edit(b, func(b *journal.Bake) {
 		// If the next start finds Running still set, it counts a crash.
 		b.Running = b.Running || baking && !m.c.Started.Ending()
-		switch {
-		case rolling && (b.Left != b.Time || lapses.Sub(b.Lapses) > time.Minute):
-			b.Left, b.Lapses = b.Time, lapses
-		case due:
+		if (rolling || b.IsWatch()) && lapses.Sub(b.Lapses) > time.Minute {
+			b.Lapses = lapses
+		}
+		if rolling && !b.IsWatch() {
+			b.Left = b.Time
+		} else if due {
 			b.Left -= spent
 		}
 	})
@@ -279,12 +294,12 @@ func (m *Monitor) fault(b journal.Bake, streak unreadyStreak, unreadyLimit time.
 	switch {
 	case b.Failed != "":
 		return m.describeLocalRollback(b)
-	case b.Crashing().Why != "":
-		return fmt.Sprintf("%s %s on %s", b.Version, b.Crashing().Why, m.c.Self)
+	case b.Crashing && b.CrashFailure().Why != "":
+		return fmt.Sprintf("%s %s on %s", b.Version, b.CrashFailure().Why, m.c.Self)
 	case streak.total >= unreadyLimit:
 		return fmt.Sprintf("%s has not been ready on %s for %v: %v", b.Version, m.c.Self, unreadyLimit, streak.cause)
 	}
-	return ""
+	return m.totalFailure(b)
 }
 
 // describeLocalRollback returns the alarm text for a release that failed its bake time, and was rolled back on this
@@ -308,23 +323,28 @@ func (m *Monitor) notify(ctx context.Context) {
 // noticeID returns a stable ID for the alarm notification of b, so that the application is not notified twice.
 func (m *Monitor) noticeID(b journal.Bake) string { return events.NoticeID(b.Run, m.c.Self, b.Failed) }
 
-// finish ends the bake time, and logs its result. A failure stays in the journal until the next upgrade.
+// finish ends the bake time of b and logs its result, or ends the observation if b is a watch. A failure, and the
+// number of crashes, stay in the journal until the next upgrade.
 func (m *Monitor) finish(b journal.Bake) {
-	if b.Run == "" {
-		return
-	}
-	if b.Alarm == "" {
+	switch {
+	case b.Run == "", b.IsWatch():
+	case b.Alarm == "" && !b.Crashing:
 		m.c.Log.Info("bake.passed", "run", b.Run, "version", b.Version, "crashes", b.Crashes)
-	} else if b.Failed == "" {
+	case b.Failed == "":
 		m.c.Log.Warn("the bake time has ended with an alarm", "run", b.Run, "version", b.Version, "alarm", b.Alarm)
 	}
 	m.edit(b, func(b *journal.Bake) {
-		b.Over = true
-		if b.Failed == "" {
+		switch {
+		case b.Failed == "" && !b.IsWatch():
+			b.Time, b.Left = 0, min(b.Left, 0)-b.Time
+		case b.Failed == "" && b.Crashes == 0:
 			*b = journal.Bake{}
+		default:
+			b.Over = true
 		}
 	})
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.spent = 0
+	m.mu.Unlock()
+	m.c.Record.Wake()
 }

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
 // A Plan holds the facts about a planned upgrade that affect its bake time.
 type Plan struct {
 	Length       time.Duration // the bake time
+	Vouched      bool          // as in observation.Facts
 	To           string        // the new version
 	OlderLibrary bool          // the new binary has an older library version, without a bake time
 	Copies       bool          // the library keeps copies of the data
@@ -21,6 +23,13 @@ type Plan struct {
 func (p Plan) Describe(v *decide.View) []string {
 	if p.OlderLibrary {
 		return []string{p.To + " has an earlier version of the library, without bake time support: it is not monitored after the run"}
+	}
+	if p.Length <= 0 {
+		then := "crashes only raise the alarm, since no hook vouches for the data"
+		if p.Vouched && !p.NoRollback {
+			then = "it is rolled back if it keeps crashing"
+		}
+		return []string{"after the run " + p.To + " is observed for " + observation.Time.String() + "; " + then}
 	}
 	watched := "after the run " + p.To + " is monitored for " + p.Length.String()
 	if p.NoRollback {

@@ -9,11 +9,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// readableInterval is the time between two calls of the Readable hook in a trial, and from then until the run ends.
+// readableInterval is the time between two calls of the Readable hook in a trial, and in an observation outside its bake
+// time.
 const readableInterval = 2 * time.Second
 
-// pollReadable keeps the journal up to date on whether the previous binary could read the data, from the trial until
-// the run ends. A starting process or a watchdog needs that answer, but cannot ask the application. A hook call that
+// pollReadable keeps the journal up to date on whether the previous binary could read the data, in the trial and the
+// watch. A starting process or a watchdog needs that answer, but cannot ask the application. A hook call that
 // hangs changes nothing, since the release may be the cause.
 func (m *Monitor) pollReadable(ctx context.Context) {
 	s := m.c.Started
@@ -23,10 +24,14 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 			return
 		case s.OnTrial() && !j.IsRollback():
 			m.recordReadable(ctx)
-		case s.Baking() && j.Idle() && (j.Bake.IsWatch() || decide.Continues(m.c.LastRun(), j.Bake.Run)):
-			if why, known := m.c.WhyNoRollback(ctx); known {
-				m.edit(j.Bake, func(b *journal.Bake) { b.NoRollback = why })
-			}
+		case s.Observed() && j.Idle() && (j.Bake.IsWatch() || decide.Continues(m.c.LastRun(), j.Bake.Run)):
+			why, known := m.c.WhyNoRollback(ctx)
+			vouched := known && why == "" && m.c.Vouches()
+			m.edit(j.Bake, func(b *journal.Bake) {
+				if b.Vouched = vouched; known {
+					b.NoRollback = why
+				}
+			})
 		default:
 			select {
 			case <-m.dataWakeup:

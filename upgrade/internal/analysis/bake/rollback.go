@@ -46,7 +46,7 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 	case fault == "" || !b.Active():
 	case obstacle != "" && b.Failed == "" && !m.needsArchive(b):
 		outcome = "it is not rolled back: " + obstacle
-	case outage && b.Crashing().Why == "":
+	case outage && b.CrashFailure().Why == "":
 		outcome = "it is not rolled back: the record could not be read meanwhile, so the release may not be at fault"
 	default:
 		outcome = m.rollBack(ctx, b, fault)
@@ -144,6 +144,9 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		// Omit the application's error, which not every reader of the status may see.
 		what, _, _ := strings.Cut(fault, ": ")
 		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: target.To, Now: r.Status == tracking.Working}
+		if b.IsWatch() {
+			o.By = decide.ByAnalysis + " (" + what + ")"
+		}
 		if ours {
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
 			o.Rollout = r.Rules.Rollout
@@ -153,6 +156,11 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		}
 		if _, err := m.c.Rollback(ctx, o); err != nil {
 			return "it is not rolled back yet: " + err.Error()
+		}
+		if why := m.c.Unserved(); why != "" { // on error, the release can be installed again without a warning
+			_ = m.c.Started.Journal.Note(func(j *journal.Journal) {
+				j.Blame(journal.FailedBinary{Program: b.Program, Version: b.Version, Why: why})
+			})
 		}
 		return "it is being rolled back"
 	}

@@ -113,7 +113,7 @@ func TestEndOfAnAlarm(t *testing.T) {
 		}, "1.1.0 was committed"},
 		"the next archive is staged": {func(_ *testing.T, _ *clients, f *enginetest.Servers) {
 			f.Stage("c", "1.2.0")
-		}, "another run has replaced that of 1.1.0"},
+		}, ""},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			clients, f := alarmedFleet(t)

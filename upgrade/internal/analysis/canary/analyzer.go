@@ -35,9 +35,10 @@ type Config struct {
 
 // Facts are the parts of the control loop's latest view that the Analyzer needs.
 type Facts struct {
-	Binary string // digest of the running binary
-	Run    tracking.Run
-	Leads  bool // this member is the leader, and not the only member
+	Binary     string // digest of the running binary
+	Run        tracking.Run
+	Leads      bool // this member is the leader, and not the only member
+	Standalone bool
 }
 
 // An Analyzer measures the traffic and resource use of this process, and compares them with the previous binary's. It
@@ -99,7 +100,7 @@ func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, last ti
 	judging := a.current != nil && a.current.judge != nil || a.facts.Run.Status == tracking.Working
 	a.mu.Unlock()
 	// A sample of a full route table may evict a route, so it cannot be repeated.
-	if s.Reached || s.Dropped != 0 || s.Full || judging || a.c.Started.Baking() || !a.c.Ready() {
+	if s.Reached || s.Dropped != 0 || s.Full || judging || !a.c.Ready() {
 		return 0
 	}
 	untilUsage := rule.ResourceInterval - a.usage.seconds
@@ -141,7 +142,7 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	if ready && resources != nil {
 		a.history.AddResources(*resources)
 	}
-	return a.compare(s.In(traffic.PreviousBinary), resources)
+	return a.compare(s, resources)
 }
 
 // Observe updates the Analyzer from the control loop's latest view, and starts or stops comparing this binary's traffic
@@ -165,6 +166,17 @@ func (a *Analyzer) Result() *tracking.Analysis {
 		return nil
 	}
 	return a.current.result
+}
+
+// Unserved describes how the running binary fails on routes that it has never served, if this process was accepted
+// without being judged. Otherwise it returns "". In the trial, that failure would have caused a rollback.
+func (a *Analyzer) Unserved() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if c := a.activeComparison(); c != nil {
+		return c.unserved
+	}
+	return ""
 }
 
 // Route returns the request route, such as "GET /users", that regressed most. It returns "" unless the verdict is

@@ -1,8 +1,8 @@
 package canary
 
 import (
-	"fmt"
 	"runtime"
+	"strconv"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -11,14 +11,16 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
 const (
-	// afterRun is how long the analysis continues once its run has ended, even without a bake time.
-	afterRun = 10 * time.Minute
-
 	// relapseTime is how long a degraded verdict persists after a restart, because a leak takes time to show again.
 	relapseTime = 10 * time.Minute
+
+	// minFailures is how many failed requests without a success raise the alarm. On a standalone server, one does.
+	minFailures = 3
 
 	// How often the figures of an unchanged verdict are reported. After the trial, other verdicts are not refreshed.
 	refreshOnTrial, refreshDegraded = 5 * time.Second, time.Minute
@@ -33,8 +35,14 @@ type comparison struct {
 	hasTraffic    bool        // the baseline has traffic
 	unjudged      string      // the explanation for a not-judged verdict
 	began         time.Time   // when the binary was first healthy; zero before
-	lastBusy      time.Time   // when the run was last seen working
 	degradedUntil time.Time   // until when a degraded verdict from before a restart stands
+
+	hadErrors   bool // requests were already failing in the baseline
+	lastRequest time.Time
+	judged, all traffic.Counts // requests since began: on the routes of the baseline, and on any
+	blind       bool           // the trial has ended before the binary had served those routes
+	released    bool           // the trial has ended in spite of a doubt
+	unserved    string         // see Unserved
 
 	clients, replica rule.Finding
 	finding          rule.Finding // the worse of clients and replica
@@ -59,7 +67,7 @@ func (a *Analyzer) updateComparison(j journal.Journal) {
 	case c != nil && c.ID == j.Analysis.ID && c.restored == restored:
 		return
 	}
-	c := &comparison{Analysis: j.Analysis, restored: restored, lastBusy: time.Now(), result: j.Analysis.Result}
+	c := &comparison{Analysis: j.Analysis, restored: restored, result: j.Analysis.Result}
 	a.current = c
 	if restored && c.verdict() != tracking.VerdictFailed {
 		c.result = nil // it was rolled back for another reason
@@ -70,6 +78,7 @@ func (a *Analyzer) updateComparison(j journal.Journal) {
 	}
 	a.c.Meter.Watch(traffic.PreviousBinary, base.Watched())
 	c.judge, c.hasTraffic, c.unjudged = rule.New(base), base.HasTraffic(), whyNotJudged(base)
+	c.hadErrors = base.HadErrors()
 	switch {
 	case restored:
 	case c.verdict() == tracking.VerdictDegraded:
@@ -134,8 +143,16 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 		go runtime.GC()
 	}
 	var total traffic.Counts
-	c.clients, total = c.judge.Add(s, starting)
-	c.after.Add(total)
+	c.clients, total = c.judge.Add(s.In(traffic.PreviousBinary), starting)
+	if c.after.Add(total); total.Begun > 0 {
+		c.lastRequest = time.Now()
+	}
+	if !starting {
+		c.judged.Add(total)
+		for _, counts := range s.Routes {
+			c.all.Add(counts)
+		}
+	}
 	if c.restored {
 		return a.excuseIfSameFailure()
 	}
@@ -153,22 +170,25 @@ func (a *Analyzer) isRollingBack() bool {
 func (a *Analyzer) conclude() (act func()) {
 	c, started := a.current, a.c.Started
 	c.finding = c.replica.Worse(c.clients)
-	// A binary that cannot be rolled back automatically only raises the alarm.
-	if c.finding.Verdict == rule.Failed && !started.MayReject() {
-		c.finding.Verdict = rule.Degraded
+	// A binary that its guard cannot roll back raises the alarm.
+	if c.unserved = ""; c.finding.Verdict == rule.Failed && !started.MayReject() {
+		if c.finding.Verdict = rule.Degraded; c.blind && c.finding.Unserved {
+			c.unserved = c.finding.Text
+		}
 	}
 	was, finding := c.verdict(), c.finding
 	if !a.publish() {
 		return nil
 	}
 	result, route := c.result, c.Route
-	if finding.Verdict < rule.Degraded && was != tracking.VerdictDegraded || result.Verdict == was {
+	bad := c.isBad()
+	if !bad && was != tracking.VerdictDegraded || result.Verdict == was {
 		return func() {}
 	}
 	return func() {
-		if finding.Verdict >= rule.Degraded {
+		if bad {
 			a.c.Log.Warn("canary analysis found a regression",
-				"version", c.Version, "verdict", result.Verdict, "text", finding.Text)
+				"version", c.Version, "verdict", result.Verdict, "text", result.Text)
 			a.logRoute()
 		}
 		a.store(c, func(j *journal.Journal) { j.Analysis.Result, j.Analysis.Route = result, route })
@@ -213,23 +233,31 @@ func (a *Analyzer) excuseIfSameFailure() (act func()) {
 	}
 }
 
-// isOver reports whether the analysis should end. It ends on a commit, or afterRun after the run once any bake time is
-// over. A degraded binary stays under analysis unless an operator has overruled the alarm.
+// isOver reports whether the analysis should end, which it does with the observation. A degraded binary stays under
+// analysis until an operator ends its alarm. A restored binary is not observed, and gets the same time from its start.
 func (a *Analyzer) isOver() bool {
-	c, r, started := a.current, a.facts.Run, a.c.Started
-	ours := r.Chain() == c.Run
-	if ours && r.Status == tracking.Working && !c.restored || started.OnTrial() {
-		c.lastBusy = time.Now()
+	c, started := a.current, a.c.Started
+	if c.restored {
+		return time.Since(started.At) >= observation.Time
 	}
-	// The alarm has paused the run, and an operator has resumed it.
-	overruled := ours && r.Analyzed().Held && r.PausedBy == ""
-	switch {
-	case !r.Committed.IsZero() && ours:
-		return true
-	case c.verdict() == tracking.VerdictDegraded && !overruled:
-		return false
+	degraded := c.verdict() == tracking.VerdictDegraded && !decide.Overruled(&a.facts.Run, c.Version)
+	return !started.OnTrial() && !started.Observed() && !degraded
+}
+
+// failedRequests returns how many requests the new binary has failed, if it has served none, and that is worth an alarm
+// although it may be too few for a verdict. Otherwise it returns 0. In a cluster, only the routes of the baseline count,
+// since a member's role decides which others it serves.
+func (a *Analyzer) failedRequests() int {
+	c, started := a.current, a.c.Started
+	counts, least := c.judged, int64(minFailures)
+	if a.facts.Standalone {
+		counts, least = c.all, 1
 	}
-	return time.Since(c.lastBusy) >= afterRun && !started.Baking()
+	decides := started.OnTrial() && c.finding.Verdict == rule.Doubt && !c.released // it may still be rolled back
+	if counts.Failed < least || c.all.Good > 0 || c.hadErrors || decides || started.UpgradedFrom == "" {
+		return 0
+	}
+	return int(counts.Failed)
 }
 
 // end stops the analysis, and returns a function that removes the baseline from the journal. A degraded result is
@@ -273,14 +301,15 @@ func (a *Analyzer) publish() bool {
 		verdict, text = tracking.VerdictFailed, c.finding.Text
 	case c.finding.Verdict == rule.Degraded:
 		verdict, text, c.degradedUntil = tracking.VerdictDegraded, c.finding.Text, time.Time{}
+	case a.failedRequests() > 0:
+		verdict = tracking.VerdictDegraded
+		text = "has failed every request (" + strconv.Itoa(a.failedRequests()) + ")"
 	case time.Now().Before(c.degradedUntil), c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt:
 		return false // an alarm clears only when no doubt is left, so that it does not flap
 	case !c.degradedUntil.IsZero() && c.hasTraffic && !c.judge.Served():
 		return false // nothing has shown that the restart has helped
-	case onTrial && c.holding && c.judge.AwaitsTraffic() && after.Requests == 0:
-		wait := min(c.judge.MaxSilence(), rule.MaxTrial, max(c.Limit, c.Wait))
-		verdict = tracking.VerdictPending
-		text = fmt.Sprintf("is waiting for client requests, and is accepted without them after %v", wait)
+	case onTrial && c.holding && c.judge.AwaitsTraffic() > 0 && after.Requests == 0:
+		verdict, text = tracking.VerdictPending, waitsForClients
 	case onTrial && (c.holding || c.finding.Verdict == rule.Doubt),
 		onTrial && c.hasTraffic && after.Failed > 0 && !c.judge.Scored():
 		verdict, text = tracking.VerdictPending, "is being compared with the previous binary"

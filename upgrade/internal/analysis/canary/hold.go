@@ -8,32 +8,70 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 )
 
+// A trial that waits for its first requests says so only after this time, since they usually come at once.
+const noticeSilence = 3 * time.Second
+
 // Hold decides whether the trial of the running binary must continue, because the analysis has doubts or lacks
-// evidence. It returns the latest end of that extension, or zero if none is needed. canary means that other members
-// wait for this one. The result is never after limit, unless limit is zero.
+// evidence. It returns the latest end of that extension, or zero if none is needed, and a phrase for the cause, which
+// may be "". canary means that other members wait for this one. The result is never after limit, unless limit is zero.
+//
+// Once its run has ended, a trial waits for no traffic. It continues for a doubt, unless that needs more requests
+// while the next run is waiting.
 //
 // Hold also updates the analysis result, so that the verdict and the end of the extension are reported together.
-func (a *Analyzer) Hold(canary bool, limit time.Time) time.Time {
+func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	c, now := a.current, time.Now()
+	c, now, r := a.current, time.Now(), &a.facts.Run
 	if c == nil || c.judge == nil || c.restored {
-		return time.Time{}
+		return time.Time{}, ""
 	}
-	until := cmp.Or(c.began, now).Add(rule.MaxTrial)
+	began, working := cmp.Or(c.began, now), r.Status == tracking.Working
+	var length time.Duration
+	switch inRun, waits := working && r.Chain() == c.Run, c.judge.AwaitsTraffic(); {
+	case c.verdict() == tracking.VerdictFailed: // the rollback has begun
+		return began.Add(rule.MaxTrial), ""
+	case c.verdict() == tracking.VerdictDegraded:
+	case c.finding.Verdict == rule.Doubt && (inRun || !working || now.Sub(c.lastRequest) < 2*noticeSilence):
+		length, awaits = rule.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
+	case !inRun:
+	case canary && c.Limit > 0 && c.hasTraffic && c.Automatic:
+		length = rule.MaxTrial
+	case canary && c.Limit > 0 && c.hasTraffic && c.judge.Served():
+		length = rule.MaxWait
+	case waits > 0:
+		if length = waits; !c.judge.Served() && now.Sub(began) >= noticeSilence {
+			awaits = waitsForClients
+		}
+	}
+	until = began.Add(length)
 	for _, bound := range []time.Time{a.c.Started.At.Add(max(c.Limit, c.Wait)), limit} {
 		if !bound.IsZero() && bound.Before(until) {
 			until = bound
 		}
 	}
-	if c.verdict() == tracking.VerdictFailed { // the rollback has begun
-		return until
-	}
-	lacksEvidence := c.judge.AwaitsTraffic() || canary && c.Limit > 0 && c.hasTraffic && (c.Automatic || !c.judge.Enough())
-	undecided := c.verdict() != tracking.VerdictDegraded && (c.finding.Verdict == rule.Doubt || lacksEvidence)
-	c.holding = undecided && now.Before(until)
+	c.holding, c.blind = length > 0 && now.Before(until), !c.judge.Served()
+	c.released = !c.holding && c.finding.Verdict == rule.Doubt
 	if a.publish(); !c.holding {
-		return time.Time{}
+		return time.Time{}, ""
 	}
-	return until
+	return until, awaits
+}
+
+const waitsForClients = "is waiting for client requests"
+
+// DescribeTrial returns the sentence for a plan that says how long a good binary stays on trial. Only a standalone
+// server knows all the traffic that decides this.
+func (a *Analyzer) DescribeTrial(minHealthy time.Duration, standalone bool) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	longest, why := a.history.Baseline().Patience(), " while it waits for client requests"
+	if !standalone {
+		longest, why = rule.MaxWait, " on a member with recent client requests"
+	}
+	text := "a trial takes " + minHealthy.String()
+	if longest > minHealthy {
+		text += ", or up to " + longest.String() + why
+	}
+	return text + "; failing requests prolong it"
 }

@@ -25,8 +25,7 @@ func TestSilenceIsNotAPass(t *testing.T) {
 	}{
 		"nobody returns":          {want: tracking.VerdictNotJudged, trial: 60 * s},
 		"with MinHealthy":         {edit: shortMinHealthy, want: tracking.VerdictNotJudged, trial: 60 * s},
-		"after a silence of 50 s": {quiet: 50 * s, want: tracking.VerdictNotJudged, trial: 150 * s},
-		"after one of 20 minutes": {quiet: 1200 * s, want: tracking.VerdictNotJudged, trial: 600 * s},
+		"after a silence of 50 s": {quiet: 50 * s, want: tracking.VerdictNotJudged, trial: 60 * s},
 		"with ConfirmTimeout": {
 			edit: func(c *upgrade.Config) { c.ConfirmTimeout = 40 * s }, want: tracking.VerdictNotJudged, trial: 32 * s,
 		},

@@ -4,7 +4,7 @@
 //   - The old leader sends its traffic baseline to the upgraded voters with each question about their progress. They
 //     store it in their journals, since any of them may win an election, and the old leader may be gone by then.
 //   - While an upgraded voter leads, it compares itself with that baseline, using package rule. The comparison
-//     continues for ten minutes after the run, but can then only raise the alarm.
+//     continues through the observation, but after the run it can only raise the alarm.
 //   - A leader that fails totally transfers leadership to a voter with the old binary. It does so without the record,
 //     which its own failure may have made unavailable. If it hangs and cannot transfer, it rolls back.
 //   - A binary may crash at the moment when it wins an election, and can then write nothing. The journal therefore

@@ -60,7 +60,7 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if next := m.upcoming; m.trial == nil && next.run != "" && s.Baking() {
+	if next := m.upcoming; m.trial == nil && next.run != "" && s.Observed() {
 		m.begin(next.run, next.chain)
 	}
 	if t := m.trial; failed && t != nil && t.ended.IsZero() { // the binary hung, but was accepted anyway

@@ -98,7 +98,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	changed := m.publish()
 	degraded, route := t.result.Verdict == tracking.VerdictDegraded, t.finding.Route
 	alarmed := leads && degraded && !t.overruled
-	if !running && time.Since(t.ended) >= afterRun && !alarmed {
+	if !running && !m.c.Started.Observed() && !alarmed {
 		m.end()
 		changed = true
 	}
@@ -159,7 +159,7 @@ var (
 // a binary may crash at the moment when it wins an election. m.mu is held.
 func (m *Monitor) setMayLead(may bool) {
 	s := m.c.Started
-	if l := s.Journal.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Baking() {
+	if l := s.Journal.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Observed() {
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Leads = may })
 	}
 }

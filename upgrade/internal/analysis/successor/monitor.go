@@ -23,7 +23,6 @@ import (
 )
 
 const (
-	afterRun       = 10 * time.Minute // how long the comparison continues after the run
 	resendInterval = 10 * time.Second // time between new baselines, which receivers write to disk
 	refreshAlarm   = time.Minute      // time between updates of a degraded result's figures
 )
@@ -74,7 +73,7 @@ type Monitor struct {
 // journal, since the shared record may be unreadable.
 func New(c Config) *Monitor {
 	m := &Monitor{c: c, wakeup: make(chan struct{}, 1)}
-	if b := c.Started.Journal.Now().Bake; b.Leader.Run != "" && c.Started.Baking() {
+	if b := c.Started.Journal.Now().Bake; b.Leader.Run != "" && c.Started.Observed() {
 		m.begin(b.Leader.Run, b.Run)
 	}
 	return m
@@ -144,7 +143,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	if v.Local.OnTrial {
 		m.updateUpcoming(v)
 	}
-	if m.upgraded && self.Voter && m.c.Started.Baking() && (m.trial == nil || m.trial.run != r.ID) {
+	if m.upgraded && self.Voter && m.c.Started.Observed() && (m.trial == nil || m.trial.run != r.ID) {
 		m.begin(r.ID, r.Chain())
 	}
 	t := m.trial
@@ -168,16 +167,16 @@ func (m *Monitor) Observe(v *decide.View) {
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
 	}
 	idle := t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
-	if !t.ended.IsZero() && (idle || r.Chain() != t.chain || !r.Committed.IsZero()) {
+	if !t.ended.IsZero() && (idle || !r.Committed.IsZero()) {
 		m.end()
 		return
 	}
-	t.overruled = r.Analyzed().Held && r.PausedBy == ""
+	t.overruled = decide.Overruled(&r, v.Local.Version)
 	m.publish()
 	v.Local.LeaderTrial = t.result
 	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
 	asLeader, asMember := weight(t.result), weight(v.Local.Analysis)
-	t.reported = asLeader > asMember || asLeader == asMember && r.Analyzed().Alarm != ""
+	t.reported = asLeader > asMember || asLeader == asMember && (decide.Alarmed(&r, v.Local.Version) || t.overruled)
 	if t.reported {
 		v.Local.Analysis = t.result
 	}
@@ -241,7 +240,7 @@ func (m *Monitor) Report(s *tracking.Standing) {
 	defer m.mu.Unlock()
 	switch target := j.Target(); {
 	case !m.upgraded, j.Phase == journal.PhaseReturning: // it has no new binary to keep
-	case target == nil || !m.c.Started.Baking():
+	case target == nil || !m.c.Started.Observed():
 		s.NoRollback = "no previous binary is kept"
 	case target.Shut:
 		s.NoRollback = target.OldVersion + " cannot read the data any more"
@@ -269,8 +268,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	if newer || m.sent.Run != v.Run.ID {
 		m.sent = journal.LeaderBaseline{Run: v.Run.ID, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
 		m.sentAt, m.final = time.Now(), transfer
-		if baseline != nil && !m.c.KeepsTiming {
-			m.sent.Length = lengthUnderTraffic
+		if base, _ := rule.Decode(baseline); !m.c.KeepsTiming {
+			m.sent.Length = max(m.sent.Length, base.Patience())
 		}
 	}
 	sent := m.sent

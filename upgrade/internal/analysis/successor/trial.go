@@ -12,10 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-const (
-	lengthUnderTraffic = time.Minute
-	minSeconds         = 2 // seconds of traffic to judge, however short MinHealthy is
-)
+const minSeconds = 2 // seconds of traffic to judge, however short MinHealthy is
 
 // A trial is the state of this member's trial as the leader in one run. Its clock runs only while the member leads.
 type trial struct {
@@ -99,7 +96,7 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		was = t.result.Verdict
 	}
 	doubt := t.finding.Verdict == rule.Doubt && t.led < t.limit || t.finding.Verdict == rule.Failed
-	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.AwaitsTraffic())
+	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.AwaitsTraffic() > 0)
 	short := t.led < t.length || !t.applies || waits && t.led < t.limit
 	switch {
 	case t.failure != "":

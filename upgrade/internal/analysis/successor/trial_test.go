@@ -82,7 +82,7 @@ func TestGoodRelease(t *testing.T) {
 			if c.Leaders() != "m1 m2" || e.Analysis.Verdict != tc.verdict {
 				t.Errorf("leaders: %s; evidence: %+v", c.Leaders(), e.Analysis)
 			}
-			if j := c.At("m2").Journal(); j.Bake.Run != "" || j.OldLeader.Baseline != nil {
+			if j := c.At("m2").Journal(); j.Bake.Leader.Run != "" || j.OldLeader.Baseline != nil {
 				t.Errorf("left in the journal: %+v, %+v", j.Bake, j.OldLeader)
 			}
 		})

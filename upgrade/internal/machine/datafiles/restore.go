@@ -33,6 +33,8 @@ const formatTimeout = 3 * time.Second
 // Readable returns an error if the Format hook shows that the earlier version could not read the open data. It returns
 // nil if the hook is missing or blocks; StillReadable checks again once the data is closed.
 func (s *Set) Readable(ctx context.Context, version string) error {
+	compared := false
+	defer func() { s.compared.Store(compared) }()
 	if s.Format == nil || s.asking.Swap(true) {
 		return nil
 	}
@@ -44,6 +46,7 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 	}()
 	select {
 	case err := <-answer:
+		_, compared = s.CopyFor(version)
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)

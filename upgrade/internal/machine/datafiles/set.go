@@ -35,7 +35,14 @@ type Set struct {
 	settled  atomic.Bool // this binary is confirmed
 	reserved atomic.Bool // Reserve has created the file for a copy
 	asking   atomic.Bool // a call of Format on the open data has not returned yet
+	compared atomic.Bool // the last call of Readable has compared the formats of the data and its copy
+
+	Attached atomic.Bool // the engine's Readable hook is that of package datacopy
+	OwnHook  atomic.Bool // that hook also calls one of the application's
 }
+
+// Vouches reports whether a rollback would detect data that the previous binary cannot use.
+func (s *Set) Vouches() bool { return s.Check != nil || s.OwnHook.Load() || s.compared.Load() }
 
 // New returns the Set for c, resolving relative paths against dir. It does not access the disk.
 func New(c Config, dir string) *Set {

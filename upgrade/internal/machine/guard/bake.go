@@ -5,26 +5,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// Baking reports whether this process is the server, and its binary is in its bake time: the period after acceptance in
-// which failures still cause a rollback.
-func (s *Started) Baking() bool {
+// Observed reports whether this process is the server, and its binary is in the observation that follows acceptance.
+func (s *Started) Observed() bool {
 	return !s.duplicate && s.Journal.Now().Bake.Watches(s.Identity.Version)
 }
 
-// IsServer reports whether this process is the server, rather than a duplicate started during the server's bake time.
+// IsServer reports whether this process is the server, rather than a duplicate started during the observation.
 func (s *Started) IsServer() bool { return !s.duplicate }
 
 // Ending reports whether this process was asked to shut down.
 func (s *Started) Ending() bool { return s.ending.Load() }
 
-// startServing handles the start of a binary that is not on trial. In the bake time that follows acceptance, it counts
+// startServing handles the start of a binary that is not on trial. During the observation, it counts
 // a crash of the preceding process, if there was one, and rolls back when the limit is reached. It reports whether the
 // start was recorded in the journal.
 func (s *Started) startServing() (bool, error) {
@@ -32,7 +34,8 @@ func (s *Started) startServing() (bool, error) {
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
 		return s.countRelapse(), nil
 	}
-	s.duplicate = s.Lock.Besides() // another server process runs the same binary
+	// Another server process may run the same binary, unless it has started this one in a hand-over.
+	s.duplicate = s.Lock.Besides() && !strings.HasPrefix(s.waits, strconv.Itoa(s.Parent())+":")
 	if s.duplicate {
 		return false, nil
 	}
@@ -40,15 +43,17 @@ func (s *Started) startServing() (bool, error) {
 	// An exec by the application itself is no crash, but leaves its watchdog behind.
 	if exec := s.continues(j.Bake.Process); !s.counted {
 		if exec {
-			stopWatchdog(j.Bake.WatchdogPID)
+			stopWatchdog(cmp.Or(j.Bake.WatchdogPID, j.Bake.WitnessPID))
 		}
+		exit := s.lastExit()
 		err = s.Journal.Note(func(j *journal.Journal) {
 			if j.Bake.Running && !exec {
-				j.Bake.CountCrash()
+				j.Bake.CountExit(exit)
 			}
-			j.Bake.Running, j.Bake.Process = true, s.ProcessID
+			// After a requested stop, a start may fail for a changed setting. A watch resumes once it is healthy.
+			j.Bake.Running, j.Bake.Process = j.Bake.Running || j.Bake.Recovering || !j.Bake.IsWatch(), s.ProcessID
 			if !s.Watchdog.Watched() {
-				j.Bake.WatchdogPID = 0
+				j.Bake.WatchdogPID, j.Bake.WitnessPID = 0, 0
 			}
 		})
 	}
@@ -62,10 +67,21 @@ func (s *Started) startServing() (bool, error) {
 	return true, err
 }
 
-// FailBake begins a rollback in the journal if the binary has crashed too often in its bake time and can be rolled
+// lastExit returns how the preceding process has ended. A simulated process ends only on request, or by a crash.
+func (s *Started) lastExit() crashlog.Exit {
+	if s.Process.Start != nil || s.Process.Gone != nil {
+		return crashlog.ExitCrash
+	}
+	if s.Watchdog.Watched() { // the watchdog has counted it
+		return crashlog.ExitUnknown
+	}
+	return crashlog.TakeExit(s.Program)
+}
+
+// FailBake begins a rollback in the journal if the binary has crashed too often in its observation and can be rolled
 // back. It returns the reason, or the zero Failure if the binary stays. The caller restores the files.
 func (s *Started) FailBake(ctx context.Context) (why journal.Failure, err error) {
-	return s.failBake(ctx, s.Journal.Now().Bake.Crashing())
+	return s.failBake(ctx, s.Journal.Now().Bake.CrashFailure())
 }
 
 // Abandon rolls back an accepted binary that hangs while it is still being monitored, by recording the failure and
@@ -82,7 +98,8 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 // there is a previous binary, and the upgrade is not irreversible (Shut).
 func mayFailBake(j journal.Journal) bool {
 	target := j.Target()
-	return cmp.Or(j.Bake.NoRollback, j.Bake.Barred) == "" && target != nil && !target.Shut
+	return cmp.Or(j.Bake.NoRollback, j.Bake.Barred) == "" && target != nil && !target.Shut &&
+		j.Bake.Observation().CrashesRollBack
 }
 
 // failBake begins a rollback of the accepted binary in the journal, and returns why. It returns the zero Failure if why
@@ -155,9 +172,17 @@ func (s *Started) UndoBakeFailure(cause error) error {
 // ExpectExit records that this process is exiting on request, if its crashes are being counted after an upgrade or
 // rollback. If that write fails, the exit counts as a crash.
 func (s *Started) ExpectExit() {
-	if b := s.Journal.Now().Setback; s.Baking() {
-		_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Running = false })
+	if b := s.Journal.Now().Setback; s.Observed() {
+		_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Running, j.Bake.Recovering = false, false })
 	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {
 		_ = s.Journal.Edit(func(j *journal.Journal) { j.Setback.Running = false })
+	}
+}
+
+// RunEnds is called when the application has ended Run. One that does not report stop requests has probably received
+// one, so its exit does not count in a watch, whatever the status.
+func (s *Started) RunEnds() {
+	if !s.reportsStops.Load() && s.Observed() && s.Journal.Now().Bake.IsWatch() && s.Process.Start == nil {
+		s.AskedToEnd()
 	}
 }

@@ -52,8 +52,9 @@ type Started struct {
 	waits   string        // value of WaitsEnv, set by the old process of a hand-over
 	counted bool          // Probe has counted this start
 
-	duplicate    bool        // another process of this binary is the server, in its bake time
+	duplicate    bool        // another process of this binary is the observed server
 	ending       atomic.Bool // the process was asked to shut down
+	reportsStops atomic.Bool // the application has called AskedToEndBy
 	stopCatching func()      // ends interceptStop; may be nil
 	noWayBack    atomic.Bool // NoWayBack has succeeded
 

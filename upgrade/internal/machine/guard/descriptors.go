@@ -122,7 +122,7 @@ func finishRollback(id Identity, back RestoreFunc) {
 func (s *Started) watchDescriptors() {
 	limit := s.Journal.Now().ConfirmTimeout()
 	why := journal.CauseOther.Failure("%s for %v", whyExhausted, limit)
-	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Baking()) && !s.Ending(); time.Sleep(time.Second) {
+	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Observed()) && !s.Ending(); time.Sleep(time.Second) {
 		if exhausted += time.Second; !s.OutOfDescriptors() {
 			exhausted = 0
 		}

@@ -45,6 +45,8 @@ func Begin(id Identity, back RestoreFunc) {
 		trace.End()
 	case !j.Idle():
 		trace.Start()
+	case j.Bake.Active():
+		crashlog.CatchPanics(at)
 	}
 	p, err := binfile.Find()
 	if err != nil {

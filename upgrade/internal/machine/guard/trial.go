@@ -261,6 +261,7 @@ func (s *Started) AskedToEnd() {
 // AskedToEndBy calls AskedToEnd when ctx is done, so that the following exit counts as requested rather than as a
 // crash. If ctx is done, stop returns only after that call; otherwise it cancels the call.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
+	s.reportsStops.Store(true)
 	asked := make(chan struct{})
 	stopAfter := context.AfterFunc(ctx, func() {
 		defer close(asked)

@@ -56,7 +56,7 @@ const (
 // unless the binary is on trial or in its bake time.
 func (s *Started) reportBoot() {
 	endProbeSignals()
-	if s.UpgradedFrom == "" && !s.Baking() {
+	if s.UpgradedFrom == "" && !s.Observed() {
 		s.Watchdog.Over()
 		return
 	}

@@ -4,19 +4,23 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
-// A Bake is the state of the bake time, in which an accepted binary is still monitored; see package bake. That binary
-// writes it on acceptance, so the previous one need not support it. The zero value means no bake time. A Bake without a
-// Time is a watch, which only counts crashes and lasts until its run ends.
+// A Bake is the state of an accepted binary's observation; see package bake. That binary writes it on acceptance, so
+// the previous one need not support it. The zero value means no observation. A Bake without a Time is a watch: the part
+// of the observation that is no bake time.
 type Bake struct {
 	Run     string         `json:"run"` // ID of the run; if runs continued one another, of the first
 	Version string         `json:"version"`
 	Program archive.Digest `json:"program"`
 
 	Time   time.Duration `json:"time"`
-	Left   time.Duration `json:"left"`   // remaining time, counted only while the server runs
+	Left   time.Duration `json:"left"`   // Time, less the time served since the run; negative after both
 	Lapses time.Time     `json:"lapses"` // latest end, however long the server was down
+
+	Analyzed bool `json:"analyzed,omitempty"` // the run has not skipped canary analysis
 
 	Limit    int    `json:"limit"` // number of crashes that causes a rollback
 	ArgsSum  string `json:"args_sum"`
@@ -24,7 +28,13 @@ type Bake struct {
 
 	Running     bool `json:"running,omitempty"` // if still set at startup, the last process crashed
 	WatchdogPID int  `json:"watcher,omitempty"` // PID of the server's watchdog
+	WitnessPID  int  `json:"witness,omitempty"` // PID of a watchdog that only notes how the server exits
 	Crashes     int  `json:"crashes,omitempty"`
+
+	Panics     int       `json:"panics,omitempty"`     // how many of Crashes were panics
+	CrashedAt  time.Time `json:"crashed_at,omitzero"`  // the last crash
+	Crashing   bool      `json:"crashing,omitempty"`   // the crashes have raised the alarm, and it has not recovered
+	Recovering bool      `json:"recovering,omitempty"` // no process has stayed healthy since the last crash
 
 	Process string `json:"process,omitempty"` // the process that set Running; its own exec is no crash
 
@@ -34,25 +44,34 @@ type Bake struct {
 	// application, so the running server keeps NoRollback up to date. Barred is found at startup and is permanent.
 	NoRollback string `json:"no_way,omitempty"`
 	Barred     string `json:"barred,omitempty"`
+	Vouched    bool   `json:"vouched,omitempty"` // as in observation.Facts; kept up to date like NoRollback
 
 	Failed   string `json:"failed,omitempty"` // why the machine rolled back automatically
 	Alarm    string `json:"alarm,omitempty"`
 	Notified string `json:"notified,omitempty"` // ID of the last notification
-	Over     bool   `json:"over,omitempty"`     // the bake time has ended; only Alarm is still relevant
+	Over     bool   `json:"over,omitempty"`     // the observation has ended
 }
 
-// Active reports whether the bake time, in which an accepted binary is still monitored for failures, is in progress.
+// Active reports whether the observation, or the rollback that it has caused, has neither ended nor expired.
 func (b Bake) Active() bool { return b.Run != "" && !b.Over && time.Now().Before(b.Lapses) }
 
-// Watches reports whether version is still being monitored after its acceptance: its bake time is in progress, and it
-// has not failed.
-func (b Bake) Watches(version string) bool {
-	return b.Active() && b.Failed == "" && b.Version == version
+// Observation returns whether the accepted binary is still observed, and what may follow from a failure.
+func (b Bake) Observation() observation.State {
+	if !b.Active() || b.Failed != "" {
+		return observation.State{}
+	}
+	return observation.Of(observation.Facts{
+		BakeTime: b.Time, SinceRun: b.Time - b.Left, Analyzed: b.Analyzed,
+		Crashing: b.Crashing, Alarmed: b.Alarm != "", Vouched: b.Vouched,
+	})
 }
 
-// Crashing returns the reason to roll back an accepted binary that has crashed too often, and otherwise the zero
+// Watches reports whether version is still observed after its acceptance.
+func (b Bake) Watches(version string) bool { return b.Version == version && b.Observation().Observed }
+
+// CrashFailure returns the reason to roll back an accepted binary that has crashed too often, and otherwise the zero
 // Failure.
-func (b Bake) Crashing() Failure {
+func (b Bake) CrashFailure() Failure {
 	switch {
 	case b.Leader.Crashes >= MaxLeaderCrashes:
 		return CauseCrashes.Failure("crashed %d times as the leader", b.Leader.Crashes)
@@ -62,8 +81,7 @@ func (b Bake) Crashing() Failure {
 	return Failure{}
 }
 
-// IsWatch reports whether the accepted binary is monitored only for crashes, and only until the cluster's upgrade ends,
-// rather than for a fixed bake time.
+// IsWatch reports whether the accepted binary is observed without a bake time, or after it.
 func (b Bake) IsWatch() bool { return b.Run != "" && b.Time == 0 }
 
 // Period returns a phrase that names the monitoring period, for the end of a message.
@@ -74,23 +92,33 @@ func (b Bake) Period() string {
 	return "in its bake time"
 }
 
-// CountCrash records a crash of the last process, and also counts it as a leader's crash if that process may have been
-// the leader. Crashes as the leader have their own limit for a rollback.
-func (b *Bake) CountCrash() {
-	b.Crashes++
-	if b.Leader.Leads {
+// CountExit records that the last process has ended without announcing it, and reports whether that counts as a crash.
+// In a bake time it always does. Otherwise it needs evidence, except from a start that follows a crash.
+func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
+	crashed = !b.IsWatch() || exit >= crashlog.ExitCrash || exit == crashlog.ExitUnknown && b.Recovering
+	if b.Running, b.Recovering = false, crashed; !crashed {
+		return false
+	}
+	b.Crashes, b.CrashedAt = b.Crashes+1, time.Now().UTC()
+	if exit == crashlog.ExitPanic {
+		b.Panics++
+	}
+	if b.Leader.Leads { // crashes as the leader have their own limit
 		b.Leader.Crashes++
 	}
+	b.Crashing = b.Panics > 0 || b.Crashes >= min(2, b.Limit)
+	return true
 }
 
-// Fail records why the machine is rolling back an accepted binary. If crashes were only being counted until the end of
-// the run (IsWatch), it also ends that period. Older library versions would mistake it for a failed bake time, and roll
-// back all members.
+// Fail records why the machine is rolling back an accepted binary. During the run, a watch ends with that, and the run
+// fails. Afterwards it becomes a failed bake time, for which every library version rolls back the other members too.
 func (b *Bake) Fail(why string) {
-	b.Failed = why
-	if b.IsWatch() {
+	if b.Observation().Late {
+		b.Time, b.Left = observation.Time, observation.Time
+	} else if b.IsWatch() {
 		b.Lapses = time.Time{}
 	}
+	b.Failed = why
 }
 
 // OfServer reports whether the bake time is in progress and args match the server's command line. Other starts of the

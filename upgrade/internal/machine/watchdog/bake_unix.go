@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
@@ -19,7 +22,7 @@ const (
 	maxBakePause = 10 * time.Second // longest delay before restarting a crashing binary that cannot be rolled back
 )
 
-// bakeActive reports whether the accepted binary is still in its bake time, and so still needs the watchdog. It assumes
+// bakeActive reports whether the accepted binary is still observed, and so still needs the watchdog. It assumes
 // so if the journal is unreadable.
 func (w *watchdog) bakeActive() bool {
 	j, err := journal.Load(binfile.Program{Path: w.binary})
@@ -48,8 +51,26 @@ func (w *watchdog) killFrozen() int {
 	return w.restart("it "+why+", and was killed", true)
 }
 
-// restart handles the server's death in its bake time. It counts the crash, rolls back if the limit is reached, and
-// execs the installed binary. If the bake time continues, it first starts a new watchdog. If it returns, the result is
+// classify returns what a wait status shows about the server's exit. A handler of a signal often exits with 128 plus
+// its number, and the Go runtime exits with 2 after a panic.
+func classify(s unix.WaitStatus) crashlog.Exit {
+	sig := s.Signal()
+	if s.Exited() {
+		sig = unix.Signal(s.ExitStatus() - 128)
+	}
+	switch {
+	case s == unknownStatus:
+		return crashlog.ExitUnknown
+	case s.ExitStatus() == 0, sig == unix.SIGHUP, isStopSignal(sig):
+		return crashlog.ExitClean
+	case s.ExitStatus() == 2:
+		return crashlog.ExitPanic
+	}
+	return crashlog.ExitCrash
+}
+
+// restart handles the death of an observed server. If that was a crash, it counts it, rolls back at the limit, and
+// execs the installed binary. If the observation continues, it first starts a new watchdog. If it returns, the result is
 // the watchdog's exit status.
 func (w *watchdog) restart(how string, killed bool) int {
 	outliveTerminal()
@@ -64,10 +85,13 @@ func (w *watchdog) restart(how string, killed bool) int {
 	}
 	var why journal.Failure
 	if j.Bakes() { // otherwise a turn or put-back has changed the files, and the next start handles that
-		err = s.Journal.Note(func(j *journal.Journal) {
-			j.Bake.CountCrash()
-			j.Bake.Running = false
-		})
+		w.noteExit(crashlog.ExitUnknown)
+		exit, crashed := max(classify(w.exitStatus), crashlog.TakeExit(s.Program)), true
+		err = s.Journal.Note(func(j *journal.Journal) { crashed = j.Bake.CountExit(exit) })
+		if !crashed {
+			w.log("it has exited, and is not started again, since nothing shows that it crashed")
+			return 0
+		}
 		if err == nil {
 			why, err = s.FailBake(ctx)
 		}

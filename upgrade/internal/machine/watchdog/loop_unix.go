@@ -5,6 +5,7 @@ package watchdog
 import (
 	"time"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
@@ -27,8 +28,12 @@ func (w *watchdog) run(messages <-chan message) int {
 				return 0
 			}
 		case sig := <-w.signals.c:
+			if w.Witness && w.server.exiting() { // a supervisor cleans up after the exit
+				continue
+			}
 			if w.signals.add(sig, w.server); isStopSignal(sig) {
 				if w.lent.release(); w.Bake { // a server that survives it starts another watchdog
+					w.noteExit(crashlog.ExitClean)
 					return 0
 				}
 			}
@@ -46,7 +51,12 @@ func (w *watchdog) run(messages <-chan message) int {
 				return w.handleTimeout()
 			}
 		case <-w.server.gone:
-			if w.noteDeath(); w.stoppedOnRequest() || !w.drainMessages(messages) {
+			if w.noteDeath(); w.Witness {
+				w.noteExit(classify(w.exitStatus))
+				return 0
+			}
+			if w.stoppedOnRequest() || !w.drainMessages(messages) {
+				w.noteExit(crashlog.ExitClean)
 				w.reportHangUp()
 				return 0
 			}
@@ -100,7 +110,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 	case guard.MsgRollingBack:
 		w.allow(guard.RollbackTimeout)
 	case guard.MsgHeartbeatsOn, guard.MsgHeartbeat:
-		if w.Bake {
+		if w.Bake && !w.Witness {
 			w.beats, w.left = w.beats || m.Message == guard.MsgHeartbeatsOn, w.frozenLimit()
 		}
 	case guard.MsgDismiss:

@@ -12,7 +12,8 @@ const readyTimeout = 30 * time.Second
 type Config struct {
 	Confirm time.Duration // time allowed from a start to its confirmation; in the bake time, between heartbeats
 	Stop    time.Duration // time allowed until the server execs the next binary
-	Bake    bool          // monitor this binary's bake time rather than the next one's trial
+	Bake    bool          // monitor this binary's observation rather than the next one's trial
+	Witness bool          // with Bake: only note how the server exits, since something else restarts it
 }
 
 // A setup is the first line of JSON that the server sends to its watchdog. Values from the operating system are byte

@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -61,10 +62,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	start := s.Start
 	until := "until its upgrade is confirmed"
 	if c.Bake {
-		until = "through its bake time"
-	}
-	if c.Bake && s.Journal.Now().Bake.IsWatch() {
-		until = "until all members are upgraded"
+		until = "while its release is observed"
 	}
 	start.Args = []string{start.Args[0], "(watches process " + pid + " " + until + ")"}
 	watchdog, err := start.ForkExec(selfPath(s.Program), &syscall.ProcAttr{
@@ -135,6 +133,7 @@ type watchdog struct {
 
 	exitStatus unix.WaitStatus // set once the server has died
 	diedAt     time.Time
+	noteExit   func(crashlog.Exit) // informs the next start
 }
 
 // A message is a guard.Message with its payload.
@@ -178,6 +177,10 @@ func watch(id guard.Identity, back guard.RestoreFunc, spec string) int {
 	w.server = watchParent(pid)
 	if w.server == nil {
 		return 0
+	}
+	w.noteExit = func(crashlog.Exit) {}
+	if w.Bake {
+		w.noteExit = crashlog.AwaitExit(binfile.Program{Path: w.binary})
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.binary)), 0) // the name would be "exe"
 	if _, err := file.Write([]byte{'.'}); err != nil {

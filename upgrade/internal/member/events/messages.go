@@ -39,6 +39,10 @@ func messagesOf(r *tracking.Run, now time.Time) (all []message, due time.Duratio
 	if a := r.Analyzed(); a.Alarm != "" {
 		all = append(all, alarmMessage(r, a))
 	}
+	for _, a := range r.Alarms { // with the ID that it had in its own run
+		of := tracking.Run{ID: a.Of, Archive: tracking.Archive{Product: r.Archive.Product, Version: decide.VersionOf(a)}}
+		all = append(all, alarmMessage(&of, a))
+	}
 	if r.Status != tracking.Working {
 		return all, 0
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Notices sends notifications directly to the Notify hook, with backoff. The caller must track which ones were
@@ -93,6 +94,20 @@ func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, 
 		r, w := current()
 		if w != nil && w.Since != sent && time.Since(w.Since) >= stuckAfter && s.Send(ctx, *stuckMessage(&r, w.Member, w).Notice) {
 			sent = w.Since
+		}
+	}
+}
+
+// WatchDamage polls this member's alarms until ctx is done, and notifies the application once if its replica is
+// damaged. The other alarms are notified where they are stored.
+func (s *Notices) WatchDamage(ctx context.Context, alarms func() []api.Alarm) {
+	for sent := ""; s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
+		for _, a := range alarms() {
+			n := api.Notice{ID: NoticeID(a.Member, a.Text), Type: "replica.damaged", Version: a.Version,
+				Text: a.Member + " has a damaged replica: " + a.Text + ". Next: run status for the repair."}
+			if a.Source == situation.AlarmDamage && n.ID != sent && s.Send(ctx, n) {
+				sent = n.ID
+			}
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	ask := slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
-		return !m.Healthy || decide.UnderWay(&v.Run) && v.Reports[string(m.ID)].Version != ""
+		return !m.Healthy || decide.UnderWay(&v.Run) && v.Run.Status != tracking.Staged && v.Reports[string(m.ID)].Version != ""
 	})
 	answers := map[string]api.PeerReport{}
 	for _, got := range o.reports(ctx, ask) {

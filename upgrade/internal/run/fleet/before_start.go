@@ -67,7 +67,7 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 // time, and is meant to serve, waits only for firstReadTimeout. It then gets a zero view and no error, so that the
 // application starts anyway.
 func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
-	onProbation := (m.started.OnTrial() || m.started.Baking()) && !m.Withheld()
+	onProbation := (m.started.OnTrial() || m.started.Observed()) && !m.Withheld()
 	limit, cancel := ctx, context.CancelFunc(func() {})
 	if onProbation {
 		limit, cancel = wait.Within(ctx, firstReadTimeout)

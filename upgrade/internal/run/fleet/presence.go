@@ -203,11 +203,13 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 		m.reportExpires = time.Now().Add(maxReportAge)
 	}
 	m.mu.Lock()
-	// Avoid needless writes: the end of the bake time shifts slightly all the time, and by minutes while its run is
+	// Avoid needless writes: the end of an observation shifts slightly all the time, and by minutes while its run is
 	// working.
-	if was := m.peer.Bake; was != nil && r.Bake != nil && !was.Until.IsZero() && !r.Bake.Until.IsZero() &&
-		(m.view.Run.Status == tracking.Working || r.Bake.Until.Sub(was.Until).Abs() < time.Minute) {
-		r.Bake.Until = was.Until
+	for _, pair := range [][2]*api.StatusBake{{m.peer.Bake, r.Bake}, {m.peer.Observation, r.Observation}} {
+		if was, is := pair[0], pair[1]; was != nil && is != nil && !was.Until.IsZero() && !is.Until.IsZero() &&
+			(m.view.Run.Status == tracking.Working || is.Until.Sub(was.Until).Abs() < time.Minute) {
+			is.Until = was.Until
+		}
 	}
 	m.peer = r
 	m.mu.Unlock()

@@ -127,11 +127,12 @@ func TestRollbackByArchive(t *testing.T) {
 		}
 	})
 	scene(t, "the data are checked", func(t *testing.T) {
-		f := twiceUpgraded(t, nil, "a", "b")
+		f := twiceUpgraded(t, func(id string, c *upgrade.Config) {
+			if id == "b" {
+				c.Readable = func(context.Context, string) error { return errors.New("format 2") }
+			}
+		}, "a", "b")
 		f.Replace("1.0.0", "b")
-		f.At("b").Reconfigure(func(c *upgrade.Config) {
-			c.Readable = func(context.Context, string) error { return errors.New("format 2") }
-		})
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 		RefusedFor(t, err, reasons.DataNotReadable)
 	})

@@ -87,6 +87,7 @@ func history(t *testing.T, random *rand.Rand) {
 	}
 	// Whatever that has left, a restart with crashes reaches every member, and changes nothing else.
 	settle()
+	time.Sleep(12 * time.Minute) // an observation would count the crashes
 	before, began := stored(f), time.Now()
 	begin(t, anyone())
 	for range 2 {

@@ -2,6 +2,7 @@ package rolling_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -21,6 +22,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -68,10 +71,15 @@ func stored(f *Cluster) map[string]string {
 	f.Must(err)
 	all := map[string]string{"run": string(encoded), "history": string(keys[tracking.KeyHistory]), "plan": string(keys[tracking.KeyPlan])}
 	for id, m := range f.Machines {
-		for _, name := range append(m.ExtraFiles(), "kvd", ".kvd.previous", ".kvd.upgrade.json") {
+		for _, name := range append(m.ExtraFiles(), "kvd", ".kvd.previous") {
 			content, _ := os.ReadFile(filepath.Join(filepath.Dir(m.Path), name))
 			all[id+"/"+name] = string(content)
 		}
+		j, err := journal.Load(binfile.Program{Path: m.Path})
+		f.Must(err)
+		j.Bake = journal.Bake{Crashes: j.Bake.Crashes} // the observation goes on
+		encoded, _ := json.Marshal(j)
+		all[id+"/journal"] = string(encoded)
 	}
 	return all
 }

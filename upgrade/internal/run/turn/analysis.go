@@ -54,9 +54,9 @@ func (t *Turn) updateBaseline(v *decide.View) {
 }
 
 // extendForAnalysis extends the trial of a healthy binary while canary analysis or the replica check still waits for
-// evidence. It returns the latest end of that wait, or zero if there is none. own is this member's turn, or nil for a
-// trial without one. soaked means that the binary has been healthy for MinHealthy.
-func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn, soaked bool) time.Time {
+// evidence. It returns the latest end of that wait, or zero if there is none, and its cause. own is this member's turn,
+// or nil for a trial without one. soaked means that the binary has been healthy for MinHealthy.
+func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn, soaked bool) (time.Time, string) {
 	var limit time.Time
 	switch {
 	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
@@ -65,18 +65,18 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *trac
 		limit = own.Began.Add(withMargin(v.Run.Rules.MemberTimeout))
 	}
 	canary := own != nil && own.Canary
-	until := t.Canary.Hold(canary, limit)
+	until, awaits := t.Canary.Hold(canary, limit)
 	if until.IsZero() && soaked {
 		var warning string
 		if until, warning = t.Integrity.Verify(ctx, canary || own == nil); warning != "" {
 			t.addLine(ctx, *v, decide.LineWarning, warning)
 		}
 		if until.IsZero() { // the replica check may just have failed the analysis
-			until = t.Canary.Hold(canary, limit)
+			until, awaits = t.Canary.Hold(canary, limit)
 		}
 	}
 	if !until.IsZero() {
 		t.Started.Trial.Prolong(t.c.Limits.MinHealthy)
 	}
-	return until
+	return until, awaits
 }

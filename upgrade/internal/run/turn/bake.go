@@ -12,66 +12,65 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// newBake returns the journal entry for monitoring the running binary after the run of v accepts it. During that
-// period, the bake time, failures still trigger a rollback. If the run has no bake time, the entry is a watch, which
-// counts crashes until the run ends. It is zero if neither applies.
+// newBake returns the journal entry for observing the running binary after the run of v accepts it. It is zero if the
+// run is not observed.
 func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 	r := v.Run
-	if r.Kind == tracking.KindRollback || r.Rules.BakeTime <= 0 && !t.watches(v) {
+	if !decide.Observes(&r) {
 		return journal.Bake{}
 	}
-	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Digest)}
+	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Digest), Analyzed: decide.AnalyzesCanaries(&r)}
 	b.Time, b.Left = r.Rules.BakeTime, r.Rules.BakeTime
 	return t.completeBake(ctx, b, health.Waives(r))
 }
 
-// watches reports whether upgraded members keep counting their crashes until the run of v ends. They do in a cluster or
-// fleet that uses canary analysis, so that a binary that crashes after its turn is still rolled back.
-func (t *Trial) watches(v *decide.View) bool {
-	return decide.AnalyzesCanaries(&v.Run) && !v.Standalone()
-}
-
-// updateWatch starts or stops this member's watch, the period in which crashes of its new binary still cause a
-// rollback. It stops the watch when the run has ended, and starts one if an earlier run has already upgraded the
-// member.
+// updateWatch notes in the journal that the run of an observed binary has ended. If an earlier run has upgraded this
+// member, and the present one installs the same binary on others, it observes the binary as part of that run.
 func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	j, s := t.journal(), t.Started
-	var next journal.Bake
-	switch b, target := j.Bake, j.Target(); {
+	b, target := j.Bake, j.Target()
+	inRun := s.Observed() && !b.Observation().Late
+	var edit func(*journal.Journal)
+	switch {
 	case !j.Idle() || !s.IsServer() || s.Ending():
 		return
-	case s.Baking() && b.IsWatch() && !decide.Continues(v.Run, b.Run):
-		// The run is over, so next stays zero, which ends the watch.
-	case !s.Baking() && t.watches(&v) && v.Finished(t.Self) && target != nil && string(target.New) == v.Local.Digest:
-		next = t.completeBake(ctx, journal.Bake{Run: v.Run.Chain(), Program: target.New}, true)
-		if b.Program == next.Program {
-			next.Barred = b.Barred
+	case inRun && b.IsWatch() && !decide.Continues(v.Run, b.Run):
+		edit = func(j *journal.Journal) { j.Bake.Left = -1 }
+	case !inRun && decide.AnalyzesCanaries(&v.Run) && !v.Standalone() && v.Finished(t.Self) &&
+		target != nil && string(target.New) == v.Local.Digest:
+		if b.Program != target.New || b.Failed != "" {
+			b = journal.Bake{Program: target.New}
 		}
+		b.Run, b.Time, b.Left, b.Analyzed, b.Over = v.Run.Chain(), 0, 0, true, false
+		if !b.Crashing { // earlier crashes must not count toward a rollback in this run
+			b.Crashes, b.Panics = 0, 0
+		}
+		b = t.completeBake(ctx, b, true)
+		edit = func(j *journal.Journal) { j.Bake = b }
 	default:
 		return
 	}
-	if err := s.Journal.Note(func(j *journal.Journal) { j.Bake = next }); err != nil {
-		t.Log.Warn("cannot record the watch in the journal", "error", err)
-	}
-	if next.Run == "" {
-		s.Watchdog.Over()
+	if err := s.Journal.Note(edit); err != nil {
+		t.Log.Warn("cannot record the observation in the journal", "error", err)
 	}
 	t.WatchBake(ctx)
 }
 
-// sharedBake returns the journal entry for monitoring a binary that a fleet member accepts after the run. The member
-// gets the rest of the fleet's bake time, the period in which failures still trigger a rollback. The entry is zero if
-// no time is left.
-func (t *Trial) sharedBake(ctx context.Context, v *decide.View) journal.Bake {
-	b := journal.Bake{Program: archive.Digest(v.Local.Digest)}
-	b.Run, b.Time, b.Left = v.SharedBake()
-	if b.Left <= 0 {
-		return journal.Bake{}
+// detachedBake returns the journal entry for observing a binary that is accepted after its run. A fleet member that
+// catches up gets the rest of the fleet's bake time. The entry is zero if none is left, and the binary is not analyzed.
+func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
+	j := t.journal()
+	b := journal.Bake{Program: j.New, Analyzed: j.Analysis.ID != "" && j.Analysis.New == j.New}
+	if b.Run, b.Time, b.Left = v.SharedBake(); b.Left <= 0 {
+		if b.Run, b.Time, b.Left = j.Analysis.Run, 0, -1; !b.Analyzed {
+			return journal.Bake{}
+		}
 	}
 	return t.completeBake(ctx, b, v.TargetWaivesReadiness())
 }
@@ -85,7 +84,18 @@ func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) j
 	if why, known := t.c.Checker.WhyNoRollback(ctx); known || !b.IsWatch() {
 		b.NoRollback = why
 	}
+	if t.Started.Booted && t.Started.OnTrial() {
+		crashlog.TakeExit(t.Started.Program) // discard a panic from the trial
+	}
 	return b
+}
+
+// Vouches reports whether a hook of the application would detect data that the previous binary cannot use.
+func (c *Checker) Vouches() bool {
+	if c.Data != nil && c.Data.files.Attached.Load() {
+		return c.Data.files.Vouches()
+	}
+	return c.c.Readable != nil
 }
 
 // WhyNoRollback returns why this machine must not roll back to the previous binary automatically, or "" if it may.

@@ -15,8 +15,8 @@ func (p *Parts) trace() crashlog.Trace {
 	return crashlog.Trace{Program: p.Started.Program, Run: p.journal().Run}
 }
 
-// CollectOutput saves the last output of the new binary if it has failed, and removes the marker file once the turn is
-// over. The loop calls it before each step, so the output is available before the failure is recorded.
+// CollectOutput saves the last output of the new binary if it has failed, and removes the marker file once the turn and
+// the observation are over. The loop calls it before each step, so the output is available before the failure is recorded.
 func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
 	j, own := t.journal(), v.Run.Turn(t.Self)
 	if v.Run.Status == tracking.None {
@@ -31,7 +31,8 @@ func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
 	if failed && j.Run == v.Run.ID && v.Run.Status != tracking.None {
 		t.Output.Set(j.Run, t.trace().Read(ctx))
 	}
-	if failed || j.Idle() || own != nil && own.State == tracking.Accepted {
+	accepted := own != nil && own.State == tracking.Accepted && !decide.Observes(&v.Run)
+	if !t.Started.Observed() && (failed || j.Idle() || accepted) {
 		t.trace().Remove()
 		t.traceRemoved = true
 	}

@@ -40,6 +40,7 @@ func (t *Turn) Relaunch(ctx, standby context.Context, cut func(text string)) err
 	}
 	t.Life.Idle()
 	t.Started.ExpectExit()
+	t.Started.Watchdog.Over()
 	err := t.exec(standby) // in a hand-over, canceling standby gives up waiting for the new process
 	if release(); err == nil || ctx.Err() != nil {
 		<-ctx.Done() // a supervisor stops this process

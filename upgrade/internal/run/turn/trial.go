@@ -57,7 +57,7 @@ func (t *Trial) RecordRead() {
 		select {
 		case <-trial.Over:
 		default:
-			t.finish(t.Started.Baking())
+			t.finish(t.Started.Observed())
 		}
 		return
 	}
@@ -98,7 +98,9 @@ func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 // because it writes the journal and calls the application. It returns an error if the record cannot be read, or ctx is
 // done.
 func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
-	t.Canary.Observe(canary.Facts{Binary: v.Local.Digest, Run: v.Run, Leads: v.Leads() && !v.Standalone()})
+	t.Canary.Observe(canary.Facts{
+		Binary: v.Local.Digest, Run: v.Run, Leads: v.Leads() && !v.Standalone(), Standalone: v.Standalone(),
+	})
 	t.Integrity.Observe(v)
 	v.Local.Rejoin, err = t.observeRejoin(ctx, *v)
 	if err == nil {
@@ -158,7 +160,11 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		t.healthyAt = cmp.Or(t.healthyAt, time.Now())
 		// The binary is "soaking" while it is healthy, but must stay so for longer before it is accepted.
 		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
-		e.AnalyzedUntil = t.extendForAnalysis(ctx, &v, own, soaked).UTC().Truncate(time.Second)
+		until, awaits := t.extendForAnalysis(ctx, &v, own, soaked)
+		if soaks := t.healthyAt.Add(r.Rules.MinHealthy); !until.IsZero() && until.Before(soaks) {
+			until = soaks
+		}
+		e.AnalyzedUntil, e.Awaits = until.UTC().Truncate(time.Second), awaits
 		e.Soaking = !soaked && (v.Fleet || !v.Standalone()) || !e.AnalyzedUntil.IsZero()
 	}
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)

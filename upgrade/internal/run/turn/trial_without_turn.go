@@ -51,7 +51,10 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, member bool) (deci
 	state := decide.Trial{RollbackAt: t.deadline()}
 	// Passed: healthy for MinHealthy. Stays: it has not passed by its deadline, but cannot be rolled back.
 	state.Passed, state.Stays = t.Started.Standing(rules)
-	state.Passed = state.Passed && t.extendForAnalysis(ctx, v, nil, true).IsZero()
+	if state.Passed {
+		until, _ := t.extendForAnalysis(ctx, v, nil, true)
+		state.Passed = until.IsZero()
+	}
 	return state, nil
 }
 
@@ -74,7 +77,7 @@ func (t *Trial) evaluateRemoved(ctx context.Context, last *tracking.Run) {
 func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 	var bake journal.Bake
 	if accepted {
-		bake = t.sharedBake(ctx, v)
+		bake = t.detachedBake(ctx, v)
 	}
 	err := t.editJournal(func(j *journal.Journal) {
 		j.Phase, j.Confirmed = journal.PhaseRunning, true

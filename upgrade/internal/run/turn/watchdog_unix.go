@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"runtime"
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -15,7 +17,7 @@ import (
 // startWatchdog starts the watchdog process for the next binary, if one is needed, and waits until it is ready. stop
 // stops the watchdog, and may be called repeatedly.
 func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
-	t.Started.Watchdog.Over() // stop the watchdog of a bake time, which cannot monitor a trial
+	t.Started.Watchdog.Over() // stop the watchdog of an observation, which cannot monitor a trial
 	// In a hand-over, this process acts as the watchdog.
 	if t.journal().Waits != "" || !t.c.Trial.c.Watched() {
 		return func() {}, nil
@@ -33,38 +35,46 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	return s.Watchdog.Over, nil
 }
 
-// WatchBake keeps a watchdog process running during the bake time, the period after an upgrade in which crashes still
-// trigger a rollback. It starts one only if needed. Only the loop calls it, so it cannot race with the watchdog of a
-// turn. The watchdog exits on its own.
+// WatchBake keeps a watchdog process running while the accepted binary is observed. If something else restarts the
+// server, the watchdog is only a witness, which tells a crash from a clean exit. A bake time needs none, since every
+// exit counts there. Only the loop calls WatchBake, so it cannot race with the watchdog of a turn. The watchdog exits
+// on its own.
 func (t *Trial) WatchBake(ctx context.Context) {
-	s := t.Started
-	if !s.Baking() || !t.journal().Idle() || s.Ending() {
+	s, b := t.Started, t.journal().Bake
+	if !s.Observed() || !t.journal().Idle() || s.Ending() || b.IsWatch() && !b.Running {
 		return
 	}
-	if !s.Watchdog.Watched() && t.c.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
-		w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true, Confirm: t.bakeTimeout()})
+	if !s.Watchdog.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
+		c := watchdog.Config{Bake: true, Witness: !t.c.Watched(), Confirm: t.bakeTimeout()}
+		// No process outlives the first one of a container.
+		if c.Witness && (!b.IsWatch() || !s.Booted || runtime.GOOS != "linux" || os.Getpid() == 1) {
+			return
+		}
+		w, err := watchdog.Start(ctx, s, c)
 		if err != nil {
 			t.watchdogFailedAt = time.Now()
 			time.AfterFunc(time.Minute, t.Record.Wake)
-			t.Log.Warn("cannot start the watchdog for the accepted binary, nothing restarts this server if it crashes",
-				"error", err)
+			t.Log.Warn("cannot start the watchdog for the accepted binary, a crash may go unnoticed", "error", err)
 			return
 		}
 		s.Watchdog.Over()
 		s.Watchdog.Set(w)
-		_ = t.editJournal(func(j *journal.Journal) { j.Bake.WatchdogPID = w.PID }) // shown by the put-back command
-		period := "during its bake time"
-		if t.journal().Bake.IsWatch() {
-			period = "until all members are upgraded"
-		}
-		t.Log.Info("a watchdog process monitors this binary "+period, "pid", w.PID)
+		_ = t.editJournal(func(j *journal.Journal) {
+			if j.Bake.WatchdogPID, j.Bake.WitnessPID = w.PID, 0; c.Witness { // put-back relies on WatchdogPID
+				j.Bake.WatchdogPID, j.Bake.WitnessPID = 0, w.PID
+			}
+		})
+		t.Log.Info("a watchdog process monitors this binary while it is observed", "pid", w.PID, "restarts_it", !c.Witness)
 	}
 	if k := s.Watchdog.Get(); k != nil && k.PID != t.watchdogPID {
 		t.watchdogPID = k.PID
 		go func() { <-k.Ended; t.Record.Wake() }() // an idle loop would not replace it
 	}
-	s.Watchdog.StartHeartbeats()
-	if s.Watchdog.LendOnce(t.c.Lend); s.Ending() {
+	if t.journal().Bake.WitnessPID == 0 {
+		s.Watchdog.StartHeartbeats()
+		s.Watchdog.LendOnce(t.c.Lend)
+	}
+	if s.Ending() {
 		s.Watchdog.Over()
 	}
 }

@@ -6,21 +6,22 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
 // This file raises and ends the alarm of canary analysis. The coordinator keeps the evidence and the alarm in the run,
 // even after the run has ended. During an alarm, it revokes the turns that have no permission to restart, and pauses
-// the run instead of granting the next turn. Once an operator has resumed the run, it does neither again.
+// the run instead of granting the next turn. Once an operator has resumed the run, it does neither again. When another run
+// replaces this one, the alarm moves to Run.Alarms, where it holds nothing.
 
 // LineAlarmEnded is the type of the transcript line that explains why an alarm has ended.
 const LineAlarmEnded = "canary.cleared"
 
 // warrantsAlarm reports whether the new version performs badly enough to raise the canary alarm, which pauses an
-// upgrade: it is degraded on the leader, or on at least a quarter of the members with a verdict. A single member is not
-// enough, because a large fleet nearly always has a degraded one.
+// upgrade: it is degraded on the leader or by crashes, or on at least a quarter of the members with a verdict. A single
+// slow member is not enough, because a large fleet nearly always has one.
 func (t verdictCount) warrantsAlarm() bool {
-	return t.leader || len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged
+	return t.leader || len(t.degraded) > 0 && (t.first != nil && t.first.Crashes > 0 || 4*len(t.degraded) >= t.judged)
 }
 
 // alarmText describes the first degraded member, and how many members are degraded.
@@ -33,21 +34,78 @@ func (t verdictCount) alarmText() string {
 }
 
 // updateAnalysis returns the leader's step that updates the run from the members' canary verdicts, even after the run
-// has ended. It raises or ends the alarm that pauses the upgrade, and chooses the evidence: the one member's result
-// that operators are shown. It returns the zero Step if nothing has changed.
+// has ended. It raises or ends alarms, and chooses the evidence: the one member's result that operators are shown. The
+// step does nothing if nothing has changed.
 func (v *View) updateAnalysis() Step {
-	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
+	if !v.Leads() {
 		return Step{}
 	}
-	was, t := v.Run.Analyzed(), v.countVerdicts()
+	s := v.updateEarlierAlarms()
+	if s.Do == ActNothing && slices.ContainsFunc(storedAlarms(&v.Run), ofCrashes) {
+		s.Wait = time.Minute // such an alarm can end without a report
+	}
+	if s.Do != ActNothing || v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() {
+		return s
+	}
+	was := v.Run.Analyzed()
+	next, r := v.nextAlarm(was, v.analysisOf, v.alarmOverruled(), v.Run.Status != tracking.Working)
+	if r == nil {
+		return s
+	}
+	if was.Alarm != "" && next.Alarm == "" {
+		if next.Held = was.Held && r.Wish != tracking.Pause; v.pausedForAlarm() {
+			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
+			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
+		}
+	}
+	r.Analysis = next
+	return writeRun(*r)
+}
+
+// ofCrashes reports whether crashes are the evidence for the alarm a.
+func ofCrashes(a tracking.RunAnalysis) bool { return a.Evidence != nil && a.Evidence.Crashes > 0 }
+
+// maxEarlierAlarms limits Run.Alarms.
+const maxEarlierAlarms = 2
+
+// updateEarlierAlarms is like updateAnalysis, for releases that members have from earlier runs.
+func (v *View) updateEarlierAlarms() Step {
+	all := slices.Clip(v.Run.Alarms)
+	for _, m := range v.Members {
+		a := analysisIn(v.Reports[string(m.ID)])
+		if a != nil && a.Verdict == tracking.VerdictDegraded && a.Run != v.Run.Chain() && len(all) < maxEarlierAlarms &&
+			!slices.ContainsFunc(append(all, v.Run.Analyzed()), func(known tracking.RunAnalysis) bool {
+				return VersionOf(known) == a.Version && (known.Alarm != "" || known.Of != v.Run.ID)
+			}) {
+			all = append(all, tracking.RunAnalysis{Of: a.Run, Evidence: a})
+		}
+	}
+	for i, was := range all {
+		next, r := v.nextAlarm(was, v.verdictsOn(VersionOf(was)), was.Held, true)
+		if r == nil || was.Alarm == "" && next.Alarm == "" {
+			continue
+		}
+		all = slices.Clone(all)
+		all[i] = next
+		r.Alarms = slices.DeleteFunc(all, func(a tracking.RunAnalysis) bool { return a.Alarm == "" })
+		return writeRun(*r)
+	}
+	return Step{}
+}
+
+// nextAlarm returns the next state of the alarm was, given each member's verdict, and a draft of the run with the
+// transcript line for it. r is nil if nothing has changed. over means that the release's run is not in progress.
+func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, over bool) (_ tracking.RunAnalysis, r *tracking.Run) {
+	next, t := was, v.countVerdicts(verdict)
 	var latest *tracking.Analysis // the current result of the member that supplied the evidence
 	if was.Evidence != nil {
-		latest = v.analysisOf(was.Evidence.Member)
+		latest = verdict(was.Evidence.Member)
 	}
-	raises, ends := was.Alarm == "" && t.warrantsAlarm(), v.whyAlarmEnds(t)
-	next := was
+	// An operator who has overruled an alarm for worse service has not accepted crashes.
+	crashes := t.warrantsAlarm() && t.first.Crashes > 0 && !ofCrashes(was)
+	raises, ends := was.Alarm == "" && t.warrantsAlarm() || overruled && crashes, v.whyAlarmEnds(was, t, verdict, overruled, over)
 	if raises { // resuming a run does not overrule an alarm that is raised after the run has ended
-		next.Degraded, next.Held = nil, was.Held && v.Run.Status == tracking.Working
+		next.Degraded, next.Held = nil, was.Held && !over && !crashes
 	}
 	for _, id := range t.degraded {
 		if (raises || was.Alarm != "") && len(next.Degraded) < maxListed && !slices.Contains(next.Degraded, id) {
@@ -55,40 +113,34 @@ func (v *View) updateAnalysis() Step {
 		}
 	}
 	switch {
-	case raises, t.first != nil && betterEvidence(t.first, was.Evidence):
+	case raises, t.first != nil && (betterEvidence(t.first, was.Evidence) || t.first.Crashes > was.Evidence.Crashes):
 		next.Evidence = withoutSeries(t.first)
 	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict) &&
 		(was.Alarm == "" || ends != "" || latest.Verdict == tracking.VerdictFailed):
 		next.Evidence = withoutSeries(latest)
 	case ends == "" && len(next.Degraded) == len(was.Degraded):
-		return Step{}
+		return was, nil
 	}
-	r := v.Draft()
-	r.Waiting = v.Run.Waiting
-	switch {
-	case raises:
+	draft := v.Draft()
+	draft.Waiting = v.Run.Waiting
+	if raises {
 		next.Alarm, next.AlarmAt = t.alarmText(), v.Now
-		r.Add(v.Now, "", "canary.alarm", next.Alarm)
-	case ends != "":
-		next.Alarm, next.AlarmAt, next.Degraded, next.Held = "", time.Time{}, nil, was.Held && r.Wish != tracking.Pause
-		r.Add(v.Now, "", LineAlarmEnded, alarmEnded+ends)
-		if v.pausedForAlarm() {
-			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
-			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
-		}
+		draft.Add(v.Now, "", "canary.alarm", next.Alarm)
+	} else if ends != "" {
+		next.Alarm, next.AlarmAt, next.Degraded = "", time.Time{}, nil
+		draft.Add(v.Now, "", LineAlarmEnded, alarmEnded+ends)
 	}
-	r.Analysis = next
-	return writeRun(r)
+	return next, &draft
 }
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
 
-// whyAlarmEnds returns the reason to end the run's canary alarm now, or "" if there is no alarm or it continues.
+// whyAlarmEnds returns the reason to end the canary alarm a now, or "" if there is no alarm or it continues.
 //
 // A degraded member counts as degraded until it reports a better verdict, because the release may have killed it, and
-// its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader.
-func (v *View) whyAlarmEnds(t verdictCount) string {
-	a, over := v.Run.Analyzed(), v.Run.Status != tracking.Working
+// its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader. If a
+// member that crashed no longer runs the release, it has recovered observation.Time after its crash.
+func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verdicts, overruled, over bool) string {
 	if a.Alarm == "" || t.warrantsAlarm() || a.Evidence == nil {
 		return ""
 	}
@@ -96,19 +148,22 @@ func (v *View) whyAlarmEnds(t verdictCount) string {
 	if len(degraded) == 0 { // an older library version raised the alarm
 		degraded = []string{a.Evidence.Member}
 	}
-	leader := v.analysisOf(v.Self)
+	version, leader := a.Evidence.Version, verdict(v.Self)
 	unknown := a.Evidence.Leader && (leader == nil || !leader.Leader || leader.Verdict != tracking.VerdictPassed)
 	for _, id := range degraded {
-		if now := v.analysisOf(id); now == nil || now.Verdict == tracking.VerdictFailed {
+		if now := verdict(id); now == nil || now.Verdict == tracking.VerdictFailed {
+			if _, member := v.MemberOf(id); ofCrashes(a) {
+				unknown = unknown || member && v.runningVersion(id) == version || v.Now.Sub(a.Evidence.At) < observation.Time
+				continue
+			}
 			t.degraded, t.judged = append(t.degraded, id), t.judged+1
 			unknown = unknown || len(degraded) == maxListed // more may be missing than are listed
 		}
 	}
-	version := a.Evidence.Version
 	switch {
 	case !v.Run.Committed.IsZero():
 		return version + " was committed"
-	case over && v.alarmOverruled():
+	case over && overruled:
 		return "an operator has overruled it"
 	case over && !v.inUse(version):
 		return "no member runs " + version + " any more"
@@ -124,33 +179,42 @@ func (v *View) inUse(version string) bool {
 		v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
-// CarryAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. It
-// clears Held, so that the alarm can pause the retry even if an operator had overruled it. For any other run, it adds a
-// transcript line that the alarm has ended.
+// CarryAlarm carries the alarms over to next, the run that replaces the current one. A retry continues an alarm for
+// worse service, which can pause it even if an operator had overruled it. In any other case, the current run's alarm
+// becomes an earlier alarm.
 func (v *View) CarryAlarm(next *tracking.Run) {
+	if next.ID == v.Run.ID {
+		return
+	}
+	next.Alarms = nil
+	if v.Run.Committed.IsZero() {
+		next.Alarms = v.Run.Alarms
+	}
 	switch a := v.Run.Analyzed(); {
-	case a.Alarm == "" || next.ID == v.Run.ID:
-	case next.RetryOf == v.Run.ID:
+	case a.Alarm == "" || !v.Run.Committed.IsZero():
+	case next.RetryOf == v.Run.ID && !ofCrashes(a):
 		a.Of, a.Held, a.Deferred = next.ID, false, nil
 		next.Analysis = a
-	case next.Kind == tracking.KindRollback:
-		next.Add(v.Now, "", LineAlarmEnded, alarmEnded+v.Run.Archive.Version+" is being rolled back")
 	default:
-		next.Add(v.Now, "", LineAlarmEnded, alarmEnded+"another run has replaced that of "+v.Run.Archive.Version)
+		a.Held, a.Deferred = v.alarmOverruled(), nil
+		others := slices.DeleteFunc(slices.Clone(next.Alarms), func(o tracking.RunAnalysis) bool { return VersionOf(o) == VersionOf(a) })
+		next.Alarms = append(others[max(0, len(others)-maxEarlierAlarms+1):], a)
 	}
 }
 
-// OverruleAlarm returns the run with its canary alarm overruled by the operator by. It returns nil if the run has no
-// alarm, is still in progress, or was cancelled. Analysis.Held on a run that is not paused marks the alarm as
-// overruled, and the leader then ends it.
-func (v *View) OverruleAlarm(by string) *tracking.Run {
-	a := v.Run.Analyzed()
-	if a.Alarm == "" || v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
-		return nil
-	}
+// OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by.
+// Analysis.Held on a run that is not paused marks the alarm as overruled. The leader removes such an alarm once the
+// members no longer report its cause.
+func (v *View) OverruleAlarms(by string) *tracking.Run {
 	r := v.Draft()
-	r.Analysis.Held, r.Wish, r.PausedBy, r.PausedAt = true, tracking.Go, "", time.Time{}
-	r.Add(v.Now, "", "run.resumed", "the alarm of the canary analysis was overruled"+By(by))
+	if r.Analyzed().Alarm != "" {
+		r.Analysis.Held, r.Wish, r.PausedBy, r.PausedAt = true, tracking.Go, "", time.Time{}
+	}
+	r.Alarms = slices.Clone(r.Alarms)
+	for i := range r.Alarms {
+		r.Alarms[i].Held = true
+	}
+	r.Add(v.Now, "", "run.resumed", "the alarm was overruled"+By(by))
 	return &r
 }
 
@@ -168,14 +232,21 @@ func (v *View) pausedForAlarm() bool {
 }
 
 // alarmHolds reports whether a canary alarm forbids further restarts. It does not in a fleet whose shared data the old
-// version can no longer read, because the remaining members would stay out of service.
+// version can no longer read, because the remaining members would stay out of service. Crashes hold a run only if
+// they affect a quarter of the upgraded members.
 func (v *View) alarmHolds() bool {
-	return v.Run.Analyzed().Alarm != "" && !v.alarmOverruled() && !v.tooOld(v.Run.From)
+	a := v.Run.Analyzed()
+	if a.Alarm == "" || v.alarmOverruled() || v.tooOld(v.Run.From) {
+		return false
+	}
+	return !ofCrashes(a) || len(a.Degraded) == maxListed || 4*len(a.Degraded) >= v.countUpgraded(v.Members)
 }
 
 // alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the
 // run before (Held), and that pause has been lifted. Cancelling the paused run does not count.
-func (v *View) alarmOverruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
+func (v *View) alarmOverruled() bool { return overruled(&v.Run) }
+
+func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy != ByAnalysis }
 
 // holdForAlarm returns the step that pauses the run for a canary alarm, and sets Analysis.Held so that the alarm does
 // not pause it again after an operator resumes. It returns the zero Step if the next turn may be granted.
@@ -188,19 +259,4 @@ func (v *View) holdForAlarm() Step {
 	r.Analysis, r.Wish, r.PausedBy, r.PausedAt = a, tracking.Pause, ByAnalysis, v.Now
 	r.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+a.Alarm)
 	return writeRun(r)
-}
-
-// CheckAlarm returns a pre-upgrade warning if canary analysis has found the last release degraded, because the next
-// upgrade deletes the binary to roll back to. Otherwise it returns nil.
-func (v *View) CheckAlarm() []api.Check {
-	a := v.Run.Analyzed()
-	if a.Alarm == "" {
-		return nil
-	}
-	return []api.Check{{
-		ID: api.CheckAlarm, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
-		Title: "Canary analysis has raised an alarm: " + a.Alarm + ".",
-		Why:   "a commit or the next upgrade removes the binary from before that release",
-		Fix:   api.Fix{Text: "run status for the evidence; then roll back, or install a release that fixes it"},
-	}}
 }

@@ -32,7 +32,7 @@ func TestMembersThatAreGoneKeepTheAlarm(t *testing.T) {
 		ends          bool
 	}{{3, 1, false}, {4, 1, true}, {1400, maxListed - 1, true}, {1400, maxListed, false}} {
 		v := alarmed(c.members, c.gone)
-		if why := v.whyAlarmEnds(v.countVerdicts()); (why != "") != c.ends {
+		if why := v.whyAlarmEnds(v.Run.Analysis, v.countVerdicts(v.analysisOf), v.analysisOf, false, true); (why != "") != c.ends {
 			t.Errorf("%+v: %q", c, why)
 		}
 	}
@@ -46,7 +46,7 @@ func TestRetryInheritsTheAlarm(t *testing.T) {
 	if a := retry.Analyzed(); a.Alarm == "" || a.Held || len(a.Degraded) != 1 || len(retry.Log) > 0 {
 		t.Errorf("the retry: %+v", retry)
 	}
-	if other.Analyzed().Alarm != "" || len(other.Log) != 1 || other.Log[0].Type != LineAlarmEnded {
+	if other.Analyzed().Alarm != "" || len(other.Alarms) != 1 || !other.Alarms[0].Held {
 		t.Errorf("another run: %+v", other)
 	}
 }

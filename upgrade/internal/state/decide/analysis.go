@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Each member judges its own binary (package canary) and reports the verdict. This file turns the verdicts into steps.
@@ -41,7 +42,7 @@ func analysisIn(r tracking.Report) *tracking.Analysis {
 // analysisUnreported reports whether the report of the local member lacks its latest canary result.
 func (v *View) analysisUnreported() bool {
 	was, is := analysisIn(v.Reports[v.Self]), v.Local.Analysis
-	if is != nil && is.Run != v.Run.Chain() { // the result is for another run, and there may be no run at all
+	if is != nil && v.Run.ID == "" { // nothing is written before the first run
 		return false
 	}
 	return (was == nil) != (is == nil) || is != nil && (!was.At.Equal(is.At) || was.Verdict != is.Verdict)
@@ -52,10 +53,10 @@ func (v *View) analysisUnreported() bool {
 func (v *View) ReportAnalysis(r *tracking.Report) {
 	own, shown := v.Local.Analysis, v.Run.Analyzed().Evidence
 	switch {
-	case own == nil || own.Run != v.Run.Chain():
+	case own == nil || v.Run.ID == "":
 		r.Analysis, r.AnalysisOf = nil, ""
 	case v.Local.OnTrial, own.Verdict == tracking.VerdictDegraded, own.Verdict == tracking.VerdictFailed,
-		betterEvidence(own, shown), shown.Member == v.Self:
+		own.Run == v.Run.Chain() && (betterEvidence(own, shown) || shown.Member == v.Self):
 		r.Analysis, r.AnalysisOf = own, v.Boot
 	default:
 		r.Analysis, r.AnalysisOf = withoutSeries(own), v.Boot
@@ -70,6 +71,19 @@ func (v *View) analysisOf(id string) *tracking.Analysis {
 	return nil
 }
 
+// verdicts returns a member's canary result on one release, or nil if it has none.
+type verdicts func(id string) *tracking.Analysis
+
+// verdictsOn is like analysisOf, for the results on version from any run.
+func (v *View) verdictsOn(version string) verdicts {
+	return func(id string) *tracking.Analysis {
+		if a := analysisIn(v.Reports[id]); a != nil && a.Version == version && a.Member == id && v.Healthy(id) {
+			return a
+		}
+		return nil
+	}
+}
+
 // A verdictCount summarizes the canary results of all members.
 type verdictCount struct {
 	judged   int // number of members that have passed or are degraded
@@ -81,10 +95,10 @@ type verdictCount struct {
 
 // countVerdicts summarizes the canary results of all healthy members, to decide whether to raise the alarm. It also
 // picks one result to show to operators (first), preferably a degraded one.
-func (v *View) countVerdicts() (t verdictCount) {
+func (v *View) countVerdicts(verdict verdicts) (t verdictCount) {
 	for _, m := range v.Members {
 		id := string(m.ID)
-		a := v.analysisOf(id)
+		a := verdict(id)
 		switch {
 		case a == nil:
 			continue
@@ -93,7 +107,7 @@ func (v *View) countVerdicts() (t verdictCount) {
 			continue
 		case a.Verdict == tracking.VerdictDegraded:
 			t.degraded = append(t.degraded, id)
-			if len(t.degraded) == 1 {
+			if len(t.degraded) == 1 || a.Crashes > t.first.Crashes {
 				t.first = a
 			}
 			t.judged, t.leader = t.judged+1, t.leader || a.Leader
@@ -208,24 +222,37 @@ func (v *View) deferredLast(due []string) []string {
 func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 	return &tracking.Waiting{
 		Gate: GateHealth, Reason: reasons.Soaking, Member: t.Member,
-		Message: t.Member + " is healthy; canary analysis is comparing it with the previous binary",
+		Message: t.Member + " is healthy; canary analysis " + cmp.Or(e.Awaits, "is comparing it with the previous binary"),
 		Until:   e.AnalyzedUntil, Owner: "when it is accepted at the latest, if it stays healthy",
 		Do: "nothing",
 	}
 }
 
 // StatusAnalysis returns the canary analysis section of the status, or nil if there is no result.
+//
+// At rest, an alarm of an earlier release takes precedence over a run without one, since older commands and the page
+// read only this section.
 func (v *View) StatusAnalysis() *api.StatusAnalysis {
-	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() {
+	a, verdict := v.Run.Analyzed(), verdicts(v.analysisOf)
+	alarm := api.Alarm{}
+	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary {
+		alarm = all[0]
+	}
+	switch earlier := slices.IndexFunc(v.Run.Alarms, func(e tracking.RunAnalysis) bool { return VersionOf(e) == alarm.Version }); {
+	case a.Alarm != "" && alarm.Version == VersionOf(a):
+		a.Alarm = alarm.Text
+	case earlier >= 0 && v.Run.Status != tracking.Working:
+		a, verdict = v.Run.Alarms[earlier], v.verdictsOn(alarm.Version)
+		a.Alarm = alarm.Text
+	case v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero():
 		return nil
+	default:
+		a.Alarm = ""
 	}
-	a, t := v.Run.Analyzed(), v.countVerdicts()
-	if a.Alarm != "" && t.warrantsAlarm() { // the stored text has the counts from when the alarm was raised
-		a.Alarm = t.alarmText()
-	}
+	t := v.countVerdicts(verdict)
 	evidence := a.Evidence
 	if evidence != nil { // the report has the series, and may be newer
-		if latest := v.analysisOf(evidence.Member); latest != nil && latest.Verdict == evidence.Verdict {
+		if latest := verdict(evidence.Member); latest != nil && latest.Verdict == evidence.Verdict {
 			evidence = latest
 		}
 	}

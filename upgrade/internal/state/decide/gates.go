@@ -152,7 +152,7 @@ func (v *View) healthGate(t tracking.Turn) Step {
 			Gate: GateHealth, Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
 			Do: "look at the log of " + t.Member,
 		})
-	case !e.AnalyzedUntil.IsZero() && (t.Canary || v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy):
+	case !e.AnalyzedUntil.IsZero() && (t.Canary || e.Awaits != "" || v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy):
 		return v.recordWait(analysisWait(t, e))
 	case e.Soaking && !v.Fleet && v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy+reportOverdue:
 		return v.recordWait(unconfirmedWait(t.Member, "has not reported the end of its trial, and may be stuck"))

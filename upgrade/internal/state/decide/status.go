@@ -80,6 +80,9 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	}
 	if UnderWay(&r) { // at other times reports are not written
 		s.Damaged = v.standing(id).Damaged
+		if n := v.standing(id).Crashes; n > 0 {
+			s.Observation = &api.StatusBake{Version: v.runningVersion(id), Crashes: n}
+		}
 	}
 	if v.Fleet && s.Role == "voter" {
 		s.Role = "member"
@@ -276,8 +279,7 @@ func Actions(r *tracking.Run, kept, moves bool) []string {
 			all = append(all, verbs...)
 		}
 	}
-	alarmAtRest := r.Analyzed().Alarm != "" && r.Status != tracking.Working
-	add(r.Fleet.Halted != "" && r.Wish != tracking.Pause || alarmAtRest, "resume")
+	add(r.Fleet.Halted != "" && r.Wish != tracking.Pause, "resume")
 	switch r.Status {
 	case tracking.None:
 		add(true, "stage")

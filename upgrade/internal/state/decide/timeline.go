@@ -70,7 +70,7 @@ func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 		return 0
 	}
 	turn := v.turnTime(v.Run.Rules)
-	var left, spent time.Duration
+	var left, spent, analyzed time.Duration
 	if waves != nil {
 		left = waves.Left
 	} else {
@@ -83,6 +83,9 @@ func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 		if t.State != tracking.Accepted && t.State != tracking.TurnFailed {
 			spent = max(spent, min(turn, v.Now.Sub(t.Began)))
 		}
+		if t.State == tracking.Rejoining && v.hasRejoinReport(t) {
+			analyzed = max(analyzed, v.Reports[t.Member].Rejoin.AnalyzedUntil.Sub(v.Now))
+		}
 	}
-	return max(0, left-spent)
+	return max(0, left-spent) + max(0, analyzed-(turn-spent))
 }

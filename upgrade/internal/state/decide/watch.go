@@ -19,8 +19,13 @@ func AnalyzesCanaries(r *tracking.Run) bool {
 		!slices.Contains(r.Overrides, api.CheckCanary)
 }
 
+// Observes reports whether the binaries that r installs are observed after their acceptance.
+func Observes(r *tracking.Run) bool {
+	return AnalyzesCanaries(r) || r.Kind != tracking.KindRollback && r.Rules.BakeTime > 0
+}
+
 // Continues reports whether the upgrade whose first attempt had the ID chain is still active in r: it or a retry is in
-// progress, or its rollback is queued or in progress. Upgraded members use it to decide how long to count crashes.
+// progress, or its rollback is queued or in progress. Upgraded members use it to decide what their crashes cause.
 func Continues(r tracking.Run, chain string) bool {
 	working := r.Status == tracking.Working
 	return r.Chain() == chain && (working || r.GoesBack()) || r.RollbackOf == chain && working

@@ -33,7 +33,12 @@ func (m *moment) canaryFindings() (all []Finding) {
 		add(Critical, a.Degraded, "Canary analysis raised an alarm", a.Alarm)
 	case len(a.Degraded) > 0:
 		add(Warning, a.Degraded, version+" is degraded on "+names(a.Degraded),
-			"Too few members are affected for an alarm")
+			"Too few members are affected for an alarm, or it was overruled")
+	}
+	for _, alarm := range Alarms(&m.Status) {
+		if alarm.Source == AlarmCanary && (a.Alarm == "" || alarm.Version != a.Evidence.Version) {
+			add(Critical, nil, alarm.Version+", which still runs, has raised an alarm", alarm.Text)
+		}
 	}
 	if len(a.Deferred) > 0 && Working(&m.Status) {
 		add(Warning, a.Deferred, names(a.Deferred)+" failed canary analysis and rolled back",

@@ -29,7 +29,7 @@ func TestCanaryAnalysis(t *testing.T) {
 		}, "alarm critical alarmed; check the log of m1; rollback"},
 		"that, after its rollback": {func(s *api.Status) {
 			s.Members[0].Bake = &api.StatusBake{Version: "9.0.0", Alarm: "was rolled back"}
-		}, "ok critical alarmed; check the log of m1; rollback"},
+		}, "ok warning alarmed; check the log of m1; rollback"},
 		"held": {held, "paused critical canary; rollback --now; resume"},
 		"held, irreversible": {func(s *api.Status) { held(s); s.Rollback.To = "" },
 			"paused critical canary; cancel; resume"},

@@ -138,6 +138,11 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 	sit.Findings = append(sit.Findings, m.findings()...)
 	stable.Sort(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
 	sit.Severity, sit.Headline = sit.Findings[0].Severity, sit.Findings[0].Headline
+	if sit.State == StateOK && sit.Severity == Critical {
+		if sit.State = StateMemberDown; sit.Findings[0].Topic == TopicRelease || sit.Findings[0].Topic == Alarmed {
+			sit.State = StateAlarm
+		}
+	}
 	return sit
 }
 
@@ -158,10 +163,10 @@ func (m *moment) state() State {
 		return StateDrift
 	case Ended(&s) && Result(&s) != StateOK:
 		return Result(&s)
+	case !Working(&s) && slices.ContainsFunc(Alarms(&s), func(a api.Alarm) bool { return m.shows(a.Member) }):
+		return StateAlarm
 	case Staged(&s):
 		return StateStaged
-	case !Working(&s) && (analysis(&s).Alarm != "" || slices.ContainsFunc(s.Members, runsAlarmed)):
-		return StateAlarm
 	case RestartFailed(&s):
 		return StateFailed
 	case !Working(&s):
@@ -174,10 +179,9 @@ func (m *moment) state() State {
 	return StateWorking
 }
 
-// runsAlarmed reports whether m still runs a version that has raised an alarm in its bake time, the monitoring period
-// after an upgrade.
-func runsAlarmed(m api.StatusMember) bool {
-	return m.Bake != nil && m.Bake.Alarm != "" && m.Bake.Version == m.Version
+// shows reports whether the member id is one of those that m describes, or is "", which stands for all.
+func (m *moment) shows(id string) bool {
+	return id == "" || slices.ContainsFunc(m.Members, func(member api.StatusMember) bool { return member.ID == id })
 }
 
 // Result returns how the run of s has ended. A finished rollback does not count as a success if it has left members on

@@ -49,7 +49,7 @@ func TestWorstFactLeads(t *testing.T) {
 		"one of a fleet is down": {func(s *api.Status) { s.Fleet, s.Members[0].Healthy = &api.StatusFleet{}, false },
 			"ok warning not answering 2 0s commit rollback"},
 		"a damaged replica": {func(s *api.Status) { s.Members[1].Damaged = "1.0.9 rejected log entry 7" },
-			"ok critical damaged 3 0s manual repaired rollback"},
+			"alarm critical damaged 3 0s manual repaired rollback"},
 		"a planned restart":  {restarts(time.Second), "working info run 2 1m0s status rollback"},
 		"an overdue restart": {restarts(time.Minute), "unavailable critical serving 2 0s put-back status"},
 		"a momentary wait":   {waits(time.Second), "waiting info run 3 0s manual status rollback cancel"},
@@ -57,7 +57,7 @@ func TestWorstFactLeads(t *testing.T) {
 		"one failed poll":    {feedFails(time.Minute), "ok ok run 3 0s commit rollback"},
 		"a day of them":      {feedFails(24 * time.Hour), "ok warning feed 3 0s commit rollback"},
 		"a withdrawn release": {func(s *api.Status) { s.Feed = &api.StatusFeed{Withdrawn: "1.1.0 was withdrawn"} },
-			"ok critical release 3 0s available rollback"},
+			"alarm critical release 3 0s available rollback"},
 	} {
 		s := upgraded(3)
 		c.edit(&s)

@@ -267,7 +267,7 @@ func (p *plan) atRest() {
 	case mixed || len(p.with(Drifted)) > 0 || len(p.notServing(reasons.Outdated)) > 0:
 		p.add(true, "install the release that should run everywhere", p.install()...)
 	default:
-		sound := len(p.with(OutOfService, Replaced, OnTrial, Damaged)) == 0 && len(p.all) == 0
+		sound := len(p.with(OutOfService, Replaced, OnTrial, Damaged)) == 0 && len(p.all) == 0 && !observed(&s)
 		unchanged := Finished(&s) && IsRollback(s.Run) && s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
 		absent := s.Fleet == nil && len(p.notServing(reasons.MemberUnhealthy)) > 0 // even if it is excluded
 		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
@@ -275,6 +275,13 @@ func (p *plan) atRest() {
 	}
 	p.rollback()
 	p.add(analysis(&s).Alarm != "" && len(analysis(&s).Degraded) == 0, "end the alarm, if the release works", "resume")
+}
+
+// observed reports whether a member still observes its new binary, so that a commit would be premature.
+func observed(s *api.Status) bool {
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return m.Observation != nil || m.Bake != nil && !m.Bake.Until.IsZero()
+	})
 }
 
 // unblockFeed suggests the manual fix if automatic updates are blocked for one of the reasons in among.

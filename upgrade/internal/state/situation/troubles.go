@@ -131,8 +131,14 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 	case (waitsFor(&s, reasons.TooManyDown) || waitsFor(&s, reasons.QuorumAtRisk)) && m.awaits(member.ID):
 		add(OutOfService, Warning, "counts as unavailable, and blocks the run", "")
 	}
-	if member.Bake != nil && member.Bake.Alarm != "" {
-		add(Alarmed, Critical, "raised an alarm in the bake time", member.Bake.Alarm)
+	if b := member.Bake; b != nil && b.Alarm != "" {
+		t := add(Alarmed, Critical, "raised an alarm in the bake time", b.Alarm)
+		if !slices.ContainsFunc(s.Members, func(o api.StatusMember) bool { return o.Version == b.Version }) {
+			t.Severity = Warning // the release has been rolled back everywhere
+		}
+	}
+	if b := member.Observation; b != nil && b.Crashes > 0 {
+		add(Noted, Warning, "has had "+humanize.Count(b.Crashes, "crash", "crashes")+" of "+b.Version, "")
 	}
 	busy := value(member.Reason) == reasons.MemberBusy && member.Until != nil
 	if busy && s.Paused == nil && !(waitsFor(&s, reasons.MemberBusy) && s.Waiting.Member == member.ID) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
@@ -78,6 +79,25 @@ func (b Baseline) WithoutStart() Baseline {
 
 // HasTraffic reports whether the binary served enough requests, recently, to judge the next one by them.
 func (b Baseline) HasTraffic() bool { return b.Total.established() && b.Total.Idle < maxIdle }
+
+// Patience returns how long a trial waits for requests. They are likely to come only if the binary had some in its last
+// minute, and the more it had, the likelier: each success or open stream of about ten minutes adds two seconds.
+func (b Baseline) Patience() time.Duration {
+	if !b.HasTraffic() || time.Duration(b.Total.Idle)*time.Second >= MaxWait {
+		return 0
+	}
+	return min(2*time.Second*time.Duration(min(b.Total.Recent+b.Total.Open, 1e3)+0.5), MaxWait)
+}
+
+// HadErrors reports whether some route failed requests, and had no success since.
+func (b Baseline) HadErrors() bool {
+	for _, p := range b.Routes {
+		if p.Streak > 0 && p.Failed > 0 {
+			return true
+		}
+	}
+	return false
+}
 
 // longestSilence returns the longest recent gap between requests, in seconds, including a gap that has not ended.
 func (b Baseline) longestSilence() int { return max(int(b.Silence), b.Total.Idle) }

@@ -12,8 +12,9 @@ const (
 
 // A Finding is a Verdict with its cause. Only Degraded and Failed have one.
 type Finding struct {
-	Verdict Verdict
-	Hangs   bool // requests get no response
+	Verdict  Verdict
+	Hangs    bool // requests get no response
+	Unserved bool // the failing routes have had no success in this process
 
 	// Text continues a sentence that begins with the version. It names the worst route if that is a pattern of the
 	// router. Any other name may contain secrets, and is only in Route.

@@ -85,9 +85,8 @@ func contributionToTotal(c traffic.Counts) traffic.Counts {
 	return c
 }
 
-// addTotal adds one second to the profile of all routes, and updates the longest gap between requests. That gap
-// determines how long the next binary's trial waits for traffic. Open streams count as traffic in a second without
-// requests.
+// addTotal adds one second to the profile of all routes, and updates the longest gap between requests.
+// Open streams count as traffic in a second without requests.
 func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	b := &h.b
 	if total.Begun == 0 && b.Total.Streak < alreadyFailing {

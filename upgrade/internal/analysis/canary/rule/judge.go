@@ -14,12 +14,11 @@ import (
 const MaxTrial = 10 * time.Minute
 
 const (
-	canarySeconds, canaryWindows = 60, 2 // the evidence that a canary needs
+	// MaxWait is how long a trial waits for requests at most, and how long a canary is judged by them.
+	MaxWait = time.Minute
 
-	minWait       = 60 // seconds for which any trial waits for requests
-	servedRoutes  = 3
-	silenceFactor = 3
-	warmUpFactor  = 3
+	servedRoutes = 3
+	warmUpFactor = 3
 )
 
 // A Judge compares a new binary with the Baseline of the previous one.
@@ -184,23 +183,18 @@ func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
 // route is no evidence, because the application's own check of readiness may be its client.
 func (j *Judge) Served() bool { return j.servedAt > 0 }
 
-// AwaitsTraffic reports whether the trial must keep waiting for the traffic that the previous binary had. If the
-// traffic returns later than usual, the trial waits a little longer, so that it sees more than one route.
-func (j *Judge) AwaitsTraffic() bool {
-	switch {
-	case !j.base.HasTraffic():
-		return false
-	case j.Served():
-		return j.servedAt > j.base.longestSilence()+windowSeconds && j.now < j.servedAt+windowSeconds
+// AwaitsTraffic returns until when, counted from readiness, the trial must wait for the traffic that the previous
+// binary had. It returns 0 if that time is over. If the traffic returns later than usual, the trial waits a little
+// longer, so that it sees more than one route.
+func (j *Judge) AwaitsTraffic() time.Duration {
+	until := j.base.Patience()
+	if j.Served() && j.servedAt <= j.base.longestSilence()+windowSeconds {
+		until = 0
+	} else if j.Served() && until > 0 {
+		until = min(time.Duration(j.servedAt+windowSeconds)*time.Second, MaxWait)
 	}
-	return time.Duration(j.now)*time.Second < j.MaxSilence()
+	if time.Duration(j.now)*time.Second >= until {
+		return 0
+	}
+	return until
 }
-
-// MaxSilence returns how long a trial waits for the first requests, unless another limit ends it.
-func (j *Judge) MaxSilence() time.Duration {
-	return max(minWait, silenceFactor*time.Duration(j.base.longestSilence())) * time.Second
-}
-
-// Enough reports whether the new binary has been observed for enough time and requests to be accepted on a canary, one
-// of the first members to upgrade.
-func (j *Judge) Enough() bool { return j.now >= canarySeconds && j.windows >= canaryWindows }

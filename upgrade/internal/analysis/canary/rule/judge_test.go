@@ -301,13 +301,15 @@ func TestSilence(t *testing.T) {
 		"many rare routes":              {rare, rare, 3},
 		"only rejections":               {ok, steady(routes{"a": {Begun: 1, Rejected: 1}}), 60},
 		"it returns late":               {ok, from(30, silence, ok), 36},
-		"it had a pause of 50 s":        {from(60, ok, from(110, silence, ok)), silence, 147},
+		"it had a pause of 50 s":        {from(60, ok, from(110, silence, ok)), silence, 60},
 		"it returns after such a pause": {from(60, ok, from(110, silence, ok)), from(30, silence, ok), 31},
-		"its pause has not ended":       {from(80, ok, silence), silence, 120},
+		"its pause has not ended":       {from(80, ok, silence), silence, 60},
+		"its clients have left":         {from(55, ok, silence), silence, 0},
+		"it had a few requests":         {from(113, silence, ok), silence, 14},
 		"it had only streams":           {from(1, ok, steady(routes{"a": {Open: 1}})), silence, 60},
 	} {
 		j, waited := New(baselineOf(c.old, 120)), 0
-		for ; j.AwaitsTraffic(); waited++ {
+		for ; j.AwaitsTraffic() > 0; waited++ {
 			j.Add(c.new(waited), false)
 		}
 		if waited != c.want {

@@ -82,7 +82,7 @@ func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) (f Fi
 		math.Pow(old.failureChance(), float64(s.failedSeconds)) < maxChance
 	switch {
 	case s.conclusive:
-		f = Finding{Verdict: Degraded, Text: fmt.Sprintf("%s for %v", what, length), Hangs: s.hangs()}
+		f = Finding{Verdict: Degraded, Text: fmt.Sprintf("%s for %v", what, length), Hangs: s.hangs(), Unserved: s.lastGood == 0}
 		if withRestart {
 			f.Verdict = Failed
 		} else if old.Streak >= alreadyFailing {

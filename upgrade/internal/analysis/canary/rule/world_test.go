@@ -249,7 +249,7 @@ func (s *server) trial(kind trialKind) (v Verdict, seconds int) {
 	for seconds < int(MaxTrial/time.Second) {
 		seconds++
 		f, _ := s.judge.Add(s.second(), false)
-		enough := seconds >= 10 && !s.judge.AwaitsTraffic() && (kind == plainTrial || kind == manualCanary && s.judge.Enough())
+		enough := seconds >= 10 && s.judge.AwaitsTraffic() == 0 && (kind == plainTrial || kind == manualCanary && seconds >= 60)
 		if v = f.Verdict; v >= Degraded || v == Fine && enough {
 			break
 		}

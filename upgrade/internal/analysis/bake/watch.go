@@ -1,0 +1,86 @@
+package bake
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
+)
+
+// Observation returns the state of the running binary's observation for the status, or nil if it is not observed.
+func (m *Monitor) Observation() *api.StatusBake {
+	b := m.elapsed(m.bake())
+	if !b.Watches(m.c.Started.Identity.Version) {
+		return nil
+	}
+	return &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Until: time.Now().Add(b.Observation().Left).UTC()}
+}
+
+// Observe reports the crashes of the running binary as a verdict of canary analysis in v.Local, so that leaders of
+// every library version raise and end the alarm for them.
+func (m *Monitor) Observe(v *decide.View) {
+	b := m.bake()
+	if b.Crashes == 0 || b.Failed != "" || b.Version != v.Local.Version {
+		return
+	}
+	a := &tracking.Analysis{Run: b.Run, Member: v.Self, Version: b.Version, At: b.CrashedAt}
+	if b.Crashing {
+		a.Verdict, a.Crashes = tracking.VerdictDegraded, b.Crashes
+		if a.Text = "has crashed " + humanize.Count(b.Crashes, "time", "times"); b.Panics > 0 {
+			a.Text += ", with " + humanize.Count(b.Panics, "panic", "panics")
+		}
+		v.Local.Analysis = a
+	} else if v.Local.Analysis == nil { // without a verdict, the member would still count as degraded
+		a.Verdict, a.Text = tracking.VerdictNotJudged, "was not judged by requests"
+		v.Local.Analysis = a
+	}
+}
+
+// noteHealthy records that this process has stayed healthy. A watch counts its exit from then on, even if it was
+// started on request, perhaps with other settings. After observation.Time, it has recovered from earlier crashes.
+func (m *Monitor) noteHealthy(b journal.Bake) {
+	s, restart := m.c.Started, m.c.LastRun().Restart
+	up, took := time.Since(s.At), m.c.Health.StartTook()
+	restarting := restart.InProgress() && restart.Turn != nil && restart.Turn.Member == m.c.Self
+	healthy := took > 0 && up >= took+m.c.MinHealthy && !restarting && !s.Ending()
+	m.edit(b, func(b *journal.Bake) {
+		if healthy {
+			b.Running, b.Recovering, b.Process = true, false, s.ProcessID
+		}
+		b.Crashing = b.Crashing && up < observation.Time
+	})
+	if now := m.bake(); now.Running != b.Running || now.Crashing != b.Crashing {
+		m.c.Record.Wake()
+	}
+}
+
+// totalFailure describes how a binary that was accepted unjudged fails on routes that it has never served. It returns
+// "" if that is no reason for a rollback: it is too late, or the alarm is not raised because most members do well.
+func (m *Monitor) totalFailure(b journal.Bake) string {
+	why, r := m.c.Unserved(), m.c.LastRun()
+	if why == "" || b.Observation().Late || !decide.Alarmed(&r, b.Version) {
+		return ""
+	}
+	return fmt.Sprintf("%s %s on %s", b.Version, why, m.c.Self)
+}
+
+// rollBackInRun requests a rollback for a total failure during a run without a bake time. Unlike a local rollback, that
+// passes the gates, so the cluster keeps its quorum.
+func (m *Monitor) rollBackInRun(ctx context.Context, b journal.Bake) {
+	fault := m.totalFailure(b)
+	if fault == "" || b.NoRollback+b.Barred != "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
+	defer cancel()
+	if outcome := m.rollBack(ctx, b, fault); outcome != m.outcome {
+		m.outcome = outcome
+		m.c.Log.Warn("this binary fails its first requests", "which", fault, "outcome", outcome)
+	}
+}

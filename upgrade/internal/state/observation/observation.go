@@ -1,0 +1,43 @@
+// Package observation decides whether an accepted binary is still observed, and what may follow from its failure. It is
+// pure. The journal stores the facts, so the answer is also available to a starting process and to the watchdog.
+package observation
+
+import "time"
+
+// Time is how long an accepted binary is observed after its run, unless its bake time is longer. It is also
+// how long a binary must run without a crash to have recovered.
+const Time = 10 * time.Minute
+
+// Facts describe an accepted binary on one member.
+type Facts struct {
+	BakeTime time.Duration // 0 if there is none, or it is over
+	SinceRun time.Duration // time for which the binary has served since its run ended; 0 during the run
+	Analyzed bool          // the run has not skipped canary analysis
+	Crashing bool          // it has raised the alarm by crashing, and has not recovered
+	Alarmed  bool          // an alarm from its bake time is still raised
+	Vouched  bool          // a hook of the application confirms that the previous binary can use the data
+}
+
+// A State says whether an accepted binary is still observed, and what may follow from a failure. Whatever does
+// not cause a rollback raises the alarm.
+type State struct {
+	Observed bool          // crashes are counted, and traffic is judged
+	Left     time.Duration // the least time until the observation ends
+	Late     bool          // the run and the bake time are over, so a total failure causes no rollback
+
+	CrashesRollBack bool // StartLimit crashes cause a rollback
+}
+
+// Of returns the state of the observation period that follows a binary's acceptance. An alarm prolongs the period,
+// since only an observed binary can be seen to recover. After the run and the bake time, the application may have
+// changed its data, so a rollback needs its word that this is safe.
+func Of(a Facts) State {
+	length := a.BakeTime
+	if a.Analyzed {
+		length = max(length, Time)
+	}
+	o := State{Left: max(0, length-a.SinceRun), Late: a.BakeTime == 0 && a.SinceRun > 0}
+	o.Observed = !o.Late || o.Left > 0 || a.Crashing || a.Alarmed
+	o.CrashesRollBack = !o.Late || a.Crashing && a.Vouched
+	return o
+}
