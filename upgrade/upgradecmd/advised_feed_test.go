@@ -29,7 +29,7 @@ func feedScenes() []adviceScene {
 		d.exits(CodeOK, "available")
 	}
 	scenes := []adviceScene{
-		{name: "withdrawn release runs", on: standalone, advice: "available; rollback",
+		{name: "withdrawn release runs", on: standalone, code: CodeAlarm, advice: "available; rollback",
 			enter: func(d *drill) {
 				d.installLatest("1.1.0")
 				d.withdraw("1.1.0")
@@ -38,7 +38,7 @@ func feedScenes() []adviceScene {
 					d.Errorf("%+v", got)
 				}
 			}},
-		{name: "withdrawn release has a fix", advice: "latest; rollback",
+		{name: "withdrawn release has a fix", code: CodeAlarm, advice: "latest; rollback",
 			enter: func(d *drill) {
 				d.installLatest("1.1.0")
 				d.site.Publish("1.2.0")

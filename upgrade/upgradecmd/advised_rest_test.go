@@ -54,7 +54,7 @@ func restScenes() []adviceScene {
 			enter: installRelease},
 		{name: "finished, two voters", on: clusterOfTwo, advice: "commit; rollback --allow-outage",
 			enter: func(d *drill) { d.install("1.1.0", "--allow-outage") }},
-		{name: "finished with a member down", advice: "manual; rollback",
+		{name: "finished with a member down", code: CodeNeedsHands, advice: "manual; rollback",
 			enter: func(d *drill) { d.install("1.1.0"); d.kill("m3") }},
 		{name: "finished with a member forgotten", advice: "rollback --forget m3 --allow-outage",
 			enter: func(d *drill) {
@@ -87,7 +87,7 @@ func restScenes() []adviceScene {
 				d.exits(CodeOK, "cancel")
 				d.next = "1.1.0"
 			}},
-		{reason: reasons.CatchingUp, name: "after a cancellation", advice: "manual",
+		{reason: reasons.CatchingUp, name: "after a cancellation", code: CodeNeedsHands, advice: "manual",
 			enter: cancelOutOfSync, verify: func(d *drill) {
 				k := d.check(api.CheckMembers)
 				if !d.document().Members[1].OnTrial || k.Result != api.Fail || !strings.Contains(k.Fix.Text, "trial") {
@@ -104,7 +104,7 @@ func restScenes() []adviceScene {
 				d.exits(CodeOK, "", d.release(d.next))
 				d.finishesOn(d.next)
 			}},
-		{reason: reasons.ServerNotReady, name: "at rest", advice: "manual; rollback",
+		{reason: reasons.ServerNotReady, name: "at rest", code: CodeNeedsHands, advice: "manual; rollback",
 			enter: unreadyAtRest("m3")},
 		{reason: reasons.ServerNotReady, name: "at rest, standalone", on: standalone, code: CodeUnavailable,
 			advice: "manual; rollback",

@@ -55,7 +55,7 @@ func irreversibleScenes() []adviceScene {
 		{name: "NoWayBack after the run, standalone", on: standalone, code: CodeFailed,
 			advice: "manual; FILE --skip-check server-ready; unstage",
 			enter:  after, verify: noRollback},
-		{name: "NoWayBack and dismissed", advice: "manual; FILE --skip-check server-ready",
+		{name: "NoWayBack and dismissed", code: CodeNeedsHands, advice: "manual; FILE --skip-check server-ready",
 			enter: func(d *drill) { after(d); d.exits(CodeOK, "unstage") }, verify: noRollback},
 		{name: "NoWayBack and finished", advice: "commit",
 			enter: finished, verify: noRollback},

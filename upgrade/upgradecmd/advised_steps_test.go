@@ -81,6 +81,13 @@ func (d *drill) enter(s adviceScene) (api.Status, []situation.Step) {
 		d.reach(s.reason)
 	}
 	doc := d.document()
+	if strings.HasPrefix(s.advice, "commit") && doc.Members[0].Observation != nil {
+		if early := adviceOf(doc.Situation.Next); strings.Contains(early, "commit") {
+			d.Fatalf("the advice during the observation is %q", early)
+		}
+		time.Sleep(11 * time.Minute)
+		doc = d.document()
+	}
 	steps := doc.Situation.Next
 	if s.refused != "" {
 		verb, _, _ := strings.Cut(s.refused, " ")

@@ -158,7 +158,7 @@ func waitScenes() []adviceScene {
 				d.restart("m1")
 				d.onFix(func() { d.restart("m1") })
 			}, verify: func(d *drill) { d.notified("upgrade.waiting", reasons.NotRunning) }},
-		{reason: reasons.UnknownState, advice: "manual",
+		{reason: reasons.UnknownState, code: CodeNeedsHands, advice: "manual",
 			enter: func(d *drill) {
 				d.begin("1.1.0")
 				d.exits(CodeOK, "pause")

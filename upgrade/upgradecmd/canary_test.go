@@ -89,7 +89,7 @@ func TestGoldenCanary(t *testing.T) {
 		{"held", "cluster-working", isHeld, status, CodePaused},
 		{"few", "cluster-working", withAnalysis(few), status, CodeWorking},
 		{"dismissed", "cluster-finished", withAnalysis(hostile, isGone), status, CodeAlarm},
-		{"alarm", "cluster-working", heldThenFinished, watch, CodeOK},
+		{"alarm", "cluster-working", heldThenFinished, watch, CodeAlarm},
 		{"held-back", "cluster", heldBack, status, CodeOK},
 	} {
 		t.Run(c.name, func(t *testing.T) {

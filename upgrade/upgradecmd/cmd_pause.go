@@ -25,7 +25,7 @@ func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Resume a paused upgrade",
 		`Resume a paused upgrade, or a fleet that halted because its database lost
 commits. If the upgrade waits for a busy member instead, stop waiting for busy
-members. An alarm of canary analysis is overruled, also after the upgrade.
+members. The alarm of a release is overruled, also after the upgrade.
 Otherwise the command has no effect.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
@@ -71,7 +71,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 		fields["run"] = now.Run.ID
 		text = "run " + term.ShortRun(now.Run.ID) + " continues"
 		if lastResume(&now) == "run.resumed" && !situation.Working(&now) {
-			text = "the alarm is overruled; it ends 10 minutes after the run, or with the bake time, or by commit"
+			text = "the alarm is overruled"
 		} else if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
 			text = "the fleet is no longer halted"
 		}

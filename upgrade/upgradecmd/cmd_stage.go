@@ -53,7 +53,7 @@ func runStage(ctx context.Context, s *session, args []string) error {
 	}
 	s.reporter.Doing("")
 	s.printText(func(v term.View) []string {
-		if staged.Stored {
+		if staged.Stored || staged.Already && situation.Finished(&before) {
 			return nil
 		}
 		if isBeingInstalled(&before, staged) {
@@ -208,6 +208,8 @@ func stagedText(s *api.Status, staged api.Staged, forgotten []string) string {
 	switch {
 	case isBeingInstalled(s, staged):
 		return what + " is what run " + term.ShortRun(staged.Run) + " installs; nothing was staged again"
+	case staged.Already && situation.Finished(s):
+		return "every member runs " + what + "; nothing was staged again"
 	case staged.FetchByWave:
 		return what + " in the fleet's store, members fetch it by wave; " + signed
 	case staged.Already:

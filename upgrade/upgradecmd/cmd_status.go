@@ -22,7 +22,9 @@ With --watch, wait until the run ends; the exit code reports its outcome.
 Otherwise the exit code is 0 if the status could be read.
 
 With --exit-code:
-   0  ok       idle or finished (4, 5 and 9: the run failed or was cancelled)
+   0  ok           idle or finished, and nothing is critical
+   4, 9            the run failed, or was cancelled
+   5  needs-hands  a member is down, or has another critical problem
   20  staged       an archive is staged or being staged
   21  working      a run is in progress
   22  waiting      the run is waiting, and all members are healthy
@@ -30,7 +32,7 @@ With --exit-code:
   24  stalled      the run is waiting for an unreachable member
   25  drift        a member is not on the expected version, or IDs are shared
   26  unavailable  no member serves, or fewer than MinAvailable in a fleet
-  27  alarm        the run is over, and the release has raised an alarm`)
+  27  alarm        no run is in progress, and there is an alarm or a withdrawal`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
 	cmd.Flags().Bool("fresh", false, "exit 7 instead of showing a stale status if the cluster is unreachable")
@@ -110,7 +112,7 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	code := codeOfState(sit.State)
 	if !flagBool(s.cmd, "exit-code") { // the exit code reports the run's result
 		if code = CodeOK; situation.Ended(&status) {
-			code = codeOfState(situation.Result(&status))
+			code = codeOfState(situation.Outcome(&status))
 		}
 	}
 	if code != CodeOK {

@@ -90,7 +90,7 @@ func TestLatest(t *testing.T) {
 		}
 		o.expect(CodeRefused, "latest --yes --version 1.2.0", "(Withdrawn)")
 		o.expect(0, "latest --yes --bake-time 1h", "1.1.0")
-		if o.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" || !o.At("m3").Guard.Baking() {
+		if o.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" || !o.At("m3").Guard.Observed() {
 			t.Fatal(o.Versions())
 		}
 		o.expect(0, "rollback --yes", "1.0.0")

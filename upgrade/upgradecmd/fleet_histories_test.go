@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // A fleetHistory gives commands to a fleet, and predicts their results with its own model. Release N is 1.N.0.
@@ -284,7 +285,7 @@ func (h *fleetHistory) lastingState() string {
 	state := []any{r, history}
 	for _, id := range h.ids {
 		j := h.fleet.At(id).Journal()
-		j.Setback.Symptom = "" // it expires, also without a restart
+		j.Setback.Symptom, j.Bake = "", journal.Bake{Failed: j.Bake.Failed} // these change, also without a restart
 		state = append(state, j)
 	}
 	text, encoding := json.Marshal(state)

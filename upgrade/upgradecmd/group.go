@@ -35,6 +35,7 @@ Exit codes of all commands:
     7  unknown      no server was reachable; the upgrade may continue
     8  timeout      --timeout expired; the upgrade continues
     9  cancelled    the watched upgrade was cancelled
+   27  alarm        the upgrade finished, but the release is not healthy
   130  signal       interrupted by Ctrl-C; the upgrade continues
   143  signal       stopped by SIGTERM; the upgrade continues`
 
@@ -105,6 +106,9 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		s.warnBegun(&before)
 		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is in progress; nothing is sent", nil)
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
+	case situation.Installed(&before, string(file.Digest)):
+		s.done("unchanged", "every member runs this archive; nothing is sent", map[string]any{"run": before.Run.ID})
+		return s.reportPresentState(before)
 	case same && before.Status == string(tracking.Staging):
 		// Members are still fetching the archive, which would fail the check. Sending it again waits for them.
 		if _, err := s.send(ctx, c, file, before); err != nil {
@@ -130,6 +134,17 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		}
 	}
 	return s.startAndWatch(ctx, c)
+}
+
+// reportPresentState prints the status for a deploy that had nothing to do, and returns the error for its exit code.
+func (s *session) reportPresentState(now api.Status) error {
+	s.reporter.Doing("")
+	s.setFinalStatus(now)
+	s.printText(func(v term.View) []string { return screen.EndingText(v, &now) })
+	if sit := situation.Of(&now, now.ObservedAt); sit.Severity == situation.Critical {
+		return &ExitError{Code: codeOfState(sit.State), Err: unhealthy(sit.Headline)}
+	}
+	return alarmError(&now)
 }
 
 // checkFirst runs the prerequisite checks for file, or for the staged archive if file is nil. It prints the result, and
@@ -187,7 +202,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		if before.Status == string(tracking.Finished) { // otherwise it was started again
 			s.reportExistingRun(&before)
 			s.setFinalStatus(before)
-			return nil
+			return alarmError(&before)
 		}
 	}
 	if before.Run == nil || before.Status != string(tracking.Staged) {

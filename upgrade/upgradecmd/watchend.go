@@ -68,7 +68,24 @@ func (w *watch) toEnd(ctx context.Context) error {
 	if code := codeOfState(situation.Result(&status)); code != CodeOK {
 		return &ExitError{Code: code, Err: endError(&status)}
 	}
-	return nil
+	return alarmError(&status)
+}
+
+// alarmError returns the exit error for an upgrade that has finished although the release is not healthy, or nil.
+func alarmError(s *api.Status) error {
+	if situation.Outcome(s) != situation.StateAlarm {
+		return nil
+	}
+	why := "it has failed every request"
+	if alarms := situation.Alarms(s); len(alarms) > 0 {
+		why = alarms[0].Text
+	}
+	return &ExitError{Code: CodeAlarm, Err: unhealthy(why)}
+}
+
+// unhealthy returns the cause of an exit code that reports a problem after a finished upgrade.
+func unhealthy(why string) error {
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "installed, but not healthy: " + why, Remedy: seeStatus}
 }
 
 // failedLeader detects that the watched upgrade failed because the new version failed as the cluster's leader. It then

@@ -141,7 +141,7 @@ func AvailableText(v term.View, f api.StatusFeed) []string {
 	return lines
 }
 
-// bakeLines describes until when the new version is monitored after the upgrade. It returns nil outside a bake time.
+// bakeLines describes until when the new version is monitored after the upgrade. It returns nil if it is not.
 func bakeLines(v term.View, s *api.Status) (lines []string) {
 	var last *api.StatusBake
 	crashes := 0
@@ -153,7 +153,9 @@ func bakeLines(v term.View, s *api.Status) (lines []string) {
 			last = m.Bake
 		}
 	}
-	if last == nil {
+	if o := longestObservation(s); last == nil && o != nil {
+		return labelled(v, "Observed", term.Clean(o.Version)+" until "+v.Clock(o.Until)+", for crashes and worse service")
+	} else if last == nil {
 		return lines
 	}
 	text := term.Clean(last.Version) + " is monitored until " + v.Clock(last.Until) +
@@ -162,6 +164,23 @@ func bakeLines(v term.View, s *api.Status) (lines []string) {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)
 	}
 	return labelled(v, "Bake", text)
+}
+
+// longestObservation returns the observation of a new binary that ends last, with the crashes of all members. It
+// returns nil if none has a known end.
+func longestObservation(s *api.Status) *api.StatusBake {
+	var all api.StatusBake
+	for _, m := range s.Members {
+		if o := m.Observation; o != nil {
+			if all.Crashes += o.Crashes; o.Until.After(all.Until) {
+				all.Version, all.Until = o.Version, o.Until
+			}
+		}
+	}
+	if all.Until.IsZero() {
+		return nil
+	}
+	return &all
 }
 
 // feedPlain returns the key=value status lines, for scripts, about post-upgrade monitoring (the bake time) and
@@ -185,6 +204,9 @@ func feedPlain(v term.View, s *api.Status) (lines []string) {
 	if v.Brief && len(lines) > 1 {
 		first := max(0, slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "  alarm=") }))
 		lines = []string{fmt.Sprintf("%s  more=%d", lines[first], len(lines)-1)}
+	}
+	if o := longestObservation(s); o != nil {
+		lines = append(lines, fmt.Sprintf("observed=%s  crashes=%d%s", term.Clean(o.Version), o.Crashes, stamp("until", o.Until)))
 	}
 	f := s.Feed
 	if f == nil {

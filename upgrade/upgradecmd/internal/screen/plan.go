@@ -87,7 +87,7 @@ func planWaves(v term.View, p *api.PlanReport) []string {
 func planGates(v term.View, p *api.PlanReport) []string {
 	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
 	if len(p.Steps) <= 1 {
-		return append(planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+steady),
+		return append(planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+steady+" or more"),
 			planRows(v, "Limits", limit+" (then: the run fails)")...)
 	}
 	admission, then := "no other member upgrading", "the run fails"
@@ -108,7 +108,7 @@ func planGates(v term.View, p *api.PlanReport) []string {
 	return append(planRows(v, "Rules",
 		"start a member    "+start+", "+admission,
 		"restart it        it does not lead, "+without+" without it",
-		"done when         restarted, new binary runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
+		"done when         restarted, new binary runs, "+done+" for "+steady+" or more"), planRows(v, "Limits", limit)...)
 }
 
 // planCost returns the lines of the plan command about an upgrade's impact on clients, the rollback target, the
@@ -118,7 +118,7 @@ func planCost(v term.View, p *api.PlanReport) (lines []string) {
 		lines = []string{""}
 	}
 	return slices.Concat(lines, planRows(v, "Cost", p.Cost...), planRows(v, "Rollback", p.WayBack),
-		planRows(v, "Data", plannedData(p)...), planRows(v, "Bake", p.Bake...))
+		planRows(v, "Data", plannedData(p)...), planRows(v, "After", p.Bake...))
 }
 
 // planStandalone formats the planned version change of a standalone server.

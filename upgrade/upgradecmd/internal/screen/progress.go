@@ -57,7 +57,7 @@ func sameWait(a, b *tracking.Waiting) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	prolonged := a.Reason == reasons.Soaking && a.Owner != b.Owner
+	prolonged := a.Reason == reasons.Soaking && (a.Owner != b.Owner || a.Message != b.Message)
 	return a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate && !prolonged
 }
 
