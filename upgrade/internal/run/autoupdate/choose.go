@@ -94,11 +94,17 @@ func (x *facts) isUpgrade(r feed.Release) (isUpgrade bool) {
 	return isUpgrade
 }
 
+// withdrawn reports whether the feed has withdrawn version.
+func (x *facts) withdrawn(version string) bool {
+	r := x.feed.Find(version)
+	return r != nil && r.Withdrawn != ""
+}
+
 // runningWithdrawn returns a withdrawn release that a member is running, or nil.
 func (x *facts) runningWithdrawn() *feed.Release {
 	for _, running := range x.versions {
-		if r := x.feed.Find(running); r != nil && r.Withdrawn != "" {
-			return r
+		if x.withdrawn(running) {
+			return x.feed.Find(running)
 		}
 	}
 	return nil

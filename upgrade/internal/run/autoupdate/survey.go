@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A survey is a snapshot of the cluster and the feed: the facts, and the data that they were derived from.
@@ -156,6 +157,7 @@ func (s *survey) findSource(interval time.Duration) {
 // summarizeMembers collects the members' versions, platforms and highest release counter in s. It sets s.unready if a
 // member's state blocks automatic updates.
 func (s *survey) summarizeMembers() {
+	alarms := s.view.Alarms(s.answers)
 	for _, m := range s.view.Members {
 		id := string(m.ID)
 		a, answered := s.answers[id]
@@ -173,6 +175,7 @@ func (s *survey) summarizeMembers() {
 			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster", "%s does not answer", id)
 		case m.Leader && answered && a.Feed == nil:
 			s.unready = waiting(reasons.NoFeed, "configure the feed on every member", "the leader %s follows no feed", id)
+		case s.withdrawn(a.Version), situation.AlarmOn(alarms, a.Version): // its bake time must not hold up the fix
 		case a.Bake != nil && !a.Bake.Until.IsZero() && (s.unready == nil || s.unready.Reason == reasons.Baking):
 			s.unready = until(a.Bake.Until, waiting(reasons.Baking, "", "%s is in its bake time", a.Bake.Version))
 		}
@@ -216,7 +219,7 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 		default:
 			s.tried[e.To] = "has run here before"
 		}
-		if e.By == autoBy && slices.Contains(s.versions, e.To) && !s.clock.Implausible(e.Started) {
+		if e.By == autoBy && slices.Contains(s.versions, e.To) && !s.withdrawn(e.To) && !s.clock.Implausible(e.Started) {
 			s.lastAuto = latestOf(s.lastAuto, s.clock.Correct(e.Started))
 		}
 	}
