@@ -69,7 +69,7 @@
 //	analysis/successor            the trial of this member as the first leader with the new binary
 //	analysis/integrity            judging this member's replica: errors of Apply, checksums, snapshots, damage
 //	analysis/progress             confirming that members still apply the log
-//	analysis/bake                 monitoring a binary after an upgrade, and requesting its rollback
+//	analysis/bake                 observing an accepted binary, and requesting its rollback
 //
 //	member/record                 reading, writing and polling the record; history; logging the transcript
 //	member/peer                   requests to other members: health, checks, versions, certificates, wake-ups, downloads
@@ -79,18 +79,19 @@
 //
 //	machine/journal               local upgrade state, and recovery at startup
 //	machine/guard                 detecting a failed trial; automatic rollback; the version probe
-//	machine/watchdog              the process that watches a server without a supervisor
+//	machine/watchdog              the process that recovers a server without a supervisor, or notes how one exits
 //	machine/putback               the manual rollback of one machine (put-back)
 //	machine/precheck              the prerequisite checks of a machine, their texts and remedies
 //	machine/binaries              which old binaries are kept; binaries installed manually; calling the Replacer
 //	machine/swap                  writing the new binary, its owner and mode, the rename, and undoing it
 //	machine/binfile               the running binary's file and digest; the names of the files next to it
 //	machine/datafiles             making and restoring copies of the application's data
-//	machine/crashlog              capturing the output of a failed binary
+//	machine/crashlog              capturing the output of a failed binary, and how it has exited
 //	machine/oldfile               the file in which an old process describes itself
 //	machine/sysinfo               operating system information on disks, mounts and processes
 //
 //	state/decide                  order, gates, waves, timeouts, cancellation, rollback target, drift, polling, features
+//	state/observation             whether an accepted binary is still observed, and what may follow from a failure
 //	state/situation               what a status means, and what to do next
 //	state/rollout                 the table of run options; parsing wave sizes and limits
 //

@@ -161,7 +161,8 @@ type Config struct {
 	// MinHealthy is how long a new binary must stay healthy to be accepted. The default is 10 seconds.
 	//
 	// Canary analysis, which compares the binary's traffic with that of the previous one, may prolong this trial. If
-	// MinHealthy is set and an operator started the run, it does so only while requests are missing or failing.
+	// MinHealthy is set and an operator started the run, it does so only while requests are failing, or for at most a
+	// minute while they are missing.
 	MinHealthy time.Duration
 
 	// ConfirmTimeout is how long a new binary has, from its start, to complete MinHealthy before it is rolled back.
@@ -176,15 +177,19 @@ type Config struct {
 
 	// StartLimit is the number of failed starts after which a new binary is rolled back. The default is 3. A negative
 	// value disables automatic rollback.
+	//
+	// As many crashes roll back an accepted binary during its run and BakeTime. In the rest of its observation, until
+	// ten minutes after the run, they do so only if Readable vouches for the data.
 	StartLimit int
 
 	// StartTime is how long a new binary must keep running for its start not to count as failed. The default is one
 	// minute. A requested shutdown ([Started.AskedToEnd]) never counts as a failed start.
 	StartTime time.Duration
 
-	// BakeTime is how long the members keep monitoring a new binary after an upgrade. The default is one hour for
-	// automatic updates, and otherwise none. The binary is rolled back, once, if it crashes StartLimit times, or is not
-	// ready for five minutes or half of BakeTime. Every exit counts as a crash unless [Started.AskedToEnd] was called.
+	// BakeTime is how long after an upgrade the members roll back a failing binary, whether or not Readable is set. The
+	// default is one hour for automatic updates, and otherwise none. The binary is rolled back, once, if it crashes
+	// StartLimit times, or is not ready for five minutes or half of BakeTime. In this time, every exit counts as a
+	// crash unless [Started.AskedToEnd] was called.
 	BakeTime time.Duration
 
 	// Watch selects when a watchdog process monitors a new binary until it is accepted, and restores and starts the
@@ -197,8 +202,9 @@ type Config struct {
 	// calls it on each member before changing any, and is refused if it returns an error or takes more than ten
 	// seconds. If Readable is nil, every version is assumed to be compatible unless [Started.NoWayBack] was called.
 	//
-	// An error also prevents automatic rollback. For that purpose, a new binary calls Readable every two seconds until
-	// the upgrade ends, and every 30 seconds for the rest of the bake time.
+	// An error also prevents automatic rollback, and a nil result vouches for the data: see StartLimit. For these
+	// purposes, a new binary calls Readable every two seconds while it is on trial or observed, but only every 30
+	// seconds in a bake time after the run.
 	Readable func(ctx context.Context, version string) error
 
 	// Committed is called after [Orchestrator.Commit], when no member runs or keeps the previous binary, so that you

@@ -59,8 +59,9 @@
 //   - It calls [Started.AskedToEndBy], so that a requested shutdown does not count as a crash.
 //   - It calls [Started.NoWayBack] before a migration that makes its data unreadable for the previous binary.
 //
-// [Config.BakeTime] extends the monitoring beyond the run: a binary that keeps crashing or stays unhealthy in that time
-// is also rolled back.
+// An accepted binary is observed until ten minutes after the run. A panic or a second crash then raises an alarm. Once
+// the run is over, crashes cause a rollback only if [Config.Readable] vouches for the data, or during a
+// [Config.BakeTime], which also rolls back a binary that stays unhealthy. See docs/canary.md.
 //
 // # Requested rollback and commit
 //

@@ -44,9 +44,10 @@ type Identity struct {
 //     back even if it exits before [Boot], for example on a flag that it no longer knows. Only starts with the server's
 //     arguments count, not other commands of the same binary.
 //
-// Crashes are also counted in a bake time and after a rollback for crashes. So that a shutdown during startup is not
-// mistaken for one, SIGTERM and SIGINT are then caught and raised again, from Probe until [Started.AskedToEndBy] or
-// [Orchestrator.Run]. A handler that the application installs before that point receives them twice.
+// Crashes are also counted while an accepted binary is observed, and after a rollback for crashes. So that a shutdown
+// during startup is not mistaken for one, SIGTERM and SIGINT are then caught and raised again, from Probe until
+// [Started.AskedToEndBy] or [Orchestrator.Run]. A handler that the application installs before that point receives them
+// twice.
 func Probe(id Identity) { ProbeWith(id, nil) }
 
 // ProbeWith is like [Probe], for a server with a custom [Replacer]. An automatic rollback restores the previous binary

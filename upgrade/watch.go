@@ -15,6 +15,9 @@ import (
 // arguments, environment and working directory. The server then has a different PID. The watchdog holds the listeners
 // and packet connections (restart.Method.Lend), so clients and datagrams wait instead of being refused.
 //
+// The accepted binary starts a watchdog of its own, which restarts it after a crash for as long as it is observed:
+// until ten minutes after the run, or the end of a longer [Config.BakeTime].
+//
 // The watchdog does nothing after a requested shutdown: [Started.AskedToEnd], SIGINT, SIGTERM or SIGHUP. A signal that
 // the server survives is not such a request, nor is a terminal that closes because the server crashed. See
 // docs/recovery.md.
@@ -23,8 +26,11 @@ import (
 // the server can be started again immediately.
 //
 // No watchdog runs on Windows, if [Config.StartLimit] is negative, or if the restart is not in place
-// (restart.Method.InPlace), because another process can then act. After a hand-over, one runs only during the bake
-// time.
+// (restart.Method.InPlace), because another process can then act. After a hand-over, one runs only once the binary is
+// accepted.
+//
+// On Linux, a server without a watchdog has a passive child process while it is observed outside a bake time, unless it
+// is PID 1. That witness only notes how the server exits, so that the next start can tell a crash from a clean exit.
 type Watch int
 
 const (
@@ -35,7 +41,8 @@ const (
 	// crashes. Use it, for example, under a supervisor that gives up after the first crash. If the supervisor does
 	// restart the server, two servers will run.
 	WatchAlways
-	// WatchNever starts no watchdog. Use it under a supervisor that the library cannot detect.
+	// WatchNever starts no process that could restart the server. Use it under a supervisor that the library cannot
+	// detect. The passive witness described at [Watch] still runs.
 	WatchNever
 )
 

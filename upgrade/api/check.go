@@ -41,7 +41,7 @@ const (
 	CheckOlder     = "archive-older"     // warns if the release is older than the running version
 
 	CheckIdle  = "run-in-progress" // no other run or rolling restart is in progress
-	CheckAlarm = "canary-alarm"    // warns if canary analysis has raised an alarm
+	CheckAlarm = "canary-alarm"    // warns if there is an alarm of any source
 
 	CheckMembers   = "members-healthy"      // all members respond
 	CheckServing   = "members-serving"      // warns if fleet members are out of service

@@ -33,15 +33,17 @@ type Config struct {
 	// It is called after any rollback to this version, before the application opens the data. If Check is nil, the data
 	// is used unless it is missing, empty or has a different Format. The status then reports it as unchecked, and the
 	// copy is kept.
+	//
+	// Check vouches for the data, so that crashes cause a rollback even after the run: see [upgrade.Config.StartLimit].
 	Check func(path string) error
 
 	// Format returns the name of the format of the data at path, which may be a copy. A rollback is refused if the
 	// current data and the copy for the previous binary have different formats. If Format is nil, an incompatibility is
-	// not detected in advance.
+	// not detected in advance. Equal formats vouch for the data, as Check does.
 	//
-	// A rollback calls Format while the server has the data open; a start never does. So use the server's own driver:
-	// opening and closing an SQLite file in any other way drops this process's locks. If Format blocks on a lock, it is
-	// called again after the Stop hook.
+	// Format is called while the server has the data open, by a rollback and as often as [upgrade.Config.Readable]. So
+	// use the server's own driver: opening and closing an SQLite file in any other way drops this process's locks. If
+	// Format blocks on a lock, a rollback calls it again after the Stop hook.
 	Format func(path string) (string, error)
 
 	// Skip names files and directories below Path that are never copied, replaced or set aside, such as logs or keys.

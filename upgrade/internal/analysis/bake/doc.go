@@ -1,6 +1,6 @@
-// Package bake implements the bake time: it monitors a binary after its upgrade, and has it rolled back if it keeps
-// crashing or stays unhealthy. A trial must be short, since members take their turns one after another. The bake time
-// runs on all members at once.
+// Package bake observes a binary after its acceptance, and has it rolled back if it keeps crashing or, in a bake time,
+// stays unhealthy. A trial must be short, since members take their turns one after another. The observation runs on all
+// members at once. Package observation decides how long it lasts, and what may follow from a failure.
 //
 // # Responsibilities
 //
@@ -18,9 +18,13 @@
 //
 // # The watch
 //
-// If a run has no bake time, members of a cluster or fleet still count crashes until the run ends. This watch is stored
-// as a bake time of length zero (journal.Bake.IsWatch), and rolls back only the member that crashes. readable.go polls
-// the Readable hook from the start of a trial.
+// The watch is the part of the observation that is no bake time. It is stored as a bake time of length zero
+// (journal.Bake.IsWatch), and counts an exit only on evidence of a crash. During the run, crashes roll back only their
+// member. Afterwards they roll back only if a hook vouches for the data; that is stored as a failed bake time, so the
+// other members follow. readable.go polls the Readable hook from the start of a trial.
+//
+// watch.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm. It also
+// requests the rollback of a binary that was accepted unjudged and fails totally, until the run or bake time ends.
 //
 // # Alarms without a rollback
 //
@@ -41,5 +45,5 @@
 // # Commit
 //
 // A local rollback does not know about commits. A commit therefore first ends the bake time on every member, and is
-// refused if one does not confirm that.
+// refused if one does not confirm that. A watch ends when its member reads the commit in the record.
 package bake

@@ -6,8 +6,8 @@
 // journal gives each process on the machine one of two roles:
 //
 //   - The new binary compares itself with the baseline. During its trial, the analysis can extend the trial or cause a
-//     rollback. Afterwards it only reports degradation, throughout the bake time and for at least ten minutes after the
-//     run.
+//     rollback. Afterwards it reports degradation, for as long as the binary is observed or degraded. It also reports
+//     the total failure of a binary that was accepted unjudged ([Analyzer.Unserved]), which package bake may roll back.
 //   - The previous binary, if it is restored, reports the result of the new one. It also compares itself with its own
 //     baseline. If it fails too, the release was not at fault, and is excused.
 //

@@ -3,6 +3,7 @@
 //	trace.go          the file that records where the new binary's output starts and ends; start here
 //	sources_linux.go  reading standard output and error, the systemd journal, and the panic
 //	lines.go          selecting, cleaning and limiting lines
+//	exit.go           how an observed process has exited
 //	legacy.go         a probe's output in the text of a check, in the format of older library versions
 //	last.go           the lines in memory, for the status
 //
@@ -14,6 +15,11 @@
 //
 // The process that reports the failure reads the panic, or else that part of the log, and removes the file. From then
 // on the lines exist only in its memory. The file is never synced, and no error in this package fails an upgrade.
+//
+// # After acceptance
+//
+// The file stays while the accepted binary is observed. The runtime appends any panic, and a watchdog one byte that
+// classifies the exit. The next start, or the watchdog that restarts the server, takes both ([TakeExit]).
 //
 // # The crash output
 //

@@ -94,7 +94,7 @@
 //	boot.go          Boot, and the rollback at startup; start here
 //	start_count.go   counting starts, with boot_late.go
 //	trial.go         the verdict on a running binary, with deadline.go and outage.go
-//	bake.go          counting crashes and rolling back in the bake time; see package bake
+//	bake.go          counting crashes and rolling back in the observation; see package bake
 //	analysis.go      the interface for package canary
 //	crashes.go       distinguishing an exec from a crash; crashes of the previous binary after a rollback
 //	stop.go          stops that count as failures

@@ -44,12 +44,15 @@
 // or SIGHUP; before Linux 6.15, only until the server is reaped. Ctrl-C and a closed terminal also reach the watchdog,
 // which stays in the process group. Such a signal only explains an exit that follows it; see docs/recovery.md.
 //
-// # In the bake time
+// # In the observation
 //
 // The accepted binary starts its own watchdog, since the trial's may have an older library version. This watchdog exits
-// when the journal shows that the bake time, or the watch of a run, is over. If the server dies, it counts the crash
-// and execs the installed binary, after a rollback if the crash limit is reached. It kills a server that has announced
-// heartbeats and then sends none for ConfirmTimeout.
+// when the journal shows that the observation is over. If the server crashes, it counts that and execs the installed
+// binary, after a rollback if one is due. Outside a bake time, a clean exit or one of unknown cause is no crash. The
+// watchdog kills a server that has announced heartbeats and then sends none for ConfirmTimeout.
+//
+// If something else restarts the server, the watchdog is only a witness ([Config.Witness]). It holds no sockets, and
+// notes the exit for the next start (package crashlog), which could not otherwise tell a kill from exit status 0.
 //
 // If the application itself calls exec, the link closes while the watchdog still holds the ports. The next start in
 // that process therefore kills it before anything listens, and starts another one from Run.
@@ -68,7 +71,7 @@
 //     sockets are closed at Boot;
 //   - all sockets before a requested stop: AskedToEnd returns only when the watchdog has exited. Between Probe and Boot
 //     there may be no signal handler yet, so Probe notifies the watchdog;
-//   - all sockets when the new binary is accepted, or its bake time is over.
+//   - all sockets when the new binary is accepted, or its observation is over.
 //
 // # Files
 //

@@ -4,7 +4,7 @@
 //	messages.go      the notifications for a run
 //	outbox.go        the key in the record that holds undelivered notifications
 //	notifier.go      filling and emptying the outbox; retries
-//	notices.go       notifications about the feed, the bake time and the fleet, which bypass the outbox
+//	notices.go       notifications about the feed, the bake time, damage and the fleet, which bypass the outbox
 //	installation.go  the name of the sender
 //
 // # Rules

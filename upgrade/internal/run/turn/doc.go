@@ -18,8 +18,8 @@
 //	Shutdown  shutdown.go    stopping this server for an automatic rollback by package guard
 //
 // step.go dispatches each step to its method, and solo.go performs a whole turn with a private record, for a member
-// that catches up. bake.go starts the bake time or the watch. data.go, analysis.go and next_upgrade.go connect a turn
-// to packages datafiles, canary and nextupgrade.
+// that catches up. bake.go starts the observation. data.go, analysis.go and next_upgrade.go connect a turn to
+// packages datafiles, canary and nextupgrade.
 //
 // The Checker stores one result, for one run. The request that starts the run sets it on the receiving member, and
 // [Turn.Check] or [Turn.Hold] on the others. Parts.Started is set by Boot, and its journal and trial have their own

@@ -59,6 +59,7 @@
 //	start.go, timers.go, polling.go    starting a run, timeouts, how often members read the record
 //	waves.go, failures.go              concurrent turns, tolerated failures
 //	analysis.go, alarm.go, watch.go    canary analysis, failures after acceptance
+//	alarm_list.go                      the one list of alarms, which every output reads
 //	trial_detached.go                  trials that outlive their run
 //	rollback*.go, history.go           rollback targets and commits
 //	fleet*.go, restart*.go             fleets, rolling restarts
