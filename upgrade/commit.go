@@ -17,14 +17,14 @@ import (
 // soon as it is not being upgraded, and calls [Config.Committed]. A member that is down does so when it returns.
 //
 // Commit also works after the run was removed from the record, if all members respond and run the same version.
-// Repeating it succeeds. It first ends the bake time ([Config.BakeTime]) on every member.
+// Repeating it succeeds. It first ends the observation of the new binary, with any bake time, on every member.
 //
 // If Commit is refused, the error is a [*Refusal] with a reason such as:
 //
 //	NotFinished      members may still run different binaries, or a lost rollback must be repeated
 //	OldProcess       an old process is still running after a hand-over
 //	NothingToCommit  no previous binary is kept
-//	Baking           a member has not confirmed the end of its bake time
+//	Baking           a member that could still roll back has not confirmed the end of its observation
 func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 	if err := o.life.AwaitRunning(); err != nil {
 		return err

@@ -8,9 +8,11 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -22,22 +24,25 @@ func (m *Monitor) End() error {
 	return m.c.Started.Journal.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
 }
 
-// EndAll ends the bake time on all members of v, and reports whether any was still in it. A commit calls it before
+// EndAll ends the observation on all members of v, and reports whether any was still in it. A commit calls it before
 // deleting the previous binaries, which an automatic rollback would need. answers are the other members' reports.
-// EndAll returns a refusal if a member may still be in its bake time.
+// EndAll returns a refusal if a member does not respond, and may still roll back.
 func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
-	// The bake time of a member that is down expires by its own clock, which may differ from this one.
-	clock := m.c.Started.Clock
-	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(v.Run.Rules.BakeTime+2*Grace)
+	// The observation of a member that is down expires by its own clock, which may differ from this one.
+	clock, length := m.c.Started.Clock, v.Run.Rules.BakeTime
+	if v.Run.Kind != tracking.KindRollback && !slices.Contains(v.Run.Overrides, api.CheckCanary) && m.c.Vouches() && !m.c.Disabled {
+		length = max(length, observation.Time)
+	}
+	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(length+2*Grace)
 	var baking []cluster.Member
 	var unconfirmed []string
 	for _, member := range v.Members {
 		id := string(member.ID)
 		switch a, answered := answers[id]; {
 		case id == m.c.Self:
-		case answered && a.Bake != nil && !a.Bake.Until.IsZero():
+		case answered && (a.Observation != nil || a.Bake != nil && !a.Bake.Until.IsZero()):
 			baking = append(baking, member)
-		case !answered && v.Run.Rules.BakeTime > 0 && now.Before(lapses) && !slices.Contains(v.Run.Forgotten, id):
+		case !answered && length > 0 && now.Before(lapses) && !slices.Contains(v.Run.Forgotten, id):
 			unconfirmed = append(unconfirmed, id)
 		}
 	}
@@ -46,7 +51,7 @@ func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string
 	}
 	if len(unconfirmed) > 0 {
 		return false, &api.Refusal{Kind: api.Conflict, Reason: reasons.Baking, Member: unconfirmed[0], Until: lapses,
-			Message: strings.Join(unconfirmed, " and ") + " has not confirmed the end of its bake time, and might still roll back automatically",
+			Message: strings.Join(unconfirmed, " and ") + " has not confirmed the end of its observation, and might still roll back automatically",
 			Remedy:  "bring it back, or wait; then commit"}
 	}
 	ended = len(baking) > 0 || m.c.Started.Observed()
