@@ -129,8 +129,8 @@ type Config struct {
 	Ended func(ctx context.Context, e Ending) error
 
 	// Notify receives all events other than the end of a run: a run has started or needs an operator, a release fails
-	// its probe, a new release is available, the feed or an automatic update has a problem, an alarm is raised in the
-	// bake time, or this member is too old for its fleet's data.
+	// its probe, a new release is available, the feed or an automatic update has a problem, an alarm is raised,
+	// or this member is too old for its fleet's data.
 	//
 	// Each call is limited to 30 seconds, and errors are retried as for Ended. Notify may be called twice with the same
 	// Notice.ID, and from two goroutines at once.
@@ -192,8 +192,8 @@ type Config struct {
 	// crash unless [Started.AskedToEnd] was called.
 	BakeTime time.Duration
 
-	// Watch selects when a watchdog process monitors a new binary until it is accepted, and restores and starts the
-	// previous binary after a crash or hang. By default, a watchdog runs if no supervisor is detected.
+	// Watch selects when a watchdog process monitors a new binary, in its trial and observation. After a crash or hang,
+	// it restarts the server or rolls it back. By default, it does so if no supervisor is detected.
 	Watch Watch
 
 	// # Data format changes

@@ -131,7 +131,7 @@ func (f *fleet) inPlace(l *load, was map[string]nodeInfo, s upgrade.Status, b *b
 	f.judge()
 }
 
-// checkNoStrayProcesses checks that no process other than the members runs their binaries.
+// checkNoStrayProcesses checks that no process other than the members and their watchdogs runs their binaries.
 func (f *fleet) checkNoStrayProcesses() {
 	f.t.Helper()
 	for limit := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
@@ -143,6 +143,11 @@ func (f *fleet) checkNoStrayProcesses() {
 		exes, _ := filepath.Glob("/proc/[0-9]*/exe")
 		for _, link := range exes {
 			exe, err := os.Readlink(link)
+			args, _ := os.ReadFile(filepath.Join(filepath.Dir(link), "cmdline"))
+			_, watched, _ := strings.Cut(string(args), "(watches process ")
+			if watched, _, _ = strings.Cut(watched, " "); pids[watched] {
+				continue
+			}
 			if pid := filepath.Base(filepath.Dir(link)); err == nil && strings.HasPrefix(exe, f.d.Dir+"/") && !pids[pid] {
 				strangers = append(strangers, pid+" "+exe)
 			}

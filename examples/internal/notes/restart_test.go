@@ -35,7 +35,10 @@ func (s *operator) lastingState() string {
 	run.Restart, run.Rev, run.Takeover, run.Boot = nil, 0, 0, ""
 	text, err = json.Marshal(run)
 	s.Must(err)
-	state := fmt.Sprintf("%s\n%s%s", text, s.ok("history", "-o", "json"), read(".notes.upgrade.json"))
+	var journal map[string]json.RawMessage
+	s.Must(json.Unmarshal(read(".notes.upgrade.json"), &journal))
+	delete(journal, "bake") // the observation names the current process
+	state := fmt.Sprintf("%s\n%s%s", text, s.ok("history", "-o", "json"), journal)
 	copies, _ := filepath.Glob(s.Path("notes.db.*"))
 	for _, name := range append(copies, ".notes.previous") {
 		state += fmt.Sprintln(name, archive.DigestOf(read(name)))

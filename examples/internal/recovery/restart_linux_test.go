@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -152,8 +153,9 @@ func (s app) request() error {
 
 func TestRestartReportsItsOwnCuts(t *testing.T) {
 	s := start(t, "HAND_OVER="+both, "LINGER=2s")
+	old := s.serves(previous)
 	s.prints("--yes RELEASE", 0)
-	s.Await("the old process has exited", func() bool { return len(s.Processes()) == 1 })
+	s.Await("the old process has exited", func() bool { return !slices.Contains(s.Processes(), old) })
 	history := s.prints("history -o json", 0)
 	session, err := http.Get("http://" + s.Addr + "/session")
 	s.Must(err)

@@ -2,6 +2,7 @@ package bake_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"log"
@@ -59,12 +60,17 @@ func application(addr string) {
 	http.HandleFunc("/exec", func(http.ResponseWriter, *http.Request) { _ = syscall.Exec(path, os.Args, os.Environ()) })
 	http.HandleFunc("/gc", func(http.ResponseWriter, *http.Request) { runtime.GC() })
 	http.HandleFunc("/exit", func(http.ResponseWriter, *http.Request) { os.Exit(0) })
+	http.HandleFunc("/panic", func(http.ResponseWriter, *http.Request) { go panic("as requested") })
+	http.HandleFunc("/fatal", func(http.ResponseWriter, *http.Request) { log.Fatal("as requested") })
+	if _, err := os.Stat("vouch"); err == nil {
+		self.Upgrade.Readable = func(context.Context, string) error { return nil }
+	}
 	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// An app is a real server that was upgraded to 1.1.0 with a bake time.
+// An app is a real server that was upgraded to 1.1.0.
 type app struct {
 	t         *testing.T
 	dir, addr string
@@ -73,7 +79,15 @@ type app struct {
 	cmd       *exec.Cmd
 }
 
+// newApp upgrades with a bake time.
 func newApp(t *testing.T, watched bool) *app {
+	a := oldApp(t, watched)
+	a.upgrade("--yes --bake-time 1h next.zip")
+	return a
+}
+
+// oldApp returns a server that runs 1.0.0, and has the archive next.zip.
+func oldApp(t *testing.T, watched bool) *app {
 	l := proctest.Listen(t)
 	a := &app{t: t, dir: t.TempDir(), addr: l.Addr().String(), watched: watched}
 	a.must(freeport.Release(l))
@@ -99,7 +113,6 @@ func newApp(t *testing.T, watched bool) *app {
 	a.upgrade("sign --key release.key next.zip")
 	a.start()
 	a.serves("1.0.0", "")
-	a.upgrade("--yes --bake-time 1h next.zip")
 	return a
 }
 

@@ -117,7 +117,7 @@ func finishRollback(id Identity, back RestoreFunc) {
 	}
 }
 
-// watchDescriptors rolls back a binary that has no free descriptor for ConfirmTimeout, in its trial or bake time. It
+// watchDescriptors rolls back a binary that has no free descriptor for ConfirmTimeout, in its trial or observation. It
 // may look healthy, but can write no record, so it would be neither accepted nor rolled back.
 func (s *Started) watchDescriptors() {
 	limit := s.Journal.Now().ConfirmTimeout()

@@ -15,7 +15,7 @@ const (
 	MsgRollingBack Message = 'r' // the server is rolling itself back
 	MsgDismiss     Message = 'o' // the watchdog should exit
 
-	// In the bake time, MsgHeartbeatsOn announces a MsgHeartbeat every BeatInterval, until MsgExec.
+	// In the observation, MsgHeartbeatsOn announces a MsgHeartbeat every BeatInterval, until MsgExec.
 	MsgHeartbeatsOn Message = 'a'
 	MsgHeartbeat    Message = 'h'
 
@@ -53,7 +53,7 @@ const (
 )
 
 // reportBoot notifies the watchdog, if there is one, that this process has reached Boot. It dismisses the watchdog
-// unless the binary is on trial or in its bake time.
+// unless the binary is on trial or observed.
 func (s *Started) reportBoot() {
 	endProbeSignals()
 	if s.UpgradedFrom == "" && !s.Observed() {

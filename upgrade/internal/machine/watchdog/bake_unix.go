@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	bakePoll     = time.Second      // interval for checking whether the bake time has ended
+	bakePoll     = time.Second      // interval for checking whether the observation has ended
 	maxBakePause = 10 * time.Second // longest delay before restarting a crashing binary that cannot be rolled back
 )
 

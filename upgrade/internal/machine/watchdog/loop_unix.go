@@ -68,7 +68,7 @@ func (w *watchdog) run(messages <-chan message) int {
 	}
 }
 
-// allow gives the server d from now before the watchdog treats it as hung. It has no effect in the bake time, where
+// allow gives the server d from now before the watchdog treats it as hung. It has no effect in the observation, where
 // only heartbeats count.
 func (w *watchdog) allow(d time.Duration) {
 	if !w.Bake {
@@ -78,7 +78,7 @@ func (w *watchdog) allow(d time.Duration) {
 
 // overdue deducts one tick from the server's remaining time, and reports whether that time has run out. A ticker drops
 // the ticks of a process that is stopped, so Ctrl-Z and a suspended machine do not count. Nor does time in a debugger.
-// In the bake time, the clock runs only if the server has announced heartbeats and a debugger can be ruled out.
+// In the observation, the clock runs only if the server has announced heartbeats and a debugger can be ruled out.
 func (w *watchdog) overdue(tick time.Duration) bool {
 	debugged, seen := w.server.debugged()
 	if debugged || w.Bake && !(seen && w.beats) {

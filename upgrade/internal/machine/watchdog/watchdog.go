@@ -10,7 +10,7 @@ const readyTimeout = 30 * time.Second
 
 // Config configures a watchdog.
 type Config struct {
-	Confirm time.Duration // time allowed from a start to its confirmation; in the bake time, between heartbeats
+	Confirm time.Duration // time allowed from a start to its confirmation; in the observation, between heartbeats
 	Stop    time.Duration // time allowed until the server execs the next binary
 	Bake    bool          // monitor this binary's observation rather than the next one's trial
 	Witness bool          // with Bake: only note how the server exits, since something else restarts it

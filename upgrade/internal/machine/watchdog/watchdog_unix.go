@@ -110,7 +110,7 @@ func Run(id guard.Identity, back guard.RestoreFunc) {
 	os.Exit(watch(id, back, spec))
 }
 
-// A watchdog is the state of the process that monitors a server during a trial or bake time.
+// A watchdog is the state of the process that monitors a server during a trial or observation.
 type watchdog struct {
 	Config
 	binary string        // path of the server's binary

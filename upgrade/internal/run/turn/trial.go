@@ -35,7 +35,7 @@ type Trial struct {
 	Parts
 	c TrialConfig
 
-	watchdogFailedAt time.Time // when the watchdog for the bake time last failed to start
+	watchdogFailedAt time.Time // when the watchdog for the observation last failed to start
 	healthyAt        time.Time // since when the binary has been healthy in its turn; zero if unhealthy
 	watchdogPID      int       // the watchdog whose exit wakes the loop
 
@@ -218,7 +218,7 @@ func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 func (t *Trial) deadline() time.Time { return t.Started.RollbackDeadline().UTC().Truncate(time.Second) }
 
 // recordProgress records in the journal that the new binary has joined the cluster, or has been accepted, according to
-// its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts any bake time.
+// its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts the observation.
 func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide.View) error {
 	j, r, accepted := t.journal(), v.Run, own.State == tracking.Accepted
 	if j.Phase == journal.PhaseReturning {
@@ -256,7 +256,7 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide
 
 // finish signals that the running binary stays installed: it disarms the trial's automatic rollback, and releases an
 // old process that stands by. It also stops the watchdog, unless baking is set, in which case the watchdog keeps
-// monitoring the accepted binary for its bake time.
+// observing the accepted binary.
 func (t *Trial) finish(baking bool) {
 	t.Started.Trial.Settle()
 	t.Started.Trial.End()

@@ -200,5 +200,6 @@ func (c *scriptCluster) report(v View) {
 		r.Boot, r.Version, r.Program, r.Previous = p.boot, p.Version, p.Digest, p.Previous
 		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.VerifiedSums, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
 		r.Features, r.FeaturesOf = Features(), p.boot
+		v.ReportAnalysis(r)
 	})
 }

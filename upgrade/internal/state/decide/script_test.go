@@ -25,14 +25,19 @@ import (
 //	cluster ID...       create voters that run 1.0.0; the first is the leader
 //	fleet ID...         the same for a fleet, in which one member must keep serving
 //	upgrade [WAVES]     start an upgrade to 2.0.0
+//	stage, unstage      replace a run that has ended with a staged one for 3.0.0, or remove the run
 //	restart             start a rolling restart
-//	pause, resume       pause or resume the run
+//	pause, resume       pause or resume the run; resume also overrules alarms
+//	commit              commit the run
 //	cancel, rollback    cancel the run; rollback also undoes it
 //	join ID             add a member that runs 1.0.0
 //	down ID, up ID      make a member unreachable, or reachable again
 //	elect ID            move leadership
 //	unready ID          make a member's current process fail its health checks
 //	revert ID           roll a member back locally, as its guard does after a failed trial
+//	crash ID            restart a member after a crash that raises the alarm
+//	recover ID          let that member report that it has stopped crashing
+//	alarms [VERSION]... expect alarms for these versions
 //	sleep DURATION      let time pass
 //	until ID: STEP      let all members work, and time pass, up to and including that step
 //	versions VERSION... expect the members to run these versions
@@ -78,6 +83,13 @@ func (c *scriptCluster) execute(command, arg string) {
 			Archive: tracking.Archive{Version: scriptNew, Sums: "sums"}, Rules: scriptRules,
 		}
 		run.Rules.Rollout.Waves = arg
+	case "stage", "unstage":
+		next := tracking.Run{ID: command, Status: tracking.None}
+		if command == "stage" {
+			next.Kind, next.Status, next.Archive.Version = tracking.KindUpgrade, tracking.Staged, "3.0.0"
+		}
+		c.shared.CarryAlarm(&next)
+		*run = next
 	case "restart":
 		next, err := c.view(c.shared.leader()).BeginRestart(tracking.Restart{ID: "restart", Rules: scriptRules})
 		c.must(err)
@@ -85,7 +97,11 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "pause":
 		run.Wish = tracking.Pause
 	case "resume":
-		run.Wish = tracking.Go
+		if run.Wish, run.PausedBy = tracking.Go, ""; run.Status != tracking.Working {
+			*run = *c.shared.OverruleAlarms("")
+		}
+	case "commit":
+		run.Committed = c.shared.Now
 	case "cancel":
 		run.Wish = tracking.Cancel
 	case "rollback":
@@ -102,6 +118,19 @@ func (c *scriptCluster) execute(command, arg string) {
 		c.process(arg).trouble = "is not ready"
 	case "revert":
 		c.start(arg, c.process(arg).Previous).RollbackReason = "failed its trial"
+	case "crash", "recover":
+		a := &tracking.Analysis{Run: "upgrade", Member: arg, Version: scriptNew, At: c.shared.Now, Verdict: tracking.VerdictNotJudged}
+		if command == "crash" {
+			a.Verdict, a.Crashes = tracking.VerdictDegraded, 1
+			c.start(arg, scriptNew)
+		}
+		c.process(arg).Analysis = a
+	case "alarms":
+		var versions []string
+		for _, a := range c.shared.Alarms(nil) {
+			versions = append(versions, a.Version)
+		}
+		c.expect(strings.Join(versions, " "), arg)
 	case "sleep":
 		d, err := time.ParseDuration(arg)
 		c.must(err)
@@ -167,6 +196,12 @@ func describeWrite(old, next tracking.Run) string {
 		return "run removed"
 	case next.Status != old.Status:
 		return withReason("run "+string(next.Status), next.Reason)
+	case len(storedAlarms(&next)) > len(storedAlarms(&old)):
+		return "raise the alarm"
+	case len(storedAlarms(&next)) < len(storedAlarms(&old)):
+		return "end the alarm"
+	case next.PausedBy != old.PausedBy:
+		return "pause for the alarm"
 	case next.Takeover != old.Takeover:
 		return "take over"
 	case !slices.Equal(next.Fleet.CatchingUp, old.Fleet.CatchingUp):

@@ -521,6 +521,28 @@ func TestWithdrawn(t *testing.T) {
 	})
 }
 
+func TestFixForAWithdrawnRelease(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	play(t, three, nil, func(t *testing.T, s *scene) {
+		s.site.Publish("1.1.0")
+		s.policy(api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1})
+		s.after(poll)
+		s.site.Publish("1.2.0")
+		s.after(poll)
+		s.waits("1.1.0", "Baking")
+		s.site.Edit("1.1.0", func(r *feed.Release) { r.Withdrawn = "loses data" })
+		s.after(poll)
+		s.waits("1.2.0", "UpToDate")
+		for range 3 { // in the bake time of the fix
+			s.At("m2").Dies()
+			s.after(10 * time.Second)
+		}
+		if s.after(poll); s.Versions() != enginetest.AllNew {
+			t.Errorf("%s, want the binary that the fix has replaced", s.Versions())
+		}
+	})
+}
+
 func TestRequiredRelease(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	play(t, three, nil, func(t *testing.T, s *scene) {
