@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
@@ -93,7 +94,10 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 		t.Skip("builds programs and runs a cluster")
 	}
 	binary := filepath.Join(t.TempDir(), product)
-	if err := os.WriteFile(binary, release(built(t), 0, faults.None), 0o755); err != nil {
+	text := release(built(t), 0, faults.None)
+	syscall.ForkLock.RLock() // as in copyFile
+	err := os.WriteFile(binary, text, 0o755)
+	if syscall.ForkLock.RUnlock(); err != nil {
 		t.Fatal(err)
 	}
 	path := "PATH=" + sharedDir + ":" + os.Getenv("PATH")

@@ -184,7 +184,7 @@ func TestEarlierBake(t *testing.T) {
 		for _, line := range []string{"stage " + d.archive, "plan --bake-time 1h", "start --bake-time 1h --watch"} {
 			// With more endpoints, an older member would answer whenever this one is slow.
 			out, err := d.runCommand(t, now, first, append(strings.Fields(line), "--endpoint", first.url)...)
-			_, bake, _ := strings.Cut(string(out), "\nBake ")
+			_, bake, _ := strings.Cut(string(out), "\nAfter ")
 			warns := strings.Contains(bake, "earlier version of the library")
 			if err != nil || strings.HasPrefix(line, "plan") && warns != committest.Before(commit, committest.Third) {
 				t.Fatalf("%s: %v\n%s", line, err, out)

@@ -38,6 +38,7 @@ func (b *box) leftovers() (left []string) {
 		case name == product, name == product+".log", name == "data", filepath.Ext(name) == ".pem", filepath.Ext(name) == ".crt", filepath.Ext(name) == ".key":
 		case name == "."+product+".previous", name == "."+product+".upgrade.json":
 			// The previous binary and the journal.
+		case name == "."+product+".output", name == "."+product+".upgrade.json.spare": // until the observation ends
 		case strings.HasPrefix(name, "."+product+".kept."): // a rollback target while members run different versions
 		default:
 			left = append(left, b.id+": "+name)

@@ -86,7 +86,15 @@ func (c *testCluster) begin(binary string) {
 // stage makes the release of version n, and stages it.
 func (c *testCluster) stage(n int, way faults.Kind) {
 	c.t.Helper()
-	c.write(filepath.Join("release", "bin", runtime.GOOS, runtime.GOARCH, product), n, way)
+	c.write(releasePath, n, way)
+	c.stageWritten(n)
+}
+
+var releasePath = filepath.Join("release", "bin", runtime.GOOS, runtime.GOARCH, product)
+
+// stageWritten stages the binary at releasePath as version n.
+func (c *testCluster) stageWritten(n int) {
+	c.t.Helper()
 	file := fmt.Sprintf("./%d.zip", n)
 	for _, args := range [][]string{
 		{"pack", "--product", product, "--version", versionName(n), "--counter", fmt.Sprint(n + 1),

@@ -45,7 +45,7 @@ func (h *deployment) alarm(version, want string) {
 // watchdog waits until the server has a watchdog whose PID differs from not, and returns both PIDs.
 func (h *deployment) watchdog(not int) (server, watchdog int) {
 	h.t.Helper()
-	watches := regexp.MustCompile(`through its bake time`)
+	watches := regexp.MustCompile(`while its release is observed`)
 	h.until("the server is watched", func() bool {
 		all := h.alive()
 		for pid, line := range all {
@@ -84,7 +84,7 @@ func TestBakeWithoutASupervisor(t *testing.T) {
 		syscall.Kill(watchdog, sig) // the server replaces it
 		var server int
 		server, watchdog = h.watchdog(watchdog)
-		h.await(0, fmt.Sprintf("during its bake time: pid=%d", watchdog)) // and is ready
+		h.await(0, fmt.Sprintf("while it is observed: pid=%d", watchdog)) // and is ready
 		h.holds("1.1.0")
 		h.until("the watchdog has the server's socket", func() bool { return shareSocket(server, watchdog) })
 		killed(t, server)

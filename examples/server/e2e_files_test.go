@@ -106,5 +106,6 @@ func TestArgumentsAreNotWritten(t *testing.T) {
 
 // isNote reports whether name is one of the library's state files.
 func isNote(name string) bool {
-	return name == ".kvd.upgrade.json" || name == ".kvd.data.json" || name == ".kv.log.copies.json"
+	observation := name == ".kvd.output" || name == ".kvd.upgrade.json.spare"
+	return observation || name == ".kvd.upgrade.json" || name == ".kvd.data.json" || name == ".kv.log.copies.json"
 }

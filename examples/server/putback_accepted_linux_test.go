@@ -63,13 +63,23 @@ func (h *deployment) checkRolledBack(log int) {
 func TestPutBackAcceptedHangs(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	h := accepted(t, "", (*deployment).serve)
+	for starter, args := range map[string][]string{"the watchdog": nil, "this command": {"--supervised"}} {
+		t.Run(starter, func(t *testing.T) {
+			t.Parallel()
+			h := accepted(t, "", func(h *deployment) { h.args = args; h.serve() })
+			h.await(0, "while it is observed")
+			putBackHung(t, h, starter)
+		})
+	}
+}
+
+func putBackHung(t *testing.T, h *deployment, starter string) {
 	words := []string{"put-back", "--yes", "--program", h.binary}
 	wantContains(t, h.operate(upgradecmd.CodeRefused, words...), "(ServerAnswers)", "upgrade rollback")
 	wantContains(t, h.operate(upgradecmd.CodeRefused, append(words, "--endpoint", "http://"+freeAddress(t))...), "(ServerNotAsked)")
 	log := h.logged()
 	h.cmd.Process.Signal(syscall.SIGSTOP)
-	wantContains(t, h.operate(0, words...), "this command has started it", "1.1.0 is kept as")
+	wantContains(t, h.operate(0, words...), starter+" has started it", "1.1.0 is kept as")
 	h.holds("1.0.0")
 	h.checkRolledBack(log)
 }
@@ -89,7 +99,8 @@ func TestEarlierPutBackAcceptedDead(t *testing.T) {
 
 func putBackDead(t *testing.T, commit string) {
 	h := accepted(t, commit, (*deployment).serve)
-	h.kill()
+	h.cmd.Process.Signal(syscall.SIGTERM) // the watchdog would restart a server that was killed
+	h.gone()
 	shell := func(line string) (string, int) {
 		cmd := exec.Command("sh", "-c", line)
 		cmd.Env = append(os.Environ(), "KVD_DATA="+h.data)

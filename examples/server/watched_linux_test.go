@@ -87,7 +87,7 @@ func TestWatchdogRollsBack(t *testing.T) {
 	}
 }
 
-// The watchdog exits once a version is accepted, so a later crash causes no rollback. Nor does a requested stop during
+// The watchdog exits once a version is committed, so a later crash causes no rollback. Nor does a requested stop during
 // the trial.
 func TestWatchdogExits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
@@ -98,6 +98,7 @@ func TestWatchdogExits(t *testing.T) {
 		h, _ := startUnsupervised(t, faults.None)
 		h.begin(faults.None)
 		h.finished()
+		h.operate(0, "commit", "--yes")
 		h.until("one process is left, the server", func() bool { return len(h.alive()) == 1 })
 		if got := h.info(); got.Version != "1.1.0" || got.PID != h.pid {
 			t.Errorf("%+v serves; pid was %d", got, h.pid)

@@ -149,6 +149,7 @@ func (m *machine) leftovers() []string {
 	for _, e := range entries {
 		switch e.Name() {
 		case "kvd", ".kvd.previous", ".kvd.upgrade.json":
+		case ".kvd.upgrade.json.spare": // stays until the observation ends
 		default:
 			left = append(left, e.Name())
 		}

@@ -227,12 +227,14 @@ func (w *world) checkSafeToStop(gate string, p *process, member string) {
 // write.
 func (w *world) checkDropped(p *process, old, now tracking.Run, t tracking.Turn) {
 	coordinator, own := p.boot == old.Boot, p.m.name == t.Member
-	ok := false
+	ok, beforeRestart := false, []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared}
 	switch {
 	case now.Status != tracking.Working:
 		ok = true // the run ends with all its turns
 	case t.State == tracking.Accepted, coordinator && endsInWave(now, t):
 		ok = coordinator
+	case coordinator && old.Analyzed().Alarm != "" && slices.Contains(beforeRestart, t.State):
+		ok = true // an alarm revokes the turns that have no permission to restart
 	case t.State == tracking.Granted:
 		gone := !slices.ContainsFunc(p.own.members, func(m cluster.Member) bool { return string(m.ID) == t.Member && m.Healthy })
 		ok = coordinator && (old.Wish == tracking.Cancel || gone)

@@ -303,7 +303,7 @@ func TestCrashInBakeTime(t *testing.T) {
 	s := begin(t, "bake")
 	first := s.open(v0)
 	s.install(0, v1)
-	s.AwaitLog("during its bake time")
+	s.AwaitLog("while it is observed")
 	crashed := s.open(v1)
 	s.Must(syscall.Kill(crashed.pid, syscall.SIGKILL))
 	s.awaitExit(crashed)

@@ -3,6 +3,7 @@ package bake_test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -78,6 +79,14 @@ func TestExitsAfterTheRun(t *testing.T) {
 			a.ends("/panic", 0, true)
 			a.observes("")
 			a.crashes(3)
+
+			a.upgrade("commit --yes")
+			a.awaitStatusCode(upgradecmd.CodeOK)
+			a.until("the watchdog and its files are gone", func() bool {
+				output, _ := filepath.Glob(a.path(".app.output"))
+				spare, _ := filepath.Glob(a.path(".app.*.spare"))
+				return len(output)+len(spare) == 0 && len(proctest.Marked("BAKE_TEST_DIR="+a.dir)) == 1
+			})
 		})
 		t.Run(name+"/panics with a hook", func(t *testing.T) {
 			a := oldApp(t, watched)
