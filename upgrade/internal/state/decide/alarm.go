@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -101,8 +102,8 @@ func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, 
 	if was.Evidence != nil {
 		latest = verdict(was.Evidence.Member)
 	}
-	// An operator who has overruled an alarm for worse service has not accepted crashes.
-	crashes := t.warrantsAlarm() && t.first.Crashes > 0 && !ofCrashes(was)
+	// An operator who has overruled an alarm has not accepted further crashes.
+	crashes := t.warrantsAlarm() && t.first.Crashes > cmp.Or(was.Evidence, &tracking.Analysis{}).Crashes
 	raises, ends := was.Alarm == "" && t.warrantsAlarm() || overruled && crashes, v.whyAlarmEnds(was, t, verdict, overruled, over)
 	if raises { // resuming a run does not overrule an alarm that is raised after the run has ended
 		next.Degraded, next.Held = nil, was.Held && !over && !crashes
