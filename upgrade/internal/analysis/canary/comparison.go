@@ -19,7 +19,7 @@ const (
 	// relapseTime is how long a degraded verdict persists after a restart, because a leak takes time to show again.
 	relapseTime = 10 * time.Minute
 
-	// minFailures is how many failed requests without a success raise the alarm. On a standalone server, one does.
+	// minFailures is how many failed requests without a success raise the alarm. In a standalone trial, one does.
 	minFailures = 3
 
 	// How often the figures of an unchanged verdict are reported. After the trial, other verdicts are not refreshed.
@@ -251,7 +251,9 @@ func (a *Analyzer) failedRequests() int {
 	c, started := a.current, a.c.Started
 	counts, least := c.judged, int64(minFailures)
 	if a.facts.Standalone {
-		counts, least = c.all, 1
+		if counts = c.all; started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
+			least = 1
+		}
 	}
 	decides := started.OnTrial() && c.finding.Verdict == rule.Doubt && !c.released // it may still be rolled back
 	if counts.Failed < least || c.all.Good > 0 || c.hadErrors || decides || started.UpgradedFrom == "" {
