@@ -142,7 +142,10 @@ func TestRestartInTheObservation(t *testing.T) {
 		for range 3 {
 			restart(c, last)
 			c.Await("the restart", func(r tracking.Run) bool { return r.Restart.Status == tracking.Finished })
-			c.After(20 * time.Second)
+			if c.After(0); !c.At(last).Journal().Bake.Running {
+				t.Error("a crash right after the restart would not count")
+			}
+			c.After(20300 * time.Millisecond)
 		}
 		wantState(c, "1.1.0", 0, false)
 		crash(c, last, 2)

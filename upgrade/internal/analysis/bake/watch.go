@@ -25,8 +25,11 @@ func (m *Monitor) Observation() *api.StatusBake {
 // Observe reports the crashes of the running binary as a verdict of canary analysis in v.Local, so that leaders of
 // every library version raise and end the alarm for them.
 func (m *Monitor) Observe(v *decide.View) {
+	if s := m.c.Started; s.Observed() && s.Journal.Now().Idle() {
+		m.noteHealthy(m.bake()) // the next tick may come after the end of a restart
+	}
 	b := m.bake()
-	if b.Crashes == 0 || b.Failed != "" || b.Version != v.Local.Version {
+	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version {
 		return
 	}
 	a := &tracking.Analysis{Run: b.Run, Member: v.Self, Version: b.Version, At: b.CrashedAt}
@@ -47,8 +50,8 @@ func (m *Monitor) Observe(v *decide.View) {
 func (m *Monitor) noteHealthy(b journal.Bake) {
 	s, restart := m.c.Started, m.c.LastRun().Restart
 	up, took := time.Since(s.At), m.c.Health.StartTook()
-	restarting := restart.InProgress() && restart.Turn != nil && restart.Turn.Member == m.c.Self
-	healthy := took > 0 && up >= took+m.c.MinHealthy && !restarting && !s.Ending()
+	leaving := s.Ending() || restart.InProgress() && restart.Turn != nil && restart.Turn.OldBoot == s.BootID
+	healthy := took > 0 && up >= took+m.c.MinHealthy && !leaving
 	m.edit(b, func(b *journal.Bake) {
 		if healthy {
 			b.Running, b.Recovering, b.Process = true, false, s.ProcessID

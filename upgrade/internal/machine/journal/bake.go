@@ -106,8 +106,13 @@ func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 	if b.Leader.Leads { // crashes as the leader have their own limit
 		b.Leader.Crashes++
 	}
-	b.Crashing = b.Panics > 0 || b.Crashes >= min(2, b.Limit)
+	b.Crashing = b.Alarming()
 	return true
+}
+
+// Alarming reports whether the crashes have been enough for an alarm.
+func (b Bake) Alarming() bool {
+	return b.Panics > 0 || b.Crashes >= 2 || b.Crashes == 1 && b.Limit == 1
 }
 
 // Fail records why the machine is rolling back an accepted binary. During the run, a watch ends with that, and the run

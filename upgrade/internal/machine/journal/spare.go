@@ -13,7 +13,7 @@ import (
 // ample space for recording a failure.
 const paddedSize = 8 << 10
 
-// InFlight reports whether a local rollback may become necessary, because a turn or bake time is in progress.
+// InFlight reports whether a local rollback may become necessary, because a turn or observation is in progress.
 func (j Journal) InFlight() bool {
 	return !j.Idle() || j.Bake.Watches(j.Bake.Version)
 }

@@ -109,6 +109,10 @@ func (w *watchdog) restart(how string, killed bool) int {
 		// The binary keeps crashing but cannot be rolled back, so slow down its restarts.
 		until := time.Now().Add(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause))
 		for time.Now().Before(until) && !w.stoppedOnRequest() {
+			if now, err := journal.Load(s.Program); err == nil && !now.Bakes() { // put-back waits for a start
+				j = now
+				break
+			}
 			time.Sleep(deliveryTime)
 		}
 	}

@@ -132,7 +132,7 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		add(OutOfService, Warning, "counts as unavailable, and blocks the run", "")
 	}
 	if b := member.Bake; b != nil && b.Alarm != "" {
-		t := add(Alarmed, Critical, "raised an alarm in the bake time", b.Alarm)
+		t := add(Alarmed, Critical, "raised an alarm after its upgrade", b.Alarm)
 		if !slices.ContainsFunc(s.Members, func(o api.StatusMember) bool { return o.Version == b.Version }) {
 			t.Severity = Warning // the release has been rolled back everywhere
 		}
