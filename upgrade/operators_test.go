@@ -142,7 +142,7 @@ func settled(f *Cluster, t *testing.T, outcome string) {
 		if left := m.Leftovers(); len(left) > 0 {
 			t.Errorf("%s\nleft over at %s: %v", outcome, id, left)
 		}
-		if j := f.At(id).Journal(); j.InFlight() {
+		if j := f.At(id).Journal(); !j.Idle() {
 			t.Errorf("%s\nthe journal of %s is %s:\n%s", outcome, id, j.Phase, f.Machines["m1"].Transcript())
 		}
 		if m.Installed() != f.At(id).Config.Started.Identity.Version {

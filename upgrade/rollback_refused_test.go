@@ -81,9 +81,13 @@ func TestClusterRollbackRefused(t *testing.T) {
 			}
 		}, ""},
 		{"DataNotReadable", func(f *Cluster, m *Machine) {
-			f.At(m.ID).Config.Readable = func(_ context.Context, version string) error {
-				return fmt.Errorf("%s knows nothing of tables", version)
+			m.Edit = func(c *Config) {
+				c.Readable = func(_ context.Context, version string) error {
+					return fmt.Errorf("%s knows nothing of tables", version)
+				}
 			}
+			f.At(m.ID).Dies()
+			f.Rest()
 		}, "1.0.0 knows nothing of tables"},
 	} {
 		for _, at := range []string{"m2", "m3"} {

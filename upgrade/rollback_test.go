@@ -3,6 +3,7 @@ package upgrade_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -82,15 +83,19 @@ func TestRollbackChecksTheBinary(t *testing.T) {
 	})
 	InBubble(t, "cannot read the data", func(t *testing.T) {
 		broken := errors.New("table users has no column name")
-		asked := ""
-		err := f(t, func(p *Proc, m *Machine) {
-			p.Config.Readable = func(_ context.Context, version string) error {
-				asked = version
-				return broken
-			}
-		})
-		if RefusedFor(t, err, "DataNotReadable"); !errors.Is(err, broken) || asked != "1.0.0" {
-			t.Errorf("%v, asked about %q", err, asked)
+		m := Swapped(t)
+		m.Edit = func(c *Config) {
+			c.Readable = func(_ context.Context, version string) error { return fmt.Errorf("for %s: %w", version, broken) }
+		}
+		p := m.Boot()
+		defer p.Dies()
+		if _, err := p.EndOfRun(); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		_, err := p.Rollback(t.Context(), RollbackOptions{})
+		if RefusedFor(t, err, "DataNotReadable"); !errors.Is(err, broken) || !strings.Contains(err.Error(), "for 1.0.0") {
+			t.Error(err)
 		}
 		if strings.Count(err.Error(), broken.Error()) != 1 {
 			t.Errorf("the reason is not said once: %v", err)

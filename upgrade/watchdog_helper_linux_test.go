@@ -257,8 +257,9 @@ func (s *watchedServer) config(method restart.Method) Config {
 	}
 }
 
-// confirm ends the trial, as the acceptance of the new binary does.
+// confirm ends the trial, as the acceptance of a new binary without an observation does.
 func (s *watchedServer) confirm() {
+	s.must(s.guard.Journal.Edit(func(j *journal.Journal) { j.Analysis = journal.Analysis{} }))
 	parts := turn.Parts{Started: s.guard, Log: hclog.NewNullLogger(), Staging: new(staging.Stager)}
 	s.must(turn.NewTrial(parts, turn.TrialConfig{}).End(context.Background(), &decide.View{}, true))
 }

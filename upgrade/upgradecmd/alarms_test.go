@@ -9,8 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"github.com/leaderlast/leaderlast/internal/testsupport/metricstest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -91,22 +90,12 @@ func (d *drill) wantAlarm(s alarmSource) {
 	if want {
 		code = CodeAlarm
 	}
-	var status, metric []string
+	var status []string
 	for _, a := range doc.Alarms {
 		status = append(status, a.Source+" "+a.Version)
 	}
 	slices.Sort(status)
-	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(metrics.New(metrics.Config{Source: d.process("m2")}))
-	families, err := registry.Gather()
-	d.must(err)
-	for _, f := range families {
-		for _, m := range f.Metric {
-			if f.GetName() == "leaderlast_alarm_info" {
-				metric = append(metric, m.Label[0].GetValue()+" "+m.Label[1].GetValue())
-			}
-		}
-	}
+	metric := metricstest.Labels(d, metrics.New(metrics.Config{Source: d.process("m2")}), "leaderlast_alarm_info")
 	listed := want && slices.Contains(status, s.source+" 1.1.0") || !want && len(status) == 0
 	if !listed || !slices.Equal(status, metric) || doc.Situation.Severity == situation.Critical != want {
 		d.Fatalf("status has %q and metrics have %q, want %q\n%s", status, metric, s.source, d.try("status").text())
@@ -187,17 +176,47 @@ func TestOperatorEndsAnAlarm(t *testing.T) {
 	}
 }
 
+func TestCrashAfterResume(t *testing.T) {
+	enginetest.InBubble(t, "raises the alarm again", func(t *testing.T) {
+		s := alarmSources()["crashes"]
+		d, _ := alarmed(t, s)
+		d.inject(failsRead, "", "1.1.0") // prevents the rollback
+		d.exits(CodeOK, "resume")
+		d.sleep(time.Minute)
+		d.wantAlarm(alarmSource{})
+		d.restart("m2")
+		d.wantAlarm(s)
+	})
+}
+
 func TestDeployOfAFailingRelease(t *testing.T) {
-	enginetest.InBubble(t, "without a baseline", func(t *testing.T) {
-		d := newDrill(t, adviceScene{on: standalone, config: func(d *drill, _ string, c *upgrade.Config) {
+	// failsAt returns a server whose only requests come at these seconds after the start of 1.1.0, and fail.
+	failsAt := func(t *testing.T, seconds ...time.Duration) *drill {
+		return newDrill(t, adviceScene{on: standalone, config: func(_ *drill, _ string, c *upgrade.Config) {
 			meter := traffic.New()
-			if c.Restart.Traffic = meter; c.Started.Identity.Version == "1.1.0" {
-				time.AfterFunc(2*time.Second, func() { meter.Request("get")(errors.New("broken")) })
+			c.Restart.Traffic = meter
+			for _, s := range seconds {
+				if c.Started.Identity.Version == "1.1.0" {
+					time.AfterFunc(s*time.Second, func() { meter.Request("get")(errors.New("broken")) })
+				}
 			}
 		}})
+	}
+	enginetest.InBubble(t, "in its trial", func(t *testing.T) {
+		d := failsAt(t, 2)
 		if r := d.exits(CodeAlarm, "", d.release("1.1.0")); !strings.Contains(r.text(), "has failed every request") {
 			t.Error(r.text())
 		}
+		d.sleep(time.Minute)
+		d.exits(CodeAlarm, "status --exit-code")
+	})
+	enginetest.InBubble(t, "later, one failure wakes nobody", func(t *testing.T) {
+		d := failsAt(t, 30, 90, 100)
+		d.exits(CodeOK, "", d.release("1.1.0"))
+		d.sleep(time.Minute)
+		d.exits(CodeOK, "status --exit-code")
+		d.sleep(time.Minute)
+		d.exits(CodeAlarm, "status --exit-code")
 	})
 }
 

@@ -226,6 +226,7 @@ var table = []row{
 	{Package: toolsModule + "/browser", Ours: []string{"internal/testsupport/browsertest", "internal/testsupport/tooltest"},
 		Others: []string{chromedp}},
 
+	{Package: "internal/testsupport/metricstest", Others: []string{prometheus}},
 	{Package: "internal/testsupport/servertest", Ours: []string{"archive", "internal/..."}},
 	{Package: "internal/...", Ours: []string{"internal/..."}, Others: []string{xsys, xtext, xmod}},
 	{Package: "examples/raftserver", Ours: []string{"archive", "cluster/...", "tracking", "upgrade", "upgrade/...", "examples/...",
