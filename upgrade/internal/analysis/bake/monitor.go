@@ -177,7 +177,7 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
 		case b.IsWatch():
 			m.countDown(b, elapsed)
-			m.noteHealthy(b)
+			m.noteHealthy(b, false)
 			m.rollBackInRun(ctx, b)
 			if b.Alarm != "" { // from the bake time
 				m.checkReady(ctx, b, &streak, elapsed)
@@ -191,7 +191,7 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 		default:
 			m.countDown(b, elapsed)
 			if b.Failed == "" {
-				m.noteHealthy(b)
+				m.noteHealthy(b, false)
 			}
 			m.checkReady(ctx, b, &streak, elapsed)
 			fault := m.fault(b, streak, unreadyLimit)

@@ -25,8 +25,8 @@ func (m *Monitor) Observation() *api.StatusBake {
 // Observe reports the crashes of the running binary as a verdict of canary analysis in v.Local, so that leaders of
 // every library version raise and end the alarm for them.
 func (m *Monitor) Observe(v *decide.View) {
-	if s := m.c.Started; s.Observed() && s.Journal.Now().Idle() {
-		m.noteHealthy(m.bake()) // the next tick may come after the end of a restart
+	if s := m.c.Started; v.Local.Restart.Confirmed && s.Observed() && s.Journal.Now().Idle() {
+		m.noteHealthy(m.bake(), true) // before the restart is reported as finished
 	}
 	b := m.bake()
 	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version {
@@ -47,11 +47,12 @@ func (m *Monitor) Observe(v *decide.View) {
 
 // noteHealthy records that this process has stayed healthy. A watch counts its exit from then on, even if it was
 // started on request, perhaps with other settings. After observation.Time, it has recovered from earlier crashes.
-func (m *Monitor) noteHealthy(b journal.Bake) {
+// confirmed means that a rolling restart has just found it healthy.
+func (m *Monitor) noteHealthy(b journal.Bake, confirmed bool) {
 	s, restart := m.c.Started, m.c.LastRun().Restart
 	up, took := time.Since(s.At), m.c.Health.StartTook()
 	leaving := s.Ending() || restart.InProgress() && restart.Turn != nil && restart.Turn.OldBoot == s.BootID
-	healthy := took > 0 && up >= took+m.c.MinHealthy && !leaving
+	healthy := (confirmed || took > 0 && up >= took+m.c.MinHealthy) && !leaving
 	m.edit(b, func(b *journal.Bake) {
 		if healthy {
 			b.Running, b.Recovering, b.Process = true, false, s.ProcessID
