@@ -210,7 +210,7 @@ func TestDeployOfAFailingRelease(t *testing.T) {
 		d.sleep(time.Minute)
 		d.exits(CodeAlarm, "status --exit-code")
 	})
-	enginetest.InBubble(t, "later, one failure wakes nobody", func(t *testing.T) {
+	enginetest.InBubble(t, "later, one failure is not enough", func(t *testing.T) {
 		d := failsAt(t, 30, 90, 100)
 		d.exits(CodeOK, "", d.release("1.1.0"))
 		d.sleep(time.Minute)

@@ -51,8 +51,9 @@ func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string
 	}
 	if len(unconfirmed) > 0 {
 		return false, &api.Refusal{Kind: api.Conflict, Reason: reasons.Baking, Member: unconfirmed[0], Until: lapses,
-			Message: strings.Join(unconfirmed, " and ") + " has not confirmed the end of its observation, and might still roll back automatically",
-			Remedy:  "bring it back, or wait; then commit"}
+			Message: strings.Join(unconfirmed, " and ") +
+				" has not confirmed the end of its observation, and might still roll back automatically",
+			Remedy: "bring it back, or wait; then commit"}
 	}
 	ended = len(baking) > 0 || m.c.Started.Observed()
 	return ended, m.End()

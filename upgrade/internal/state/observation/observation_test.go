@@ -13,11 +13,15 @@ func TestOf(t *testing.T) {
 		facts Facts
 		want  State
 	}{
-		"during the run":         {Facts{Analyzed: true}, State{Observed: true, Left: 10 * m, CrashesRollBack: true}},
-		"after it":               {Facts{Analyzed: true, SinceRun: 4 * m}, State{Observed: true, Left: 6 * m, Late: true}},
-		"ten minutes after it":   {Facts{Analyzed: true, SinceRun: 10 * m}, State{Late: true}},
-		"in a short bake time":   {Facts{Analyzed: true, BakeTime: 2 * m, SinceRun: m}, State{Observed: true, Left: 9 * m, CrashesRollBack: true}},
-		"in a long one":          {Facts{Analyzed: true, BakeTime: 60 * m, SinceRun: 20 * m}, State{Observed: true, Left: 40 * m, CrashesRollBack: true}},
+		"during the run":       {Facts{Analyzed: true}, State{Observed: true, Left: 10 * m, CrashesRollBack: true}},
+		"after it":             {Facts{Analyzed: true, SinceRun: 4 * m}, State{Observed: true, Left: 6 * m, Late: true}},
+		"ten minutes after it": {Facts{Analyzed: true, SinceRun: 10 * m}, State{Late: true}},
+		"in a short bake time": {
+			Facts{Analyzed: true, BakeTime: 2 * m, SinceRun: m}, State{Observed: true, Left: 9 * m, CrashesRollBack: true},
+		},
+		"in a long one": {
+			Facts{Analyzed: true, BakeTime: 60 * m, SinceRun: 20 * m}, State{Observed: true, Left: 40 * m, CrashesRollBack: true},
+		},
 		"in one, not analyzed":   {Facts{BakeTime: 2 * m, SinceRun: m}, State{Observed: true, Left: m, CrashesRollBack: true}},
 		"after it, not analyzed": {Facts{SinceRun: 2 * m}, State{Late: true}},
 		"its alarm lasts":        {Facts{SinceRun: 90 * m, Alarmed: true, Vouched: true}, State{Observed: true, Late: true}},
