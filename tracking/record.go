@@ -662,6 +662,10 @@ type Report struct {
 	// Standing reports problems of the member as a replica or as the leader during a run.
 	Standing Standing `json:"standing,omitzero"`
 
+	// Crashes counts the crashes of the member's observed binary during a run. It is stale unless CrashesOf equals Boot.
+	Crashes   int    `json:"crashes,omitempty"`
+	CrashesOf string `json:"crashes_of,omitempty"`
+
 	// Analysis is the result of canary analysis for the member's last upgrade. It is valid only if AnalysisOf equals
 	// Boot.
 	Analysis *Analysis `json:"analysis,omitempty"`

@@ -1,7 +1,7 @@
 package tracking
 
 // A Standing reports a member's problems as a replica or as the leader during an upgrade or rollback. It is zero if
-// there are none.
+// there are none. It can get no further fields: a leader of commit f7a1527 waits forever for a report that has one.
 type Standing struct {
 	// Boot identifies the reporting process. The value is stale unless this equals [Report.Boot].
 	Boot string `json:"boot"`
@@ -14,9 +14,6 @@ type Standing struct {
 
 	// NoRollback explains why the member's new binary must not be rolled back automatically, or is "".
 	NoRollback string `json:"no_rollback,omitempty"`
-
-	// Crashes counts the crashes of the member's binary, while that is observed after its acceptance.
-	Crashes int `json:"crashes,omitempty"`
 
 	// Run is the ID of the run that LeaderCrashes and LeaderFailure refer to.
 	Run string `json:"run,omitempty"`

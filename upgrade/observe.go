@@ -56,9 +56,6 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 // ignore it after a restart.
 func (o *Orchestrator) standing() tracking.Standing {
 	s := tracking.Standing{Stalled: o.progress.Stalled(), Damaged: o.integrity.Damaged()}
-	if b := o.bake.Observation(); b != nil {
-		s.Crashes = b.Crashes
-	}
 	if o.successor.Report(&s); s != (tracking.Standing{}) {
 		s.Boot = o.started.BootID
 	}

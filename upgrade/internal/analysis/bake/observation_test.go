@@ -96,6 +96,18 @@ func TestCrashesAfterTheRun(t *testing.T) {
 	})
 }
 
+func TestStatusShowsACrashDuringTheRun(t *testing.T) {
+	enginetest.InBubble(t, "of another member", func(t *testing.T) {
+		c := enginetest.NewReplicated(t, enginetest.App{}, three...)
+		c.Start("m1", upgrade.StartOptions{PauseAfter: 1})
+		c.AwaitLine("", "run.paused")
+		crash(c, "m2", 1)
+		if s := c.Status(); s.Members[1].Observation == nil || s.Members[1].Observation.Crashes != 1 || s.Alarms != nil {
+			t.Errorf("%+v, alarms %+v", s.Members[1], s.Alarms)
+		}
+	})
+}
+
 func TestCommitWithAMemberDown(t *testing.T) {
 	for name, hook := range map[string]bool{"that could roll back": true, "that could not": false} {
 		enginetest.InBubble(t, name, func(t *testing.T) {

@@ -29,6 +29,9 @@ func (m *Monitor) Observe(v *decide.View) {
 		m.noteHealthy(m.bake(), true) // before the restart is reported as finished
 	}
 	b := m.bake()
+	if b.Watches(v.Local.Version) {
+		v.Local.Crashes = b.Crashes
+	}
 	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version {
 		return
 	}

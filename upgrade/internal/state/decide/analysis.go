@@ -45,12 +45,24 @@ func (v *View) analysisUnreported() bool {
 	if is != nil && v.Run.ID == "" { // nothing is written before the first run
 		return false
 	}
-	return (was == nil) != (is == nil) || is != nil && (!was.At.Equal(is.At) || was.Verdict != is.Verdict)
+	return (was == nil) != (is == nil) || is != nil && (!was.At.Equal(is.At) || was.Verdict != is.Verdict) ||
+		UnderWay(&v.Run) && crashesIn(v.Reports[v.Self]) != v.Local.Crashes
+}
+
+// crashesIn returns the number of crashes in r, or 0 if an earlier process has reported it.
+func crashesIn(r tracking.Report) int {
+	if r.CrashesOf != r.Boot {
+		return 0
+	}
+	return r.Crashes
 }
 
 // ReportAnalysis copies the local member's latest canary result into its report r. The time series are included only if
 // the status may show them, because the leader reads the reports of all members.
 func (v *View) ReportAnalysis(r *tracking.Report) {
+	if r.Crashes, r.CrashesOf = v.Local.Crashes, ""; r.Crashes > 0 {
+		r.CrashesOf = v.Boot
+	}
 	own, shown := v.Local.Analysis, v.Run.Analyzed().Evidence
 	switch {
 	case own == nil || v.Run.ID == "":

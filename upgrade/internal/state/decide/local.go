@@ -162,6 +162,9 @@ type LocalTimers struct {
 type LocalReplica struct {
 	// Standing is this member's condition, such as being stalled or damaged, as the report should show it.
 	Standing tracking.Standing
+
+	// Crashes counts the crashes of the running binary while it is observed.
+	Crashes int
 	// LeaderTrial is the state of this member's trial as the leader, or nil if it has none.
 	LeaderTrial *tracking.Analysis
 	// Diverged reports whether this member has rejected a log entry that an upgraded member has applied.

@@ -80,7 +80,7 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	}
 	if UnderWay(&r) { // at other times reports are not written
 		s.Damaged = v.standing(id).Damaged
-		if n := v.standing(id).Crashes; n > 0 {
+		if n := crashesIn(v.Reports[id]); n > 0 {
 			s.Observation = &api.StatusBake{Version: v.runningVersion(id), Crashes: n}
 		}
 	}
