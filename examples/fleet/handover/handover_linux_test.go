@@ -64,6 +64,7 @@ func TestSessionsSurvive(t *testing.T) {
 				s.awaitExit(c)
 				s.awaitEvent(c.version + " stop hook")
 			}
+			s.awaitOld() // a lock can outlast the main thread of its process
 			s.noEvent("committed")
 			s.run(0, "commit", "--yes")
 			s.awaitEvent(v4 + " committed")
@@ -215,7 +216,15 @@ func TestOldProcessInAFleet(t *testing.T) {
 	s := begin(t, "fleet")
 	old := s.open(v0)
 	s.install(0, v1)
-	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGKILL))
+	s.AwaitLog("while it is observed")
+	server := s.open(v1).pid
+	s.Must(syscall.Kill(server, syscall.SIGSTOP)) // or it would replace its watchdog, which would restart it
+	for _, pid := range s.Processes() {
+		if pid != old.pid && pid != server {
+			s.Must(syscall.Kill(pid, syscall.SIGKILL))
+		}
+	}
+	s.Must(syscall.Kill(server, syscall.SIGKILL))
 	other := start(t, v1, "fleet", "migrate-"+v2) // it catches up
 	other.Await("the killed member is down", func() bool {
 		return slices.ContainsFunc(other.status().Members, func(m api.StatusMember) bool { return !m.Healthy })
