@@ -259,6 +259,9 @@ func (h *fleetHistory) restart() {
 		// The member may be down.
 		_ = h.fleet.At(id).Unstage(h.fleet.Ctx, upgrade.UnstageOptions{Restart: h.fleet.Run().Restart.ID})
 	case 2, 3:
+		if h.fleet.At(id).Journal().Bake.Crashes > 0 { // a second crash would raise the alarm
+			break
+		}
 		h.T.Logf("%s crashes in %+v", id, h.fleet.Run().Restart.Turn)
 		h.fleet.Kill(id)
 		h.fleet.Rest(time.Duration(h.rng.IntN(20)) * time.Second)
