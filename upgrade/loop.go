@@ -18,7 +18,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Run performs this member's part in upgrades until ctx is done, and then returns nil. No upgrade makes progress
@@ -64,7 +63,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer runInBackground(background, o.bake.Run)()
 	defer runInBackground(background, o.feed.Run)()
 	go o.old.Report(background, o.self, o.asOld, o.record, o.notices)
-	go o.notices.WatchDamage(background, func() []api.Alarm { own := o.ownAlarms(); return situation.MemberAlarms(&own) })
+	go o.notices.WatchDamage(background, func() []api.Alarm { return o.Snapshot().Alarms })
 	go o.notices.WatchLocal(background, func() (tracking.Run, *tracking.Waiting) {
 		r := o.snapshot.Load().Run
 		return r, localWait(o.life, o.shortage.Load(), &r)
