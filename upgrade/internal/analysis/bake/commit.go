@@ -8,7 +8,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -30,7 +29,7 @@ func (m *Monitor) End() error {
 func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
 	// The observation of a member that is down expires by its own clock, which may differ from this one.
 	clock, length := m.c.Started.Clock, v.Run.Rules.BakeTime
-	if v.Run.Kind != tracking.KindRollback && !slices.Contains(v.Run.Overrides, api.CheckCanary) && m.c.Vouches() && !m.c.Disabled {
+	if decide.HasAnalysis(&v.Run) && m.c.Vouches() && !m.c.Disabled {
 		length = max(length, observation.Time)
 	}
 	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(length+2*Grace)

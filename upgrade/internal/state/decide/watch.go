@@ -15,8 +15,12 @@ import (
 
 // AnalyzesCanaries reports whether r is an upgrade in progress with canary analysis enabled.
 func AnalyzesCanaries(r *tracking.Run) bool {
-	return r.Status == tracking.Working && r.Kind != tracking.KindRollback &&
-		!slices.Contains(r.Overrides, api.CheckCanary)
+	return r.Status == tracking.Working && HasAnalysis(r)
+}
+
+// HasAnalysis reports whether r, in any status, is an upgrade with canary analysis enabled.
+func HasAnalysis(r *tracking.Run) bool {
+	return r.Kind != tracking.KindRollback && !slices.Contains(r.Overrides, api.CheckCanary)
 }
 
 // Observes reports whether the binaries that r installs are observed after their acceptance.
