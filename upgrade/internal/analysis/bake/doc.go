@@ -44,6 +44,6 @@
 //
 // # Commit
 //
-// A local rollback does not know about commits. A commit therefore first ends the bake time on every member, and is
-// refused if one does not confirm that. A watch ends when its member reads the commit in the record.
+// A local rollback does not know about commits. A commit therefore first ends the observation on every member, and is
+// refused if one that could still roll back does not confirm that.
 package bake

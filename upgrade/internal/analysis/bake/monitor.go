@@ -39,10 +39,11 @@ type Config struct {
 	// These are methods of turn.Checker.
 	WhyNoRollback, Unreadable func(context.Context) (why string, known bool)
 	Vouches                   func() bool
-	Unserved                  func() string // canary.Analyzer.Unserved
-	MinHealthy                time.Duration
-	Rollback                  func(context.Context, api.RollbackOptions) (string, error)
-	Disabled                  bool // the application has turned automatic rollback off
+
+	Unserved   func() string // canary.Analyzer.Unserved
+	MinHealthy time.Duration
+	Rollback   func(context.Context, api.RollbackOptions) (string, error)
+	Disabled   bool // the application has turned automatic rollback off
 
 	Cluster cluster.Membership
 	Record  *record.Record

@@ -48,9 +48,9 @@ func (m *Monitor) Observe(v *decide.View) {
 	}
 }
 
-// noteHealthy records that this process has stayed healthy. A watch counts its exit from then on, even if it was
-// started on request, perhaps with other settings. After observation.Time, it has recovered from earlier crashes.
-// confirmed means that a rolling restart has just found it healthy.
+// noteHealthy records that this process has been healthy for MinHealthy, or that a rolling restart has confirmed it.
+// From then on its exit counts, since its settings evidently work. The crash alarm ends once the process has run for
+// observation.Time.
 func (m *Monitor) noteHealthy(b journal.Bake, confirmed bool) {
 	s, restart := m.c.Started, m.c.LastRun().Restart
 	up, took := time.Since(s.At), m.c.Health.StartTook()

@@ -179,8 +179,8 @@ func (s *Started) ExpectExit() {
 	}
 }
 
-// RunEnds is called when the application has ended Run. One that does not report stop requests has probably received
-// one, so its exit does not count in a watch, whatever the status.
+// RunEnds is called when the application has ended Run. If the application does not report stop requests, RunEnds
+// assumes such a request, so that the exit does not count in a watch, whatever its status.
 func (s *Started) RunEnds() {
 	if !s.reportsStops.Load() && s.Observed() && s.Journal.Now().Bake.IsWatch() && s.Process.Start == nil {
 		s.AskedToEnd()
