@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -42,8 +44,13 @@ type peers struct {
 }
 
 // newPeers creates the HTTP transport for requests to other members, and starts looking up the URLs of their upgrade
-// APIs.
+// APIs. It also verifies the certificate that was passed to ListenTLS, which has no logger.
 func newPeers(c JoinConfig) *peers {
+	if m, ok := c.Members.(members); ok {
+		if s, ok := m.s.StreamLayer.(secure); ok {
+			mtls.WarnIfUntrusted(s.config, c.Logger.Warn)
+		}
+	}
 	p := &peers{c: c, addresses: &addresses{lookup: c.URL, log: c.Logger, known: map[raft.ServerID]*address{}}}
 	p.transport = &http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: idleTimeout}
 	for _, s := range p.servers() {
@@ -87,6 +94,14 @@ type dialedConn struct {
 	net.Conn
 	received atomic.Bool // something was read
 	hungUp   atomic.Bool
+}
+
+// ConnectionState returns the TLS state for the check of expiring certificates, or zero if the connection has none.
+func (c *dialedConn) ConnectionState() tls.ConnectionState {
+	if t, ok := c.Conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
+		return t.ConnectionState()
+	}
+	return tls.ConnectionState{}
 }
 
 // Read reads from the connection, and notes whether the peer has replied or has closed it without a reply.

@@ -6,6 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptrace"
 	"strings"
 	"testing"
 	"time"
@@ -138,5 +140,65 @@ func TestOpenPort(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The check of expiring certificates reads them from the connections of PeerClient, including one to the member itself.
+func TestPeerClientExposesCertificates(t *testing.T) {
+	t.Parallel()
+	own := certified(t)
+	own.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+	for name, listen := range map[string]func(string) (_, _ raft.StreamLayer, _ error){
+		"ListenTLS": func(addr string) (_, _ raft.StreamLayer, _ error) { return raftcluster.ListenTLS(addr, nil, own) },
+		"Share": func(addr string) (toRaft, toMembers raft.StreamLayer, err error) {
+			l := layer{advertised: net.IPv6loopback, config: own}
+			l.Listener, err = net.Listen("tcp", addr)
+			toRaft, toMembers = raftcluster.Share(l)
+			return toRaft, toMembers, err
+		},
+	} {
+		f := &joined{t: t, listen: listen}
+		f.begin(1)
+		for range 2 {
+			var state tls.ConnectionState
+			ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
+				if c, ok := got.Conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
+					state = c.ConnectionState()
+				}
+			}})
+			r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "raft://"+f.servers[0].addr+"/x", nil)
+			r.Close = true
+			res, err := f.servers[0].node.PeerClient.Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if res.Body.Close(); len(state.VerifiedChains) != 1 || state.DidResume && name == "ListenTLS" {
+				t.Errorf("%s: %d chains, resumed: %t", name, len(state.VerifiedChains), state.DidResume)
+			}
+		}
+	}
+}
+
+// warnings is a Logger that keeps the warnings.
+type warnings chan string
+
+func (warnings) Debug(string, ...any) {}
+
+func (w warnings) Warn(msg string, _ ...any) {
+	select {
+	case w <- msg:
+	default:
+	}
+}
+
+func TestJoinWarnsOfOwnCertificate(t *testing.T) {
+	t.Parallel()
+	own, log := certified(t), make(warnings, 1)
+	own.Certificates = append(own.Certificates, certified(t).Certificates...) // the test connects with the first
+	f := &joined{t: t, listen: func(addr string) (_, _ raft.StreamLayer, _ error) { return raftcluster.ListenTLS(addr, nil, own) },
+		join: func(c *raftcluster.JoinConfig) { c.Logger = log }}
+	f.begin(1)
+	if len(log) == 0 || !strings.Contains(<-log, "certificate") {
+		t.Error("no warning about a certificate from the wrong CA")
 	}
 }

@@ -4,8 +4,10 @@ package mtls
 import (
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io/fs"
+	"slices"
 )
 
 // Config returns a copy of c that admits only clients with a certificate from c.ClientCAs, or from c.RootCAs if that is
@@ -26,6 +28,8 @@ func Config(c *tls.Config) (*tls.Config, error) {
 		return c
 	}
 	c = enforce(c)
+	// A resumed session would hide a renewed certificate from the check of its expiry.
+	c.ClientSessionCache = nil
 	if get := c.GetConfigForClient; get != nil { // its result replaces all of c
 		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			chosen, err := get(hello)
@@ -33,4 +37,30 @@ func Config(c *tls.Config) (*tls.Config, error) {
 		}
 	}
 	return c, nil
+}
+
+// WarnIfUntrusted logs each of c.Certificates that has expired, or that neither c.RootCAs nor c.ClientCAs has signed.
+// That is no reason to refuse a start: the other members may trust more CAs, and a rollback needs the server to start.
+func WarnIfUntrusted(c *tls.Config, warn func(msg string, args ...any)) {
+	for _, own := range c.Certificates {
+		err := verify(own, c.RootCAs)
+		if err != nil && (c.ClientCAs == nil || verify(own, c.ClientCAs) != nil) {
+			warn("other members may reject this member's certificate", "error", err,
+				"do", "install a valid certificate from the members' CA, and restart this member")
+		}
+	}
+}
+
+// verify checks that the chain of own is valid now, and leads to one of roots.
+func verify(own tls.Certificate, roots *x509.CertPool) error {
+	chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...))
+	if len(chain) == 0 {
+		return err
+	}
+	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	for _, cert := range chain[1:] {
+		opts.Intermediates.AddCert(cert)
+	}
+	_, err = chain[0].Verify(opts)
+	return err
 }

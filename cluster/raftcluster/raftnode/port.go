@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
 const (
@@ -54,6 +56,16 @@ type conn struct {
 	id     raft.ServerID
 	once   sync.Once
 	onDone func()
+	chains [][]*x509.Certificate // of an outgoing connection, which crypto/tls does not verify itself
+}
+
+// ConnectionState returns the TLS state with the verified chains, so that the check of expiring certificates sees the CA.
+func (c *conn) ConnectionState() tls.ConnectionState {
+	s := c.Conn.ConnectionState()
+	if c.chains != nil {
+		s.VerifiedChains = c.chains
+	}
+	return s
 }
 
 // Close closes the connection without a TLS close_notify alert, which could block on a peer that does not read.
@@ -64,6 +76,7 @@ func (c *conn) Close() error {
 }
 
 func newPort(l net.Listener, i *identity, log hclog.Logger) *port {
+	mtls.WarnIfUntrusted(&tls.Config{Certificates: i.base.Certificates, RootCAs: i.roots}, log.Warn)
 	p := &port{
 		listener:  l,
 		identity:  i,
@@ -190,7 +203,8 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 	}
 	p.conns[raw] = struct{}{}
 	p.mu.Unlock()
-	t := tls.Client(raw, p.identity.client(protocol, want))
+	var chains [][]*x509.Certificate
+	t := tls.Client(raw, p.identity.client(protocol, want, &chains))
 	if err := t.HandshakeContext(ctx); err != nil {
 		p.forget(raw)
 		raw.Close()
@@ -200,7 +214,9 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 		return fail(err)
 	}
 	id, _ := CertificateID(t.ConnectionState().PeerCertificates[0])
-	return p.newConn(t, raw, id), nil
+	c := p.newConn(t, raw, id)
+	c.chains = chains
+	return c, nil
 }
 
 // endHandshake removes c from the list of handshakes in progress.

@@ -106,8 +106,9 @@ func (i *identity) runAppChecks(s tls.ConnectionState) error {
 	return nil
 }
 
-// client returns the TLS configuration for dialling. The peer must be one of the members in want.
-func (i *identity) client(protocol string, want []raft.ServerID) *tls.Config {
+// client returns the TLS configuration for dialling. The peer must be one of the members in want. The handshake
+// stores the peer's verified chains in chains.
+func (i *identity) client(protocol string, want []raft.ServerID, chains *[][]*x509.Certificate) *tls.Config {
 	c := i.base.Clone()
 	c.NextProtos = []string{protocol}
 	c.InsecureSkipVerify = true // skips the host name check; the chain is verified below
@@ -134,6 +135,7 @@ func (i *identity) client(protocol string, want []raft.ServerID) *tls.Config {
 		if s.NegotiatedProtocol != protocol {
 			return fmt.Errorf("member %q does not speak %s", id, protocol)
 		}
+		*chains = s.VerifiedChains
 		return i.runAppChecks(s)
 	}
 	return c

@@ -51,7 +51,7 @@ var table = []row{
 		Ours:   []string{"cluster", "tracking", "internal/wait", "internal/replica", "internal/mtls"},
 		Others: []string{raft}},
 	{Package: "cluster/raftcluster/raftnode",
-		Ours:   []string{"cluster", "cluster/raftcluster", "internal/certfile", "internal/replica"},
+		Ours:   []string{"cluster", "cluster/raftcluster", "internal/certfile", "internal/replica", "internal/mtls"},
 		Others: []string{raft, raftBolt, bbolt, hclog}},
 	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode", "internal/localca"},
 		Others: []string{raft}},

@@ -67,6 +67,7 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 		return err
 	}
 	log := cutoff.Log(c.Upgrade.Logger)
+	mtls.WarnIfUntrusted(config, log.Warn)
 	srv := &http.Server{
 		Handler: traffic.Internal{Handler: s.Peers()}, ReadHeaderTimeout: peerTimeout, IdleTimeout: peerTimeout,
 		// Every certificate check ends in a failed handshake. A member that is rejected reports that itself.

@@ -286,3 +286,26 @@ func TestPeerPortAnswersWhileDrained(t *testing.T) {
 		}
 	}
 }
+
+// A certificate that none of the member's CAs has signed is logged, and never prevents the start.
+func TestServePeersWarnsOfOwnCertificate(t *testing.T) {
+	own, foreign := certified(t), certified(t).RootCAs
+	for name, c := range map[string]struct {
+		roots, clients *x509.CertPool
+		warns          bool
+	}{
+		"right CA":          {own.RootCAs, nil, false},
+		"wrong CA":          {foreign, nil, true},
+		"wrong CA in both":  {foreign, foreign, true},
+		"only in RootCAs":   {own.RootCAs, foreign, false},
+		"only in ClientCAs": {foreign, own.RootCAs, false},
+	} {
+		var log strings.Builder
+		server := config(t)
+		server.Upgrade.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		servePeers(t, server, &tls.Config{Certificates: own.Certificates, RootCAs: c.roots, ClientCAs: c.clients})
+		if strings.Contains(log.String(), "unknown authority") != c.warns {
+			t.Errorf("%s: log %q", name, &log)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -45,7 +46,7 @@ func (o *Others) DueCertificates(ctx context.Context, members []cluster.Member) 
 
 // CheckCertificates checks the TLS certificates of members, including this one, for an upgrade whose duration is at
 // most run. A certificate that is overdue for renewal is a warning. If it also expires within run, it blocks the
-// upgrade, because a restarted member could not rejoin.
+// upgrade, because a restarted member could not rejoin. So does another member's certificate that this one rejects.
 func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member, run time.Duration) []api.Check {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -54,7 +55,7 @@ func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member
 	for i, m := range members {
 		all.Go(func() {
 			if c, err := o.client.Certificate(ctx, m, 0); err == nil && !c.Until.IsZero() {
-				checks[i] = certificateCheck(string(m.ID), c, run, time.Now())
+				checks[i] = o.certificateCheck(string(m.ID), c, run, time.Now())
 			}
 		})
 	}
@@ -63,17 +64,28 @@ func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member
 }
 
 // certificateCheck checks the certificate c of member for a run that may take as long as run.
-func certificateCheck(member string, c Certificate, run time.Duration, now time.Time) api.Check {
+func (o *Others) certificateCheck(member string, c Certificate, run time.Duration, now time.Time) api.Check {
 	end, left := c.Until.UTC().Format("2006-01-02 15:04 UTC"), c.Until.Sub(now)
 	k := api.Check{ID: api.CheckCertificate, Member: member, Severity: api.Warning, Skippable: true, Result: api.Pass, At: now,
 		Title: "Its certificate is valid until " + end + ".",
 		Why:   "clients and other members reject a server whose certificate has expired"}
-	if left >= renewBefore(c) {
+	overdue := left < renewBefore(c)
+	if c.rejected != nil && (!overdue || left >= run) { // otherwise the expiry blocks the run
+		k.Result, k.Title, k.Seen = api.Fail, "The certificate of "+member+" is not trusted by "+o.self+".", c.rejected.Error()
+		k.Why = "members cannot open new connections to a server whose certificate they reject"
+		k.Fix = api.Fix{Text: "replace the certificate, or add its CA to the CA certificate file of every member", Where: member}
+		if member != o.self { // the others may trust a CA that this member does not
+			k.Severity = api.Blocker
+		}
+		return k
+	}
+	if !overdue {
 		return k
 	}
 	k.Result, k.Title = api.Fail, "The certificate of "+member+" expires soon."
 	k.Seen = "valid until " + end
-	k.Fix = api.Fix{Text: "renew it, and run restart if the server reads its certificate only at its start", Where: member}
+	k.Fix = api.Fix{Where: member,
+		Text: "renew " + cmp.Or(c.subject, "it") + ", and run restart if the server reads its certificate only at its start"}
 	switch {
 	case left <= 0:
 		k.Severity, k.Title = api.Blocker, "The certificate of "+member+" has expired."
