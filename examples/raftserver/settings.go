@@ -71,7 +71,8 @@ func (s *server) startable() func(context.Context) error {
 		next := flags
 		err := errors.Join(next.settings(), web.CheckUsers(next.dir))
 		if err == nil && time.Now().After(next.tls.Certificates[0].Leaf.NotAfter) {
-			return fmt.Errorf("--tls-cert %s has expired, so this member could not rejoin: renew it", next.cert)
+			expired := x509.CertificateInvalidError{Reason: x509.Expired, Detail: "renew it"} // does not block a rollback
+			return fmt.Errorf("--tls-cert %s has expired, so this member could not rejoin: %w", next.cert, expired)
 		}
 		return err
 	}

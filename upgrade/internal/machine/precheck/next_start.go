@@ -2,6 +2,8 @@ package precheck
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,6 +32,11 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	if p.Startable != nil {
 		if err := p.askStartable(ctx); err != nil && ctx.Err() != nil && p.rollsBack() {
 			return p.nextStartOverdue(err.Error())
+		} else if isInvalidCertificate(err) {
+			f := fails("The server would start with an invalid certificate.", err.Error(),
+				"Replace the certificate or its CA file first: others would reject this server after its restart.", "")
+			f.Warns = p.rollsBack()
+			return f
 		} else if err != nil {
 			return fails("The server could not start again.", err.Error(),
 				"Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", "")
@@ -55,6 +62,13 @@ func (p Machine) nextStart(ctx context.Context) finding {
 			" Continue only if a start works without them.", "")
 	f.Warns = true
 	return f
+}
+
+// isInvalidCertificate reports whether err comes from x509.Certificate.Verify, which does not keep a server from starting.
+// A failed handshake does not count, since it concerns another server, which the start may need.
+func isInvalidCertificate(err error) bool {
+	return !errors.As(err, new(*tls.CertificateVerificationError)) && (errors.As(err, new(x509.UnknownAuthorityError)) ||
+		errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.HostnameError)))
 }
 
 // nextStartOverdue returns the check result for a timeout of the Startable hook, with which the application tests

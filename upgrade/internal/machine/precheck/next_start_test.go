@@ -2,7 +2,10 @@ package precheck
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -53,6 +56,26 @@ func TestDroppedPrivileges(t *testing.T) {
 		})
 		if k.Result != c.result || k.Severity != c.severity || !strings.Contains(k.Seen+k.Fix.Text, c.want) {
 			t.Errorf("%s: %+v", name, k)
+		}
+	}
+}
+
+// An invalid certificate of this server blocks an upgrade and a restart, but no rollback.
+func TestInvalidCertificateAllowsRollback(t *testing.T) {
+	for cause, allowed := range map[error]bool{
+		x509.UnknownAuthorityError{}:                                         true,
+		x509.CertificateInvalidError{Reason: x509.Expired}:                   true,
+		x509.HostnameError{Certificate: new(x509.Certificate), Host: "m1"}:   true,
+		&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}: false, // of a server that the start needs
+		errors.New("private key does not match public key"):                  false,
+	} {
+		for _, rollback := range []bool{false, true} {
+			p := Machine{Program: binfile.Program{Path: "/app"}, Rollback: rollback,
+				Startable: func(context.Context) error { return fmt.Errorf("member.pem: %w", cause) }}
+			k := p.RunOne(t.Context(), api.CheckNextStart)
+			if k.Result != api.Fail || (Refuse([]api.Check{k}) == nil) != (rollback && allowed) {
+				t.Errorf("%v, rollback %t: %+v", cause, rollback, k)
+			}
 		}
 	}
 }
