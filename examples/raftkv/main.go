@@ -108,8 +108,16 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, node.Tracking, node.PeerClient
 	up.Stop = func(context.Context) error { return errors.Join(s.raft.Shutdown().Error(), logs.Close()) }
 	if certs != "" {
-		up.Startable = func(context.Context) error { // refuses a restart with a half-replaced certificate
-			_, err := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
+		up.Startable = func(context.Context) error { // refuses a restart with a half-replaced or invalid certificate
+			own, err := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
+			chain, err2 := os.ReadFile(filepath.Join(certs, "member.pem"))
+			ca, err3 := os.ReadFile(filepath.Join(certs, "ca.pem"))
+			opts := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+			opts.DNSName, _, _ = net.SplitHostPort(bind)
+			if err != nil || !opts.Roots.AppendCertsFromPEM(ca) || !opts.Intermediates.AppendCertsFromPEM(chain) {
+				return errors.Join(fmt.Errorf("no usable certificates in %s", certs), err, err2, err3)
+			}
+			_, err = own.Leaf.Verify(opts) // this error does not block a rollback
 			return err
 		}
 	}
