@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -177,6 +179,32 @@ func TestChecksum(t *testing.T) {
 	}
 	if _, _, err := r.checksum(t.Context(), revision(at-1)); err == nil {
 		t.Error("a compacted revision has a sum")
+	}
+}
+
+// The sum is that of one unpaged read, wherever the last page ends. Members of different releases compare it.
+func TestChecksumIgnoresPages(t *testing.T) {
+	t.Parallel()
+	e := startSingle(t, planEmbedded(t)[0])
+	want, n := sha256.New(), 0
+	for _, keys := range []int{0, pageSize - 1, pageSize, pageSize + 1} {
+		for ; n < keys; n++ {
+			check(t, put(t.Context(), e.etcd, fmt.Sprintf("%03d", n), "value"))
+			fmt.Fprintf(want, "8 5 data/%03dvalue", n)
+		}
+		scheme, sum, err := replica{e.etcd, e.dir}.checksum(t.Context(), revision(e.etcd.KV().Rev()))
+		if check(t, err); scheme != "sha256-v1" || string(sum) != string(want.Sum(nil)) {
+			t.Errorf("%d keys: %s %x", keys, scheme, sum)
+		}
+	}
+}
+
+func TestVerifyCertificate(t *testing.T) {
+	o := planEmbedded(t)[0].options
+	check(t, o.verifyCertificate())
+	o.tls.TrustedCAFile = planEmbedded(t)[0].tls.TrustedCAFile
+	if err := o.verifyCertificate(); !errors.As(err, new(x509.UnknownAuthorityError)) {
+		t.Errorf("the wrong CA: %v", err)
 	}
 }
 

@@ -40,7 +40,7 @@ func main() {
 	up.Tracking = store{etcd.Server, "upgrade/"}
 	up.Checksum, up.Readable, up.MinHealthy = local.checksum, local.readable, o.minHealthy
 	up.Stop = func(context.Context) error { etcd.Close(); return nil }
-	up.Startable = func(context.Context) error { _, err := o.tls.ClientConfig(); return err }
+	up.Startable = func(context.Context) error { return o.verifyCertificate() }
 	must(self.ListenAndServe(&http.Server{Addr: o.httpAddr, Handler: withDemoFault(etcd.Server, routes(etcd.Server))}))
 	etcd.Close()
 }

@@ -11,6 +11,7 @@ import (
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -25,22 +26,24 @@ type replica struct {
 
 // checksum is upgrade.Config.Checksum. etcd's HashKV would not do: it changes with every compaction.
 func (r replica) checksum(ctx context.Context, at tracking.Revision) (scheme string, sum []byte, err error) {
-	page, hash := withPrefix(dataPrefix), sha256.New()
-	page.Limit, page.Serializable = pageSize, true
-	page.Revision, err = strconv.ParseInt(string(at), 10, 64)
+	rev, err := strconv.ParseInt(string(at), 10, 64)
 	if err != nil {
 		return "", nil, err
 	}
+	page, hash := withPrefix(dataPrefix), sha256.New()
 	for {
-		got, err := read(ctx, r.etcd, page)
+		// EtcdServer.Range would count all remaining keys for each page, which takes quadratic time.
+		got, err := call(ctx, r.etcd, func(ctx context.Context) (*mvcc.RangeResult, error) {
+			return r.etcd.KV().Range(ctx, page.Key, page.RangeEnd, mvcc.RangeOptions{Limit: pageSize, Rev: rev})
+		})
 		if err != nil {
 			return "", nil, err
 		}
-		for _, kv := range got.Kvs {
+		for _, kv := range got.KVs {
 			fmt.Fprintf(hash, "%d %d %s%s", len(kv.Key), len(kv.Value), kv.Key, kv.Value)
 			page.Key = []byte(string(kv.Key) + "\x00")
 		}
-		if !got.More {
+		if len(got.KVs) < pageSize {
 			return "sha256-v1", hash.Sum(nil), nil
 		}
 	}

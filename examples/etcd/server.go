@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -10,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -69,6 +72,21 @@ func parseFlags(args []string) (o options, err error) {
 	}
 	o.tls.ClientCertAuth = true
 	return o, nil
+}
+
+// verifyCertificate loads the TLS files as the next start will, and verifies this member's certificate against the CA.
+func (o options) verifyCertificate() error {
+	config, err := o.tls.ClientConfig()
+	own, err2 := tls.LoadX509KeyPair(o.tls.CertFile, o.tls.KeyFile)
+	chain, err3 := os.ReadFile(o.tls.CertFile)
+	if err := errors.Join(err, err2, err3); err != nil {
+		return err
+	}
+	opts := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
+	opts.Intermediates.AppendCertsFromPEM(chain)
+	opts.DNSName, _, _ = net.SplitHostPort(o.etcdAddr)
+	_, err = own.Leaf.Verify(opts)
+	return err
 }
 
 // startEtcd starts the embedded etcd server. It does not wait for a quorum.
