@@ -66,6 +66,8 @@ type Membership interface {
 	//
 	// Having the entries in the log is not enough, on the leader either. While the local state machine is behind, Sync
 	// waits until ctx is done: the engine recognizes a stalled member by that, and not by an earlier error.
+	//
+	// A starting member fails its health route until Sync has succeeded, or returned errors.ErrUnsupported.
 	Sync(ctx context.Context) error
 
 	// TransferLeadership makes the local member step down as the leader, and returns nil once it no longer leads. It

@@ -96,6 +96,10 @@ func New(c Config) (*Member, error) {
 	if c.Logger == nil {
 		c.Logger = nopLogger{}
 	}
+	if c.Replica != nil {
+		c.Replica.Replays(c.Raft.LastIndex())
+		c.Replica.Take = func() error { return c.Raft.Snapshot().Error() }
+	}
 	m := &Member{c: c}
 	m.leadership.observe(c.Raft, c.Local)
 	m.servers() // the first configuration starts out unconfirmed, so observe it early

@@ -15,7 +15,8 @@ import (
 )
 
 // Sync waits until the local state machine has applied everything that the cluster had committed at the time of the
-// call. It waits through elections, but fails early if the leader's binary lacks this package.
+// call. It waits through elections, but fails early with [errors.ErrUnsupported] if the leader's binary lacks this
+// package.
 //
 // A leader first confirms its leadership, and a follower asks the leader for the index to reach. The local commit index
 // is not used, because it is 0 after a start. Raft does not signal applied entries, so Sync polls at intervals that
@@ -36,9 +37,11 @@ func (m *Member) Sync(ctx context.Context) error {
 	if n <= 0 {
 		return fmt.Errorf("raftcluster: sync: the leader answered %d bytes that are not an index", len(reply))
 	}
+	caughtUp := m.c.Replica.CatchesUp(index)
 	if err := m.awaitApplied(ctx, index); err != nil {
 		return fmt.Errorf("raftcluster: sync: %s has applied entry %d, and waits for %d: %w", m.c.Local, m.c.Applied(), index, err)
 	}
+	caughtUp()
 	return nil
 }
 

@@ -72,7 +72,9 @@ func (f *wrapped) Apply(l *raft.Log) any {
 		f.replica.Marked(l.Data)
 		return f.record.Apply(l.Index, l.Data)
 	}
+	f.replica.Applying(true)
 	result := f.app.Apply(l)
+	f.replica.Applying(false)
 	f.replica.Applied(l.Index, result)
 	return result
 }
@@ -97,7 +99,10 @@ func (f batching) ApplyBatch(logs []*raft.Log) []any {
 		if len(own) == 0 {
 			return
 		}
-		for i, result := range f.app.(raft.BatchingFSM).ApplyBatch(own) {
+		f.replica.Applying(true)
+		answers := f.app.(raft.BatchingFSM).ApplyBatch(own)
+		f.replica.Applying(false)
+		for i, result := range answers {
 			results[at[i]] = result
 			if own[i].Type == raft.LogCommand {
 				f.replica.Applied(own[i].Index, result)
@@ -138,42 +143,46 @@ func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.replica.Snapshotting(); err != nil {
 		return nil, err
 	}
-	if !f.snapshots {
-		return f.app.Snapshot()
+	var head []byte
+	if f.snapshots {
+		record, err := f.record.Snapshot()
+		if err != nil {
+			return nil, err
+		}
+		if !f.record.blank() {
+			head = append(binary.BigEndian.AppendUint64([]byte(recordHead), uint64(len(record))), record...)
+		}
 	}
-	record, err := f.record.Snapshot()
+	app, err := f.app.Snapshot()
 	if err != nil {
 		return nil, err
 	}
-	app, err := f.app.Snapshot()
-	if err != nil || f.record.blank() {
-		return app, err
-	}
-	head := binary.BigEndian.AppendUint64([]byte(recordHead), uint64(len(record)))
-	return &withRecord{app, append(head, record...)}, nil
+	return &wrappedSnapshot{app, head, f.replica}, nil
 }
 
-// A withRecord is the application's snapshot, prefixed with the record.
-type withRecord struct {
+// A wrappedSnapshot is the application's snapshot, prefixed with the record unless head is nil.
+type wrappedSnapshot struct {
 	raft.FSMSnapshot
-	head []byte
+	head    []byte
+	replica *replica.Observer
 }
 
 // Persist implements raft.FSMSnapshot.
-func (s *withRecord) Persist(sink raft.SnapshotSink) error {
-	if _, err := sink.Write(s.head); err != nil {
-		return errors.Join(fmt.Errorf("raftcluster: write the record into a snapshot: %w", err), sink.Cancel())
+func (s *wrappedSnapshot) Persist(sink raft.SnapshotSink) error {
+	if s.head != nil {
+		if _, err := sink.Write(s.head); err != nil {
+			return errors.Join(fmt.Errorf("raftcluster: write the record into a snapshot: %w", err), sink.Cancel())
+		}
 	}
-	return s.FSMSnapshot.Persist(sink)
+	return s.replica.Persisted(s.FSMSnapshot.Persist(sink))
 }
 
 // Restore implements raft.FSM. If f.snapshots is set, it restores the upgrade record from the start of the snapshot, or
 // empties it if the snapshot has none. The application restores the rest.
 func (f *wrapped) Restore(r io.ReadCloser) error {
 	f.applied.Store(0)
-	f.replica.Restoring()
 	if !f.snapshots {
-		return f.app.Restore(r)
+		return f.replica.Restore(r, f.app.Restore)
 	}
 	head := make([]byte, len(recordHead)+8)
 	n, err := io.ReadFull(r, head)
@@ -185,7 +194,7 @@ func (f *wrapped) Restore(r io.ReadCloser) error {
 		if err := f.record.Restore(nil); err != nil {
 			return err
 		}
-		return f.app.Restore(reread{io.MultiReader(bytes.NewReader(head[:n]), r), r})
+		return f.replica.Restore(reread{io.MultiReader(bytes.NewReader(head[:n]), r), r}, f.app.Restore)
 	}
 	length := binary.BigEndian.Uint64(size)
 	record, err := io.ReadAll(io.LimitReader(r, int64(min(length, 1<<40))))
@@ -195,7 +204,7 @@ func (f *wrapped) Restore(r io.ReadCloser) error {
 	if err := f.record.Restore(record); err != nil {
 		return err
 	}
-	return f.app.Restore(r)
+	return f.replica.Restore(r, f.app.Restore)
 }
 
 // A reread is a stream whose first bytes are read again.

@@ -1,14 +1,12 @@
 // Package replica observes what a state machine does with a replicated log. The raft backends feed an [Observer], and
 // package integrity of the engine reads it.
 //
-// Only the goroutine that applies the log may call Applied, Marked, Snapshotting and Restoring.
+// Only the goroutine that applies the log may call Applying, Applied, Marked, Snapshotting and Restore.
 package replica
 
 import (
-	"errors"
 	"slices"
 	"sync/atomic"
-	"time"
 )
 
 // Provider is the optional method by which a cluster.Membership offers its Observer, which may be nil.
@@ -27,10 +25,10 @@ type Observer struct {
 	since, last       atomic.Uint64 // rejected is complete for the indexes in (since, last]
 	rejected          [maxRejections]atomic.Uint64
 
-	rebuilt   atomic.Bool
-	snapshot  atomic.Uint64             // 1 + the value of failed at the last snapshot; 0 before the first
-	postponed atomic.Pointer[time.Time] // snapshots are refused until this time; may be nil
+	applying atomic.Pointer[func(bool)] // see OnApply; may be nil
 
+	start
+	snapshots
 	marker atomic.Pointer[marker]
 }
 
@@ -40,12 +38,29 @@ func New(machine any, rebuilt bool) *Observer {
 	o := new(Observer)
 	o.machine, _ = machine.(Checksummer)
 	o.rebuilt.Store(rebuilt)
+	o.applying.Store(process.applying.Load())
 	return o
+}
+
+// OnApply makes Applying call note.
+func (o *Observer) OnApply(note func(inApply bool)) { o.applying.Store(&note) }
+
+// Applying is called with true before the application applies entries, and with false afterwards.
+func (o *Observer) Applying(inApply bool) {
+	if note := o.applying.Load(); note != nil {
+		(*note)(inApply)
+	}
 }
 
 // Applied records the result of applying the application's log entry at index. A result that is an error counts as a
 // rejection. Applied neither allocates nor locks.
 func (o *Observer) Applied(index uint64, result any) {
+	if index <= o.backlog.Load() {
+		o.advance()
+	}
+	if index <= o.ignored.Load() {
+		return
+	}
 	if o.last.Load() == 0 {
 		o.since.Store(index - 1)
 	}
@@ -76,7 +91,7 @@ func (o *Observer) Rejections() Rejections {
 	for i := range o.rejected {
 		r.Indexes = append(r.Indexes, o.rejected[i].Load())
 	}
-	r.Since = o.since.Load()
+	r.Since = max(o.since.Load(), o.ignored.Load())
 	r.Indexes = slices.DeleteFunc(r.Indexes, func(index uint64) bool { return !r.covers(index) })
 	slices.Sort(r.Indexes)
 	return r
@@ -103,34 +118,3 @@ func (r Rejections) Compare(others ...Rejections) (diverged, shared uint64) {
 	}
 	return diverged, shared
 }
-
-// Restoring notes that the state is being replaced by a snapshot. The results of earlier log entries are no longer
-// reported.
-func (o *Observer) Restoring() {
-	o.last.Store(0)
-	o.rebuilt.Store(true)
-}
-
-// Rebuilt reports whether this process has built its state from a snapshot and the log, rather than found it on disk.
-// Only a rebuild can undo the damage that a faulty binary did to the state.
-func (o *Observer) Rebuilt() bool { return o.rebuilt.Load() }
-
-// ErrPostponed is returned by [Observer.Snapshotting] while snapshots are postponed.
-var ErrPostponed = errors.New("snapshots are postponed while an upgrade is on trial, for ten minutes at most")
-
-// Postpone refuses snapshots until the given time, so that the state of an unproven binary is not made permanent. The
-// zero time allows them again.
-func (o *Observer) Postpone(until time.Time) { o.postponed.Store(&until) }
-
-// Snapshotting records that a snapshot is about to be taken, or returns [ErrPostponed] if none may be taken now.
-func (o *Observer) Snapshotting() error {
-	if until := o.postponed.Load(); until != nil && time.Now().Before(*until) {
-		return ErrPostponed
-	}
-	o.snapshot.Store(o.failed.Load() + 1)
-	return nil
-}
-
-// Snapshotted reports whether this process has begun a snapshot since its count of rejected log entries reached failed.
-// Such a snapshot may contain the damage from those rejections.
-func (o *Observer) Snapshotted(failed uint64) bool { return o.snapshot.Load() > failed }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"io"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -77,7 +78,7 @@ func TestReadersMissNothing(t *testing.T) {
 func TestRestoreForgetsRejections(t *testing.T) {
 	o := New(nil, false)
 	o.Applied(3, errRejected)
-	o.Restoring()
+	_ = o.Restore(nil, func(io.ReadCloser) error { return nil })
 	o.Applied(9, nil)
 	if r := o.Rejections(); r.Since != 8 || len(r.Indexes) != 0 || !o.Rebuilt() {
 		t.Errorf("%+v, rebuilt: %v", r, o.Rebuilt())

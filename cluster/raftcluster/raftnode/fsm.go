@@ -108,7 +108,9 @@ func (f *fsm) callApp(l *raft.Log) outcome {
 	}
 	own := *l
 	own.Data = l.Data[appHeader:]
+	f.replica.Applying(true)
 	result := f.app.Apply(&own)
+	f.replica.Applying(false)
 	f.replica.Applied(l.Index, result)
 	switch r := result.(type) {
 	case nil:
@@ -139,7 +141,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: snapshot of the record: %w", err)
 	}
-	s := &snapshot{}
+	s := &snapshot{replica: f.replica}
 	s.head = append(s.head, snapshotMagic...)
 	s.head = binary.BigEndian.AppendUint64(s.head, f.applied.Load())
 	for _, part := range [][]byte{f.seen.encode(), record} {
@@ -156,8 +158,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 type snapshot struct {
-	head []byte
-	app  raft.FSMSnapshot // nil if there is none
+	head    []byte
+	app     raft.FSMSnapshot // nil if there is none
+	replica *replica.Observer
 }
 
 // Persist implements raft.FSMSnapshot. It writes the library's state, followed by the application's snapshot.
@@ -167,9 +170,9 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		return fmt.Errorf("raftnode: write the record's snapshot: %w", err)
 	}
 	if s.app != nil {
-		return s.app.Persist(sink)
+		return s.replica.Persisted(s.app.Persist(sink))
 	}
-	return sink.Close()
+	return s.replica.Persisted(sink.Close())
 }
 
 // Release implements raft.FSMSnapshot.
@@ -183,7 +186,6 @@ func (s *snapshot) Release() {
 // passes the rest of the snapshot to the application.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	f.replica.Restoring()
 	head := make([]byte, len(snapshotMagic)+8)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)
@@ -207,7 +209,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return fmt.Errorf("raftnode: restore the record: %w", err)
 	}
 	if f.app != nil {
-		if err := f.app.Restore(r); err != nil {
+		if err := f.replica.Restore(r, f.app.Restore); err != nil {
 			return err
 		}
 	}
