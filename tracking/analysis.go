@@ -26,6 +26,9 @@ type Analysis struct {
 	// Crashes is the number of crashes of the new binary, if they are the reason for the verdict.
 	Crashes int `json:"crashes,omitempty"`
 
+	// Final is set if no later result supersedes the verdict, so that only an operator ends its alarm.
+	Final bool `json:"final,omitempty"`
+
 	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its
 	// requests".
 	Text string `json:"text"`

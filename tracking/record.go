@@ -267,6 +267,11 @@ type Run struct {
 	// means that an operator has overruled it.
 	Alarms []RunAnalysis `json:"earlier_alarms,omitempty"`
 
+	// NoRollback explains why no member may roll back automatically, or is "". It applies only to the upgrade whose
+	// [Run.Chain] is NoRollbackOf.
+	NoRollback   string `json:"no_rollback,omitempty"`
+	NoRollbackOf string `json:"no_rollback_of,omitempty"`
+
 	// Cut lists the requests, connections and jobs that restarts aborted. It may be left over from another run, so read
 	// it with [Run.CutWork].
 	Cut *CutWork `json:"cut,omitempty"`
@@ -435,6 +440,10 @@ type Turn struct {
 	// this field.
 	LeaderTrial uint64 `json:"leader_trial,omitempty"`
 
+	// Returns counts how often leadership has come back to this member during that wait.
+	Returns int `json:"returns,omitempty"`
+	// Snapshot is the ID of the member that must try the snapshot code of the new binary before that wait ends.
+	Snapshot string `json:"snapshot,omitempty"`
 	// To is the ID of the member to which this member is transferring leadership before it restarts.
 	To string `json:"to,omitempty"`
 
@@ -665,6 +674,12 @@ type Report struct {
 	// Crashes counts the crashes of the member's observed binary during a run. It is stale unless CrashesOf equals Boot.
 	Crashes   int    `json:"crashes,omitempty"`
 	CrashesOf string `json:"crashes_of,omitempty"`
+
+	// Snapshot is the outcome of the snapshot that [Turn.Snapshot] has requested in the run with the ID SnapshotOf.
+	Snapshot   string `json:"snapshot,omitempty"`
+	SnapshotOf string `json:"snapshot_of,omitempty"`
+	// LostLeadership is the ID of the last run in which the member lost leadership while requests were failing.
+	LostLeadership string `json:"lost_leadership,omitempty"`
 
 	// Analysis is the result of canary analysis for the member's last upgrade. It is valid only if AnalysisOf equals
 	// Boot.

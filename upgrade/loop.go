@@ -204,6 +204,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	if err := o.trial.Observe(ctx, &v); err != nil {
 		return 0, o.readFailed(ctx, err)
 	}
+	o.turn.ObserveEscape(ctx, &v)
 	o.successor.Observe(&v)
 	o.bake.Observe(&v)
 	o.progress.Observe(ctx, &v)

@@ -181,14 +181,16 @@ func New(c Config) (*Orchestrator, error) {
 			Feed: func() (string, *feed.Signed) { return o.feed.Copy() }, ReadCopy: autoupdate.ReadCopy,
 		}),
 	}
-	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}
+	app := turn.App{
+		Restart: c.Restart, Drain: c.Drain, Stop: o.integrity.ExcuseRefusal(c.Stop), DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout,
+	}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{
 		Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable, InFleet: member != nil,
 	})
 	o.successor = successor.New(successor.Config{
 		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
 		Rejections: o.integrity.Rejections, WhyNoRollback: o.checker.WhyNoRollback, KeepsTiming: c.minHealthySet,
-		InFleet: member != nil, Wake: o.record.Wake, Log: log,
+		Unready: o.health.Failing, InFleet: member != nil, Wake: o.record.Wake, Log: log,
 	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
 		Limits: c.limits(), Checker: o.checker, Watched: machine.Watched, Confirm: c.Restart.Confirm, Lend: c.Restart.Lend,
@@ -288,7 +290,7 @@ func (c Config) withMeasurements(a canary.Config) canary.Config {
 // limits returns the crash and time limits for the trial of the next binary.
 func (c Config) limits() turn.Limits {
 	return turn.Limits{
-		StartLimit: c.StartLimit, StartTime: c.StartTime, MinHealthy: c.MinHealthy,
+		StartLimit: c.StartLimit, StartTime: c.StartTime, MinHealthy: c.MinHealthy, MemberTimeout: c.MemberTimeout,
 		ConfirmTimeout: c.ConfirmTimeout, Adaptive: c.adaptiveConfirm, KeepsTiming: c.minHealthySet,
 	}
 }

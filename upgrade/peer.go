@@ -74,6 +74,7 @@ func (o *Orchestrator) localReport() PeerReport {
 		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
 		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
 		Setback: o.bake.Setback(), Observation: o.bake.Observation(), Old: o.old.Running(), Damaged: o.integrity.Damaged(),
+		Restore: o.integrity.Restore(),
 	}
 	for _, failed := range j.Failed {
 		r.Failed = append(r.Failed, failed.Version)
@@ -85,7 +86,8 @@ func (o *Orchestrator) localReport() PeerReport {
 // share one call of [Config.Ready].
 //
 // It returns an error before [Orchestrator.Run] has begun, and while the Ready hook fails. If the binary is too old for
-// the shared data of its fleet, the error is a [*Refusal] with the reason Outdated.
+// the shared data of its fleet, the error is a [*Refusal] with the reason Outdated. In any other cluster, it is one with
+// the reason CatchingUp until this process has first reached the state of a leader.
 func (o *Orchestrator) Healthy(ctx context.Context) error {
 	if o.fleet != nil {
 		o.started.Gate.Used.Store(true)
@@ -93,7 +95,12 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 			return err
 		}
 	}
-	return o.health.Ready(ctx)
+	if err := o.health.Ready(ctx); err != nil || o.fleet != nil || o.health.CaughtUp(ctx, health.MaxAge) {
+		return err
+	}
+	return &Refusal{Kind: Unavailable, Reason: reasons.CatchingUp, Member: o.self,
+		Message: o.self + " has not caught up with a leader since its start",
+		Remedy:  "wait for its replay; if there is no leader, start the other members"}
 }
 
 // PeerLook makes this member reread the shared record. Other members request it through package httpapi after they have
@@ -122,7 +129,7 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 		}
 	}
 	r := peer.Reply{Boot: o.started.BootID, Version: o.started.Identity.Version, Standing: o.standing()}
-	r.Traffic = o.successor.Baseline(q.Baseline)
+	r.Traffic, r.Outage = o.successor.Baseline(q.Baseline), int(o.canary.Outage())
 	if err := o.integrity.Answer(ctx, q, &r); err != nil {
 		return nil, &Refusal{Kind: Unavailable, Reason: reasons.PeerFailed, Err: err,
 			Message: "no checksum: " + err.Error(), Remedy: "look at the log of " + o.self}

@@ -91,11 +91,14 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.Cost = v.ClientImpact(pending, atOnce, o.c.Restart.Name, noTransfer)
 		p.WayBack += " on every member"
 		if !v.Fleet {
+			self, _ := v.MemberOf(o.self)
 			p.Cost = append(p.Cost, decide.LeaderPlan{
-				To: cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
-				Skipped: slices.Contains(o.checker.Skipped(&v, opt), api.CheckCanary),
+				Snapshots: o.integrity.SeesRaft(), NoChecksum: self.Replicated && !o.integrity.Checksums(),
+				EarlierSnapshot: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.SnapshotMark),
+				To:              cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
+				Skip:    o.checker.Skipped(&v, opt),
 				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.WatchMark),
-			}.Describe(&v))
+			}.Describe(&v)...)
 		}
 	}
 	if v.Fleet {

@@ -81,9 +81,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhyUnreachable(m)
 		if !decide.UnderWay(&r) {
-			sm.AtPath, sm.Damaged = peerReports[sm.ID].AtPath, peerReports[sm.ID].Damaged
+			sm.AtPath, sm.Damaged, sm.Restore = peerReports[sm.ID].AtPath, peerReports[sm.ID].Damaged, peerReports[sm.ID].Restore
 			if sm.ID == o.self {
-				sm.AtPath, sm.Damaged = o.binaries.AtPath(ctx), v.Local.Standing.Damaged
+				sm.AtPath, sm.Damaged, sm.Restore = o.binaries.AtPath(ctx), v.Local.Standing.Damaged, o.integrity.Restore()
 			}
 		}
 		sm.Data, sm.Bake = peerReports[sm.ID].Data, peerReports[sm.ID].Bake

@@ -17,7 +17,8 @@ const (
 	DrainFailed = "DrainFailed" // or raise both `restart.Config.DrainBound` and `DrainTimeout`.
 	// The server could not be restarted, or its upgrade was interrupted too many times.
 	RestartFailed = "RestartFailed"
-	// The new version failed or crashed twice as the leader. All members then roll back, if they can.
+	// The new version failed or crashed twice as the leader, or crashed in its first snapshot.
+	// All members then roll back, if they can.
 	LeaderFailed = "LeaderFailed"
 	// The new binary was rolled back, in its trial or later in the run. The previous binary is serving again.
 	// For the cause, see the member's log,

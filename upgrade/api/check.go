@@ -66,6 +66,13 @@ const CheckNextStart = "next-start"
 // traffic with that of the previous one. No [Check] has this ID.
 const CheckCanary = "canary-analysis"
 
+// These are the IDs to list among the skipped checks to turn off one trial of a cluster: that of the new binary as the
+// leader, or that of its snapshot code. No [Check] has these IDs.
+const (
+	CheckLeaderTrial   = "leader-trial"
+	CheckSnapshotTrial = "snapshot-trial"
+)
+
 // CheckBusy is the ID to list among the skipped checks to ignore the Busy hook, with which a server postpones its
 // upgrade. No [Check] has this ID.
 const CheckBusy = "busy"

@@ -89,6 +89,8 @@ type PeerReport struct {
 	Old []OldProcess `json:"old_processes,omitempty"`
 	// Damaged is the reason why the member's replica may differ from the others. See [StatusMember.Damaged].
 	Damaged string `json:"damaged,omitempty"`
+	// Restore is the result of restoring raft snapshots. See [StatusMember.Restore].
+	Restore string `json:"snapshot_restore,omitempty"`
 
 	// ReadyTimedOut is true if the Ready hook has not returned in time, as opposed to having returned an error.
 	ReadyTimedOut bool `json:"ready_timed_out,omitempty"`

@@ -351,6 +351,9 @@ type StatusMember struct {
 	// Damaged is the reason why the member's replica may differ from the others; it is normally empty. Upgrades do not
 	// transfer leadership to a damaged member until an operator has repaired it and run "upgrade repaired" there.
 	Damaged string `json:"damaged,omitempty"`
+	// Restore is "ok" if the member's process has restored a raft snapshot, and "failed" if its state machine has
+	// returned an error for one. It is "" otherwise, and during a run.
+	Restore string `json:"snapshot_restore,omitempty"`
 
 	// Turn holds the timestamps of the member's part in this run. It is nil before that begins and, with more than
 	// 1,000 members, also after it ends.

@@ -100,7 +100,7 @@ var table = []row{
 		Ours: []string{"archive", "cluster", "tracking", "internal/..."}},
 	{Package: "upgrade/internal/analysis/canary/rule", Ours: []string{"internal/humanize", "internal/traffic"}},
 	{Package: "upgrade/internal/analysis/integrity", Engine: []string{"analysis/canary/...", "machine/binfile",
-		"machine/guard", "member/peer", "member/record", "state/decide"},
+		"machine/guard", "machine/journal", "member/peer", "member/record", "state/decide"},
 		Ours: []string{"cluster", "tracking", "internal/..."}},
 	{Package: "upgrade/internal/analysis/nextupgrade",
 		Engine: []string{"machine/guard", "machine/journal", "machine/precheck", "machine/swap", "release/feed"},

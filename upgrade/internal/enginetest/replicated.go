@@ -216,6 +216,7 @@ func (c *Replicated) step(r *Replica, p *Proc, snapshot bool) {
 	}
 	if c.catchUp(r); snapshot && !r.Stalled && c.app.Hook == nil && r.observer.Snapshotting() == nil {
 		c.snapshots[r.Member] = r.state
+		_ = r.observer.Persisted(nil)
 	}
 	for i := 0; i < 5 && c.app.Request != nil; i++ {
 		if sent, err := c.app.Request(r); sent {
@@ -246,7 +247,8 @@ type checksummer struct {
 }
 
 func (c checksummer) Checksum() (string, []byte, error) {
-	return c.scheme(c.r), fmt.Append(nil, c.r.sum), nil
+	scheme := c.scheme(c.r)
+	return scheme, fmt.Append(nil, scheme, c.r.sum), nil
 }
 
 type replicaMember struct {

@@ -89,7 +89,7 @@ func (s *Service) Health() http.Handler {
 		case s.warning.active():
 			word = "draining"
 		default:
-			status, word = healthResponse(o.Healthy(r.Context()))
+			status, word = s.healthResponse(o.Healthy(r.Context()))
 		}
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
@@ -99,13 +99,17 @@ func (s *Service) Health() http.Handler {
 }
 
 // healthResponse maps the result of Orchestrator.Healthy to the status and body of the health route.
-func healthResponse(unhealthy error) (status int, word string) {
+func (s *Service) healthResponse(unhealthy error) (status int, word string) {
 	var no *upgrade.Refusal
 	switch {
 	case unhealthy == nil:
 		return http.StatusOK, "ok"
 	case errors.As(unhealthy, &no) && no.Reason == reasons.Outdated:
 		return http.StatusServiceUnavailable, "outdated"
+	case no != nil && no.Reason == reasons.CatchingUp && s.servesBehind.Load():
+		return http.StatusOK, "ok"
+	case no != nil && no.Reason == reasons.CatchingUp:
+		return http.StatusServiceUnavailable, "catching up"
 	}
 	return http.StatusServiceUnavailable, "not ready"
 }

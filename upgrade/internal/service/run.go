@@ -119,6 +119,7 @@ func (r *running) prepare(ctx context.Context) error {
 	if u.Fleet == nil { // fleet members have no replica
 		c.sync(ctx, u.Cluster) // before serving other members, which would take this one for ready
 	}
+	r.servesBehind.Store(c.SyncTimeout != 0)
 	r.engine.Store(r.o)
 	members := c.APIConfig(r.o)
 	members.Authorize = peersOnly

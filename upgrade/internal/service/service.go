@@ -36,6 +36,7 @@ type Service struct {
 	peers          atomic.Pointer[httpapi.Handler]      // set when the server is about to serve
 	accepted       atomic.Bool                          // the trial of this binary is over
 	hasHealthRoute atomic.Bool                          // the application has a route for a load balancer
+	servesBehind   atomic.Bool                          // the application has set SyncTimeout, after which its local state counts as healthy
 	restarts       restarts
 	warning        warning
 

@@ -52,6 +52,7 @@ type Analyzer struct {
 	mu      sync.Mutex
 	facts   Facts
 	led     time.Time // when the member was last the primary
+	excused time.Time // the leader warms up until then, so failures prove nothing
 	history rule.History
 	recent  Timeline
 	saved   rule.Baseline // the last one that was written for the next binary

@@ -128,7 +128,7 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 	if started.OnTrial() { // the guard deals with a binary that is not ready, and an outage of the record is no evidence
 		healthy = started.Trial.Healthy()
 	}
-	if !healthy {
+	if !healthy || time.Now().Before(a.excused) {
 		if !c.began.IsZero() {
 			c.judge.Skip()
 		}

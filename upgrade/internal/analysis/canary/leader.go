@@ -52,6 +52,23 @@ func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Tr
 	return baseline, before
 }
 
+// Excuse suspends the comparison for d, because the leader warms up and cannot serve forwarded requests.
+func (a *Analyzer) Excuse(d time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.excused = time.Now().Add(d)
+}
+
+// Outage returns [rule.Judge.Outage] for the running binary, or Fine if that is not being judged.
+func (a *Analyzer) Outage() rule.Verdict {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if c := a.activeComparison(); c != nil {
+		return c.judge.Outage()
+	}
+	return rule.Fine
+}
+
 // pollLeadership checks whether this member is the leader, periodically while it has traffic, until ctx is done. An
 // idle control loop would not notice a change.
 func (a *Analyzer) pollLeadership(ctx context.Context) {

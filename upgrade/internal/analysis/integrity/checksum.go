@@ -29,6 +29,7 @@ const (
 // same scheme.
 type comparison struct {
 	equal, other []string // the witnesses with the same checksum, and with a different one
+	peerDiffers  bool     // one of those with a different checksum runs this member's version
 	unanimous    bool     // those with a different checksum agree with each other
 }
 
@@ -39,10 +40,12 @@ type verification struct {
 	warning string // for the transcript; set before done is closed
 }
 
-// Verify starts the final check of the replica at the end of a trial, and is called again to poll it. If checksums is
-// set, the check also compares the state with that of the members on the old binary. Its findings go to canary
-// analysis. until is the latest end of the check, or zero once it is done. warning is returned only once.
-func (m *Monitor) Verify(ctx context.Context, checksums bool) (until time.Time, warning string) {
+// Verify starts the final check of the replica at the end of a trial, and is called again to poll it. It compares the
+// state of a canary with that of the old members, and the state of the last voter with that of the upgraded ones. Its
+// findings go to canary analysis.
+//
+// until is the latest end of the check, or zero once it is done. warning is returned only once.
+func (m *Monitor) Verify(ctx context.Context, canary bool) (until time.Time, warning string) {
 	if m.observer == nil || !m.c.Canary.Judging() {
 		return time.Time{}, ""
 	}
@@ -55,7 +58,7 @@ func (m *Monitor) Verify(ctx context.Context, checksums bool) (until time.Time, 
 	}
 	m.mu.Unlock()
 	if begins {
-		go m.verify(ctx, v, checksums)
+		go m.verify(ctx, v, canary)
 		select {
 		case <-v.done:
 		case <-time.After(time.Second): // usually it ends sooner, and the report need not mention it
@@ -72,23 +75,47 @@ func (m *Monitor) Verify(ctx context.Context, checksums bool) (until time.Time, 
 
 // verify performs v, the last check of the replicated state before a new binary is accepted. It compares rejected log
 // entries, and optionally checksums, with other members, and reports the finding to canary analysis.
-func (m *Monitor) verify(ctx context.Context, v *verification, checksums bool) {
+func (m *Monitor) verify(ctx context.Context, v *verification, canary bool) {
 	defer m.c.Wake()
 	defer close(v.done)
 	m.checking.Lock()
 	m.checkRejections(ctx)
 	m.checking.Unlock()
-	if checksums && m.sums.Checksums() && m.Damaged() == "" {
+	switch {
+	case !m.sums.Checksums() || m.Damaged() != "":
+	case !slices.ContainsFunc(m.askWitnesses(ctx, peer.Question{}), m.isOld):
+		v.warning = m.compareLastVoter(ctx)
+	case canary:
 		v.warning = m.compareWithOldMembers(ctx)
 	}
 	m.report(rule.Finding{})
 }
 
+// isOld reports whether the member that sent r is not known to run this member's version.
+func (m *Monitor) isOld(r peer.Reply) bool { return r.Version != m.c.Started.Identity.Version }
+
+// compareLastVoter compares this replica's checksum with those of the upgraded members. The old binary may have
+// mishandled what their leader wrote, and a rollback would not undo that. So a difference is damage, and no finding.
+func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
+	switch c, err := m.compareWithRetries(ctx, func(peer.Reply) bool { return true }); {
+	case err != nil:
+		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
+		return "its state could not be compared with that of the other members"
+	case len(c.other) > 0 && len(c.equal) == 0:
+		text := "has another state than " + strings.Join(c.other, " and ") + " after its upgrade"
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.damage = &damage{Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text, Snapshotted: true}
+		m.save()
+		return text
+	}
+	return ""
+}
+
 // compareWithOldMembers compares this replica's checksum with those of the members on the old binary. It records a
 // finding if this replica differs or the comparison fails, and returns a warning if only another replica differs.
 func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
-	old := func(r peer.Reply) bool { return r.Version != m.c.Started.Identity.Version }
-	c, err := m.compareWithRetries(ctx, old)
+	c, err := m.compareWithRetries(ctx, m.isOld)
 	switch others := strings.Join(c.other, " and "); {
 	case ctx.Err() != nil:
 	case err != nil:
@@ -156,6 +183,7 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 			c.equal = append(c.equal, id)
 		default:
 			c.other, others = append(c.other, id), append(others, r.Checksum.Sum)
+			c.peerDiffers = c.peerDiffers || !m.isOld(r)
 		}
 	}
 	c.unanimous = len(slices.CompactFunc(others, bytes.Equal)) == 1

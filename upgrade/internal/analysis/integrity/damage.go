@@ -22,38 +22,47 @@ type damage struct {
 	Snapshotted bool `json:"snapshotted,omitempty"` // a snapshot may contain it
 	Lasting     bool `json:"lasting,omitempty"`     // another binary has found that the damage persists
 
+	// Suspect is set if no fault is known, but this version has taken a snapshot before it was proven. That counts as
+	// damage only after a rollback.
+	Suspect string `json:"suspect,omitempty"`
+
 	from    uint64 // see recordDamage
 	unsaved bool
 }
 
-// loadDamage reads the file that marks this replica as damaged, and returns nil if there is none. An unreadable file
-// counts as lasting damage.
-func loadDamage(p binfile.Program) *damage {
-	if p.Path == "" {
-		return nil
+// loadDamage reads the file that marks this replica as damaged or suspect. An unreadable file counts as lasting damage.
+func (m *Monitor) loadDamage() {
+	s := m.c.Started
+	if s.Program.Path == "" {
+		return
 	}
-	data, err := os.ReadFile(binfile.DamagePath(p))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
+	data, err := os.ReadFile(binfile.DamagePath(s.Program))
 	d := new(damage)
-	if err != nil || json.Unmarshal(data, d) != nil || d.Text == "" {
-		return &damage{Text: "damage was noted earlier, but the note cannot be read", Lasting: true}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil || json.Unmarshal(data, d) != nil || d.Text == "":
+		m.damage = &damage{Text: "damage was noted earlier, but the note cannot be read", Lasting: true}
+	case !d.Lasting && d.Suspect != "" && (d.Suspect == s.Identity.Version || m.onTrial()): // it was not rolled back
+		m.suspect = true
+	default:
+		m.damage = d
 	}
-	return d
 }
 
 // save writes the note that this replica may be corrupt to disk, so that it survives a restart. It logs any error. The
 // caller holds m.mu.
-func (m *Monitor) save() {
-	data, err := json.Marshal(m.damage)
+func (m *Monitor) save() { m.damage.unsaved = !m.write(m.damage) }
+
+// write stores d in the damage file, and reports whether it did. It logs any error.
+func (m *Monitor) write(d *damage) bool {
+	data, err := json.Marshal(d)
 	if err == nil {
 		err = durable.WriteFile(binfile.DamagePath(m.c.Started.Program), append(data, '\n'), 0o600)
 	}
-	m.damage.unsaved = err != nil
 	if err != nil {
 		m.c.Log.Error("cannot record that this replica may be damaged, so a restart forgets that", "error", err)
 	}
+	return err == nil
 }
 
 // causedDamage reports whether the running binary has damaged the replica. m.mu is held.
@@ -79,14 +88,28 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	m.c.Wake()
 }
 
-// recordSnapshot updates the damage file if the faulty binary has taken a snapshot since the damage. Replaying the log
-// can then no longer repair it.
-func (m *Monitor) recordSnapshot() {
+// notePersisted is called with the result of each Persist. Replaying the log cannot repair what a snapshot contains, so
+// it records one that follows damage, and one of an unproven binary.
+func (m *Monitor) notePersisted(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if d := m.damage; m.causedDamage() && !d.Snapshotted && m.observer.Snapshotted(d.from) {
+	m.persistErr = err
+	switch d, version := m.damage, m.c.Started.Identity.Version; {
+	case err != nil:
+	case m.causedDamage() && !d.Snapshotted && m.observer.Snapshotted(d.from):
 		d.Snapshotted = true
 		m.save()
+	case d == nil && m.unproven && !m.suspect:
+		m.suspect = m.write(&damage{Binary: m.binary, Suspect: version, Snapshotted: true,
+			Text: version + " took a snapshot before it was rolled back, so the state may keep its faults"})
+	}
+}
+
+// clearSuspicion removes the record of a snapshot that an unproven binary has taken. The caller holds m.mu.
+func (m *Monitor) clearSuspicion() {
+	if m.suspect && m.damage == nil {
+		_, err := binfile.ClearDamage(m.c.Started.Program)
+		m.suspect = err != nil
 	}
 }
 
@@ -126,7 +149,7 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	}
 	var c comparison
 	if m.sums.Checksums() {
-		c, _ = m.compareWithRetries(ctx, func(peer.Reply) bool { return true }) // on error, the snapshots decide
+		c, _ = m.compareWithRetries(ctx, func(r peer.Reply) bool { return r.Version != found.Suspect }) // on error, the snapshots decide
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,7 +11,8 @@
 //     baseline.
 //   - Before a canary is accepted, its checksum is compared with those of the old members at one log position. It fails
 //     only if at least two of them agree on a different checksum.
-//   - The last voter with the old binary asks the same witnesses during the leader's trial.
+//   - The last voter with the old binary asks the same witnesses during the leader's trial. After its upgrade, its
+//     checksum is compared with theirs.
 //
 // # Damage
 //
@@ -19,6 +20,12 @@
 // Snapshots are postponed, so the next binary rebuilds the state from a good snapshot and the log. That binary verifies
 // the result, and removes the file. Otherwise the file stays until an operator removes it.
 //
-// monitor.go has the checks that run each second, checksum.go the comparison, hook.go the call of the hook, and
-// damage.go the file.
+// # Snapshots
+//
+// Snapshots are refused until the running binary has run on all members, and while an old binary follows an upgraded
+// leader. A snapshot that is taken anyway, after the time limit or in the snapshot trial, makes the replica suspect. The
+// same file records that, so that a previous binary of any library version reports it after a rollback.
+//
+// monitor.go has the checks that run each second, checksum.go the comparison, hook.go the call of the hook, damage.go
+// the file, and snapshots.go the refusal and the trial of snapshots.
 package integrity

@@ -104,7 +104,7 @@ func TestGoodReleaseIsNotBlamed(t *testing.T) {
 		"clients begin to send only invalid entries": {Apply: rejects(func(_ *Replica, i uint64) bool { return i > 242 })},
 		"a third of the entries always fails":        {Apply: rejects(func(_ *Replica, i uint64) bool { return i%3 == 0 })},
 		"equal checksums":                            {Scheme: oneScheme},
-		"another scheme": {Apply: miscounts, Scheme: func(r *Replica) string {
+		"another scheme": {Scheme: func(r *Replica) string {
 			return map[bool]string{false: "sum", true: "sum2"}[r.New]
 		}},
 	} {

@@ -20,10 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-const (
-	maxPostpone = 10 * time.Minute // the longest continuous postponement of snapshots
-	askTimeout  = 2 * time.Second  // limit for the witnesses' replies
-)
+const askTimeout = 2 * time.Second // limit for the witnesses' replies
 
 // A Config has the parts that a Monitor uses.
 type Config struct {
@@ -51,19 +48,19 @@ type Monitor struct {
 	clean    uint64     // how many failures are known to be harmless
 
 	mu           sync.Mutex
-	binary       string // digest of the running binary; "" before the first Observe
-	working      bool   // an upgrade with canary analysis is in progress
-	awaitsLeader bool   // this member waits for the leader's trial
-	explained    uint64 // a copy of settled that can be read without waiting for checking
-	postponed    time.Time
+	binary       string       // digest of the running binary; "" before the first Observe
+	working      bool         // an upgrade with canary analysis is in progress
+	awaitsLeader bool         // this member waits for the leader's trial
 	proven       rule.Finding // the worst finding from witnesses or checksums
 	damage       *damage      // nil if none is known
+	suspect      bool         // the damage file has damage.Suspect
 	verifying    *verification
+	snapshots
 }
 
 type results struct{ succeeded, failed uint64 }
 
-// New returns the Monitor of the process c.Started. If its binary is on trial, snapshots are postponed from now on.
+// New returns the Monitor of the process c.Started. If a trial may be under way, snapshots are postponed from now on.
 func New(c Config) *Monitor {
 	m := &Monitor{c: c}
 	if p, ok := c.Cluster.(replica.Provider); ok {
@@ -74,42 +71,43 @@ func New(c Config) *Monitor {
 		m.sums = hook{c, make(chan struct{}, 1)}
 		m.observer = cmp.Or(m.observer, replica.New(nil, false)) // sees no entries, and assumes a state on disk
 	}
-	m.damage = loadDamage(c.Started.Program)
-	m.postponeSnapshots()
+	m.loadDamage()
+	if m.observer != nil {
+		m.unproven, m.escapes = m.onTrial() || c.Started.Observed(), c.Started.Journal.Now().Escape.Armed
+		m.observer.OnApply(c.Started.NoteApply)
+		m.observer.OnPersist(m.notePersisted)
+		m.postponeSnapshots()
+	}
 	return m
 }
 
-// Observe updates the Monitor from the control loop's latest view, and suspends or resumes snapshots accordingly. It
-// sets v.Local.Diverged if the running binary has made this replica differ from the others.
-func (m *Monitor) Observe(v *decide.View) {
+// SeesRaft reports whether the backend reports each call of Apply, and takes snapshots on request.
+func (m *Monitor) SeesRaft() bool { return m.observer != nil && m.observer.Take != nil }
+
+// Checksums reports whether the application offers a checksum.
+func (m *Monitor) Checksums() bool { return m.observer != nil && m.sums.Checksums() }
+
+// Restore returns api.StatusMember.Restore for this process.
+func (m *Monitor) Restore() string {
+	if m.observer == nil {
+		return ""
+	}
+	return m.observer.Restored()
+}
+
+// Observe updates the Monitor from the control loop's latest view. It postpones or allows snapshots accordingly, begins
+// the snapshot trial if that is due, and adds the results to v.Local.
+func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	m.mu.Lock()
 	m.binary, m.working, m.awaitsLeader = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), own != nil && v.AwaitsLeader(*own)
-	v.Local.Diverged = m.causedDamage()
+	v.Local.Diverged, v.Local.Snapshots = m.causedDamage(), m.SeesRaft()
 	m.mu.Unlock()
-	m.postponeSnapshots()
-}
-
-// postponeSnapshots suspends the replica's snapshots, for at most maxPostpone, while one could make a wrong state
-// permanent. That applies while this binary or a new leader is on trial, while rejected log entries await comparison
-// with other members, and after damage that no snapshot contains yet. Otherwise it allows them again.
-func (m *Monitor) postponeSnapshots() {
-	if m.observer == nil {
-		return
+	if m.observer != nil {
+		m.observeRun(v)
+		m.postponeSnapshots()
+		m.observeSnapshotTrial(ctx, v)
 	}
-	s := m.c.Started
-	onTrial := s.OnTrial() && !s.Journal.Now().IsRollback()
-	_, failed := m.observer.Counts()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	unexplained := m.working && !m.postponed.IsZero() && failed > m.explained
-	switch wanted := onTrial || m.awaitsLeader || unexplained || m.causedDamage() && !m.damage.Snapshotted; {
-	case wanted && m.postponed.IsZero():
-		m.postponed = time.Now().Add(maxPostpone)
-	case !wanted:
-		m.postponed = time.Time{}
-	}
-	m.observer.Postpone(m.postponed)
 }
 
 // Run checks the replica once a second, until ctx is done.
@@ -143,7 +141,6 @@ func (m *Monitor) tick(ctx context.Context) {
 		m.recordDamage(vsBaseline.Text, m.clean+1)
 	}
 	m.report(vsBaseline)
-	m.recordSnapshot()
 	m.postponeSnapshots()
 }
 
@@ -196,9 +193,6 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 		unwitnessed = failed - m.settled
 	}
 	m.settled = failed
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.explained = failed
 	return unwitnessed
 }
 

@@ -7,10 +7,12 @@
 //     continues through the observation, but after the run it can only raise the alarm.
 //   - A leader that fails totally transfers leadership to a voter with the old binary. It does so without the record,
 //     which its own failure may have made unavailable. If it hangs and cannot transfer, it rolls back.
+//   - A leader whose followers fail totally, or whose own total failure cannot fail the run, gives leadership back too,
+//     and raises the alarm. No member is judged while the leader declares a warm-up.
 //   - A binary may crash at the moment when it wins an election, and can then write nothing. The journal therefore
 //     records in advance whether a crash would count as a leader's.
 //
 // monitor.go connects the trial to the control loop and the other members, trial.go computes its verdict, and
-// leadership.go polls for the leader and steps down. early.go and baseline.go cover a member that is elected during its
-// own turn.
+// leadership.go polls for the leader and steps down. term.go covers the warm-up and the followers, and early.go and
+// baseline.go a member that is elected during its own turn.
 package successor

@@ -29,7 +29,7 @@ type upcomingTrial struct {
 func (m *Monitor) updateUpcoming(v *decide.View) {
 	r := v.Run
 	m.upcoming = upcomingTrial{
-		exempt:   r.Status == tracking.Working && !decide.AnalyzesCanaries(&r),
+		exempt:   r.Status == tracking.Working && !decide.HasLeaderTrial(&r),
 		caughtUp: m.upcoming.caughtUp || v.Local.Rejoin != nil && v.Local.Rejoin.Trouble == "",
 	}
 	if self, _ := v.MemberOf(v.Self); decide.AnalyzesCanaries(&r) && self.Voter && !v.Standalone() && r.Turn(v.Self) != nil {
@@ -90,7 +90,7 @@ func (m *Monitor) pollOnTrial(ctx context.Context, p *poller) (failed bool) {
 	if !p.hangs || seen.exempt {
 		return false
 	}
-	old, _ := m.oldVoters(ctx, members)
+	old, _ := m.oldVoters(ctx, members, peer.Question{})
 	if len(old) == 0 {
 		return false
 	}

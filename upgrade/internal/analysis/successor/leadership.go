@@ -82,6 +82,16 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	}
 	t.setLeads(leads, elapsed)
 	t.applies = applies
+	m.mu.Unlock()
+	if leads {
+		m.observeTerm(ctx, t, members, p.hangs)
+	}
+
+	m.mu.Lock()
+	if m.trial != t {
+		m.mu.Unlock()
+		return 0
+	}
 	running := t.ended.IsZero()
 	if running {
 		pending := string(leader.ID) == m.transferFrom && time.Since(m.transferAt) < transferPending
@@ -89,7 +99,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	}
 	why := t.failure
 	switch {
-	case why != "" || t.alarmOnly:
+	case why != "" || t.alarmOnly || t.warming:
 	case p.hangs:
 		why = whyHangs
 	case t.finding.Verdict == rule.Failed:
@@ -98,6 +108,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	changed := m.publish()
 	degraded, route := t.result.Verdict == tracking.VerdictDegraded, t.finding.Route
 	alarmed := leads && degraded && !t.overruled
+	yields := alarmed && !changed && t.mustYield(p.hangs) // the loop has had time to report the verdict
 	if !running && !m.c.Started.Observed() && !alarmed {
 		m.end()
 		changed = true
@@ -115,10 +126,18 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	case why != "" && leads:
 		m.fail(ctx, t, why, members, p.hangs)
 		return time.Second
-	case running:
-		return max(pollInterval, time.Duration(len(members))*pollShare)
+	case yields:
+		m.yield(ctx, t, members, p.hangs)
+		return time.Second
+	case running, changed:
+		return pollPeriod(members)
 	}
 	return pollAfterRun
+}
+
+// pollPeriod returns the time between two polls during the run.
+func pollPeriod(members []cluster.Member) time.Duration {
+	return max(pollInterval, time.Duration(len(members))*pollShare)
 }
 
 // sync reports whether this member, as the leader, has just been seen to apply the log. It keeps one call of c.Sync
@@ -159,6 +178,7 @@ var (
 // a binary may crash at the moment when it wins an election. m.mu is held.
 func (m *Monitor) setMayLead(may bool) {
 	s := m.c.Started
+	may = may && !m.trial.skipped
 	if l := s.Journal.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Observed() {
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Leads = may })
 	}
@@ -168,8 +188,8 @@ func (m *Monitor) setMayLead(may bool) {
 // it hangs and the transfer fails, it rolls back locally, provided that quorum holds. If the release cannot be rolled
 // back, the failure only raises the alarm.
 func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []cluster.Member, hangs bool) {
-	old, diverged := m.oldVoters(ctx, members)
-	barred, known := m.c.WhyNoRollback(ctx)
+	old, diverged := m.oldVoters(ctx, members, peer.Question{})
+	barred := m.rollbackBarred(ctx)
 	if ctx.Err() != nil {
 		return
 	}
@@ -177,7 +197,7 @@ func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []clus
 	first := t.failure == "" && !t.alarmOnly && m.trial == t
 	switch {
 	case !first:
-	case diverged || known && barred != "":
+	case diverged || barred:
 		t.alarmOnly, t.finding = true, t.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
 	default:
 		t.failure = why
@@ -202,13 +222,19 @@ func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []clus
 	}
 }
 
-// oldVoters returns the voters that run another version and are fit to lead. diverged reports that such a voter has
-// rejected a log entry that this member has applied, which rules out a rollback.
-func (m *Monitor) oldVoters(ctx context.Context, members []cluster.Member) (fit []cluster.MemberID, diverged bool) {
+// rollbackBarred reports whether this binary is known not to be rolled back automatically.
+func (m *Monitor) rollbackBarred(ctx context.Context) bool {
+	why, known := m.c.WhyNoRollback(ctx)
+	return known && why != "" || m.c.Started.Journal.Now().Bake.Barred != ""
+}
+
+// oldVoters sends q to the voters, and returns those that run another version and are fit to lead. diverged reports
+// that such a voter has rejected a log entry that this member has applied, which rules out a rollback.
+func (m *Monitor) oldVoters(ctx context.Context, members []cluster.Member, q peer.Question) (fit []cluster.MemberID, diverged bool) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 	own := m.c.Rejections()
-	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
+	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), q) {
 		var index uint64
 		if own != nil && r.Rejections != nil {
 			index, _ = r.Rejections.Compare(*own)

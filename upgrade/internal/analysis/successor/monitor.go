@@ -39,6 +39,7 @@ type Config struct {
 	// The entries that this member has rejected; may return nil.
 	Rejections    func() *replica.Rejections
 	WhyNoRollback func(context.Context) (why string, known bool) // turn.Checker.WhyNoRollback
+	Unready       func(context.Context) bool                     // health.Monitor.Failing
 
 	InFleet     bool
 	KeepsTiming bool   // the application has set MinHealthy
@@ -123,7 +124,7 @@ func (m *Monitor) blame() {
 	m.trial.blamed = true
 	m.editJournal(func(j *journal.Journal) {
 		if b := j.Bake; b.Program != "" {
-			j.Blame(journal.FailedBinary{Program: b.Program, Version: b.Version, Why: "did not work as the leader"})
+			j.Blame(journal.FailedBinary{Program: b.Program, Version: b.Version, Why: "failed as the leader, or in a snapshot"})
 		}
 	})
 }
@@ -146,11 +147,16 @@ func (m *Monitor) Observe(v *decide.View) {
 	if m.upgraded && self.Voter && m.c.Started.Observed() && (m.trial == nil || m.trial.run != r.ID) {
 		m.begin(r.ID, r.Chain())
 	}
+	if b, why := m.c.Started.Journal.Now().Bake, decide.RollbackBar(&r); why != "" && b.Run == r.Chain() && b.Barred == "" {
+		m.editJournal(func(j *journal.Journal) { j.Bake.Barred = why })
+	}
 	t := m.trial
 	switch {
 	case t == nil:
 		return
 	case r.ID == t.run && r.Status == tracking.Working:
+		t.skipped = !decide.HasLeaderTrial(&r)
+		t.alarmOnly = t.alarmOnly || t.skipped
 		t.length = cmp.Or(t.length, r.Rules.MinHealthy)
 		t.limit = min(rule.MaxTrial, r.Rules.MemberTimeout-r.Rules.MemberTimeout/5)
 		t.length = max(min(t.length, t.limit), r.Rules.MinHealthy)
@@ -166,7 +172,8 @@ func (m *Monitor) Observe(v *decide.View) {
 		t.ended, t.alarmOnly, t.failure = time.Now(), true, ""
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
 	}
-	idle := t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
+	t.finished = t.finished || !t.ended.IsZero() && r.Status == tracking.Finished
+	idle := t.finished && t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
 	if !t.ended.IsZero() && (idle || !r.Committed.IsZero()) {
 		m.end()
 		return
@@ -174,6 +181,9 @@ func (m *Monitor) Observe(v *decide.View) {
 	t.overruled = decide.Overruled(&r, v.Local.Version)
 	m.publish()
 	v.Local.LeaderTrial = t.result
+	if t.lostFailing {
+		v.Local.LostLeadership = t.run
+	}
 	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
 	asLeader, asMember := weight(t.result), weight(v.Local.Analysis)
 	t.reported = asLeader > asMember || asLeader == asMember && (decide.Alarmed(&r, v.Local.Version) || t.overruled)
@@ -236,6 +246,9 @@ func (m *Monitor) Report(s *tracking.Standing) {
 	if l := j.Bake.Leader; l.Crashes > 0 || l.Failure != "" { // also after its rollback
 		s.Run, s.LeaderCrashes, s.LeaderFailure = l.Run, l.Crashes, l.Failure
 	}
+	if trial := j.Bake.Snapshot; trial.Crashed { // leaders of every library version then roll back
+		s.Run, s.LeaderFailure = trial.Run, "crashed while it took a snapshot"
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch target := j.Target(); {
@@ -278,8 +291,11 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 }
 
 // Answer stores what the leader has attached to its health query q: its traffic baseline, and the announcement of a
-// leadership transfer. If this member becomes the next leader, it is judged against that baseline.
+// leadership transfer or a warm-up. If this member becomes the next leader, it is judged against that baseline.
 func (m *Monitor) Answer(q peer.Question) {
+	if q.WarmUp > 0 {
+		m.c.Canary.Excuse(q.WarmUp)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if q.Traffic != nil {

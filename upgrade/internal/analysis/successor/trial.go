@@ -19,8 +19,11 @@ type trial struct {
 	run, chain    string
 	length, limit time.Duration
 	ended         time.Time // when the run was found to be over; zero before
+	finished      bool      // the run has upgraded all members
+	skipped       bool      // the operator has turned this trial off
 	overruled     bool      // an operator has resumed the run in spite of the alarm
 
+	base   rule.Baseline
 	judge  *rule.Judge // nil if the old leader had no traffic, or has sent none
 	before tracking.Traffic
 	after  canary.Timeline
@@ -34,6 +37,11 @@ type trial struct {
 	applies    bool // the member has applied the log as the leader
 	finding    rule.Finding
 
+	term
+	outage      string // why the member gives leadership back, if its finding does not say so
+	lostFailing bool   // the member has lost leadership while requests were failing
+	stepDowns   int    // how often it has given leadership back without failing the run
+
 	failure   string // why the member steps down
 	alarmOnly bool   // a failure only raises the alarm
 	blamed    bool   // the journal lists the binary as failed
@@ -46,7 +54,8 @@ type trial struct {
 func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
 	t.length, t.before = b.Length, b.Before
 	if base, _ := rule.Decode(b.Baseline); base.HasTraffic() {
-		t.judge = rule.New(base.WithoutStart())
+		t.base = base.WithoutStart()
+		t.judge = rule.New(t.base)
 		meter.Watch(traffic.PreviousLeader, base.Watched())
 	}
 }
@@ -54,11 +63,14 @@ func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
 // setLeads records whether the member currently leads a quorum, and adds elapsed to its time as the leader. When it
 // loses leadership, any inconclusive evidence is discarded.
 func (t *trial) setLeads(leads bool, elapsed time.Duration) {
+	if t.leads && !leads {
+		t.lostFailing = t.lostFailing || !t.warming && max(t.ownOutage(), t.followers) > rule.Fine
+	}
 	switch {
 	case leads && t.leads:
 		t.led += elapsed
 	case leads:
-		t.skipSample, t.applies = true, false
+		t.skipSample, t.applies, t.term = true, false, term{began: time.Now()}
 	case t.leads && t.finding.Verdict < rule.Degraded && t.judge != nil:
 		// A lost election is not its fault. The time of the excused failures must not count toward a pass.
 		t.judge.Skip()
@@ -70,9 +82,17 @@ func (t *trial) setLeads(leads bool, elapsed time.Duration) {
 	t.leads = leads
 }
 
+// ownOutage returns [rule.Judge.Outage] for the leader's own clients.
+func (t *trial) ownOutage() rule.Verdict {
+	if t.judge == nil {
+		return rule.Fine
+	}
+	return t.judge.Outage()
+}
+
 // add compares one second of traffic with the old leader's, if this member leads. resources may be nil.
 func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
-	if !t.leads || t.judge == nil || t.failure != "" {
+	if !t.leads || t.warming || t.judge == nil || t.failure != "" {
 		return
 	}
 	if t.skipSample {
@@ -95,14 +115,16 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	if t.result != nil {
 		was = t.result.Verdict
 	}
-	doubt := t.finding.Verdict == rule.Doubt && t.led < t.limit || t.finding.Verdict == rule.Failed
+	doubt := (t.finding.Verdict == rule.Doubt || t.followers > rule.Fine) && t.led < t.limit || t.finding.Verdict == rule.Failed
 	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.AwaitsTraffic() > 0)
-	short := t.led < t.length || !t.applies || waits && t.led < t.limit
+	short := t.led < t.length || !t.applies || t.leads && t.warming || waits && t.led < t.limit
 	switch {
 	case t.failure != "":
 		return tracking.VerdictFailed, t.failure
 	case t.finding.Verdict == rule.Degraded, t.finding.Verdict == rule.Failed && t.alarmOnly:
 		return tracking.VerdictDegraded, t.finding.Text + ", as the leader"
+	case t.outage != "":
+		return tracking.VerdictDegraded, t.outage + ", as the leader"
 	case was == tracking.VerdictDegraded && t.finding.Verdict == rule.Doubt: // so that an alarm does not flap
 		return was, t.result.Text
 	case (doubt || short) && t.ended.IsZero():

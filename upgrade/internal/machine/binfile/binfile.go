@@ -205,6 +205,9 @@ func RetiredPath(p Program) string { return siblingPath(p, "upgrade.list.new") }
 // DamagePath returns the path of the file that marks the server's replica as damaged; see package integrity.
 func DamagePath(p Program) string { return statePath(p, "damaged") }
 
+// ApplyingPath returns the path of the file that shows whether the last voter is in Apply; see journal.Escape.
+func ApplyingPath(p Program) string { return statePath(p, "applying") }
+
 // ClearDamage removes the file that marks the server's replica as damaged, after a repair. It reports whether the file
 // existed.
 func ClearDamage(p Program) (found bool, err error) {

@@ -19,10 +19,13 @@ func (t *trial) Healthy() bool {
 
 // Starting reports whether the application has recently called StillStarting to say that its slow startup continues.
 // Canary analysis ignores its resource use meanwhile.
-func (t *trial) Starting() bool {
+func (t *trial) Starting() bool { return t.StartingSince(time.Time{}) }
+
+// StartingSince is like Starting, but counts only the calls of StillStarting after since.
+func (t *trial) StartingSince(since time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.lastProgress.IsZero() && time.Since(t.lastProgress) < startingFor
+	return t.lastProgress.After(since) && time.Since(t.lastProgress) < startingFor
 }
 
 // Prolong notes that canary analysis keeps a healthy binary on trial. If the binary has been healthy for minHealthy, it

@@ -30,6 +30,9 @@ func (s *Started) Ending() bool { return s.ending.Load() }
 // a crash of the preceding process, if there was one, and rolls back when the limit is reached. It reports whether the
 // start was recorded in the journal.
 func (s *Started) startServing() (bool, error) {
+	if err := s.countApplyCrash(); err != nil {
+		return false, err
+	}
 	j := s.Journal.Now()
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
 		return s.countRelapse(), nil

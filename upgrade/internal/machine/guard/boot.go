@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/steady"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -63,6 +64,7 @@ type Started struct {
 
 	Lock     *sysinfo.ProgramLock // held for the life of the process; nil if locking failed
 	Watchdog WatchdogConn
+	applying atomic.Pointer[os.File] // see NoteApply; nil unless journal.Escape is armed
 
 	Back RestoreFunc // restores the previous binary; nil selects the built-in Replacer
 
@@ -95,6 +97,8 @@ func Boot(id Identity, back RestoreFunc) (*Started, error) {
 	p, err := binfile.Find()
 	if err == nil {
 		s.Privileges, s.Booted, s.ProcessID = PrivilegesOf(p), true, processID()
+		s.Trial.booted = s.At
+		replica.OnEveryApply(s.NoteApply)
 		s.lockBinary(p)
 		sysinfo.AwaitStart(p)
 		untilBoot.end(p)
@@ -157,6 +161,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 	switch f.Recovery() {
 	case journal.StartServes:
 		_, err = s.startServing()
+		s.WatchApply(s.Journal.Now().Escape.Armed)
 	case journal.StartOnTrial:
 		s.UpgradedFrom, s.unreached = j.OldVersion, j.Unreached
 		s.Program = p.WithDigest(j.New) // hashing would take CPU time from clients that have been waiting

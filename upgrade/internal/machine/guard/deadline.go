@@ -1,8 +1,10 @@
 package guard
 
 import (
+	"cmp"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
@@ -46,7 +48,22 @@ func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	if t.prolonged.After(start) {
 		start, outages = t.prolonged, t.outagesAtProlonged
 	}
-	return start.Add(g.Confirm + t.outages.total(now) - outages)
+	at := start.Add(g.Confirm + t.outages.total(now) - outages)
+	if replay := t.replayDeadline(g); replay.After(at) {
+		return replay
+	}
+	return at
+}
+
+// replayDeadline returns the deadline that follows from the last progress in restoring a snapshot or replaying the log.
+// It is at most g.Longest after the start, and zero if there was no progress.
+func (t *trial) replayDeadline(g journal.Guard) time.Time {
+	advanced := replica.LastAdvance()
+	if t.booted.IsZero() || advanced.IsZero() {
+		return time.Time{}
+	}
+	longest := cmp.Or(g.Longest, time.Hour) // older library versions store no limit; this is their default
+	return t.booted.Add(min(advanced.Sub(t.booted)+g.Confirm, longest))
 }
 
 // outageTotal returns how long the record has been unreadable since the process started. That time does not count

@@ -22,6 +22,8 @@
 // load for minutes, and every other server would be down for that long. The default is also capped at half of
 // MemberTimeout, so that the previous binary is running again before the turn times out.
 //
+// Progress in restoring a snapshot or replaying the log restarts the countdown, up to MemberTimeout.
+//
 // # Counting starts
 //
 // A start is counted durably before the application opens anything, and uncounted once it has survived StartTime.
@@ -95,6 +97,7 @@
 //	start_count.go   counting starts, with boot_late.go
 //	trial.go         the verdict on a running binary, with deadline.go and outage.go
 //	bake.go          counting crashes and rolling back in the observation; see package bake
+//	escape.go        starting the prepared binary, if the last voter crashes on a log entry
 //	analysis.go      the interface for package canary
 //	crashes.go       distinguishing an exec from a crash; crashes of the previous binary after a rollback
 //	stop.go          stops that count as failures

@@ -36,6 +36,7 @@ type trial struct {
 	prolonged time.Time // when canary analysis last kept a healthy binary on trial; zero if never
 
 	lastProgress time.Time // last call of StillStarting; zero if none
+	booted       time.Time // the time of Boot; zero for a simulated process, which shares package replica with others
 	shutOutSince time.Time // since when the member cannot join a reachable cluster; otherwise zero
 	shutOutWhy   string    // the reason, as a phrase that follows the version
 
@@ -122,10 +123,12 @@ func (s *Started) StillStarting() {
 	t.outagesAtProgress = t.outages.total(t.lastProgress)
 }
 
-// progressing reports whether the application has called StillStarting within g.Confirm, not counting outages of the
-// record. Such a binary is slow rather than hung, and is not rolled back yet. t.mu must be held.
+// progressing reports whether a restore or replay advances, or the application has called StillStarting within
+// g.Confirm, not counting outages of the record. Such a binary is slow rather than hung, and is not rolled back yet.
+// t.mu must be held.
 func (t *trial) progressing(g journal.Guard, now time.Time) bool {
-	return !t.lastProgress.IsZero() && now.Sub(t.lastProgress)-(t.outages.total(now)-t.outagesAtProgress) < g.Confirm
+	return now.Before(t.replayDeadline(g)) ||
+		!t.lastProgress.IsZero() && now.Sub(t.lastProgress)-(t.outages.total(now)-t.outagesAtProgress) < g.Confirm
 }
 
 // verdict returns why an unconfirmed binary must be rolled back at its deadline. It returns the zero Failure if the

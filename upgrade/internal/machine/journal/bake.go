@@ -38,7 +38,8 @@ type Bake struct {
 
 	Process string `json:"process,omitempty"` // the process that set Running; its own exec is no crash
 
-	Leader Leadership `json:"leader,omitzero"`
+	Leader   Leadership    `json:"leader,omitzero"`
+	Snapshot SnapshotTrial `json:"snapshot,omitzero"`
 
 	// NoRollback and Barred are reasons why the machine must not roll back. A starting process cannot ask the
 	// application, so the running server keeps NoRollback up to date. Barred is found at startup and is permanent.
@@ -93,9 +94,10 @@ func (b Bake) Period() string {
 }
 
 // CountExit records that the last process has ended without announcing it, and reports whether that counts as a crash.
-// In a bake time it always does. Otherwise it needs evidence, except from a start that follows a crash.
+// In a bake time it always does. Otherwise it needs evidence, except after a crash and in the snapshot trial.
 func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
-	crashed = !b.IsWatch() || exit >= crashlog.ExitCrash || exit == crashlog.ExitUnknown && b.Recovering
+	crashed = !b.IsWatch() || exit >= crashlog.ExitCrash || exit == crashlog.ExitUnknown && (b.Recovering || b.Snapshot.Taking)
+	b.Snapshot.Taking, b.Snapshot.Crashed = false, b.Snapshot.Crashed || crashed && b.Snapshot.Taking
 	if b.Running, b.Recovering = false, crashed; !crashed {
 		return false
 	}

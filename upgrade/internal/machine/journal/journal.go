@@ -69,6 +69,9 @@ type Journal struct {
 	// and the trial lasts.
 	Unreadable string `json:"unreadable,omitempty"`
 
+	Escape  Escape `json:"escape,omitzero"`
+	Escaped bool   `json:"escaped,omitempty"` // New was installed without permission, because Old crashes on a log entry
+
 	Predecessor Predecessor `json:"predecessor,omitzero"`
 
 	Excused bool `json:"excused,omitempty"` // the failure is not the fault of New

@@ -23,6 +23,21 @@ type Leadership struct {
 	Failure string `json:"failure,omitempty"` // why the member steps down
 }
 
+// An Escape lets the last voter start its prepared binary, if the old one keeps crashing on a log entry that an upgraded
+// leader has written. That member cannot ask for permission, since each start replays the entry.
+type Escape struct {
+	Armed    bool     `json:"armed"`
+	Crashes  int      `json:"crashes,omitempty"` // in Apply, since it was armed
+	Analysis Analysis `json:"analysis,omitzero"` // for the prepared binary
+}
+
+// A SnapshotTrial records the snapshot that an accepted binary takes for a run; see package integrity.
+type SnapshotTrial struct {
+	Run     string `json:"run"`
+	Taking  bool   `json:"taking,omitempty"` // a crash is now that of the snapshot code
+	Crashed bool   `json:"crashed,omitempty"`
+}
+
 // A LeaderBaseline is the traffic that the old leader reported during Run, for judging its successor.
 type LeaderBaseline struct {
 	Run      string           `json:"run"`

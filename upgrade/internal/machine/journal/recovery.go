@@ -11,10 +11,11 @@ import (
 // A Guard holds the limits that a new binary must meet until it is confirmed. The old binary writes them, because the
 // new one may be configured differently or fail before reading its configuration.
 type Guard struct {
-	Limit      int           `json:"limit"`       // number of short-lived starts that causes a rollback
-	Lasts      time.Duration `json:"lasts"`       // a start that lives this long is not short-lived
-	Confirm    time.Duration `json:"confirm"`     // time allowed from a start to its confirmation
-	MinHealthy time.Duration `json:"min_healthy"` // time for which the binary must stay healthy
+	Limit      int           `json:"limit"`             // number of short-lived starts that causes a rollback
+	Lasts      time.Duration `json:"lasts"`             // a start that lives this long is not short-lived
+	Confirm    time.Duration `json:"confirm"`           // time allowed from a start to its confirmation
+	MinHealthy time.Duration `json:"min_healthy"`       // time for which the binary must stay healthy
+	Longest    time.Duration `json:"longest,omitempty"` // limit for a start whose restore or replay advances
 	Companions []string      `json:"companions,omitempty"`
 
 	// ArgsSum identifies the server's command line; a start with other arguments is not the server. Args holds the

@@ -4,6 +4,7 @@ package watchdog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -22,11 +23,11 @@ const (
 	maxBakePause = 10 * time.Second // longest delay before restarting a crashing binary that cannot be rolled back
 )
 
-// bakeActive reports whether the accepted binary is still observed, and so still needs the watchdog. It assumes
-// so if the journal is unreadable.
+// bakeActive reports whether the accepted binary is still observed, or the last voter's escape is armed. The server
+// then still needs the watchdog. It assumes so if the journal is unreadable.
 func (w *watchdog) bakeActive() bool {
 	j, err := journal.Load(binfile.Program{Path: w.binary})
-	return err != nil || j.Bake.Active()
+	return err != nil || j.Bake.Active() || j.Escape.Armed
 }
 
 // frozenLimit returns how long a server may go without a heartbeat before the watchdog kills it as hung. That is the
@@ -80,6 +81,12 @@ func (w *watchdog) restart(how string, killed bool) int {
 		return w.logError(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
 	}
 	j := s.Journal.Now()
+	if s.CrashedInApply() && !w.stoppedOnRequest() {
+		w.log("it died on a log entry of the new leader; the watchdog starts the prepared binary")
+		err := s.Journal.Edit(func(j *journal.Journal) { j.Escape.Crashes = j.Guard.Limit }) // there are no further starts
+		err = errors.Join(err, s.ExecAgain(append(w.env, w.lent.passOnExec()...)))
+		return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
+	}
 	if !j.Bake.Active() && !killed || w.stoppedOnRequest() {
 		return 0
 	}

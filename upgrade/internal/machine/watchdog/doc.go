@@ -54,6 +54,9 @@
 // If something else restarts the server, the watchdog is only a witness ([Config.Witness]). It holds no sockets, and
 // notes the exit for the next start (package crashlog), which could not otherwise tell a kill from exit status 0.
 //
+// The last voter also has a watchdog while journal.Escape is armed. After a crash in Apply, that watchdog restarts the
+// server, which then installs its prepared binary.
+//
 // If the application itself calls exec, the link closes while the watchdog still holds the ports. The next start in
 // that process therefore kills it before anything listens, and starts another one from Run.
 //

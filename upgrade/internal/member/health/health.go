@@ -36,8 +36,9 @@ type Config struct {
 // is safe for concurrent use.
 type Monitor struct {
 	c         Config
-	startTook atomic.Int64 // a time.Duration
-	waived    atomic.Bool  // the run or rolling restart in progress waives readiness
+	startTook atomic.Int64  // a time.Duration
+	waived    atomic.Bool   // the run or rolling restart in progress waives readiness
+	caughtUp  chan struct{} // closed by MeasureStart
 
 	mu       sync.Mutex
 	current  *call // the call in progress, or else the last one; nil before the first
@@ -51,7 +52,7 @@ type call struct {
 }
 
 // New returns a Monitor that has not called the hook yet.
-func New(c Config) *Monitor { return &Monitor{c: c} }
+func New(c Config) *Monitor { return &Monitor{c: c, caughtUp: make(chan struct{})} }
 
 // Ready returns why the application is not ready; nil if it is.
 func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, Timeout) }

@@ -2,14 +2,23 @@ package health
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// MeasureStart waits until this process is first healthy, or ctx is done, and stores the time since begin, the start of
-// the process. It does nothing if begin is zero.
+// MeasureStart waits until this process has caught up with its cluster and is first healthy, or ctx is done. It stores
+// the time since begin, the start of the process, unless that is zero. Call it once.
 func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
+	for attempt := 0; !m.catchUp(ctx); attempt++ {
+		if wait.For(ctx, backoff.Delay(attempt, 50*time.Millisecond, time.Second)) != nil {
+			return
+		}
+	}
+	close(m.caughtUp)
 	for !begin.IsZero() && ctx.Err() == nil {
 		if m.healthy(ctx) {
 			m.startTook.Store(int64(max(time.Since(begin), time.Millisecond)))
@@ -17,6 +26,31 @@ func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
 		}
 		wait.For(ctx, min(max(time.Since(begin)/10, 50*time.Millisecond), Timeout))
 	}
+}
+
+// catchUp reports whether this member has reached the state of the leader. If the leader cannot be asked for that
+// state, the end of the replay has to suffice.
+func (m *Monitor) catchUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	err := m.c.Cluster.Sync(ctx)
+	return err == nil || errors.Is(err, errors.ErrUnsupported) && !replica.Advancing()
+}
+
+// CaughtUp reports whether this process has caught up with its cluster at least once. It waits for that at most limit.
+func (m *Monitor) CaughtUp(ctx context.Context, limit time.Duration) bool {
+	select {
+	case <-m.caughtUp:
+		return true
+	default:
+	}
+	select {
+	case <-m.caughtUp:
+		return true
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // StartTook returns how long this process took to become healthy, or 0 if that is not known yet. The next binary's time

@@ -81,8 +81,10 @@ var errOlderLibrary = errors.New("runs an earlier version, which does not suppor
 // Check asks m to run the pre-upgrade checks on its machine.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
 	var r api.CheckReport
-	// Canary analysis is not a check of a machine, and older library versions refuse an unknown ID.
-	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool { return id == api.CheckCanary })
+	// Trials are not checks of a machine, and older library versions refuse an unknown ID.
+	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool {
+		return id == api.CheckCanary || id == api.CheckLeaderTrial || id == api.CheckSnapshotTrial
+	})
 	query := url.Values{"skip": skip}
 	if opt.Probe {
 		query.Set("probe", "1")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -26,6 +27,8 @@ type Question struct {
 	Transfer string                  `json:"transfer,omitempty"` // this leader is about to transfer leadership
 	Baseline string                  `json:"baseline,omitempty"` // requests the stored Traffic of this run
 
+	WarmUp time.Duration `json:"warm_up,omitempty"` // the leader warms up, so failures prove nothing for this long
+
 	Expect   string `json:"expect,omitempty"`   // asks the receiver to compute its checksum at this marker
 	Checksum string `json:"checksum,omitempty"` // asks for that checksum, once it is computed
 }
@@ -41,6 +44,8 @@ type Reply struct {
 	Checksum   replica.Checksum    `json:"checksum,omitzero"`
 
 	Traffic *journal.LeaderBaseline `json:"traffic,omitempty"` // see Question.Baseline
+
+	Outage int `json:"outage,omitempty"` // a rule.Verdict; see canary.Analyzer.Outage
 
 	Member  cluster.Member `json:"-"`
 	Unknown bool           `json:"-"` // the member does not support questions; only Boot and Version are set

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -99,6 +100,9 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	switch ctx := cutoff.Restart(ctx, current.ID); {
 	case own && isNew:
 		l.Obstacle = r.checkNewProcess(ctx, current)
+		if r.c.Started.Booted && replica.Advancing() {
+			l.Replayed = time.Since(r.c.Started.At)
+		}
 	case own && t.State == tracking.Granted && r.failure == nil:
 		r.check(ctx, current)
 		l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.BusyTimeout

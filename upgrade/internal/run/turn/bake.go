@@ -135,6 +135,12 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 // askReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
 // "". known is false if the hook timed out, or the process is out of file descriptors.
 func (c *Checker) askReadable(ctx context.Context, version string) (why string, known bool) {
+	if c.journal().Escaped { // it is known only once this binary has applied that entry
+		if !c.Health.CaughtUp(ctx, 0) {
+			return "", false
+		}
+		return version + " crashes on an entry of the log", true
+	}
 	if c.c.Readable == nil {
 		return "", true
 	}

@@ -44,6 +44,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
 		v.Local.OnTrial = t.Started.OnTrial() // it may have been accepted just now
 		v.ReportAnalysis(r)
+		v.ReportTrials(r)
 		r.OnTrial = v.TrialBoot()
 		if v.Local.Irreversible {
 			r.NoWayBack = v.Boot

@@ -44,8 +44,9 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		return t.Apply(ctx, &v, s)
 	}
 	analysis := t.nextAnalysis(&v)
+	t.Started.WatchApply(false)
 	if err := t.editJournal(func(j *journal.Journal) {
-		j.Analysis = analysis
+		j.Analysis, j.Escape = analysis, journal.Escape{}
 		j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next)
 		if t.c.App.Restart.Overlaps {
 			j.Waits = t.Started.BootID

@@ -101,7 +101,7 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	t.Canary.Observe(canary.Facts{
 		Binary: v.Local.Digest, Run: v.Run, Leads: v.Leads() && !v.Standalone(), Standalone: v.Standalone(),
 	})
-	t.Integrity.Observe(v)
+	t.Integrity.Observe(ctx, v)
 	v.Local.Rejoin, err = t.observeRejoin(ctx, *v)
 	if err == nil {
 		v.Local.Trial, err = t.observeWithoutTurn(ctx, *v)

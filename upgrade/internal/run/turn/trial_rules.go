@@ -13,6 +13,7 @@ type Limits struct {
 	StartTime      time.Duration
 	MinHealthy     time.Duration
 	ConfirmTimeout time.Duration
+	MemberTimeout  time.Duration
 	Adaptive       bool // ConfirmTimeout is only the upper limit
 	// KeepsTiming means that the application has set MinHealthy. Only missing traffic, a doubtful result or an
 	// automatic run then extends a trial.
@@ -44,7 +45,7 @@ func (t *Trial) nextRules(rollback bool) *journal.Guard {
 	}
 	rules := &journal.Guard{
 		Limit: l.StartLimit, Lasts: l.StartTime, Confirm: l.confirmTimeout(took), MinHealthy: l.MinHealthy, Took: took,
-		Companions: t.Binaries.Companions(), ArgsSum: journal.SumArgs(s.Start.Args),
+		Longest: l.MemberTimeout, Companions: t.Binaries.Companions(), ArgsSum: journal.SumArgs(s.Start.Args),
 		Capabilities: s.Privileges.Expected(capabilitiesOf), Others: t.otherVoters(),
 	}
 	if dir, err := s.Start.WorkDir(); err == nil && s.Start.Umask != nil {

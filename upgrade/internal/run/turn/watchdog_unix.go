@@ -41,6 +41,10 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 // on its own.
 func (t *Trial) WatchBake(ctx context.Context) {
 	s, b := t.Started, t.journal().Bake
+	if t.journal().Escape.Armed {
+		t.watchEscape(ctx)
+		return
+	}
 	if !s.Observed() || !t.journal().Idle() || s.Ending() || b.IsWatch() && !b.Running {
 		return
 	}
@@ -77,6 +81,22 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	if s.Ending() {
 		s.Watchdog.Over()
 	}
+}
+
+// watchEscape starts a watchdog for the last voter, if nothing else would restart it after a crash in Apply.
+func (t *Trial) watchEscape(ctx context.Context) {
+	s := t.Started
+	if !t.c.Watched() || s.Watchdog.Watched() || s.Ending() || time.Since(t.watchdogFailedAt) < time.Minute {
+		return
+	}
+	w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true})
+	if err != nil {
+		t.watchdogFailedAt = time.Now()
+		t.Log.Warn("cannot start the watchdog for the wait under the new leader", "error", err)
+		return
+	}
+	s.Watchdog.Over()
+	s.Watchdog.Set(w)
 }
 
 // bakeTimeout returns how long a recently upgraded server may send no heartbeats before the watchdog restarts it.

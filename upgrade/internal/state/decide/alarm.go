@@ -139,8 +139,9 @@ const alarmEnded = "the alarm of the canary analysis has ended: "
 // whyAlarmEnds returns the reason to end the canary alarm a now, or "" if there is no alarm or it continues.
 //
 // A degraded member counts as degraded until it reports a better verdict, because the release may have killed it, and
-// its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader. If a
-// member that crashed no longer runs the release, it has recovered observation.Time after its crash.
+// its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader, and a
+// final verdict never does. If a member that crashed no longer runs the release, it has recovered observation.Time after
+// its crash.
 func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verdicts, overruled, over bool) string {
 	if a.Alarm == "" || t.warrantsAlarm() || a.Evidence == nil {
 		return ""
@@ -150,7 +151,7 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 		degraded = []string{a.Evidence.Member}
 	}
 	version, leader := a.Evidence.Version, verdict(v.Self)
-	unknown := a.Evidence.Leader && (leader == nil || !leader.Leader || leader.Verdict != tracking.VerdictPassed)
+	unknown := a.Evidence.Final || a.Evidence.Leader && (leader == nil || !leader.Leader || leader.Verdict != tracking.VerdictPassed)
 	for _, id := range degraded {
 		if now := verdict(id); now == nil || now.Verdict == tracking.VerdictFailed {
 			if _, member := v.MemberOf(id); ofCrashes(a) {
@@ -248,6 +249,26 @@ func (v *View) alarmHolds() bool {
 func (v *View) alarmOverruled() bool { return overruled(&v.Run) }
 
 func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy != ByAnalysis }
+
+// holdFinally returns the step that raises the alarm for a failure of member that cannot recover, even if an operator
+// has overruled an earlier alarm. asLeader tells the leader's trial from the snapshot trial.
+func (v *View) holdFinally(member string, asLeader bool, text string) Step {
+	r, a := v.Draft(), v.Run.Analyzed()
+	a.Evidence = &tracking.Analysis{
+		Run: r.Chain(), Member: member, Version: v.RunVersion(), Verdict: tracking.VerdictDegraded, At: v.Now,
+		Leader: asLeader, Final: true, Text: text,
+	}
+	a.Alarm, a.AlarmAt, a.Degraded, a.Held = verdictCount{first: a.Evidence}.alarmText(), v.Now, []string{member}, false
+	r.Analysis = a
+	r.Add(v.Now, "", "canary.alarm", a.Alarm)
+	return writeRun(r)
+}
+
+// heldBefore reports whether holdFinally has raised the alarm of this run for that trial.
+func (v *View) heldBefore(asLeader bool) bool {
+	e := v.Run.Analyzed().Evidence
+	return e != nil && e.Final && e.Leader == asLeader
+}
 
 // holdForAlarm returns the step that pauses the run for a canary alarm, and sets Analysis.Held so that the alarm does
 // not pause it again after an operator resumes. It returns the zero Step if the next turn may be granted.

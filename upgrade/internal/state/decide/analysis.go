@@ -119,7 +119,7 @@ func (v *View) countVerdicts(verdict verdicts) (t verdictCount) {
 			continue
 		case a.Verdict == tracking.VerdictDegraded:
 			t.degraded = append(t.degraded, id)
-			if len(t.degraded) == 1 || a.Crashes > t.first.Crashes {
+			if len(t.degraded) == 1 || a.Crashes > t.first.Crashes || a.Leader && t.first.Crashes == 0 {
 				t.first = a
 			}
 			t.judged, t.leader = t.judged+1, t.leader || a.Leader

@@ -22,6 +22,7 @@ const (
 	FeatureFetchByWave   = "fetch-by-wave"  // it obeys Run.Fetch
 	FeatureWatch         = "watch"          // it reports Standing, answers peer.Question, and obeys Turn.LeaderTrial
 	FeatureRestart       = "restart"        // it obeys Run.Restart
+	FeatureSnapshot      = "snapshot"       // it obeys Turn.Snapshot
 )
 
 // WavesMark is a string contained in every binary that has FeatureWaves. It identifies such a binary without running
@@ -37,11 +38,14 @@ const WatchMark = `json:"leader_trial,`
 // RestartMark is a string contained in every binary that has FeatureRestart.
 const RestartMark = `json:"rolling_restart,`
 
+// SnapshotMark is a string contained in every binary that has FeatureSnapshot.
+const SnapshotMark = `json:"snapshot_of,`
+
 // Features returns the features of this binary.
 func Features() []string {
 	return []string{
 		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
-		FeatureRetry, FeatureFetchByWave, FeatureWatch, FeatureRestart,
+		FeatureRetry, FeatureFetchByWave, FeatureWatch, FeatureRestart, FeatureSnapshot,
 	}
 }
 

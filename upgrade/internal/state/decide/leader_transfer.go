@@ -14,7 +14,7 @@ import (
 //  2. It writes its successor into its turn: a healthy voter, preferably an upgraded one.
 //  3. It asks the backend to transfer leadership, and does not trust the answer. It waits until it sees that it no
 //     longer leads, and that another member has taken over in the record.
-//  4. It waits until its successor has passed the leader's trial (Turn.LeaderTrial), if there is one.
+//  4. It waits until the leader's trial and the snapshot trial are over (Turn.LeaderTrial), if there are any.
 //  5. It requests its restart. Right before Stop, it checks once more that it does not lead.
 //
 // A failed transfer is retried with the next member, after growing pauses. A member that becomes the leader during its
@@ -60,8 +60,8 @@ func (v *View) transferLeadership(t tracking.Turn) Step {
 	}
 	next := to[v.Local.TransferAttempts%len(to)]
 	if v.AwaitsLeader(t) {
-		if v.rollbackBlocker() != "" {
-			return Step{} // Coordinate skips the trial
+		if !v.needsSuccessor(t) {
+			return Step{} // Coordinate ends the wait, or holds the run
 		}
 		// The quorum must outlast a successor that crashes, and an earlier crash must be known.
 		if w := cmp.Or(v.laggingVoterWait(GatePreRestart, v.Self), v.quorumWithout(GatePreRestart, next)); w != nil {

@@ -5,9 +5,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // The last voter with the old binary stays on it until a leader with the new one has passed a trial. That leader judges
@@ -15,6 +17,17 @@ import (
 
 // leaderCrashLimit is the number of crashes of upgraded leaders, taken together, at which a run fails.
 const leaderCrashLimit = 2
+
+// MaxReturns is how often leadership may come back to a member that has given it up for a trial.
+const MaxReturns = 2
+
+// lossReportTime is how long the old voter waits for a deposed leader's report after leadership has come back.
+const lossReportTime = 2 * time.Second
+
+// HasLeaderTrial reports whether r, in any status, is an upgrade that judges its new binary as the leader.
+func HasLeaderTrial(r *tracking.Run) bool {
+	return HasAnalysis(r) && !slices.Contains(r.Overrides, api.CheckLeaderTrial)
+}
 
 // AwaitsLeader reports whether the member of t, the last voter with the old binary, must delay its restart until an
 // upgraded member has proved that the new binary works as the leader. The wait counts only if the current coordinator,
@@ -65,7 +78,8 @@ func noLeaderTrial(version, why string) string {
 func (v *View) leaderTrialAhead() bool {
 	leader := v.leader()
 	return slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) ||
-		AnalyzesCanaries(&v.Run) && !v.Fleet && !v.HasNoSecondVoter() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
+		v.Run.Status == tracking.Working && HasLeaderTrial(&v.Run) && !v.Fleet && !v.HasNoSecondVoter() &&
+			v.Supports(leader, FeatureWatch) && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator
@@ -75,13 +89,30 @@ func (v *View) carryLeaderTrial(r *tracking.Run) {
 	for i, t := range r.Turns {
 		if v.AwaitsLeader(t) {
 			r.Turns[i].LeaderTrial, r.Turns[i].To = r.Takeover, ""
+			if t.Member == v.Self && t.State == tracking.Prepared && v.Run.Leader != v.Self {
+				r.Turns[i].Returns++
+			}
 		}
 	}
 }
 
-// judgeLeader returns the coordinator's step for the turn t, which waits until the new leader has passed its trial. The
-// step ends the trial, skips it, or records the wait. ok is false if the turn should be handled as usual. A degraded
-// leader passes only once its alarm has paused the run (Held).
+// needsSuccessor reports whether the local member, the leader, should transfer leadership for the trial that its turn t
+// waits for. It should not if the coordinator has something else to record first, or the trial is over.
+func (v *View) needsSuccessor(t tracking.Turn) bool {
+	pending := v.Run.Boot != v.Boot || v.alarmHolds() || v.updateAnalysis().Do != ActNothing
+	over := v.rollbackBlocker() != "" || t.Snapshot != "" || !HasLeaderTrial(&v.Run) || v.keepsReturning(t)
+	return !pending && !over
+}
+
+// keepsReturning reports whether leadership has come back so often to the member of t, in this turn or before an
+// operator resumed the run, that the leader's trial gets no further election.
+func (v *View) keepsReturning(t tracking.Turn) bool {
+	return t.Returns >= MaxReturns || v.heldBefore(true)
+}
+
+// judgeLeader returns the coordinator's step for the turn t, which waits for the trials of the new binary. The step
+// ends a trial, skips it, or records the wait. ok is false if the turn should be handled as usual. A degraded leader
+// passes only once its alarm has paused the run (Held).
 func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 	own, alarm := v.Local.LeaderTrial, v.Run.Analyzed()
 	switch barred := v.rollbackBlocker(); {
@@ -89,43 +120,94 @@ func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 		return Step{}, false
 	case barred != "":
 		return v.skipLeaderTrial(t, "a rollback is not possible on "+barred), true
-	case t.Member == v.Self, t.State != tracking.Prepared:
+	case t.State != tracking.Prepared:
+		return Step{}, false
+	case t.Snapshot != "":
+		return v.judgeSnapshot(t), true
+	case !HasLeaderTrial(&v.Run):
+		return v.beginSnapshotTrial(v.Draft(), t), true
+	case t.Member == v.Self && v.keepsReturning(t):
+		return v.judgeReturns(t), true
+	case t.Member == v.Self:
 		return Step{}, false
 	case !v.Finished(v.Self):
 		return v.skipLeaderTrial(t, v.Self+" is the leader, and was not upgraded"), true
 	case own == nil:
 	case own.Verdict == tracking.VerdictPassed, own.Verdict == tracking.VerdictNotJudged,
 		own.Verdict == tracking.VerdictDegraded && alarm.Held:
-		return v.endLeaderTrial(t, v.Self, "leader.accepted", "accepted as the leader; "+own.Version+" "+own.Text), true
+		r := v.Draft()
+		r.Add(v.Now, v.Self, "leader.accepted", "accepted as the leader; "+own.Version+" "+own.Text)
+		return v.beginSnapshotTrial(r, t), true
 	}
-	return v.recordWait(&tracking.Waiting{
-		Gate: GatePreRestart, Reason: reasons.LeaderOnTrial, Member: t.Member,
-		Message: fmt.Sprintf("%s stays on %s while %s is on trial as the leader", t.Member, t.From, v.Self),
-		Do:      "nothing",
-	}), true
+	return v.waitForTrial(t, v.Self+" is on trial as the leader"), true
 }
 
-// endLeaderTrial lets the turn t continue after the leader's trial, with its timeout reset, and adds a transcript line
-// about member.
-func (v *View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
-	r := v.Draft()
-	next := r.Turn(t.Member)
-	next.LeaderTrial, next.Waiting = 0, nil
-	if next.Budget > 0 {
-		next.Budget = r.Rules.MemberTimeout
+// judgeReturns ends the leader's trial after leadership has kept coming back to the member of t. It holds the run if an
+// upgraded leader has crashed or failed requests meanwhile, and otherwise skips the trial.
+func (v *View) judgeReturns(t tracking.Turn) Step {
+	if v.Local.CoordinatedFor < lossReportTime {
+		return v.waitForTrial(t, "the last leader reports its result")
 	}
-	r.Add(v.Now, member, typ, text)
+	for _, id := range memberIDs(v.Participants()) {
+		crashed := v.standing(id).Run == v.Run.ID && v.standing(id).LeaderCrashes > 0
+		if (crashed || v.Reports[id].LostLeadership == v.Run.ID) && !v.heldBefore(true) {
+			return v.holdFinally(id, true, "was failing when it lost leadership, which keeps returning to "+t.Member)
+		}
+	}
+	r := v.Draft()
+	r.Add(v.Now, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), "leadership keeps returning to "+t.Member))
+	return v.beginSnapshotTrial(r, t)
+}
+
+// waitForTrial records that the turn t waits while the given condition lasts.
+func (v *View) waitForTrial(t tracking.Turn, while string) Step {
+	return v.recordWait(&tracking.Waiting{
+		Gate: GatePreRestart, Reason: reasons.LeaderOnTrial, Member: t.Member,
+		Message: fmt.Sprintf("%s stays on %s while %s", t.Member, t.From, while), Do: "nothing",
+	})
+}
+
+// endWait returns the step that writes r, a draft of the run, and lets the last voter continue with its timeout reset.
+func endWait(r tracking.Run, member string) Step {
+	if next := r.Turn(member); next != nil {
+		next.LeaderTrial, next.Snapshot, next.Waiting = 0, "", nil
+		if next.Budget > 0 {
+			next.Budget = r.Rules.MemberTimeout
+		}
+	}
 	return writeRun(r)
 }
 
 // skipLeaderTrial lets the last voter continue its turn t without waiting for the new binary to be tested as the
 // leader, and adds a warning with the reason why.
 func (v *View) skipLeaderTrial(t tracking.Turn, why string) Step {
-	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
+	r := v.Draft()
+	r.Add(v.Now, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
+	return endWait(r, t.Member)
+}
+
+// upgradeAtOnce ends the wait of member, the last voter, because its old binary cannot follow the new leader. A
+// rollback would lose what that leader has written, so none may happen automatically.
+func (v *View) upgradeAtOnce(member, why string) Step {
+	r := v.Draft()
+	r.NoRollback, r.NoRollbackOf = why, r.Chain()
+	r.Add(v.Now, member, LineWarning, noLeaderTrial(v.RunVersion(), why)+"; automatic rollback is off")
+	return endWait(r, member)
+}
+
+// RollbackBar returns why no member may roll back the upgrade r automatically, or "".
+func RollbackBar(r *tracking.Run) string {
+	if r.NoRollbackOf != r.Chain() {
+		return ""
+	}
+	return r.NoRollback
 }
 
 // rollbackBlocker names a member whose new binary may not be rolled back, and the reason; "" if there is none.
 func (v *View) rollbackBlocker() string {
+	if why := RollbackBar(&v.Run); why != "" {
+		return "any member: " + why
+	}
 	for _, m := range v.Participants() {
 		if why := v.standing(string(m.ID)).NoRollback; why != "" {
 			return string(m.ID) + ": " + why
@@ -146,6 +228,9 @@ func (v *View) leaderFailure() *tracking.Failure {
 		id := string(m.ID)
 		switch s := v.standing(id); {
 		case s.Run != v.Run.ID:
+		case v.snapshotOf(id) == SnapshotCrashed:
+			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
+				Text: fmt.Sprintf("failed the snapshot trial: %s %s", v.RunVersion(), s.LeaderFailure)}
 		case s.LeaderFailure != "":
 			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
 				Text: fmt.Sprintf("did not work as the leader: %s %s", v.RunVersion(), s.LeaderFailure)}
@@ -188,11 +273,14 @@ func (v *View) undoFailedLeader(r *tracking.Run) string {
 	if barred := v.rollbackBlocker(); barred != "" || to == "" {
 		return "; it is not rolled back: " + cmp.Or(barred, "no earlier version ran on all members")
 	}
-	rules := r.Rules
+	rules, failed := r.Rules, "failed as the leader"
+	if v.snapshotOf(leader) == SnapshotCrashed {
+		failed = "crashed in a snapshot"
+	}
 	rules.PauseAfter, rules.BakeTime = 0, 0
 	r.Back = tracking.Back{
 		Of: r.ID, Run: LeaderRollback(r.ID), To: to, Plan: r.Plan, Rules: rules, Forgotten: r.Forgotten,
-		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s failed as the leader on %s)", ByAnalysis, v.RunVersion(), leader),
+		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s %s on %s)", ByAnalysis, v.RunVersion(), failed, leader),
 	}
 	return "; all members roll back to " + to
 }
@@ -211,36 +299,4 @@ func RunID(random [8]byte) string {
 		random[i] = letters[int(b)%len(letters)]
 	}
 	return string(random[:])
-}
-
-// A LeaderPlan holds the facts, other than the membership, that determine whether an upgrade has a leader's trial.
-type LeaderPlan struct {
-	To         string // the new version
-	Fixed      bool   // leadership cannot be transferred
-	Skipped    bool   // canary analysis is skipped
-	Earlier    bool   // the new binary lacks FeatureWatch
-	NoRollback bool   // StartLimit turns automatic rollback off
-}
-
-// Describe returns the sentence for an upgrade plan that states whether the new version is tested as the leader before
-// the last voter is upgraded, and if not, why.
-func (p LeaderPlan) Describe(v *View) string {
-	leader, why := v.leader(), ""
-	switch {
-	case p.Skipped:
-		why = "canary analysis is skipped"
-	case p.Fixed:
-		why = "leadership cannot be transferred"
-	case p.NoRollback:
-		why = "the server's start limit turns automatic rollback off"
-	case p.Earlier:
-		why = "it has an earlier version of the library"
-	case leader == "":
-		return "no leader is known, so it is not known whether " + p.To + " has a trial as the leader"
-	case leader != v.Self && !v.Supports(leader, FeatureWatch):
-		why = "the leader " + leader + " has an earlier version of the library"
-	default:
-		return "the last voter is upgraded only after " + p.To + " has passed a trial as the leader"
-	}
-	return noLeaderTrial(p.To, why)
 }

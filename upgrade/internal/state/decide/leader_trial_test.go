@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // lastTurn is a run in which the leader m1 is prepared for its turn, and waits for the trial of a successor.
@@ -100,22 +101,23 @@ func TestLeaderPlanDescribe(t *testing.T) {
 		edit func(*View)
 		want string
 	}{
-		"this member leads":     {want: trial},
-		"another member leads":  {edit: func(v *View) { v.lead("m2") }, want: trial},
-		"no own report yet":     {edit: released("m1"), want: trial},
-		"an older leader":       {edit: released("m2"), want: none + "the leader m2 has an earlier version"},
-		"no leader":             {edit: func(v *View) { v.lead("") }, want: "no leader is known"},
-		"skipped":               {plan: LeaderPlan{Skipped: true}, want: none + "canary analysis is skipped"},
-		"fixed leadership":      {plan: LeaderPlan{Fixed: true}, want: none + "leadership cannot be transferred"},
-		"no automatic rollback": {plan: LeaderPlan{NoRollback: true}, want: none + "the server's start limit"},
-		"an older target":       {plan: LeaderPlan{Earlier: true}, want: none + "it has an earlier version"},
+		"this member leads":       {want: trial},
+		"another member leads":    {edit: func(v *View) { v.lead("m2") }, want: trial},
+		"no own report yet":       {edit: released("m1"), want: trial},
+		"an older leader":         {edit: released("m2"), want: none + "the leader m2 has an earlier version"},
+		"no leader":               {edit: func(v *View) { v.lead("") }, want: "no leader is known"},
+		"skipped":                 {plan: LeaderPlan{Skip: []string{api.CheckCanary}}, want: none + "canary analysis is skipped"},
+		"only this trial skipped": {plan: LeaderPlan{Skip: []string{api.CheckLeaderTrial}}, want: none + "that trial is skipped"},
+		"fixed leadership":        {plan: LeaderPlan{Fixed: true}, want: none + "leadership cannot be transferred"},
+		"no automatic rollback":   {plan: LeaderPlan{NoRollback: true}, want: none + "the server's start limit"},
+		"an older target":         {plan: LeaderPlan{Earlier: true}, want: none + "it has an earlier version"},
 	} {
 		v := watching()
 		c.plan.To = "2"
 		if c.edit != nil {
 			c.edit(&v)
 		}
-		if got := c.plan.Describe(&v); !strings.HasPrefix(got, c.want) {
+		if got := c.plan.Describe(&v)[0]; !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %q, want %q at its beginning", name, got, c.want)
 		}
 	}

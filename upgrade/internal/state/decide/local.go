@@ -169,6 +169,17 @@ type LocalReplica struct {
 	LeaderTrial *tracking.Analysis
 	// Diverged reports whether this member has rejected a log entry that an upgraded member has applied.
 	Diverged bool
+	// LostLeadership is the ID of the run in which this process lost leadership while requests were failing, or "".
+	LostLeadership string
+	// Snapshots reports whether the backend can take a snapshot on request.
+	Snapshots bool
+	// Snapshot is the outcome of the snapshot trial that this member has had in this run, or "".
+	Snapshot SnapshotOutcome
+	// MayCrashAgain reports whether the old binary has crashed in Apply, and has not caught up since.
+	MayCrashAgain bool
+	// Escaped reports whether the new binary was started for such crashes, and has applied the entry.
+	Escaped bool
+
 	// Unconfirmed explains, by member ID, why members that were just queried did not confirm their progress. See
 	// [View.Witnesses].
 	Unconfirmed map[string]string

@@ -63,6 +63,9 @@ func (v View) memberStep() Step {
 	if r.Status != tracking.Working {
 		return Step{}
 	}
+	if v.Local.Escaped && RollbackBar(&r) == "" {
+		return v.upgradeAtOnce(v.Self, v.Self+" crashes on a log entry with "+r.From)
+	}
 	if t != nil {
 		return v.advanceTurn(*t)
 	}
@@ -266,12 +269,14 @@ func (v *View) ReturnPermission(t tracking.Turn) Step {
 // request goes unanswered for answerTimeout, and asks again once a coordinator answers.
 func (v *View) preparedStep(t tracking.Turn) Step {
 	switch {
+	case v.Local.MayCrashAgain: // preparing again would forget the crashes
+		return Step{Wait: time.Second}
 	case t.OldBoot != v.Boot:
 		return v.RetryTurn(t, "the process exited before the new binary was installed")
 	case v.Run.Wish == tracking.Cancel:
 		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
 	case v.AwaitsLeader(t) && v.Local.Diverged:
-		return v.skipLeaderTrial(t, v.Self+" rejects log entries that the upgraded members apply")
+		return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply")
 	case v.MustTransferLeadership(t) && v.Local.Drained:
 		return Step{Do: ActUndrain} // this member was elected after draining, and a transfer may take long
 	case v.MustTransferLeadership(t):

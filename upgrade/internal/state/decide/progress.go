@@ -116,11 +116,12 @@ func restartOrRollBack(id string) string {
 }
 
 // byFitness sorts due, the members that await a turn, by the condition of their replicas. A stalled member goes first,
-// since the others wait for it. A damaged one goes last, since it cannot be compared with them.
+// since the others wait for it. So does the member whose failure has caused the rollback in progress. A damaged one goes
+// last, since it cannot be compared with the others.
 func (v *View) byFitness(due []string) []string {
 	rank := func(id string) int {
 		switch s := v.standing(id); {
-		case s.Stalled:
+		case s.Stalled, s.LeaderFailure != "" && v.Run.ID == LeaderRollback(s.Run):
 			return -1
 		case s.Damaged != "" && v.holdsQuorum(id):
 			return 1

@@ -23,9 +23,10 @@ type LocalRestart struct {
 	Obstacle  *tracking.Waiting // Obstacle is set while the application is busy, or the new process is not ready.
 	BusyLimit time.Duration     // BusyLimit is how long the application may stay busy.
 
-	Confirmed   bool // Confirmed reports whether this is the new process, and has been ready for MinHealthy.
-	Standby     bool // Standby reports whether the old process of a hand-over can still take over.
-	BeforeStart bool // BeforeStart reports whether the application has yet to start, in which case it takes no turn.
+	Confirmed   bool          // Confirmed reports whether this is the new process, and has been ready for MinHealthy.
+	Replayed    time.Duration // Replayed is how long the new process has taken so far, while its replay advances.
+	Standby     bool          // Standby reports whether the old process of a hand-over can still take over.
+	BeforeStart bool          // BeforeStart reports whether the application has yet to start, in which case it takes no turn.
 }
 
 // CancelGrace shortens a cancelled restart, since a rollback may be waiting. It limits MinHealthy, and the time from
@@ -143,6 +144,8 @@ func (v *View) afterRestart(t tracking.Turn) Step {
 		return Step{}
 	case l.Confirmed && !l.Standby:
 		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
+	case 2*l.Replayed > t.Confirm && t.Confirm < v.Run.Restart.Rules.MemberTimeout:
+		return v.editRestart(func(r *tracking.Restart) { r.Turn.Confirm = min(2*t.Confirm, r.Rules.MemberTimeout) })
 	case v.GivesUpRestart() && !l.Standby: // otherwise the old process reports, once it has taken over
 		return v.endRestart(reasons.Cancelled, l.Obstacle.Message, fixSettings(v.Self))
 	}

@@ -110,7 +110,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 
 		reasons.RestartFailed:       fails("the restart failed", fixError, Retry),
 		reasons.NoWayBack:           fails("the new binary failed, and cannot be rolled back", checkLog, NewRelease),
-		reasons.LeaderFailed:        fails("the new version failed as the leader", checkLog, NewRelease),
+		reasons.LeaderFailed:        fails("the new version failed as the leader, or in a snapshot", checkLog, NewRelease),
 		reasons.WrongDigest:         fails("an unexpected binary runs", "find out who replaced the binary", Retry),
 		reasons.MemberTimeout:       fails("timed out", checkLog, Retry),
 		reasons.RemovedByTheCluster: fails("removed from the cluster", "", Retry),

@@ -100,6 +100,27 @@ func (j *Judge) judgeRoutes() (f Finding) {
 	return f.Worse(j.judgeRejections()).Worse(j.judgeBodies()).Worse(j.judgeSubscribers())
 }
 
+// Outage returns Degraded if the binary has stopped serving a route that the previous one served, whenever that began.
+// It returns Doubt while such a failure may be developing, and otherwise Fine. Rejections do not count.
+func (j *Judge) Outage() (v Verdict) {
+	add := func(s *failureStreak, old Profile) {
+		switch {
+		case s.failedSeconds < 2 || s.refused() || old.Streak >= alreadyFailing:
+		case s.conclusive:
+			v = Degraded
+		case j.now-s.last < minStreakLength:
+			v = max(v, Doubt)
+		}
+	}
+	add(&j.total, j.base.Total)
+	for _, r := range j.routes {
+		if r.name != traffic.Other {
+			add(&r.successes, r.old)
+		}
+	}
+	return v
+}
+
 // judgeTotal detects a new binary that serves no request successfully. If it only rejects requests (such as with 404),
 // that must affect two routes, because one may have been removed on purpose. One of them must have no variable path
 // segment, because a scanner tries values that do not exist.

@@ -1,0 +1,174 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	maxPostpone     = 10 * time.Minute // how long snapshots are refused in one stage of a run; see decide.View.TrialStage
+	snapshotTimeout = 2 * time.Minute  // how long the snapshot trial waits for its snapshot
+)
+
+// snapshots is the part of a Monitor that refuses and tries snapshots. Monitor.mu guards it.
+type snapshots struct {
+	unproven  bool   // the running binary has not yet run on all members
+	escapes   bool   // this process may follow an upgraded leader, and has not read the record yet
+	followed  string // the unfinished upgrade in which this old binary has followed an upgraded leader, or ""
+	stage     string
+	postponed time.Time
+
+	trialOf    string // the run whose snapshot trial this process has begun
+	outcome    decide.SnapshotOutcome
+	persistErr error // the result of the last Persist
+}
+
+// onTrial reports whether an upgrade has installed the running binary, and has not accepted it yet.
+func (m *Monitor) onTrial() bool {
+	return m.c.Started.OnTrial() && !m.c.Started.Journal.Now().IsRollback()
+}
+
+// observeRun determines from v whether a snapshot could make a wrong state permanent.
+func (m *Monitor) observeRun(v *decide.View) {
+	a := m.c.Started.Journal.Now().Analysis
+	unproven := m.onTrial() || string(a.New) == v.Local.Digest && a.ID != "" && !decide.Proven(&v.Run, a.Run, v.Local.Version)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.unproven, m.escapes = unproven, false; !unproven {
+		m.clearSuspicion()
+	}
+	if v.FollowsRelease() {
+		m.followed = v.Run.Chain()
+	} else if m.followed != v.Run.Chain() || v.Run.Status == tracking.Finished {
+		m.followed = ""
+	}
+	if stage := v.TrialStage(); stage != m.stage {
+		if m.stage = stage; stage != "" {
+			m.postponed = time.Time{}
+		}
+	}
+}
+
+// postponeSnapshots refuses the replica's snapshots, for at most maxPostpone, while one could make a wrong state
+// permanent. That applies to an unproven binary, to an old one under an upgraded leader, and after damage that no
+// snapshot contains yet. Otherwise it allows them again.
+func (m *Monitor) postponeSnapshots() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch wanted := m.unproven || m.escapes || m.followed != "" || m.causedDamage() && !m.damage.Snapshotted; {
+	case wanted && m.postponed.IsZero():
+		m.postponed = time.Now().Add(maxPostpone)
+	case !wanted:
+		m.postponed = time.Time{}
+	}
+	m.observer.Postpone(m.postponed)
+}
+
+// ExcuseRefusal returns stop, the application's Stop hook, without the error of a call in which a snapshot was refused.
+// That error would be reported as cut work.
+func (m *Monitor) ExcuseRefusal(stop func(context.Context) error) func(context.Context) error {
+	if stop == nil || m.observer == nil {
+		return stop
+	}
+	return func(ctx context.Context) error {
+		before := m.observer.Refusals()
+		err := stop(ctx)
+		if err != nil && m.observer.Refusals() > before {
+			m.c.Log.Info("the snapshot in Stop was refused, so the next start replays the log", "stop", err)
+			return nil
+		}
+		return err
+	}
+}
+
+// observeSnapshotTrial begins this member's snapshot trial if it is due, and stores its outcome in v.Local.
+func (m *Monitor) observeSnapshotTrial(ctx context.Context, v *decide.View) {
+	noted := m.c.Started.Journal.Now().Bake.Snapshot
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case noted.Run == v.Run.ID && noted.Crashed:
+		v.Local.Snapshot = decide.SnapshotCrashed
+	case m.trialOf == v.Run.ID:
+		v.Local.Snapshot = m.outcome
+	case v.SnapshotDue():
+		m.trialOf, m.outcome = v.Run.ID, ""
+		go m.trySnapshot(ctx, v.Run.ID)
+	case noted.Taking: // the last process was stopped meanwhile
+		_ = m.noteTaking(noted.Run, false)
+	}
+}
+
+// trySnapshot is the snapshot trial of run: it takes one snapshot if all checksums agree.
+func (m *Monitor) trySnapshot(ctx context.Context, run string) {
+	outcome := m.compareForSnapshot(ctx)
+	if outcome == "" {
+		done := make(chan decide.SnapshotOutcome, 1)
+		go func() { done <- m.takeSnapshot(run) }()
+		select {
+		case outcome = <-done:
+		case <-time.After(snapshotTimeout):
+			outcome = decide.SnapshotSlow
+		case <-ctx.Done():
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.trialOf == run && ctx.Err() == nil {
+		m.outcome = outcome
+		m.c.Wake()
+	}
+}
+
+// compareForSnapshot returns the outcome of the snapshot trial if the checksums forbid the snapshot, and otherwise "".
+func (m *Monitor) compareForSnapshot(ctx context.Context) decide.SnapshotOutcome {
+	if !m.Checksums() {
+		return ""
+	}
+	c, err := m.compareWithRetries(ctx, func(peer.Reply) bool { return true })
+	if err == nil && len(c.other) == 0 {
+		return ""
+	}
+	m.c.Log.Warn("the checksums were not found equal, so no snapshot is tried", "differ", c.other, "error", err)
+	if len(c.equal) > 0 && !c.peerDiffers {
+		return decide.SnapshotOldDiffers
+	}
+	return decide.SnapshotUnverified
+}
+
+// takeSnapshot takes the snapshot of the trial. The journal records that in advance, because a crash could not.
+func (m *Monitor) takeSnapshot(run string) decide.SnapshotOutcome {
+	err := errors.ErrUnsupported
+	if m.SeesRaft() {
+		err = m.noteTaking(run, true)
+	}
+	m.mu.Lock()
+	m.persistErr = nil
+	m.mu.Unlock()
+	if err == nil {
+		err = m.observer.TakeOne()
+		_ = m.noteTaking(run, false) // the change holds in memory, and is saved with the next one
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.persistErr != nil:
+		m.c.Log.Error("this binary cannot write a snapshot", "error", m.persistErr)
+		return decide.SnapshotFailed
+	case err != nil:
+		m.c.Log.Warn("the snapshot of the trial was not taken", "error", err)
+		return decide.SnapshotRefused
+	}
+	return decide.SnapshotTaken
+}
+
+// noteTaking records in the journal whether a crash is now that of the snapshot trial of run.
+func (m *Monitor) noteTaking(run string, taking bool) error {
+	return m.c.Started.Journal.Note(func(j *journal.Journal) { j.Bake.Snapshot = journal.SnapshotTrial{Run: run, Taking: taking} })
+}

@@ -1,0 +1,130 @@
+package successor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A leader may need time before it serves, and its followers may fail although it does not. This file detects both, and
+// returns leadership to an old voter after a total failure that does not fail the run.
+
+const (
+	askInterval = time.Second // between two questions to the followers
+
+	// ownVerdictTime is how long failing followers wait for the verdict on a leader that fails too, and is rolled back.
+	ownVerdictTime = 5 * time.Second
+	// recoveryTime is how long a leader must lead without an outage before that outage is over.
+	recoveryTime = 30 * time.Second
+)
+
+// A term is the state of one unbroken period of leadership.
+type term struct {
+	began      time.Time
+	warming    bool
+	wasUnready bool // the Ready hook has failed in this term
+
+	asked        time.Time
+	followers    rule.Verdict // the outage of a quarter of the followers
+	failingSince time.Time    // when followers became Degraded; zero while it is not
+}
+
+// observeTerm updates t, whose member leads, with its warm-up and the state of its followers. hangs reports that the
+// member does not apply the log.
+func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.Member, hangs bool) {
+	m.mu.Lock()
+	next, limit, finished, judged := t.term, t.limit/2, t.finished, t.finding.Verdict >= rule.Degraded || t.failure != ""
+	m.mu.Unlock()
+	next.warming = !judged && m.warmsUp(ctx, &next, limit)
+	if (next.warming || !finished) && time.Since(next.asked) >= askInterval {
+		next.asked, next.followers = time.Now(), m.askFollowers(ctx, members, next.warming)
+	}
+	if next.failingSince = cmp.Or(next.failingSince, time.Now()); next.followers < rule.Degraded {
+		next.failingSince = time.Time{}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t.warming && !next.warming { // the trial begins now
+		if t.led, t.seconds, t.finding = 0, 0, (rule.Finding{}); t.judge != nil {
+			t.judge = rule.New(t.base)
+		}
+	}
+	t.term = next
+	awaitsOwn := t.ownOutage() == rule.Doubt && time.Since(t.failingSince) < ownVerdictTime
+	switch {
+	case t.warming:
+	case hangs && t.alarmOnly && !t.finished:
+		t.outage, t.led = whyHangs, 0
+	case t.followers == rule.Degraded && !awaitsOwn:
+		t.outage, t.led = "leaves its followers without a successful request", 0
+	case t.followers == rule.Fine && t.led >= recoveryTime:
+		t.outage = ""
+	}
+}
+
+// warmsUp reports whether the leader declares that it is not serving yet. A failing Ready hook does so for a minute
+// after the election. Calls of StillStarting do so for ConfirmTimeout, or until a failing hook has passed. Neither
+// counts for longer than limit.
+func (m *Monitor) warmsUp(ctx context.Context, t *term, limit time.Duration) bool {
+	j, age := m.c.Started.Journal.Now(), time.Since(t.began)
+	if age >= min(max(j.ConfirmTimeout(), rule.MaxWait), limit) {
+		return false
+	}
+	starting := m.c.Started.Trial.StartingSince(t.began.Add(-pollAfterRun)) // the election precedes its poll
+	if j.Bake.WasReady && m.c.Unready(ctx) {
+		t.wasUnready = true
+		return starting || age < rule.MaxWait
+	}
+	return starting && !t.wasUnready
+}
+
+// askFollowers returns the worst outage that a quarter of the other healthy voters have. If warming is set, it
+// suspends canary analysis on all members instead, for longer than it takes until the next call.
+func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member, warming bool) rule.Verdict {
+	ctx, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	if warming {
+		q := peer.Question{WarmUp: pollPeriod(members) + pollAfterRun + askTimeout}
+		m.c.Canary.Excuse(q.WarmUp)
+		m.c.Peers.Question(ctx, members, q)
+		return rule.Fine
+	}
+	var outages []rule.Verdict
+	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
+		outages = append(outages, rule.Verdict(r.Outage))
+	}
+	if len(outages) == 0 {
+		return rule.Fine
+	}
+	slices.Sort(outages)
+	return outages[len(outages)*3/4]
+}
+
+// mustYield reports whether the member, which leads and has raised the alarm, fails so totally that an old voter should
+// lead instead. It stops trying if leadership keeps coming back.
+func (t *trial) mustYield(hangs bool) bool {
+	total := hangs || t.finding.Verdict == rule.Failed || t.ownOutage() == rule.Degraded || t.followers == rule.Degraded
+	return total && !t.finished && !t.skipped && t.stepDowns < decide.MaxReturns
+}
+
+// yield transfers leadership to a voter with the old binary that is caught up, unless a rollback is ruled out.
+func (m *Monitor) yield(ctx context.Context, t *trial, members []cluster.Member, hangs bool) {
+	old, diverged := m.oldVoters(ctx, members, peer.Question{Progress: !hangs}) // nobody catches up with a hanging leader
+	if len(old) == 0 || diverged || m.rollbackBarred(ctx) {
+		return
+	}
+	err := m.stepDown(ctx, members, old)
+	m.c.Log.Warn("returning leadership to the previous version, since requests keep failing", "error", err)
+	if err == nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		t.stepDowns++
+	}
+}

@@ -1,0 +1,65 @@
+package decide
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A LeaderPlan holds the facts, other than the membership, that determine which trials the last voter waits for.
+type LeaderPlan struct {
+	To         string   // the new version
+	Skip       []string // the IDs of the skipped checks
+	Fixed      bool     // leadership cannot be transferred
+	Earlier    bool     // the new binary lacks FeatureWatch
+	NoRollback bool     // StartLimit turns automatic rollback off
+
+	Snapshots       bool // as in Local
+	EarlierSnapshot bool // the new binary lacks FeatureSnapshot
+	NoChecksum      bool // the members hold replicas, and the application offers no checksum
+}
+
+// Describe returns the sentences for an upgrade plan that state how the new version is tested before the last voter is
+// upgraded, and what is not tested.
+func (p LeaderPlan) Describe(v *View) []string {
+	why := p.whyNoWait(v)
+	var all []string
+	switch {
+	case why != "":
+		all = append(all, noLeaderTrial(p.To, why))
+	case slices.Contains(p.Skip, api.CheckLeaderTrial):
+		all = append(all, noLeaderTrial(p.To, "that trial is skipped"))
+	case v.leader() == "":
+		all = append(all, "no leader is known, so it is not known whether "+p.To+" has a trial as the leader")
+	default:
+		all = append(all, "the last voter is upgraded only after "+p.To+" has passed a trial as the leader")
+	}
+	if voters, _ := v.Voters(); p.Snapshots {
+		trial := "before that last upgrade, one follower takes a snapshot with " + p.To
+		if why != "" || voters < 3 || p.EarlierSnapshot || slices.Contains(p.Skip, api.CheckSnapshotTrial) {
+			trial = "the snapshot code of " + p.To + " is not tried"
+		}
+		all = append(all, trial, "upgraded members refuse snapshots during the run, including backups through raft.Snapshot")
+	}
+	if p.NoChecksum {
+		all = append(all, "the application offers no checksum, so a replica that computes a wrong state goes unnoticed")
+	}
+	return all
+}
+
+// whyNoWait returns why the last voter waits for no trial at all, or "".
+func (p LeaderPlan) whyNoWait(v *View) string {
+	switch leader := v.leader(); {
+	case slices.Contains(p.Skip, api.CheckCanary):
+		return "canary analysis is skipped"
+	case p.Fixed:
+		return "leadership cannot be transferred"
+	case p.NoRollback:
+		return "the server's start limit turns automatic rollback off"
+	case p.Earlier:
+		return "it has an earlier version of the library"
+	case leader != "" && leader != v.Self && !v.Supports(leader, FeatureWatch):
+		return "the leader " + leader + " has an earlier version of the library"
+	}
+	return ""
+}
