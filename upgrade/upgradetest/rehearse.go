@@ -89,7 +89,8 @@ const (
 // step, and ends the test at the first step that fails.
 //
 // In a cluster or fleet, it pauses the first upgrade before the last member, and restarts the leader until each version
-// has led.
+// has led. With raft, a member must restore a snapshot of the new version at the restart and after the rollback. If
+// none does, Rehearse logs NOT TESTED.
 //
 // The server's feed is turned off. No process is left behind, even if the test panics or times out.
 // On systems other than Linux, the test is skipped.
@@ -106,6 +107,8 @@ func Rehearse(t testing.TB, r Rehearsal) {
 	h.server, h.deployment = h.members[0], standalone{h}
 	if r.Members > 1 {
 		h.deployment = &clustered{rehearser: h}
+	} else if r.Members == 1 {
+		t.Log("snapshots NOT TESTED: a cluster of one has no follower to take one")
 	}
 	if err := h.install(); err != nil {
 		t.Fatalf("upgradetest: %v", err)

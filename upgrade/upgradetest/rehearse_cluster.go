@@ -18,11 +18,12 @@ import (
 // A clustered is the deployment of a cluster or fleet. It uses only what an operator has: commands and signals.
 type clustered struct {
 	*rehearser
-	status     api.Status    // the latest status that was not stale
-	oldDigest  string        // the digest of the old binary
-	unreliable map[bool]bool // whether the old version fails requests, as the leader (true) and as a follower
-	mixed      bool          // the first upgrade has begun, and has not been resumed
-	undone     string        // the run that the rehearsal itself rolls back
+	status      api.Status    // the latest status that was not stale
+	oldDigest   string        // the digest of the old binary
+	unreliable  map[bool]bool // whether the old version fails requests, as the leader (true) and as a follower
+	mixed       bool          // the first upgrade has begun, and has not been resumed
+	snapshotter *member       // the member that has taken a snapshot in the first upgrade; nil if none has
+	undone      string        // the run that the rehearsal itself rolls back
 }
 
 // A memberError is a failure that only one member has shown.
@@ -201,7 +202,10 @@ func (c *clustered) verify(step string) error {
 			}
 		}
 	}
-	return c.settle()
+	if err := c.settle(); err != nil {
+		return err
+	}
+	return c.checkSnapshot(step)
 }
 
 // verifyMember repeats Check until it passes, because the member may lag behind, or an election may intervene.

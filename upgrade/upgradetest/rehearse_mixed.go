@@ -107,6 +107,8 @@ func (c *clustered) restartLeader(leader *member) error {
 func (c *clustered) explain(step string, err error, advice string) string {
 	var failed memberError
 	switch errors.As(err, &failed); {
+	case failed.error == errRestore:
+		advice = "Each version must restore the snapshots of the new one. Change their format in two releases."
 	case c.leaderFailed():
 		advice = failsAsLeader
 	case failed.error == errCrashed && step == newLeaderStep:

@@ -57,6 +57,8 @@ func (c *clustered) failure() error {
 	switch run := c.status.Run; {
 	case c.status.Status == string(tracking.Failed):
 		return fmt.Errorf("the run has failed: %s", *c.status.FinalState)
+	case c.status.Analysis != nil && c.status.Analysis.Held:
+		return fmt.Errorf("canary analysis has an alarm: %s", c.status.Analysis.Alarm)
 	case run != nil && run.RollbackOf != nil && *run.RollbackOf != c.undone:
 		return fmt.Errorf("a rollback was started by %s", run.StartedBy)
 	}
