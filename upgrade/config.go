@@ -97,7 +97,7 @@ type Config struct {
 	//
 	// It is called for a check, a plan and a start, before this member drains, and again before Stop if seconds have
 	// passed since. It must change nothing, and is limited to ten seconds. A panic counts as an error. A timeout does
-	// not refuse a rollback.
+	// not refuse a rollback, and neither does an error of x509.Certificate.Verify.
 	//
 	// If Startable is nil, the check warns about privileges that the server has dropped since it started. Otherwise the
 	// hook is trusted to know whether the next start needs them.
