@@ -93,7 +93,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		if !v.Fleet {
 			self, _ := v.MemberOf(o.self)
 			p.Cost = append(p.Cost, decide.LeaderPlan{
-				Snapshots: o.integrity.SeesRaft(), NoChecksum: self.Replicated && !o.integrity.Checksums(),
+				Snapshots: o.integrity.SeesRaft(), NoChecksum: (self.Replicated || o.integrity.SeesRaft()) && !o.integrity.Checksums(),
 				EarlierSnapshot: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.SnapshotMark),
 				To:              cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
 				Skip:    o.checker.Skipped(&v, opt),

@@ -2,7 +2,9 @@ package enginetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -26,6 +28,11 @@ type App struct {
 	Request func(r *Replica) (sent bool, err error)
 	// Apply returns what the entry at index adds to the state; nil adds the index.
 	Apply func(r *Replica, index uint64) (uint64, error)
+	// Fatal reports whether the process crashes in Apply at the entry with that index.
+	Fatal func(r *Replica, index uint64) bool
+	// Persist makes the cluster one that takes snapshots on request, and in Stop. It is called for each snapshot, and may
+	// set Replica.Crash or Replica.Slow. errors.ErrUnsupported stands for a refusal by the method Snapshot.
+	Persist func(r *Replica) error
 	// Tick is called for each process four times a second.
 	Tick func(r *Replica)
 
@@ -54,9 +61,11 @@ type Replica struct {
 	Stalled bool // it applies nothing, and its store reports no change
 	Wedged  bool // it cannot transfer leadership
 	Crash   bool // it is killed at once
+	Slow    bool // a requested snapshot takes ten minutes
 
 	observer *replica.Observer
 	meter    *traffic.Meter
+	fatal    bool              // App.Fatal has stopped it
 	marked   map[string]uint64 // the state at each marker
 	state
 }
@@ -150,6 +159,14 @@ func (c *Replicated) boot(config *upgrade.Config) {
 			return "sum", fmt.Append(nil, sum), nil
 		})
 	}
+	if c.app.Persist != nil {
+		r.observer.Take = func() error { return c.requestSnapshot(r) }
+		config.Stop = func(context.Context) error {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.snapshot(r)
+		}
+	}
 	if c.app.Edit != nil {
 		c.app.Edit(config)
 	}
@@ -171,6 +188,10 @@ func (c *Replicated) catchUp(r *Replica) {
 			r.observer.Marked([]byte(marker))
 			r.marked[marker] = r.sum
 			continue
+		}
+		if c.app.Fatal != nil && c.app.Fatal(r, index) {
+			r.fatal, r.Stalled = true, true
+			return
 		}
 		n, err := index, error(nil)
 		if c.app.Apply != nil {
@@ -210,19 +231,50 @@ func (c *Replicated) step(r *Replica, p *Proc, snapshot bool) {
 	if c.app.Tick != nil {
 		c.app.Tick(r)
 	}
-	if r.Crash {
+	if r.fatal {
+		r.observer.Applying(true)
+	}
+	if r.Crash || r.fatal {
 		p.Kill(ErrKilled)
 		return
 	}
-	if c.catchUp(r); snapshot && !r.Stalled && c.app.Hook == nil && r.observer.Snapshotting() == nil {
-		c.snapshots[r.Member] = r.state
-		_ = r.observer.Persisted(nil)
+	if c.catchUp(r); snapshot && !r.Stalled && c.app.Hook == nil {
+		_ = c.snapshot(r)
 	}
 	for i := 0; i < 5 && c.app.Request != nil; i++ {
 		if sent, err := c.app.Request(r); sent {
 			r.meter.Request("write")(err)
 		}
 	}
+}
+
+// snapshot takes a snapshot of r, unless it is refused or fails. c.mu is held.
+func (c *Replicated) snapshot(r *Replica) (err error) {
+	if err = r.observer.Snapshotting(); err != nil {
+		return err
+	}
+	if c.app.Persist != nil {
+		err = c.app.Persist(r)
+	}
+	if r.Crash || errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	if err == nil {
+		c.snapshots[r.Member] = r.state
+	}
+	return r.observer.Persisted(err)
+}
+
+// requestSnapshot is replica.Observer.Take.
+func (c *Replicated) requestSnapshot(r *Replica) error {
+	c.mu.Lock()
+	err := c.snapshot(r)
+	crash, slow := r.Crash, r.Slow
+	c.mu.Unlock()
+	if crash || slow && wait.For(c.Ctx, 10*time.Minute) != nil {
+		runtime.Goexit() // a dead process does nothing more
+	}
+	return err
 }
 
 func (c *Replicated) stalled(r *Replica) bool {

@@ -42,9 +42,16 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 	m.mu.Lock()
 	next, limit, finished, judged := t.term, t.limit/2, t.finished, t.finding.Verdict >= rule.Degraded || t.failure != ""
 	m.mu.Unlock()
+	wasWarming := next.warming
 	next.warming = !judged && m.warmsUp(ctx, &next, limit)
-	if (next.warming || !finished) && time.Since(next.asked) >= askInterval {
-		next.asked, next.followers = time.Now(), m.askFollowers(ctx, members, next.warming)
+	switch due := time.Since(next.asked) >= askInterval; {
+	case next.warming && due: // for longer than it takes until the next poll
+		next.asked, next.followers = time.Now(), rule.Fine
+		m.excuseAll(ctx, members, pollPeriod(members)+pollAfterRun+askTimeout)
+	case wasWarming && !next.warming:
+		m.excuseAll(ctx, members, time.Nanosecond)
+	case due && !finished:
+		next.asked, next.followers = time.Now(), m.askFollowers(ctx, members)
 	}
 	if next.failingSince = cmp.Or(next.failingSince, time.Now()); next.followers < rule.Degraded {
 		next.failingSince = time.Time{}
@@ -85,17 +92,18 @@ func (m *Monitor) warmsUp(ctx context.Context, t *term, limit time.Duration) boo
 	return starting && !t.wasUnready
 }
 
-// askFollowers returns the worst outage that a quarter of the other healthy voters have. If warming is set, it
-// suspends canary analysis on all members instead, for longer than it takes until the next call.
-func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member, warming bool) rule.Verdict {
+// excuseAll suspends canary analysis on all members until d from now.
+func (m *Monitor) excuseAll(ctx context.Context, members []cluster.Member, d time.Duration) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
-	if warming {
-		q := peer.Question{WarmUp: pollPeriod(members) + pollAfterRun + askTimeout}
-		m.c.Canary.Excuse(q.WarmUp)
-		m.c.Peers.Question(ctx, members, q)
-		return rule.Fine
-	}
+	m.c.Canary.Excuse(d)
+	m.c.Peers.Question(ctx, members, peer.Question{WarmUp: d})
+}
+
+// askFollowers returns the worst outage that a quarter of the other healthy voters have.
+func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) rule.Verdict {
+	ctx, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
 	var outages []rule.Verdict
 	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
 		outages = append(outages, rule.Verdict(r.Outage))

@@ -104,6 +104,13 @@ func (v *View) needsSuccessor(t tracking.Turn) bool {
 	return !pending && !over
 }
 
+// skipsForReturns reports whether a step from the turn was to the turn is ends the leader's trial without a verdict,
+// because leadership keeps coming back.
+func (v *View) skipsForReturns(was, is tracking.Turn) bool {
+	inTrial := func(t tracking.Turn) bool { return v.AwaitsLeader(t) && t.Snapshot == "" }
+	return was.Returns >= MaxReturns && inTrial(was) && (is.LeaderTrial == 0 || is.Snapshot != "")
+}
+
 // keepsReturning reports whether leadership has come back so often to the member of t, in this turn or before an
 // operator resumed the run, that the leader's trial gets no further election.
 func (v *View) keepsReturning(t tracking.Turn) bool {
@@ -145,14 +152,15 @@ func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 // judgeReturns ends the leader's trial after leadership has kept coming back to the member of t. It holds the run if an
 // upgraded leader has crashed or failed requests meanwhile, and otherwise skips the trial.
 func (v *View) judgeReturns(t tracking.Turn) Step {
-	if v.Local.CoordinatedFor < lossReportTime {
-		return v.waitForTrial(t, "the last leader reports its result")
-	}
 	for _, id := range memberIDs(v.Participants()) {
 		crashed := v.standing(id).Run == v.Run.ID && v.standing(id).LeaderCrashes > 0
 		if (crashed || v.Reports[id].LostLeadership == v.Run.ID) && !v.heldBefore(true) {
 			return v.holdFinally(id, true, "was failing when it lost leadership, which keeps returning to "+t.Member)
 		}
+	}
+	mayBeUnreported := len(v.unhealthyExcept("")) > 0 || v.laggingVoterWait(GatePreRestart, v.Self) != nil
+	if mayBeUnreported || v.Local.CoordinatedFor < lossReportTime {
+		return v.waitForTrial(t, "the last leader reports its result")
 	}
 	r := v.Draft()
 	r.Add(v.Now, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), "leadership keeps returning to "+t.Member))

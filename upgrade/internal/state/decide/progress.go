@@ -52,6 +52,8 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 		was := cmp.Or(v.Run.Turn(t.Member), &tracking.Turn{})
 		transfer = transfer || t.To != "" && t.To != was.To
 		switch {
+		case v.skipsForReturns(*was, t):
+			restart = true // the last leader may have crashed, and not have reported that yet
 		case t.State == was.State, v.Run.Kind == tracking.KindRollback:
 		case t.State == tracking.Accepted:
 			accepted = append(accepted, t.Member)
