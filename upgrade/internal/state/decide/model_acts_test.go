@@ -49,7 +49,7 @@ func (m *model) report(w *world, i int, d pend) {
 	p := &w.m[i]
 	r := m.reports.all[p.report]
 	r.boot, r.bin, r.rejoin = 0, p.bin, rejoinState{}
-	r.released, r.standing = m.earlier && p.bin == oldBinary, d.standing
+	r.released, r.standing, r.trials = m.earlier && p.bin == oldBinary, d.standing, d.trials
 	if p.holds {
 		r.holds = d.id + 1
 	}
@@ -82,7 +82,7 @@ func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world
 	if t == nil || t.OldBoot != bootName(i, 0) && m.variant != "own view" {
 		e.bad = "4: files change without a claim of this process"
 	}
-	p.phase, p.trouble = atClaimed, false
+	p.phase, p.trouble, p.marks = atClaimed, false, p.marks&^escaping
 	p.back = runNumber(m.runs.all[d.run].ID) >= firstBack
 	if t == nil || m.variant == "own view" {
 		emit(e, &w)

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -154,7 +155,7 @@ func (m *model) breaks(w *world) string {
 	if down > m.plan.Rules.MaxUnavailable {
 		return fmt.Sprintf("1: %d members are down by our own hand", down)
 	}
-	return m.lastOldVoter(w)
+	return cmp.Or(m.lastOldVoter(w), m.breaksInWait(w))
 }
 
 // kind classifies w for the liveness checks.
@@ -238,6 +239,12 @@ func (m *model) describeRun(id uint32) string {
 		}
 		if t.To != "" {
 			s += " to " + t.To
+		}
+		if t.Snapshot != "" {
+			s += " snapshot on " + t.Snapshot
+		}
+		if t.Returns > 0 {
+			s += fmt.Sprintf(" returns %d", t.Returns)
 		}
 		if t.Attempt > 1 {
 			s += fmt.Sprintf(" attempt %d", t.Attempt)

@@ -8,7 +8,7 @@ type choice uint8
 const (
 	leaseOver      choice = 1 << iota // the lease of the member's own request has expired
 	budgetOver                        // the awaited member has timed out, and every lease has expired
-	minHealthyOver                    // MinHealthy is over
+	minHealthyOver                    // MinHealthy is over, and so is lossReportTime
 	justNow                           // the awaited member has only just become unreachable
 
 	// The higher bits hold the number of leadership transfers that the process has tried, which selects the next
@@ -36,6 +36,7 @@ type memoKey struct {
 	reports  [modelMax]uint32
 	stalls   [modelMax]uint8
 	watches  [modelMax]watchState
+	marks    [modelMax]marks
 }
 
 // A nextKey holds the inputs that determine the run after an action.
@@ -85,6 +86,7 @@ func (m *model) decide(w *world, i int, c choice) decision {
 	}
 	for j := range m.n {
 		k.reports[j], k.stalls[j], k.watches[j] = m.known(w, i, j), w.m[j].stall, w.m[j].watch
+		k.marks[j] = w.m[j].marks
 	}
 	d, ok := m.memo[k]
 	if !ok {
@@ -143,7 +145,7 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		if s.Do == ActWritePlan {
 			pd.members = (1<<m.n - 1) &^ w.out
 		} else {
-			pd.standing = w.m[i].standing()
+			pd.standing, pd.trials = w.m[i].standing(), trialReportOf(&v)
 			if lost := v.LostBinary(); lost != nil {
 				pd.lost = lost.Reason
 			}

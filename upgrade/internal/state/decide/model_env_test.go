@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -48,7 +49,7 @@ func (m *model) stopApplication(w *world, i int, e event, emit func(event, *worl
 func (m *model) exitProcess(w *world, i int, at uint8) {
 	p := &w.m[i]
 	*p = peer{at: at, bin: p.bin, file: p.file, phase: p.phase, back: p.back, manual: p.manual, trouble: p.trouble, report: p.report,
-		trial: p.trial, was: p.was, returned: p.returned, watch: p.watch}
+		trial: p.trial, was: p.was, returned: p.returned, watch: p.watch, marks: p.marks &^ inMemory}
 	for k := range w.ops {
 		if int(w.ops[k].who) == i {
 			w.ops[k] = operator{who: -1}
@@ -168,6 +169,7 @@ func (m *model) environment(w world, emit func(event, *world)) {
 			continue
 		}
 		m.misbehaves(w, i, emit)
+		m.duringWait(w, i, emit)
 		next := w
 		next.leader = int8(i)
 		switch {
@@ -295,8 +297,10 @@ func (m *model) pauses(w world, emit func(event, *world)) {
 	e := event{kind: "operator resumes", who: -1, by: byOthers}
 	wish := tracking.Go
 	switch r := &m.runs.all[w.run]; {
-	case r.Status != tracking.Working:
+	case r.Status != tracking.Working, held(r) && m.release.cannotLead():
 		return
+	case held(r):
+		e.by = byProtocol
 	case r.Wish == tracking.Pause:
 	case r.Wish == tracking.Go && w.budget.pause > 0:
 		e.kind, wish = "operator pauses", tracking.Pause
@@ -305,7 +309,7 @@ func (m *model) pauses(w world, emit func(event, *world)) {
 		return
 	}
 	e.bad = m.setRun(&w, m.next(nextKey{"wish" + string(wish), w.run, -1, 0}, func(v View) tracking.Run {
-		v.Run.Wish = wish
+		v.Run.Wish, v.Run.PausedBy, v.Run.PausedAt = wish, "", time.Time{}
 		return v.Run
 	}), false)
 	emit(e, &w)

@@ -12,7 +12,7 @@ import (
 //
 // Such a release passes the trial of its own turn, and shows its fault once it is accepted. One that cannot lead does
 // so before its trial as the leader is over. Liveness relies neither on the record while it leads, nor on an old member
-// winning an election against it. The results of canary analysis are left out of the reports.
+// winning an election against it. Reports omit the results of canary analysis, except for failsFollowers.
 
 // A release names the fault of the new binary, or is "" for a good one.
 type release string
@@ -23,11 +23,16 @@ const (
 	failsAsLeader     release = "fails as the leader" // every request
 	crashesAsFollower release = "crashes as a follower"
 	stallsAsFollower  release = "stalls as a follower"
+	failsFollowers    release = "fails its followers" // as the leader, which raises the alarm
+	crashesInSnapshot release = "crashes in a snapshot"
+	cannotPersist     release = "cannot persist a snapshot"
 )
 
 func (r release) cannotLead() bool {
 	return r == crashesAsLeader || r == hangsAsLeader || r == failsAsLeader
 }
+
+func (r release) mustBeUndone() bool { return r.cannotLead() || r == crashesInSnapshot }
 
 // modelStartLimit is the number of crashes in the watch at which a machine rolls back.
 const modelStartLimit = 2
@@ -63,7 +68,8 @@ type standingState struct {
 }
 
 func (p *peer) standing() standingState {
-	return standingState{p.stall == stalledNoticed, p.watch.leaderFailed, p.watch.run, p.watch.leaderCrashes}
+	failed := p.watch.leaderFailed || p.marks.has(snapshotCrashed)
+	return standingState{p.stall == stalledNoticed, failed, p.watch.run, p.watch.leaderCrashes}
 }
 
 // of returns the standing as the process boot reports it.
@@ -118,7 +124,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 	switch {
 	case w.m[i].watch.leaderFailed:
 		v.Local.LeaderTrial.Verdict = tracking.VerdictFailed
-	case c&minHealthyOver > 0 && !m.release.cannotLead():
+	case c&minHealthyOver > 0 && !m.release.cannotLead() && m.release != failsFollowers:
 		v.Local.LeaderTrial.Verdict = tracking.VerdictNotJudged
 	}
 }
@@ -166,6 +172,9 @@ func (m *model) crashes(w *world, i int) {
 	}
 	if counts && m.release == crashesAsFollower { // no other search has enough crashes to reach the limit
 		s.crashes++
+	}
+	if w.m[i].marks.takingSnapshot() {
+		w.m[i].marks |= snapshotCrashed
 	}
 	m.exitProcess(w, i, isDead)
 	if counts && (s.crashes >= modelStartLimit || s.leaderCrashes >= journal.MaxLeaderCrashes) {
@@ -268,7 +277,8 @@ func (m *model) judgeRoles(w *world, i int, d decision) string {
 	if m.runOf(w) >= firstBack {
 		return ""
 	}
-	if d.fails && m.runs.all[pend.run].Reason == reasons.LeaderFailed && m.release == "" && m.budget.crash < 2 {
+	if d.fails && m.runs.all[pend.run].Reason == reasons.LeaderFailed && m.release == "" && m.budget.crash < 2 &&
+		!m.anyMarked(w, snapshotCrashed) {
 		return "24: a good release has failed as the leader"
 	}
 	for k := range m.n {
@@ -284,9 +294,14 @@ func (m *model) judgeRoles(w *world, i int, d decision) string {
 	return ""
 }
 
-// lastOldVoter judges a world by invariant 21.
+// lastOldVoter judges a world by invariants 21 and 26.
 func (m *model) lastOldVoter(w *world) string {
-	if !m.release.cannotLead() {
+	bad := "26: every voter has installed a release that cannot take a snapshot"
+	switch {
+	case m.release.cannotLead() && !m.anyMarked(w, escaped):
+		bad = "21: every voter has installed a release that cannot lead"
+	case m.release == crashesInSnapshot, m.release == cannotPersist && !overruled(&m.runs.all[w.run]):
+	default:
 		return ""
 	}
 	for i := range m.n {
@@ -294,15 +309,18 @@ func (m *model) lastOldVoter(w *world) string {
 			return ""
 		}
 	}
-	return "21: every voter has installed a release that cannot lead"
+	return bad
 }
 
 // roleKind completes k for L3 and L4.
 func (m *model) roleKind(w *world, k *liveKind) {
 	k.led = w.leader >= 0 && !m.cannotLead(w, int(w.leader))
 	k.undone = k.finished && k.led && m.runOf(w) >= firstBack && !m.anyNew(w)
-	k.mustUndo = m.release.cannotLead()
-	if k.mustUndo {
+	if m.release.cannotLead() && held(&m.runs.all[w.run]) {
+		k.ended, k.undone = true, true
+	}
+	k.mustUndo = m.release.mustBeUndone() || m.anyMarked(w, snapshotCrashed) && m.patient
+	if k.mustUndo || m.anyMarked(w, snapshotCrashed) {
 		k.mustFinish = false
 	}
 	crashes := uint8(0)

@@ -123,6 +123,15 @@ func (c modelConfig) String() string {
 	if c.release != "" {
 		s += ", " + string(c.release)
 	}
+	if c.snapshots {
+		s += ", snapshot trial"
+	}
+	if c.noLeaderTrial {
+		s += ", no leader's trial"
+	}
+	if c.fatalEntry {
+		s += ", fatal entry"
+	}
 	if c.late {
 		s += ", from the last turn"
 	}
@@ -155,8 +164,8 @@ func (c modelConfig) run(t *testing.T, size int) {
 	t.Run(c.String(), func(t *testing.T) {
 		t.Parallel()
 		began := time.Now()
-		// After a timeout the run has ended, and nothing protects the cluster from a release that cannot lead.
-		v := explore(newModel(c), 200_000_000, c.patient || !c.release.cannotLead())
+		// After a timeout the run has ended, and nothing protects the cluster from a release that must be rolled back.
+		v := explore(newModel(c), 200_000_000, c.patient || !c.release.mustBeUndone())
 		t.Logf("model: %v: %d states, %d steps, %v", c, v.states, v.edges, time.Since(began).Round(time.Millisecond))
 		if v.broken != "" || len(v.ways) > 0 || v.full {
 			t.Error(v)

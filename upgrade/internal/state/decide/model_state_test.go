@@ -62,6 +62,7 @@ type peer struct {
 
 	stall uint8 // applies, stalledUnnoticed, stalledNoticed
 	watch watchState
+	marks marks
 }
 
 const (
@@ -107,6 +108,7 @@ type pend struct {
 
 	standing standingState // ActReport, ActCheck
 	lost     string        // ActReport, ActCheck: the reason of View.LostBinary
+	trials   trialReport   // ActReport, ActCheck
 }
 
 // A table interns values.
@@ -136,8 +138,8 @@ type runTable struct {
 
 func (t *runTable) id(r tracking.Run) uint32 {
 	flat := r
-	flat.Waiting = nil // within a struct, a pointer prints as its address
-	id := t.printed.id(fmt.Sprintf("%+v waiting %+v", flat, r.Waiting))
+	flat.Waiting, flat.Analysis.Evidence = nil, nil // within a struct, a pointer prints as its address
+	id := t.printed.id(fmt.Sprintf("%+v waiting %+v evidence %+v", flat, r.Waiting, r.Analysis.Evidence))
 	if int(id) == len(t.all) {
 		t.all = append(t.all, r)
 	}
@@ -197,7 +199,7 @@ func canonRun(r tracking.Run) tracking.Run {
 var (
 	modelNames   = [modelMax]string{"m0", "m1", "m2", "m3", "m4"}
 	runningBoots = [modelMax]string{"b0.0", "b1.0", "b2.0", "b3.0", "b4.0"}
-	runNames     = [...]string{"R0", "R1", "R2", "R3", "R4", "R5", "R6", "R7", "R8", "R9"}
+	runNames     = [...]string{"R0", "R1", "R2", "R3", "R4", LeaderRollback("R0"), "R6", "R7", "R8", "R9"}
 )
 
 func memberName(i int) string { return modelNames[i] }
@@ -236,7 +238,12 @@ func olderRun(r tracking.Run, i int) tracking.Run {
 
 func runName(n int) string { return runNames[n] }
 
-func runNumber(id string) int { return int(id[1] - '0') }
+func runNumber(id string) int {
+	if id == runNames[firstBack] { // members recognize an automatic rollback by this ID
+		return firstBack
+	}
+	return int(id[1] - '0')
+}
 
 // strayMember is the member that may run strayBinary at first.
 const strayMember = 1
@@ -266,6 +273,7 @@ type reportState struct {
 
 	released bool // the process has no features
 	standing standingState
+	trials   trialReport
 }
 
 // A rejoinState is the health report of a new process. id is the number of the run, plus one.
@@ -282,6 +290,7 @@ func (s reportState) report(i int) tracking.Report {
 	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.bin], Version: modelDigest[s.bin]}
 	r.Keeps = []string{"stray", "old"} // regardless of the member's history
 	r.Standing = s.standing.of(r.Boot)
+	s.trials.addTo(&r)
 	if !s.released {
 		r.Features, r.FeaturesOf = Features(), r.Boot
 	}
@@ -318,7 +327,7 @@ func evidence(run string, attempt int, boot string, bin uint8, unhealthy bool) *
 }
 
 // worldSize is how many bytes a world of n members is encoded in.
-func worldSize(n int) int { return 12 + 14*n }
+func worldSize(n int) int { return 12 + 16*n }
 
 func bit(b bool, n uint8) uint8 {
 	if b {
@@ -339,7 +348,8 @@ func (w *world) encode(b []byte, n int) {
 	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].bin>>1<<7, w.out|w.budget.now<<6|w.budget.manual<<7
 	b[11] = w.budget.stall<<2 | w.budget.localRollback
 	for i := range n {
-		p, c := &w.m[i], b[12+14*i:]
+		p, c := &w.m[i], b[12+16*i:]
+		c[14], c[15] = byte(p.marks), byte(p.marks>>8)
 		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4
 		c[12], c[13] = p.watch.encode()
 		c[0] = p.at | p.bin&1<<2 | p.file<<3 | p.phase<<5 | bit(p.unhealthy, 7)
@@ -364,7 +374,8 @@ func (w *world) decode(b []byte, n int) {
 	}
 	w.orders, w.frozen, w.out = b[8], b[9]&127, b[10]&63
 	for i := range n {
-		p, c := &w.m[i], b[12+14*i:]
+		p, c := &w.m[i], b[12+16*i:]
+		p.marks = marks(c[14]) | marks(c[15])<<8
 		p.stall, p.watch = c[11]>>4, decodeWatch(c[12], c[13])
 		p.was, p.trial, p.returned = c[11]&3, c[11]&4 > 0, c[11]&8 > 0
 		p.at, p.bin, p.file, p.phase = c[0]&3, c[0]>>2&1, c[0]>>3&3, c[0]>>5&3

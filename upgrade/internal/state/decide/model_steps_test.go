@@ -46,6 +46,9 @@ func (m *model) successors(w world, emit func(event, *world)) {
 
 // load lets member i read the record and decide, once for each choice of expired timers.
 func (m *model) load(w world, i int, emit func(event, *world)) {
+	if m.reactsToRun(w, i, emit) {
+		return
+	}
 	plain := m.decide(&w, i, 0)
 	m.loaded(w, i, plain, byProtocol, emit)
 	t, turns := m.turn(&w, i), m.runs.all[w.run].Turns
@@ -112,6 +115,9 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 	}
 	if !m.counts(e.bad) {
 		e.bad = m.judgeRoles(&w, i, d)
+	}
+	if !m.counts(e.bad) {
+		e.bad = m.judgeWait(&w, i, d)
 	}
 	if d.grants > 0 && m.variant == "signal first" {
 		w.orders |= 1 << (d.grants - 1)

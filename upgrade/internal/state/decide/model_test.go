@@ -16,7 +16,7 @@ import (
 // counters, the archive, a local rollback within a turn, a record that only some members reach, and members that
 // wrongly appear to be down. The simulation covers those.
 //
-// The invariants (1 to 25) and liveness properties (L1 to L4):
+// The invariants (1 to 31) and liveness properties (L1 to L4):
 //
 //	1   the library takes down at most MaxUnavailable members
 //	2   a restart is permitted only if a quorum is healthy without the member
@@ -39,18 +39,28 @@ import (
 //	18  no turn is granted while a member is on trial
 //	19  the final line of a run that fails names the members on trial
 //	20  no restart is permitted, and no upgrade finishes, once a member has reported its local rollback
-//	21  the last old voter never installs a release that cannot lead
+//	21  the last old voter never installs a release that cannot lead, unless it escapes from a fatal log entry
 //	22  in an upgrade no voter is permitted to restart, and none is accepted, in reliance on a stalled member
 //	23  leadership is never transferred to a stalled member
-//	24  a release that can lead is not failed as the leader for a single crash
+//	24  a release that can lead is not failed as the leader for a single crash, except in its snapshot
 //	25  a rolling restart is refused while a run may restart members: see model_restart_test.go
+//	26  the last old voter never installs a release that crashes in its snapshot, or, unless an operator has resumed
+//	    the run, one that cannot persist a snapshot
+//	27  at most one member takes the snapshot; when it is chosen, it is a follower that the quorum can spare
+//	28  leadership is not transferred for the leader's trial once it has returned twice
+//	29  no automatic rollback is queued once Run.NoRollback is recorded
+//	30  leadership is not transferred for the leader's trial once a leader has reported an alarm, until an operator
+//	    resumes the run; no alarm is raised if nothing has failed
+//	31  a follower that has crashed in its snapshot rolls back first
 //	L1  an end can always be reached, by the members alone
 //	L2  without a cancel, and if all are healthy, "finished" can be reached without a timeout; a stalled
 //	    member does not change that for a rollback
 //	L3  a quorum with a working leader can always be reached, by the members alone and without a timeout
-//	L4  with a release that cannot lead, so can a finished rollback with all members on the old binary
+//	L4  with a release that cannot lead, or after a crash in the snapshot, so can a finished rollback with all
+//	    members on the old binary; for a release that cannot lead, a held run counts too
 //
 // model_roles_test.go has the releases that fail in one role, the watch and the leader's trial.
+// model_wait_test.go has the snapshot trial, a leader that yields, and the escape from a fatal log entry.
 //
 // The larger searches run with -upgrade.model=large. Fleets have a search of their own: see model_fleet_test.go.
 

@@ -24,6 +24,10 @@ type modelConfig struct {
 	patient bool   // no member timeout expires
 	variant string // the injected fault; "" for none
 	only    string // the only invariant that is looked at; "" for all
+
+	snapshots     bool // the backend can take a snapshot on request
+	noLeaderTrial bool // the operator skips the leader's trial
+	fatalEntry    bool // an upgraded leader may write an entry on which the old binary crashes
 }
 
 // A model holds the configuration and interned values of one search.
@@ -220,6 +224,7 @@ func (m *model) view(w *world, i int, c choice) View {
 	}
 	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
 	m.observeRoles(w, i, c, &v)
+	m.observeWait(w, i, c, &v)
 	v.Local.InStateFor, v.Local.WaitedFor = map[string]time.Duration{}, map[string]time.Duration{}
 	since := 10 * time.Second // long enough to be missed, and less than a lease
 	switch {
