@@ -241,6 +241,8 @@ var table = []row{
 		Others: []string{"go.etcd.io/etcd", "go.etcd.io/raft"}},
 	{Package: "examples/raftkv/...", Ours: []string{"cluster/raftcluster", "upgrade/httpserver"}, Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/notes", Ours: []string{"upgrade/..."}, Others: []string{shellquote}},
+	{Package: "examples/internal/raftapp", Ours: []string{"cluster/raftcluster", "upgrade", "upgrade/httpserver"},
+		Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/replicas", Ours: []string{"cluster/raftcluster", "tracking", "upgrade", "upgrade/httpserver"},
 		Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/showtest", Ours: []string{"internal/testsupport/proctest"}},

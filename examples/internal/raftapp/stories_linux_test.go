@@ -1,0 +1,192 @@
+package main
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+)
+
+func TestStories(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	with := func(story func(*cluster), switches string, flags ...string) func(*testing.T) {
+		return func(t *testing.T) { story(newCluster(t, switches, flags...)) }
+	}
+	const outlastsCrashes = "-min-healthy=12s" // the old voter must use up its starts during the leader's trial
+	const outlastsFailure = "-min-healthy=25s" // the followers must fail totally during that trial
+	skips := join(earlyKind, unknownSkips, snapshots)
+	cases{
+		"old-voter-panics":            with(oldVoterCrashes, join(earlyKind, supervised), outlastsCrashes),
+		"old-voter-exits":             with(oldVoterCrashes, join(earlyKind, supervised, unknownExits), outlastsCrashes),
+		"old-voter-panics-watchdog":   with(oldVoterCrashes, earlyKind, outlastsCrashes),
+		"old-voter-skips":             with(oldVoterSkips, skips),
+		"old-voter-skips-no-checksum": with(oldVoterSkips, join(skips, noChecksum)),
+		"old-voter-skips-on-disk":     with(oldVoterIsDamaged, join(skips, onDisk, replaySkipped)),
+		"snapshot-panics":             with(snapshotCrashes, snapshotPanics),
+		"snapshot-panics-supervised":  with(snapshotCrashes, join(snapshotPanics, supervised)),
+		"persist-panics":              with(snapshotCrashes, persistPanics),
+		"persist-panics-supervised":   with(snapshotCrashes, join(persistPanics, supervised)),
+		"persist-fails":               with(persistHoldsTheRun, persistFails),
+		"snapshot-fails":              with(snapshotIsRefused, snapshotFails),
+		"forwarded-writes-fail":       with(followersFail, join(forwards, failsForwarded), outlastsFailure),
+		"leadership-moves-back":       with(leadershipMovesBack, movesBack, "-min-healthy=8s"),
+		"cold-start":                  with(coldStart, plain),
+		"cold-start-sync-timeout":     with(coldStartWithSyncTimeout, plain, "-sync-timeout=1s"),
+		"new-kind-after-commit":       with(newKindAfterCommit, gatedKind),
+	}.run(t, "old-voter-panics", "snapshot-panics", "forwarded-writes-fail")
+}
+
+// The old voter crashes on the new leader's entries, so it starts its prepared binary.
+func oldVoterCrashes(c *cluster) {
+	c.upgrade()
+	c.expectOutcome(finished)
+	c.expectReplicas(newVersion)
+	c.expectWarning("has no trial as the leader")
+}
+
+// The old voter skips the new leader's entries. It takes no snapshot, so its new binary applies them from the log.
+func oldVoterSkips(c *cluster) {
+	c.upgrade()
+	c.expectOutcome(finished)
+	c.expectReplicas(newVersion)
+}
+
+// With a state on disk, the skipped entries are lost, and only the checksum shows that.
+func oldVoterIsDamaged(c *cluster) {
+	c.upgrade()
+	c.settle()
+	c.expectReplicas(newVersion, c.first.Label)
+}
+
+// One crash in the snapshot code rolls all members back, before the last old member restarts.
+func snapshotCrashes(c *cluster) {
+	c.upgrade()
+	c.expectLeaderFailed()
+	c.expectReplicas(oldVersion)
+	if crashes, starts := count(crashed, c.members...), count(started, c.first); crashes != 1 || starts != 1 {
+		c.Errorf("there were %d crashes, and %d starts of the first leader; want one of each", crashes, starts)
+	}
+}
+
+func persistHoldsTheRun(c *cluster) {
+	c.upgrade()
+	c.expectOutcome(held)
+	if runs := c.first.replica().Version; len(c.status.Alarms) == 0 || runs != oldVersion {
+		c.Fatalf("the first leader runs %q, and the alarms are %+v; want %s and an alarm", runs, c.status.Alarms, oldVersion)
+	}
+	c.command("resume")
+	c.expectOutcome(finished)
+	c.expectReplicas(newVersion)
+}
+
+func snapshotIsRefused(c *cluster) {
+	c.upgrade()
+	c.expectOutcome(finished)
+	c.expectReplicas(newVersion)
+	c.expectWarning("snapshot")
+}
+
+// The new leader serves its own clients, but those of the followers fail. Leadership returns to the old voter.
+func followersFail(c *cluster) {
+	c.upgrade()
+	c.expectOutcome(held)
+	c.await("the old voter leads again", func() bool { return c.leader() == c.first })
+	for _, m := range c.members {
+		c.await("a write through "+m.Label+" succeeds", func() bool { return c.write(m) == http.StatusOK })
+	}
+	c.awaitWrites(15)
+	c.expectOutcome(held)
+	if r := c.first.replica(); !r.Leads || r.Version != oldVersion {
+		c.Errorf("the old voter runs %q, and leads: %t; want it to lead with %s", r.Version, r.Leads, oldVersion)
+	}
+}
+
+// The library does not fight the application for leadership.
+func leadershipMovesBack(c *cluster) {
+	others := func() int { return count(elected, c.members...) - count(elected, c.first) }
+	before := others()
+	c.during = func() {
+		if n := others() - before; n > 3 {
+			c.Fatalf("leadership was taken from the first leader %d times, want at most 3", n)
+		}
+	}
+	c.upgrade()
+	c.expectOutcome(finished)
+	c.expectReplicas(newVersion)
+	c.during()
+	c.expectWarning("leader")
+}
+
+// A member that has never reached a leader stays unhealthy beyond the default SyncTimeout, yet the cluster can start.
+func coldStart(c *cluster) {
+	c.clients.stop()
+	c.stopAll()
+	lone := c.first
+	c.start(lone)
+	c.await("the lone member has opened raft", func() bool { return lone.replica().Version != "" })
+	begun := time.Now()
+	c.await("the lone member answers 503 after the default SyncTimeout", func() bool {
+		late, code := time.Since(begun) > 12*time.Second, lone.health()
+		if code == http.StatusOK {
+			c.Fatalf("the lone member is healthy after %v", time.Since(begun))
+		}
+		return late && code == http.StatusServiceUnavailable
+	})
+	// Without a quorum, the refusal to read the record is an answer too.
+	out, code := lone.Begin(lone.Upgrade("status", "-o", "json", "--timeout", "20s"))()
+	if code != 0 && !strings.Contains(out, "RecordUnavailable") {
+		c.Errorf("the lone member does not answer the status command: exit code %d:\n%s", code, out)
+	}
+	for _, m := range c.members {
+		if m != lone {
+			c.start(m)
+		}
+	}
+	c.awaitHealthy()
+}
+
+func coldStartWithSyncTimeout(c *cluster) {
+	c.clients.stop()
+	c.stopAll()
+	c.start(c.first)
+	c.await("the lone member is healthy", func() bool { return c.first.health() == http.StatusOK })
+}
+
+// The recipe of feature.go. The old binary would panic on an entry of the new kind.
+func newKindAfterCommit(c *cluster) {
+	expectKind := func(kind string) { // of the latest acknowledged write, on all members
+		c.Helper()
+		c.await("all members apply entries of the kind "+kind, func() bool {
+			c.awaitWrites(1)
+			acked := c.clients.acknowledged()
+			c.awaitWrites(3) // followers apply an entry later than the leader
+			ok := true
+			for _, m := range c.members {
+				ok = ok && m.replica().Items[acked[len(acked)-1]].Kind == kind
+			}
+			return ok
+		})
+	}
+	c.upgrade()
+	c.expectOutcome(finished)
+	expectKind(oldKind)
+	c.command("rollback", "--yes")
+	c.expectOutcome(rolledBack)
+	c.upgrade()
+	c.expectOutcome(finished)
+	expectKind(oldKind)
+	c.command("commit", "--yes")
+	expectKind(newKind)
+	c.snapshotAll()
+	c.stopAll()
+	c.start(c.members...)
+	c.awaitHealthy()
+	expectKind(newKind)
+	c.expectReplicas(newVersion)
+	c.expectSeverityOK()
+	if n := count(crashed, c.members...); n > 0 {
+		c.Errorf("members have crashed %d times", n)
+	}
+}
