@@ -101,7 +101,8 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	m.mu.Lock()
 	m.binary, m.working, m.awaitsLeader = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), own != nil && v.AwaitsLeader(*own)
-	v.Local.Diverged, v.Local.Snapshots = m.causedDamage(), m.SeesRaft()
+	v.Local.Diverged = m.causedDamage() && !m.damage.Snapshotted // older damage says nothing about this leader
+	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
 	if m.observer != nil {
 		m.observeRun(v)

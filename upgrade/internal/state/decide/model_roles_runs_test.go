@@ -21,8 +21,7 @@ func TestModelRoles(t *testing.T) {
 		{modelConfig{members: 3, checked: true, patient: true, release: failsAsLeader, budget: budgets{move: 1}}, slow},
 		{modelConfig{members: 3, late: true, patient: true, release: hangsAsLeader, budget: budgets{move: 1}}, slow},
 		{modelConfig{members: 3, checked: true, patient: true, release: hangsAsLeader, budget: budgets{crash: 1}}, slow},
-		// Disabled: it breaks invariant 21, because judgeReturns skips the trial before a crashed leader has reported.
-		// {modelConfig{members: 3, late: true, patient: true, release: crashesAsLeader, budget: budgets{move: 1}}, large},
+		{modelConfig{members: 3, late: true, patient: true, release: crashesAsLeader, budget: budgets{move: 1}}, large},
 		// These may end the run for another reason, or take the last old voter away.
 		{modelConfig{members: 3, late: true, release: failsAsLeader, budget: budgets{localRollback: 1}}, slow},
 		{modelConfig{members: 3, late: true, release: failsAsLeader, budget: budgets{stall: 1}}, slow},
