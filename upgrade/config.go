@@ -170,6 +170,9 @@ type Config struct {
 	// count, unless other members can read it. [Started.StillStarting] resets the limit. The limit still applies if the
 	// run ends first, because the end of a run accepts no binary.
 	//
+	// With raftcluster.Wrap, WrapEntries or raftnode, reading the snapshot in Restore and applying the backlog reset
+	// the limit too, up to MemberTimeout. In a rolling restart only the backlog does, so allow for a long restore.
+	//
 	// If MemberTimeout is set, the default is half of it, but at least twice MinHealthy. Otherwise that value is only
 	// the upper bound, and the default is ten times as long as the running binary took to become ready, but at least
 	// MinHealthy plus two minutes.
@@ -334,8 +337,9 @@ type Config struct {
 	// your machine, or if clients cannot skip checks.
 	//
 	// The ID "canary-analysis" turns off the measuring and comparing of this server's traffic: see docs/canary.md. In a
-	// cluster it also turns off counting the crashes of upgraded members, the leader's trial and the comparison of
-	// replicas.
+	// cluster it also turns off counting the crashes of upgraded members, the leader's trial, the snapshot trial and
+	// the comparison of replicas. The IDs "leader-trial" and "snapshot-trial" each turn off only that trial: see
+	// docs/cluster-trials.md.
 	SkipChecks []string
 
 	// Disabled, if not nil, turns upgrades off and gives the reason, such as a missing key file. Upgrades are refused

@@ -198,9 +198,12 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 // Packages httpserver and daemon call InFleet for you.
 func (s *Started) InFleet(get func() Fleet) { s.fleet = get }
 
-// StillStarting gives a new binary more time to become healthy during slow, one-time startup work such as a migration
-// or a log replay. Each call resets [Config.ConfirmTimeout]. Call it from that work as it progresses, at least once a
-// minute. Do not call it from a timer, which would keep firing if the work hangs.
+// StillStarting gives a new binary more time to become healthy during slow, one-time startup work such as a migration.
+// Each call resets [Config.ConfirmTimeout]. Call it from that work as it progresses, at least once a minute. Do not
+// call it from a timer, which would keep firing if the work hangs. A raft restore or replay needs no calls if the state
+// machine is wrapped by raftcluster or raftnode.
+//
+// A newly elected leader can also call it to declare a warm-up, which delays the leader's trial for a limited time.
 //
 // It does not extend the limits of [restart.Sockets.HandOver], in which the old process waits for the new one.
 func (s *Started) StillStarting() { s.ensureGuard().StillStarting() }

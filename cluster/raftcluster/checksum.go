@@ -8,7 +8,8 @@ import "github.com/leaderlast/leaderlast/internal/replica"
 type Checksummer interface {
 	// Checksum returns a sum of the replicated state that is equal on all correct replicas, and the name of the method
 	// that computes it. Only equal schemes are compared, so change the name when a release changes the sum of an
-	// unchanged state. Scheme and sum may have 1,024 bytes together.
+	// unchanged state. Scheme and sum may have 1,024 bytes together. Exclude the record of [WrapEntries], and anything
+	// that is local to a member.
 	//
 	// It is called between two calls of Apply, on all members at the same log entry, a few times in an upgrade. No
 	// entry is applied meanwhile, so keep a running sum if the state is large.

@@ -31,8 +31,8 @@
 //     does. Open your port before that call and accept after it, because another member may need an answer from this
 //     one while the whole cluster starts.
 //   - What if a release applies the log wrongly? An error from Apply counts against it, and so does a different
-//     checksum if your state machine is a [Checksummer]. Snapshots are postponed during a trial, so that a rollback
-//     repairs the state. See docs/cluster-trials.md.
+//     checksum if your state machine is a [Checksummer]. Snapshots are refused until the release has run on all
+//     members, so that a rollback repairs the state. See docs/cluster-trials.md, and the checklist in docs/cluster.md.
 //   - Do I need Applied and Call? Not with Join. They are for [New], below.
 //
 // # Manual wiring
@@ -67,7 +67,7 @@
 //   - Add support for reading a new format one release before you write it. While two releases run side by side, each
 //     may receive the other's snapshots and entries. This applies to snapshot formats, kinds of entries,
 //     MsgpackUseNewTimeFormat and the kind of log store. If your Apply meets an unknown entry, it must neither panic
-//     nor skip it.
+//     nor skip it. docs/cluster.md has a recipe for a new kind of entry.
 //   - Set TrailingLogs above the number of entries that are written while one member restarts. Otherwise that member
 //     needs a snapshot to catch up.
 //   - Call BootstrapCluster only if HasExistingState returns false.

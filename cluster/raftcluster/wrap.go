@@ -22,6 +22,12 @@ const recordEntry = "leaderlast record"
 // Until a release is staged, the log and snapshots are byte for byte what app would write, so members without this
 // package can read them. From then on, each snapshot begins with the upgrade state. If your snapshots cannot have a
 // prefix, for example because they are database files, use [WrapEntries].
+//
+// Because app never sees the entries of the upgrade state, it may never reach raft's commit index: wait with
+// [Member.Sync] instead. Replay a log, as raft.RecoverCluster does, only through the returned state machine.
+//
+// During an upgrade, the returned state machine refuses snapshots, including those that the application requests. See
+// docs/cluster-trials.md.
 func Wrap(app raft.FSM) raft.FSM {
 	return withOptionalMethods(&wrapped{app: app, record: new(Machine), snapshots: true, replica: replica.New(app, true)})
 }

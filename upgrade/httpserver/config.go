@@ -52,7 +52,7 @@ type Config struct {
 
 	// Health is the path of an optional health route for your load balancer, such as "/healthz". The route normally
 	// returns 200. It returns 503 while Upgrade.Ready fails, while this binary is too old for its fleet's data, and for
-	// HealthDelay before a restart or shutdown.
+	// HealthDelay before a restart or shutdown. In a cluster, it also returns 503 after a start: see SyncTimeout.
 	Health string
 	// HealthDelay is how long the Health route returns 503 before a restart or shutdown, so that a load balancer can
 	// react. The default is 3 seconds, and a negative value disables the delay.
@@ -77,6 +77,9 @@ type Config struct {
 	// SyncTimeout is how long clients wait at startup for this member to replicate the cluster's state. The default is
 	// 10 seconds. After that, the member logs a warning and serves its local state. A negative value disables the wait,
 	// for servers that consult the leader before they respond.
+	//
+	// By default, the health route returns 503 until the member has caught up with a leader, however long that takes.
+	// If SyncTimeout is set, the route stops waiting when clients do.
 	SyncTimeout time.Duration
 
 	// Serving, if set, is called once the server accepts clients. If it returns an error, the server shuts down.
