@@ -69,6 +69,8 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 	case t.warming:
 	case hangs && t.alarmOnly && !t.finished:
 		t.outage, t.led = whyHangs, 0
+	case t.ownOutage() == rule.Degraded && t.finding.Verdict == rule.Degraded && !t.finished:
+		t.outage, t.led = t.finding.Text, 0 // the first success under the next leader may still reach the finding
 	case t.followers == rule.Degraded && !awaitsOwn:
 		t.outage, t.led = "leaves its followers without a successful request", 0
 	case t.followers == rule.Fine && t.led >= recoveryTime:

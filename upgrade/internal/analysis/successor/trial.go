@@ -38,7 +38,7 @@ type trial struct {
 	finding    rule.Finding
 
 	term
-	outage      string // why the member gives leadership back, if its finding does not say so
+	outage      string // why the member gives leadership back; it outlasts the term
 	lostFailing bool   // the member has lost leadership while requests were failing
 	stepDowns   int    // how often it has given leadership back without failing the run
 
