@@ -9,7 +9,7 @@ const (
 	// A member answers, but has stopped applying the log or cannot confirm that it does. [failure, wait]
 	NoProgress = "NoProgress" // If the release is the cause, roll back.
 	// The restarted member has not caught up with the cluster yet.
-	CatchingUp = "CatchingUp" // If this persists, check the member's log.
+	CatchingUp = "CatchingUp" // If this persists, check the member's log, and that there is a leader.
 	// The new binary does not pass its readiness check yet.
 	ReadyHookNotReady = "ReadyHookNotReady" // If this persists, fix the reported error.
 	// The restarted member cannot write its local upgrade state (the journal).

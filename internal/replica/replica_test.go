@@ -103,6 +103,24 @@ func TestSnapshots(t *testing.T) {
 	})
 }
 
+func TestTakeOneExemptsOneSnapshot(t *testing.T) {
+	o := New(nil, true)
+	o.Postpone(time.Now().Add(time.Hour))
+	o.Take = func() error {
+		if err := o.Snapshotting(); err != nil {
+			t.Errorf("the requested snapshot: %v", err)
+		}
+		return o.Snapshotting()
+	}
+	if err := o.TakeOne(); !errors.Is(err, ErrPostponed) {
+		t.Errorf("a second snapshot: %v", err)
+	}
+	o.Take = func() error { return errRejected } // raft declines before it asks the state machine
+	if o.TakeOne() == nil || o.Snapshotting() == nil || o.Refusals() != 2 {
+		t.Errorf("an unused exemption lasts; %d refusals", o.Refusals())
+	}
+}
+
 func TestAppliedAllocatesNothing(t *testing.T) {
 	o, index := New(nil, true), uint64(0)
 	for _, result := range []any{nil, []byte("reply"), errRejected} {

@@ -164,7 +164,8 @@ func (s *Server) ServePeers(addr string, config *tls.Config) error {
 
 // Health returns a health check handler for your load balancer. Call it before [Server.Run]. The handler normally
 // returns 200. It returns 503 while Upgrade.Ready fails, while this binary is too old for its fleet's data, and for
-// [Config.HealthDelay] before a restart or shutdown.
+// [Config.HealthDelay] before a restart or shutdown. In a cluster, it also returns 503 after a start: see
+// [Config.SyncTimeout].
 func (s *Server) Health() http.Handler { return s.service.Health() }
 
 // Request reports a request or job to canary analysis, which compares a new binary's results with those of the previous

@@ -810,6 +810,7 @@ components:
         verdict: { type: string, description: "pending, passed, not-judged, degraded or failed" }
         at: { $ref: "#/components/schemas/Time" }
         crashes: { type: integer, description: Set if crashes are the reason for the verdict }
+        final: { type: boolean, description: Set if no later result supersedes the verdict }
         text: { type: string, description: Explains the verdict; continues a sentence that begins with the version }
         before: { $ref: "#/components/schemas/Traffic" }
         after: { $ref: "#/components/schemas/Traffic" }
@@ -1083,6 +1084,8 @@ components:
         bake: { $ref: "#/components/schemas/Bake" }
         observation: { $ref: "#/components/schemas/Bake" }
         old_processes: { $ref: "#/components/schemas/OldProcesses" }
+        damaged: { type: string, description: As in the status }
+        snapshot_restore: { type: string, description: As in the status }
         feed:
           type: object
           properties:
@@ -1502,4 +1505,6 @@ components:
         bake: { $ref: "#/components/schemas/Bake" }
         observation: { $ref: "#/components/schemas/Bake" }
         old_processes: { $ref: "#/components/schemas/OldProcesses" }
+        damaged: { type: string, description: Why its replica may differ from the others }
+        snapshot_restore: { type: string, description: "ok or failed, if its process has restored a raft snapshot or tried to" }
         data: { $ref: "#/components/schemas/Data" }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 )
@@ -54,6 +55,33 @@ func TestHealth(t *testing.T) {
 	awaitAnswer(t, host, "/", "200 own")
 	if err := <-ended; err != nil {
 		t.Error(err)
+	}
+}
+
+// A lagging is a cluster of one whose Sync returns an error until it is told otherwise.
+type lagging struct {
+	cluster.Membership
+	err atomic.Pointer[error]
+}
+
+func (l *lagging) Sync(context.Context) error { return *l.err.Load() }
+
+func TestHealthAfterAStart(t *testing.T) {
+	noLeader, unsupported, none := errors.New("no leader"), errors.ErrUnsupported, error(nil)
+	for name, end := range map[string]*error{"caught up": &none, "the leader cannot be asked": &unsupported} {
+		t.Run(name, func(t *testing.T) {
+			s, members := config(t), &lagging{Membership: cluster.Single("m1", "")}
+			members.err.Store(&noLeader)
+			s.Upgrade.Cluster, s.Health, s.HealthDelay = members, "/healthz", -1
+			host, _ := begin(t, s, &http.Server{Handler: http.NotFoundHandler()})
+			awaitAnswer(t, host, "/healthz", "503 catching up")
+			members.err.Store(end)
+			awaitAnswer(t, host, "/healthz", "200 ok")
+			members.err.Store(&noLeader)
+			if code, body := get(t, "http://"+host+"/healthz"); code != http.StatusOK {
+				t.Errorf("a later election fails the route: %d %s", code, body)
+			}
+		})
 	}
 }
 

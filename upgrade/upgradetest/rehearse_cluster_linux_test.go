@@ -127,7 +127,7 @@ func TestRehearseCluster(t *testing.T) {
 			}
 			return check(ctx, step)
 		}
-		expectOutput(t, r, "next release: accepted")
+		expectOutput(t, r, "next release: accepted", "restored a snapshot of the new version")
 		got := map[string]int{}
 		for step, members := range last {
 			for _, versions := range members {
@@ -152,6 +152,10 @@ func TestRehearseCluster(t *testing.T) {
 		"follower refuses":     {failsAsFollower, "Rehearsal.Request", "refused"},
 		"new entries":          {unreadable, "Rehearsal.Check: it has"},
 		"fatal entries":        {unreadable, "has exited"},
+		"cannot persist":       {`step "upgrade" failed`, "could not write a snapshot"},
+		"cannot restore":       {`step "restart" failed`, "unknown snapshot format"},
+		"new snapshots":        {`step "rollback" failed`, "unknown snapshot format"},
+		"takes no snapshot":    {"snapshots NOT TESTED", "next release: accepted"},
 	} {
 		matrix.Run(flaw, func(t *testing.T) {
 			t.Parallel()

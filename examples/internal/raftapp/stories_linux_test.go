@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -34,8 +35,15 @@ func TestStories(t *testing.T) {
 		"leadership-moves-back":       with(leadershipMovesBack, movesBack, "-min-healthy=8s"),
 		"cold-start":                  with(coldStart, plain),
 		"cold-start-sync-timeout":     with(coldStartWithSyncTimeout, plain, "-sync-timeout=1s"),
+		"restart-with-slow-replay":    with(rollingRestart, slowReplay),
 		"new-kind-after-commit":       with(newKindAfterCommit, gatedKind),
-	}.run(t, "old-voter-panics", "snapshot-panics", "forwarded-writes-fail")
+	}.run(t, "old-voter-panics", "snapshot-panics", "forwarded-writes-fail", "cold-start", "new-kind-after-commit")
+}
+
+func TestManualQuotesTheRecipe(t *testing.T) {
+	if !showtest.Wiring(t, "feature.go", 20, "../../../docs/cluster.md", "entryKind", "committed") {
+		t.Error("docs/cluster.md does not show the recipe for a new kind of entry")
+	}
 }
 
 // The old voter crashes on the new leader's entries, so it starts its prepared binary.
@@ -152,6 +160,16 @@ func coldStartWithSyncTimeout(c *cluster) {
 	c.stopAll()
 	c.start(c.first)
 	c.await("the lone member is healthy", func() bool { return c.first.health() == http.StatusOK })
+}
+
+// Each replay takes longer than ConfirmTimeout, and its progress extends that limit.
+func rollingRestart(c *cluster) {
+	c.first.Timeout = 3 * time.Minute
+	c.command("restart", "--yes", "--watch")
+	if n := count(started, c.members...); n != 2*len(c.members) {
+		c.Errorf("there were %d starts, want two of each member", n)
+	}
+	c.expectReplicas(oldVersion)
 }
 
 // The recipe of feature.go. The old binary would panic on an entry of the new kind.

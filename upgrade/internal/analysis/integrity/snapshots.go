@@ -80,7 +80,7 @@ func (m *Monitor) ExcuseRefusal(stop func(context.Context) error) func(context.C
 		before := m.observer.Refusals()
 		err := stop(ctx)
 		if err != nil && m.observer.Refusals() > before {
-			m.c.Log.Info("the snapshot in Stop was refused, so the next start replays the log", "stop", err)
+			m.c.Log.Warn("a snapshot was refused during Stop, so its error is only logged", "error", err)
 			return nil
 		}
 		return err

@@ -5,6 +5,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -170,8 +171,46 @@ func (s *set) Apply(l *raft.Log) any {
 	return nil
 }
 
-func (*set) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
-func (*set) Restore(io.ReadCloser) error         { return errors.ErrUnsupported }
+// A snapshot is the name of its format, followed by the words.
+type snapshot []string
+
+func (s *set) Snapshot() (raft.FSMSnapshot, error) {
+	format := "old"
+	if has("takes no snapshot") {
+		return nil, errors.ErrUnsupported
+	} else if has("new snapshots") {
+		format = "new"
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.AppendSeq(snapshot{format}, maps.Keys(s.words)), nil
+}
+
+func (snapshot) Release() {}
+
+func (words snapshot) Persist(sink raft.SnapshotSink) error {
+	if has("cannot persist") {
+		return errors.Join(errors.New("cannot encode"), sink.Cancel())
+	}
+	return errors.Join(json.NewEncoder(sink).Encode(words), sink.Close())
+}
+
+func (s *set) Restore(r io.ReadCloser) error {
+	var words snapshot
+	if err := json.NewDecoder(r).Decode(&words); err != nil {
+		return err
+	}
+	if has("cannot restore") || version == "1.0.0" && words[0] != "old" {
+		return errors.New("unknown snapshot format")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.words)
+	for _, word := range words[1:] {
+		s.words[word] = true
+	}
+	return nil
+}
 
 func must(err error) {
 	if err != nil {

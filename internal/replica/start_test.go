@@ -1,0 +1,80 @@
+package replica
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func restore(o *Observer, result error) {
+	_ = o.Restore(io.NopCloser(strings.NewReader("state")), func(r io.ReadCloser) error {
+		_, _ = io.ReadAll(r)
+		return result
+	})
+}
+
+// A state machine that has kept its state may answer replayed entries with errors.
+func TestReplayIsEvidenceOnlyAfterARestore(t *testing.T) {
+	for restored, want := range map[bool][]uint64{false: {6}, true: {5, 6}} {
+		o := New(nil, false)
+		if restored {
+			restore(o, nil)
+		}
+		o.Replays(5)
+		o.Applied(5, errRejected)
+		o.Applied(6, errRejected)
+		if got := o.Rejections().Indexes; !slices.Equal(got, want) {
+			t.Errorf("restored %t: rejected %v, want %v", restored, got, want)
+		}
+	}
+}
+
+func TestOnlyTheStartAdvances(t *testing.T) {
+	o := New(nil, true)
+	expect := func(what string, want bool, do func()) {
+		t.Helper()
+		process.advanced.Store(0)
+		if do(); Advancing() != want {
+			t.Errorf("%s counts as progress: %t", what, !want)
+		}
+	}
+	expect("a restore", true, func() { restore(o, nil) })
+	o.Replays(5)
+	expect("a replayed entry", true, func() { o.Applied(5, nil) })
+	expect("a new entry", false, func() { o.Applied(6, nil) })
+	done := o.CatchesUp(8)
+	expect("an entry that the leader was ahead by", true, func() { o.Applied(8, nil) })
+	done()
+	o.CatchesUp(9)
+	expect("an entry after the start", false, func() { o.Applied(9, nil) })
+	expect("a restore after the start", false, func() { restore(o, nil) })
+}
+
+func TestRestored(t *testing.T) {
+	o := New(nil, true)
+	var got []string
+	for _, result := range []error{nil, errRejected, nil} {
+		got = append(got, o.Restored())
+		restore(o, result)
+	}
+	if got, want := append(got, o.Restored()), []string{"", RestoreOK, RestoreFailed, RestoreFailed}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A wrapper is like the reader that raft passes to Restore.
+type wrapper struct{ io.ReadCloser }
+
+func (w wrapper) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
+
+func TestRestoreKeepsTheReadersMethods(t *testing.T) {
+	source := io.NopCloser(strings.NewReader("state"))
+	_ = New(nil, true).Restore(wrapper{source}, func(r io.ReadCloser) error {
+		_, _ = io.ReadAll(r)
+		if got := r.(*snapshotReader); got.WrappedReadCloser() != source || got.Count() != 5 {
+			t.Errorf("it wraps %v, and has counted %d bytes", got.WrappedReadCloser(), got.Count())
+		}
+		return nil
+	})
+}
