@@ -118,7 +118,7 @@ func TestCrashInTheSnapshotRollsBack(t *testing.T) {
 	// The member with the lowest ID would otherwise go first.
 	m2IsDamaged := App{Persist: persistsIfOld(crashes), Edit: skip(api.CheckLeaderTrial)}
 	play(t, "on another follower than the first", m2IsDamaged, three, func(t *testing.T, c *Replicated) {
-		c.Await("m1 has its turn", func(r tracking.Run) bool { return r.Turn("m3") != nil })
+		c.Await("m3 has its turn", func(r tracking.Run) bool { return r.Turn("m3") != nil })
 		c.Must(os.WriteFile(binfile.DamagePath(binfile.Program{Path: c.Machines["m2"].Path}), []byte("?"), 0o600))
 		c.At("m2").Kill(ErrKilled)
 		if e := c.WantEnd(reasons.LeaderFailed, "m3 failed the snapshot trial", AllOld); e.FailedMember != c.Out[len(c.Out)-2] {

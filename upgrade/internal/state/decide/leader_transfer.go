@@ -37,6 +37,9 @@ func (v *View) transferLeadership(t tracking.Turn) Step {
 	if v.hasFatalFailure() || v.lateFailure() != nil {
 		return Step{} // Coordinate ends the run
 	}
+	if v.AwaitsLeader(t) && !v.needsSuccessor(t) {
+		return Step{} // Coordinate records what the turn waits for, ends that wait, or holds the run
+	}
 	to := v.successors(t.Member)
 	switch {
 	case len(to) == 0:
@@ -60,9 +63,6 @@ func (v *View) transferLeadership(t tracking.Turn) Step {
 	}
 	next := to[v.Local.TransferAttempts%len(to)]
 	if v.AwaitsLeader(t) {
-		if !v.needsSuccessor(t) {
-			return Step{} // Coordinate ends the wait, or holds the run
-		}
 		// The quorum must outlast a successor that crashes, and an earlier crash must be known.
 		if w := cmp.Or(v.laggingVoterWait(GatePreRestart, v.Self), v.quorumWithout(GatePreRestart, next)); w != nil {
 			w.Member = v.Self
