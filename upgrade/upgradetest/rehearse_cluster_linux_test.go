@@ -153,8 +153,8 @@ func TestRehearseCluster(t *testing.T) {
 		"new entries":          {unreadable, "Rehearsal.Check: it has"},
 		"fatal entries":        {unreadable, "has exited"},
 		"cannot persist":       {`step "upgrade" failed`, "could not write a snapshot"},
-		"cannot restore":       {`step "restart" failed`, "unknown snapshot format"},
-		"new snapshots":        {`step "rollback" failed`, "unknown snapshot format"},
+		"cannot restore":       {`step "restart" failed`, "has exited"},
+		"new snapshots":        {`step "rollback" failed`, "restored a snapshot of the new version"},
 		"takes no snapshot":    {"snapshots NOT TESTED", "next release: accepted"},
 	} {
 		matrix.Run(flaw, func(t *testing.T) {
