@@ -98,6 +98,11 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 	if err := o.health.Ready(ctx); err != nil || o.fleet != nil || o.health.CaughtUp(ctx, health.MaxAge) {
 		return err
 	}
+	return o.catchingUp()
+}
+
+// catchingUp returns the refusal of a member that has not reached the state of a leader since its start.
+func (o *Orchestrator) catchingUp() *Refusal {
 	return &Refusal{Kind: Unavailable, Reason: reasons.CatchingUp, Member: o.self,
 		Message: o.self + " has not caught up with a leader since its start",
 		Remedy:  "wait for its replay; if there is no leader, start the other members"}

@@ -8,7 +8,7 @@ const (
 	LeaderOnTrial = "LeaderOnTrial"
 	// A member answers, but has stopped applying the log or cannot confirm that it does. [failure, wait]
 	NoProgress = "NoProgress" // If the release is the cause, roll back.
-	// The restarted member has not caught up with the cluster yet.
+	// The restarted member has not caught up with the cluster yet. [refusal, wait]
 	CatchingUp = "CatchingUp" // If this persists, check the member's log, and that there is a leader.
 	// The new binary does not pass its readiness check yet.
 	ReadyHookNotReady = "ReadyHookNotReady" // If this persists, fix the reported error.

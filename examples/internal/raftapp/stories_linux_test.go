@@ -142,10 +142,9 @@ func coldStart(c *cluster) {
 		}
 		return late && code == http.StatusServiceUnavailable
 	})
-	// Without a quorum, the refusal to read the record is an answer too.
-	out, code := lone.Begin(lone.Upgrade("status", "-o", "json", "--timeout", "20s"))()
-	if code != 0 && !strings.Contains(out, "RecordUnavailable") {
-		c.Errorf("the lone member does not answer the status command: exit code %d:\n%s", code, out)
+	out, code := lone.Begin(lone.Upgrade("status", "-o", "json"))()
+	if code != 7 || !strings.Contains(out, "start the other members") {
+		c.Errorf("the status command does not explain the wait: exit code %d:\n%s", code, out)
 	}
 	for _, m := range c.members {
 		if m != lone {
