@@ -92,7 +92,8 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("%w, after: %v", context.Cause(ctx), last)
 		case hungUp == maxHungUp && request[1] == askIndex:
-			return nil, fmt.Errorf("the leader %s does not seem to include leaderlast yet: %w: %w", m.leader(), errHungUp, errors.ErrUnsupported)
+			return nil, fmt.Errorf("the leader %s does not seem to include leaderlast yet: %w: %w",
+				m.leader(), errHungUp, errors.ErrUnsupported)
 		case m.c.Raft.State() == raft.Shutdown:
 			return nil, fmt.Errorf("%s: %w", m.c.Local, raft.ErrRaftShutdown)
 		case !errors.Is(err, errAgain):

@@ -39,10 +39,11 @@ type start struct {
 }
 
 // Replays notes that the log held the entries up to last at the start. A state machine that kept its state may skip
-// them, or answer them with errors, so their results count only if it was restored from a snapshot.
+// them, or answer them with errors, so their results count only if it was restored from a snapshot. Some keep their state
+// even then, so a checksum takes precedence.
 func (o *Observer) Replays(last uint64) {
 	o.backlog.Store(last)
-	if !o.restored.Load() {
+	if !o.restored.Load() || o.machine != nil {
 		o.ignored.Store(last)
 	}
 }

@@ -16,19 +16,27 @@ func restore(o *Observer, result error) {
 
 // A state machine that has kept its state may answer replayed entries with errors.
 func TestReplayIsEvidenceOnlyAfterARestore(t *testing.T) {
-	for restored, want := range map[bool][]uint64{false: {6}, true: {5, 6}} {
-		o := New(nil, false)
-		if restored {
+	for _, tc := range []struct {
+		machine  Checksummer
+		restored bool
+		want     []uint64
+	}{{nil, false, []uint64{6}}, {nil, true, []uint64{5, 6}}, {summing{}, true, []uint64{6}}} {
+		o := New(tc.machine, false)
+		if tc.restored {
 			restore(o, nil)
 		}
 		o.Replays(5)
 		o.Applied(5, errRejected)
 		o.Applied(6, errRejected)
-		if got := o.Rejections().Indexes; !slices.Equal(got, want) {
-			t.Errorf("restored %t: rejected %v, want %v", restored, got, want)
+		if got := o.Rejections().Indexes; !slices.Equal(got, tc.want) {
+			t.Errorf("%+v: rejected %v", tc, got)
 		}
 	}
 }
+
+type summing struct{}
+
+func (summing) Checksum() (string, []byte, error) { return "none", nil, nil }
 
 func TestOnlyTheStartAdvances(t *testing.T) {
 	o := New(nil, true)
