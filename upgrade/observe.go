@@ -17,19 +17,19 @@ func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
 	return o.observeBy(ctx, o.record.ReadAll)
 }
 
-// observeUnlessAlone is like observe, but gives up after a while if this process has never caught up with a leader. A
-// store would wait for an election, which in a cold start needs the operator.
-func (o *Orchestrator) observeUnlessAlone(ctx context.Context) (decide.View, error) {
+// unlessAlone calls read, but gives up after a while if this process has never caught up with a leader. The store would
+// wait for an election, which in a cold start needs the operator.
+func unlessAlone[T any](ctx context.Context, o *Orchestrator, read func(context.Context) (T, error)) (T, error) {
 	if o.fleet != nil || o.health.CaughtUp(ctx, 0) {
-		return o.observe(ctx)
+		return read(ctx)
 	}
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	v, err := o.observe(limited)
+	result, err := read(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		return v, o.catchingUp()
+		return result, o.catchingUp()
 	}
-	return v, err
+	return result, err
 }
 
 // observeOwn is a cheaper observe, for work that all members may do concurrently. It reads the reports of other members

@@ -221,6 +221,9 @@ type StatusRun struct {
 	RollbackOf *string `json:"rollback_of"`
 	// BackTo is the version that a rollback would restore now, or nil if there is none.
 	BackTo *string `json:"back_to,omitempty"`
+	// NoRollback explains why the previous version cannot follow the log, if the run has found that. No member then rolls
+	// back automatically, and a manual rollback may fail or lose writes.
+	NoRollback string `json:"no_rollback,omitempty"`
 	// StartedBy names the operator who staged or started the run.
 	StartedBy string `json:"started_by"`
 	// StartedAt is the time at which the run started, or nil before that.

@@ -1374,6 +1374,7 @@ components:
         retry_of: { $ref: "#/components/schemas/Text" }
         rollback_of: { $ref: "#/components/schemas/Text" }
         back_to: { type: string, description: Version that a rollback would go to }
+        no_rollback: { type: string, description: Why the previous version cannot follow the log }
         started_by: { type: string }
         note: { $ref: "#/components/schemas/Note" }
         started_at: { $ref: "#/components/schemas/TimeOrNull" }

@@ -83,12 +83,14 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// lastResume returns the type of the last resume event in the event log, or "" if there is none. It shows whether the
-// resume command acted on one upgrade, or on a fleet that had halted all upgrades.
+// lastResume returns the type of the last resume event in the event log, or "" if the run has ended since. It shows whether
+// the resume command acted on one upgrade, or on a fleet that had halted all upgrades.
 func lastResume(s *api.Status) string {
 	for _, l := range slices.Backward(s.Transcript.Lines) {
 		if l.Type == "run.resumed" || l.Type == "fleet.resumed" {
 			return l.Type
+		} else if l.Type == "run.finished" || l.Type == "run.failed" { // it has ended right after it was resumed
+			break
 		}
 	}
 	return ""

@@ -51,7 +51,7 @@ func oldVoterCrashes(c *cluster) {
 	c.upgrade()
 	c.expectOutcome(finished)
 	c.expectReplicas(newVersion)
-	c.expectWarning("has no trial as the leader")
+	c.expectWarning("automatic rollback is off")
 }
 
 // The old voter skips the new leader's entries. It takes no snapshot, so its new binary applies them from the log.

@@ -2,6 +2,7 @@ package integrity_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -18,6 +20,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 func persists(*Replica) error { return nil }
@@ -146,11 +149,22 @@ func TestOutcomesOfTheSnapshotTrial(t *testing.T) {
 		c.AwaitLine("m1", "member.accepted")
 		c.TranscriptHas("leader.accepted", "accepted as the leader")
 	})
+	slow := App{Persist: persistsIfOld(func(r *Replica) error { r.Slow = true; return nil })}
+	play(t, "the follower is down", slow, three, func(t *testing.T, c *Replicated) {
+		r := c.Await("a snapshot", func(r tracking.Run) bool { return r.Turn("m1") != nil && r.Turn("m1").Snapshot != "" })
+		id := r.Turn("m1").Snapshot
+		c.Sim.SetHealthy(cluster.MemberID(id), false)
+		c.After(30 * time.Second)
+		if w := c.Status().Waiting; w == nil || !strings.Contains(w.Do, "start "+id) {
+			t.Errorf("waiting: %+v", w)
+		}
+	})
 	failing := App{Persist: persistsIfOld(func(*Replica) error { return errors.New("secret") })}
 	play(t, "Persist fails", failing, three, func(t *testing.T, c *Replicated) {
 		c.After(30 * time.Minute)
 		c.Want(ButM1)
-		if a := c.Status().Analysis; !a.Held || !strings.Contains(a.Alarm, "could not write a snapshot") || strings.Contains(a.Alarm, "secret") {
+		a := c.Status().Analysis
+		if !a.Held || !strings.Contains(a.Alarm, "could not write a snapshot") || strings.Contains(a.Alarm, "secret") {
 			t.Fatalf("analysis: %+v", a)
 		}
 		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
@@ -247,6 +261,11 @@ func TestOldVoterCrashesOnNewEntries(t *testing.T) {
 			if j := c.At(id).Journal(); j.Bake.Barred == "" || j.Escape.Armed {
 				t.Errorf("%s: %+v, %+v", id, j.Bake, j.Escape)
 			}
+		}
+		s := c.Status()
+		advice, warnings := fmt.Sprint(situation.Of(&s, s.ObservedAt).Next), fmt.Sprint(situation.RollbackWarnings(&s))
+		if strings.Contains(advice, "roll back") || !strings.Contains(warnings, "m1 crashes on a log entry") {
+			t.Errorf("the status advises %s, and a rollback warns %s", advice, warnings)
 		}
 	})
 

@@ -441,7 +441,7 @@ func TestNoTrialWithoutRollback(t *testing.T) {
 			if took := c.AwaitLine("m1", "member.restarting").At.Sub(began); took > 3*time.Second {
 				t.Errorf("the old leader waited for %v", took)
 			}
-			c.TranscriptHas("member.warning", "has no trial as the leader")
+			c.TranscriptHas("member.warning", "1.1.0 has no ")
 			c.WantEnd("", "", AllNew)
 			c.After(time.Minute)
 			s := c.Status()

@@ -199,7 +199,7 @@ func (v *View) skipLeaderTrial(t tracking.Turn, why string) Step {
 func (v *View) upgradeAtOnce(member, why string) Step {
 	r := v.Draft()
 	r.NoRollback, r.NoRollbackOf = why, r.Chain()
-	r.Add(v.Now, member, LineWarning, noLeaderTrial(v.RunVersion(), why)+"; automatic rollback is off")
+	r.Add(v.Now, member, LineWarning, v.RunVersion()+" has no further trial, because "+why+"; automatic rollback is off")
 	return endWait(r, member)
 }
 
@@ -279,7 +279,7 @@ func (v *View) undoFailedLeader(r *tracking.Run) string {
 	}
 	to := v.versionBeforeRun()
 	if barred := v.rollbackBlocker(); barred != "" || to == "" {
-		return "; it is not rolled back: " + cmp.Or(barred, "no earlier version ran on all members")
+		return "; it is not rolled back: " + cmp.Or(RollbackBar(r), barred, "no earlier version ran on all members")
 	}
 	rules, failed := r.Rules, "failed as the leader"
 	if v.snapshotOf(leader) == SnapshotCrashed {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -103,6 +104,12 @@ func (v *View) judgeSnapshot(t tracking.Turn) Step {
 	switch outcome := v.snapshotOf(id); {
 	case !slices.Contains(memberIDs(v.Participants()), id):
 		return v.beginSnapshotTrial(r, t)
+	case outcome == "" && !v.Healthy(id):
+		return v.recordWait(&tracking.Waiting{
+			Gate: GatePreRestart, Reason: reasons.MemberUnhealthy, Member: t.Member, Because: []string{id},
+			Message: t.Member + " stays on " + t.From + " until " + id + ", which is not healthy, has tried a snapshot",
+			Do:      "start " + id + " if it is down",
+		})
 	case outcome == "", outcome == SnapshotCrashed: // noteLateFailure handles a crash
 		return v.waitForTrial(t, id+" takes a snapshot")
 	case outcome == SnapshotTaken:

@@ -45,6 +45,7 @@ func (v *View) StatusRun() *api.StatusRun {
 		RollbackOf: NilIfEmpty(r.RollbackOf), Note: r.Note(), RestoreData: r.Rules.RestoreData, Cut: r.CutWork(),
 		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
 		Reason: NilIfEmpty(r.Reason), FailedMember: NilIfEmpty(r.FailedMember), BackTo: NilIfEmpty(v.PossibleRollback().To),
+		NoRollback: RollbackBar(&r),
 	}
 	if v.Committed() {
 		s.CommittedAt, s.CommittedBy = someTime(r.Committed), r.CommittedBy

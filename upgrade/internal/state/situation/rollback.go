@@ -69,6 +69,9 @@ func RollbackWarnings(s *api.Status) (all []string) {
 	if leftUnready(s) {
 		all = append(all, to+" may not become ready: the upgrade from it skipped the check "+serverReady+".")
 	}
+	if cannotFollow(s) {
+		all = append(all, to+" may crash or lose writes: "+s.Run.NoRollback+". Prefer a fixed release.")
+	}
 	var keys []string
 	who := ids(s, func(m api.StatusMember) bool {
 		revoked := len(m.Revoked) > 0 && m.Previous != nil && cmp.Or(to, *m.Previous) == *m.Previous && !Excluded(s, &m)
@@ -83,6 +86,9 @@ func RollbackWarnings(s *api.Status) (all []string) {
 	}
 	return all
 }
+
+// cannotFollow reports whether the last upgrade has found that the previous version mishandles the new one's log entries.
+func cannotFollow(s *api.Status) bool { return s.Run != nil && s.Run.NoRollback != "" }
 
 // leftUnready reports whether the last upgrade skipped the readiness check of the version that a rollback would
 // restore. That version may have been unhealthy already, so the operator is warned that a rollback may not help.

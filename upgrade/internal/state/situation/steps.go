@@ -314,7 +314,7 @@ func (p *plan) rollback() {
 // data.
 func (p *plan) rollbackAdvisable() bool {
 	to := Target(&p.Status)
-	return to != "" && !tooOld(&p.Status, to) && Withdrawal(&p.Status, to) == ""
+	return to != "" && !tooOld(&p.Status, to) && Withdrawal(&p.Status, to) == "" && !cannotFollow(&p.Status)
 }
 
 // install returns the command that installs an archive, with the flags that the cluster's state requires.
