@@ -240,8 +240,8 @@ func TestDemoInterrupted(t *testing.T) {
 func TestDemoKept(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	d := runDemo(t, "--keep")
-	if n := len(d.Alive()); n != 3 {
-		t.Fatalf("%d processes are left, want the cluster", n)
+	if n := len(d.Alive()); n != 6 {
+		t.Fatalf("%d processes are left, want three members and the watchdogs of their observation", n)
 	}
 	goOn, end := d.ManualSteps()
 	if _, err := exec.LookPath("curl"); err != nil {
