@@ -102,12 +102,15 @@ func (m *Monitor) excuseAll(ctx context.Context, members []cluster.Member, d tim
 	m.c.Peers.Question(ctx, members, peer.Question{WarmUp: d})
 }
 
-// askFollowers returns the worst outage that a quarter of the other healthy voters have.
+// askFollowers returns the worst outage that a quarter of the other healthy voters have with this release.
 func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) rule.Verdict {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 	var outages []rule.Verdict
 	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
+		if r.Version != m.c.Started.Identity.Version { // its own release may be the one that fails
+			r.Outage = int(rule.Fine)
+		}
 		outages = append(outages, rule.Verdict(r.Outage))
 	}
 	if len(outages) == 0 {
