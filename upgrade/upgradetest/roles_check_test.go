@@ -126,6 +126,9 @@ func (r *roleSim) wanted(run tracking.Run) string {
 			w.seen[heldByStall]++
 			return "rollback now"
 		}
+		if w.calm && run.Wish == tracking.Pause && !w.networkReliable() {
+			return "resume" // a slow machine has hung as the leader between two runs, which raises the alarm
+		}
 		return ""
 	case tracking.Failed:
 		switch {
