@@ -89,13 +89,15 @@ func (p *tlsPort) tunnel(t *testing.T, c *tls.Config) *http.Client {
 // verdict returns the result of the check that the member self makes of m3 at addr, for a run of three hours.
 func verdict(t *testing.T, self string, client *http.Client, addr string) string {
 	others := peer.NewOthers(self, peer.NewClient(client, ""), nil, nil)
-	for _, k := range others.CheckCertificates(t.Context(), []cluster.Member{{ID: "m3", Addr: addr}}, 3*time.Hour) {
-		if k.Result == api.Pass {
-			return "pass"
-		}
-		return map[api.Severity]string{api.Warning: "warn: ", api.Blocker: "block: "}[k.Severity] + k.Title + " " + k.Fix.Text
+	checks := others.CheckCertificates(t.Context(), []cluster.Member{{ID: "m3", Addr: addr}}, 3*time.Hour)
+	if len(checks) == 0 {
+		return "not checked"
 	}
-	return "not checked"
+	k := checks[0]
+	if k.Result == api.Pass {
+		return "pass"
+	}
+	return map[api.Severity]string{api.Warning: "warn: ", api.Blocker: "block: "}[k.Severity] + k.Title + " " + k.Fix.Text
 }
 
 func TestCertificateOfTheConnectionInUse(t *testing.T) {
