@@ -28,9 +28,9 @@ const (
 // A comparison is the result of comparing this member's checksum with those of other voters (witnesses) that use the
 // same scheme.
 type comparison struct {
-	equal, other []string // the witnesses with the same checksum, and with a different one
-	peerDiffers  bool     // one of those with a different checksum runs this member's version
-	unanimous    bool     // those with a different checksum agree with each other
+	equal, other []string         // the witnesses with the same checksum, and with a different one
+	upgraded     []cluster.Member // those with a different checksum that run this member's version
+	unanimous    bool             // those with a different checksum agree with each other
 }
 
 // A verification is the last check of a binary on trial.
@@ -108,8 +108,29 @@ func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
 		m.damage = &damage{Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text, Snapshotted: true}
 		m.save()
 		return text
+	default:
+		m.markOutvoted(ctx, c)
+		return ""
 	}
-	return ""
+}
+
+// markOutvoted marks this replica, or those of c.upgraded, as damaged if most of the compared members agree on another
+// checksum.
+func (m *Monitor) markOutvoted(ctx context.Context, c comparison) {
+	own := append([]string{string(m.c.Cluster.Self())}, c.equal...)
+	switch {
+	case len(own) > len(c.other):
+		ctx, cancel := wait.Within(ctx, compareTimeout)
+		defer cancel()
+		m.c.Peers.Question(ctx, c.upgraded, peer.Question{OutvotedBy: own})
+	case len(own) < len(c.other) && c.unanimous:
+		m.recordDamage(differsFrom(c.other), 0)
+	}
+}
+
+// differsFrom describes the damage of a replica whose checksum differs from that of the members ids.
+func differsFrom(ids []string) string {
+	return "has computed another state than " + strings.Join(ids, " and ")
 }
 
 // compareWithOldMembers compares this replica's checksum with those of the members on the old binary. It records a
@@ -125,7 +146,7 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	case len(c.equal) > 0:
 		return "the state of " + others + " differs from that of the other members, and needs a repair"
 	case c.unanimous && len(c.other) >= 2:
-		m.recordFinding(rule.Failed, "has computed another state than "+others, 0)
+		m.recordFinding(rule.Failed, differsFrom(c.other), 0)
 	case c.unanimous:
 		m.recordFinding(rule.Degraded, "has another state than "+others+", and no second old member can show which is right", 0)
 	default:
@@ -183,7 +204,9 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 			c.equal = append(c.equal, id)
 		default:
 			c.other, others = append(c.other, id), append(others, r.Checksum.Sum)
-			c.peerDiffers = c.peerDiffers || !m.isOld(r)
+			if !m.isOld(r) {
+				c.upgraded = append(c.upgraded, r.Member)
+			}
 		}
 	}
 	c.unanimous = len(slices.CompactFunc(others, bytes.Equal)) == 1

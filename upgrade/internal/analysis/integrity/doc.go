@@ -13,6 +13,7 @@
 //     only if at least two of them agree on a different checksum.
 //   - The last voter with the old binary asks the same witnesses during the leader's trial. After its upgrade, its
 //     checksum is compared with theirs.
+//   - That comparison, and the one before the snapshot trial, mark upgraded members that a majority contradicts.
 //
 // # Damage
 //

@@ -232,13 +232,16 @@ func (m *Monitor) Rejections() *replica.Rejections {
 }
 
 // Answer adds this member's rejected log entries, and its checksum if requested, to r, the reply to another member's
-// question q.
+// question q. It also records the damage that q reports.
 func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (err error) {
 	r.Rejections = m.Rejections()
 	if m.observer == nil {
 		return nil
 	}
 	r.Checksums = m.sums.Checksums()
+	if len(q.OutvotedBy) > 0 {
+		m.recordDamage(differsFrom(q.OutvotedBy), 0)
+	}
 	if q.Expect != "" {
 		m.sums.Expect(q.Expect)
 	}

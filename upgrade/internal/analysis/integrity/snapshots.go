@@ -136,7 +136,11 @@ func (m *Monitor) compareForSnapshot(ctx context.Context) decide.SnapshotOutcome
 		return ""
 	}
 	m.c.Log.Warn("the checksums were not found equal, so no snapshot is tried", "differ", c.other, "error", err)
-	if len(c.equal) > 0 && !c.peerDiffers {
+	switch {
+	case len(c.upgraded) > 0:
+		m.markOutvoted(ctx, c)
+		return decide.SnapshotNewDiffers
+	case len(c.equal) > 0:
 		return decide.SnapshotOldDiffers
 	}
 	return decide.SnapshotUnverified

@@ -31,6 +31,8 @@ type Question struct {
 
 	Expect   string `json:"expect,omitempty"`   // asks the receiver to compute its checksum at this marker
 	Checksum string `json:"checksum,omitempty"` // asks for that checksum, once it is computed
+
+	OutvotedBy []string `json:"outvoted_by,omitempty"` // a majority, whose checksum differs from the receiver's
 }
 
 // A Reply answers a Question.

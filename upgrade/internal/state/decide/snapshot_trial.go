@@ -22,7 +22,8 @@ const (
 	SnapshotSlow       SnapshotOutcome = "slow"        // it is still being taken
 	SnapshotFailed     SnapshotOutcome = "failed"      // Persist has returned an error
 	SnapshotCrashed    SnapshotOutcome = "crashed"     // the member reports that as a LeaderFailure too
-	SnapshotUnverified SnapshotOutcome = "unverified"  // the checksums differ, or could not be compared
+	SnapshotUnverified SnapshotOutcome = "unverified"  // too few checksums could be compared
+	SnapshotNewDiffers SnapshotOutcome = "new-differs" // upgraded members have different checksums
 	SnapshotOldDiffers SnapshotOutcome = "old-differs" // only the last voter has another checksum
 )
 
@@ -123,7 +124,9 @@ func (v *View) judgeSnapshot(t tracking.Turn) Step {
 	case outcome == SnapshotOldDiffers:
 		r.NoRollback, r.NoRollbackOf = t.Member+" computes another state from the log with "+t.From, r.Chain()
 		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial(r.NoRollback)+"; automatic rollback is off")
-	case outcome == SnapshotUnverified:
+	case outcome == SnapshotNewDiffers && !v.heldBefore(false):
+		return v.holdFinally(id, false, "has another state than on another upgraded member")
+	case outcome == SnapshotNewDiffers, outcome == SnapshotUnverified:
 		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial("the checksums were not found equal; see the log of "+id))
 	default:
 		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial("the snapshot was refused; see the log of "+id))

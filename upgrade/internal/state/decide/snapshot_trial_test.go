@@ -56,6 +56,7 @@ func TestSnapshotTrialOutcomes(t *testing.T) {
 		SnapshotSlow:       {warns: true},
 		SnapshotUnverified: {warns: true},
 		SnapshotOldDiffers: {warns: true, barred: true},
+		SnapshotNewDiffers: {waits: true, alarm: true},
 		SnapshotFailed:     {waits: true, alarm: true},
 	} {
 		v := beforeSnapshotTrial()
