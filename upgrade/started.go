@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
@@ -139,7 +140,9 @@ func Boot(id Identity) (*Started, error) { return BootWith(id, nil) }
 // BootWith is like [Boot], but rolls back with the custom [Replacer] that newReplacer returns. Use the same Replacer
 // for [ProbeWith] and [Config.Replacer].
 func BootWith(id Identity, newReplacer func(Program) Replacer) (*Started, error) {
-	return wrapStarted(guard.Boot(guard.Identity(id), restoreWith(newReplacer)))
+	s, err := guard.Boot(guard.Identity(id), restoreWith(newReplacer))
+	integrity.PostponeAtStart(s)
+	return wrapStarted(s, err)
 }
 
 // BootAt is like [Boot], for the binary at path and the given process. It is for tests, and for servers that upgrade a

@@ -11,6 +11,7 @@ import (
 var process = struct {
 	epoch    time.Time
 	advanced atomic.Int64 // a time.Duration since epoch; 0 before any progress
+	postpone atomic.Int64 // a time.Duration; see PostponeFromReplay
 	applying atomic.Pointer[func(bool)]
 }{epoch: time.Now()}
 
@@ -29,6 +30,10 @@ func Advancing() bool { return time.Since(LastAdvance()) < 3*time.Second }
 // OnEveryApply calls [Observer.OnApply] for each Observer that this process creates from now on.
 func OnEveryApply(note func(inApply bool)) { process.applying.Store(&note) }
 
+// PostponeFromReplay makes each later call of [Observer.Replays] postpone snapshots for d. Earlier snapshots stay
+// possible, because raft.RecoverCluster needs one.
+func PostponeFromReplay(d time.Duration) { process.postpone.Store(int64(d)) }
+
 // start is the part of an Observer that follows the restore and the replay.
 type start struct {
 	ignored  atomic.Uint64 // the results up to this index are no evidence
@@ -42,6 +47,9 @@ type start struct {
 // them, or answer them with errors, so their results count only if it was restored from a snapshot. Some keep their state
 // even then, so a checksum takes precedence.
 func (o *Observer) Replays(last uint64) {
+	if d := process.postpone.Load(); d != 0 {
+		o.Postpone(time.Now().Add(time.Duration(d)))
+	}
 	o.backlog.Store(last)
 	if !o.restored.Load() || o.machine != nil {
 		o.ignored.Store(last)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func restore(o *Observer, result error) {
@@ -31,6 +32,17 @@ func TestReplayIsEvidenceOnlyAfterARestore(t *testing.T) {
 		if got := o.Rejections().Indexes; !slices.Equal(got, tc.want) {
 			t.Errorf("%+v: rejected %v", tc, got)
 		}
+	}
+}
+
+func TestSnapshotsArePostponedFromTheReplay(t *testing.T) {
+	PostponeFromReplay(time.Hour)
+	defer PostponeFromReplay(0)
+	o := New(nil, true)
+	recovery := o.Snapshotting()
+	o.Replays(5)
+	if replay := o.Snapshotting(); recovery != nil || replay != ErrPostponed {
+		t.Errorf("a snapshot before the replay: %v; during it: %v", recovery, replay)
 	}
 }
 

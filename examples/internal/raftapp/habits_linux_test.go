@@ -36,7 +36,8 @@ func TestIdenticalCode(t *testing.T) {
 		}
 	}
 	all := cases{
-		plain: identical(),
+		plain:    identical(),
+		compacts: identical(compacts),
 		// These three cover all habits.
 		"database":    identical(onDisk, replaySkipped, replayFails, duplicates, slowReplay),
 		"large-state": identical(snapshots, slowRestore, failOver),
@@ -94,6 +95,7 @@ func TestBadReplica(t *testing.T) {
 	for switches, expect := range map[string]func(*cluster){
 		plain: healed, onDisk: healed, replaySkipped: damaged, replayFails: damaged, duplicates: healed, inStruct: healed,
 		forwards: healed, snapshots: healed, slowRestore: healed, slowReplay: healed, warmsUp: healed, failOver: healed,
+		compacts: healed,
 
 		join(onDisk, replaySkipped):                        damaged,
 		join(onDisk, replaySkipped, noChecksum):            damaged,
@@ -109,5 +111,5 @@ func TestBadReplica(t *testing.T) {
 			expect(c)
 		}
 	}
-	all.run(t, replaySkipped)
+	all.run(t, replaySkipped, compacts)
 }

@@ -91,6 +91,10 @@ func (s *server) open() {
 	node := must(raftcluster.Join(raftcluster.JoinConfig{
 		Raft: s.raft, Local: s.id, FSM: fsm, Logs: logs, Members: toMembers, Upgrades: s.self.Peers(),
 	}))
+	if has(compacts) {
+		check(node.Cluster.Sync(context.Background()))
+		log.Print("snapshot at the start: ", s.raft.Snapshot().Error())
+	}
 	up := &s.self.Upgrade
 	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, node.Tracking, node.PeerClient
 	up.Stop = func(context.Context) (err error) {

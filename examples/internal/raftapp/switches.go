@@ -25,6 +25,7 @@ const (
 	slowReplay    = "slow-replay"   // the replay takes slowStart, unless it has only a few entries
 	warmsUp       = "warm-up"       // a new leader declares a warm-up, and refuses writes meanwhile
 
+	compacts     = "compacts"      // a starting member catches up and takes a snapshot, before it serves
 	movesBack    = "moves-back"    // a new leader soon transfers leadership to the first leader
 	noChecksum   = "no-checksum"   // the state machine is no raftcluster.Checksummer
 	supervised   = "supervised"    // a shell loop restarts the server

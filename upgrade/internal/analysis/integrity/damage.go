@@ -42,7 +42,7 @@ func (m *Monitor) loadDamage() {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil || json.Unmarshal(data, d) != nil || d.Text == "":
 		m.damage = &damage{Text: "damage was noted earlier, but the note cannot be read", Lasting: true}
-	case !d.Lasting && d.Suspect != "" && (d.Suspect == s.Identity.Version || m.onTrial()): // it was not rolled back
+	case !d.Lasting && d.Suspect != "" && (d.Suspect == s.Identity.Version || onTrial(s)): // it was not rolled back
 		m.suspect = true
 	default:
 		m.damage = d

@@ -73,10 +73,13 @@ func New(c Config) *Monitor {
 	}
 	m.loadDamage()
 	if m.observer != nil {
-		m.unproven, m.escapes = m.onTrial() || c.Started.Observed(), c.Started.Journal.Now().Escape.Armed
+		m.unproven, m.escapes = risksAtStart(c.Started)
 		m.observer.OnApply(c.Started.NoteApply)
 		m.observer.OnPersist(m.notePersisted)
 		m.postponeSnapshots()
+		if m.observer.Snapshotted(0) { // before there was a Monitor to report it to
+			m.notePersisted(nil)
+		}
 	}
 	return m
 }

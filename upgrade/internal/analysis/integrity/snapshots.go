@@ -5,7 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -29,15 +31,26 @@ type snapshots struct {
 	persistErr error // the result of the last Persist
 }
 
-// onTrial reports whether an upgrade has installed the running binary, and has not accepted it yet.
-func (m *Monitor) onTrial() bool {
-	return m.c.Started.OnTrial() && !m.c.Started.Journal.Now().IsRollback()
+// PostponeAtStart refuses snapshots until the process s has a Monitor, if a trial may be under way. An application may
+// let raft run for a long time before it creates the engine, for example until the log is replayed.
+func PostponeAtStart(s *guard.Started) {
+	if unproven, escapes := risksAtStart(s); unproven || escapes {
+		replica.PostponeFromReplay(maxPostpone)
+	}
 }
+
+// risksAtStart returns the fields of snapshots with these names, for a process that has not read the record yet.
+func risksAtStart(s *guard.Started) (unproven, escapes bool) {
+	return onTrial(s) || s.Observed(), s.Journal.Now().Escape.Armed
+}
+
+// onTrial reports whether an upgrade has installed the running binary, and has not accepted it yet.
+func onTrial(s *guard.Started) bool { return s.OnTrial() && !s.Journal.Now().IsRollback() }
 
 // observeRun determines from v whether a snapshot could make a wrong state permanent.
 func (m *Monitor) observeRun(v *decide.View) {
 	a := m.c.Started.Journal.Now().Analysis
-	unproven := m.onTrial() || string(a.New) == v.Local.Digest && a.ID != "" && !decide.Proven(&v.Run, a.Run, v.Local.Version)
+	unproven := onTrial(m.c.Started) || string(a.New) == v.Local.Digest && a.ID != "" && !decide.Proven(&v.Run, a.Run, v.Local.Version)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.unproven, m.escapes = unproven, false; !unproven {

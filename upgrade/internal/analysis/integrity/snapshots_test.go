@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -220,6 +221,27 @@ func TestSnapshotOfAnUndoneReleaseIsReported(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The application takes a snapshot before it creates the engine, as raft.RecoverCluster does.
+func TestSnapshotBeforeTheEngineIsReported(t *testing.T) {
+	app := App{Persist: persists, Edit: func(c *upgrade.Config) {
+		if o := c.Cluster.(replica.Provider).Replica(); c.Cluster.Self() == "m3" && o.Snapshotting() == nil {
+			_ = o.Persisted(nil)
+		}
+	}}
+	play(t, "not for a good release", app, three, func(t *testing.T, c *Replicated) {
+		c.WantEnd("", "", AllNew)
+		c.Restart()
+		c.After(time.Minute)
+		wantIntact(c)
+	})
+	app.Request = failsAsLeader
+	play(t, "after a rollback", app, three, func(t *testing.T, c *Replicated) {
+		if c.WantEnd(reasons.LeaderFailed, "", AllOld); !slices.Equal(damaged(c), []string{"m3"}) {
+			t.Errorf("reported damaged: %v", damaged(c))
+		}
+	})
 }
 
 func TestOldVoterSkipsNewEntries(t *testing.T) {
