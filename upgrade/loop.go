@@ -69,6 +69,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		return r, localWait(o.life, o.shortage.Load(), &r)
 	})
 	defer cancel()
+	o.integrity.AwaitRecovery(looping)
 	err := o.loop(looping)
 	if err == nil {
 		err = o.shutdown.Park(ctx)

@@ -26,8 +26,9 @@ type damage struct {
 	// damage only after a rollback.
 	Suspect string `json:"suspect,omitempty"`
 
-	from    uint64 // see recordDamage
-	unsaved bool
+	from      uint64 // see recordDamage
+	unsaved   bool
+	comparing bool // verifyRecovery has begun to decide by checksums
 }
 
 // loadDamage reads the file that marks this replica as damaged or suspect. An unreadable file counts as lasting damage.
@@ -127,6 +128,9 @@ func (m *Monitor) Damaged() string {
 	}
 	switch {
 	case d.Lasting, d.Snapshotted, m.observer == nil, !m.observer.Rebuilt() && !m.causedDamage():
+		if d.comparing && !d.Lasting {
+			return d.Text + "; a checksum may still clear it"
+		}
 		return d.Text
 	case m.causedDamage():
 		return d.Text + "; another binary may still heal it from the log"
@@ -134,13 +138,32 @@ func (m *Monitor) Damaged() string {
 	return "" // this process rebuilds the state from the log, and verifyRecovery checks it
 }
 
+// recoveryWait limits AwaitRecovery. A longer replay must not keep the member from its turn.
+const recoveryWait = 3 * time.Second
+
+// AwaitRecovery waits briefly until Run has checked the damage that this process found at its start. A run that ended
+// before that would advise the repair of a healed replica.
+func (m *Monitor) AwaitRecovery(ctx context.Context) {
+	if m.Checksums() && m.Damaged() != "" {
+		select {
+		case <-m.verified:
+		case <-time.After(recoveryWait):
+		case <-ctx.Done():
+		}
+	}
+}
+
 // verifyRecovery waits until this member has caught up, and then checks whether the damage that another binary did to
 // the replica is gone. It removes the damage file if so, and otherwise marks the damage as lasting.
 func (m *Monitor) verifyRecovery(ctx context.Context) {
+	defer close(m.verified)
 	running, err := m.c.Started.Program.Digest(ctx)
 	m.mu.Lock()
 	found := m.damage
 	due := found != nil && err == nil && !found.Lasting && found.Binary != string(running)
+	if due {
+		found.comparing = m.sums.Checksums()
+	}
 	m.mu.Unlock()
 	if !due {
 		return

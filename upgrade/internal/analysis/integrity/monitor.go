@@ -40,6 +40,7 @@ type Monitor struct {
 	c        Config
 	observer *replica.Observer // nil if the membership offers none, and there is no Config.Checksum
 	sums     source            // set if observer is
+	verified chan struct{}     // closed when verifyRecovery has returned
 
 	checking sync.Mutex // held while the results of Apply are judged
 	counted  results    // the results that canary analysis has received
@@ -62,7 +63,7 @@ type results struct{ succeeded, failed uint64 }
 
 // New returns the Monitor of the process c.Started. If a trial may be under way, snapshots are postponed from now on.
 func New(c Config) *Monitor {
-	m := &Monitor{c: c}
+	m := &Monitor{c: c, verified: make(chan struct{})}
 	if p, ok := c.Cluster.(replica.Provider); ok {
 		m.observer = p.Replica()
 	}
