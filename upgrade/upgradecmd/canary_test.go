@@ -130,6 +130,14 @@ func TestCanaryInTheHistory(t *testing.T) {
 	}
 }
 
+func TestFinalVerdictInTheHistory(t *testing.T) {
+	a := tracking.Analysis{Verdict: tracking.VerdictDegraded, Final: true, Version: "1.1.0\x1b", Text: "could not write a snapshot"}
+	lines := screen.HistoryText([]tracking.Ending{{Analysis: &a}})
+	if got := lines[len(lines)-1]; !strings.HasSuffix(got, a.Text) || strings.Contains(got, "\x1b") {
+		t.Errorf("%q, want the reason without control characters", got)
+	}
+}
+
 func TestGoldenCanaryOfALargeFleet(t *testing.T) {
 	s := crowd{n: 1000, waves: "1,5%,25%"}.status("working", 1, 0, false)
 	s.Analysis = analyzed("m2", tracking.VerdictDegraded)

@@ -91,8 +91,12 @@ func rounded(x float64) string {
 // HasTraffic reports whether a has any requests to show.
 func HasTraffic(a tracking.Analysis) bool { return a.Before.Requests > 0 || a.After.Requests > 0 }
 
-// Comparison returns the figures before and after the restart on one line.
+// Comparison returns the figures before and after the restart on one line. A final verdict has no figures, so its
+// reason is returned instead.
 func Comparison(a tracking.Analysis) string {
+	if a.Final {
+		return a.Version + " " + a.Text
+	}
 	if !HasTraffic(a) {
 		return "no requests"
 	}

@@ -161,7 +161,7 @@ func HistoryText(runs []tracking.Ending) []string {
 		}
 		lines = append(lines, head, "  "+term.Clean(e.Text))
 		if a := e.Analysis; a != nil {
-			lines = append(lines, "  canary "+verdictText(*a)+": "+situation.Comparison(*a))
+			lines = append(lines, "  canary "+verdictText(*a)+": "+term.Clean(situation.Comparison(*a)))
 		}
 		if e.Cut != nil {
 			lines = append(lines, "  work was cut on "+term.Clean(situation.CutText(e.Cut)))
