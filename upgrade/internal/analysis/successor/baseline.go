@@ -11,8 +11,8 @@ import (
 
 // A member that is elected before it has received the old leader's baseline fetches it from the other voters.
 
-// Baseline returns the old leader's traffic in a run, as this member has sent or received it; nil if it has none. A
-// newly elected leader asks for it, to compare its own traffic with it.
+// Baseline returns the old leader's traffic in a run, as this member has sent or received it, or else that of an earlier
+// run that did not finish. It returns nil if there is neither. A new leader compares its own traffic with the result.
 func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -21,7 +21,18 @@ func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
 			return &b
 		}
 	}
+	if b := m.unfinished; run != "" && b.Baseline != nil {
+		b.Run = run
+		return &b
+	}
 	return nil
+}
+
+// keepUnfinished stores the baseline of q in m.unfinished, if q announces a leadership transfer. The caller holds m.mu.
+func (m *Monitor) keepUnfinished(q peer.Question) {
+	if q.Transfer != "" && q.Traffic != nil && q.Traffic.Baseline != nil {
+		m.unfinished = *q.Traffic
+	}
 }
 
 // fetchBaseline asks the other voters for the old leader's traffic baseline, if t lacks one. Later calls repeat the

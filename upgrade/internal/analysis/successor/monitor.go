@@ -64,6 +64,10 @@ type Monitor struct {
 	transferFrom string // the leader that has announced a transfer
 	transferAt   time.Time
 
+	// unfinished is the baseline of the last leadership transfer, until a run finishes. If that run is cancelled or fails,
+	// the next one may begin under an upgraded leader, whose own traffic proves nothing.
+	unfinished journal.LeaderBaseline
+
 	// State of this member as the old leader.
 	sent   journal.LeaderBaseline
 	sentAt time.Time
@@ -141,6 +145,9 @@ func (m *Monitor) Observe(v *decide.View) {
 	defer m.mu.Unlock()
 	m.upgraded = decide.AnalyzesCanaries(&r) && !v.Fleet && !v.Standalone() && finished && !v.Local.OnTrial
 	m.coordinator = r.Leader
+	if r.Status == tracking.Finished {
+		m.unfinished = journal.LeaderBaseline{}
+	}
 	if v.Local.OnTrial {
 		m.updateUpcoming(v)
 	}
@@ -275,6 +282,9 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	baseline, before := m.c.Canary.LeaderTraffic()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if unproven := m.trial != nil && !m.trial.finished; unproven && m.unfinished.Baseline != nil {
+		baseline, before = m.unfinished.Baseline, m.unfinished.Before
+	}
 	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
 	// with nil.
 	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
@@ -287,6 +297,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	}
 	sent := m.sent
 	q.Traffic = &sent
+	m.keepUnfinished(q)
 	return q
 }
 
@@ -298,6 +309,7 @@ func (m *Monitor) Answer(q peer.Question) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.keepUnfinished(q)
 	if q.Traffic != nil {
 		m.received = *q.Traffic
 	}
