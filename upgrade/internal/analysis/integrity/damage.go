@@ -28,6 +28,7 @@ type damage struct {
 
 	from      uint64 // see recordDamage
 	unsaved   bool
+	following bool // it arose in this process, under an upgraded leader
 	comparing bool // verifyRecovery has begun to decide by checksums
 }
 
@@ -82,7 +83,7 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	}
 	m.damage = &damage{
 		Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text,
-		from: from, Snapshotted: m.observer.Snapshotted(from),
+		from: from, following: m.following, Snapshotted: m.observer.Snapshotted(from),
 	}
 	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
 	m.save()

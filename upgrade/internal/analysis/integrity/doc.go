@@ -11,8 +11,8 @@
 //     baseline.
 //   - Before a canary is accepted, its checksum is compared with those of the old members at one log position. It fails
 //     only if at least two of them agree on a different checksum.
-//   - The last voter with the old binary asks the same witnesses during the leader's trial. After its upgrade, its
-//     checksum is compared with theirs.
+//   - The last voter with the old binary asks the same witnesses while it follows an upgraded leader, also if the run
+//     is held or cancelled. After its upgrade, its checksum is compared with theirs.
 //   - That comparison, and the one before the snapshot trial, mark upgraded members that a majority contradicts.
 //
 // # Damage

@@ -48,14 +48,14 @@ type Monitor struct {
 	shared   uint64     // the last index that a witness has rejected too
 	clean    uint64     // how many failures are known to be harmless
 
-	mu           sync.Mutex
-	binary       string       // digest of the running binary; "" before the first Observe
-	working      bool         // an upgrade with canary analysis is in progress
-	awaitsLeader bool         // this member waits for the leader's trial
-	proven       rule.Finding // the worst finding from witnesses or checksums
-	damage       *damage      // nil if none is known
-	suspect      bool         // the damage file has damage.Suspect
-	verifying    *verification
+	mu        sync.Mutex
+	binary    string       // digest of the running binary; "" before the first Observe
+	working   bool         // an upgrade with canary analysis is in progress
+	following bool         // this old binary follows an upgraded leader, so its rejections are checked
+	proven    rule.Finding // the worst finding from witnesses or checksums
+	damage    *damage      // nil if none is known
+	suspect   bool         // the damage file has damage.Suspect
+	verifying *verification
 	snapshots
 }
 
@@ -102,14 +102,16 @@ func (m *Monitor) Restore() string {
 // Observe updates the Monitor from the control loop's latest view. It postpones or allows snapshots accordingly, begins
 // the snapshot trial if that is due, and adds the results to v.Local.
 func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
-	own := v.Run.Turn(v.Self)
+	if m.observer != nil {
+		m.observeRun(v)
+	}
 	m.mu.Lock()
-	m.binary, m.working, m.awaitsLeader = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), own != nil && v.AwaitsLeader(*own)
-	v.Local.Diverged = m.causedDamage() && !m.damage.Snapshotted // older damage says nothing about this leader
+	m.binary, m.working, m.following = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), v.StillFollows(m.followed)
+	// Other or older damage says nothing about this leader.
+	v.Local.Diverged = m.following && m.causedDamage() && m.damage.following && !m.damage.Snapshotted
 	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
 	if m.observer != nil {
-		m.observeRun(v)
 		m.postponeSnapshots()
 		m.observeSnapshotTrial(ctx, v)
 	}
@@ -172,13 +174,13 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 		return 0
 	}
 	m.mu.Lock()
-	awaitsLeader, working, known := m.awaitsLeader, m.working, m.binary != ""
+	following, working, known := m.following, m.working, m.binary != ""
 	m.mu.Unlock()
 	if !known { // the role of this process is not known yet
 		return 0
 	}
 	own, witnesses, caughtUp := m.observer.Rejections(), []replica.Rejections(nil), false
-	if len(own.Indexes) > 0 && (awaitsLeader || m.c.Canary.Judging() && (working || m.c.Started.OnTrial())) {
+	if len(own.Indexes) > 0 && (following || m.c.Canary.Judging() && (working || m.c.Started.OnTrial())) {
 		for _, r := range m.askWitnesses(ctx, peer.Question{}) {
 			if r.Rejections != nil {
 				witnesses = append(witnesses, *r.Rejections)

@@ -22,7 +22,7 @@ const (
 type snapshots struct {
 	unproven  bool   // the running binary has not yet run on all members
 	escapes   bool   // this process may follow an upgraded leader, and has not read the record yet
-	followed  string // the unfinished upgrade in which this old binary has followed an upgraded leader, or ""
+	followed  string // the upgrade in which this old binary last followed an upgraded leader; "" once a run has finished
 	stage     string
 	postponed time.Time
 
@@ -58,7 +58,7 @@ func (m *Monitor) observeRun(v *decide.View) {
 	}
 	if v.FollowsRelease() {
 		m.followed = v.Run.Chain()
-	} else if m.followed != v.Run.Chain() || v.Run.Status == tracking.Finished {
+	} else if v.Run.Status == tracking.Finished {
 		m.followed = ""
 	}
 	if stage := v.TrialStage(); stage != m.stage {

@@ -57,6 +57,9 @@ func (v *View) nextByRole() Step {
 	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported || v.analysisUnreported()) {
 		return Step{Do: ActReport} // even after the run was removed, because a commit relies on the reports
 	}
+	if member && v.Local.Diverged && RollbackBar(&v.Run) == "" { // also after a cancellation, for the rollback's warning
+		return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply")
+	}
 	if v.Run.Status == tracking.None {
 		switch {
 		case member && v.Run.GoesBack():

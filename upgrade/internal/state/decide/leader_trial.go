@@ -194,7 +194,7 @@ func (v *View) skipLeaderTrial(t tracking.Turn, why string) Step {
 	return endWait(r, t.Member)
 }
 
-// upgradeAtOnce ends the wait of member, the last voter, because its old binary cannot follow the new leader. A
+// upgradeAtOnce ends any wait of member, the last voter, because its old binary cannot follow the new leader. A
 // rollback would lose what that leader has written, so none may happen automatically.
 func (v *View) upgradeAtOnce(member, why string) Step {
 	r := v.Draft()

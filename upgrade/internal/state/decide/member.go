@@ -275,8 +275,6 @@ func (v *View) preparedStep(t tracking.Turn) Step {
 		return v.RetryTurn(t, "the process exited before the new binary was installed")
 	case v.Run.Wish == tracking.Cancel:
 		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
-	case v.AwaitsLeader(t) && v.Local.Diverged:
-		return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply")
 	case v.MustTransferLeadership(t) && v.Local.Drained:
 		return Step{Do: ActUndrain} // this member was elected after draining, and a transfer may take long
 	case v.MustTransferLeadership(t):

@@ -125,7 +125,7 @@ func (v *View) judgeSnapshot(t tracking.Turn) Step {
 		r.NoRollback, r.NoRollbackOf = t.Member+" computes another state from the log with "+t.From, r.Chain()
 		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial(r.NoRollback)+"; automatic rollback is off")
 	case outcome == SnapshotNewDiffers && !v.heldBefore(false):
-		return v.holdFinally(id, false, "has another state than on another upgraded member")
+		return v.holdFinally(id, false, "found that the upgraded members have different states")
 	case outcome == SnapshotNewDiffers, outcome == SnapshotUnverified:
 		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial("the checksums were not found equal; see the log of "+id))
 	default:
@@ -148,6 +148,12 @@ func Proven(r *tracking.Run, chain, version string) bool {
 func (v *View) FollowsRelease() bool {
 	t := v.Run.Turn(v.Self)
 	return t != nil && v.Run.Kind != tracking.KindRollback && beforeRestart(*t) && (t.To != "" || v.AwaitsLeader(*t))
+}
+
+// StillFollows reports whether the local member, for which FollowsRelease was last true in the upgrade chain, is judged
+// as the follower of that release. That outlasts its turn, until it leads again or a rollback begins.
+func (v *View) StillFollows(chain string) bool {
+	return chain != "" && chain == v.Run.Chain() && HasAnalysis(&v.Run) && !v.Run.GoesBack() && (v.FollowsRelease() || !v.Leads())
 }
 
 // TrialStage names the part of the run that renews the time for which snapshots are refused, or returns "".

@@ -104,8 +104,8 @@ func (m *moment) steps() []Step {
 }
 
 // repair adds the operator's steps to rebuild the first of the members whose replicated data is damaged. They are
-// repaired one at a time, since each is down meanwhile. The steps go first, unless a run is in progress or an alarm is
-// raised, when a rollback may still heal the member.
+// repaired one at a time, since each is down meanwhile. The steps go first, unless a rollback or the rest of an
+// upgrade may still heal the member.
 func (p *plan) repair(damaged []string) {
 	if len(damaged) == 0 {
 		return
@@ -115,7 +115,8 @@ func (p *plan) repair(damaged []string) {
 		{Text: "stop " + id + ", move its replicated data away, and let it rejoin the cluster"},
 		{"declare it repaired", []string{"repaired"}, id},
 	}
-	if Working(&p.Status) || analysis(&p.Status).Alarm != "" {
+	lacksRelease := cannotFollow(&p.Status) && p.Status.Status != string(tracking.Finished)
+	if Working(&p.Status) || analysis(&p.Status).Alarm != "" || lacksRelease {
 		steps[0].Text = "if the damage stays, " + steps[0].Text
 		p.all = append(p.all, steps...)
 	} else {
