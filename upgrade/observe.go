@@ -14,12 +14,12 @@ import (
 
 // observe returns a fresh view of the cluster for an operator's request. It reads the whole record.
 func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
-	return o.observeBy(ctx, o.record.ReadAll)
+	return o.observeBy(ctx, func(ctx context.Context) (decide.View, error) { return readOrRefuse(ctx, o, o.record.ReadAll) })
 }
 
-// unlessAlone calls read, but gives up after a while if this process has never caught up with a leader. The store would
+// readOrRefuse calls read, but gives up after a while if this process has never caught up with a leader. The store would
 // wait for an election, which in a cold start needs the operator.
-func unlessAlone[T any](ctx context.Context, o *Orchestrator, read func(context.Context) (T, error)) (T, error) {
+func readOrRefuse[T any](ctx context.Context, o *Orchestrator, read func(context.Context) (T, error)) (T, error) {
 	if o.fleet != nil || o.health.CaughtUp(ctx, 0) {
 		return read(ctx)
 	}

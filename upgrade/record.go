@@ -27,5 +27,5 @@ type Ending = tracking.Ending
 
 // History returns the results of up to twenty past upgrades and rollbacks, newest first. It omits a run in progress.
 func (o *Orchestrator) History(ctx context.Context) ([]Ending, error) {
-	return unlessAlone(ctx, o, o.record.History)
+	return readOrRefuse(ctx, o, o.record.History)
 }

@@ -25,7 +25,7 @@ import (
 //   - Waiting, if this member lacks resources or its control loop is stalled;
 //   - Until, which is not stored in the record and may differ by a few seconds.
 func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
-	v, err := unlessAlone(ctx, o, o.observe)
+	v, err := o.observe(ctx)
 	if err != nil {
 		return Status{}, record.Unavailable(err)
 	}

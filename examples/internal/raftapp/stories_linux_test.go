@@ -142,9 +142,14 @@ func coldStart(c *cluster) {
 		}
 		return late && code == http.StatusServiceUnavailable
 	})
-	out, code := lone.Begin(lone.Upgrade("status", "-o", "json"))()
-	if code != 7 || !strings.Contains(out, "start the other members") {
-		c.Errorf("the status command does not explain the wait: exit code %d:\n%s", code, out)
+	results := map[string]func() (string, int){}
+	for _, name := range []string{"status", "history", "check", "plan", "pause", "resume"} {
+		results[name] = lone.Begin(lone.Upgrade(name, "-o", "json"))
+	}
+	for name, result := range results {
+		if out, code := result(); code != 7 || !strings.Contains(out, "start the other members") {
+			c.Errorf("%s does not explain the wait: exit code %d:\n%s", name, code, out)
+		}
 	}
 	for _, m := range c.members {
 		if m != lone {
