@@ -52,7 +52,9 @@ func TestOldVoterAfterACancellation(t *testing.T) {
 		}
 		deploy(c, "1.1.0")
 		c.WantEnd("", "", AllNew)
-		wantIntact(c)
+		if wantIntact(c); c.Status().Run.NoRollback == "" {
+			t.Error("the next run has forgotten that a rollback loses writes")
+		}
 	})
 	play(t, "it skips new entries", answersNewEntries(nil), three, func(t *testing.T, c *Replicated) {
 		cancel(c)

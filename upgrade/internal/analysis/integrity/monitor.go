@@ -107,8 +107,9 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	}
 	m.mu.Lock()
 	m.binary, m.working, m.following = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), v.StillFollows(m.followed)
-	// Other or older damage says nothing about this leader.
-	v.Local.Diverged = m.following && m.causedDamage() && m.damage.following && !m.damage.Snapshotted
+	cannotFollow := m.causedDamage() && m.damage.following && !m.damage.Snapshotted // other damage says nothing about that
+	inNextRun := m.working && m.followed != "" && m.followed != v.Run.Chain()
+	v.Local.Diverged = cannotFollow && (m.following || inNextRun)
 	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
 	if m.observer != nil {
