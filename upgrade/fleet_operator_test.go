@@ -35,6 +35,7 @@ func TestClusterCancel(t *testing.T) {
 					}
 					f.AwaitRemoved()
 					time.Sleep(time.Minute)
+					synctest.Wait() // a member may be writing its journal at this very instant
 					log := f.Machines["m1"].Transcript()
 					if got := "Now: " + f.Versions(); !strings.Contains(log, got) {
 						t.Errorf("it is %s, and the transcript says\n%s", got, log)
