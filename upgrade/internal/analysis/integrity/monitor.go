@@ -78,7 +78,7 @@ func New(c Config) *Monitor {
 		m.observer.OnApply(c.Started.NoteApply)
 		m.observer.OnPersist(m.notePersisted)
 		m.postponeSnapshots()
-		if m.observer.Snapshotted(0) { // before there was a Monitor to report it to
+		if m.observer.Snapshotted(0) { // the application took a snapshot before it created the engine
 			m.notePersisted(nil)
 		}
 	}
@@ -107,7 +107,8 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	}
 	m.mu.Lock()
 	m.binary, m.working, m.following = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), v.StillFollows(m.followed)
-	cannotFollow := m.causedDamage() && m.damage.following && !m.damage.Snapshotted // other damage says nothing about that
+	// Only recent damage under an upgraded leader shows that this binary mishandles the release's entries.
+	cannotFollow := m.causedDamage() && m.damage.following && !m.damage.Snapshotted
 	inNextRun := m.working && m.followed != "" && m.followed != v.Run.Chain()
 	v.Local.Diverged = cannotFollow && (m.following || inNextRun)
 	v.Local.Snapshots = m.SeesRaft()

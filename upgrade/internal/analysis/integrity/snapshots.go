@@ -39,7 +39,8 @@ func PostponeAtStart(s *guard.Started) {
 	}
 }
 
-// risksAtStart returns the fields of snapshots with these names, for a process that has not read the record yet.
+// risksAtStart reports, from the journal alone, whether the binary of s may not have run on all members yet, and whether
+// it may be an old one under an upgraded leader.
 func risksAtStart(s *guard.Started) (unproven, escapes bool) {
 	return onTrial(s) || s.Observed(), s.Journal.Now().Escape.Armed
 }

@@ -150,8 +150,8 @@ func (v *View) FollowsRelease() bool {
 	return t != nil && v.Run.Kind != tracking.KindRollback && beforeRestart(*t) && (t.To != "" || v.AwaitsLeader(*t))
 }
 
-// StillFollows reports whether the local member, for which FollowsRelease was last true in the upgrade chain, is judged
-// as the follower of that release. That outlasts its turn, until it leads again or a rollback begins.
+// StillFollows reports whether the local member is judged as an old follower of an upgraded leader. chain is the last
+// upgrade in which FollowsRelease was true. The role outlasts the turn, until the member leads or a rollback begins.
 func (v *View) StillFollows(chain string) bool {
 	return chain != "" && chain == v.Run.Chain() && HasAnalysis(&v.Run) && !v.Run.GoesBack() && (v.FollowsRelease() || !v.Leads())
 }
