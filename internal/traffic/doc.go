@@ -12,6 +12,9 @@
 //	names.go        the names of routes
 //	http.go         an HTTP request, with the wrappers of writer.go and body.go
 //	response.go     the result of an HTTP request
+//	rpc.go          the names, deadlines and statuses of RPCs
+//	inspection.go   sampling one response per route and second
+//	outline.go      what is kept of that response, and the scanner for JSON
 //	healthcheck.go  requests that are not traffic
 //	usage.go        resource usage
 package traffic

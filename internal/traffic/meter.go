@@ -26,8 +26,8 @@ type Meter struct {
 	active      chan struct{} // holds a value if something was counted since the last Take
 	tickets     sync.Pool     // holds *atomic.Uint64 values for Request
 
-	served, dropped              atomic.Uint32 // bit sets of type Protocol
-	disabled, portLost, draining atomic.Bool
+	served, dropped                           atomic.Uint32 // bit sets of type Protocol
+	disabled, uninspected, portLost, draining atomic.Bool
 
 	reader sync.Mutex // held by Take, Merge and Watch
 }
@@ -173,6 +173,13 @@ func (m *Meter) Watch(v View, watched Routes) {
 func (m *Meter) Disable() {
 	if m != nil {
 		m.disabled.Store(true)
+	}
+}
+
+// DisableInspection permanently stops the Meter from reading responses. Counts then have no Outline.
+func (m *Meter) DisableInspection() {
+	if m != nil {
+		m.uninspected.Store(true)
 	}
 }
 

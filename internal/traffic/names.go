@@ -73,10 +73,10 @@ func cutSegment(path string) (segment, rest string) {
 
 // endpointOf returns the path of a router's pattern if the pattern identifies one endpoint and matches path. Otherwise
 // it returns "". A catch-all pattern is not an endpoint. Nor is one that may lead to another router, because it ends
-// with a slash, or matches the rest of the path for every method.
+// with a slash or an asterisk, or matches the rest of the path for every method.
 func endpointOf(pattern, path string) string {
 	start := strings.IndexByte(pattern, '/')
-	if start < 0 || strings.HasSuffix(pattern, "/") || len(pattern)-start > maxName-len("OPTIONS ") {
+	if start < 0 || strings.HasSuffix(pattern, "/") || len(pattern)-start+strings.Count(pattern, "/:") > maxName-len("OPTIONS ") {
 		return ""
 	}
 	endpoint := strings.TrimSuffix(pattern[start:], "{$}")
@@ -88,17 +88,32 @@ func endpointOf(pattern, path string) string {
 		switch {
 		case matchesRest(want) && !first && strings.Contains(pattern[:start], " "):
 			return endpoint
-		case matchesRest(want), want != got && (got == "" || !matchesAny(want)):
+		case matchesRest(want), strings.HasPrefix(want, "*"):
+			return ""
+		case want != got && (got == "" || !matchesAny(want) && !strings.HasPrefix(want, ":")):
 			return ""
 		}
 	}
 	return endpoint
 }
 
+// appendEndpoint appends the path of a router's pattern to name. The variable ":id" of gin and echo becomes "{id}".
+func appendEndpoint(name []byte, endpoint string) []byte {
+	for segment := range strings.SplitSeq(endpoint[1:], "/") {
+		if variable, found := strings.CutPrefix(segment, ":"); found {
+			name = append(append(append(name, "/{"...), variable...), '}')
+		} else {
+			name = append(append(name, '/'), segment...)
+		}
+	}
+	return name
+}
+
 // appendShape appends a generalized form of path to name, in printable ASCII: IDs become ":id", and an overlong tail
 // becomes "...". Similar requests are thus counted under one route name. known is the tree of the method's existing
-// routes, and may be nil. A segment becomes "*" where that tree has a variable and no exact match.
-func appendShape(name []byte, known *node, path string) []byte {
+// routes, and may be nil. A segment becomes "*" where that tree has a variable and no exact match. In the path of an
+// RPC, the service and the method stay as they are.
+func appendShape(name []byte, known *node, path string, rpc bool) []byte {
 	if path == "" || path == "/" {
 		return append(name, '/')
 	}
@@ -106,12 +121,14 @@ func appendShape(name []byte, known *node, path string) []byte {
 		var segment string
 		segment, path = cutSegment(path)
 		switch {
-		case i == maxSegments || len(name)+min(len(segment), maxSegment) > maxName-len("/:id/..."):
-			return append(name, "/"+restSegment...)
+		case rpc && strings.Count(path, "/") < 2 && isIdentifier(segment):
 		case known.child(segment) == nil && known.child(Variable) != nil:
 			segment = Variable
-		case isID(segment, path == ""):
+		case isID(segment, path == "") && !isLongName(segment):
 			segment = idSegment
+		}
+		if i == maxSegments || len(name)+len(segment) > maxName-len("/:id/...") {
+			return append(name, "/"+restSegment...)
 		}
 		name, known = append(append(name, '/'), segment...), known.child(segment)
 	}
@@ -149,6 +166,35 @@ func isWord(segment string) bool {
 		}
 	}
 	return letters > 0
+}
+
+// isLongName reports whether a segment that is too long for isWord consists of words, as CreateCheckoutSession does. A
+// random token has more capitals or digits, or nothing between its words. ":id" must still match such a name, as it
+// does in the baselines of older library versions.
+func isLongName(segment string) bool {
+	words := count(segment, func(c rune) bool { return isUpper(c) || c == '_' || c == '.' })
+	return !isWord(segment) && isIdentifier(segment) && count(segment, isDigit) <= maxDigits &&
+		len(segment)/12 < words && words <= len(segment)/4
+}
+
+// isIdentifier reports whether s begins with a letter, and has only letters, digits, underscores and dots.
+func isIdentifier(s string) bool {
+	return s != "" && isLetter(rune(s[0])) &&
+		!strings.ContainsFunc(s, func(c rune) bool { return !isLetter(c) && !isDigit(c) && c != '_' && c != '.' })
+}
+
+func isUpper(c rune) bool  { return 'A' <= c && c <= 'Z' }
+func isLetter(c rune) bool { return isUpper(c) || 'a' <= c && c <= 'z' }
+func isDigit(c rune) bool  { return '0' <= c && c <= '9' }
+
+// count returns how many bytes of s match.
+func count[T string | []byte](s T, matches func(rune) bool) (n int) {
+	for i := range len(s) {
+		if matches(rune(s[i])) {
+			n++
+		}
+	}
+	return n
 }
 
 // appendPrefix appends the route name that the older library version 9f6fcb3c gives to a request: its method, and up to

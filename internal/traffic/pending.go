@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"hash/maphash"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +36,7 @@ func (p *pending) age() time.Duration { return time.Since(p.meter.epoch) - p.beg
 // end counts the result r of a finished request on each of its routes. Routes from an older library version count
 // byStatus instead, the result judged only by the status code. pattern is the router's pattern, or "".
 func (p *pending) end(r, byStatus result, pattern string, latency time.Duration) {
-	p.learn(r, pattern)
+	p.learn(r, pattern, false)
 	for _, route := range p.routes {
 		switch {
 		case route == nil:
@@ -59,7 +60,8 @@ func (p *pending) withdraw() {
 
 // learn moves a successful request to a more specific route in the Meter's own table, and creates that route if
 // necessary. This is how the Meter discovers the application's endpoints. pattern is the router's pattern, or "".
-func (p *pending) learn(r result, pattern string) {
+// rpc means that the response is known to be that of an RPC.
+func (p *pending) learn(r result, pattern string, rpc bool) {
 	m, from := p.meter, p.routes[0]
 	if known := from.pattern.Load(); known != nil && *known == pattern {
 		return
@@ -68,18 +70,25 @@ func (p *pending) learn(r result, pattern string) {
 	if pattern != "" {
 		endpoint = endpointOf(pattern, p.path)
 	}
+	if from != t.other && endpoint == "" {
+		return
+	}
+	rpc = rpc || (p.method == http.MethodPost || endpoint == "") && IsRPC(p.path)
+	if _, last := cutLast(endpoint, '/'); rpc && !isIdentifier(last) { // the pattern covers several methods
+		endpoint = ""
+	}
 	if from == t.other || endpoint != "" && r.succeeded() {
-		p.move(r, t, pattern, endpoint)
+		p.move(r, t, pattern, endpoint, rpc)
 	}
 }
 
 // move recounts a request under a route of its own, which it names after the router's endpoint or the path, and creates
 // if the table is not full. An unsuccessful request creates no route, since any client can invent paths. Only its name
 // is remembered, to show later that the route failed before its first success.
-func (p *pending) move(r result, t *table, pattern, endpoint string) {
+func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	m, from := p.meter, p.routes[0]
 	var buf [maxName]byte
-	name := p.appendName(buf[:0], t, endpoint)
+	name := p.appendName(buf[:0], t, endpoint, rpc)
 	if !r.succeeded() {
 		m.misses.add(name)
 		return
@@ -92,7 +101,8 @@ func (p *pending) move(r result, t *table, pattern, endpoint string) {
 			to.missed.Store(m.misses.has(name))
 		}
 	}
-	if to == nil {
+	// Patterns such as /{id:[0-9]+} and /{name} share a route, because the next binary cannot tell them apart.
+	if to == nil || endpoint != "" && m.tables[0].Load().find(p.method, p.path) != to {
 		return
 	}
 	if endpoint != "" && to.pattern.Load() == nil {
@@ -106,15 +116,15 @@ func (p *pending) move(r result, t *table, pattern, endpoint string) {
 
 // appendName appends the request's route name to name. It uses the router's endpoint if there is one, and otherwise the
 // generalized path.
-func (p *pending) appendName(name []byte, t *table, endpoint string) []byte {
+func (p *pending) appendName(name []byte, t *table, endpoint string, rpc bool) []byte {
 	if p.method == "" {
 		return append(name, p.path...)
 	}
 	method := knownMethod(p.method)
 	if name = append(append(name, method...), ' '); endpoint != "" {
-		return append(name, endpoint...)
+		return appendEndpoint(name, endpoint)
 	}
-	return appendShape(name, t.methods.child(method), p.path)
+	return appendShape(name, t.methods.child(method), p.path, rpc)
 }
 
 // misses is a lossy set of the route names on which requests were unsuccessful before the route existed. It stores

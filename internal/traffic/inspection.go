@@ -1,0 +1,170 @@
+package traffic
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+)
+
+// How many bytes of a body are inspected. A comparison reads further than a baseline, so that it finds the keys that
+// added fields have moved back.
+const baselineBytes, comparedBytes = 4 << 10, 64 << 10
+
+// An inspection holds the start of one response until the next Take, which reduces it to an Outline.
+type inspection struct {
+	mediaType, encoding string
+	start               []byte
+	limit               int // of len(start)
+	hasBody, unfinished bool
+	outline             *Outline
+}
+
+// claimInspection reports whether the response that begins now is the route's one to inspect in this second.
+func (r *route) claimInspection() bool {
+	n := r.inspectAfter.Load()
+	return n >= 0 && r.good.count()+r.streams.count() >= n && r.inspectAfter.CompareAndSwap(n, -1)
+}
+
+// takeOutline returns the Outline of the inspected response, or nil. It picks the next one at random, expecting as many
+// successes as in the last second: the first of each second could always be that of the same polling client.
+func (r *route) takeOutline(successes int64) *Outline {
+	r.inspectAfter.Store(rand.Int64N(max(1, successes)))
+	i := r.inspected.Swap(nil)
+	if i == nil {
+		return nil
+	}
+	if i.outline == nil { // the routes of several views may share i
+		i.outline, i.start = i.reduce(), nil
+	}
+	return i.outline
+}
+
+// beginInspection returns an inspection for the response that begins now, or nil if none of its routes needs one.
+func (c *call) beginInspection() *inspection {
+	whole := c.status < 300 && c.status != http.StatusPartialContent && c.method != http.MethodHead
+	if !whole || c.settled.Load() || c.meter.uninspected.Load() {
+		return nil
+	}
+	limit, claimed := baselineBytes, c.inspection != nil // a response begins again after an empty ReadFrom
+	for table, r := range c.routes {
+		if r == nil {
+			continue
+		}
+		claimed = r.claimInspection() || claimed
+		if table > 0 {
+			limit = comparedBytes
+		}
+	}
+	if !claimed {
+		return nil
+	}
+	i := &inspection{
+		mediaType: withoutParameters(firstValue(c.header, "Content-Type")),
+		encoding:  withoutParameters(firstValue(c.header, "Content-Encoding")),
+	}
+	switch {
+	case isFramed(i.mediaType) && i.encoding == "":
+		i.limit = frameBytes
+	case i.mayBeJSON(), i.encoding == "gzip":
+		i.limit = limit
+	}
+	return i
+}
+
+// endInspection passes the inspection, if there is one, to the routes. unfinished means that more may be written.
+func (c *call) endInspection(unfinished bool) {
+	i := c.inspection
+	if i == nil {
+		return
+	}
+	c.inspection, i.hasBody, i.unfinished = nil, c.written > 0, unfinished
+	for _, r := range c.routes {
+		if r != nil {
+			r.inspected.Store(i)
+		}
+	}
+}
+
+func withoutParameters(value string) string {
+	value, _, _ = strings.Cut(value, ";")
+	return strings.ToLower(strings.TrimSpace(value))
+}
+
+func (i *inspection) mayBeJSON() bool {
+	return i.mediaType == "" || i.mediaType == "text/plain" || strings.Contains(i.mediaType, "json")
+}
+
+// wanted returns how many more bytes of the body i needs. i may be nil.
+func (i *inspection) wanted() int {
+	if i == nil {
+		return 0
+	}
+	return i.limit - len(i.start)
+}
+
+// inspect copies what i, which may be nil, needs of the next part of the body.
+func inspect[T string | []byte](i *inspection, p T) {
+	if n := min(len(p), i.wanted()); n > 0 {
+		i.start = append(i.start, p[:n]...)
+	}
+}
+
+func (i *inspection) Write(p []byte) (int, error) {
+	inspect(i, p)
+	return len(p), nil
+}
+
+// decoded returns the start of the body without its content coding, and whether that was possible.
+func (i *inspection) decoded() (body []byte, ok bool) {
+	if i.encoding == "" || i.encoding == "identity" || !i.hasBody {
+		return i.start, true
+	}
+	return gunzip(i.start, i.limit)
+}
+
+// gunzip returns up to limit bytes of a gzip stream, which may be cut off, and whether it could read any of it.
+func gunzip(compressed []byte, limit int) (data []byte, ok bool) {
+	z, err := gzip.NewReader(bytes.NewReader(compressed))
+	if err != nil {
+		return nil, false
+	}
+	z.Multistream(false)
+	data, err = io.ReadAll(io.LimitReader(z, int64(limit)))
+	return data, err == nil || len(data) > 0
+}
+
+// reduce returns the Outline of the response.
+func (i *inspection) reduce() *Outline {
+	o, hasBody, mediaType := new(Outline), i.hasBody, i.mediaType
+	body, readable := i.decoded()
+	var keys []Trait
+	switch {
+	case !readable:
+		o.HidesKeys, o.HidesValues = true, true
+	case isFramed(mediaType):
+		hasBody = beginsWithMessage(body)
+	case i.mayBeJSON():
+		keys = scanJSON(body)
+		o.HidesValues = i.unfinished && !json.Valid(body)
+		o.HidesKeys = o.HidesValues || max(len(body), len(i.start)) == i.limit
+		fallthrough
+	case i.encoding == "gzip":
+		hasBody = len(body) > 0
+	}
+	if hasBody {
+		o.Traits = append(o.Traits, HasBody)
+	}
+	// net/http detects an undeclared type. It calls JSON text/plain, which a release may correct.
+	if mediaType == "" && hasBody && readable && len(keys) == 0 {
+		mediaType = withoutParameters(http.DetectContentType(body))
+	}
+	if _, subtype, found := strings.Cut(mediaType, "/"); found { // text/xml equals application/xml
+		o.Traits = append(o.Traits, hashName(0, []byte(strings.TrimPrefix(subtype, "x-"))).As(HasType))
+	}
+	o.Traits = append(o.Traits, keys...)
+	return o
+}

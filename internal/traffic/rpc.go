@@ -1,0 +1,102 @@
+package traffic
+
+import (
+	"encoding/binary"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// This file has what the Meter knows about gRPC, gRPC-Web, Connect and Twirp.
+
+// IsRPC reports whether a path or the name of a route ends with a service and a method, named as is usual with Protocol
+// Buffers: /shop.v1.Orders/Get or /OrderService/Get.
+func IsRPC(path string) bool {
+	path, method := cutLast(path, '/')
+	_, qualified := cutLast(path, '/')
+	pkg, service := cutLast(qualified, '.')
+	if !isIdentifier(method) || !isIdentifier(qualified) || service == "" || !isUpper(rune(service[0])) {
+		return false
+	}
+	return pkg != "" && !strings.ContainsFunc(pkg, isUpper) || strings.HasSuffix(service[1:], "Service")
+}
+
+// cutLast splits s at the last separator. Without one, before is "".
+func cutLast(s string, separator byte) (before, after string) {
+	i := strings.LastIndexByte(s, separator)
+	return s[:max(i, 0)], s[i+1:]
+}
+
+// isFramed reports whether a media type is that of RPC messages, each of which begins with frameHeader bytes.
+func isFramed(mediaType string) bool {
+	return strings.HasPrefix(mediaType, "application/grpc") || strings.HasPrefix(mediaType, "application/connect+")
+}
+
+const (
+	frameHeader = 5  // a byte of flags, and the length
+	frameBytes  = 64 // enough for an empty message that is compressed
+
+	compressedFrame = 0x01
+	finalFrame      = 0x80 | 0x02 // gRPC-Web and Connect send the status in a frame
+)
+
+// beginsWithMessage reports whether a framed body begins with a message that is not empty.
+func beginsWithMessage(body []byte) bool {
+	if len(body) < frameHeader || body[0]&finalFrame != 0 {
+		return false
+	}
+	if body[0]&compressedFrame != 0 {
+		message, ok := gunzip(body[frameHeader:], 1)
+		return !ok || len(message) > 0
+	}
+	return binary.BigEndian.Uint32(body[1:]) > 0
+}
+
+// pastDeadline reports whether an RPC of that age has reached the timeout that its client has sent.
+func (c *call) pastDeadline(age time.Duration) bool {
+	number, unit := firstValue(c.request.Header, "Connect-Timeout-Ms"), time.Millisecond
+	if t := firstValue(c.request.Header, "Grpc-Timeout"); t != "" {
+		units := [...]time.Duration{0, time.Hour, time.Minute, time.Second, time.Millisecond, time.Microsecond, time.Nanosecond}
+		number, unit = t[:len(t)-1], units[1+strings.IndexByte("HMSmun", t[len(t)-1])]
+	}
+	if number == "" || unit == 0 {
+		return false
+	}
+	n, err := strconv.ParseInt(number, 10, 64)
+	return err == nil && n > 0 && int64(age/unit) >= n
+}
+
+// timedOut reports whether an RPC has exceeded its deadline before any message. The client's clock starts earlier than
+// the server's, so the server may see only that the client has left shortly before.
+func (c *call) timedOut() bool {
+	if c.written > 0 || c.method != http.MethodPost {
+		return false
+	}
+	age := c.age()
+	if c.leftDuring || c.ctx.Err() != nil {
+		age += age / 4
+	}
+	return grpcStatus(c.header) == "4" || c.pastDeadline(age)
+}
+
+// grpcStatus returns the gRPC status in a header or trailer, or "".
+func grpcStatus(h http.Header) string {
+	if status := firstValue(h, "Grpc-Status"); status != "" {
+		return status
+	}
+	return firstValue(h, http.TrailerPrefix+"Grpc-Status")
+}
+
+// grpcResult returns the result of the gRPC status in a header or trailer, or good if there is none.
+func grpcResult(h http.Header) result {
+	switch grpcStatus(h) {
+	case "", "0":
+		return good
+	case "2", "4", "13", "14", "15": // UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS
+		return failed
+	case "16": // UNAUTHENTICATED
+		return unauthorized
+	}
+	return rejected
+}
