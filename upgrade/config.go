@@ -339,7 +339,7 @@ type Config struct {
 	// The ID "canary-analysis" turns off the measuring and comparing of this server's traffic: see docs/canary.md. In a
 	// cluster it also turns off counting the crashes of upgraded members, the leader's trial, the snapshot trial and
 	// the comparison of replicas. The IDs "leader-trial" and "snapshot-trial" each turn off only that trial: see
-	// docs/cluster-trials.md.
+	// docs/cluster-trials.md. With "response-content", the analysis never reads the body of a response.
 	SkipChecks []string
 
 	// Disabled, if not nil, turns upgrades off and gives the reason, such as a missing key file. Upgrades are refused

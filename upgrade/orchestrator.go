@@ -281,6 +281,9 @@ func (c Config) withMeasurements(a canary.Config) canary.Config {
 		a.Cluster = c.Cluster
 	}
 	a.Meter = c.Restart.Traffic
+	if slices.Contains(c.SkipChecks, api.CheckResponseContent) {
+		a.Meter.DisableInspection()
+	}
 	if a.Started.Booted { // otherwise the server shares its process, as in a test
 		a.Usage = traffic.ReadUsage
 	}

@@ -66,6 +66,10 @@ const CheckNextStart = "next-start"
 // traffic with that of the previous one. No [Check] has this ID.
 const CheckCanary = "canary-analysis"
 
+// CheckResponseContent is the ID to list among the skipped checks so that canary analysis ignores the bodies and media
+// types of responses. No [Check] has this ID.
+const CheckResponseContent = "response-content"
+
 // These are the IDs to list among the skipped checks to turn off one trial of a cluster: that of the new binary as the
 // leader, or that of its snapshot code. No [Check] has these IDs.
 const (

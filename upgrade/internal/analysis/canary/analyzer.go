@@ -3,6 +3,7 @@ package canary
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -199,7 +201,7 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.saved = a.history.Baseline()
+	a.saved = a.baselineForRun()
 	base := a.saved
 	if a.primary() { // it will come back as a follower
 		base = rule.Baseline{Entries: base.Entries}
@@ -208,6 +210,14 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	next.Baseline, _ = json.Marshal(base) // on error, the next binary is not judged
 	next.Before = a.recent.Summary(pointsBefore, false)
 	return next
+}
+
+// baselineForRun returns this binary's baseline, without what the current run does not judge. The caller holds a.mu.
+func (a *Analyzer) baselineForRun() rule.Baseline {
+	if slices.Contains(a.facts.Run.Overrides, api.CheckResponseContent) {
+		return a.history.Baseline().WithoutHabits()
+	}
+	return a.history.Baseline()
 }
 
 // HasTraffic reports whether this member has enough client traffic to serve as the baseline for its next binary. A

@@ -41,6 +41,7 @@ type clients struct {
 
 	mu      sync.Mutex
 	fails   func(*process) bool // nil means that no request is sent
+	site    func(*process)      // sends further requests, if not nil
 	current map[string]*process
 	starts  map[[2]string]int
 	notices []upgrade.Notice
@@ -65,6 +66,9 @@ func (c *clients) send() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.current {
+		if c.site != nil {
+			c.site(p)
+		}
 		for i := 0; i < 5 && c.fails != nil; i++ {
 			var err error
 			p.requests++

@@ -16,6 +16,9 @@ import (
 const (
 	leaderInterval = 5 * time.Second
 
+	// maxLeaderBaseline leaves space for the rest of a peer.Reply, of which members read 64 KiB.
+	maxLeaderBaseline = 48 << 10
+
 	// justLed is how long a change of leader is given as the reason for a short baseline. It outlasts the trial of the
 	// next leader.
 	justLed = rule.MaxTrial + time.Minute
@@ -45,9 +48,8 @@ func (a *Analyzer) setLeads(leads bool) {
 func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Traffic) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if base := a.history.Baseline(); base.HasTraffic() {
-		baseline, _ = json.Marshal(base) // on error, the next leader is not judged
-		before = a.recent.Summary(pointsBefore, false)
+	if base := a.baselineForRun(); base.HasTraffic() {
+		baseline, before = base.Encode(maxLeaderBaseline), a.recent.Summary(pointsBefore, false)
 	}
 	return baseline, before
 }

@@ -24,7 +24,7 @@ var otherChecks = []knownCheck{
 	{api.CheckHandOver, true}, {api.CheckOwn, false}, {api.CheckCertificate, true}, {api.CheckPort, true},
 	{api.CheckServing, true}, {api.CheckCanary, true}, {api.CheckGate, true}, {api.CheckSkipped, false},
 	{api.CheckDistinct, true}, {api.CheckBusy, true}, {api.CheckAlarm, true},
-	{api.CheckLeaderTrial, true}, {api.CheckSnapshotTrial, true},
+	{api.CheckLeaderTrial, true}, {api.CheckSnapshotTrial, true}, {api.CheckResponseContent, true},
 }
 
 // allChecks lists every pre-upgrade check, including those of other packages, for validating the IDs that an operator

@@ -83,7 +83,7 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	var r api.CheckReport
 	// Trials are not checks of a machine, and older library versions refuse an unknown ID.
 	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool {
-		return id == api.CheckCanary || id == api.CheckLeaderTrial || id == api.CheckSnapshotTrial
+		return id == api.CheckCanary || id == api.CheckResponseContent || id == api.CheckLeaderTrial || id == api.CheckSnapshotTrial
 	})
 	query := url.Values{"skip": skip}
 	if opt.Probe {

@@ -53,7 +53,26 @@ func (p *plan) whileHeld(withdrawn bool) {
 	s, reversible := p.Status, RollbackCancels(&p.Status) && p.rollbackAdvisable()
 	p.add(reversible, "cancel and roll back to "+Target(&s), RollbackCommand(&s)...)
 	p.add(!reversible, cancelFirst, "cancel")
-	p.add(!withdrawn, "overrule the alarm for this run", "resume")
+	text := "overrule the alarm for this run"
+	if mayBeIntended(analysis(&s).Evidence) {
+		text = "continue, if the change is intended"
+	}
+	p.add(!withdrawn, text, "resume")
+}
+
+// mayBeIntended reports whether the evidence for an alarm is a change in service, rather than a crash or a failed trial.
+func mayBeIntended(a tracking.Analysis) bool { return a.Crashes == 0 && !a.Final }
+
+// endAlarm adds the step that ends an alarm after its run, unless the release still crashes or is withdrawn.
+func (p *plan) endAlarm() {
+	a := analysis(&p.Status)
+	switch {
+	case a.Alarm == "":
+	case len(a.Degraded) == 0:
+		p.add(true, "end the alarm, if the release works", "resume")
+	case mayBeIntended(a.Evidence) && cmp.Or(p.Feed, &api.StatusFeed{}).Withdrawn == "":
+		p.add(true, "end the alarm, if the change is intended", "resume")
+	}
 }
 
 // Figures are the numbers of a tracking.Traffic as text. A figure that does not exist is "-".

@@ -21,7 +21,7 @@ func TestCanaryAnalysis(t *testing.T) {
 		want string // state, severity and leading topic; then the steps
 	}{
 		"passed": {func(*api.Status) {}, "ok ok run; commit; rollback"},
-		"alarm":  {alarm, "alarm critical canary; check the log of m1; rollback"},
+		"alarm":  {alarm, "alarm critical canary; check the log of m1; rollback; resume"},
 		"alarm, no members": {func(s *api.Status) { s.Analysis.Alarm = "degraded" },
 			"alarm critical canary; rollback; resume"},
 		"alarm in the bake time": {func(s *api.Status) {

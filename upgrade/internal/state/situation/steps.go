@@ -275,7 +275,7 @@ func (p *plan) atRest() {
 		p.add(sound && !absent && !unchanged && Allows(&s, "commit"), "make "+names(p.versions())+" final (no rollback)", "commit")
 	}
 	p.rollback()
-	p.add(analysis(&s).Alarm != "" && len(analysis(&s).Degraded) == 0, "end the alarm, if the release works", "resume")
+	p.endAlarm()
 }
 
 // observed reports whether a member still observes its new binary, so that a commit would be premature.

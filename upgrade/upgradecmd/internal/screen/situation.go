@@ -112,10 +112,10 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 
 // conditional reports whether the suggested command st is safe only on a certain machine or under a certain condition,
 // so that its explanation must be printed even in terse output. Examples are any advice after a failed irreversible
-// migration, and resuming an upgrade that canary analysis has paused.
+// migration, and overruling an alarm.
 func conditional(s *api.Status, st situation.Step) bool {
 	return st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data") ||
-		situation.Working(s) && st.Command[0] == "retry" || situation.Held(s) && st.Command[0] == "resume"
+		situation.Working(s) && st.Command[0] == "retry" || len(situation.Alarms(s)) > 0 && st.Command[0] == "resume"
 }
 
 // partial reports whether the suggested command st is a rollback that some members cannot follow. Its explanation is

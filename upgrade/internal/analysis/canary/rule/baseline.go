@@ -1,8 +1,10 @@
 package rule
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -61,6 +63,42 @@ func Decode(data []byte) (_ Baseline, found bool) {
 	return b, true
 }
 
+// Encode returns b as JSON of at most limit bytes, which must suffice for a Baseline without routes. As far as needed,
+// it omits habits, then profiles, and then names, each time beginning with the least used route. A route that has only
+// its name is not judged, but its requests are not mistaken for those of another.
+func (b Baseline) Encode(limit int) []byte {
+	b.Routes = maps.Clone(b.Routes)
+	use := func(name string) float32 { return b.Routes[name].Recent + b.Routes[name].Open }
+	names := b.Watched().Names
+	slices.SortStableFunc(names, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
+	data, _ := json.Marshal(b) // nil on error
+	for _, shorten := range []func(name string){
+		func(name string) { b.Routes[name] = b.Routes[name].withoutHabits() },
+		func(name string) { b.Routes[name] = Profile{} },
+		func(name string) { delete(b.Routes, name) },
+	} {
+		for batch := range slices.Chunk(names, 1+len(names)/8) {
+			if len(data) <= limit {
+				return data
+			}
+			for _, name := range batch {
+				shorten(name)
+			}
+			data, _ = json.Marshal(b)
+		}
+	}
+	return data
+}
+
+// WithoutHabits returns b without anything by which the content of responses is judged.
+func (b Baseline) WithoutHabits() Baseline {
+	b.Routes = maps.Clone(b.Routes)
+	for name, p := range b.Routes {
+		b.Routes[name] = p.withoutHabits()
+	}
+	return b
+}
+
 // Watched returns the routes by which traffic must be counted for a comparison with b.
 func (b Baseline) Watched() traffic.Routes {
 	return traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
@@ -69,7 +107,7 @@ func (b Baseline) Watched() traffic.Routes {
 // WithoutStart returns b without the warm-up times and connection checks, which apply only to a newly started process.
 // It is used to judge a newly elected leader, which is already running.
 func (b Baseline) WithoutStart() Baseline {
-	b.Dropped, b.Port, b.WarmUp, b.Routes = Profile{}, Profile{}, 0, maps.Clone(b.Routes)
+	b.Dropped, b.Port, b.WarmUp, b.Routes = Profile{}, Profile{Seconds: b.Port.Seconds}, 0, maps.Clone(b.Routes) // pace needs Seconds
 	for name, p := range b.Routes {
 		p.WarmUp = 0
 		b.Routes[name] = p
@@ -87,6 +125,14 @@ func (b Baseline) Patience() time.Duration {
 		return 0
 	}
 	return min(2*time.Second*time.Duration(min(b.Total.Recent+b.Total.Open, 1e3)+0.5), MaxWait)
+}
+
+// pace estimates the share of all seconds in which the binary served the usable route p, up to its last request on any
+// route.
+func (b Baseline) pace(p Profile) float64 {
+	served := p.Recent*min(1, (p.Seconds-p.FailedSeconds)/p.Good) + p.Open
+	faded := math.Pow(decay, float64(min(b.Total.Idle, maxIdle)))
+	return min(1, float64(served/max(b.Port.Seconds, b.Total.Seconds, 1))/faded)
 }
 
 // HadErrors reports whether some route failed requests, and had no success since.

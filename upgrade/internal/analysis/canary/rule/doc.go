@@ -15,7 +15,9 @@
 //	baseline.go   the stored baseline
 //	profile.go    the baseline of one route
 //	judge.go      the comparison, and when a trial has enough evidence
-//	routes.go     routes that only fail, reject or send empty bodies
+//	routes.go     routes that only fail
+//	changes.go    routes that only reject, have lost a habit or are slower
+//	habits.go     what the responses of a route nearly always have
 //	streak.go     the statistical test for a streak of failed seconds
 //	windows.go    error rate and latency
 //	resources.go  heap, goroutines, descriptors and CPU

@@ -52,7 +52,7 @@ func TestJudge(t *testing.T) {
 		portLost = func(int) traffic.Sample { return traffic.Sample{PortLost: true} }
 	)
 	filled, hollow := ok, ok
-	filled.Content, hollow.Empty = true, true
+	filled.Outline, hollow.Outline = &withBody, &withoutBody
 	dropped := func(p traffic.Protocol) func(int) traffic.Sample {
 		return func(int) traffic.Sample { return traffic.Sample{Dropped: p} }
 	}
@@ -89,30 +89,30 @@ func TestJudge(t *testing.T) {
 		{"traffic returns late, and soon hangs", three, from(40, silence, from(43, three, steady(routes{"a": hanging}))),
 			Failed, 59, ""},
 
-		{"a route with a sixth is removed", busy(ok), busy(rejected), Fine, 0, ""},
+		{"a route with a sixth is removed", busy(ok), busy(rejected), Degraded, 15, "rejects"},
 		{"a route with a third rejects", three, steady(routes{"a": ok, "b": ok, "c": rejected}),
-			Degraded, 15, "rejects all requests on 1 route that had 33% of the successes"},
-		{"only that route has clients", three, steady(routes{"c": rejected}), Degraded, 15, "33%"},
+			Degraded, 15, "rejects all requests on one route"},
+		{"only that route has clients", three, steady(routes{"c": rejected}), Degraded, 15, "rejects"},
 		{"it was busy long ago", from(10, steady(routes{"c": good(100, 0)}), steady(routes{"a": good(50, 0)})),
-			busy(rejected), Fine, 0, ""},
+			busy(rejected), Degraded, 67, "rejects"},
 		{"it rejected before the restart", from(110, three, steady(routes{"a": ok, "c": rejected})),
 			steady(routes{"a": ok, "c": rejected}), Fine, 0, ""},
 		{"one rejection, and then silence", three, from(1, three, from(2, steady(routes{"a": rejected}), silence)),
 			Fine, 0, ""},
 		{"most routes are removed", steady(routes{"a": good(500, 0), "b": ok, "c": ok}),
-			steady(routes{"a": ok, "b": rejected, "c": rejected}), Degraded, 15, "most of its routes"},
+			steady(routes{"a": ok, "b": rejected, "c": rejected}), Degraded, 15, "on 1 more"},
 		{"most routes were used once, and are removed",
 			from(1, steady(routes{"b": good(1, 0), "c": good(1, 0)}), steady(routes{"a": ok})),
 			steady(routes{"a": ok, "b": rejected, "c": rejected}), Fine, 0, ""},
-		{"all sessions are lost", three, steady(routes{"a": locked, "b": locked, "c": locked}), Degraded, 15, "100%"},
-		{"that, and one route is removed", three, steady(routes{"a": locked, "b": rejected}), Degraded, 15, "67%"},
+		{"all sessions are lost", three, steady(routes{"a": locked, "b": locked, "c": locked}), Degraded, 15, "on 2 more"},
+		{"that, and one route is removed", three, steady(routes{"a": locked, "b": rejected}), Degraded, 15, "on 1 more"},
 		{"that, and one route fails", three, steady(routes{"a": locked, "b": locked, "c": failing}), Failed, 15, "one route"},
 		{"a scanner tries values", steady(routes{"GET /*": ok, "GET /a/{b}": ok}),
 			steady(routes{"GET /*": rejected, "GET /a/{b}": rejected}), Degraded, 15, ""},
 
 		{"bodies are empty", steady(routes{"a": filled, "b": filled}), steady(routes{"a": filled, "b": hollow}),
-			Degraded, 15, "sends only empty bodies on 1 route that had 50%"},
-		{"on a route with a sixth", busy(filled), busy(hollow), Fine, 0, ""},
+			Degraded, 31, "sends only empty bodies on one route"},
+		{"on a route with a sixth", busy(filled), busy(hollow), Degraded, 31, "empty"},
 		{"as they were before", steady(routes{"a": hollow}), steady(routes{"a": hollow}), Fine, 0, ""},
 		{"clients have everything cached", steady(routes{"a": filled}), steady(routes{"a": ok}), Fine, 0, ""},
 
@@ -121,7 +121,7 @@ func TestJudge(t *testing.T) {
 			steady(routes{"a": ok, "c": rejected}), Degraded, 15, "rejects"},
 		{"many subscribers do not hide a route that rejects",
 			steady(routes{"a": ok, "b": ok, "c": {Begun: 1, Good: 1, Open: 1000}}),
-			steady(routes{"a": ok, "b": rejected, "c": open}), Degraded, 15, "48%"},
+			steady(routes{"a": ok, "b": rejected, "c": open}), Degraded, 15, "rejects"},
 		{"they are refused once, and give up", from(1, busy(good(3, 0)), busy(open)),
 			from(1, busy(rejected), busy(traffic.Counts{})), Degraded, 31, "none of 3 streams"},
 		{"they fail once, and give up", from(1, busy(good(3, 0)), busy(open)),
@@ -324,11 +324,11 @@ func TestFindingNamesTheWorstRoute(t *testing.T) {
 		"half failing": {Begun: 10, Good: 5, Failed: 5, LogLatency: 5 * traffic.Log(0)},
 		"slow":         good(10, 10*time.Second),
 		"rejecting":    {Begun: 10, Rejected: 10},
-		"empty":        {Begun: 10, Good: 10, Empty: true, LogLatency: 10 * traffic.Log(0)},
+		"empty":        {Begun: 10, Good: 10, Outline: &withoutBody, LogLatency: 10 * traffic.Log(0)},
 	} {
 		for _, pattern := range []bool{false, true} {
 			ok := good(10, 0)
-			ok.Content, ok.Pattern = true, pattern
+			ok.Outline, ok.Pattern = &withBody, pattern
 			j := New(baselineOf(steady(routes{"GET /a": ok, "GET /invoices": ok, "GET /z": ok}), 120))
 			f := last(j, steady(routes{"GET /a": ok, "GET /invoices": broken, "GET /z": ok}), 60)
 			if strings.Contains(f.Text, "GET /invoices") != pattern || (f.Route == "GET /invoices") == pattern {
@@ -341,7 +341,8 @@ func TestFindingNamesTheWorstRoute(t *testing.T) {
 // The next binary reads the baseline from the journal, so these keys must stay.
 func TestBaselineFormat(t *testing.T) {
 	const stored = `{"endpoints":{"GET /":{"seconds":1,"barren":2,"ended":3,"good":4,"failed":5,"log_latency":-6.5,` +
-		`"slowest":7,"dry":8,"idle":9,"recent":1,"open":5,"streams":6,"content":2,"empty":3,"warm_up":4,"pattern":true}},` +
+		`"log_squares":8,"slowest":7,"dry":8,"idle":9,"recent":1,"open":5,"streams":6,"content":2,"empty":3,` +
+		`"habits":"AAABAg==","warm_up":4,"pattern":true}},` +
 		`"all":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"served":3,"silence":7,"warm_up":4,"led":true,` +
 		`"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
 	b, _ := Decode([]byte(stored))

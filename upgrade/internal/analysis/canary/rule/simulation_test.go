@@ -36,7 +36,9 @@ func TestSimulatedBadReleases(t *testing.T) {
 		{"5% fail", 10, incident{failures: 0.05, routeOnly: everyRoute}, Degraded, 200, 90},
 		{"a request that follows each start fails", 10, incident{failures: 1, routeOnly: registerRoute}, Failed, 20, 90},
 		{"a route with 30% rejects", 10, incident{failures: 1, routeOnly: 1, kind: rejects}, Degraded, 20, 90},
-		{"it sends empty bodies", 10, incident{failures: 1, routeOnly: 1, kind: empties}, Degraded, 20, 90},
+		{"it sends empty bodies", 10, incident{failures: 1, routeOnly: 1, kind: empties}, Degraded, 40, 90},
+		{"a route with 1% rejects", 10, incident{failures: 1, routeOnly: 4, kind: rejects}, Degraded, 180, 60},
+		{"a route with 10% is 15 times slower", 10, incident{slowdown: 15, routeOnly: 3}, Degraded, 120, 90},
 		{"10 times slower", 10, incident{slowdown: 10, routeOnly: everyRoute}, Degraded, 120, 95},
 	} {
 		r, stopped, times := rand.New(rand.NewPCG(1, uint64(i))), 0, []int{}
@@ -65,12 +67,16 @@ func TestSimulatedGoodReleases(t *testing.T) {
 	for i, c := range []struct {
 		rate float64
 		kind trialKind
-	}{{1, plainTrial}, {10, plainTrial}, {100, plainTrial}, {1000, plainTrial}, {1, automaticCanary}, {100, automaticCanary}} {
+	}{
+		{1, plainTrial}, {10, plainTrial}, {100, plainTrial}, {1000, plainTrial}, {10, manualCanary},
+		{1, automaticCanary}, {100, automaticCanary},
+	} {
 		if c.kind == automaticCanary && n < 10_000 {
 			break
 		}
-		r, verdicts, times := rand.New(rand.NewPCG(2, uint64(i))), map[Verdict]int{}, []int{}
-		for range n {
+		verdicts, times := map[Verdict]int{}, []int{}
+		for trial := range n {
+			r := rand.New(rand.NewPCG(uint64(trial), uint64(i))) // so that two versions of the rule meet the same worlds
 			v, seconds := newWorld(r, c.rate).restartAt(0, 120).trial(c.kind)
 			verdicts[v]++
 			times = append(times, seconds)
@@ -78,6 +84,9 @@ func TestSimulatedGoodReleases(t *testing.T) {
 		slices.Sort(times)
 		t.Logf("%v/s, kind %d: of %d trials %d rolled back, %d degraded; median %d s, 95%% within %d s",
 			c.rate, c.kind, n, verdicts[Failed], verdicts[Degraded], times[n/2], times[n*95/100])
+		if c.kind == manualCanary && (times[n/2] > 60 || times[n*95/100] > 90) {
+			t.Error("want a canary's trial to take 60 s, and 90 s at the 95th percentile")
+		}
 		// A small sample can show that limit only for all cases together.
 		if rolledBack += verdicts[Failed]; 1000*rolledBack >= 4*n || n >= 10_000 && 1000*verdicts[Failed] >= n {
 			t.Errorf("%v/s, kind %d: want under 1 rollback in 1,000", c.rate, c.kind)

@@ -60,6 +60,9 @@ func (b *Baseline) positions() map[string]position {
 			continue
 		}
 		segments := strings.Split(name, "/")
+		if traffic.IsRPC(name) { // a server may have any number of services and methods
+			segments = segments[:len(segments)-2]
+		}
 		for i, word := range segments {
 			if i == 0 || word == "" || traffic.HasVariable(word) {
 				continue

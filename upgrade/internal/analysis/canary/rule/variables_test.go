@@ -148,3 +148,16 @@ func TestIdleRouteStaysUntilItsPlaceIsNeeded(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestMethodsAreNoVariables(t *testing.T) {
+	for _, format := range []string{"/shop.v1.Orders/%s", "/twirp/shop.S%s/Get"} {
+		l := newLearner()
+		for n := range 2 * maxValues {
+			l.get(format, word(n))
+			l.tick()
+		}
+		if got := l.usable(); len(got) != 2*maxValues {
+			t.Errorf("%q", got)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package rule
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
+)
+
+// This file judges changes on single routes, however small their share: rejections, lost habits and latency. A release
+// may intend them, so they never cause a rollback.
+
+const (
+	doubtSeconds = 30                     // how long a doubt about a route lasts without further evidence
+	minSlowdown  = 100 * time.Millisecond // how much slower a route must be, besides latencyFactor
+)
+
+// judgeChanges returns the worst finding about changed routes. It describes the busiest one, and counts the others.
+func (j *Judge) judgeChanges() (f Finding) {
+	var busiest *route
+	changed := 0
+	for _, r := range j.routes {
+		if r.name == traffic.Other { // any client decides what is requested there
+			continue
+		}
+		found := j.judgeRejections(r).Worse(r.habits.finding(j.now)).Worse(r.latency.finding(j.now))
+		if found.Verdict < Degraded {
+			f = f.Worse(found)
+			continue
+		}
+		changed++
+		if busiest == nil || r.share > busiest.share {
+			f, busiest = found, r
+		}
+	}
+	if changed == 0 || j.mayStillFail() { // an alarm would end the trial before its rollback is due
+		return f.atMost(Doubt)
+	}
+	f.Text += " on one route"
+	if changed > 1 {
+		f.Text += fmt.Sprintf(", and has changed on %d more", changed-1)
+	}
+	return f.withRoute(busiest)
+}
+
+// mayStillFail reports whether some route has only failed since the restart, and is still being tried.
+func (j *Judge) mayStillFail() bool {
+	for _, r := range j.routes {
+		s := &r.successes
+		failing := s.failedSeconds > 0 && !s.refused() && j.now-s.last < rareExpiry
+		if failing && j.judgeRoute(r, "").Verdict == Doubt {
+			return true
+		}
+	}
+	return false
+}
+
+// judgeRejections reports Degraded if r only rejects, for so long that the previous binary would have served it several
+// times. A client that adds rejections cannot shorten that time.
+func (j *Judge) judgeRejections(r *route) Finding {
+	s := &r.successes
+	if s.failedSeconds == 0 || !s.refused() || r.old.Streak >= alreadyFailing {
+		return Finding{}
+	}
+	needed := float64(minFailedSeconds)
+	if s.lastGood > 0 { // the route has worked, so the gap must be too long for chance
+		needed = -math.Log(maxChance)
+	}
+	f := j.judgeRoute(r, "")
+	missed := r.pace * float64(s.last-max(s.lastGood, j.firstRequest))
+	switch {
+	case f.Verdict >= Degraded && missed >= needed:
+		return Finding{Verdict: Degraded, Text: "rejects all requests"}
+	case s.failedSeconds == 1 && s.lastGood > 0, j.now-s.last >= doubtSeconds, r.pace*MaxTrial.Seconds() < needed:
+		return Finding{}
+	}
+	return f.atMost(Doubt)
+}
+
+// A latencyCheck scores the latency of one route. It uses the windows of all routes, because shorter ones would take a
+// cold start or a briefly overloaded machine for a regression.
+type latencyCheck struct {
+	window traffic.Counts
+	scored int // the second in which a window was last scored
+	score  score
+}
+
+// scoreWindow scores the route's successes in the window that ends in the second now.
+func (l *latencyCheck) scoreWindow(now int, old Profile) {
+	if l.window.Good == 0 || !old.established() {
+		return
+	}
+	is := traffic.Exp(l.window.LogLatency / float64(l.window.Good))
+	was, high := old.latency()
+	l.window, l.scored = traffic.Counts{}, now
+	if l.score.add(is > max(latencyFactor*was, was+minSlowdown, high)) {
+		l.score.cause.Text = fmt.Sprintf("takes %v instead of %v", is.Round(time.Millisecond), was.Round(time.Millisecond))
+	}
+}
+
+// finding returns the finding of the score. One slow window is no reason for doubt, because it may be one request.
+func (l *latencyCheck) finding(now int) Finding {
+	f := l.score.finding()
+	if f.Verdict == Doubt && (l.score.points < 2 || now-l.scored >= doubtSeconds) {
+		return Finding{}
+	}
+	return f
+}
