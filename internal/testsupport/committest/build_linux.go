@@ -38,7 +38,8 @@ func Build(t testing.TB, dir, commit, pkg string, values ...string) string {
 func BuildWith(t testing.TB, dir, commit, main string) string {
 	t.Helper()
 	requireCommit(t, commit)
-	binary, err := build(filepath.Join(dir, commit), commit, "internal/with/"+strings.TrimSuffix(filepath.Base(main), ".go"), main, nil)
+	pkg := "upgrade/internal/with/" + strings.TrimSuffix(filepath.Base(main), ".go") // it may import the engine
+	binary, err := build(filepath.Join(dir, commit), commit, pkg, main, nil)
 	if err != nil {
 		t.Fatalf("build %s with commit %s: %v", main, commit, err)
 	}
