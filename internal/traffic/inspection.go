@@ -155,16 +155,13 @@ func (i *inspection) reduce() *Outline {
 	case i.encoding == "gzip":
 		hasBody = len(body) > 0
 	}
-	if hasBody {
-		o.Traits = append(o.Traits, HasBody)
+	if !hasBody {
+		return o
 	}
-	// net/http detects an undeclared type. It calls JSON text/plain, which a release may correct.
-	if mediaType == "" && hasBody && readable && len(keys) == 0 {
+	if mediaType == "" {
 		mediaType = withoutParameters(http.DetectContentType(body))
+		o.Untyped = mediaType == "text/plain" || mediaType == "application/octet-stream"
 	}
-	if _, subtype, found := strings.Cut(mediaType, "/"); found { // text/xml equals application/xml
-		o.Traits = append(o.Traits, hashName(0, []byte(strings.TrimPrefix(subtype, "x-"))).As(HasType))
-	}
-	o.Traits = append(o.Traits, keys...)
+	o.Traits = append([]Trait{HasBody, typeTrait(mediaType)}, keys...)
 	return o
 }

@@ -42,7 +42,9 @@ func TestEveryWayOfWritingIsInspected(t *testing.T) {
 		for _, size := range []int{20, baselineBytes, 3 * baselineBytes} {
 			body := `{"a":"` + strings.Repeat("x", size-8) + `"}`
 			key := keyTrait(0, []byte("a"))
-			want := &Outline{Traits: []Trait{HasBody, key, key.As(HasValue)}, HidesKeys: size >= baselineBytes}
+			want := &Outline{
+				Traits: []Trait{HasBody, typeTrait("text/plain"), key, key.As(HasValue)}, Untyped: true, HidesKeys: size >= baselineBytes,
+			}
 			sent, got := fetch(t, New(), "GET", func(w http.ResponseWriter, _ *http.Request) { write(w, body) })
 			if diff := cmp.Diff(want, got); diff != "" || sent != body {
 				t.Errorf("%s: %d of %d bytes arrived\n%s", name, len(sent), size, diff)

@@ -100,6 +100,7 @@ func (m *Meter) edit(change func(routes map[string]*route)) {
 func addRoute(routes map[string]*route, name string) {
 	if name != Other && routes[name] == nil && len(routes) < MaxRoutes {
 		routes[name] = newRoute()
+		routes[name].variable = HasVariable(name)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 type Outline struct {
 	Traits []Trait // without duplicates; those of JSON come last, in the order of the body
 
+	Untyped bool // the media type is one that net/http uses if the handler declares none, and it detects none
+
 	// The response may have more traits of these kinds, in a part that was not inspected.
 	HidesKeys, HidesValues bool
 }
@@ -41,6 +43,12 @@ func hashName(parent Trait, name []byte) Trait {
 		h = (h ^ uint32(c)) * prime
 	}
 	return Trait(h ^ h>>16).As(HasKey)
+}
+
+// typeTrait returns the trait of a media type. Synonyms such as text/xml and application/xml are the same.
+func typeTrait(mediaType string) Trait {
+	_, subtype := cutLast(mediaType, '/')
+	return hashName(0, []byte(strings.TrimPrefix(subtype, "x-"))).As(HasType)
 }
 
 // keyTrait returns the trait of a JSON key. All keys with many digits are the same, because they are data, such as IDs

@@ -60,8 +60,8 @@ func (p *pending) withdraw() {
 
 // learn moves a successful request to a more specific route in the Meter's own table, and creates that route if
 // necessary. This is how the Meter discovers the application's endpoints. pattern is the router's pattern, or "".
-// rpc means that the response is known to be that of an RPC.
-func (p *pending) learn(r result, pattern string, rpc bool) {
+// framed means that the response has the media type of an RPC.
+func (p *pending) learn(r result, pattern string, framed bool) {
 	m, from := p.meter, p.routes[0]
 	if known := from.pattern.Load(); known != nil && *known == pattern {
 		return
@@ -70,14 +70,17 @@ func (p *pending) learn(r result, pattern string, rpc bool) {
 	if pattern != "" {
 		endpoint = endpointOf(pattern, p.path)
 	}
-	if from != t.other && endpoint == "" {
-		return
+	unknown, rpc := from == t.other, false
+	switch {
+	case framed && (unknown || endpoint != ""):
+		rpc = true
+	case unknown && endpoint == "", p.method == http.MethodPost && (from.variable || endpoint != ""):
+		rpc = IsRPC(p.path)
 	}
-	rpc = rpc || (p.method == http.MethodPost || endpoint == "") && IsRPC(p.path)
 	if _, last := cutLast(endpoint, '/'); rpc && !isIdentifier(last) { // the pattern covers several methods
 		endpoint = ""
 	}
-	if from == t.other || endpoint != "" && r.succeeded() {
+	if unknown || (endpoint != "" || rpc) && r.succeeded() {
 		p.move(r, t, pattern, endpoint, rpc)
 	}
 }

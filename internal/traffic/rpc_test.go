@@ -19,9 +19,23 @@ func TestMethodIsNoID(t *testing.T) {
 		for _, pattern := range []string{"/", service + "/", "POST " + service + "/{method}", "POST " + service + "/{rest...}"} {
 			mux := http.NewServeMux()
 			mux.Handle(pattern, status(200))
-			if s := send(New(), mux, line); s.Routes[Other].Rejected == 0 && onlyRoute(t, s) != line {
+			m := New()
+			send(m, mux, line)
+			s := send(m, mux, line)
+			if s.Routes[Other].Rejected == 0 && (onlyRoute(t, s) != line || len(m.tables[0].Load().routes) > 1) {
 				t.Errorf("%s under %s: %+v", line, pattern, s.Routes)
 			}
+		}
+	}
+}
+
+func TestMethodIsNotCountedOnAnotherRoute(t *testing.T) {
+	const line = "POST /shop.v1.Orders/CreateCheckoutSession"
+	for _, name := range []string{"POST /{topic}/{action}", "POST /*/:id", "POST /shop.v1.Orders/:id"} {
+		m := New()
+		m.Track([]string{name})
+		if got := onlyRoute(t, send(m, status(200), line)); got != line {
+			t.Errorf("counted as %q", got)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package canary
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"sync"
 	"time"
 
@@ -11,10 +10,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A Config holds the data sources and callbacks of an Analyzer.
@@ -214,7 +213,7 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 
 // baselineForRun returns this binary's baseline, without what the current run does not judge. The caller holds a.mu.
 func (a *Analyzer) baselineForRun() rule.Baseline {
-	if slices.Contains(a.facts.Run.Overrides, api.CheckResponseContent) {
+	if !decide.JudgesContent(&a.facts.Run) {
 		return a.history.Baseline().WithoutHabits()
 	}
 	return a.history.Baseline()

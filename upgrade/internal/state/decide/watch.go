@@ -23,6 +23,11 @@ func HasAnalysis(r *tracking.Run) bool {
 	return r.Kind != tracking.KindRollback && !slices.Contains(r.Overrides, api.CheckCanary)
 }
 
+// JudgesContent reports whether the canary analysis of r includes the bodies and media types of responses.
+func JudgesContent(r *tracking.Run) bool {
+	return !slices.Contains(r.Overrides, api.CheckResponseContent)
+}
+
 // Observes reports whether the binaries that r installs are observed after their acceptance.
 func Observes(r *tracking.Run) bool {
 	return AnalyzesCanaries(r) || r.Kind != tracking.KindRollback && r.Rules.BakeTime > 0
