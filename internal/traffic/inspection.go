@@ -132,7 +132,6 @@ func gunzip(compressed []byte, limit int) (data []byte, ok bool) {
 	if err != nil {
 		return nil, false
 	}
-	z.Multistream(false)
 	data, err = io.ReadAll(io.LimitReader(z, int64(limit)))
 	return data, err == nil || len(data) > 0
 }

@@ -46,11 +46,12 @@ func beginsWithMessage(body []byte) bool {
 	if len(body) < frameHeader || body[0]&finalFrame != 0 {
 		return false
 	}
-	if body[0]&compressedFrame != 0 {
-		message, ok := gunzip(body[frameHeader:], 1)
+	length, rest := binary.BigEndian.Uint32(body[1:]), body[frameHeader:]
+	if body[0]&compressedFrame != 0 && length <= uint32(len(rest)) {
+		message, ok := gunzip(rest[:length], 1)
 		return !ok || len(message) > 0
 	}
-	return binary.BigEndian.Uint32(body[1:]) > 0
+	return length > 0
 }
 
 // pastDeadline reports whether an RPC of that age has reached the timeout that its client has sent.

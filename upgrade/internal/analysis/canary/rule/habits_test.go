@@ -27,7 +27,8 @@ func typed(mediaType, body string) reply {
 
 func asJSON(body string) reply { return typed("application/json", body) }
 
-func encoded(coding, body string) reply {
+// encoded returns a JSON reply with a content coding. With gzip, each part is compressed separately.
+func encoded(coding string, parts ...string) reply {
 	return func(w http.ResponseWriter, _ int) {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Content-Encoding", coding)
@@ -35,9 +36,11 @@ func encoded(coding, body string) reply {
 			io.WriteString(w, "\x1b\x02")
 			return
 		}
-		z := gzip.NewWriter(w)
-		io.WriteString(z, body)
-		z.Close()
+		for _, part := range parts {
+			z := gzip.NewWriter(w)
+			io.WriteString(z, part)
+			z.Close()
+		}
 	}
 }
 
@@ -109,6 +112,7 @@ func TestHabits(t *testing.T) {
 		"no type for no body":        {asJSON(""), typed("", ""), ""},
 		"a synonym":                  {typed("application/x-javascript", "a"), typed("Text/JavaScript ; charset=utf-8", "a"), ""},
 		"gzip is turned on":          {usual, encoded("gzip", book), ""},
+		"gzip in several parts":      {usual, encoded("gzip", "", book[:3], book[3:]), ""},
 		"Brotli, above a size":       {usual, during(5, 5, encoded("br", book), asJSON(untagged)), ""},
 		"the value comes once":       {usual, during(29, 29, usual, asJSON(untagged)), ""},
 		"it was lost before":         {during(90, 99, asJSON(untagged), usual), asJSON(untagged), ""},
@@ -154,6 +158,19 @@ func TestEvidenceForALostHabit(t *testing.T) {
 	}
 	if _, at := firstAlarm(j, every(1, hollow), 60); at != lossSeconds {
 		t.Errorf("the alarm is raised %d s after a declared warm-up", at)
+	}
+	j = New(base)
+	last(j, every(1, hollow), 20)
+	j.Skip()
+	if _, at := firstAlarm(j, every(1, hollow), 60); at != lossSeconds+1 {
+		t.Errorf("the alarm is raised %d s after the member was not ready", at)
+	}
+}
+
+func TestLateKeyNeedsItsOwnEvidence(t *testing.T) {
+	stored, _ := json.Marshal(baselineOf(metered(traffic.New(), asJSON(`{"a":1,"b":1}`)), 20))
+	if f, _ := judgeReplies(stored, during(0, 35, asJSON(`{"a":1}`), asJSON(`{"a":1,"b":null}`))); f.Verdict != Doubt {
+		t.Errorf("%+v", f)
 	}
 }
 
