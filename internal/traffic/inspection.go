@@ -8,11 +8,15 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strings"
+	"time"
 )
 
 // How many bytes of a body are inspected. A comparison reads further than a baseline, so that it finds the keys that
 // added fields have moved back.
 const baselineBytes, comparedBytes = 4 << 10, 64 << 10
+
+// streamTime is the age of a request up to which its inspection waits for the rest of a JSON body that is flushed in parts.
+const streamTime = 5 * time.Second
 
 // An inspection holds the start of one response until the next Take, which reduces it to an Outline.
 type inspection struct {
@@ -75,7 +79,15 @@ func (c *call) beginInspection() *inspection {
 	return i
 }
 
-// endInspection passes the inspection, if there is one, to the routes. unfinished means that more may be written.
+// flushInspection ends the inspection of a stream, which may never end, unless more of a JSON body is likely to follow.
+func (c *call) flushInspection() {
+	i := c.inspection
+	if i != nil && c.written > 0 && (!i.mayBeJSON() || i.wanted() == 0 || c.age() >= streamTime) {
+		c.endInspection(i.wanted() > 0)
+	}
+}
+
+// endInspection passes the inspection, if there is one, to the routes. unfinished means that it wanted more.
 func (c *call) endInspection(unfinished bool) {
 	i := c.inspection
 	if i == nil {

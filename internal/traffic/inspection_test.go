@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -33,10 +35,16 @@ func fetch(t *testing.T, m *Meter, method string, h http.HandlerFunc) (string, *
 func TestEveryWayOfWritingIsInspected(t *testing.T) {
 	readFrom := func(w io.Writer, s string) { io.Copy(w, struct{ io.Reader }{strings.NewReader(s)}) }
 	for name, write := range map[string]func(w io.Writer, s string){
-		"WriteString":          func(w io.Writer, s string) { io.WriteString(w, s) },
-		"ReadFrom":             readFrom,
-		"after an empty one":   func(w io.Writer, s string) { readFrom(w, ""); readFrom(w, s) },
-		"after a flush":        func(w io.Writer, s string) { w.(http.Flusher).Flush(); w.Write([]byte(s)) },
+		"WriteString":        func(w io.Writer, s string) { io.WriteString(w, s) },
+		"ReadFrom":           readFrom,
+		"after an empty one": func(w io.Writer, s string) { readFrom(w, ""); readFrom(w, s) },
+		"after a flush":      func(w io.Writer, s string) { w.(http.Flusher).Flush(); w.Write([]byte(s)) },
+		"in chunks, as a proxy": func(w io.Writer, s string) {
+			for chunk := range slices.Chunk([]byte(s), len(s)/2) {
+				w.Write(chunk)
+				w.(http.Flusher).Flush()
+			}
+		},
 		"with a reused buffer": func(w io.Writer, s string) { p := []byte(s); w.Write(p[:3]); w.Write(p[3:]); clear(p) },
 	} {
 		for _, size := range []int{20, baselineBytes, 3 * baselineBytes} {
@@ -53,16 +61,19 @@ func TestEveryWayOfWritingIsInspected(t *testing.T) {
 	}
 }
 
-func TestStreamIsInspectedUntilItsFirstFlush(t *testing.T) {
-	for first, hides := range map[string]bool{`{"a":1}`: false, `[{"a":null},`: true} {
-		_, o := fetch(t, New(), "GET", func(w http.ResponseWriter, _ *http.Request) {
-			io.WriteString(w, first)
-			w.(http.Flusher).Flush()
-			io.WriteString(w, `{"b":1}`)
+func TestEndlessStreamIsInspected(t *testing.T) {
+	for body, hides := range map[string]bool{`{"a":1}`: false, `[{"a":null},`: true} {
+		synctest.Test(t, func(t *testing.T) {
+			m := New()
+			m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.Write([]byte(body))
+				time.Sleep(streamTime)
+				w.(http.Flusher).Flush()
+				if o := m.Take().Routes["GET /"].Outline; o == nil || o.HidesKeys != hides || o.HidesValues != hides {
+					t.Errorf("%s: %+v", body, o)
+				}
+			}), &stubWriter{}, request("GET", "/"))
 		})
-		if o.HidesKeys != hides || o.HidesValues != hides || slices.Contains(o.Traits, keyTrait(0, []byte("b"))) {
-			t.Errorf("%s: %+v", first, o)
-		}
 	}
 }
 

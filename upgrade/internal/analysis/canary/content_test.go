@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
@@ -63,6 +64,40 @@ func TestChangedRouteHoldsTheRunUntilResume(t *testing.T) {
 			wantVersions(t, f, "m1 1.1.0, m2 1.1.0, m3 1.1.0")
 			if s := status(t, f.At("m1")); len(s.Alarms) > 0 || len(c.alarms()) != 1 {
 				t.Errorf("alarms %+v, notices %+v", s.Alarms, c.alarms())
+			}
+		})
+	}
+}
+
+// Version 1.1.0 raises the alarm, and 1.2.0 follows it.
+func TestReleaseAfterLostContent(t *testing.T) {
+	const usual, changed = `{"id":1}`, `{"error":"no table"}`
+	for name, tc := range map[string]struct {
+		next           string
+		resume, alarms bool
+	}{
+		"a fix":                {next: usual},
+		"no fix":               {next: changed, alarms: true},
+		"a fix after a resume": {next: usual, resume: true},
+		"an intended change":   {next: changed, resume: true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			bodies := map[string]string{oldVersion: usual, newVersion: changed, "1.2.0": tc.next}
+			f := siteClients(t, func(p *process) { p.respond("/books", http.StatusOK, bodies[p.version]) }).cluster(nil, "m1")
+			f.Start("m1", upgrade.StartOptions{})
+			rest(3 * time.Minute)
+			wantAlarm(t, f.At("m1"), "JSON key", false)
+			if tc.resume {
+				f.Must(f.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+				rest(2 * time.Second)
+			}
+			enginetest.Stage(t, f.At("m1"), "1.2.0")
+			_, err := f.At("m1").Start(t.Context(), upgrade.StartOptions{})
+			f.Must(err)
+			rest(3 * time.Minute)
+			wantVersions(t, f, "m1 1.2.0")
+			if alarms := status(t, f.At("m1")).Alarms; (len(alarms) > 0) != tc.alarms {
+				t.Errorf("alarms: %+v", alarms)
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package rule
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -16,32 +17,26 @@ const (
 	minSlowdown  = 100 * time.Millisecond // how much slower a route must be, besides latencyFactor
 )
 
-// judgeChanges returns the worst finding about changed routes. It describes the busiest one, and counts the others.
+// judgeChanges returns the worst finding about changed routes. It describes the busiest one. It also lists the others,
+// even those that are only suspect, because an operator who overrules the alarm accepts them too.
 func (j *Judge) judgeChanges() (f Finding) {
-	var busiest *route
-	changed := 0
+	var worst *route
+	var suspects []*route
 	for _, r := range j.routes {
-		if r.name == traffic.Other { // any client decides what is requested there
-			continue
-		}
 		found := j.judgeRejections(r).Worse(r.habits.finding(j.now)).Worse(r.latency.finding(j.now))
-		if found.Verdict < Degraded {
-			f = f.Worse(found)
+		if found.Verdict == Fine || r.name == traffic.Other { // any client decides what is requested there
 			continue
 		}
-		changed++
-		if busiest == nil || r.share > busiest.share {
-			f, busiest = found, r
+		suspects = append(suspects, r)
+		if found.Verdict > f.Verdict || found.Verdict == f.Verdict && r.share > worst.share {
+			f, worst = found, r
 		}
 	}
-	if changed == 0 || j.mayStillFail() { // an alarm would end the trial before its rollback is due
+	if f.Verdict < Degraded || j.mayStillFail() { // an alarm would end the trial before its rollback is due
 		return f.atMost(Doubt)
 	}
 	f.Text += " on one route"
-	if changed > 1 {
-		f.Text += fmt.Sprintf(", and has changed on %d more", changed-1)
-	}
-	return f.withRoute(busiest)
+	return f.withRoute(worst).withOthers(slices.DeleteFunc(suspects, func(r *route) bool { return r == worst }))
 }
 
 // mayStillFail reports whether some route has only failed since the restart, and is still being tried.

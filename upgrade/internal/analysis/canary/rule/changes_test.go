@@ -117,3 +117,16 @@ func TestChangeDoesNotPreventARollback(t *testing.T) {
 		}
 	}
 }
+
+// Rejections are conclusive first. An operator who expects them must still learn of the other routes.
+func TestAlarmListsOtherSuspectRoutes(t *testing.T) {
+	learned, hollow := good(1, 0), good(1, 0)
+	learned.Outline, hollow.Outline = &withBody, &withoutBody
+	named := learned
+	named.Pattern = true
+	j := New(baselineOf(steady(routes{"GET /old": named, "GET /books": named, "GET /secret": learned}), 60))
+	f, _ := firstAlarm(j, steady(routes{"GET /old": {Begun: 1, Rejected: 1}, "GET /books": hollow, "GET /secret": hollow}), 20)
+	if f.Text != "rejects all requests on one route (worst route: GET /old), and may have changed on 2 more, including GET /books" {
+		t.Errorf("%+v", f)
+	}
+}

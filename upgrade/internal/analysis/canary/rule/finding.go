@@ -1,5 +1,10 @@
 package rule
 
+import (
+	"fmt"
+	"strings"
+)
+
 // A Verdict is the result of a comparison so far. Greater values are worse.
 type Verdict int
 
@@ -50,6 +55,24 @@ func (f Finding) withRoute(r *route) Finding {
 		f.Text += " (worst route: " + r.name + ")"
 	default:
 		f.Route = r.name
+	}
+	return f
+}
+
+// withOthers returns f with the number of further suspect routes in its text, and a few that are patterns of the router.
+func (f Finding) withOthers(suspects []*route) Finding {
+	const maxNamed = 3
+	var names []string
+	for _, r := range suspects {
+		if r.old.Pattern && len(names) < maxNamed {
+			names = append(names, r.name)
+		}
+	}
+	if len(suspects) > 0 {
+		f.Text += fmt.Sprintf(", and may have changed on %d more", len(suspects))
+	}
+	if len(names) > 0 {
+		f.Text += ", including " + strings.Join(names, ", ")
 	}
 	return f
 }
