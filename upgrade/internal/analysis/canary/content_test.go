@@ -62,6 +62,9 @@ func TestChangedRouteHoldsTheRunUntilResume(t *testing.T) {
 			f.Must(f.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
 			rest(5 * time.Minute)
 			wantVersions(t, f, "m1 1.1.0, m2 1.1.0, m3 1.1.0")
+			if r := f.At("m1").Snapshot().Run; lineAt(t, r, "m2", "leader.accepted").Sub(lineAt(t, r, "m3", "member.done")) < time.Minute {
+				t.Errorf("the accepted change has shortened the leader's trial:\n%v", r.Log)
+			}
 			if s := status(t, f.At("m1")); len(s.Alarms) > 0 || len(c.alarms()) != 1 {
 				t.Errorf("alarms %+v, notices %+v", s.Alarms, c.alarms())
 			}

@@ -118,10 +118,12 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	doubt := (t.finding.Verdict == rule.Doubt || t.followers > rule.Fine) && t.led < t.limit || t.finding.Verdict == rule.Failed
 	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.AwaitsTraffic() > 0)
 	short := t.led < t.length || !t.applies || t.leads && t.warming || waits && t.led < t.limit
+	// A change that an operator has accepted in advance must not shorten the trial.
+	accepted := t.overruled && was != tracking.VerdictDegraded && (doubt || short) && t.ended.IsZero()
 	switch {
 	case t.failure != "":
 		return tracking.VerdictFailed, t.failure
-	case t.finding.Verdict == rule.Degraded, t.finding.Verdict == rule.Failed && t.alarmOnly:
+	case t.finding.Verdict == rule.Degraded && !accepted, t.finding.Verdict == rule.Failed && t.alarmOnly:
 		return tracking.VerdictDegraded, t.finding.Text + ", as the leader"
 	case t.outage != "":
 		return tracking.VerdictDegraded, t.outage + ", as the leader"

@@ -162,6 +162,9 @@ func HistoryText(runs []tracking.Ending) []string {
 		lines = append(lines, head, "  "+term.Clean(e.Text))
 		if a := e.Analysis; a != nil {
 			lines = append(lines, "  canary "+verdictText(*a)+": "+term.Clean(situation.Comparison(*a)))
+			if a.Verdict == tracking.VerdictDegraded && !a.Final { // a change on one route may not show in the figures
+				lines = append(lines, "  "+term.Clean(a.Version+" "+a.Text))
+			}
 		}
 		if e.Cut != nil {
 			lines = append(lines, "  work was cut on "+term.Clean(situation.CutText(e.Cut)))
