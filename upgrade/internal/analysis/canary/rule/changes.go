@@ -64,10 +64,12 @@ func (j *Judge) judgeRejections(r *route) Finding {
 	}
 	f := j.judgeRoute(r, "")
 	missed := r.pace * float64(s.last-max(s.lastGood, j.firstRequest))
+	ordinary := s.failedSeconds == 1 && (s.lastGood > 0 || r.old.FailedSeconds > 0 && r.share < busyShare)
+	stale, tooRare := j.now-s.last >= doubtSeconds, r.pace*MaxTrial.Seconds() < needed
 	switch {
 	case f.Verdict >= Degraded && missed >= needed:
 		return Finding{Verdict: Degraded, Text: "rejects all requests"}
-	case s.failedSeconds == 1 && s.lastGood > 0, j.now-s.last >= doubtSeconds, r.pace*MaxTrial.Seconds() < needed:
+	case ordinary, stale, tooRare: // not worth a longer trial
 		return Finding{}
 	}
 	return f.atMost(Doubt)

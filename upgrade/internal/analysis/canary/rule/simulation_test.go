@@ -98,10 +98,11 @@ func TestSimulatedGoodReleases(t *testing.T) {
 // It reports whether the run fails, and how many members have rolled back.
 func fleetRun(w *world) (fails bool, rolledBack int) {
 	const members, allowance = 1000, 1 + 1000/100
-	now, secondTurns := 0.0, 0
+	now, secondTurns, seeds := 0.0, 0, w.Rand
 	wave := func(size int, kind trialKind) (failed int) {
 		longest := 0
 		for range size {
+			w.Rand = rand.New(rand.NewPCG(seeds.Uint64(), 0))
 			v, seconds := w.restartAt(now, 60).trial(kind)
 			if longest = max(longest, seconds); v == Failed {
 				failed++
@@ -125,9 +126,9 @@ func fleetRun(w *world) (fails bool, rolledBack int) {
 func TestSimulatedFleet(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	n := runs(t, 5, 2000)
-	r, failed, withRollback := rand.New(rand.NewPCG(3, 0)), 0, 0
-	for range n {
-		fails, rolledBack := fleetRun(newWorld(r, 10))
+	failed, withRollback := 0, 0
+	for run := range n {
+		fails, rolledBack := fleetRun(newWorld(rand.New(rand.NewPCG(3, uint64(run))), 10))
 		if withRollback += min(rolledBack, 1); fails {
 			failed++
 		}
