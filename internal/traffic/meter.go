@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"io/fs"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -159,7 +160,7 @@ func (m *Meter) Watch(v View, watched Routes) {
 		addRoute(routes, name)
 	}
 	for name, r := range routes {
-		r.byStatus = watched.Prefixes
+		r.byStatus, r.mayExpire = watched.Prefixes, slices.Contains(watched.MayExpire, name)
 		if old != nil && old.prefixes == watched.Prefixes && old.routes[name] != nil {
 			routes[name] = old.routes[name] // with its open streams
 		}

@@ -62,10 +62,12 @@ func TestDeadlines(t *testing.T) {
 		{"Grpc-Timeout=1S", "flush wait leave", true},
 		{"Grpc-Timeout=1000m", "flush wait leave 1", true},
 		{"Grpc-Timeout=900000u", "wait flush leave 13", true},
+		{"Grpc-Timeout=1H", "message flush wait 4", true},
 		{"Connect-Timeout-Ms=900", "wait message flush", true},
 
 		{"Grpc-Timeout=1S", "wait message flush 0", false},
 		{"Grpc-Timeout=1S", "message flush wait leave 4", false},
+		{"Grpc-Timeout=900m", "message flush wait 4", false},
 		{"Grpc-Timeout=99999999H", "flush wait leave 2", false},
 		{"Grpc-Timeout=S", "wait flush leave", false},
 		{"Grpc-Timeout=11", "wait flush leave", false},
@@ -98,5 +100,20 @@ func TestDeadlines(t *testing.T) {
 				t.Errorf("%+v: %+v", c, got)
 			}
 		})
+	}
+}
+
+func TestStreamsThatMayExpire(t *testing.T) {
+	m, names := New(), []string{"POST /a.B/Watch"}
+	m.Watch(PreviousBinary, Routes{Names: names, MayExpire: names})
+	ctx, leave := context.WithCancel(t.Context())
+	m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.(http.Flusher).Flush()
+		leave()
+		w.Header().Set("Grpc-Status", "4")
+	}), &stubWriter{}, request("POST", "/a.B/Watch").WithContext(ctx))
+	s := m.Take()
+	if own, old := s.Routes[names[0]], s.In(PreviousBinary).Routes[names[0]]; own.Failed != 1 || old.Failed != 0 || old.Good != 1 {
+		t.Errorf("own %+v, by the older baseline %+v", own, old)
 	}
 }

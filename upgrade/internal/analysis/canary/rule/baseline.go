@@ -101,7 +101,13 @@ func (b Baseline) WithoutHabits() Baseline {
 
 // Watched returns the routes by which traffic must be counted for a comparison with b.
 func (b Baseline) Watched() traffic.Routes {
-	return traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
+	watched := traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
+	for name, p := range b.Routes {
+		if p.fromOlderLibrary() && p.Open > p.Recent/10 { // its streams lasted over 100 ms, so they may only have waited
+			watched.MayExpire = append(watched.MayExpire, name)
+		}
+	}
+	return watched
 }
 
 // WithoutStart returns b without the warm-up times and connection checks, which apply only to a newly started process.
