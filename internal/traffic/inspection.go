@@ -15,7 +15,7 @@ import (
 // added fields have moved back.
 const baselineBytes, comparedBytes = 4 << 10, 64 << 10
 
-// streamTime is the age of a request up to which its inspection waits for the rest of a JSON body that is flushed in parts.
+// streamTime is the age of a request up to which its inspection waits for the rest of a flushed JSON body.
 const streamTime = 5 * time.Second
 
 // An inspection holds the start of one response until the next Take, which reduces it to an Outline.

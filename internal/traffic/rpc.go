@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"encoding/binary"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -54,19 +55,26 @@ func beginsWithMessage(body []byte) bool {
 	return length > 0
 }
 
-// pastDeadline reports whether an RPC of that age has reached the timeout that its client has sent.
-func (c *call) pastDeadline(age time.Duration) bool {
-	number, unit := firstValue(c.request.Header, "Connect-Timeout-Ms"), time.Millisecond
-	if t := firstValue(c.request.Header, "Grpc-Timeout"); t != "" {
+// timeoutOf returns the timeout that the client of an RPC has sent, or 0. Call it before the handler, whose goroutines
+// may change the header.
+func timeoutOf(r *http.Request) time.Duration {
+	if r.Method != http.MethodPost {
+		return 0
+	}
+	number, unit := firstValue(r.Header, "Connect-Timeout-Ms"), time.Millisecond
+	if t := firstValue(r.Header, "Grpc-Timeout"); t != "" {
 		units := [...]time.Duration{0, time.Hour, time.Minute, time.Second, time.Millisecond, time.Microsecond, time.Nanosecond}
 		number, unit = t[:len(t)-1], units[1+strings.IndexByte("HMSmun", t[len(t)-1])]
 	}
 	if number == "" || unit == 0 {
-		return false
+		return 0
 	}
-	n, err := strconv.ParseInt(number, 10, 64)
-	return err == nil && n > 0 && int64(age/unit) >= n
+	n, _ := strconv.ParseUint(number, 10, 63) // 0 if malformed
+	return min(time.Duration(n), math.MaxInt64/unit) * unit
 }
+
+// pastDeadline reports whether an RPC of that age has reached its client's timeout.
+func (c *call) pastDeadline(age time.Duration) bool { return c.timeout > 0 && age >= c.timeout }
 
 // timedOut reports whether an RPC has exceeded its deadline before any message. The client's clock starts earlier than
 // the server's, so the server may see only that the client has left shortly before.

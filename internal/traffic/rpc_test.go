@@ -80,6 +80,7 @@ func TestDeadlines(t *testing.T) {
 			r.Header.Set(key, value)
 			m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				header := w.Header()
+				clear(r.Header) // the handler owns the request
 				for step := range strings.FieldsSeq(c.steps) {
 					switch step {
 					case "flush":
