@@ -31,10 +31,12 @@ func cutLast(s string, separator byte) (before, after string) {
 
 // isFramed reports whether a media type is that of RPC messages, each of which begins with frameHeader bytes.
 func isFramed(mediaType string) bool {
-	return strings.HasPrefix(mediaType, "application/grpc") || strings.HasPrefix(mediaType, "application/connect+")
+	return strings.HasPrefix(mediaType, "application/grpc") || strings.HasPrefix(mediaType, connectStream)
 }
 
 const (
+	connectStream = "application/connect+" // the start of that media type
+
 	frameHeader = 5  // a byte of flags, and the length
 	frameBytes  = 64 // enough for an empty message that is compressed
 
@@ -87,6 +89,14 @@ func (c *call) timedOut() bool {
 		age += age / 4
 	}
 	return grpcStatus(c.header) == "4" || c.pastDeadline(age)
+}
+
+// lateResult returns the result of an RPC whose response begins after its deadline.
+func (c *call) lateResult() result {
+	if strings.HasPrefix(firstValue(c.header, "Content-Type"), connectStream) {
+		return expired
+	}
+	return failed
 }
 
 // grpcStatus returns the gRPC status in a header or trailer, or "".

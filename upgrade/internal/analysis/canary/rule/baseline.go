@@ -102,8 +102,10 @@ func (b Baseline) WithoutHabits() Baseline {
 // Watched returns the routes by which traffic must be counted for a comparison with b.
 func (b Baseline) Watched() traffic.Routes {
 	watched := traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
-	for name, p := range b.Routes {
-		if p.fromOlderLibrary() && p.Open > p.Recent/10 { // its streams lasted over 100 ms, so they may only have waited
+	for _, name := range watched.Names {
+		p := b.Routes[name]
+		waited := p.Open > p.Recent/10 || p.Slowest > time.Second/10 // for over 100 ms, after or before the header
+		if waited && p.fromOlderLibrary() {
 			watched.MayExpire = append(watched.MayExpire, name)
 		}
 	}

@@ -224,8 +224,8 @@ func TestEncodeKeepsTheBusiestRoutes(t *testing.T) {
 
 func TestWaitingStreamsOfF7a15277(t *testing.T) {
 	b, _ := Decode([]byte(`{"endpoints":{"watch":{"recent":50,"open":50},"unary":{"recent":50,"open":1},` +
-		`"current":{"recent":50,"open":50,"log_squares":1}}}`))
-	if got := b.Watched().MayExpire; len(got) != 1 || got[0] != "watch" {
+		`"late":{"slowest":2000000000},"current":{"recent":50,"open":50,"log_squares":1}}}`))
+	if got := strings.Join(b.Watched().MayExpire, " "); got != "late watch" {
 		t.Errorf("%q", got)
 	}
 }
