@@ -181,6 +181,12 @@ func TestBaselineOfF7a15277(t *testing.T) {
 	if f, _ := judgeReplies(stored, asJSON("")); !strings.Contains(f.Text, "empty bodies") {
 		t.Errorf("%+v", f)
 	}
+	b, _ := Decode(stored)
+	stream := good(1, 0) // it has sent no message, and did not end as an empty response
+	stream.Outline = &withoutBody
+	if f := last(New(b), steady(routes{"GET /books": stream}), 60); f.Verdict != Fine {
+		t.Errorf("%+v", f)
+	}
 	// That version counted an empty message as content.
 	if f, _ := judgeReplies(stored, typed("application/grpc", "\x00\x00\x00\x00\x00")); f.Verdict != Fine {
 		t.Errorf("%+v", f)
