@@ -49,6 +49,8 @@ type body func(ctx context.Context, s *session, args []string) error
 
 // verb returns a cobra RunE function that runs b in a new session. The first signal cancels the context of b, and the
 // second returns without waiting for b. If watches is set, JSON output is a stream of lines rather than one document.
+//
+//go:noinline
 func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		o, err := t.options(cmd)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -70,7 +71,7 @@ func (b Baseline) Encode(limit int) []byte {
 	b.Routes = maps.Clone(b.Routes)
 	use := func(name string) float32 { return b.Routes[name].Recent + b.Routes[name].Open }
 	names := b.Watched().Names
-	slices.SortStableFunc(names, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
+	stable.Sort(names, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
 	data, _ := json.Marshal(b) // nil on error
 	for _, shorten := range []func(name string){
 		func(name string) { b.Routes[name] = b.Routes[name].withoutHabits() },
