@@ -200,7 +200,9 @@ func beforeRestart(stop, last func(context.Context) error) func(context.Context)
 		graceful := context.WithoutCancel(ctx)
 		if deadline, ok := ctx.Deadline(); ok {
 			var cancel context.CancelFunc
-			graceful, cancel = context.WithDeadline(graceful, deadline)
+			limit := time.Until(deadline) // the engine may report this cause or its own, so both name the limit
+			cause := fmt.Errorf("no answer within %v: %w", limit.Round(min(limit, time.Second)), context.DeadlineExceeded)
+			graceful, cancel = context.WithDeadlineCause(graceful, deadline, cause)
 			defer cancel()
 		}
 		err := stop(graceful)
