@@ -151,10 +151,10 @@ func isID(segment string, last bool) bool {
 func isWord(segment string) bool {
 	var letters, digits, word int
 	for i := range len(segment) {
-		switch c := segment[i]; {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z':
+		switch c := rune(segment[i]); {
+		case isLetter(c):
 			letters, word = letters+1, word+1
-		case '0' <= c && c <= '9':
+		case isDigit(c):
 			digits, word = digits+1, word+1
 		case c == '-', c == '_', c == '.', c == ':':
 			word = 0
