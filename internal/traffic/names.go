@@ -172,6 +172,7 @@ func isWord(segment string) bool {
 // random token has more capitals or digits, or nothing between its words. ":id" must still match such a name, as it
 // does in the baselines of older library versions.
 func isLongName(segment string) bool {
+	// The words must have 4 to 12 bytes on average.
 	words := count(segment, func(c rune) bool { return isUpper(c) || c == '_' || c == '.' })
 	return !isWord(segment) && isIdentifier(segment) && count(segment, isDigit) <= maxDigits &&
 		len(segment)/12 < words && words <= len(segment)/4

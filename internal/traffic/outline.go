@@ -9,7 +9,7 @@ import (
 type Outline struct {
 	Traits []Trait // without duplicates; those of JSON come last, in the order of the body
 
-	Untyped bool // the media type is one that net/http uses if the handler declares none, and it detects none
+	Untyped bool // the handler declared no media type, and net/http fell back on a generic one
 
 	// The response may have more traits of these kinds, in a part that was not inspected.
 	HidesKeys, HidesValues bool

@@ -91,7 +91,8 @@ func (c *call) timedOut() bool {
 	return grpcStatus(c.header) == "4" || c.pastDeadline(age)
 }
 
-// lateResult returns the result of an RPC whose response begins after its deadline.
+// lateResult returns the result of an RPC whose response begins after its deadline. Both results are failures, but
+// Routes.MayExpire may excuse only a Connect stream, whose status older library versions did not see.
 func (c *call) lateResult() result {
 	if strings.HasPrefix(firstValue(c.header, "Content-Type"), connectStream) {
 		return expired
