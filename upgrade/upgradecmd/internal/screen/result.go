@@ -145,7 +145,7 @@ func failedLines(v term.View, s *api.Status) []string {
 }
 
 // HistoryText returns the output of the history command. Each run has a heading and a result line, plus one line each
-// for canary analysis, interrupted work and a cancellation note.
+// for canary analysis, the cause of its alarm, interrupted work and a cancellation note.
 func HistoryText(runs []tracking.Ending) []string {
 	if len(runs) == 0 {
 		return []string{"No upgrade has ended yet."}
