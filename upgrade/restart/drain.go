@@ -43,7 +43,8 @@ type drain struct {
 //     HTTP/2 clients are asked to disconnect too, with GOAWAY.
 //  3. Drain waits for the requests in flight, for at most [Config.DrainBound]. A connection that has been silent for
 //     [Config.Quiet] is frozen: anything more that its client sends stays in the kernel. If a request arrives there
-//     during the drain, it is served, and the other frozen connections are closed.
+//     during the drain, it is served. The other frozen connections are closed then, or else when the drain ends, so
+//     that their clients reconnect and wait in the queue.
 //
 // Hijacked connections belong to the application. Drain waits up to Quiet for them to close, and then ignores them. It
 // also ignores connections of an unattached server once they have been silent for Quiet; if one never is, Drain fails.
@@ -58,7 +59,7 @@ type drain struct {
 // leaves them running. It does the same with the context that upgrade.Config.Drain gets in a rollback, even at that
 // context's deadline.
 //
-// undo resumes serving, including the connections and requests that have arrived meanwhile. It may be called more than
+// undo resumes serving, including the connections that have arrived meanwhile. It may be called more than
 // once. To replace the binary, call Restart of [Sockets.Exec] before undo. Until undo is called, another Drain fails
 // with [ErrDraining].
 func (s *Sockets) Drain(ctx context.Context) (undo func(), err error) {
@@ -84,6 +85,7 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 		undo()
 		return nil, err
 	}
+	s.closeFrozen() // the drain may have ended with requests in flight
 	if cutoff.InRollback(ctx) {
 		left := s.busyError()
 		// Half counts partly transferred requests and responses; Unattached, busy connections with invisible requests.
@@ -140,6 +142,9 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		done := busy+unsettled == 0 && (owned == 0 || !time.Now().Before(ownedDeadline))
 		if busy+unsettled == 0 {
 			next = int64(ownedDeadline.Sub(s.epoch))
+		}
+		if done {
+			s.closeFrozen() // before the last scan, so that no request can arrive after it
 		}
 		if done || s.now()-lastScan >= int64(frozenScanInterval) {
 			done, lastScan = !s.thawLate() && done, s.now()

@@ -155,16 +155,15 @@ func TestCutRequests(t *testing.T) {
 
 func TestDrainFreezes(t *testing.T) {
 	s, addr := local(t, Config{LameDuck: -1, Quiet: 20 * time.Millisecond}, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "ok") })
-	idle, fresh, silent := dial(t, addr), dial(t, addr), dial(t, addr)
+	idle, fresh := dial(t, addr), dial(t, addr)
 	roundTrip(t, idle)
-	awaitConnCounts(t, s, 3, 0)
+	awaitConnCounts(t, s, 2, 0)
 	undo := drained(t, s)
-	// Nothing of this reaches a handler before undo.
-	io.WriteString(idle, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-	io.WriteString(fresh, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+	wantClosed(t, idle)
+	wantClosed(t, fresh)
 	queued := dial(t, addr)
 	io.WriteString(queued, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-	awaitConnCounts(t, s, 1, 2) // counted as cut: the requests are unread in the kernel
+	awaitConnCounts(t, s, 0, 0)
 	if _, err := s.Drain(context.Background()); !errors.Is(err, ErrDraining) {
 		t.Errorf("a second drain: %v, want ErrDraining", err)
 	}
@@ -180,10 +179,7 @@ func TestDrainFreezes(t *testing.T) {
 		t.Error("Draining is still closed after undo")
 	default:
 	}
-	for _, c := range []net.Conn{idle, fresh, queued} {
-		answerOf(t, bufio.NewReader(c))
-	}
-	roundTrip(t, silent)
+	answerOf(t, bufio.NewReader(queued))
 }
 
 func TestDrainKeepsDeadlines(t *testing.T) {

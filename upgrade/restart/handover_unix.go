@@ -130,7 +130,6 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 		if err != nil {
 			return err
 		}
-		s.closeFrozen()
 		if err := h.release(ctx); err != nil {
 			return fmt.Errorf("release: %w", err)
 		}

@@ -9,18 +9,43 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
-func TestIdleConnectionsAreClosedBeforeStop(t *testing.T) {
-	t.Parallel()
-	s, addr := local(t, Config{LameDuck: -1, Quiet: time.Millisecond}, func(http.ResponseWriter, *http.Request) {})
-	idle := dial(t, addr)
-	roundTrip(t, idle)
-	defer drained(t, s)()
-	s.Exec().KeepSockets()
-	wantClosed(t, idle)
-	if r := s.restartCost().Counts; r.Retired != 1 || r.Cut != 0 {
-		t.Errorf("counted %+v", r)
+// A drained member may wait long for its permission, and a request on an idle connection would not be read.
+func TestIdleConnectionsCloseWhenTheDrainEnds(t *testing.T) {
+	for _, ending := range []string{"settled", "CutRequests", "rollback"} {
+		t.Run(ending, func(t *testing.T) {
+			t.Parallel()
+			entered, ctx, cut := make(chan struct{}), t.Context(), 0
+			c := Config{LameDuck: -1, Quiet: time.Millisecond, DrainBound: 2 * time.Second, CutRequests: ending == "CutRequests"}
+			s, addr := local(t, c, func(_ http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/slow" {
+					close(entered)
+					<-t.Context().Done()
+				}
+			})
+			idle := dial(t, addr)
+			roundTrip(t, idle)
+			if ending != "settled" {
+				io.WriteString(dial(t, addr), "GET /slow HTTP/1.1\r\nHost: a\r\n\r\n")
+				<-entered
+				cut = 1
+			}
+			if ending == "rollback" {
+				ctx = cutoff.Rollback(ctx)
+			}
+			undo, err := s.Drain(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer undo()
+			wantClosed(t, idle)
+			if r := s.restartCost().Counts; r.Retired != 1 || r.Cut != cut {
+				t.Errorf("counted %+v", r)
+			}
+		})
 	}
 }
 

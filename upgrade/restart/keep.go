@@ -3,11 +3,7 @@ package restart
 // keepSockets implements Method.KeepSockets. It duplicates each socket's descriptor, so that the socket can be passed
 // on even if the application closes it. Intercepting Close would not work, since the application has the plain packet
 // connection. Files are not duplicated, since closing one may be meant to release a lock.
-//
-// Idle connections from which the drain has stopped reading are closed first. Their clients then reconnect and wait in
-// the queue, instead of losing a request.
 func (s *Sockets) keepSockets() {
-	s.closeFrozen()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range s.held {
