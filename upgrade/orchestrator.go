@@ -29,6 +29,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/autoupdate"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/rolling"
@@ -181,8 +182,9 @@ func New(c Config) (*Orchestrator, error) {
 			Feed: func() (string, *feed.Signed) { return o.feed.Copy() }, ReadCopy: autoupdate.ReadCopy,
 		}),
 	}
-	app := turn.App{
-		Restart: c.Restart, Drain: c.Drain, Stop: o.integrity.ExcuseRefusal(c.Stop), DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout,
+	app := &departure.App{
+		Member: o.self, Restart: c.Restart, Busy: c.Busy, Drain: c.Drain, Stop: o.integrity.ExcuseRefusal(c.Stop), Log: log,
+		BusyTimeout: c.BusyTimeout, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout, GraceTime: c.GraceTime,
 	}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{
 		Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable, InFleet: member != nil,
@@ -197,15 +199,14 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.shutdown = turn.NewShutdown(app, o.life, log)
 	o.turn = turn.New(parts, turn.Config{
-		App: app, Committed: c.Committed, RestartLease: c.RestartLease, GraceTime: c.GraceTime,
-		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown, Busy: c.Busy, BusyTimeout: c.BusyTimeout,
+		App: app, Committed: c.Committed, RestartLease: c.RestartLease,
+		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown,
 	})
 	rules := c.rules()
 	rules.Rollout = tracking.Rollout{MaxDown: c.Rollout.MaxDown}
 	o.rolling = rolling.New(rolling.Config{
 		Parts: parts, App: app, Turn: o.turn, Old: o.old, Retired: asOld.Retired(),
-		Observe: o.observe, Report: o.machineReport, Rules: rules, Skip: c.SkipChecks,
-		BusyTimeout: c.BusyTimeout, GraceTime: c.GraceTime, BeforeStart: c.inCatchUp,
+		Observe: o.observe, Report: o.machineReport, Rules: rules, Skip: c.SkipChecks, BeforeStart: c.inCatchUp,
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -240,6 +241,6 @@ func (s *Started) Platform() archive.Platform { return guard.PlatformOf(guard.Id
 // that time, m starts the previous binary and keeps the sockets open, so that clients wait instead of being refused.
 func (s *Started) LeavesBy(m restart.Method) {
 	log := cutoff.Log(hclog.Default().Named("upgrade"))
-	shutdown := turn.NewShutdown(turn.App{Restart: m}, lifecycle.New(""), log)
+	shutdown := turn.NewShutdown(&departure.App{Restart: m, Log: log}, lifecycle.New(""), log)
 	shutdown.Register(s.ensureGuard(), nil)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -26,7 +27,7 @@ import (
 // A Config has the parts and settings that a Restarter uses. upgrade.Config explains the settings.
 type Config struct {
 	turn.Parts
-	App     turn.App
+	App     *departure.App
 	Turn    *turn.Turn
 	Old     *oldproc.Others
 	Retired <-chan struct{} // closed once this process has handed over permanently
@@ -34,10 +35,9 @@ type Config struct {
 	Observe func(context.Context) (decide.View, error)
 	Report  func(context.Context) (api.PeerReport, error) // returns this member's report
 
-	Rules                  tracking.Rules
-	Skip                   []string
-	BusyTimeout, GraceTime time.Duration
-	BeforeStart            bool
+	Rules       tracking.Rules
+	Skip        []string
+	BeforeStart bool
 }
 
 // A Restarter has the state of this process in a rolling restart. Begin, Cancel and Preempt are safe for concurrent
@@ -51,10 +51,7 @@ type Restarter struct {
 	stage      string // changes whenever the restart makes progress
 	stageSince time.Time
 
-	nonce   string
-	askedAt time.Time
-	undrain func() // nil unless clients are drained
-
+	departure *departure.Departure
 	attempt
 
 	readySince time.Time // zero while the new process is not ready
@@ -63,16 +60,16 @@ type Restarter struct {
 
 // An attempt is what the old process remembers about its turn in one restart.
 type attempt struct {
-	id                         string
-	checkedAt, busyAt, busyEnd time.Time
-	busy, failure              *tracking.Waiting
-	overruled                  string // describes the work that has outlasted BusyTimeout
-	failedDrains               int
+	id                string
+	checkedAt, busyAt time.Time
+	busy, failure     *tracking.Waiting
+	overruled         string // describes the work that has outlasted BusyTimeout
+	failedDrains      int
 }
 
 // New returns a Restarter that has observed nothing yet.
 func New(c Config) *Restarter {
-	r := &Restarter{c: c}
+	r := &Restarter{c: c, departure: departure.New(c.App)}
 	r.withdrawn, r.markWithdrawn = context.WithCancel(context.Background())
 	return r
 }
@@ -95,7 +92,7 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	own := t.Member == v.Self && current.InProgress() && !r.c.BeforeStart
 	isNew := t.Member == v.Self && decide.Permitted(t) && t.OldBoot != v.Boot
 	if isNew {
-		r.noteCut(ctx, r.c.Turn.TakeCut())
+		r.noteCut(ctx, r.c.App.TakeCut())
 	}
 	switch ctx := cutoff.Restart(ctx, current.ID); {
 	case own && isNew:
@@ -105,9 +102,10 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 		}
 	case own && t.State == tracking.Granted && r.failure == nil:
 		r.check(ctx, current)
-		l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.BusyTimeout
+		l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.App.BusyTimeout
 	}
-	l.Nonce, l.RequestAge, l.Failure, l.Confirmed = r.nonce, r.sinceAsked(), r.failure, r.confirmed
+	lease := r.departure.Lease()
+	l.Nonce, l.RequestAge, l.Failure, l.Confirmed = lease.Nonce, lease.Age(), r.failure, r.confirmed
 	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
 	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
 		r.withdraw(cutoff.Restart(ctx, current.ID))
@@ -117,12 +115,6 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 
 // Interrupt is called when the record cannot be read. It restarts the time limits, since no member could make progress.
 func (r *Restarter) Interrupt() { r.stage, r.readySince = "", time.Time{} }
-
-// sinceAsked returns the time since this member requested permission to restart. It takes the larger of monotonic and
-// wall-clock time, because the monotonic clock stops while the machine sleeps.
-func (r *Restarter) sinceAsked() time.Duration {
-	return max(time.Since(r.askedAt), time.Since(r.askedAt.Round(0)))
-}
 
 // checkNewProcess returns why this newly restarted process is not ready, or nil if it is. It sets r.confirmed once the
 // process has been ready for MinHealthy.
@@ -167,23 +159,20 @@ func (r *Restarter) check(ctx context.Context, current *tracking.Restart) {
 // askBusy calls the application's Busy hook, and returns why the restart must wait. It returns nil if the application
 // is not busy, or has used up BusyTimeout.
 func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
-	if r.busy != nil && time.Since(r.busyAt) < turn.BusyInterval {
+	if r.busy != nil && time.Since(r.busyAt) < departure.BusyInterval {
 		return r.busy
 	}
 	r.busy, r.busyAt, r.overruled = nil, time.Now(), ""
 	if slices.Contains(current.Overrides, api.CheckBusy) {
 		return nil
 	}
-	reason, err := r.c.Turn.CallBusy(ctx)
-	if reason != "" {
-		r.busyEnd = cmp.Or(r.busyEnd, time.Now().Add(r.c.BusyTimeout))
-	}
-	if reason != "" && time.Until(r.busyEnd) > 0 {
+	switch reason, until, err := r.departure.Busy(ctx, current.ID); {
+	case reason != "":
 		r.busy = r.waiting(reasons.MemberBusy, "is busy: "+reason, "wait; or cancel, and restart with --skip-check busy")
-		r.busy.Until, r.busy.Owner = r.busyEnd.UTC(), "BusyTimeout"
-	} else if reason != "" {
-		r.overruled = fmt.Sprintf("it was still busy after BusyTimeout (%v): %s", r.c.BusyTimeout, reason)
-	} else if err != nil {
+		r.busy.Until, r.busy.Owner = until.UTC(), "BusyTimeout"
+	case errors.Is(err, departure.ErrStillBusy):
+		r.overruled = err.Error()
+	case err != nil:
 		r.c.Log.Warn("the restart does not wait for the Busy hook", "error", err)
 	}
 	return r.busy

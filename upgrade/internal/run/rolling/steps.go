@@ -15,8 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -50,12 +50,7 @@ func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error
 }
 
 // Undrain lets clients in again, and withdraws the request to restart.
-func (r *Restarter) Undrain() {
-	if r.undrain != nil {
-		r.undrain()
-	}
-	r.nonce, r.undrain = "", nil
-}
+func (r *Restarter) Undrain() { r.departure.Undo() }
 
 // ask drains this member, and requests the permission to restart.
 func (r *Restarter) ask(ctx context.Context, v decide.View) error {
@@ -72,28 +67,24 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 		return fmt.Errorf("upgrade: drain for the restart: %w", err)
 	}
 	limit := r.c.Turn.ConfirmTimeout()
-	if r.c.App.Stop != nil && !r.c.App.Restart.Overlaps {
+	if r.c.App.StopsFirst() {
 		limit += r.c.App.StopTimeout
 	}
-	r.nonce, r.askedAt = guard.NewID(8), time.Now()
+	lease := departure.NewLease(v.Run.Restart.Rules.RestartLease)
+	r.departure.Hold(lease)
 	ctx, cancel := wait.Within(ctx, v.Run.Restart.Rules.RestartLease) // clients are waiting
 	defer cancel()
 	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {
 		now.Now, now.Local = time.Now().UTC(), v.Local
-		return now.AskRestart(r.id, r.nonce, limit), nil
+		return now.AskRestart(r.id, lease.Nonce, limit), nil
 	})
 }
 
-// drain lets open requests finish before this member restarts, by calling the application's Drain hook. It interrupts
-// the hook if the rolling restart ends. Without a hook it waits GraceTime. It does nothing if this process keeps
-// serving while the new one starts (Overlaps).
+// drain lets open requests finish before this member restarts. The end of the rolling restart interrupts it.
 func (r *Restarter) drain(ctx context.Context) error {
-	app := &r.c.App
-	r.c.Life.Expect(app.DrainTimeout + r.c.GraceTime + r.c.Rules.RestartLease)
-	if app.Restart.Overlaps {
-		return nil
-	} else if app.Drain == nil {
-		return wait.For(ctx, r.c.GraceTime)
+	r.c.Life.Expect(r.c.App.DrainTimeout + r.c.App.Grace() + r.c.Rules.RestartLease)
+	if grace := r.c.App.Grace(); grace > 0 {
+		return wait.For(ctx, grace)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,11 +93,20 @@ func (r *Restarter) drain(ctx context.Context) error {
 			cancel()
 		}
 	}()
-	undo, err := app.DrainInTime(ctx)
-	if err == nil {
-		r.undrain = undo
-	}
+	_, err := r.departure.Drain(ctx, departure.Restart)
 	return err
+}
+
+// stop stops the application, and reports a slow Stop hook and the work that it cuts, unless it has closed the record.
+func (r *Restarter) stop(ctx context.Context) {
+	r.c.Life.Expect(r.c.App.StopTimeout)
+	nonce := r.departure.Lease().Nonce
+	cut, _ := r.departure.Stop(ctx, departure.Restart, func(ctx context.Context, w *tracking.Waiting) {
+		_ = r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
+			return v.NoteRestartStop(nonce, w), nil
+		})
+	})
+	r.noteCut(ctx, cut)
 }
 
 // ended reports whether no rolling restart is in progress.
@@ -116,7 +116,7 @@ func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
 // expired. If the restart fails and this process can keep serving, it sets r.failure.
 func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	current := v.Run.Restart
-	if r.check(ctx, current); r.failure != nil || r.sinceAsked() >= current.Rules.RestartLease {
+	if r.check(ctx, current); r.failure != nil || r.departure.Lease().Expired() {
 		r.Undrain()
 		return nil
 	}
@@ -134,7 +134,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 			}
 		}).Stop()
 	}
-	err := r.c.Turn.Relaunch(ctx, standby, func(text string) { r.noteCut(ctx, text) })
+	err := r.c.Turn.Relaunch(ctx, standby, func() { r.stop(ctx) })
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err
 	}
@@ -166,10 +166,11 @@ func (r *Restarter) withdraw(ctx context.Context) {
 		return
 	}
 	r.markWithdrawn()
-	if drain := r.c.App.Drain; drain != nil {
-		err = cutoff.Call(ctx, decide.CancelGrace, func(ctx context.Context) error { _, err := drain(ctx); return err })
-	}
-	r.c.Log.Warn("this process has not stayed ready; exiting, so that the old one takes over", "drain_error", err)
+	hurried := *r.c.App
+	hurried.DrainTimeout = decide.CancelGrace // a rollback may be waiting
+	cut, _ := departure.New(&hurried).Drain(ctx, departure.LocalRollback)
+	r.noteCut(ctx, cut)
+	r.c.Log.Warn("this process has not stayed ready; exiting, so that the old one takes over")
 	_ = self.Signal(syscall.SIGTERM) // on error, the predecessor stops this process
 }
 

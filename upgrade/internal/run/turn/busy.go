@@ -2,27 +2,19 @@ package turn
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-const (
-	busyCallTimeout = 2 * time.Second // limit for one call of the Busy hook, which can block the loop
-	BusyInterval    = 5 * time.Second // time between calls while the application is busy
-)
-
-// A postponement tracks how long the application may still delay its restart in one run. Only the loop uses it.
+// A postponement names the run that the application may delay. Only the loop uses it.
 type postponement struct {
 	run    string
-	end    time.Time // zero until the application is first busy
 	warned bool
 }
 
@@ -43,35 +35,30 @@ func (t *Turn) ObserveBusy(v *decide.View) {
 // ObserveBusy must be called first.
 func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	p := &t.postponed
-	if t.c.Busy == nil || p.run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
+	if p.run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
 		return false
 	}
-	reason, err := t.CallBusy(ctx)
-	if reason != "" && p.end.IsZero() {
-		p.end = time.Now().Add(t.c.BusyTimeout)
-	} else if reason != "" && time.Until(p.end) <= 0 {
-		err = fmt.Errorf("it is still busy after BusyTimeout (%v): %s", t.c.BusyTimeout, reason)
-	}
+	reason, end, err := t.departure.Busy(ctx, p.run)
 	if err != nil && ctx.Err() == nil && !p.warned {
 		p.warned = t.addLine(ctx, *v, decide.LineWarning, "its upgrade goes on, although "+err.Error())
 	}
-	if err != nil || reason == "" {
+	if reason == "" {
 		return false
 	}
-	b := tracking.Busy{Run: p.run, Boot: v.Boot, Reason: reason, Limit: t.c.BusyTimeout, Until: p.end.UTC()}
+	b := tracking.Busy{Run: p.run, Boot: v.Boot, Reason: reason, Limit: t.c.App.BusyTimeout, Until: end.UTC()}
 	v.Local.Busy = b
 	t.busy.Store(&b)
-	go t.pollBusy(ctx, &b, p.end)
+	go t.pollBusy(ctx, &b, end)
 	return true
 }
 
 // pollBusy calls the Busy hook periodically, and clears the busy state b when the application is no longer busy, or at
 // end. It updates the reason at most once a minute, since each change is a write to the record.
 func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
-	for written := time.Now(); wait.For(ctx, min(BusyInterval, time.Until(end))) == nil && t.busy.Load() == b; {
+	for written := time.Now(); wait.For(ctx, min(departure.BusyInterval, time.Until(end))) == nil && t.busy.Load() == b; {
 		copied := *b
 		next := &copied
-		next.Reason, _ = t.CallBusy(ctx)
+		next.Reason, _ = t.c.App.CallBusy(ctx)
 		if next.Reason == "" || time.Until(end) <= 0 {
 			next = nil
 		} else if next.Reason == b.Reason || time.Since(written) < time.Minute {
@@ -82,33 +69,5 @@ func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
 			return
 		}
 		b, written = next, time.Now()
-	}
-}
-
-// CallBusy calls the application's Busy hook, and returns its reason as one short printable line, or "" if the
-// application is not busy. It returns "" and an error if the hook hangs or panics.
-func (t *Turn) CallBusy(ctx context.Context) (string, error) {
-	if t.c.Busy == nil {
-		return "", nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, busyCallTimeout)
-	defer cancel()
-	answer, failure := make(chan string, 1), make(chan error, 1)
-	go func() {
-		defer func() {
-			if v := recover(); v != nil {
-				failure <- fmt.Errorf("its Busy hook panicked: %v", v)
-			}
-		}()
-		answer <- t.c.Busy(ctx)
-	}()
-	select {
-	case reason := <-answer:
-		words := strings.FieldsFunc(strings.ToValidUTF8(reason, "\n"), func(c rune) bool { return !unicode.IsPrint(c) })
-		return fmt.Sprintf("%.200s", strings.TrimSpace(strings.Join(words, " "))), nil
-	case err := <-failure:
-		return "", err
-	case <-ctx.Done():
-		return "", fmt.Errorf("its Busy hook did not answer within %v", busyCallTimeout)
 	}
 }

@@ -8,54 +8,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-const (
-	undoTimeout    = 5 * time.Second
-	installMargin  = 3 * time.Second // part of the lease that is reserved for the steps after Stop
-	restartTimeout = 2 * time.Minute // longer than restart.Command waits
-)
-
-// forceDrain drains clients for a rollback or on a stalled member, where a failing or hanging Drain hook must not
-// prevent the restart. overdue describes the requests that the restart will abort, or is "" if the drain completed.
-// undo also undoes a Drain that succeeds after it was abandoned.
-func (a *App) forceDrain(ctx context.Context, log Logger) (undo func(), overdue string) {
-	ctx, undos := cutoff.Rollback(ctx), make(chan func(), 1)
-	err := cutoff.Call(ctx, a.DrainTimeout, func(ctx context.Context) error {
-		defer close(undos)
-		undo, err := a.Drain(ctx)
-		if err == nil {
-			undos <- undo
-		}
-		return err
-	})
-	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
-		overdue = "the restart cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
-	} else if err != nil {
-		overdue = "the restart cuts any requests in flight, because Drain failed: " + err.Error()
-	}
-	return func() {
-		if err := cutoff.Call(context.Background(), undoTimeout, func(context.Context) error {
-			if undo := <-undos; undo != nil {
-				undo()
-			}
-			return nil
-		}); err != nil {
-			log.Warn("cannot undo the drain; restart the server if it accepts no clients", "error", err)
-		}
-	}, overdue
-}
-
-// stopLimit returns the time limit for the Stop hook in a rollback. It leaves a margin before the permission to restart
-// expires, because after that the failing binary would be started again.
-func (t *Turn) stopLimit() time.Duration {
-	left := t.c.RestartLease - time.Since(t.currentRequest().sentAt)
-	return min(t.c.App.StopTimeout, max(left-installMargin, t.c.RestartLease/4))
-}
+const restartTimeout = 2 * time.Minute // longer than restart.Command waits
 
 // prepareRollbackData checks or restores the application's data just before a rollback target is installed (see
 // Data.beforeInstall). A check that hangs fails the rollback after RestartLease. A restore has no time limit.
@@ -87,24 +45,10 @@ func (t *Turn) announceCut(ctx context.Context, v *decide.View) {
 	}
 }
 
-// describeStopCut describes the work that a late or failed call of Stop has aborted, given its start, time limit and
-// error. It returns "" if Stop succeeded in time.
-func (a *App) describeStopCut(began time.Time, limit time.Duration, err error) string {
-	switch late := time.Since(began) >= limit; {
-	case late && limit < a.StopTimeout:
-		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it", limit.Round(time.Second))
-	case late:
-		return fmt.Sprintf("the stop did not finish within StopTimeout (%v); unfinished work was cut", limit)
-	case err != nil:
-		return fmt.Sprintf("the stop failed, so work may have been cut: %.300s", err.Error())
-	}
-	return ""
-}
-
 // ReportCuts moves the notes about work that the last restart aborted from the journal to the run's transcript. The
 // loop calls it before each step, so the lines precede the end of the turn.
 func (t *Turn) ReportCuts(ctx context.Context) {
-	if text := t.TakeCut(); t.journal().Run != "" {
+	if text := t.c.App.TakeCut(); t.journal().Run != "" {
 		t.Started.Journal.NoteCut(text)
 	}
 	for _, c := range t.journal().Cuts {
@@ -113,17 +57,4 @@ func (t *Turn) ReportCuts(ctx context.Context) {
 		}
 		t.noteInJournal(func(j *journal.Journal) { j.Cuts = j.Cuts[min(1, len(j.Cuts)):] })
 	}
-}
-
-// TakeCut describes the connections that were forcibly closed by the restart that started this process. It returns ""
-// if there were none, and on every later call.
-func (t *Turn) TakeCut() (text string) {
-	if last := t.c.App.Restart.Last; !t.cutsCounted && last != nil {
-		if c := last(); c.Cut+c.Hijacked > 0 {
-			text = fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
-				humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut)
-		}
-	}
-	t.cutsCounted = true
-	return text
 }

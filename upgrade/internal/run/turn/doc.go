@@ -1,16 +1,16 @@
 // Package turn carries out this member's part of a run. It writes this machine's journal, and calls the application's
-// Busy, Drain, Stop, Readable and Committed hooks. Package decide chooses when each step is due. There are four main
-// types:
+// Readable and Committed hooks. Package departure stops the application, and package decide chooses when each step is
+// due. There are four main types:
 //
 //	Checker   check*.go      running the checks of package precheck, and probing the new binary
 //	Turn      prepare.go     writing the journal, and the new binary next to the old one
-//	          drain.go       draining, requesting the restart, and the lease on that permission
+//	          drain.go       draining, and requesting the restart
 //	          busy.go        asking the application whether the restart must wait
 //	          leadership.go  leadership transfer, with backoff
 //	          restart.go     stop, install and restart, in a crash-safe order
 //	          cut.go         the time limits of these steps in a rollback, and reporting aborted work
 //	          overlap.go     resuming after a failed hand-over
-//	          relaunch.go    starting the same binary again, for package rolling
+//	          relaunch.go    restarting without an installation, for package rolling
 //	          report.go      writing this member's report
 //	          crashlog.go    collecting the output of a failed binary
 //	          cleanup.go     cleaning up after a turn or a commit

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -18,11 +18,7 @@ import (
 type restartRequest struct {
 	checkedAt time.Time // time of the last check that the server can start again
 	drained   bool      // clients are drained, or will be in Restart on a standalone server
-	undrain   func()    // nil until clients are drained
 	overdue   string    // describes the requests that outlasted the drain of a rollback
-
-	nonce  string    // identifies the pending request; "" if there is none
-	sentAt time.Time // taken before the request; its lease counts from here
 
 	unanswered      int       // consecutive requests that got no answer in time
 	unansweredNonce string    // nonce of the last unanswered request
@@ -32,32 +28,19 @@ type restartRequest struct {
 	graceEnd time.Time
 }
 
-// expired reports whether the request is older than lease by either the monotonic or the wall clock. Both are needed:
-// the monotonic clock stops while the machine sleeps, and the wall clock can be stepped.
-func (q *restartRequest) expired(lease time.Duration) bool {
-	if q.nonce == "" {
-		return false
-	}
-	monotonic, wall := time.Since(q.sentAt), time.Since(q.sentAt.Round(0))
-	return max(monotonic, wall) >= lease || wall < 0
-}
-
 // observeRequest copies the state of this member's request for permission to restart into l, from which the control
 // loop decides its next step. For an application without a Drain hook, it also starts the grace time, a fixed wait in
 // place of draining, once the binary is prepared. own is this member's turn, or nil. The caller holds t.mu.
 func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
-	q, app := &t.request, &t.c.App
+	q, lease := &t.request, t.departure.Lease()
 	if own == nil {
 		q.unanswered, q.unansweredNonce, q.retryAt = 0, "", time.Time{}
 	}
-	l.Drained, l.Nonce, l.LeaseExpired = q.drained, q.nonce, q.expired(t.c.RestartLease)
+	l.Drained, l.Nonce, l.RequestAge, l.LeaseExpired = q.drained, lease.Nonce, lease.Age(), lease.Expired()
 	l.UnansweredRequests, l.UnansweredNonce, l.RequestRetryIn = q.unanswered, q.unansweredNonce, max(0, time.Until(q.retryAt))
-	if q.nonce != "" {
-		l.RequestAge = time.Since(q.sentAt)
-	}
-	if own != nil && own.State == tracking.Prepared && app.Drain == nil && !app.Restart.Overlaps {
+	if own != nil && own.State == tracking.Prepared && t.c.App.Grace() > 0 {
 		if key := fmt.Sprint(run, own.Attempt); q.graceFor != key {
-			q.graceFor, q.graceEnd = key, time.Now().Add(t.c.GraceTime)
+			q.graceFor, q.graceEnd = key, time.Now().Add(t.c.App.Grace())
 		}
 		l.GraceLeft = time.Until(q.graceEnd)
 	}
@@ -77,10 +60,12 @@ func (t *Turn) editRequest(edit func(*restartRequest)) {
 	edit(&t.request)
 }
 
-// leaseExpired reports whether the current restart request, and any permission granted for it, has expired.
-func (t *Turn) leaseExpired() bool {
-	q := t.currentRequest()
-	return q.expired(t.c.RestartLease)
+// kindOf returns the kind of departure for a step, from the context that Do has given it.
+func kindOf(ctx context.Context) departure.Kind {
+	if cutoff.InRollback(ctx) {
+		return departure.Rollback
+	}
+	return departure.Upgrade
 }
 
 // RequestRestart drains this member's clients, and asks the coordinator for permission to restart. A standalone server
@@ -105,17 +90,17 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 			return err
 		}
 	}
-	nonce, sentAt := guard.NewID(8), time.Now()
+	lease := departure.NewLease(t.c.RestartLease)
 	r := v.Draft()
 	own := r.Turn(t.Self)
-	own.Asked, own.Answer, own.Waiting = nonce, "", nil
+	own.Asked, own.Answer, own.Waiting = lease.Nonce, "", nil
 	if rules := t.journal().Guard; rules != nil {
 		own.Confirm = rules.Confirm
 	}
 	if err := t.Record.Swap(ctx, v, r); err != nil {
 		return err
 	}
-	t.editRequest(func(q *restartRequest) { q.nonce, q.sentAt = nonce, sentAt })
+	t.departure.Hold(lease)
 	return nil
 }
 
@@ -123,30 +108,15 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 // another attempt in the turn, or fails the turn after decide.MaxAttempts. In a rollback, a failure of the hook does
 // not stop the turn.
 func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
-	var undo func()
-	var overdue string
-	switch app := &t.c.App; {
-	case app.Drain == nil || app.Restart.Overlaps:
-		// In a hand-over (Overlaps), this process keeps serving, and the restart method drains it later.
-	case cutoff.InRollback(ctx):
-		if undo, overdue = app.forceDrain(ctx, t.Log); ctx.Err() != nil {
-			undo()
-			return false, context.Cause(ctx)
-		}
-	default:
-		undo, err = app.DrainInTime(ctx)
-	}
-	if err == nil {
-		if undo == nil {
-			undo = func() {}
-		}
-		t.editRequest(func(q *restartRequest) { q.drained, q.undrain, q.overdue = true, undo, overdue })
+	overdue, err := t.departure.Drain(ctx, kindOf(ctx))
+	if err == nil && ctx.Err() == nil {
+		t.editRequest(func(q *restartRequest) { q.drained, q.overdue = true, overdue })
 		return true, nil
 	}
-	if ctx.Err() != nil {
-		return false, err
-	}
 	t.Undrain()
+	if ctx.Err() != nil {
+		return false, context.Cause(ctx)
+	}
 	if v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
 		return false, t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+err.Error())
 	}
@@ -159,28 +129,17 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	})
 }
 
-// DrainInTime calls the application's Drain hook, which must be set, and gives open requests DrainTimeout to finish.
-// undo lets clients in again.
-func (a *App) DrainInTime(ctx context.Context) (undo func(), err error) {
-	late := fmt.Errorf("requests did not finish within %v", a.DrainTimeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, a.DrainTimeout, late)
-	defer cancel()
-	return a.Drain(ctx)
-}
-
 // Undrain lets clients in again, and withdraws the request for the restart.
 func (t *Turn) Undrain() {
-	if undo := t.currentRequest().undrain; undo != nil {
-		undo()
-	}
-	t.editRequest(func(q *restartRequest) { q.undrain, q.drained, q.nonce = nil, false, "" })
+	t.departure.Undo()
+	t.editRequest(func(q *restartRequest) { q.drained = false })
 }
 
 // Postpone records that the restart request got no answer, and delays the next request by backoff. Call it before
 // Undrain.
 func (t *Turn) Postpone(backoff time.Duration) {
 	t.editRequest(func(q *restartRequest) {
-		q.unanswered, q.unansweredNonce, q.retryAt = q.unanswered+1, q.nonce, time.Now().Add(backoff)
+		q.unanswered, q.unansweredNonce, q.retryAt = q.unanswered+1, t.departure.Lease().Nonce, time.Now().Add(backoff)
 	})
 	t.Log.Warn("restart request got no answer, accepting clients again",
 		"asks_again", "once a member answers, and not before "+backoff.String(),

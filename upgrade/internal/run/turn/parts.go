@@ -23,7 +23,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // Parts are the engine components that Checker, Trial and Turn use.
@@ -80,21 +79,4 @@ func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) b
 			Version: p.Started.Identity.Version, Text: p.Self + ": " + text})
 	}
 	return err == nil
-}
-
-// An App holds the hooks that drain, stop and restart the application. See upgrade.Config.
-type App struct {
-	Restart restart.Method
-	Drain   func(context.Context) (undo func(), err error) // may be nil
-	Stop    func(context.Context) error                    // may be nil
-
-	DrainTimeout, StopTimeout time.Duration
-}
-
-// stop calls the Stop hook. It first preserves the sockets for the next process, because Stop may close them.
-func (a *App) stop(ctx context.Context) error {
-	if a.Restart.KeepSockets != nil {
-		a.Restart.KeepSockets()
-	}
-	return a.Stop(ctx)
 }

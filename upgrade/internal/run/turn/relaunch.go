@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
-	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -18,17 +16,12 @@ func (t *Turn) Startable(ctx context.Context, skip []string) error {
 	return m.Restartable(ctx)
 }
 
-// Relaunch stops the drained application, and starts the same binary again, for a rolling restart. The restart method
-// is called with the context standby, and cut receives a description of any work that Stop aborted. Relaunch returns
-// nil once ctx is done. After any error except a *FatalError, this process can keep serving.
-func (t *Turn) Relaunch(ctx, standby context.Context, cut func(text string)) error {
-	app := &t.c.App
-	stop := func() {
-		began := time.Now()
-		t.Life.Expect(app.StopTimeout)
-		cut(app.describeStopCut(began, app.StopTimeout, cutoff.Call(ctx, app.StopTimeout, app.stop)))
-	}
-	stopped, release := app.Stop != nil && !app.Restart.Overlaps, func() {}
+// Relaunch starts the binary at the server's path, for a rolling restart. It calls stop when the drained application has
+// to stop, and the restart method with the context standby. It returns nil once ctx is done. After any error except a
+// *FatalError, this process can keep serving.
+func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
+	app := t.c.App
+	stopped, release := app.StopsFirst(), func() {}
 	if stopped {
 		stop()
 	}
@@ -50,7 +43,7 @@ func (t *Turn) Relaunch(ctx, standby context.Context, cut func(text string)) err
 		return err
 	}
 	t.Log.Error("the restart method failed, restarting by exec", "error", err)
-	if !stopped && app.Stop != nil {
+	if !stopped {
 		stop()
 	}
 	err = errors.Join(err, t.Started.StartOver())

@@ -11,8 +11,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/linger"
-	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -86,7 +84,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 	rest, err := t.beginInstall(ctx)
 	stopped := false
 	if err == nil {
-		if t.currentRequest().undrain == nil {
+		if !t.departure.Drained() {
 			if ok, err := t.drain(ctx, &v); !ok {
 				return err
 			}
@@ -105,14 +103,15 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 		t.announceCut(ctx, &v)
 		t.updateBaseline(&v)
 		var stopErr error
-		if stopped = t.c.App.Stop != nil && !overlaps; stopped {
-			stopErr = t.stop(ctx, &v)
+		stopped = t.c.App.StopsFirst()
+		if stopped {
+			stopErr = t.stop(ctx, v.Run.ID)
 		}
 		err = t.prepareRollbackData(ctx, v, stopErr)
 	}
 	if err == nil {
 		// Stop may have taken long, or this process may have been frozen, and the run may be over.
-		if expired := t.leaseExpired(); expired && stopped {
+		if expired := t.departure.Lease().Expired(); expired && stopped {
 			stopWatchdog()
 			return t.restartUnchanged(ctx)
 		} else if expired {
@@ -179,37 +178,11 @@ func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err err
 	return rest, err
 }
 
-// stop calls the application's Stop hook with a time limit, and records any aborted work in the journal. In a rollback,
-// it abandons a hook that hangs.
-func (t *Turn) stop(ctx context.Context, v *decide.View) (err error) {
-	app, began, limit := &t.c.App, time.Now(), t.c.App.StopTimeout
-	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
-	defer cancel()
-	go t.announceStop(ctx, *v)
-	if cutoff.InRollback(ctx) {
-		limit = t.stopLimit()
-		err = cutoff.Call(ctx, limit, app.stop)
-	} else {
-		err = app.stop(ctx)
-	}
-	if err != nil {
-		t.Log.Warn(stopFailed, "error", err)
-	}
-	t.Started.Journal.NoteCut(app.describeStopCut(began, limit, err)) // Stop may have closed the record
-	return err
-}
-
-// announceStop periodically records in this member's turn that its Stop hook is still running, until ctx is done. A
-// quick Stop causes no write. Failures are ignored, because Stop may have closed the record.
-func (t *Turn) announceStop(ctx context.Context, v decide.View) {
-	now := time.Now().UTC()
-	w := &tracking.Waiting{Reason: reasons.Stopping, Member: t.Self, Message: t.Self + " waits for its stop",
-		Since: now, Until: now.Add(t.c.App.StopTimeout), Owner: "StopTimeout", Do: "nothing"}
-	if end := t.currentRequest().sentAt.Add(t.c.RestartLease).UTC(); end.Before(w.Until.Add(-time.Second)) {
-		w.Until, w.Owner = end, "RestartLease, which ends before StopTimeout"
-	}
-	for pause := 2 * time.Second; wait.For(ctx, pause) == nil; pause = decide.StopRenewal {
-		_, _ = t.Record.EditRun(ctx, v.Run.ID, func(r *tracking.Run) bool {
+// stop stops the application, and records any aborted work in the journal. While that takes long, it renews the wait in
+// this member's turn of run, and ignores failures. Both allow for a Stop hook that closes the record.
+func (t *Turn) stop(ctx context.Context, run string) error {
+	cut, err := t.departure.Stop(ctx, kindOf(ctx), func(ctx context.Context, w *tracking.Waiting) {
+		_, _ = t.Record.EditRun(ctx, run, func(r *tracking.Run) bool {
 			own := r.Turn(t.Self)
 			if own == nil || own.State != tracking.Restarting {
 				return false
@@ -217,7 +190,9 @@ func (t *Turn) announceStop(ctx context.Context, v decide.View) {
 			own.Left, own.Since, own.Waiting, r.Waiting = cmp.Or(own.Left, own.Since), time.Now().UTC(), w, nil
 			return true
 		})
-	}
+	})
+	t.Started.Journal.NoteCut(cut)
+	return err
 }
 
 // undoInstall restores the running binary at its path after the restart has failed with cause. It returns the journal
@@ -287,7 +262,7 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 	if err != nil {
 		return decide.Step{}, err
 	}
-	v.Local.LeaseExpired = t.leaseExpired()
+	v.Local.LeaseExpired = t.departure.Lease().Expired()
 	if own := *v.Run.Turn(t.Self); v.Local.LeaseExpired || v.MustTransferLeadership(own) {
 		return v.ReturnPermission(own), nil
 	}
@@ -298,7 +273,8 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 // long. No other member has to agree. It returns tracking.ErrConflict if the run, the membership or the installed
 // binary has changed meanwhile.
 func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
-	now := time.Now()
+	renewed := t.departure.Lease()
+	renewed.Sent = time.Now()
 	if err := t.permitted(ctx); err != nil {
 		return err
 	}
@@ -313,7 +289,7 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	if rev != v.Rev || !v.Standalone() || t.checkManualInstall(ctx, &v).Do != decide.ActNothing {
 		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}
-	t.editRequest(func(q *restartRequest) { q.sentAt = now })
+	t.departure.Hold(renewed)
 	return nil
 }
 

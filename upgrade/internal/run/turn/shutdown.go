@@ -4,21 +4,18 @@ import (
 	"context"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 )
 
 // parkTimeout is how long the loop gets to finish its current step.
 const parkTimeout = 5 * time.Second
 
-// stopFailed is logged if the application's Stop hook returns an error. The restart continues.
-const stopFailed = "cannot stop the application before the restart"
-
 // A Shutdown lets package guard stop this server for an automatic rollback. It parks the control loop, and then drains
 // and stops the application. Each of these has a time limit, because the binary on trial may hang anywhere.
 type Shutdown struct {
-	app  App
+	app  *departure.App
 	log  Logger
 	life *lifecycle.State
 
@@ -30,7 +27,7 @@ type Shutdown struct {
 }
 
 // NewShutdown returns a Shutdown that stops app and the control loop for an automatic rollback. life tracks that loop.
-func NewShutdown(app App, life *lifecycle.State, log Logger) *Shutdown {
+func NewShutdown(app *departure.App, life *lifecycle.State, log Logger) *Shutdown {
 	return &Shutdown{
 		app: app, life: life, log: log,
 		request: make(chan struct{}), parked: make(chan struct{}), fatal: make(chan error, 1),
@@ -97,26 +94,17 @@ func (s *Shutdown) awaitParked() bool {
 // drain calls the application's Drain hook, if it has one, and records any aborted requests in the journal. undo is
 // never nil.
 func (s *Shutdown) drain(ctx context.Context) (undo func()) {
-	if s.app.Drain == nil {
-		return func() {}
-	}
-	undo, overdue := s.app.forceDrain(ctx, s.log)
+	d := departure.New(s.app)
+	overdue, _ := d.Drain(ctx, departure.LocalRollback) // a forced drain does not fail
 	if overdue != "" {
 		s.log.Warn("cannot drain the clients before the restart", "error", overdue)
 	}
 	s.started.Journal.NoteCut(overdue)
-	return undo
+	return d.Undo
 }
 
 // stop calls the application's Stop hook, if it has one, and records any aborted work in the journal.
 func (s *Shutdown) stop(ctx context.Context) {
-	if s.app.Stop == nil {
-		return
-	}
-	began := time.Now()
-	err := cutoff.Call(ctx, s.app.StopTimeout, s.app.stop)
-	if err != nil {
-		s.log.Warn(stopFailed, "error", err)
-	}
-	s.started.Journal.NoteCut(s.app.describeStopCut(began, s.app.StopTimeout, err))
+	cut, _ := departure.New(s.app).Stop(ctx, departure.LocalRollback, nil)
+	s.started.Journal.NoteCut(cut)
 }

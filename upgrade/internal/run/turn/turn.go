@@ -11,17 +11,15 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A Config has the settings of a Turn: see upgrade.Config.
 type Config struct {
-	App          App
-	Committed    func(context.Context) error  // may be nil
-	Busy         func(context.Context) string // may be nil
-	BusyTimeout  time.Duration
+	App          *departure.App
+	Committed    func(context.Context) error // may be nil
 	RestartLease time.Duration
-	GraceTime    time.Duration
 
 	Checker  *Checker
 	Trial    *Trial
@@ -37,8 +35,8 @@ type Turn struct {
 	c Config
 
 	traceRemoved bool // no crashlog.Trace file exists; only the loop uses this
-	cutsCounted  bool // TakeCut has read Restart.Last; only the loop uses this
 
+	departure  *departure.Departure
 	postponed  postponement
 	busy       atomic.Pointer[tracking.Busy] // nil unless the application is busy now
 	restarting atomic.Bool                   // this process is being replaced by another
@@ -53,7 +51,7 @@ type Turn struct {
 }
 
 // New returns a Turn that has done nothing yet.
-func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c} }
+func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c, departure: departure.New(c.App)} }
 
 // Observe adds this machine's state to v.Local, from which the control loop decides its next step: the running and
 // previous versions, failures in the journal, pending cleanup, and the progress toward a restart. v.Local.Digest must

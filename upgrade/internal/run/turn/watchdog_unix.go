@@ -22,7 +22,7 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	if t.journal().Waits != "" || !t.c.Trial.c.Watched() {
 		return func() {}, nil
 	}
-	s, app := t.Started, &t.c.App
+	s, app := t.Started, t.c.App
 	confirm := t.journal().Guard.Confirm // the limit that the next process has too
 	w, err := watchdog.Start(ctx, s, watchdog.Config{Confirm: confirm, Stop: app.DrainTimeout + app.StopTimeout})
 	if err != nil {

@@ -155,10 +155,16 @@ func (v *View) turnWait(t tracking.Turn) *tracking.Waiting {
 	}
 	w := &tracking.Waiting{Reason: reasons.NotBackYet, Member: t.Member, Message: t.Member + " does not answer",
 		Do: "look at the log of " + t.Member}
-	if t.Waiting != nil {
+	if reportsObstacle(&t) {
 		w.Message = t.Member + " is unhealthy; its last report: " + t.Waiting.Message
 	}
 	return w
+}
+
+// reportsObstacle reports whether the member of t has said what is wrong. The wait for a Stop hook does not count,
+// because the member cannot report its end.
+func reportsObstacle(t *tracking.Turn) bool {
+	return t.Waiting != nil && t.Waiting.Reason != reasons.Stopping
 }
 
 // restartTimedOut returns the step that fails the rolling restart after a timeout, with a description of what it waited
@@ -171,7 +177,7 @@ func (v *View) restartTimedOut() Step {
 	}
 	t, state := *r.Turn, "it answers, but no new process has stayed ready"
 	switch w := v.turnWait(t); {
-	case t.Waiting != nil:
+	case reportsObstacle(&t):
 		state = w.Message
 	case !v.Healthy(t.Member):
 		state = t.Member + " is down"

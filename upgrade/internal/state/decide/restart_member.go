@@ -126,6 +126,17 @@ func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 	return &s.Run
 }
 
+// NoteRestartStop returns the run with w, the wait for the local member's Stop hook, in the turn that was permitted for
+// the request nonce. It returns nil if there is no such turn, or it already has that wait.
+func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run {
+	r := v.Run.Restart
+	if !r.InProgress() || r.Turn == nil || r.Turn.Answer != nonce || r.Turn.Waiting != nil {
+		return nil
+	}
+	s := v.editRestart(func(r *tracking.Restart) { r.Turn.Waiting, r.Waiting = w, w })
+	return &s.Run
+}
+
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn t, and marks
 // the turn as accepted once it has stayed ready. A wrong binary or repeated exits fail the restart.
 func (v *View) afterRestart(t tracking.Turn) Step {
