@@ -57,8 +57,9 @@ type Config struct {
 type Monitor struct {
 	c                  Config
 	wakeup, dataWakeup chan struct{}
-	peerChecks         int    // calls of findPeerRollback
-	outcome            string // the last one that rollBackInRun has logged
+	peerChecks         int       // calls of findPeerRollback
+	outcome            string    // the last one that rollBackInRun has logged
+	readySince         time.Time // see awaitSettings
 
 	mu    sync.Mutex
 	spent time.Duration // elapsed time not yet subtracted from the journal's Bake.Left
@@ -176,6 +177,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 		case b.Failed == "" && b.Version != m.c.Started.Identity.Version, // the binary was replaced manually
 			r.Chain() == b.Run && !r.Committed.IsZero(): // committed while this machine was suspended
 			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
+		case b.Restarted != "":
+			m.awaitSettings(ctx, b)
 		case b.IsWatch():
 			m.countDown(b, elapsed)
 			m.noteHealthy(b, false)
@@ -252,10 +255,10 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 		m.spent = 0
 	}
 	m.mu.Unlock()
-	lapses, baking := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Observed() && !b.IsWatch()
+	lapses, serving := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Observed() && !m.leaving()
 	m.edit(b, func(b *journal.Bake) {
 		// If the next start finds Running still set, it counts a crash.
-		b.Running = b.Running || baking && !m.c.Started.Ending()
+		b.Running = b.Running || serving && b.CountsEveryExit() && !m.c.Started.Ending()
 		if (rolling || b.IsWatch()) && lapses.Sub(b.Lapses) > time.Minute {
 			b.Lapses = lapses
 		}

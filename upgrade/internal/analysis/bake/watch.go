@@ -1,6 +1,7 @@
 package bake
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -52,18 +53,36 @@ func (m *Monitor) Observe(v *decide.View) {
 // From then on its exit counts, since its settings evidently work. The crash alarm ends once the process has run for
 // observation.Time.
 func (m *Monitor) noteHealthy(b journal.Bake, confirmed bool) {
-	s, restart := m.c.Started, m.c.LastRun().Restart
+	s := m.c.Started
 	up, took := time.Since(s.At), m.c.Health.StartTook()
-	leaving := s.Ending() || restart.InProgress() && restart.Turn != nil && restart.Turn.OldBoot == s.BootID
-	healthy := (confirmed || took > 0 && up >= took+m.c.MinHealthy) && !leaving
+	healthy := (confirmed || took > 0 && up >= took+m.c.MinHealthy) && !m.leaving()
 	m.edit(b, func(b *journal.Bake) {
-		if healthy {
-			b.Running, b.Recovering, b.Process = true, false, s.ProcessID
+		if healthy && b.Restarted != s.BootID {
+			b.Running, b.Recovering, b.Restarted, b.Process = true, false, "", s.ProcessID
 		}
 		b.Crashing = b.Crashing && up < observation.Time
 	})
 	if now := m.bake(); now.Running != b.Running || now.Crashing != b.Crashing {
 		m.c.Record.Wake()
+	}
+}
+
+// leaving reports whether this process is about to exit on request.
+func (m *Monitor) leaving() bool {
+	s, restart := m.c.Started, m.c.LastRun().Restart
+	return s.Ending() || restart.InProgress() && restart.Turn != nil && restart.Turn.OldBoot == s.BootID
+}
+
+// awaitSettings resumes a bake time that a failed rolling restart has suspended, once this process has stayed ready for
+// MinHealthy. During the restart, Observe does that.
+func (m *Monitor) awaitSettings(ctx context.Context, b journal.Bake) {
+	if m.c.LastRun().Restart.InProgress() || m.c.Health.Ready(ctx) != nil {
+		m.readySince = time.Time{}
+		return
+	}
+	m.readySince = cmp.Or(m.readySince, time.Now())
+	if time.Since(m.readySince) >= m.c.MinHealthy {
+		m.noteHealthy(b, true)
 	}
 }
 

@@ -54,7 +54,7 @@ func (s *Started) startServing() (bool, error) {
 				j.Bake.CountExit(exit)
 			}
 			// After a requested stop, a start may fail for a changed setting. A watch resumes once it is healthy.
-			j.Bake.Running, j.Bake.Process = j.Bake.Running || j.Bake.Recovering || !j.Bake.IsWatch(), s.ProcessID
+			j.Bake.Running, j.Bake.Process = j.Bake.Running || j.Bake.Recovering || j.Bake.CountsEveryExit(), s.ProcessID
 			if !s.Watchdog.Watched() {
 				j.Bake.WatchdogPID, j.Bake.WitnessPID = 0, 0
 			}
@@ -180,6 +180,17 @@ func (s *Started) ExpectExit() {
 	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {
 		_ = s.Journal.Edit(func(j *journal.Journal) { j.Setback.Running = false })
 	}
+}
+
+// ExcuseNextStart keeps failures of the following processes from counting in a bake time: see journal.Bake.Restarted.
+// Call undo if this process keeps serving.
+func (s *Started) ExcuseNextStart() (undo func()) {
+	if !s.Observed() || !s.Journal.Now().Bake.CountsEveryExit() {
+		return func() {}
+	}
+	// If a write fails, the failures count, which is the safe side.
+	_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Restarted = s.BootID })
+	return func() { _ = s.Journal.Note(func(j *journal.Journal) { j.Bake.Restarted = "" }) }
 }
 
 // RunEnds is called when the application has ended Run. If the application does not report stop requests, RunEnds

@@ -38,6 +38,10 @@ type Bake struct {
 
 	Process string `json:"process,omitempty"` // the process that set Running; its own exec is no crash
 
+	// Restarted is the ID of a process that has left for a rolling restart in the bake time. Until a later process has
+	// stayed ready, the bake time stands still, and no failure counts, since a changed setting may be the cause.
+	Restarted string `json:"restarted,omitempty"`
+
 	Leader   Leadership    `json:"leader,omitzero"`
 	Snapshot SnapshotTrial `json:"snapshot,omitzero"`
 
@@ -84,6 +88,9 @@ func (b Bake) CrashFailure() Failure {
 
 // IsWatch reports whether the accepted binary is observed without a bake time, or after it.
 func (b Bake) IsWatch() bool { return b.Run != "" && b.Time == 0 }
+
+// CountsEveryExit reports whether an exit counts as a crash even if its process has never been healthy.
+func (b Bake) CountsEveryExit() bool { return !b.IsWatch() && b.Restarted == "" }
 
 // Period returns a phrase that names the monitoring period, for the end of a message.
 func (b Bake) Period() string {

@@ -45,7 +45,7 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		t.watchEscape(ctx)
 		return
 	}
-	if !s.Observed() || !t.journal().Idle() || s.Ending() || b.IsWatch() && !b.Running {
+	if !s.Observed() || !t.journal().Idle() || s.Ending() || !b.CountsEveryExit() && !b.Running {
 		return
 	}
 	if !s.Watchdog.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
