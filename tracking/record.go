@@ -279,6 +279,9 @@ type Run struct {
 	// Restart is the last rolling restart since this run began, or nil.
 	Restart *Restart `json:"rolling_restart,omitempty"`
 
+	// Superseded equals ID once a [Restart] with Installed has begun. The members need no longer run this run's version.
+	Superseded string `json:"superseded,omitempty"`
+
 	// Lines counts all events of this run, including those that Log has dropped.
 	Lines int `json:"lines"`
 

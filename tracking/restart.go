@@ -2,8 +2,8 @@ package tracking
 
 import "time"
 
-// A Restart is a rolling restart: the members start their running binary again, one at a time. It is stored beside the
-// last run, whose other fields it does not change. Its size does not depend on the number of members.
+// A Restart is a rolling restart: the members start the binary at their path, one at a time. It is stored beside the
+// last run, and changes no other field of it but Superseded. Its size does not depend on the number of members.
 type Restart struct {
 	// ID uniquely identifies the rolling restart.
 	ID string `json:"id"`
@@ -68,6 +68,23 @@ type Restart struct {
 
 	// Cut lists the requests, connections and jobs that the restart has aborted, or is nil.
 	Cut *CutWork `json:"cut,omitempty"`
+
+	// Series is the ID of the first in a sequence of restarts, of which each began after the one before had finished
+	// without a cancellation. It shows the success of a restart that a later one has replaced.
+	Series string `json:"series,omitempty"`
+
+	// Installed means that the members start the file at their path, even if that is another binary. Turn.Digest is then
+	// the digest of that file, and Turn.From the version that it replaces.
+	Installed bool `json:"installed,omitempty"`
+
+	// AllowDowngrade lets that file have an older version.
+	AllowDowngrade bool `json:"allow_downgrade,omitempty"`
+
+	// NoWayBack reports that such a file has made the data unusable for older versions.
+	NoWayBack bool `json:"no_way_back,omitempty"`
+
+	// Skipped is how many of Done already ran their file, and were not restarted.
+	Skipped int `json:"skipped,omitempty"`
 
 	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`

@@ -6,9 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,7 +14,6 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -328,6 +324,7 @@ type Config struct {
 
 	// StoreDir is the local directory in which a custom Archives store keeps its files. An archive is refused if it
 	// does not fit on that disk. If StoreDir is empty, free space is checked only for an [archive.Dir].
+	// Under PRODUCT_NO_UPGRADE, this directory or that of the archive.Dir also records [Started.NoWayBack].
 	StoreDir string
 
 	// # Disabling checks and upgrades
@@ -346,6 +343,7 @@ type Config struct {
 	// with this error, the feed is not polled, and Keys may be empty. A new binary on trial is rolled back.
 	//
 	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but lets a trial continue.
+	// Only that variable allows [RestartOptions].Installed, and Keys may then be empty.
 	// Neither prevents a rollback.
 	Disabled error
 
@@ -356,6 +354,7 @@ type Config struct {
 	adaptiveConfirm bool   // ConfirmTimeout depends on the running binary's startup time
 	minHealthySet   bool   // the application has set MinHealthy
 	inCatchUp       bool   // the engine runs before the application, and cannot measure its startup
+	packaged        bool   // PRODUCT_NO_UPGRADE is set
 	disabledBy      error  // Disabled, or else the error for PRODUCT_NO_UPGRADE
 }
 
@@ -395,7 +394,8 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Tracking != nil || c.Fleet != nil, "Tracking")
 	missing = append(missing, c.validateFleet(), c.validateRollout())
 	need(c.Restart.Restart != nil, "Restart")
-	if len(c.Keys) == 0 && !c.AllowUnsigned && c.Disabled == nil {
+	c.packaged = c.Started != nil && binfile.IsSet(c.Started.Identity.Product, binfile.NoUpgrade)
+	if len(c.Keys) == 0 && !c.AllowUnsigned && c.Disabled == nil && !c.packaged {
 		missing = append(missing, errors.New("upgrade: Config.Keys is empty: nothing could ever be installed; "+
 			"configure the public key of your releases, or set AllowUnsigned to accept unsigned archives"))
 	}
@@ -462,21 +462,9 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("upgrade: Config.ConfirmTimeout is %v, but a new binary must be healthy for MinHealthy, %v: every upgrade would be rolled back", c.ConfirmTimeout, c.MinHealthy)
 	}
 	c.StartLimit = cmp.Or(c.StartLimit, 3)
-	c.disabledBy = cmp.Or(c.Disabled, disabledByEnv(c.Started.Identity.Product))
-	return c.withFeed(), c.validateWatch()
-}
-
-// setInEnv reports whether the boolean environment variable name is on. A mistyped value counts as on.
-func setInEnv(name string) bool {
-	value := strings.ToLower(plaintext.Value(os.Getenv(name)))
-	return !slices.Contains([]string{"", "0", "false", "no", "off"}, value)
-}
-
-// disabledByEnv returns an error if the environment turns upgrades off.
-func disabledByEnv(product string) error {
-	name := binfile.Variable(product, "NO_UPGRADE")
-	if !setInEnv(name) {
-		return nil
+	c.disabledBy = c.Disabled
+	if name := binfile.Variable(c.Started.Identity.Product, binfile.NoUpgrade); c.packaged {
+		c.disabledBy = cmp.Or(c.Disabled, errors.New(name+" is set in the environment of the server"))
 	}
-	return errors.New(name + " is set in the environment of the server")
+	return c.withFeed(), c.validateWatch()
 }

@@ -53,7 +53,8 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	}
 	saved := started.Journal.Now().Fleet
 	if b, ok := backend.(interface{ ExpectRecord() }); ok && saved.Seen != "" {
-		if name := binfile.Variable(started.Identity.Product, "NEW_DATABASE"); setInEnv(name) {
+		if product := started.Identity.Product; binfile.IsSet(product, "NEW_DATABASE") {
+			name := binfile.Variable(product, "NEW_DATABASE")
 			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
 				"because", name+" is set")
 		} else {

@@ -167,7 +167,7 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, l *decide.Laun
 	}
 	r.SetNote(tracking.RunNote{Of: r.ID, By: l.By, Note: note})
 	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
-	r.Plan, r.Forgotten, r.Restart = plan.ID, plan.Forgotten, nil
+	r.Plan, r.Forgotten, r.Restart, r.Superseded = plan.ID, plan.Forgotten, nil, ""
 	if r.Archive.Version == "" || version.Same(r.Archive.Version, checked.Version) {
 		r.Archive.Version = checked.Version
 	}

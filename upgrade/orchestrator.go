@@ -102,6 +102,11 @@ func New(c Config) (*Orchestrator, error) {
 		startup.Clean()
 	}
 	started := c.Started.ensureGuard()
+	if c.Fleet == nil {
+		if err := started.UseDir(context.Background(), c.StoreDir); err != nil {
+			return nil, err
+		}
+	}
 	if c.Replacer == nil {
 		c.Replacer = &Executable{
 			Program: c.Started.Program, Names: c.alternateNames(), Platform: c.Started.Platform(),
@@ -126,7 +131,7 @@ func New(c Config) (*Orchestrator, error) {
 	}
 	o := &Orchestrator{
 		c: c, fleet: member, self: string(c.Cluster.Self()), started: started, timers: new(timers),
-		asOld: asOld, old: oldproc.Find(started.Program),
+		asOld: asOld, old: oldproc.Find(started.Program, started.Barrier().Dir),
 		starting: make(chan struct{}, 1), clusterChecks: newCheckQueue(), machineChecks: newCheckQueue(),
 	}
 	log, machine := c.Logger, c.machine(started, asBuiltin(c.Replacer) == nil)
@@ -205,7 +210,7 @@ func New(c Config) (*Orchestrator, error) {
 	rules := c.rules()
 	rules.Rollout = tracking.Rollout{MaxDown: c.Rollout.MaxDown}
 	o.rolling = rolling.New(rolling.Config{
-		Parts: parts, App: app, Turn: o.turn, Old: o.old, Retired: asOld.Retired(),
+		Parts: parts, App: app, Turn: o.turn, Checker: o.checker, ProbeTimeout: c.ProbeTimeout, Old: o.old, Retired: asOld.Retired(),
 		Observe: o.observe, Report: o.machineReport, Rules: rules, Skip: c.SkipChecks, BeforeStart: c.inCatchUp,
 	})
 	o.bake = bake.New(bake.Config{
@@ -231,7 +236,7 @@ func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	if !c.Restart.Overlaps {
 		return self
 	}
-	self.StopTimeout = c.StopTimeout
+	self.StopTimeout, self.Packaged = c.StopTimeout, c.packaged
 	self.File, _ = c.Tracking.(*tracking.File)
 	if files := c.Started.data; files != nil && !files.NoCopy {
 		self.Data = files.Path

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -60,7 +62,11 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	digest, err := s.Program.Digest(ctx)
 	if err == nil {
 		r.Program, r.AtPath = string(digest), o.binaries.AtPath(ctx)
-		r.NoWayBack = o.fleet == nil && s.Journal.Now().Irreversible(digest)
+		r.NoWayBack = o.fleet == nil && s.Irreversible(digest)
+	}
+	if r.Packaged {
+		installed, _ := o.binaries.InstalledDigest(ctx) // AtPath shows that it is missing or unreadable
+		r.Installed = string(installed)
 	}
 	return r, err
 }
@@ -74,13 +80,17 @@ func (o *Orchestrator) localReport() PeerReport {
 		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
 		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
 		Setback: o.bake.Setback(), Observation: o.bake.Observation(), Old: o.old.Running(), Damaged: o.integrity.Damaged(),
-		Restore: o.integrity.Restore(),
+		Restore: o.integrity.Restore(), Packaged: o.isPackaged(),
+		Startable: o.c.Startable != nil && !slices.Contains(o.c.SkipChecks, api.CheckNextStart),
 	}
 	for _, failed := range j.Failed {
 		r.Failed = append(r.Failed, failed.Version)
 	}
 	return r
 }
+
+// isPackaged reports whether this member allows a restart into a binary that something else has installed.
+func (o *Orchestrator) isPackaged() bool { return o.c.packaged && o.fleet == nil }
 
 // Healthy returns nil if this member should receive clients. Use it for a load balancer's health check; frequent calls
 // share one call of [Config.Ready].

@@ -6,11 +6,13 @@ import "context"
 // leader last, for example to load a changed configuration file or a renewed certificate. Status.RollingRestart shows
 // the progress, and [Orchestrator.Unstage] cancels it.
 //
+// With opt.Installed, the members start the binary that a package has put at their path instead.
+//
 // Each member waits for [Config.Busy], and then calls Startable, Drain, Stop and its restart method. It is done when
 // the new process has been ready for MinHealthy. The first member that fails ends the restart. With a hand-over, its
 // old process takes over again; with any other method, it stays as the failed start left it.
 //
-// A restart does not change the last run, the history, the journal or the rollback target. While it is in progress,
+// A restart does not change the last run, the history or the rollback target. While it is in progress,
 // Stage, Start and Retry are refused (RestartInProgress), automatic updates wait, and Rollback cancels it.
 //
 // Restart changes nothing and returns a [*Refusal] if a member does not respond, if the cluster cannot spare a member,
@@ -18,8 +20,10 @@ import "context"
 //
 //	RunInProgress       an upgrade or rollback is in progress; a staged archive does not count
 //	RestartInProgress   another restart is in progress, or the same one has already restarted a member
-//	OnTrial, Baking     a member is on trial, or in its bake time
-//	WrongDigest         the file on a member's disk is not its running binary
+//	OnTrial, Baking     a member is on trial, or in its bake time without a Startable hook
+//	WrongDigest         the file on a member's disk is not its running binary, and opt.Installed is not set
+//	NotPackaged         with opt.Installed: this is a fleet, or a member lacks PRODUCT_NO_UPGRADE
+//	Downgrade           with opt.Installed: this member's file is older; DataNotReadable if it cannot use the data
 //	EarlierVersion      a member does not support rolling restarts
 //	PrerequisiteFailed  this member could not start again; the others check that in their turn
 func (o *Orchestrator) Restart(ctx context.Context, opt RestartOptions) (string, error) {

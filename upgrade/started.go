@@ -179,7 +179,8 @@ func (s *Started) ensureGuard() *guard.Started {
 // and requested rollbacks are refused. If the binary fails, its member's upgrade fails with that reason.
 //
 // If NoWayBack returns an error, a rollback is still possible, so do not migrate. If no previous binary is kept, it has
-// no effect.
+// no effect, except under PRODUCT_NO_UPGRADE: it is then recorded in the upgrade directory, and older versions refuse to
+// start. If neither package httpserver or daemon nor the old process has named that directory, [New] records it.
 //
 // In a [Fleet] the data is shared, so the call applies to all members, whether or not this one keeps a previous binary.
 // Members with an older binary go out of service until they have updated. That can happen even if the call returns an
@@ -187,12 +188,20 @@ func (s *Started) ensureGuard() *guard.Started {
 // release is being rolled back. After an operator has declared the schema unchanged, it fails until this release is
 // installed again.
 func (s *Started) NoWayBack(ctx context.Context) error {
-	if s.fleet != nil && ctx.Err() == nil {
-		if f := s.fleet(); f != nil {
-			if err := fleet.MarkIrreversible(ctx, f, s.ensureGuard(), hclog.NewNullLogger()); err != nil {
-				return err
-			}
-		}
+	var f Fleet
+	if s.fleet != nil {
+		f = s.fleet()
+	}
+	var err error
+	switch {
+	case ctx.Err() != nil: // reported below
+	case f != nil:
+		err = fleet.MarkIrreversible(ctx, f, s.ensureGuard(), hclog.NewNullLogger())
+	default:
+		err = s.ensureGuard().RaiseBarrier(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	return s.ensureGuard().NoWayBack(ctx)
 }

@@ -20,7 +20,7 @@ import (
 // Status returns the upgrade state of the whole cluster: the current or last run, each member's version and health, and
 // the possible next actions. Every member returns the same status, except for:
 //
-//   - ObservedAt, ObservedBy, Restart and ProgramPath;
+//   - ObservedAt, ObservedBy, Restart, ProgramPath and Dir;
 //   - the reasons why other members do not respond, and their certificates;
 //   - Waiting, if this member lacks resources or its control loop is stalled;
 //   - Until, which is not stored in the record and may differ by a few seconds.
@@ -75,9 +75,10 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			(sm.OnTrial || r.Status != tracking.Working && v.Now.Sub(r.Ended) > peer.UnseenFor):
 			sm.NotServing = reasons.CatchingUp // it responds, and the membership has had time to notice that
 		}
+		sm.Packaged = peerReports[sm.ID].Packaged
 		if string(m.ID) == o.self {
 			sm.Previous, sm.Revoked = decide.NilIfEmpty(o.binaries.PreviousVersion()), o.trust.Revoked()
-			sm.ProgramPath = s.ProgramPath
+			sm.ProgramPath, sm.Packaged = s.ProgramPath, o.isPackaged()
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhyUnreachable(m)
 		if !decide.UnderWay(&r) {
@@ -133,6 +134,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	}
 	if r.Restart.InProgress() {
 		s.Actions = append(slices.DeleteFunc(s.Actions, func(verb string) bool { return verb != "rollback" }), "cancel")
+	}
+	if o.isPackaged() {
+		s.Dir = o.started.Barrier().Dir
 	}
 	if o.c.disabledBy != nil {
 		s.Disabled = o.c.disabledBy.Error()

@@ -22,6 +22,10 @@ type Hooks struct {
 	// stands by. When the returned context is done, this process stops promptly and reports the cause.
 	Begin func(holds func() Work) (unwanted context.Context, err error)
 
+	// Resumable is called after a successor has failed and exited. If it returns an error, this process stops instead of
+	// serving again. dataOpen is false if the application has released its data.
+	Resumable func(dataOpen bool) error
+
 	// EndStandby is called when this process stops standing by, and so can no longer replace a failed successor.
 	EndStandby func(Terms)
 

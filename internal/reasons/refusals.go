@@ -12,6 +12,10 @@ const (
 	RunInProgress = "RunInProgress" // Wait, or stop it with `cancel` or `rollback --now`.
 	// A rolling restart is in progress.
 	RestartInProgress = "RestartInProgress" // Wait, or stop it with `cancel`.
+	// `restart --installed` was requested in a fleet, or for a member without `PRODUCT_NO_UPGRADE`.
+	NotPackaged = "NotPackaged" // Install a signed archive, or see [packages](packages.md).
+	// `restart --installed` has found an older version at the server's path.
+	Downgrade = "Downgrade" // If that is intended, add `--allow-downgrade`.
 	// The run is being cancelled.
 	Cancelling = "Cancelling" // Wait for the cancellation to finish.
 	// The run has failed, so it cannot be started.

@@ -94,6 +94,13 @@ type PeerReport struct {
 
 	// ReadyTimedOut is true if the Ready hook has not returned in time, as opposed to having returned an error.
 	ReadyTimedOut bool `json:"ready_timed_out,omitempty"`
+
+	// Packaged is as in [StatusMember].
+	Packaged bool `json:"packaged,omitempty"`
+	// Installed is the digest of the file at ProgramPath, if Packaged is set and the file is readable.
+	Installed string `json:"installed,omitempty"`
+	// Startable reports that the application has a Startable hook, and does not skip its check.
+	Startable bool `json:"startable_hook,omitempty"`
 }
 
 // A PeerSetback describes the last automatic rollback on a member.

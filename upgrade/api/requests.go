@@ -176,4 +176,14 @@ type RestartOptions struct {
 
 	// Note holds details about the request for the history, such as the operator's reason.
 	Note tracking.Note
+
+	// Installed starts the binary that something else, such as a package, has put at each member's path. No signature
+	// is checked, so each member must have PRODUCT_NO_UPGRADE set. Members that already run their file are skipped.
+	Installed bool
+	// AllowDowngrade lets Installed start an older version.
+	AllowDowngrade bool
+
+	// Follows, if set, is the ID of the last restart that the caller has seen, or "none". If the record has another,
+	// the request is refused with RestartInProgress, so a caller that has waited cannot overlook a failure.
+	Follows string
 }

@@ -103,6 +103,9 @@ type Status struct {
 	// HandOver reports whether the responding member restarts by a socket hand-over in which the old process takes over
 	// again if the new one fails.
 	HandOver bool `json:"hand_over,omitempty"`
+
+	// Dir is the upgrade directory of the reporting member, if that is packaged. It records NoWayBack there.
+	Dir string `json:"upgrade_dir,omitempty"`
 }
 
 // An Alarm is a problem with a running release or a replica that needs an operator's attention.
@@ -412,6 +415,9 @@ type StatusMember struct {
 	Observation *StatusBake `json:"observation,omitempty"`
 	// Old lists the old processes that still run on the member's machine after a socket hand-over, oldest first.
 	Old []OldProcess `json:"old_processes,omitempty"`
+
+	// Packaged reports that the member has PRODUCT_NO_UPGRADE set and is in no fleet: see [RestartOptions.Installed].
+	Packaged bool `json:"packaged,omitempty"`
 }
 
 // An OldProcess is a server process that has handed its sockets to a new process, and is still running. Its counts of

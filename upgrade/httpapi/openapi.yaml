@@ -236,11 +236,15 @@ paths:
         default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/restart:
     post:
-      summary: Restart the members one at a time, without a new version
+      summary: Restart the members one at a time
       description: >-
         Needs the right run. Upgrade-Run has the ID of the restart. The same request returns the same ID while that
         restart is in progress, and begins another one afterwards. If the reply is lost, check the status.
       parameters:
+        - name: Upgrade-Follows
+          in: header
+          description: The ID of the last restart, or none. If the record has another, the reason is RestartInProgress.
+          schema: { type: string }
         - $ref: "#/components/parameters/Reason"
         - $ref: "#/components/parameters/LocalUser"
       requestBody:
@@ -253,6 +257,8 @@ paths:
                 members: { type: array, items: { type: string }, description: All if empty }
                 skip: { type: array, items: { type: string }, description: IDs of checks }
                 allow_outage: { type: boolean }
+                installed: { type: boolean, description: Start the file at each member's path; needs PRODUCT_NO_UPGRADE }
+                allow_downgrade: { type: boolean, description: That file may have an older version }
       responses:
         "202": { $ref: "#/components/responses/Begun" }
         default: { $ref: "#/components/responses/Refused" }
@@ -1066,6 +1072,9 @@ components:
         at: { $ref: "#/components/schemas/Time" }
         features: { $ref: "#/components/schemas/Texts" }
         at_path: { type: string }
+        packaged: { type: boolean }
+        installed: { type: string, description: Digest of the file at its path }
+        startable_hook: { type: boolean }
         program_path: { type: string }
         output: { type: array, items: { type: string } }
         output_of: { type: string, description: "the run that output is of" }
@@ -1315,6 +1324,7 @@ components:
         stop_timeout_ns: { type: integer, format: int64, description: "StopTimeout of the member asked, if raised" }
         rolling_restart: { $ref: "#/components/schemas/Restart" }
         startable_hook: { type: boolean, description: The member asked has a Startable hook }
+        upgrade_dir: { type: string, description: Of a packaged member; only for callers with the right run }
         hand_over: { type: boolean, description: Its old process takes over again if a new one fails }
         upgrades_disabled: { type: string, description: "why the member asked refuses upgrades" }
         max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
@@ -1436,6 +1446,11 @@ components:
         result: { type: string }
         do: { type: string, description: Only for callers with the right run }
         cut: { $ref: "#/components/schemas/CutWork" }
+        series: { type: string, description: Earlier restarts of the same series have finished without a cancellation }
+        installed: { type: boolean }
+        allow_downgrade: { type: boolean }
+        no_way_back: { type: boolean, description: Older versions cannot use the data any more }
+        skipped: { type: integer, description: How many of done already ran their file }
     CutWork:
       type: object
       description: The transcript lines about requests, connections and jobs that restarts have aborted
@@ -1496,6 +1511,7 @@ components:
         certificate_until: { type: string, format: date-time, description: "When its certificate ends, if it should have been renewed" }
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }
         behind: { type: string, description: Why a member of a fleet has not caught up by itself }
+        packaged: { type: boolean, description: It allows a restart into the installed file }
         at_path: { type: string, description: "other or none: what lies in place of the program that runs" }
         program_path: { type: string, description: "where its program lies; only for who may run upgrades" }
         output:

@@ -126,7 +126,7 @@ func redactLine(l *tracking.Line) {
 // redactStatus returns a copy of s without paths, addresses and error texts, for callers without RightRun.
 func redactStatus(s api.Status) api.Status {
 	text := func(of *string) string { return *cmp.Or(of, new(string)) }
-	s.ProgramPath, s.Feed, s.Waiting = "", redactFeed(s.Feed), redactWaiting(s.Waiting)
+	s.ProgramPath, s.Dir, s.Feed, s.Waiting = "", "", redactFeed(s.Feed), redactWaiting(s.Waiting)
 	s.Transcript.Lines = edited(s.Transcript.Lines, redactLine)
 	if s.Analysis != nil {
 		a := *s.Analysis

@@ -12,6 +12,9 @@ import (
 
 const restartPath = "system/upgrade/restart"
 
+// headerFollows carries api.RestartOptions.Follows. Older servers would refuse that in the body or the query.
+const headerFollows = "Upgrade-Follows"
+
 // A restarter is an Upgrader that supports rolling restarts, including api.UnstageOptions.Restart.
 type restarter interface {
 	Restart(context.Context, api.RestartOptions) (string, error)
@@ -21,6 +24,9 @@ type restartBody struct {
 	Members     []string `json:"members,omitempty"`
 	Skip        []string `json:"skip,omitempty"`
 	AllowOutage bool     `json:"allow_outage,omitempty"`
+
+	Installed      bool `json:"installed,omitempty"`
+	AllowDowngrade bool `json:"allow_downgrade,omitempty"`
 }
 
 func restartUnsupported() error {
@@ -29,7 +35,7 @@ func restartUnsupported() error {
 		Remedy:  "Upgrade it first, or restart the members manually, one at a time."}
 }
 
-// restart serves POST restart, which begins a rolling restart of the members without a change of version.
+// restart serves POST restart, which begins a rolling restart of the members.
 func (h *Handler) restart(c *call) (reply, error) {
 	var b restartBody
 	u, ok := h.c.Upgrader.(restarter)
@@ -39,9 +45,11 @@ func (h *Handler) restart(c *call) (reply, error) {
 		return reply{}, err
 	}
 	id, err := u.Restart(c.r.Context(),
-		api.RestartOptions{By: c.by, Note: c.note, Members: b.Members, Skip: b.Skip, AllowOutage: b.AllowOutage})
+		api.RestartOptions{By: c.by, Note: c.note, Members: b.Members, Skip: b.Skip, AllowOutage: b.AllowOutage,
+			Installed: b.Installed, AllowDowngrade: b.AllowDowngrade, Follows: c.r.Header.Get(headerFollows)})
 	if err == nil {
-		h.logChange(c, "began a restart", "id", id, "members", b.Members, "skip", b.Skip, "allow_outage", b.AllowOutage)
+		h.logChange(c, "began a restart", "id", id, "members", b.Members, "skip", b.Skip, "allow_outage", b.AllowOutage,
+			"installed", b.Installed, "allow_downgrade", b.AllowDowngrade)
 	}
 	return runReply(id), err
 }
@@ -67,8 +75,12 @@ func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, err
 	if err := c.findLiveServer(ctx); err != nil {
 		return "", err
 	}
-	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage})
-	a, err := c.exchange(ctx, c.server(), request{method: "POST", path: restartPath, body: body, changes: true})
+	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage, o.Installed, o.AllowDowngrade})
+	q := request{method: "POST", path: restartPath, body: body, changes: true}
+	if o.Follows != "" {
+		q.header = map[string]string{headerFollows: o.Follows}
+	}
+	a, err := c.exchange(ctx, c.server(), q)
 	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
 		err = restartUnsupported()
 	} else if temporary(err) {

@@ -86,11 +86,11 @@
 //
 //   - Paused: clients wait while the last requests finish and the new binary starts. That takes at most DrainBound plus
 //     Quiet plus the startup time. With AcceptWhenReady, startup lasts until Ready.
-//   - Retired: idle connections are closed by KeepSockets or the exec. A request that a client sends within that round
+//   - Retired: idle connections are closed when the drain ends. A request that a client sends within that round
 //     trip is lost. Quiet makes that rare. An HTTP/2 connection counts here even if its client sends more after GOAWAY,
 //     which tells the client to retry.
 //   - Cut: requests that were in flight at the exec, even if only a part of them had arrived. This happens only in a
-//     rollback, with CutRequests, if a client sent data between Drain and exec, or to requests that outlast DrainBound:
+//     rollback, with CutRequests, or to requests that outlast DrainBound:
 //     with CloseAfter, or over golang.org/x/net/http2/h2c.
 //   - Hijacked: WebSockets, and connections of unattached servers, are the application's responsibility. They are
 //     closed at the exec, or after [Config.CloseAfter]. [Sockets.Draining] notifies the application of the restart.

@@ -223,9 +223,7 @@ func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, li
 	}
 	select {
 	case <-stopEarly: // stop serving, but stay to restart the server if the successor fails
-		_ = h.stopAccepting(ctx) // if this fails, accepting ends when the stop functions close the listeners
-		h.s.keepSockets()
-		h.retire(ctx)
+		h.stopServing(ctx)
 		return h.await(ctx, msg, last, limit, before)
 	case <-msg:
 		if last || !isClosed(c.exited) {
@@ -256,12 +254,25 @@ func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, li
 	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped", c.process.Pid, before)
 }
 
+// stopServing makes this process finish its work while it stands by. It keeps the sockets for the next binary.
+func (h *handOver) stopServing(ctx context.Context) {
+	_ = h.stopAccepting(ctx) // if this fails, accepting ends when the stop functions close the listeners
+	h.s.keepSockets()
+	h.retire(ctx)
+}
+
 // abort undoes a hand-over that failed with err: it stops the successor, reacquires resources and resumes serving. It
 // returns err, extended by anything that could not be undone.
 func (h *handOver) abort(ctx context.Context, err error) error {
 	if h.child != nil {
 		if e := h.child.terminate(); e != nil {
 			err = fmt.Errorf("%w; %w", err, e)
+		}
+	}
+	if h.child != nil && h.retirement == nil && h.hooks.Resumable != nil {
+		if why := h.hooks.Resumable(!h.released); why != nil {
+			h.requestStop(why)
+			h.stopServing(context.WithoutCancel(ctx))
 		}
 	}
 	// This process was asked to stop while it stood by, and so cannot resume serving.

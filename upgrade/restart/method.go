@@ -51,8 +51,8 @@ type Method struct {
 	Become func(ctx context.Context, path string) error
 
 	// KeepSockets is called right before the application stops for a restart. From then on, listeners and packet
-	// connections are passed on even if the application closes them. It also closes the connections that the drain
-	// found idle. It cannot be undone. It is nil if the method has no sockets to pass on.
+	// connections are passed on even if the application closes them. It cannot be undone. It is nil if the method has
+	// no sockets to pass on.
 	KeepSockets func()
 
 	// NextParent returns the PID of the process that will be the parent of the new process in a hand-over. If

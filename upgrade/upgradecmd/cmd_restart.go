@@ -13,22 +13,36 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 func (t *tree) restart() *cobra.Command {
-	cmd := leaf("restart [MEMBER...]", "Restart the members one at a time, without a new version",
+	cmd := leaf("restart [MEMBER...]", "Restart the members one at a time, for new settings or a package",
 		`Restart all members, or those named, after confirmation: one at a time, and the
 leader last. Use it to load a changed configuration file or certificate. It
-stops at the first member that fails, or with "cancel". Upgrades wait for it.`+"\n\n"+outageHelp)
+stops at the first member that fails, or with "cancel". Upgrades and other
+restarts wait for it, and end if it fails.
+
+With --installed, each member starts the binary that a package has put at its
+path, unless it already runs it. No signature is checked, so each server must
+have PRODUCT_NO_UPGRADE set.`+"\n\n"+outageHelp)
 	cmd.Flags().Bool("watch", false, "wait until the restart finishes or fails")
+	cmd.Flags().Bool("installed", false, "start the binary that a package has installed")
+	cmd.Flags().Bool("allow-downgrade", false, "with --installed, accept an older version")
 	cmd.ValidArgsFunction = t.completeMembers(func(m api.StatusMember) bool { return m.Healthy })
 	cmd.RunE = t.verb(true, runRestart)
 	return cmd
 }
 
 func runRestart(ctx context.Context, s *session, members []string) error {
+	members = slices.Compact(slices.Sorted(slices.Values(members)))
+	opt := api.RestartOptions{Members: members, Skip: s.runOptions.Skip, AllowOutage: s.runOptions.AllowOutage,
+		Installed: flagBool(s.cmd, "installed"), AllowDowngrade: flagBool(s.cmd, "allow-downgrade")}
+	if opt.AllowDowngrade && !opt.Installed {
+		return usagef("--allow-downgrade needs --installed")
+	}
 	c, now, err := s.begin(ctx, nil, "")
 	if err != nil {
 		return err
@@ -42,23 +56,19 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 		s.warn("the application has no Startable hook, so a bad setting shows only when the first member starts; " +
 			"the restart then stops, and " + then)
 	}
-	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	who := cmp.Or(term.Clean(strings.Join(members, ", ")), "all members")
+	if opt.Installed {
+		who += " into the installed file"
+	}
 	if err := s.confirm(ctx, confirmation{required: "confirmation is required to restart " + who,
 		to: "To confirm without a terminal", question: "Restart " + who + "? [y/N] "}); err != nil {
 		return err
 	}
-	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
-	id, err := c.Restart(ctx, api.RestartOptions{Members: members, Skip: s.runOptions.Skip, AllowOutage: s.runOptions.AllowOutage})
-	if no := asRefusal(err); no != nil && isConnection(no) {
-		return &advised{no, s.tree.hint(s.cmd, "status", "--watch"), false}
-	} else if err != nil {
+	if err := s.requestRestart(ctx, c, &now, opt); err != nil {
 		return err
 	}
-	if r := now.RollingRestart; r == nil || r.ID != id { // the watch must ignore answers from before the request
-		now.Revision, now.RollingRestart = now.Revision+1, &tracking.Restart{ID: id}
-	}
-	if s.done("restart", "of "+who+" has begun", map[string]any{"restart": id}); flagBool(s.cmd, "watch") {
+	s.done("restart", "of "+who+" has begun", map[string]any{"restart": now.RollingRestart.ID})
+	if flagBool(s.cmd, "watch") {
 		return s.watchRestart(ctx, c, now)
 	}
 	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
@@ -69,8 +79,13 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 // responded for too long. It returns nil only if the restart succeeded.
 func (s *session) watchRestart(ctx context.Context, c client, from api.Status) error {
 	s.onInterrupt("That does not affect the restart.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
+	return s.followRestart(ctx, c, &from)
+}
+
+// followRestart does the work of watchRestart, and keeps *now up to date. On success that may describe a later restart.
+func (s *session) followRestart(ctx context.Context, c client, now *api.Status) error {
 	s.reporter.Doing("watching the restart")
-	now, shown, lost := from, "", time.Now()
+	from, shown, lost := *now, "", time.Now()
 	say := func(word, text string) {
 		if text != shown {
 			shown = text
@@ -79,11 +94,14 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 	}
 	for e, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &from}) {
 		if no := asRefusal(err); no != nil && no.Reason == httpapi.ReasonRunReplaced {
-			return &unknownError{[]string{no.Message, "  Check:  " + s.tree.hint(s.cmd, "status")}, no}
+			return s.replacedRestart(ctx, c, now, no)
 		} else if err != nil {
 			return err
 		}
-		switch now = *e.Status; {
+		if r := e.Status.RollingRestart; r != nil && r.ID == from.RollingRestart.ID {
+			*now = *e.Status
+		}
+		switch {
 		case e.Type == httpapi.EventLost:
 			lost = time.Now()
 		case e.Type == httpapi.EventRetry && time.Since(lost) >= situation.MinStartTime+now.StopTimeout:
@@ -91,6 +109,9 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 			no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Err: e.Err,
 				Message: turn.Member + " is down or unreachable, and no member reports the result of the restart",
 				Remedy:  "check the log of " + turn.Member + "; if it has exited, fix the setting and start it"}
+			if now.RollingRestart.Installed {
+				no.Remedy = packageAdvice(now)
+			}
 			if turn.Member != now.ObservedBy {
 				no.Message = now.ObservedBy + " stopped reporting the restart during the turn of " + turn.Member
 				no.Remedy = "check the logs of both, and ask another member for the status"
@@ -100,22 +121,22 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 			}
 		case e.Type == httpapi.EventStatus:
 			text := situation.RestartProgress(now.RollingRestart)
-			if detail := situation.RestartFinding(&now).Detail; detail != "" {
+			if detail := situation.RestartFinding(now).Detail; detail != "" {
 				text += ": " + detail
 			}
 			say("restart", text)
 		}
 	}
-	s.setFinalStatus(now)
+	s.setFinalStatus(*now)
 	r, code := now.RollingRestart, CodeFailed
-	result := "Result: " + situation.RestartFinding(&now).Detail
+	result := "Result: " + situation.RestartFinding(now).Detail
 	if r.Do != "" {
 		result += ". Next: " + r.Do
 	}
 	s.printText(func(v term.View) []string { return term.Wrap("", "  ", term.Clean(result), v.Width) })
 	if r.Status == tracking.Finished {
 		return nil
-	} else if situation.DownAfterRestart(&now) {
+	} else if situation.DownAfterRestart(now) {
 		code = CodeNeedsHands
 	} else if r.Reason == reasons.Cancelled {
 		code = CodeCancelled
@@ -123,15 +144,15 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 	return &ExitError{code, &api.Refusal{Kind: api.Conflict, Reason: r.Reason, Message: r.Result, Remedy: r.Do}}
 }
 
-// awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
-// every upgrade.
-func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_ api.Status, err error) {
-	for err == nil && now.RollingRestart.InProgress() {
-		s.done("waiting", "for the rolling restart; this command continues only if that finishes", nil)
-		if err = s.watchRestart(ctx, c, now); err == nil {
-			s.onInterrupt("Nothing was changed.")
-			now, err = c.Status(ctx)
+// packageAdvice returns what to do if the member that has reported s does not return from a restart into its installed
+// file. On that member's machine, its upgrade directory shows whether the previous version is barred.
+func packageAdvice(s *api.Status) string {
+	from := cmp.Or(s.RollingRestart.Turn, &tracking.Turn{}).From
+	for i := range s.Members {
+		if s.Members[i].ID == s.ObservedBy {
+			from = cmp.Or(from, s.Members[i].Version)
 		}
 	}
-	return now, err
+	barred := s.RollingRestart.NoWayBack || barrier.Barrier{Dir: s.Dir}.Check(from, "") != nil
+	return situation.PackageAdvice(s.ObservedBy, from, barred, false)
 }

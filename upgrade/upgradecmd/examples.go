@@ -19,7 +19,7 @@ func examples(command string) []string {
 		"status":        {"status", "status --watch", "status --exit-code -o json"},
 		"retry":         {"retry --watch", "retry --forget m3"},
 		"rollback":      {"rollback --watch", "rollback --now"},
-		"restart":       {"restart --watch", "restart m2 m3 --reason 'new certificate'"},
+		"restart":       {"restart --watch", "restart --installed --watch", "restart m2 m3 --reason 'new certificate'"},
 		"cancel":        {"cancel", "cancel --reason 'wrong release'"},
 		"latest":        {"latest", "latest --bake-time 1h"},
 		"auto":          {"auto install --window 'Sat 02:00 2h' --min-age 3d", "auto notify"},

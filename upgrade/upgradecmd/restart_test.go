@@ -31,8 +31,12 @@ func TestRollingRestart(t *testing.T) {
 		unhealthy = change{Members: map[string]object{"m1": {"healthy": false}}}
 		gone      = change{After: "1s", Down: []string{"m1"}}
 		stale     = change{After: "1s", Status: object{"stale": true, "rolling_restart": nil}}
-		hooked    = change{Status: object{"startable_hook": true}}
-		handOver  = change{Status: object{"hand_over": true}}
+		inSeries  = record("", object{"id": "s0", "series": "s0", "turn": turn})
+		next      = func(after, status string, named ...any) change {
+			return record(after, object{"id": "s2", "series": "s0", "status": status, "named": named, "turn": turn})
+		}
+		hooked   = change{Status: object{"startable_hook": true}}
+		handOver = change{Status: object{"hand_over": true}}
 	)
 	type changes = []change
 	const watch, file = "restart --yes --watch", "./provd-4.12.0.zip"
@@ -74,6 +78,20 @@ func TestRollingRestart(t *testing.T) {
 			wantText: "cancelled by joe", sends: "DELETE restart"},
 		{name: "start waits", script: "cluster-staged", args: "start", before: changes{working}, then: changes{finished},
 			wantText: "for the rolling restart|3 of 3", sends: "POST run"},
+		{name: "waits its turn", args: "restart m1 --yes", before: changes{working}, then: changes{finished}, sends: "POST restart"},
+		{name: "waits in vain", args: watch, before: changes{working}, then: changes{failed}, code: CodeFailed, wantText: "changed nothing"},
+		{name: "waits for a cancellation", args: watch, before: changes{working}, then: changes{cancelled}, code: CodeCancelled},
+		{name: "waits for a late cancellation", args: watch, before: changes{working}, code: CodeCancelled,
+			then: changes{record("9s", object{"status": "finished", "wish": "cancel"})}},
+		{name: "waits for a rollback", args: watch, before: changes{inSeries}, code: CodeUnknown,
+			then: changes{{After: "1s", Status: object{"rolling_restart": nil}}}},
+		{name: "waits too long", args: watch + " --timeout 1m", before: changes{working}, code: CodeTimeout, wantText: "changed nothing"},
+		{name: "the next one has failed", args: watch, before: changes{inSeries}, then: changes{next("1s", "failed", "m3")}, code: CodeFailed},
+		{name: "joins the next one", args: watch, before: changes{inSeries}, then: changes{next("1s", "working"), next("9s", "finished")}},
+		{name: "followed", args: "status --watch", before: changes{inSeries}, then: changes{next("1s", "working")}, wantText: "has finished"},
+		{name: "downgrade alone", args: watch + " --allow-downgrade", code: CodeUsage},
+		{name: "installed on an earlier server", args: watch + " --installed", code: CodeRefused, wantText: "supervisor", sends: "POST restart",
+			refuse: httpapi.Error{Code: 400, Type: "Invalid", Reason: "BadRequest", Messages: []string{"no"}}},
 		{name: "file", args: file, before: changes{working}, then: changes{failed}, code: CodeFailed},
 		{name: "stage", args: "stage " + file, before: changes{working}, then: changes{cancelled}, code: CodeCancelled},
 		{name: "retry", args: "retry", before: changes{working}, then: changes{failed}, code: CodeFailed},

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // openFiles creates the upgrade directory dir, and sets the keys and any missing stores in u. If a file is unavailable,
@@ -40,7 +41,7 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 	} else if removed != nil {
 		removed = c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
 			"create one: %s upgrade keygen --out release", removed, filepath.Base(os.Args[0]))
-		if !standalone && !startedBefore(dir) {
+		if !standalone && !startedBefore(dir) && !binfile.IsSet(c.Product, binfile.NoUpgrade) {
 			return cmp.Or(fatal, removed)
 		}
 		u.Disabled = cmp.Or(u.Disabled, removed)

@@ -200,7 +200,7 @@ func (r *running) awaitOldProcesses() {
 	limit := cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound) + stops
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	for _, p := range oldproc.Find(binfile.Program{Path: r.c.Started.Program.Path}).Await(ctx, r.OnTrial(r.c)) {
+	for _, p := range oldproc.Find(binfile.Program{Path: r.c.Started.Program.Path}, r.dir).Await(ctx, r.OnTrial(r.c)) {
 		r.c.Upgrade.Logger.Warn("an old process has not stopped; kill it", "pid", p.PID, "version", p.Version)
 	}
 }

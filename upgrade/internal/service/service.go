@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -91,10 +92,15 @@ func (s *Service) Boot(c *Config) error {
 		c.Upgrade.Logger = hclog.Default().Named("upgrade")
 	}
 	c.cleanEnv()
+	marks := barrier.Barrier{Dir: Absolute(c.dir())}
+	marks.Pass()
 	var err error
 	c.Started, err = upgrade.Boot(c.identity())
 	if err != nil {
 		cutoff.Log(c.Upgrade.Logger).Warn("the server is serving, but cannot upgrade itself", "error", err)
+	}
+	if err := marks.Admit(context.Background(), c.Version, c.Started.Program.Digest); err != nil {
+		return c.errorf("%w", err)
 	}
 	c.Started.InFleet(c.Fleet)
 	if err := s.prepareData(c); err != nil {

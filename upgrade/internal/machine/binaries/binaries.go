@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -49,7 +50,8 @@ type Set struct {
 	running   binfile.Stamp        // the running file, as it was at the start or after our own links to it
 	displaced binfile.Stamp        // the file at the path when the new binary was prepared
 	foreign   binfile.Stamp        // the last file at the path that was not the running one
-	differs   bool                 // whether the content of foreign differs from the running binary
+
+	foreignDigest archive.Digest
 }
 
 // New returns the Set that manages the binary files of the process c.Started. It uses the built-in Replacer if there is

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
@@ -107,21 +109,40 @@ func (s *Set) AtPath(ctx context.Context) string {
 	if err != nil || binfile.StampOf(info).File(binfile.Info(p)) {
 		return ""
 	}
+	installed, _ := s.InstalledDigest(ctx)
+	if running, err := p.Digest(ctx); err != nil || running == installed {
+		return ""
+	}
+	return api.AtPathOther
+}
+
+// InstalledDigest returns the digest of the file at the binary's path. It reads the file only if that has changed.
+func (s *Set) InstalledDigest(ctx context.Context) (archive.Digest, error) {
+	p := s.started.Program
+	if info, err := os.Stat(p.Path); err == nil && !info.Mode().IsRegular() { // opening a FIFO would block
+		return "", binfile.NotRegularError(p.Path, info.Mode())
+	}
+	now, err := binfile.At(p.Path)
+	if err != nil {
+		return "", errors.Unwrap(err) // without the mention of the running binary
+	}
+	defer now.Close()
+	info := binfile.Info(now)
+	stamp := binfile.StampOf(info).Settled(time.Now())
 	s.mu.Lock()
-	known, differs := s.foreign, s.differs
+	known, digest := s.foreign, s.foreignDigest
 	s.mu.Unlock()
-	if !known.Untouched(info) {
-		running, err := p.Digest(ctx)
-		if err != nil {
-			return ""
-		}
-		differs = !s.Installed(ctx, running)
+	switch {
+	case stamp.File(binfile.Info(p)):
+		return p.Digest(ctx)
+	case known.Untouched(info):
+		return digest, nil
+	}
+	digest, err = now.Digest(ctx)
+	if err == nil {
 		s.mu.Lock()
-		s.foreign, s.differs = binfile.StampOf(info), differs
+		s.foreign, s.foreignDigest = stamp, digest
 		s.mu.Unlock()
 	}
-	if differs {
-		return api.AtPathOther
-	}
-	return "" // the same binary was installed once more
+	return digest, err
 }

@@ -1,6 +1,12 @@
 package binfile
 
-import "strings"
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+)
 
 // Variable returns the name of a product's environment variable, such as HELLO_DIR for "hello" and "DIR".
 func Variable(product, name string) string {
@@ -11,4 +17,13 @@ func Variable(product, name string) string {
 		return '_'
 	}, strings.ToLower(product))
 	return strings.ToUpper(prefix) + "_" + name
+}
+
+// NoUpgrade names the variable that turns upgrades off, because something else installs the binary.
+const NoUpgrade = "NO_UPGRADE"
+
+// IsSet reports whether a product's boolean environment variable is on. A mistyped value counts as on.
+func IsSet(product, name string) bool {
+	value := strings.ToLower(plaintext.Value(os.Getenv(Variable(product, name))))
+	return !slices.Contains([]string{"", "0", "false", "no", "off"}, value)
 }

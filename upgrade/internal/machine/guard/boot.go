@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/steady"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
@@ -59,6 +60,8 @@ type Started struct {
 	stopCatching func()      // ends interceptStop; may be nil
 	noWayBack    atomic.Bool // NoWayBack has succeeded
 
+	barrier atomic.Pointer[barrier.Barrier]
+
 	joining   atomic.Bool   // the process is in a fleet and has not used the record yet
 	unreached time.Duration // how long earlier starts of this trial were isolated
 
@@ -94,6 +97,8 @@ type Process struct {
 func Boot(id Identity, back RestoreFunc) (*Started, error) {
 	s := NewStarted(id)
 	s.Back = back
+	passed := barrier.Take()
+	s.barrier.Store(&passed)
 	p, err := binfile.Find()
 	if err == nil {
 		s.Privileges, s.Booted, s.ProcessID = PrivilegesOf(p), true, processID()

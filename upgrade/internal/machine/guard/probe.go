@@ -109,6 +109,19 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 	return a, err
 }
 
+// AskInstalled probes the file at the path of the running binary, and checks that it could take that binary's place.
+// Nobody has verified the file, so it is not started if it would take the probe for an ordinary start.
+func AskInstalled(ctx context.Context, s *Started, limit time.Duration) (api.Answer, error) {
+	if !scan.File(s.Program.Path, probeEnv) {
+		return api.Answer{}, errors.New("it is incomplete, compressed, or built without this library")
+	}
+	a, err := AskAsServer(ctx, s.Start, s.Program.Path, limit)
+	if err == nil {
+		err = matches(a.Answer, "it", "", s.Identity.Product, "", s.Identity.Variant)
+	}
+	return a.Answer, err
+}
+
 // Ask starts the binary at path as a probe and returns its answer. The process gets no arguments, and only the
 // executable and library search paths from the environment. It is killed after limit, and has exited when Ask returns.
 // An error ends with the binary's last output.

@@ -29,7 +29,8 @@ type Entry struct {
 
 	Restart string `json:"restart,omitempty"` // the ID of the rolling restart that replaces it; "" in a run
 
-	Alive bool `json:"-"` // the file is locked
+	Alive bool   `json:"-"` // the file is locked
+	File  string `json:"-"` // its path
 }
 
 // Size is the fixed size of the file, so that a full disk cannot prevent an update. maxCut fits even if every byte is
@@ -74,16 +75,31 @@ func Read(name string, pid int) (e Entry, err error) {
 	defer f.Close()
 	alive := durable.Flocked(f) // check first, because the last update precedes the exit
 	_ = json.NewDecoder(io.LimitReader(f, 2*Size)).Decode(&e)
-	e.PID, e.Alive = pid, alive
+	e.PID, e.Alive, e.File = pid, alive, name
 	return e, nil
 }
 
-// List reads the status files of all old processes except this one, oldest first. An old process is one that has handed
-// over its sockets to a newer one.
-func List(p binfile.Program) (all []Entry) {
+// In returns the stand-in for p whose status files are in the upgrade directory dir, as those of a packaged server are.
+func In(dir string, p binfile.Program) binfile.Program {
+	return binfile.Program{Path: filepath.Join(cmp.Or(dir, p.Dir()), p.Base())}
+}
+
+// List reads the status files of all old processes except this one, oldest first. They are next to the binary p, or in
+// the upgrade directory dir, which may be "".
+func List(p binfile.Program, dir string) []Entry {
 	if p.Path == "" {
 		return nil
 	}
+	all := list(p)
+	if other := In(dir, p); other.Path != p.Path {
+		all = append(all, list(other)...)
+	}
+	stable.Sort(all, func(a, b Entry) int { return cmp.Compare(a.Order, b.Order) })
+	return all
+}
+
+// list reads the status files next to p.
+func list(p binfile.Program) (all []Entry) {
 	dir, prefix := filepath.Split(binfile.OldPath(p))
 	files, _ := os.ReadDir(dir) // without the directory there is no journal either, and no hand-over
 	for _, file := range files {
@@ -94,7 +110,6 @@ func List(p binfile.Program) (all []Entry) {
 			}
 		}
 	}
-	stable.Sort(all, func(a, b Entry) int { return cmp.Compare(a.Order, b.Order) })
 	return all
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
@@ -34,6 +35,7 @@ const (
 type Self struct {
 	Started     *guard.Started
 	StopTimeout time.Duration
+	Packaged    bool           // nothing may be written next to the binary
 	Data        string         // linger.Hooks.Data
 	File        *tracking.File // the record, if it is a file that only one process can open
 	Fleet       *record.Record // nil outside fleets
@@ -111,8 +113,11 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 		PID: os.Getpid(), Version: h.Started.Identity.Version, State: api.OldStandby, Since: time.Now().UTC(),
 	}
 	h.entry.Restart = cutoff.RestartID(h.engine)
-	for _, other := range oldfile.List(p) {
+	for _, other := range oldfile.List(p, h.Started.Barrier().Dir) {
 		h.entry.Order = other.Order + 1
+	}
+	if h.Packaged && h.entry.Restart != "" { // the target of a rollback may have an older library version
+		p = oldfile.In(h.Started.Barrier().Dir, p)
 	}
 	h.file, err = oldfile.Create(p, h.entry)
 	if err != nil && !cutoff.InRollback(h.engine) {
@@ -212,6 +217,9 @@ func (h *handOver) watch(running archive.Digest) {
 				h.requestStop(why)
 			}
 		}
+		if why := h.Started.Barrier().Check(h.Started.Identity.Version, running, barrier.NoWayBack); why != nil {
+			h.requestStop(why)
+		}
 		// Require two polls in a row, since a process without work is briefly listed as an old one.
 		was, limit := tooMany, h.limit()
 		if tooMany = limit > 0 && h.countNewer() >= limit; tooMany && was {
@@ -231,7 +239,7 @@ func (h *handOver) limit() int {
 // countNewer counts the processes that were replaced after this one, and are still finishing their work. If there are
 // too many, this process exits.
 func (h *handOver) countNewer() (n int) {
-	for _, e := range oldfile.List(h.Started.Program) {
+	for _, e := range oldfile.List(h.Started.Program, h.Started.Barrier().Dir) {
 		if e.Alive && e.State == api.OldFinishing && e.Order > h.entry.Order {
 			n++
 		}

@@ -62,7 +62,7 @@ func TestOnlyLockedFilesCount(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := Find(p)
+	others := Find(p, "")
 	v := decide.View{Self: "m1", Members: []cluster.Member{{ID: "m1", Healthy: true}, {ID: "m2"}}}
 	if got := others.Running(); len(got) != 1 || got[0] != live.OldProcess || others.RefuseCommit(&v, nil) == nil {
 		t.Errorf("running: %+v", got)

@@ -23,28 +23,20 @@ import (
 
 // Others tracks the old processes that existed when this process started. No more can appear while it serves.
 type Others struct {
-	binary binfile.Program
-
-	mu   sync.Mutex
-	pids []int // the processes whose exit has not been reported
+	mu    sync.Mutex
+	found []oldfile.Entry // the processes whose exit has not been reported
 }
 
-// Find returns the old processes that earlier hand-overs of the binary p have left.
-func Find(p binfile.Program) *Others {
-	o := &Others{binary: p}
-	for _, e := range oldfile.List(p) {
-		o.pids = append(o.pids, e.PID)
-	}
-	return o
-}
+// Find returns the old processes that earlier hand-overs of the binary p have left. dir is its upgrade directory, or "".
+func Find(p binfile.Program, dir string) *Others { return &Others{found: oldfile.List(p, dir)} }
 
 // entries rereads the status files of the old processes, which earlier hand-overs have left to finish their work. It
 // forgets those whose files are gone.
 func (o *Others) entries() (all []oldfile.Entry) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.pids = slices.DeleteFunc(o.pids, func(pid int) bool {
-		e, err := oldfile.Read(oldfile.Path(o.binary, pid), pid)
+	o.found = slices.DeleteFunc(o.found, func(was oldfile.Entry) bool {
+		e, err := oldfile.Read(was.File, was.PID)
 		if err == nil {
 			all = append(all, e)
 		}
@@ -89,8 +81,8 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 					continue
 				}
 			}
-			_ = os.Remove(oldfile.Path(o.binary, e.PID)) // on error, the process is reported again
-			rec.Wake()                                   // a commit may have waited
+			_ = os.Remove(e.File) // on error, the process is reported again
+			rec.Wake()            // a commit may have waited
 		}
 	}
 }

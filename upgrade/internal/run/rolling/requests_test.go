@@ -17,7 +17,10 @@ import (
 )
 
 // withoutFeature makes the other members respond like older library versions.
-type withoutFeature struct{ http.RoundTripper }
+type withoutFeature struct {
+	http.RoundTripper
+	feature string
+}
 
 func (w withoutFeature) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := w.RoundTripper.RoundTrip(r)
@@ -25,7 +28,7 @@ func (w withoutFeature) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	body, err := io.ReadAll(resp.Body)
-	resp.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`,"restart"`), nil)))
+	resp.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`,"`+w.feature+`"`), nil)))
 	return resp, err
 }
 
@@ -43,7 +46,7 @@ func TestRefusals(t *testing.T) {
 			f.Unstage()
 		}},
 		reasons.WrongDigest:     {prepare: func(f *Cluster) { f.Machines["m3"].Put("1.2.0") }},
-		reasons.EarlierVersion:  {edit: func(c *Config) { c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport} }},
+		reasons.EarlierVersion:  {edit: func(c *Config) { c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, "restart"} }},
 		reasons.MemberUnhealthy: {prepare: func(f *Cluster) { f.SetDowntime(time.Hour); f.At("m3").Dies() }},
 		reasons.TwoVoters:       {prepare: func(f *Cluster) { f.Sim.Remove("m3") }},
 		reasons.NoSuchMember:    {opt: RestartOptions{Members: []string{"m2", ""}}},
@@ -144,6 +147,26 @@ func TestBesideRuns(t *testing.T) {
 	})
 }
 
+func TestSeries(t *testing.T) {
+	InBubble(t, "a caller cannot overlook a restart, and a cancellation begins a new series", func(t *testing.T) {
+		f, run := three(t, nil)
+		first := begin(t, f.At("m1"), "m2")
+		ends(t, run, "", "1 of 1")
+		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Follows: "none"})
+		RefusedFor(t, err, reasons.RestartInProgress)
+		second, err := f.At("m1").Restart(f.Ctx, RestartOptions{Follows: first, Members: []string{"m3"}})
+		f.Must(err)
+		time.Sleep(5 * time.Second)
+		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{Restart: second}))
+		if r := ends(t, run, "", "1 of 1"); r.Series != first {
+			t.Errorf("%+v", r)
+		}
+		if third := begin(t, f.At("m1")); run().Restart.Series != third {
+			t.Errorf("%+v", run().Restart)
+		}
+	})
+}
+
 func TestFleet(t *testing.T) {
 	InBubble(t, "the target stays, and a late member catches up afterwards", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -167,6 +190,12 @@ func TestFleet(t *testing.T) {
 		f.Terminate("d")
 		f.Link("c").SetAway(true)
 		ends(t, f.Run, reasons.MemberUnhealthy, "restarted 4 of 6 members; not restarted: c")
+	})
+	InBubble(t, "a named member that leaves is no success", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c", "d")
+		begin(t, f.At("a"), "b", "d")
+		f.Terminate("d")
+		ends(t, f.Run, reasons.NoSuchMember, "restarted 1 of 2")
 	})
 	InBubble(t, "a member that is replaced after its restart stops the others", func(t *testing.T) {
 		f := NewServers(t, func(_ string, c *Config) { c.ConfirmTimeout = time.Minute }, "a", "b", "c", "d")

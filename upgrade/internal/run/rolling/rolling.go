@@ -1,5 +1,5 @@
-// Package rolling implements one member's part in a rolling restart, in which no binary changes. Package decide chooses
-// the steps. All shared state is in tracking.Run.Restart, and none is in the journal: a new process learns from the
+// Package rolling implements one member's part in a rolling restart, which installs nothing. Package decide chooses the
+// steps. All shared state is in tracking.Run.Restart, and none is in the journal: a new process learns from the
 // record that it has a turn, and from the status files of package oldfile that its predecessor stands by.
 package rolling
 
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -29,21 +30,24 @@ type Config struct {
 	turn.Parts
 	App     *departure.App
 	Turn    *turn.Turn
+	Checker *turn.Checker
 	Old     *oldproc.Others
 	Retired <-chan struct{} // closed once this process has handed over permanently
 
 	Observe func(context.Context) (decide.View, error)
 	Report  func(context.Context) (api.PeerReport, error) // returns this member's report
 
-	Rules       tracking.Rules
-	Skip        []string
-	BeforeStart bool
+	Rules        tracking.Rules
+	Skip         []string
+	ProbeTimeout time.Duration
+	BeforeStart  bool
 }
 
 // A Restarter has the state of this process in a rolling restart. Begin, Cancel and Preempt are safe for concurrent
 // use; only the loop calls the other methods.
 type Restarter struct {
-	c Config
+	c    Config
+	link string // see startLink
 
 	withdrawn     context.Context // done once this process exits in favour of its predecessor
 	markWithdrawn context.CancelFunc
@@ -55,6 +59,7 @@ type Restarter struct {
 	attempt
 
 	readySince time.Time // zero while the new process is not ready
+	readableAt time.Time // when it last asked the Readable hook
 	confirmed  bool
 }
 
@@ -63,13 +68,15 @@ type attempt struct {
 	id                string
 	checkedAt, busyAt time.Time
 	busy, failure     *tracking.Waiting
-	overruled         string // describes the work that has outlasted BusyTimeout
+	overruled         string               // describes the work that has outlasted BusyTimeout
+	file              decide.InstalledFile // zero unless the restart has Installed
+	wasReady          bool                 // before the drain
 	failedDrains      int
 }
 
 // New returns a Restarter that has observed nothing yet.
 func New(c Config) *Restarter {
-	r := &Restarter{c: c, departure: departure.New(c.App)}
+	r := &Restarter{c: c, link: startLink(c.Started), departure: departure.New(c.App)}
 	r.withdrawn, r.markWithdrawn = context.WithCancel(context.Background())
 	return r
 }
@@ -96,18 +103,32 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	}
 	switch ctx := cutoff.Restart(ctx, current.ID); {
 	case own && isNew:
+		if current.Installed && t.Digest == v.Local.Digest {
+			r.recordReadable(ctx, v, t.From)
+		}
 		l.Obstacle = r.checkNewProcess(ctx, current)
 		if r.c.Started.Booted && replica.Advancing() {
 			l.Replayed = time.Since(r.c.Started.At)
 		}
 	case own && t.State == tracking.Granted && r.failure == nil:
 		r.check(ctx, current)
-		l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.App.BusyTimeout
+		if current.Installed && r.file.Digest == v.Local.Digest {
+			l.Obstacle = r.vouch(ctx, current)
+		} else {
+			l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.App.BusyTimeout
+		}
+	}
+	marks := r.c.Started.Barrier()
+	if own && current.Installed {
+		l.File, l.NoWayBack = r.file, marks.RaisedBy(archive.Digest(cmp.Or(t.Digest, r.file.Digest)))
 	}
 	lease := r.departure.Lease()
 	l.Nonce, l.RequestAge, l.Failure, l.Confirmed = lease.Nonce, lease.Age(), r.failure, r.confirmed
 	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
 	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
+		if marks.From != "" && marks.Check(t.From, marks.From) != nil {
+			return false // the predecessor cannot use the data any more
+		}
 		r.withdraw(cutoff.Restart(ctx, current.ID))
 	}
 	return unproven
@@ -147,13 +168,22 @@ func (r *Restarter) check(ctx context.Context, current *tracking.Restart) {
 	if r.busy != nil || time.Since(r.checkedAt) < turn.RecheckAfter {
 		return
 	}
-	r.c.Life.Expect(time.Minute) // each of the hooks has ten seconds
-	var no *api.Refusal
-	if errors.As(r.checkSelf(ctx, true, current.Overrides), &no) && ctx.Err() == nil {
-		r.failure = r.waiting(no.Reason, "was not restarted, and keeps running: "+no.Message,
-			"fix that on "+r.c.Self+"; then run restart again")
-	}
+	r.c.Life.Expect(time.Minute + 2*r.c.ProbeTimeout) // each of the hooks has ten seconds
+	r.fail(ctx, current, r.checkSelf(ctx, true, current, &r.file))
 	r.checkedAt = time.Now()
+}
+
+// fail sets r.failure if err is a refusal.
+func (r *Restarter) fail(ctx context.Context, current *tracking.Restart, err error) {
+	var no *api.Refusal
+	if !errors.As(err, &no) || ctx.Err() != nil {
+		return
+	}
+	remedy := "fix that on " + r.c.Self + "; then run restart again"
+	if current.Installed {
+		remedy = cmp.Or(no.Remedy, remedy)
+	}
+	r.failure = r.waiting(no.Reason, "was not restarted, and keeps running: "+no.Message, remedy)
 }
 
 // askBusy calls the application's Busy hook, and returns why the restart must wait. It returns nil if the application

@@ -131,6 +131,10 @@ func TestRestart(t *testing.T) {
 		}, "m1", "m2")
 		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{AllowOutage: true})
 		f.Must(err)
+		time.Sleep(5 * time.Second)
+		if w := f.Machines["m1"].Run().Restart.Waiting; w == nil || w.Reason != reasons.Stopping {
+			t.Errorf("during Stop, it waits for %+v", w)
+		}
 		if c := ends(t, f.Machines["m1"].Run, "", "2 of 2").Cut; c == nil || c.Total != 2 {
 			t.Errorf("the result does not report both stops: %+v", c)
 		}

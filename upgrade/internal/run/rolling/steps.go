@@ -9,12 +9,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
@@ -31,6 +33,13 @@ func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error
 	case decide.ActRestartUndrain:
 		r.Undrain()
 		return nil
+	}
+	if end := s.Run.Restart; end.Installed && end.Status == tracking.Failed && end.Turn != nil {
+		digest := end.Turn.Digest
+		if end.Turn.Member == v.Self {
+			digest = cmp.Or(digest, r.file.Digest)
+		}
+		end.Result += r.describeHolders(ctx, *v, digest, end.Turn.Member)
 	}
 	if err := r.c.Record.Apply(ctx, v, s); err != nil {
 		return err
@@ -57,6 +66,10 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	if r.check(ctx, v.Run.Restart); r.failure != nil {
 		return nil
 	}
+	if r.file != v.Local.Restart.File { // it was just replaced, so decide again
+		return nil
+	}
+	r.wasReady = !r.c.Health.Failing(ctx)
 	if err := r.drain(ctx); err != nil {
 		r.failedDrains++
 		if r.failedDrains >= decide.MaxAttempts {
@@ -116,12 +129,23 @@ func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
 // expired. If the restart fails and this process can keep serving, it sets r.failure.
 func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	current := v.Run.Restart
-	if r.check(ctx, current); r.failure != nil || r.departure.Lease().Expired() {
+	if current.Installed && r.c.App.Restart.Overlaps {
+		ctx = r.guardData(ctx, v)
+	}
+	r.check(ctx, current)
+	if r.failure == nil && current.Installed {
+		r.fail(ctx, current, r.checkUnchanged(ctx, current.Turn.Digest))
+	}
+	if r.failure != nil || r.departure.Lease().Expired() {
 		r.Undrain()
 		return nil
 	}
 	r.c.Log.Info("restart.member", "restart", current.ID, "member", v.Self, "method", r.c.App.Restart.Name)
 	r.noteCut(ctx, r.overruled)
+	if current.Installed {
+		barrier.Barrier{Dir: r.c.Started.Barrier().Dir, From: archive.Digest(v.Local.Digest)}.Pass()
+		defer barrier.Take()
+	}
 	standby, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	began, limit := time.Now(), current.Turn.Confirm
@@ -134,10 +158,15 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 			}
 		}).Stop()
 	}
+	countAgain := func() {}
+	if r.wasReady { // otherwise a restart would shield a release that is already failing
+		countAgain = r.c.Started.ExcuseNextStart()
+	}
 	err := r.c.Turn.Relaunch(ctx, standby, func() { r.stop(ctx) })
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err
 	}
+	countAgain()
 	r.Undrain()
 	r.c.Log.Error("the restart failed", "error", err)
 	cause, report := ": "+err.Error(), ""

@@ -114,7 +114,7 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	case c.Data.Copies() && c.Data.previousHasOlderLibrary():
 		why = target.OldVersion + " has an earlier version of the library, and might overwrite the data with the copy"
 	default:
-		return c.askReadable(ctx, target.OldVersion)
+		return c.AskReadable(ctx, target.OldVersion)
 	}
 	return why, true
 }
@@ -129,12 +129,12 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 			return "", err == nil
 		}
 	}
-	return c.askReadable(ctx, c.journal().OldVersion)
+	return c.AskReadable(ctx, c.journal().OldVersion)
 }
 
-// askReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
+// AskReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
 // "". known is false if the hook timed out, or the process is out of file descriptors.
-func (c *Checker) askReadable(ctx context.Context, version string) (why string, known bool) {
+func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
 	if c.journal().Escaped { // it is known only once this binary has applied that entry
 		if !c.Health.CaughtUp(ctx, 0) {
 			return "", false

@@ -137,7 +137,9 @@ func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journa
 // checkData asks the Readable hook whether the version to can read the current data. With restore, it checks instead
 // that the pre-upgrade copy can be restored.
 func (c *Checker) checkData(ctx context.Context, v *decide.View, to string, restore bool) *api.Refusal {
-	switch {
+	switch barred := c.Started.Barrier().Check(to, ""); {
+	case barred != nil:
+		return c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read: "+barred.Error(), rollForward)
 	case restore:
 		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
 	case c.c.Readable == nil:

@@ -61,7 +61,7 @@ func (t *Turn) Observe(v *decide.View) {
 	own, running := r.Turn(t.Self), archive.Digest(l.Digest)
 	l.Version, l.Addr, l.Zone = t.Started.Identity.Version, v.Addr(t.Self), t.Zone
 	l.OnTrial, l.CannotRollBack = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.StuckReason())
-	l.RunEndedInJournal, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && j.Irreversible(running)
+	l.RunEndedInJournal, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && t.Started.Irreversible(running)
 	if target := j.Target(); target != nil {
 		l.Previous, l.Rebuilt = target.OldVersion, target.OldVersion == l.Version && target.New == running
 	}

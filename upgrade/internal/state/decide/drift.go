@@ -7,14 +7,15 @@ import (
 )
 
 // Drift returns the version that a member is expected to run if it runs a different one, and "" otherwise. There is no
-// drift during a run, or before the first one. Drift is only displayed: it causes no write and no decision.
+// drift during a run, before the first one, or once packages decide the version. Drift is only displayed: it causes no
+// write and no decision.
 //
 // The expected version is that of the last run if the run finished or was committed, even after unstage. After a run
 // that stopped halfway, it is the version that the member's own turn installed, or else the last version that ran on
 // all members.
 func (v *View) Drift(id string) (expected string) {
 	r, runs := v.Run, v.runningVersion(id)
-	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) {
+	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) || r.ID != "" && r.Superseded == r.ID {
 		return ""
 	}
 	if expected = commonVersion(&r); v.rollbackLost(expected) || v.precedes(expected, v.lostRollback().BackTo) {

@@ -23,6 +23,7 @@ const (
 	FeatureWatch         = "watch"          // it reports Standing, answers peer.Question, and obeys Turn.LeaderTrial
 	FeatureRestart       = "restart"        // it obeys Run.Restart
 	FeatureSnapshot      = "snapshot"       // it obeys Turn.Snapshot
+	FeatureInstalled     = "installed"      // it obeys Restart.Installed, and can restart in a bake time
 )
 
 // WavesMark is a string contained in every binary that has FeatureWaves. It identifies such a binary without running
@@ -45,7 +46,7 @@ const SnapshotMark = `json:"snapshot_of,`
 func Features() []string {
 	return []string{
 		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
-		FeatureRetry, FeatureFetchByWave, FeatureWatch, FeatureRestart, FeatureSnapshot,
+		FeatureRetry, FeatureFetchByWave, FeatureWatch, FeatureRestart, FeatureSnapshot, FeatureInstalled,
 	}
 }
 

@@ -61,6 +61,13 @@ func (v *View) Restarting() error {
 // out.
 func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	switch run := v.Run; {
+	case r.AllowDowngrade && !r.Installed:
+		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
+			Message: "a plain restart cannot downgrade", Remedy: "use --allow-downgrade only with --installed"}
+	case r.Installed && v.Fleet:
+		return nil, &api.Refusal{Kind: api.Unsupported, Reason: reasons.NotPackaged,
+			Message: "a fleet takes its version from its record, and cannot restart into installed files",
+			Remedy:  "upgrade with a signed archive, or replace the members"}
 	case run.Restart.InProgress():
 		return nil, v.Restarting()
 	case run.Status == tracking.Working, run.Status == tracking.Staging, run.GoesBack():
@@ -95,6 +102,10 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 		if err := v.Startable(Launch{StartOptions: api.StartOptions{AllowOutage: r.Rules.AllowOutage}}); err != nil {
 			return nil, err
 		}
+	}
+	r.Series = situation.NextSeries(v.Run.Restart, r.ID)
+	if r.Installed {
+		v.Run.Superseded = v.Run.ID
 	}
 	v.Run.Restart = &r
 	return &v.Run, nil
@@ -152,7 +163,10 @@ func Permitted(t *tracking.Turn) bool {
 func (v *View) endRestart(reason, cause, remedy string) Step {
 	return v.editRestart(func(r *tracking.Restart) {
 		r.Status, r.Ended, r.Waiting, r.Reason, r.Do = tracking.Finished, v.Now, nil, reason, remedy
-		r.Result = fmt.Sprintf("restarted %d of %s", r.Done, humanize.Count(r.Total, "member", "members"))
+		r.Result = fmt.Sprintf("restarted %d of %s", r.Done-r.Skipped, humanize.Count(r.Total, "member", "members"))
+		if r.Skipped > 0 {
+			r.Result += fmt.Sprintf("; %d already ran the installed file", r.Skipped)
+		}
 		if reason == "" {
 			if r.Done < r.Total {
 				r.Result += "; the rest have left or were evicted, so restart any that return"
@@ -160,6 +174,9 @@ func (v *View) endRestart(reason, cause, remedy string) Step {
 			return
 		}
 		r.Status = tracking.Failed
+		if r.Installed && Permitted(r.Turn) && (r.Turn.OldBoot != v.Boot || reason == reasons.RestartFailed) {
+			r.Do = situation.PackageAdvice(r.Turn.Member, r.Turn.From, r.NoWayBack, r.Turn.Member == v.Self)
+		}
 		untouched := slices.DeleteFunc(slices.Clone(r.Pending), func(id string) bool {
 			return r.Turn != nil && r.Turn.Member == id
 		})

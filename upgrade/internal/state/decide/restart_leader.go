@@ -33,10 +33,7 @@ func (v *View) coordinateRestart() Step {
 	}
 	switch _, member := v.MemberOf(t.Member); {
 	case t.State == tracking.Accepted && v.Healthy(t.Member):
-		return v.editRestart(func(r *tracking.Restart) {
-			r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { return id == t.Member })
-			r.Done, r.Turn, r.Waiting = r.Done+1, nil, nil
-		})
+		return v.editRestart(finishTurn)
 	case Permitted(t):
 	case !member || v.unableToRestart(t.Member), t.State == tracking.Prepared && v.mustTransfer(t.Member):
 		return v.revokeRestart()
@@ -46,6 +43,12 @@ func (v *View) coordinateRestart() Step {
 		return v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Answer = t.Asked })
 	}
 	return v.restartWaits(v.turnWait(*t))
+}
+
+// finishTurn counts the member that has the turn of r as done.
+func finishTurn(r *tracking.Restart) {
+	r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { return id == r.Turn.Member })
+	r.Done, r.Turn, r.Waiting = r.Done+1, nil, nil
 }
 
 // viewForRestartGates returns a copy of v in which the rules of the rolling restart replace those of the last run, so
@@ -102,6 +105,9 @@ func (v *View) grantRestart() Step {
 		return s
 	}
 	switch next, w := v.nextToRestart(); {
+	case len(r.Pending) == 0 && r.Done < len(r.Named):
+		return v.endRestart(reasons.NoSuchMember, "a named member has left before its turn",
+			"check the status, and restart that member if it returns")
 	case len(r.Pending) == 0:
 		return v.endRestart("", "", "")
 	case r.Wish == tracking.Cancel:

@@ -27,7 +27,13 @@ type LocalRestart struct {
 	Replayed    time.Duration // Replayed is how long the new process has taken so far, while its replay advances.
 	Standby     bool          // Standby reports whether the old process of a hand-over can still take over.
 	BeforeStart bool          // BeforeStart reports whether the application has yet to start, in which case it takes no turn.
+
+	File      InstalledFile // File is set in this member's turn of a restart with Installed.
+	NoWayBack bool          // NoWayBack reports that File has made the data unusable for older versions.
 }
+
+// An InstalledFile describes the binary at a member's path.
+type InstalledFile struct{ Digest, Version string }
 
 // CancelGrace shortens a cancelled restart, since a rollback may be waiting. It limits MinHealthy, and the time from
 // the permission until the new process is ready.
@@ -53,6 +59,8 @@ func (v *View) mustUndrain() bool {
 func (v *View) ownRestart(t tracking.Turn) Step {
 	l, cancelled := v.Local.Restart, v.Run.Restart.Wish == tracking.Cancel
 	switch {
+	case l.NoWayBack && !v.Run.Restart.NoWayBack:
+		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = true })
 	case l.Failure != nil:
 		return v.endRestart(l.Failure.Reason, l.Failure.Message, l.Failure.Do)
 	case t.State == tracking.Granted:
@@ -83,6 +91,8 @@ func (v *View) beforeDrain(t tracking.Turn) Step {
 	switch l := v.Local; {
 	case l.Restart.Obstacle != nil:
 		return v.reportWait(t, l.Restart.Obstacle)
+	case v.Run.Restart.Installed && l.Restart.File.Digest == l.Digest:
+		return v.editRestart(func(r *tracking.Restart) { finishTurn(r); r.Skipped++ })
 	case v.leader() == "":
 		return Step{Wait: 50 * time.Millisecond}
 	case !v.mustTransfer(v.Self):
@@ -122,6 +132,9 @@ func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 	}
 	s := v.moveRestart(tracking.Prepared, func(t *tracking.Turn) {
 		t.Asked, t.OldBoot, t.Digest, t.Confirm = nonce, v.Boot, v.Local.Digest, limit
+		if r.Installed {
+			t.Digest, t.From = v.Local.Restart.File.Digest, v.Local.Version
+		}
 	})
 	return &s.Run
 }

@@ -172,7 +172,7 @@ func (m *moment) runFinding() Finding {
 		f.Headline = "Cancelling the upgrade, then rolling back to " + run.GoesBack.To
 	case Cancelling(&s):
 		f.Headline = title + " is being cancelled"
-	case Idle(s) && len(versions) > 1:
+	case (Idle(s) || Finished(&s) && Packaged(&s)) && len(versions) > 1:
 		f.Severity, f.Headline, f.Detail = Warning, "The members run different versions", names(versions)
 	case Idle(s):
 		f.Severity, f.Headline = OK, "No upgrade is in progress"

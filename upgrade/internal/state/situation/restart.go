@@ -1,6 +1,7 @@
 package situation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -31,6 +32,42 @@ func RestartFailed(s *api.Status) bool {
 	r := s.RollingRestart
 	return r != nil && r.Status == tracking.Failed && r.Reason != reasons.Cancelled && !Working(s) && !Staged(s)
 }
+
+// RestartSucceeded reports whether r, which may be nil, has finished without a cancellation, so that the commands that
+// wait for it may continue.
+func RestartSucceeded(r *tracking.Restart) bool {
+	return r != nil && r.Status == tracking.Finished && r.Wish != tracking.Cancel
+}
+
+// NextSeries returns tracking.Restart.Series for the restart id, which follows last. last may be nil.
+func NextSeries(last *tracking.Restart, id string) string {
+	if RestartSucceeded(last) {
+		return cmp.Or(last.Series, last.ID)
+	}
+	return id
+}
+
+// PackageAdvice returns what to do after an installed file has failed to replace the version from on member. barred
+// means that older versions cannot use the data. certain is false if that member could not report whether they can.
+func PackageAdvice(member, from string, barred, certain bool) string {
+	install, flags := "reinstall the previous package ("+from+") in place of that file", " --allow-downgrade"
+	switch {
+	case barred:
+		install, flags = "older versions cannot use the data any more, so install a fixed package", ""
+	case !certain:
+		install += " (but a fixed one, if no-way-back.json or unreadable.json in its upgrade directory names the new version)"
+	}
+	return "look at the log of " + member + "; " + install + "; start " + member +
+		" if it is down; then run restart --installed" + flags
+}
+
+// Packaged reports whether something else installs the binary of a member.
+func Packaged(s *api.Status) bool {
+	return len(ids(s, func(m api.StatusMember) bool { return m.Packaged })) > 0
+}
+
+// awaitsRestart reports whether a packaged member does not run its installed file.
+func awaitsRestart(m api.StatusMember) bool { return m.Packaged && m.AtPath == api.AtPathOther }
 
 // RestartProgress describes the progress of the running rolling restart r.
 func RestartProgress(r *tracking.Restart) string {

@@ -84,6 +84,8 @@ func (m *moment) steps() []Step {
 	case Working(&s), Cancelling(&s), PendingRollback(&s) != nil, is(&s, tracking.Staging):
 		p.whileWorking()
 	case !p.recoverMembers():
+	case len(ids(&s, awaitsRestart)) > 0: // after a failure, its own advice stands
+		p.add(!RestartFailed(&s) || !s.RollingRestart.Installed, "start the installed file", "restart", "--installed")
 	case lostRollback(&s) != "" && !Staged(&s):
 		p.rollback()
 		p.add(true, "install a fixed release", p.install()...)
@@ -265,6 +267,8 @@ func (p *plan) atRest() {
 		p.add(!Allows(&s, "rollback") || !p.rollbackAdvisable(), "replace the release, if at fault", p.install()...)
 	case len(Tolerated(&s)) > 0 && !IsRollback(s.Run) && mixed:
 		p.add(true, "try the failed members again", append(p.install(), "--skip-check", failedBefore)...)
+	case mixed && Packaged(&s):
+		p.add(true, "install the same package on all members, and then run restart --installed")
 	case mixed || len(p.with(Drifted)) > 0 || len(p.notServing(reasons.Outdated)) > 0:
 		p.add(true, "install the release that should run everywhere", p.install()...)
 	default:

@@ -165,6 +165,8 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 	if member.AtPath == api.AtPathNone {
 		add(Replaced, Critical, "cannot restart: its binary was deleted", "Restore the file")
+	} else if awaitsRestart(*member) {
+		add(Replaced, Warning, "does not run the installed file", "It runs "+member.Version+" until its next restart")
 	} else if member.AtPath != "" {
 		add(Replaced, Warning, "had its binary replaced outside an upgrade",
 			"Its next restart runs that file; restore the original unless that is intended")

@@ -76,13 +76,22 @@ func main() {
 	if has("MEMBER") {
 		self.Upgrade.Cluster = cluster.Single("m1", "http://"+os.Getenv("ADDR"))
 	}
-	self.Upgrade.Readable = func(context.Context, string) error {
+	self.Upgrade.Readable = func(_ context.Context, reader string) error {
+		if oldest, _ := os.ReadFile("state/schema"); reader < string(oldest) {
+			return errors.New("the schema has changed")
+		}
 		if _, err := os.ReadDir("."); err != nil {
 			return errors.New("unable to open database file")
 		}
 		return nil
 	}
 	must(self.Boot())
+	if has("NO_WAY_BACK") {
+		must(self.Started.NoWayBack(context.Background()))
+	}
+	if has("MIGRATES") {
+		must(os.WriteFile("state/schema", []byte(version), 0o600))
+	}
 	stage("boots")
 	handleHangUp(os.Getenv("ON_HUP"))
 	if has("SIDE_PORT") {

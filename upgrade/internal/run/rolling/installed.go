@@ -1,0 +1,195 @@
+package rolling
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/linger"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// This file has the parts of a restart into the installed file: the binary that a package has put at the server's path.
+
+// readableInterval is the time between two calls of the Readable hook in a new process.
+const readableInterval = 2 * time.Second
+
+// startLink returns the path by which the server was started, if that leads to its binary, and otherwise "".
+func startLink(s *guard.Started) string {
+	if !s.Booted || len(s.Start.Args) == 0 {
+		return ""
+	}
+	path := s.Start.Args[0]
+	if filepath.Base(path) == path {
+		path, _ = exec.LookPath(path)
+	} else if !filepath.IsAbs(path) {
+		path = filepath.Join(s.Start.Dir, path)
+	}
+	if to, _ := filepath.EvalSymlinks(path); to != s.Program.Path {
+		return ""
+	}
+	return path
+}
+
+// inspect describes the installed file, and returns a refusal unless this member may start it. It does not probe the
+// file known again. The digest is also set after a refusal, if the file is readable.
+func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.InstalledFile) (decide.InstalledFile, error) {
+	s := r.c.Started
+	digest, err := r.c.Binaries.InstalledDigest(ctx)
+	running, _ := s.Program.Digest(ctx)
+	file := decide.InstalledFile{Digest: string(digest), Version: s.Identity.Version}
+	no := func(reason, text, remedy string) (decide.InstalledFile, error) {
+		return file, &api.Refusal{Kind: api.NotReady, Reason: reason, Member: r.c.Self,
+			Message: s.Program.Path + " on " + r.c.Self + " " + text, Remedy: remedy}
+	}
+	const replace = "install a package that works, before anything else restarts the server"
+	switch to, _ := filepath.EvalSymlinks(r.link); {
+	case err != nil:
+		return no(reasons.WrongDigest, "is not readable: "+err.Error(), replace)
+	case r.link != "" && to != s.Program.Path:
+		return no(reasons.WrongDigest, "is no longer the target of the link "+r.link,
+			"replace the file rather than a link to it; or restart through your supervisor, one member at a time")
+	case digest == running:
+		return file, nil
+	case file.Digest == known.Digest:
+		return known, nil
+	}
+	a, err := guard.AskInstalled(ctx, s, r.c.ProbeTimeout)
+	if err != nil {
+		return no(reasons.PrerequisiteFailed, "cannot be used: "+err.Error(), replace)
+	}
+	file.Version = a.Version
+	order, _ := version.Compare(a.Version, s.Identity.Version)
+	switch barred := r.checkData(ctx, file, order < 0); {
+	case barred != nil:
+		return no(reasons.DataNotReadable, "has version "+a.Version+", but "+barred.Error(),
+			"install "+s.Identity.Version+" or a newer version")
+	case !slices.Contains(strings.Fields(a.Features), decide.FeatureInstalled):
+		return no(reasons.EarlierVersion, "has version "+a.Version+", which does not support restart --installed", bySupervisor)
+	case order < 0 && !allowOlder:
+		return no(reasons.Downgrade, "has version "+a.Version+", which is older than "+s.Identity.Version,
+			"install a newer package, or add --allow-downgrade")
+	}
+	if err := durable.Writable(s.Barrier().Dir); s.Barrier().Dir != "" && err != nil {
+		return no(reasons.PrerequisiteFailed, "could not record NoWayBack: "+err.Error(), "make the upgrade directory writable")
+	}
+	return file, nil
+}
+
+// checkData returns why the installed file must not use the data, or nil. Only an older version is put to the Readable
+// hook, whose answer replaces an earlier objection.
+func (r *Restarter) checkData(ctx context.Context, file decide.InstalledFile, older bool) error {
+	s := r.c.Started
+	if running, _ := s.Program.Digest(ctx); older && (s.CalledNoWayBack() || s.Journal.Now().Irreversible(running)) {
+		return errors.New(s.Identity.Version + " has called NoWayBack")
+	}
+	if older {
+		if why, _ := r.c.Checker.AskReadable(ctx, file.Version); why != "" {
+			return errors.New(why)
+		}
+		_ = s.Barrier().Set(barrier.Unreadable, "", "", "") // Check reports a file that has stayed
+	}
+	return s.Barrier().Check(file.Version, archive.Digest(file.Digest))
+}
+
+// checkUnchanged returns a refusal unless the installed file is the one that was probed.
+func (r *Restarter) checkUnchanged(ctx context.Context, probed string) error {
+	if digest, _ := r.c.Binaries.InstalledDigest(ctx); string(digest) == probed {
+		return nil
+	}
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.WrongDigest, Member: r.c.Self,
+		Message: r.c.Started.Program.Path + " has changed since it was probed", Remedy: "let the installation finish; then run restart --installed again"}
+}
+
+// vouch is the turn of a member that already runs its file. It sets r.failure if the member is not ready, and returns a
+// wait while its process is younger than MinHealthy. A repeated command would otherwise take a bad package further.
+func (r *Restarter) vouch(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
+	if slices.Contains(current.Overrides, precheck.ServerReady) {
+		return nil
+	}
+	if time.Since(r.c.Started.At) < current.Rules.MinHealthy {
+		return r.waiting(reasons.Soaking, "already runs its file, but has only just started",
+			"if it keeps restarting, cancel, and look at its log")
+	}
+	if err := r.c.Health.Ready(ctx); err != nil && ctx.Err() == nil {
+		r.failure = r.waiting(reasons.ServerNotReady, "already runs its file, and is not ready: "+err.Error(),
+			"look at the log of "+r.c.Self+"; install a package that works, or fix its settings and restart it by name")
+	}
+	return nil
+}
+
+// recordReadable stores whether the version from, which this process has replaced, could still read the data.
+func (r *Restarter) recordReadable(ctx context.Context, v *decide.View, from string) {
+	if order, _ := version.Compare(from, v.Local.Version); order > 0 || time.Since(r.readableAt) < readableInterval {
+		return
+	}
+	why, known := r.c.Checker.AskReadable(ctx, from)
+	r.readableAt = time.Now()
+	if !known {
+		return
+	}
+	if err := r.c.Started.Barrier().Set(barrier.Unreadable, v.Local.Version, archive.Digest(v.Local.Digest), why); err != nil {
+		r.c.Log.Warn("cannot record whether the previous version can read the data", "error", err)
+	}
+}
+
+// guardData returns ctx with the check that keeps this process from resuming on data that its successor has changed.
+// A successor may crash before it asks its own Readable hook, so this process asks too, if its hook knows its version.
+func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Context {
+	b, own, running := r.c.Started.Barrier(), v.Local.Version, archive.Digest(v.Local.Digest)
+	b.From = running // it may write a mark for its successor
+	before, _ := r.c.Checker.AskReadable(ctx, own)
+	resumable := func(dataOpen bool) error {
+		ctx := context.WithoutCancel(ctx)
+		err := b.Check(own, running)
+		if err == nil && dataOpen && before == "" {
+			if why, known := r.c.Checker.AskReadable(ctx, own); known && why != "" {
+				err = errors.Join(errors.New(why), b.Set(barrier.Unreadable, r.file.Version, archive.Digest(r.file.Digest), why))
+			}
+		}
+		return err
+	}
+	return linger.With(ctx, func(h *linger.Hooks) { h.Resumable = resumable })
+}
+
+// describeHolders names the members whose installed file has that digest, as the end of a sentence. The member failed
+// had that file, and may not answer.
+func (r *Restarter) describeHolders(ctx context.Context, v decide.View, digest, failed string) string {
+	if digest == "" || v.Standalone() {
+		return ""
+	}
+	v.Reports = map[string]tracking.Report{} // Versions writes to it
+	answers := r.c.Peers.Versions(ctx, &v)
+	var holders, unknown []string
+	for _, m := range v.Members {
+		id := string(m.ID)
+		report := answers[id]
+		if id == v.Self {
+			report, _ = r.c.Report(ctx)
+		}
+		if report.Installed == digest || report.Member == "" && id == failed {
+			holders = append(holders, id)
+		} else if report.Member == "" {
+			unknown = append(unknown, id)
+		}
+	}
+	text := "; that file is installed on " + cmp.Or(strings.Join(holders, " "), "no member that answers")
+	if len(unknown) > 0 {
+		text += ", and possibly on " + strings.Join(unknown, " ")
+	}
+	return text
+}

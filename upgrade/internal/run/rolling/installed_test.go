@@ -1,0 +1,223 @@
+package rolling_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+const noUpgrade = "KVD_NO_UPGRADE"
+
+// packages is a cluster of three whose binaries something else installs.
+type packages struct {
+	*Cluster
+	run func() tracking.Run
+}
+
+// withPackages runs a subtest. It cannot be parallel, because it sets the environment. edit may be nil.
+func withPackages(t *testing.T, name string, edit func(*Config), test func(*testing.T, packages)) {
+	t.Run(name, func(t *testing.T) {
+		t.Setenv(noUpgrade, "1")
+		dirs := map[cluster.MemberID]string{"m1": t.TempDir(), "m2": t.TempDir(), "m3": t.TempDir()}
+		synctest.Test(t, func(t *testing.T) {
+			f, run := three(t, func(c *Config) {
+				c.StoreDir, c.ConfirmTimeout = dirs[c.Cluster.Self()], 30*time.Second
+				if edit != nil {
+					edit(c)
+				}
+			})
+			time.Sleep(time.Minute)
+			test(t, packages{f, run})
+		})
+	})
+}
+
+// install puts version on the given members, or on all.
+func (f packages) install(version string, members ...string) {
+	for id, m := range f.Machines {
+		if members == nil || slices.Contains(members, id) {
+			m.Put(version)
+		}
+	}
+}
+
+// reboot starts members again with that value of the variable.
+func (f packages) reboot(value string, members ...string) {
+	f.Must(os.Setenv(noUpgrade, value))
+	for _, id := range members {
+		f.At(id).Dies()
+		time.Sleep(time.Minute)
+	}
+}
+
+func (f packages) request(opt RestartOptions) error {
+	opt.Installed = true
+	_, err := f.At("m1").Restart(f.Ctx, opt)
+	return err
+}
+
+func (f packages) restart(opt RestartOptions, reason, text string) *tracking.Restart {
+	f.T.Helper()
+	f.Must(f.request(opt))
+	return ends(f.T, f.run, reason, text)
+}
+
+// wantStatus checks the state, and the commands among the next steps.
+func (f packages) wantStatus(state situation.State, commands string) {
+	f.T.Helper()
+	s, err := f.At("m1").Status(f.Ctx)
+	f.Must(err)
+	sit := situation.Of(&s, time.Now())
+	var words []string
+	for _, step := range sit.Next {
+		words = append(words, step.Command...)
+	}
+	if sit.State != state || strings.Join(words, " ") != commands {
+		f.T.Errorf("want %s and %q, got %+v", state, commands, sit)
+	}
+}
+
+func migrates(version string) func(*Config) {
+	return func(c *Config) {
+		if c.Started.Identity.Version == version {
+			if err := c.Started.NoWayBack(context.Background()); err != nil {
+				panic(err)
+			}
+		}
+	}
+}
+
+func TestInstalled(t *testing.T) {
+	withPackages(t, "the leader goes last, and nobody goes twice", migrates("1.1.0"), func(t *testing.T, f packages) {
+		f.install("1.1.0", "m3")
+		f.wantStatus(situation.StateOK, "restart --installed")
+		if f.restart(RestartOptions{}, "", "restarted 1 of 3 members; 2 already ran"); f.Leader() != "m1" {
+			t.Error("a skipped leader has transferred leadership")
+		}
+		f.wantStatus(situation.StateOK, "")
+		f.install("1.1.0")
+		f.restart(RestartOptions{}, "", "restarted 2 of 3")
+		wantOrder(f.Cluster, "m3 m2 m1")
+		if files, _ := os.ReadDir(filepath.Dir(f.Machines["m1"].Path)); len(files) != 1 {
+			t.Errorf("next to the binary: %v", files)
+		}
+	})
+	withPackages(t, "an earlier upgrade causes no drift, and no rollback", migrates("1.2.0"), func(t *testing.T, f packages) {
+		f.reboot("", "m1", "m2", "m3")
+		f.MustUpgrade("1.1.0")
+		time.Sleep(time.Hour)
+		f.reboot("1", "m1", "m2", "m3")
+		f.install("1.2.0")
+		f.restart(RestartOptions{}, "", "3 of 3")
+		begin(t, f.At("m1"), "m3")
+		ends(t, f.run, "", "1 of 1")
+		f.wantStatus(situation.StateOK, "commit")
+		_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
+		RefusedFor(t, err, reasons.DataNotReadable)
+	})
+	disabled := func(c *Config) { c.Disabled, c.AllowUnsigned = errors.New("no key"), false }
+	withPackages(t, "only the member's own variable allows it", disabled, func(t *testing.T, f packages) {
+		f.reboot("0", "m2")
+		f.install("1.1.0")
+		RefusedFor(t, f.request(RestartOptions{Skip: []string{"restart-method", "next-start"}}), reasons.NotPackaged)
+		forged := f.run()
+		forged.Restart = &tracking.Restart{ID: "forged", Status: tracking.Working, Installed: true, Pending: []string{"m2"},
+			Overrides: []string{"upgrades-enabled"}, Rules: tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}}
+		value, err := forged.Encode()
+		f.Must(err)
+		_, err = f.Record.Swap(f.Ctx, tracking.KeyRun, "", value)
+		f.Must(err)
+		ends(t, f.run, reasons.NotPackaged, noUpgrade)
+		f.restart(RestartOptions{Members: []string{"m3"}}, "", "1 of 1")
+		wantOrder(f.Cluster, "m3")
+	})
+	withPackages(t, "a fleet refuses", nil, func(t *testing.T, _ packages) {
+		_, err := NewServers(t, nil, "a", "b").At("a").Restart(t.Context(), RestartOptions{Installed: true})
+		RefusedFor(t, err, reasons.NotPackaged)
+	})
+}
+
+func TestBadPackage(t *testing.T) {
+	good := Script("1.1.0")
+	for name, c := range map[string]struct{ file, reason, text string }{
+		"another product":     {strings.Replace(good, "kvd", "other", 1), reasons.PrerequisiteFailed, `as "other"`},
+		"without the feature": {strings.Replace(good, " installed", "", 1), reasons.EarlierVersion, "does not support"},
+		"without the library": {"#!/bin/sh\nrm $0\n", reasons.PrerequisiteFailed, "without this library"},
+		"crashes":             {strings.Replace(good, "exit 0", "exit 2", 1), reasons.PrerequisiteFailed, "exit status 2"},
+		"older":               {Script("0.9.0"), reasons.Downgrade, "older than 1.0.0"},
+	} {
+		withPackages(t, name, nil, func(t *testing.T, f packages) {
+			f.install("1.1.0")
+			f.Machines["m2"].ReplaceFile("kvd", c.file)
+			f.Machines["m3"].ReplaceFile("kvd", c.file)
+			if r := f.restart(RestartOptions{}, c.reason, c.text); !strings.HasSuffix(r.Result, "installed on m2 m3") {
+				t.Error(r.Result)
+			}
+			f.wantStatus(situation.StateFailed, "unstage")
+			f.Machines["m1"].ReplaceFile("kvd", c.file)
+			if no := RefusedFor(t, f.request(RestartOptions{}), c.reason); !strings.HasSuffix(no.Message, "m1 m2 m3") {
+				t.Error(no)
+			}
+			wantOrder(f.Cluster, "")
+		})
+	}
+	for _, drain := range []time.Duration{0, 5 * time.Second} {
+		slow := func(c *Config) {
+			c.Drain = func(context.Context) (func(), error) { time.Sleep(drain); return nil, nil }
+		}
+		withPackages(t, fmt.Sprint("replaced after a drain of ", drain), slow, func(t *testing.T, f packages) {
+			f.install("1.1.0")
+			f.Once(inState("m2", tracking.Prepared), func() { f.install("1.20.0", "m2") })
+			f.restart(RestartOptions{}, reasons.WrongDigest, "changed since it was probed")
+			wantOrder(f.Cluster, "")
+		})
+	}
+	withPackages(t, "a repetition does not pass a member that keeps crashing", nil, func(t *testing.T, f packages) {
+		f.install("1.1.0")
+		for i := range 20 {
+			f.At("m3").Dies()
+			if time.Sleep(5 * time.Second); i == 0 {
+				f.Must(f.request(RestartOptions{}))
+			}
+		}
+		wantOrder(f.Cluster, "")
+	})
+	for name, bars := range map[string]func(*Config){"nothing": nil, "NoWayBack": migrates("1.1.0"), "Readable": func(c *Config) {
+		c.Readable = func(context.Context, string) error { return errors.New("the schema is 2") }
+	}} {
+		withPackages(t, "unready, and the way back is barred by "+name, func(c *Config) {
+			if UnreadyAs(c, "1.1.0", "a bug"); bars != nil {
+				bars(c)
+			}
+		}, func(t *testing.T, f packages) {
+			f.install("1.1.0")
+			r := f.restart(RestartOptions{}, reasons.MemberTimeout, "installed on m1 m2 m3")
+			if strings.Contains(r.Do, "previous package (1.0.0)") != (bars == nil) {
+				t.Error(r.Do)
+			}
+			f.restart(RestartOptions{}, reasons.ServerNotReady, "m2 already runs its file")
+			wantOrder(f.Cluster, "m2")
+			if f.install("1.0.0"); bars == nil {
+				f.restart(RestartOptions{AllowDowngrade: true}, "", "restarted 1 of 3")
+			} else {
+				f.restart(RestartOptions{AllowDowngrade: true}, reasons.DataNotReadable, "m2 was not restarted")
+			}
+			f.install("1.1.1")
+			f.restart(RestartOptions{}, "", "restarted 3 of 3")
+		})
+	}
+}
