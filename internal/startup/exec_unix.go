@@ -36,22 +36,36 @@ func (s Start) Exec(path, dir string, env []string) (err error) {
 	return os.NewSyscallError("execve", syscall.Exec(path, s.Args, env))
 }
 
-// ForkExec is like syscall.ForkExec, but uses the arguments and umask of s.
+// ForkExec is like syscall.ForkExec, but uses the arguments and umask of s. Without attr.Dir, the child may start in
+// the working directory of an earlier call.
 func (s Start) ForkExec(path string, attr *syscall.ProcAttr) (pid int, err error) {
 	done := make(chan struct{})
-	go func() {
+	process.forkOnce.Do(func() {
+		process.forks = make(chan func())
+		go runForks(process.forks)
+	})
+	process.forks <- func() {
 		defer close(done)
-		// A thread with a private umask stays locked, so that it exits with this goroutine. Without a private umask,
-		// files that the server creates during the fork also get s.Umask.
-		runtime.LockOSThread()
-		if s.Umask == nil || !unshareUmask() {
-			defer runtime.UnlockOSThread()
-		}
 		defer s.setUmask()()
 		pid, err = syscall.ForkExec(path, s.Args, attr)
-	}()
+	}
 	<-done
 	return pid, os.NewSyscallError("execve", err)
+}
+
+// runForks calls each function on a thread with a private umask, if possible, so that the server's files keep theirs.
+// It never returns: the thread would exit, and Linux would send Pdeathsig to the children that it has ever started.
+func runForks(forks <-chan func()) {
+	private := false
+	for fork := range forks {
+		if !private {
+			runtime.LockOSThread()
+			if private = unshareUmask(); !private {
+				runtime.UnlockOSThread()
+			}
+		}
+		fork()
+	}
 }
 
 func (s Start) setUmask() (undo func()) {

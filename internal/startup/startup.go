@@ -26,6 +26,9 @@ var process struct {
 	clean   bool
 	foreign []int          // PIDs of children that the application has not started
 	hangUps chan os.Signal // nil unless CatchHangUp is in effect
+
+	forkOnce sync.Once
+	forks    chan func() // read by runForks
 }
 
 // Record saves the arguments, environment, working directory, umask, privileges and existing children of this process.
