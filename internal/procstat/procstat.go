@@ -17,7 +17,9 @@ type Stat struct {
 	Terminal  int    // the device number of the controlling terminal, or 0
 	Flags     int    // the PF_ flags of linux/sched.h
 	StartTime string // in clock ticks since boot; tells apart processes that had the same PID
-	ExitCode  int    // the wait status of a zombie, or -1 if the kernel does not report it
+	ExitCode  int    // the wait status of a zombie; -1 on old kernels, and 0 if the reader may not trace it
+
+	EnvStart, EnvEnd uint64 // the addresses of the initial environment, or 0
 }
 
 // Of returns the status of the process with the given PID.
@@ -40,8 +42,10 @@ func Read(dir string) Stat {
 		}
 		return -1
 	}
+	envStart, _ := strconv.ParseUint(fields[50], 10, 64)
+	envEnd, _ := strconv.ParseUint(fields[51], 10, 64)
 	return Stat{Name: text[:end], State: fields[3], Parent: number(4), Group: number(5), Session: number(6),
-		Terminal: number(7), Flags: number(9), StartTime: fields[22], ExitCode: number(52)}
+		Terminal: number(7), Flags: number(9), StartTime: fields[22], ExitCode: number(52), EnvStart: envStart, EnvEnd: envEnd}
 }
 
 // Exited reports whether the process has exited, or is not visible.

@@ -4,6 +4,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unsafe"
+
+	"github.com/leaderlast/leaderlast/internal/procstat"
 )
 
 // initialEnviron returns the environment with which this process was started, or the current one if /proc is not
@@ -11,9 +14,15 @@ import (
 func initialEnviron() []string {
 	b, err := os.ReadFile("/proc/self/environ")
 	if err != nil || len(b) == 0 {
-		return os.Environ()
+		// The file belongs to root if the process has gained file capabilities or has forbidden core dumps. It only
+		// shows a part of the initial stack, which stays mapped and which Go never moves.
+		s := procstat.Read("/proc/self")
+		if s.EnvStart == 0 || s.EnvEnd < s.EnvStart {
+			return os.Environ()
+		}
+		b = unsafe.Slice((*byte)(unsafe.Add(nil, s.EnvStart)), s.EnvEnd-s.EnvStart)
 	}
-	return strings.Split(strings.TrimSuffix(string(b), "\x00"), "\x00")
+	return strings.FieldsFunc(string(b), func(r rune) bool { return r == 0 })
 }
 
 // Clean makes [Environ] ignore the environment variables that the application has set since the start. The next binary

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,12 +20,22 @@ import (
 // role makes the test binary a process that does one thing and prints what it has seen.
 const role = "STARTUP_TEST_ROLE"
 
+// The main thread never gets a private umask, so other goroutines are kept off it.
+func init() { runtime.LockOSThread() }
+
 func TestMain(m *testing.M) {
+	if os.Args[len(os.Args)-1] == "empty" && len(os.Environ()) == 0 {
+		os.Setenv("LOADED", "1")
+		fmt.Printf("%q", initialEnviron())
+		return
+	}
 	switch os.Getenv(role) {
 	case "failed exec":
 		failedExec()
 	case "fork":
 		fork()
+	case "jobs":
+		jobs()
 	case "variables":
 		variables()
 	default:
@@ -86,6 +97,41 @@ func fork() {
 func TestForkExec(t *testing.T) {
 	if got := play(t, "fork", "umask 002"); got != "0002\n0077" {
 		t.Errorf("%q", got)
+	}
+}
+
+// jobs starts children that die with their thread, and prints how many have survived.
+func jobs() {
+	Record()
+	s := Get()
+	s.Args = []string{"cat"}
+	r, w, _ := os.Pipe()
+	defer r.Close()
+	for range 50 {
+		s.ForkExec("/bin/cat", &syscall.ProcAttr{Files: []uintptr{r.Fd(), 1, 2}, Sys: &syscall.SysProcAttr{Pdeathsig: unix.SIGKILL}})
+	}
+	threads, _ := os.ReadDir("/proc/self/task")
+	w.Close()
+	survived := 0
+	for range 50 {
+		var status unix.WaitStatus
+		if _, err := unix.Wait4(-1, &status, 0, nil); err == nil && status == 0 {
+			survived++
+		}
+	}
+	fmt.Print(survived, " survived, threads reused: ", len(threads) < 50)
+}
+
+func TestForkExecKeepsItsThread(t *testing.T) {
+	if got := play(t, "jobs", "export GOMAXPROCS=2"); got != "50 survived, threads reused: true" {
+		t.Error(got)
+	}
+}
+
+// A variable that is set before Record does not become part of an empty initial environment.
+func TestEmptyEnvironment(t *testing.T) {
+	if got := play(t, "", `exec env -i "$0" empty`); got != "[]" {
+		t.Error(got)
 	}
 }
 
