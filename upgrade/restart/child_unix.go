@@ -31,7 +31,8 @@ type successor struct {
 	began   time.Time
 	link    *os.File
 
-	oomScore string // the oom_score_adj that it inherited, restored once it is confirmed
+	oomScore string   // the oom_score_adj that it inherited, restored once it is confirmed
+	oomFile  *os.File // from raiseOOMScore
 
 	ready, confirmed chan struct{} // closed when the successor sends msgReady and msgConfirmed
 	linkClosed       chan struct{} // closed when no more messages can arrive
@@ -79,7 +80,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 		ours.Close()
 		return nil, err
 	}
-	raiseOOMScore(pid)
+	c.oomFile = s.raiseOOMScore(pid)
 	c.process, _ = os.FindProcess(pid) // it cannot fail on Unix
 	go c.wait()
 	go c.readMessages()
@@ -137,6 +138,7 @@ func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, n
 // wait waits for the successor to exit, stores its exit status if available, and closes c.exited.
 func (c *successor) wait() {
 	defer close(c.exited)
+	defer c.oomFile.Close()
 	if c.sibling != nil {
 		c.status, c.statusKnown = c.sibling.wait(c.process.Pid)
 		return

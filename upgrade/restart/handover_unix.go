@@ -302,7 +302,7 @@ func (h *handOver) finishAndExit(ctx context.Context) {
 		h.requestStop(errors.New("its version was rolled back"))
 	}
 	h.unshare(false)
-	restoreOOMScore(h.child.process.Pid, h.child.oomScore)
+	h.s.restoreOOMScore(h.child.process.Pid, h.child.oomFile, h.child.oomScore)
 	// Send everything in one message. systemd would refuse a second one, since this is then no longer the main process.
 	msg := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, notifyReady)
 	if startup.Getenv(watchdogUsec) != "" {

@@ -8,8 +8,8 @@ import (
 )
 
 // If memory runs out, Linux kills the largest process, which is usually the one that stands by. So the successor has
-// the highest oom_score_adj until it is confirmed: see proc_pid_oom_score_adj(5). Errors are ignored, because that file
-// is missing on other systems, and belongs to root if the binary has file capabilities.
+// the highest oom_score_adj until it is confirmed: see proc_pid_oom_score_adj(5). That file is missing on other
+// systems. It belongs to root once a process has gained file capabilities or has forbidden core dumps.
 
 const maxOOMScore = "1000"
 
@@ -22,22 +22,44 @@ func oomScore(pid int) string {
 }
 
 // raiseOOMScore makes process pid the first victim of the kernel's out-of-memory killer. In a hand-over, this protects
-// the old process from a new binary that exhausts memory.
-func raiseOOMScore(pid int) { _ = os.WriteFile(oomScorePath(pid), []byte(maxOOMScore), 0) }
+// the old process from a new binary that exhausts memory. It returns the open file, or nil. That file stays writable
+// when it can no longer be opened.
+func (s *Sockets) raiseOOMScore(pid int) *os.File {
+	f, err := os.OpenFile(oomScorePath(pid), os.O_RDWR, 0)
+	if err == nil {
+		_, err = f.WriteString(maxOOMScore)
+	}
+	if err != nil && oomScore(os.Getpid()) != "" {
+		s.c.Logger.Warn("restart: if the new process exhausts memory in its trial, Linux may kill the old one instead", "error", err)
+	}
+	return f
+}
 
 // restoreOOMScore undoes raiseOOMScore: it sets the oom_score_adj of process pid to score, and does the same for the
-// descendants that have inherited the raised value.
-func restoreOOMScore(pid int, score string) {
-	if score == "" || oomScore(pid) != maxOOMScore {
+// descendants that have inherited the raised value. raised is the result of raiseOOMScore, or nil.
+func (s *Sockets) restoreOOMScore(pid int, raised *os.File, score string) {
+	if score == "" || score == maxOOMScore {
 		return
 	}
-	_ = os.WriteFile(oomScorePath(pid), []byte(score), 0)
+	var err error
+	now := make([]byte, len(maxOOMScore))
+	if _, _ = raised.ReadAt(now, 0); string(now) == maxOOMScore {
+		_, err = raised.WriteString(score)
+	} else if oomScore(pid) == maxOOMScore {
+		err = os.WriteFile(oomScorePath(pid), []byte(score), 0)
+	}
+	if os.IsPermission(err) {
+		s.c.Logger.Warn("restart: a process remains the first that Linux kills if memory runs out; as root, write "+
+			score+" to "+oomScorePath(pid), "error", err)
+	}
 	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/task/*/children")
 	for _, file := range threads {
 		text, _ := os.ReadFile(file)
 		for name := range strings.FieldsSeq(string(text)) {
 			child, _ := strconv.Atoi(name)
-			restoreOOMScore(child, score)
+			if oomScore(child) == maxOOMScore {
+				s.restoreOOMScore(child, nil, score)
+			}
 		}
 	}
 }

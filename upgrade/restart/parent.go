@@ -62,7 +62,7 @@ func (s *Sockets) forgetParent() {
 		return
 	}
 	s.parent = nil
-	restoreOOMScore(os.Getpid(), s.last.OOMScore) // the parent may have died
+	s.restoreOOMScore(os.Getpid(), nil, s.last.OOMScore) // the parent may have died
 	for _, h := range s.held {
 		h.keepFile(false)
 	}
