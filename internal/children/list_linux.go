@@ -6,15 +6,19 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/leaderlast/leaderlast/internal/procstat"
 )
 
-// List returns the children of this process, as far as /proc shows them.
+// List returns the children of this process. Those that /proc hides have the name "?".
 func List() (list []Child) {
 	for _, pid := range candidates() {
 		n, _ := strconv.Atoi(pid)
 		if s := procstat.Of(n); s.Parent == os.Getpid() {
 			list = append(list, Child{PID: n, Name: s.Name, Ended: s.Exited()})
+		} else if info := new(unix.Siginfo); unix.Waitid(unix.P_PID, n, info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) == nil {
+			list = append(list, Child{PID: n, Name: "?", Ended: info.Signo != 0})
 		}
 	}
 	return list

@@ -2,6 +2,9 @@ package pidfd
 
 import (
 	"errors"
+	"os"
+	"strconv"
+	"time"
 	"unsafe"
 
 	"github.com/leaderlast/leaderlast/internal/procstat"
@@ -21,11 +24,11 @@ func Await(fd int) {
 	}
 }
 
-// Exiting reports whether the process has begun to exit, or cannot be seen.
-func Exiting(pid int) bool {
-	const exiting = 0x4 // PF_EXITING in linux/sched.h
+// Exiting reports whether the process has begun to exit. seen is false if its state cannot be read.
+func Exiting(pid int) (exiting, seen bool) {
+	const flag = 0x4 // PF_EXITING in linux/sched.h
 	s := procstat.Of(pid)
-	return s.State == "" || s.Flags&exiting != 0
+	return s.Flags&flag != 0, s.State != ""
 }
 
 // Debugged reports whether a debugger has stopped the process. seen is false if its state cannot be read.
@@ -35,13 +38,17 @@ func Debugged(pid int) (stopped, seen bool) {
 }
 
 // ExitStatus returns the exit status of the process with the given PID and pidfd, or [Unknown]. Before Linux 6.15, the
-// status is only available until the parent has reaped the process.
+// status is only available until the parent has reaped the process. If /proc denies access to the process, it is only
+// available afterwards, for which ExitStatus waits up to a second.
 func ExitStatus(pid, fd int) unix.WaitStatus {
-	s := procstat.Of(pid)
-	if s.State != "Z" || s.ExitCode < 0 {
-		return reapedStatus(fd) // it was reaped, and the PID may have been reused
+	_, err := os.Readlink("/proc/" + strconv.Itoa(pid) + "/exe") // needs the same permission as the exit code
+	if s := procstat.Of(pid); s.State == "Z" && (s.ExitCode > 0 || s.ExitCode == 0 && !os.IsPermission(err)) {
+		return unix.WaitStatus(s.ExitCode)
 	}
-	return unix.WaitStatus(s.ExitCode)
+	for try := 0; try < 200 && unix.PidfdSendSignal(fd, 0, nil, 0) == nil; try++ {
+		time.Sleep(5 * time.Millisecond)
+	}
+	return reapedStatus(fd)
 }
 
 // reapedStatus returns the exit status of a process that has been reaped, or Unknown. The kernel keeps the status for

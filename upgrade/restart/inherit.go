@@ -188,7 +188,7 @@ func (s *Sockets) checkWatchdog() {
 // rather than an ancestor. After a hand-over it also takes over the connection to the old process, and sets s.parent.
 func (s *Sockets) isRecipient(l *inheritedState) bool {
 	if l.Link == nil {
-		return l.PID == os.Getpid() && l.Started == processStart()
+		return l.PID == os.Getpid() && (l.Started == "" || l.Started == processStart()) // "" if /proc hid it from the sender
 	}
 	s.parent = claimLink(l.Link, l.PID)
 	if s.parent == nil {

@@ -121,3 +121,6 @@ func dropCount(c syscall.Conn) (n uint32, ok bool) {
 	})
 	return info[unix.SK_MEMINFO_DROPS], ok
 }
+
+// ofAnotherUser reports whether process pid exists, and this process may not signal it.
+func ofAnotherUser(pid int) bool { return unix.Kill(pid, 0) == unix.EPERM }

@@ -36,3 +36,6 @@ func (*Sockets) socketWarnings() []error { return nil }
 
 // lockWarnings returns nil: file locks that would block a hand-over's new process are detected only on Linux.
 func (*Sockets) lockWarnings(context.Context) []error { return nil }
+
+// ofAnotherUser returns false: hidden processes are detected only on Linux.
+func ofAnotherUser(int) bool { return false }

@@ -24,18 +24,13 @@ func newSibling() (*sibling, *syscall.SysProcAttr) {
 // wait waits for the sibling to exit, and returns its status if available. Only the parent could call wait(2).
 func (b *sibling) wait(pid int) (status syscall.WaitStatus, known bool) {
 	if b.fd < 0 { // a kernel before 5.2
-		for began := startOf(pid); began != "" && startOf(pid) == began; {
+		for unix.Kill(pid, 0) != unix.ESRCH {
 			time.Sleep(20 * time.Millisecond)
 		}
 		return 0, false
 	}
 	defer unix.Close(b.fd)
 	pidfd.Await(b.fd)
-	for range 20 { // the status is briefly unavailable while the process is being reaped
-		if exit := pidfd.ExitStatus(pid, b.fd); exit != pidfd.Unknown {
-			return syscall.WaitStatus(exit), true
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	return 0, false
+	exit := pidfd.ExitStatus(pid, b.fd)
+	return syscall.WaitStatus(exit), exit != pidfd.Unknown
 }

@@ -58,6 +58,11 @@ func trackingWarnings(ctx context.Context, trust bool) []error {
 				"and loses it unless each new process writes that file", e.openRC),
 			text: "The application should restart by exec, or write its PID file and set HandOverConfig.Trust.",
 		}}
+	case e.parent == "" && e.parentPID > 1 && !trust && ofAnotherUser(e.parentPID):
+		return []error{fixable{
+			error: fmt.Errorf("/proc hides the parent process %d; if that is a supervisor, it starts a second server", e.parentPID),
+			text:  "The application should restart by exec under a supervisor, and otherwise set HandOverConfig.Trust.",
+		}}
 	}
 	return nil
 }

@@ -64,8 +64,15 @@ func (p *parent) kill() bool {
 // reaped.
 func (p *parent) exitStatus() unix.WaitStatus { return pidfd.ExitStatus(p.pid, p.fd) }
 
-// exiting reports whether the server has begun to exit, or can no longer be seen.
-func (p *parent) exiting() bool { return pidfd.Exiting(p.pid) }
+// exiting reports whether the server has begun to exit. If /proc hides the server, it briefly waits for the exit.
+func (p *parent) exiting() bool {
+	exiting, seen := pidfd.Exiting(p.pid)
+	if !seen {
+		time.Sleep(deliveryTime)
+		return os.Getppid() != p.pid
+	}
+	return exiting
+}
 
 // debugged reports whether a debugger has stopped the server, and whether that could be determined.
 func (p *parent) debugged() (stopped, seen bool) { return pidfd.Debugged(p.pid) }

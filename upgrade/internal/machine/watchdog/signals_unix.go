@@ -94,7 +94,7 @@ func isStopSignal(sig os.Signal) bool { return sig == unix.SIGINT || sig == unix
 // noteDeath records the server's exit status and time of death. If the terminal closes with the server, it briefly
 // waits for the resulting signals.
 func (w *watchdog) noteDeath() {
-	w.exitStatus, w.diedAt = w.server.exitStatus(), time.Now()
+	w.diedAt, w.exitStatus = time.Now(), w.server.exitStatus()
 	if w.signals.terminalCloses {
 		time.Sleep(deliveryTime)
 	}

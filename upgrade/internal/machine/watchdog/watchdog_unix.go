@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -182,7 +183,11 @@ func watch(id guard.Identity, back guard.RestoreFunc, spec string) int {
 	if w.Bake {
 		w.noteExit = crashlog.AwaitExit(binfile.Program{Path: w.binary})
 	}
-	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.binary)), 0) // the name would be "exe"
+	// The name would be "exe". Unlike /proc/self/comm, this file stays writable if core dumps are forbidden.
+	_ = os.WriteFile("/proc/self/task/"+strconv.Itoa(os.Getpid())+"/comm", []byte(filepath.Base(w.binary)), 0)
+	if _, seen := w.server.debugged(); !seen && w.Bake && !w.Witness && runtime.GOOS == "linux" {
+		w.log("/proc hides it, so it is not restarted if it freezes; in that case, run put-back as root")
+	}
 	if _, err := file.Write([]byte{'.'}); err != nil {
 		return 2
 	}
