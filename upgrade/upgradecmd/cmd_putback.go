@@ -88,7 +88,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	answers := out.Server != 0 && out.Refused == "" && s.awaitAnswer(ctx, p)
 	s.reporter.Doing("")
-	fields := map[string]any{"program": p.Program, "from": p.From, "to": p.To, "starts": string(out.Starter), "process": out.Server}
+	fields := map[string]any{"program": p.Program, "from": p.From, "to": p.To, "starts": string(out.Starter), "process": max(out.Server, 0)}
 	if out.Kept != "" {
 		fields["kept"] = out.Kept
 	}
@@ -101,8 +101,8 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	text, silent := startedText(p, out), out.Server != 0 && out.Refused == "" && !answers
 	if fields["answers"] = answers; silent {
-		text = fmt.Sprintf("%s, but its process %d does not answer; check its log, and restart it if it hangs",
-			term.Clean(p.To), out.Server)
+		text = fmt.Sprintf("%s, but its %s does not answer; check its log, and restart it if it hangs",
+			term.Clean(p.To), processText(out.Server))
 	}
 	s.done(word, text, fields)
 	s.printText(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
@@ -142,6 +142,9 @@ func (s *session) putBackError(path string, err error) error {
 	case errors.As(err, &no):
 		return &api.Refusal{Kind: api.Conflict, Reason: no.Reason,
 			Message: "cannot roll back " + path + ": " + no.Why, Remedy: s.putBackRemedy(no)}
+	case errors.Is(err, putback.ErrUnseen):
+		return &api.Refusal{Kind: api.Forbidden, Reason: reasons.NotPermitted, Message: err.Error(),
+			Remedy: "repeat the command with sudo, or kill the server first", Err: err}
 	case errors.Is(err, fs.ErrPermission):
 		return &api.Refusal{Kind: api.Forbidden, Reason: reasons.NotPermitted, Message: err.Error(),
 			Remedy: "repeat the command as the server's user, or with sudo", Err: err}
@@ -276,7 +279,15 @@ func startedText(p *putback.Plan, out putback.Outcome) string {
 	if out.Starter == putback.Supervisor && p.Name != "" {
 		who = term.Clean(p.Name) + " has started it"
 	}
-	return fmt.Sprintf("%s, process %d: %s", to, out.Server, who)
+	return fmt.Sprintf("%s, %s: %s", to, processText(out.Server), who)
+}
+
+// processText names the process of [putback.Outcome].
+func processText(pid int) string {
+	if pid < 0 {
+		return "process (hidden from this user)"
+	}
+	return fmt.Sprint("process ", pid)
 }
 
 // whoAmI returns the name of the invoking user, also under sudo.

@@ -1,10 +1,12 @@
 package putback
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/bits"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -32,11 +33,12 @@ type process struct {
 	pid int
 	fd  int // pidfd, which is safe against PID reuse
 
-	args   []string
-	env    []string // the environment at startup
-	dir    string
-	umask  *int
-	output [2]*os.File // its standard output and error; nil if they cannot be opened
+	args    []string
+	env     []string // the environment at startup
+	dir     string
+	umask   *int
+	output  [2]*os.File // its standard output and error; nil if they cannot be opened
+	ambient []uintptr   // its ambient capabilities
 }
 
 // find returns a server process that runs the binary identified by file, or nil if there is none. path is the binary's
@@ -66,6 +68,10 @@ func open(pid int, g *journal.Guard) (*process, error) {
 	if g != nil && g.Dir != nil {
 		p.dir, p.umask = string(g.Dir), g.Umask
 	}
+	ours, _ := os.Readlink("/proc/self/ns/user")
+	if theirs, _ := os.Readlink(proc(pid, "ns", "user")); theirs == ours { // any user has capabilities in a new namespace
+		p.ambient = p.capabilities("CapAmb")
+	}
 	for i := range p.output {
 		p.output[i], _ = os.OpenFile(proc(pid, "fd", strconv.Itoa(i+1)), os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
 	}
@@ -93,14 +99,27 @@ func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool
 	return pids
 }
 
-// servingPID returns the PID of a server that runs the binary at path, or 0 if there is none. by is the PID of the
-// watchdog or of a hand-over's old process, or 0. It also counts if it holds a server's lock, since it runs the
-// previous binary's original file.
+// deniedServer reports whether a process that this user may signal has the server's arguments, but does not reveal its
+// executable. It may be a server that hangs before it has locked the binary at path.
+func deniedServer(path string, g *journal.Guard) bool {
+	all, _ := os.ReadDir("/proc")
+	return slices.ContainsFunc(all, func(e fs.DirEntry) bool {
+		pid, _ := strconv.Atoi(e.Name())
+		_, err := os.Stat(proc(pid, "exe"))
+		return os.IsPermission(err) && g.OfServer(procStrings(pid, "cmdline")) && unix.Kill(pid, 0) == nil &&
+			!oldfile.Finishing(binfile.Program{Path: path}, pid)
+	})
+}
+
+// servingPID returns the PID of a server that runs the binary at path, -1 if only its lock is visible, or 0 if there is
+// none. by is the PID of the watchdog or of a hand-over's old process, or 0. It also counts if it holds a server's
+// lock, since it runs the previous binary's original file.
 func servingPID(path string, g *journal.Guard, by int) int {
 	now, err := os.Stat(path)
 	if err != nil {
 		return 0
 	}
+	locked := sysinfo.Locked(path)
 	if pids := serversOf(path, g, func(exe fs.FileInfo) bool { return os.SameFile(now, exe) }); len(pids) > 0 {
 		return pids[0]
 	}
@@ -108,6 +127,9 @@ func servingPID(path string, g *journal.Guard, by int) int {
 		if old, err := os.Stat(proc(by, "exe")); err == nil && sysinfo.HoldsLock(by, old.Sys().(*syscall.Stat_t).Ino) {
 			return by
 		}
+	}
+	if locked && sysinfo.Locked(path) { // the server has neither started nor exited during the search
+		return -1
 	}
 	return 0
 }
@@ -145,7 +167,7 @@ func (p *process) standby(parent int) int {
 	if json.Unmarshal([]byte(p.getenv(socketsEnv)), &passed) != nil || passed.Elder == 0 {
 		return parent
 	}
-	if _, err := os.Stat(proc(passed.Elder)); err != nil {
+	if unix.Kill(passed.Elder, 0) == unix.ESRCH {
 		return 0
 	}
 	return passed.Elder
@@ -197,6 +219,7 @@ func (p *process) close() {
 
 // switchUser drops root privileges to those of the server p, so that written files and started processes belong to the
 // server's user. If p is nil, it uses the owner of the journal file. It does nothing unless this process is root.
+// The saved user ID stays root for [Plan.asRoot]; an exec discards it.
 func switchUser(p *process, journal string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -226,15 +249,46 @@ func switchUser(p *process, journal string) error {
 	if err := syscall.Setgid(gid); err != nil {
 		return os.NewSyscallError("setgid", err)
 	}
-	return os.NewSyscallError("setuid", syscall.Setuid(uid))
+	return os.NewSyscallError("setresuid", syscall.Setresuid(uid, uid, 0))
+}
+
+// seesAll reports whether this process is root, and may inspect those of other users. In a container it often may not.
+func seesAll() bool {
+	return os.Geteuid() == 0 && slices.Contains((&process{pid: os.Getpid()}).capabilities("CapEff"), unix.CAP_SYS_PTRACE)
+}
+
+// asRoot suspends switchUser until undo is called, because /proc may deny the server's own user access to the server.
+func (p *Plan) asRoot() (undo func()) {
+	user := os.Geteuid()
+	if !p.root || user == 0 || syscall.Seteuid(0) != nil {
+		return func() {}
+	}
+	return func() {
+		if err := syscall.Seteuid(user); err != nil {
+			panic(err) // the server must never be started as root
+		}
+	}
+}
+
+// status returns a field of /proc/PID/status.
+func (p *process) status(field string) string {
+	status, _ := os.ReadFile(proc(p.pid, "status"))
+	_, rest, _ := strings.Cut(string(status), "\n"+field+":")
+	line, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(line)
+}
+
+// capabilities returns the members of a capability set, such as "CapAmb".
+func (p *process) capabilities(field string) (all []uintptr) {
+	for set, _ := strconv.ParseUint(p.status(field), 16, 64); set != 0; set &= set - 1 {
+		all = append(all, uintptr(bits.TrailingZeros64(set)))
+	}
+	return all
 }
 
 // ids returns the numbers in a field of /proc/PID/status, such as "Uid".
 func (p *process) ids(field string) (all []int) {
-	status, _ := os.ReadFile(proc(p.pid, "status"))
-	_, rest, _ := strings.Cut(string(status), "\n"+field+":")
-	line, _, _ := strings.Cut(rest, "\n")
-	for _, text := range strings.Fields(line) {
+	for _, text := range strings.Fields(p.status(field)) {
 		if id, err := strconv.Atoi(text); err == nil {
 			all = append(all, id)
 		}
@@ -243,20 +297,15 @@ func (p *process) ids(field string) (all []int) {
 }
 
 // stop freezes the process with SIGSTOP and waits until all its threads have stopped.
-func (p *process) stop() error {
+func (p *process) stop(ctx context.Context) error {
 	if err := unix.PidfdSendSignal(p.fd, unix.SIGSTOP, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("stop process %d: %w", p.pid, err)
 	}
-	for end := time.Now().Add(stopTime); ; time.Sleep(5 * time.Millisecond) {
-		if p.stopped() {
-			return nil
-		}
-		if time.Now().After(end) {
-			p.resume()
-			return fmt.Errorf("process %d ignores signals from here (as PID 1 of a container does), or is blocked on disk I/O; "+
-				"stop it from outside, for example by restarting its container: %w", p.pid, os.ErrDeadlineExceeded)
-		}
+	if !until(ctx, stopTime, p.stopped) {
+		return fmt.Errorf("process %d ignores signals from here (as PID 1 of a container does), or is blocked on disk I/O; "+
+			"stop it from outside, for example by restarting its container: %w", p.pid, os.ErrDeadlineExceeded)
 	}
+	return nil
 }
 
 // stopped reports whether all threads are stopped, or the process is dead.
@@ -314,22 +363,14 @@ func thaw(pid int) {
 }
 
 // kill sends SIGKILL to the process and waits for its death.
-func (p *process) kill() error {
+func (p *process) kill(ctx context.Context) error {
 	if err := unix.PidfdSendSignal(p.fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("stop process %d: %w", p.pid, err)
 	}
-	fds := []unix.PollFd{{Fd: int32(p.fd), Events: unix.POLLIN}}
-	for end := time.Now().Add(killTime); ; {
-		n, err := unix.Poll(fds, int(max(time.Until(end), 0)/time.Millisecond))
-		switch {
-		case n > 0:
-			return nil
-		case err != nil && !errors.Is(err, unix.EINTR):
-			return os.NewSyscallError("poll", err)
-		case n == 0 && err == nil:
-			return fmt.Errorf("process %d survived SIGKILL: it may be blocked on disk I/O: %w", p.pid, os.ErrDeadlineExceeded)
-		}
+	if !until(ctx, killTime, p.ended) {
+		return fmt.Errorf("process %d survived SIGKILL: it may be blocked on disk I/O: %w", p.pid, os.ErrDeadlineExceeded)
 	}
+	return nil
 }
 
 // socketsEnv is restart.Variable.
@@ -342,9 +383,9 @@ var inheritedVars = []string{
 	"LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES",
 }
 
-// startAgain starts the binary at path in a new session, with the directory, environment and output of p. It returns
-// the PID once the new server has locked its binary.
-func (p *process) startAgain(path string, args []string) (pid int, err error) {
+// startAgain starts the binary at path in a new session, with the directory, environment, output and ambient
+// capabilities of p. It returns the PID once the binary is locked, or the wait for that has ended.
+func (p *process) startAgain(ctx context.Context, path string, args []string) (pid int, err error) {
 	if len(args) == 0 {
 		return 0, fmt.Errorf("its arguments are not known: %w", fs.ErrInvalid)
 	}
@@ -357,7 +398,7 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 	if out := p.output[1]; out != nil {
 		cmd.Stderr = out
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, AmbientCaps: p.ambient}
 	if p.umask != nil {
 		defer unix.Umask(unix.Umask(*p.umask))
 	}
@@ -366,16 +407,14 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	for {
-		if servingPID(path, nil, 0) == cmd.Process.Pid {
-			return cmd.Process.Pid, nil
-		}
-		select {
-		case err := <-ended:
-			return 0, fmt.Errorf("it exited immediately: %v", err)
-		case <-time.After(20 * time.Millisecond):
-		}
+	until(ctx, startTime, func() bool {
+		pid := servingPID(path, nil, 0)
+		return pid == cmd.Process.Pid || pid < 0 || len(ended) > 0
+	})
+	if len(ended) > 0 {
+		return 0, fmt.Errorf("it exited immediately: %v", <-ended)
 	}
+	return cmd.Process.Pid, nil
 }
 
 func (p *process) getenv(name string) string {

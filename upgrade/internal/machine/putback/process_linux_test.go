@@ -1,6 +1,22 @@
 package putback
 
-import "testing"
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
+)
 
 // put-back leaves the next start to a supervisor only if the supervisor manages this process.
 func TestSupervisorByEnv(t *testing.T) {
@@ -12,5 +28,56 @@ func TestSupervisorByEnv(t *testing.T) {
 		if got := p.supervisorByEnv(c.typed, c.orphan); got != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}
+	}
+}
+
+func TestWaitsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for interrupt, want := range map[time.Duration]time.Duration{0: time.Second, stopTime: stopTime, time.Hour: startTime} {
+			ctx, cancel := context.WithTimeout(t.Context(), interrupt)
+			began := time.Now()
+			if until(ctx, startTime, func() bool { return false }) || time.Since(began).Round(time.Second) != want {
+				t.Errorf("interrupted after %v: waited %v, want %v", interrupt, time.Since(began), want)
+			}
+			cancel()
+		}
+	})
+}
+
+// A server must not be restarted with capabilities that it only had in a user namespace.
+func TestCapabilitiesOfAnotherNamespace(t *testing.T) {
+	cmd := exec.Command("sleep", "600")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWUSER, AmbientCaps: []uintptr{unix.CAP_NET_BIND_SERVICE},
+		UidMappings: []syscall.SysProcIDMap{{ContainerID: 1, HostID: os.Geteuid(), Size: 1}}}
+	hosttest.Needs(t, cmd.Start() == nil, "user namespaces")
+	defer cmd.Wait()
+	defer cmd.Process.Kill()
+	p, err := open(cmd.Process.Pid, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+	if has := p.capabilities("CapAmb"); len(has) != 1 || p.ambient != nil {
+		t.Errorf("it has %v, and would get %v", has, p.ambient)
+	}
+}
+
+// The lock of this test stands for a hidden server that has started while the command waited for confirmation.
+func TestHiddenServerStartsAfterLook(t *testing.T) {
+	dir := t.TempDir()
+	hosttest.WriteFile(t, dir, "server", "binary")
+	binary, err := binfile.At(filepath.Join(dir, "server"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer binary.Close()
+	lock, err := sysinfo.Hold(binary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	p := &Plan{Program: binary.Path, file: binfile.StampOf(binfile.Info(binary))}
+	if err := p.whileFrozen(t.Context(), func() error { return errors.New("the files were changed") }); !errors.Is(err, ErrUnseen) {
+		t.Error(err)
 	}
 }

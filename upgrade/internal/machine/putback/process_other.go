@@ -3,6 +3,7 @@
 package putback
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -29,7 +30,7 @@ func (p *process) starter(journal.Journal) (Starter, string, int) { return Opera
 func (p *process) close() {}
 
 // stop always fails, because freezing the server's process for a local rollback is implemented only on Linux.
-func (p *process) stop() error { return errors.ErrUnsupported }
+func (p *process) stop(context.Context) error { return errors.ErrUnsupported }
 
 // ended always reports that the server's process has exited, because it can be monitored only on Linux.
 func (p *process) ended() bool { return true }
@@ -41,13 +42,20 @@ func (p *process) listens() bool { return false }
 func (p *process) resume() {}
 
 // kill always fails, because killing the server's process for a local rollback is implemented only on Linux.
-func (p *process) kill() error { return errors.ErrUnsupported }
+func (p *process) kill(context.Context) error { return errors.ErrUnsupported }
 
 // startAgain always fails, because starting a binary with the killed server's environment is implemented only on Linux.
-func (p *process) startAgain(string, []string) (int, error) { return 0, errors.ErrUnsupported }
+func (p *process) startAgain(context.Context, string, []string) (int, error) {
+	return 0, errors.ErrUnsupported
+}
 
 // switchUser does nothing, because switching from root to the server's user is implemented only on Linux.
 func switchUser(*process, string) error { return nil }
+
+// These do nothing, because only Linux's /proc is searched for servers.
+func seesAll() bool                            { return false }
+func (*Plan) asRoot() (undo func())            { return func() {} }
+func deniedServer(string, *journal.Guard) bool { return false }
 
 // servingPID returns 0 for "none", because the server process that runs a given binary can be found only on Linux.
 func servingPID(string, *journal.Guard, int) int { return 0 }

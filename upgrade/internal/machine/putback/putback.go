@@ -52,6 +52,7 @@ type Plan struct {
 	server *process      // nil if none runs
 	frozen []*process    // server, and any servers started since
 	guard  *journal.Guard
+	root   bool // the result of seesAll before switchUser
 }
 
 // Args returns the server's command line, or nil if it is unknown.
@@ -190,13 +191,14 @@ func inspect(path string) (*guard.Started, journal.Found, error) {
 	return s, f, nil
 }
 
-// findServer returns a server process that runs the binary to be removed, or nil. It fails if the binary is locked by a
-// process that this user cannot see.
+// findServer returns a server process that runs the binary to be removed, or nil. It fails if a process that this user
+// cannot inspect may be that server.
 func (p *Plan) findServer() (*process, error) {
 	// In a crash loop the holder of the lock may have come or gone during the search.
 	for range 5 {
 		server, err := find(p.Program, p.file, p.guard)
-		if server != nil || err != nil || !p.inPlace() || !sysinfo.Locked(p.Program) {
+		locked := sysinfo.Locked(p.Program)
+		if server != nil || err != nil || locked && !p.inPlace() || !locked && !deniedServer(p.Program, p.guard) {
 			return server, err
 		}
 	}
@@ -217,10 +219,21 @@ const (
 	unsupervisedTime = 3 * time.Second  // replaces startTime if no such process is known
 )
 
+// until reports whether done returns true within limit. Once ctx is done, the limit is a second. That suffices for a
+// process that reacts normally, so an interrupted command does not kill a server without starting the next.
+func until(ctx context.Context, limit time.Duration, done func() bool) bool {
+	for began := time.Now(); !done(); time.Sleep(20 * time.Millisecond) {
+		if waited := time.Since(began); waited > limit || ctx.Err() != nil && waited > time.Second {
+			return false
+		}
+	}
+	return true
+}
+
 // An Outcome is the result of [Plan.Do].
 type Outcome struct {
 	Starter Starter // may differ from the plan
-	Server  int     // PID of the restored server; 0 if none was seen
+	Server  int     // PID of the restored server; 0 if none was seen, and -1 if only its lock was
 	Kept    string  // new path of a removed accepted binary; "" if there was no space to keep it
 
 	Data    *api.StatusData // nil if the library keeps no copies of the data
@@ -238,10 +251,11 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 		}
 	}
 	out := Outcome{Starter: p.Starter}
+	p.root = seesAll()
 	if err := switchUser(p.server, binfile.JournalPath(binfile.Program{Path: p.Program})); err != nil {
 		return out, err
 	}
-	err := p.whileFrozen(func() (err error) {
+	err := p.whileFrozen(ctx, func() (err error) {
 		if err := p.changeData(); err != nil || p.DataOnly {
 			return err
 		}
@@ -278,6 +292,7 @@ func (p *Plan) StartLimit() time.Duration {
 // version does that once it accepts clients. It is false if only the data were restored.
 func (p *Plan) Acknowledged() bool {
 	j, err := journal.Load(binfile.Program{Path: p.Program})
+	defer p.asRoot()()
 	noted := err == nil && j.Phase != journal.PhaseReturning && j.Waits == "" && j.Tell == nil
 	return noted && !p.DataOnly && servingPID(p.Program, p.guard, p.By) != 0
 }
@@ -287,7 +302,7 @@ func (p *Plan) Acknowledged() bool {
 //
 // Freezing keeps the journal to a single writer. The server is killed rather than asked to stop, because a requested
 // stop would not be followed by a restart, and a hung server would ignore the request.
-func (p *Plan) whileFrozen(change func() error) error {
+func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 	unlock, err := sysinfo.LockStarts(binfile.Program{Path: p.Program})
 	switch {
 	case err == nil:
@@ -295,38 +310,45 @@ func (p *Plan) whileFrozen(change func() error) error {
 	case !durable.IsNoSpace(err): // a put-back has to work on a full disk
 		return err
 	}
-	if err = p.freeze(); err == nil {
+	locked := p.inPlace() && sysinfo.Locked(p.Program) // asked twice, since a crash loop may start or end a server meanwhile
+	if err = p.freeze(ctx); err == nil && len(p.frozen) == 0 && locked && sysinfo.Locked(p.Program) {
+		err = ErrUnseen // it has started since Look
+	}
+	if err == nil {
 		err = change()
 	}
+	defer p.asRoot()()
 	if err != nil && !p.moved {
 		for _, server := range p.frozen {
 			server.resume()
 		}
 		return err
 	}
-	err = errors.Join(err, p.freeze()) // those that a supervisor has started meanwhile
+	err = errors.Join(err, p.freeze(ctx)) // those that a supervisor has started meanwhile
 	for _, server := range p.frozen {
-		err = errors.Join(err, server.kill())
+		err = errors.Join(err, server.kill(ctx))
 	}
 	return err
 }
 
 // freeze sends SIGSTOP to every server that runs the binary to be removed, so that none writes the journal during the
 // rollback. In a crash loop, these may differ from the process that Look found.
-func (p *Plan) freeze() error {
-	for {
+func (p *Plan) freeze(ctx context.Context) (err error) {
+	defer p.asRoot()()
+	if !until(ctx, 2*stopTime, func() bool {
 		next := p.server
 		if next == nil || len(p.frozen) > 0 {
-			var err error
 			if next, err = find(p.Program, p.file, p.guard, p.frozen...); next == nil {
-				return err
+				return true
 			}
 		}
 		p.frozen = append(p.frozen, next)
-		if err := next.stop(); err != nil {
-			return err
-		}
+		err = next.stop(ctx)
+		return err != nil
+	}) {
+		return fmt.Errorf("new processes of %s keep starting; stop their supervisor, and repeat the command", p.Program)
 	}
+	return err
 }
 
 // start waits for another process to start the restored binary, or starts it itself if the plan calls for that. pid is
@@ -344,7 +366,7 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	case pid != 0 || p.Starter != Command:
 		return p.Starter, pid, nil
 	}
-	if pid, err = p.server.startAgain(p.Program, p.Args()); err != nil {
+	if pid, err = p.server.startAgain(ctx, p.Program, p.Args()); err != nil {
 		err = fmt.Errorf("%s is installed, but could not be started: %w", p.To, err)
 	}
 	return Command, pid, err
@@ -352,6 +374,7 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 
 // await waits for a server to run the restored binary and returns its PID, or 0 if limit expires or ctx is done first.
 func (p *Plan) await(ctx context.Context, limit time.Duration) int {
+	defer p.asRoot()()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
@@ -364,5 +387,5 @@ func (p *Plan) await(ctx context.Context, limit time.Duration) int {
 	}
 }
 
-// ErrUnseen is returned if a server runs the binary, but this user cannot see its process.
-var ErrUnseen = errors.New("a server is running that binary, but this user cannot see its process: use sudo")
+// ErrUnseen is returned if a server seems to run the binary, but this user cannot inspect its process.
+var ErrUnseen = errors.New("a server seems to run that binary, but this user cannot see its process")
