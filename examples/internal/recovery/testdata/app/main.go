@@ -52,7 +52,19 @@ func stage(name string) {
 
 var kept [][]byte
 
+// forbidDumps forbids core dumps if the environment variable name lists this version.
+func forbidDumps(name string) {
+	if has(name) {
+		syscall.Syscall(syscall.SYS_PRCTL, syscall.PR_SET_DUMPABLE, 0, 0)
+	}
+}
+
 func main() {
+	forbidDumps("NO_DUMPS")
+	setting, noSetting := os.ReadFile("setting.env")
+	if noSetting == nil && os.Getenv("SETTING") == "" {
+		os.Setenv("SETTING", string(setting))
+	}
 	if os.Getenv("LEADERLAST_PROBE") == "" {
 		stage("initializes")
 	}
@@ -63,6 +75,7 @@ func main() {
 	if _, err := os.Stat("unready.conf"); err == nil {
 		self.Upgrade.Ready = func(context.Context) error { return errors.New("a bad setting") }
 	}
+	self.Upgrade.CleanEnv = noSetting == nil
 	self.Upgrade.MinHealthy, _ = time.ParseDuration(os.Getenv("MIN_HEALTHY"))
 	self.Upgrade.ConfirmTimeout, _ = time.ParseDuration(os.Getenv("CONFIRM"))
 	self.Restart = restart.Config{LameDuck: -1, DrainBound: 2 * time.Second}
@@ -93,6 +106,7 @@ func main() {
 		must(os.WriteFile("state/schema", []byte(version), 0o600))
 	}
 	stage("boots")
+	forbidDumps("NO_DUMPS_LATER")
 	handleHangUp(os.Getenv("ON_HUP"))
 	if has("SIDE_PORT") {
 		side, err := net.Listen("tcp", os.Getenv("SIDE"))
@@ -130,6 +144,11 @@ func main() {
 func routes(hub *sync.Mutex) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, version, " ", os.Getpid()) })
+	mux.HandleFunc("/setting", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, os.Getenv("SETTING")) })
+	mux.HandleFunc("/child", func(http.ResponseWriter, *http.Request) {
+		_, err := syscall.ForkExec("./sleep", []string{"sleep", "600"}, nil)
+		must(err)
+	})
 	mux.HandleFunc("/publish", func(http.ResponseWriter, *http.Request) {
 		if hub.Lock(); !has("DEADLOCKS") {
 			hub.Unlock()
