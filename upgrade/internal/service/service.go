@@ -5,12 +5,10 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -68,10 +66,7 @@ func (c *Config) Begin() {
 	guard.AnswerProbe(guard.Identity(c.identity()), c.probeSettings, decide.Features()...)
 	upgrade.Probe(c.identity())
 	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
-		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		code := upgradecmd.Execute(ctx, c.rootCommand())
-		stop()
-		os.Exit(code)
+		os.Exit(upgradecmd.Execute(context.Background(), c.rootCommand())) // the commands handle signals themselves
 	}
 }
 
