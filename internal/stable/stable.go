@@ -9,6 +9,8 @@ import (
 )
 
 // Sort is like [slices.SortStableFunc].
+//
+//go:noinline
 func Sort[E any](s []E, cmp func(a, b E) int) {
 	sort.SliceStable(s, func(i, j int) bool { return cmp(s[i], s[j]) < 0 })
 }

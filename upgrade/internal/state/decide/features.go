@@ -53,6 +53,8 @@ func Features() []string {
 // Supports reports whether the process that wrote the last report of member has the feature. A list left by an earlier
 // process does not count, because the member may have been rolled back to a binary that preserves the list as an
 // unknown field.
+//
+//go:noinline
 func (v *View) Supports(member, feature string) bool { return supports(v.Reports[member], feature) }
 
 // supports reports whether the process that wrote r has the feature.

@@ -30,6 +30,8 @@ const (
 
 // FetchesByWave reports whether the current release was staged to be downloaded wave by wave, and is not fully
 // installed yet.
+//
+//go:noinline
 func (v *View) FetchesByWave() bool {
 	r := v.Run
 	return v.Fleet && r.Fetch.Of != "" && r.Fetch.Of == r.ID && (UnderWay(&r) || r.Status == tracking.Failed)

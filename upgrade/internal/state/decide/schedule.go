@@ -109,6 +109,8 @@ func (v *View) PlannedMembers() bool {
 
 // Finished reports whether member is done with this run: it had its turn, or
 // runs the target already.
+//
+//go:noinline
 func (v *View) Finished(member string) bool {
 	return v.isFinished(v.Reports[member])
 }

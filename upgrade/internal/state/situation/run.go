@@ -26,6 +26,7 @@ func Finished(s *api.Status) bool { return is(s, tracking.Finished) }
 // Ended reports whether the run has finished or failed.
 func Ended(s *api.Status) bool { return Finished(s) || is(s, tracking.Failed) }
 
+//go:noinline
 func is(s *api.Status, status tracking.Status) bool { return s.Status == string(status) }
 func waitsFor(s *api.Status, reason string) bool {
 	return s.Waiting != nil && s.Waiting.Reason == reason

@@ -212,6 +212,8 @@ func distrusts(m api.StatusMember) bool {
 }
 
 // with returns the IDs of the members that have a problem of one of the given kinds.
+//
+//go:noinline
 func (m *moment) with(kinds ...string) (ids []string) {
 	for _, t := range m.troubles {
 		if slices.Contains(kinds, t.Topic) {
