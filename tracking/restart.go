@@ -80,8 +80,8 @@ type Restart struct {
 	// AllowDowngrade lets that file have an older version.
 	AllowDowngrade bool `json:"allow_downgrade,omitempty"`
 
-	// NoWayBack reports that such a file has made the data unusable for older versions.
-	NoWayBack bool `json:"no_way_back,omitempty"`
+	// NoWayBack is the digest of the latest such file that has made the data unusable for older versions.
+	NoWayBack string `json:"no_way_back,omitempty"`
 
 	// Skipped is how many of Done already ran their file, and were not restarted.
 	Skipped int `json:"skipped,omitempty"`

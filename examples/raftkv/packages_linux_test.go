@@ -133,6 +133,7 @@ func TestPackages(t *testing.T) {
 		r, peers := root{servertest.New(t), id}, proctest.Listen(t)
 		freeport.Release(peers)
 		r.Label, r.Tool, r.Env = id, r.Path("usr/bin/raftkv"), []string{"RAFTKV_DIR=" + r.Path("var/lib/raftkv/data/upgrades")}
+		r.Timeout *= 2 // the leader waits over three minutes for a member that does not start
 		r.WriteFile("var/lib/dpkg/status", nil, 0o644)
 		roots, addresses = append(roots, r), append(addresses, id+"="+peers.Addr().String())
 		inventory += id + " ansible_connection=local root=" + r.Dir + "\n"

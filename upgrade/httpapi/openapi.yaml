@@ -1449,7 +1449,7 @@ components:
         series: { type: string, description: Earlier restarts of the same series have finished without a cancellation }
         installed: { type: boolean }
         allow_downgrade: { type: boolean }
-        no_way_back: { type: boolean, description: Older versions cannot use the data any more }
+        no_way_back: { type: string, description: Digest of an installed file whose data older versions cannot use }
         skipped: { type: integer, description: How many of done already ran their file }
     CutWork:
       type: object

@@ -147,12 +147,13 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 // packageAdvice returns what to do if the member that has reported s does not return from a restart into its installed
 // file. On that member's machine, its upgrade directory shows whether the previous version is barred.
 func packageAdvice(s *api.Status) string {
-	from := cmp.Or(s.RollingRestart.Turn, &tracking.Turn{}).From
+	turn := cmp.Or(s.RollingRestart.Turn, &tracking.Turn{})
+	from, reported := turn.From, turn.Digest != "" && s.RollingRestart.NoWayBack == turn.Digest
 	for i := range s.Members {
 		if s.Members[i].ID == s.ObservedBy {
 			from = cmp.Or(from, s.Members[i].Version)
 		}
 	}
-	barred := s.RollingRestart.NoWayBack || barrier.Barrier{Dir: s.Dir}.Check(from, "") != nil
+	barred := reported || barrier.Barrier{Dir: s.Dir}.Check(from, "") != nil
 	return situation.PackageAdvice(s.ObservedBy, from, barred, false)
 }

@@ -18,11 +18,11 @@ import (
 // requestRestart begins the restart opt as soon as no other is in progress, or joins one that does the same. *now is
 // the status from before the request. On success, it has the restart to watch.
 func (s *session) requestRestart(ctx context.Context, c client, now *api.Status, opt api.RestartOptions) error {
-	first := lastRestart(now)
+	first, stale := lastRestart(now), now.Stale
 	for {
 		r := now.RollingRestart
 		isNew := lastRestart(now) != first
-		if r.InProgress() && fulfills(r, &opt, isNew) {
+		if r.InProgress() && !stale && fulfills(r, &opt, isNew) {
 			return nil
 		}
 		if r.InProgress() || isNew && !situation.RestartSucceeded(r) {

@@ -88,6 +88,8 @@ func TestRollingRestart(t *testing.T) {
 		{name: "waits too long", args: watch + " --timeout 1m", before: changes{working}, code: CodeTimeout, wantText: "changed nothing"},
 		{name: "the next one has failed", args: watch, before: changes{inSeries}, then: changes{next("1s", "failed", "m3")}, code: CodeFailed},
 		{name: "joins the next one", args: watch, before: changes{inSeries}, then: changes{next("1s", "working"), next("9s", "finished")}},
+		{name: "cannot tell when the next one began", args: "restart --yes", before: changes{inSeries, {Status: object{"stale": true}}},
+			then: changes{next("1s", "working"), next("9s", "finished")}, sends: "POST restart"},
 		{name: "followed", args: "status --watch", before: changes{inSeries}, then: changes{next("1s", "working")}, wantText: "has finished"},
 		{name: "downgrade alone", args: watch + " --allow-downgrade", code: CodeUsage},
 		{name: "installed on an earlier server", args: watch + " --installed", code: CodeRefused, wantText: "supervisor", sends: "POST restart",

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -87,7 +88,7 @@ func (s *Service) Boot(c *Config) error {
 		c.Upgrade.Logger = hclog.Default().Named("upgrade")
 	}
 	c.cleanEnv()
-	marks := barrier.Barrier{Dir: Absolute(c.dir())}
+	marks := cmp.Or(barrier.Take(), barrier.Barrier{Dir: Absolute(c.dir())})
 	marks.Pass()
 	var err error
 	c.Started, err = upgrade.Boot(c.identity())

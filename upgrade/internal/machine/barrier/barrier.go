@@ -39,12 +39,8 @@ type mark struct {
 	Why     string         `json:"why"`
 }
 
-// Pass offers b to the next call of Take, in this process or its successor, unless there already is an offer.
-func (b Barrier) Pass() {
-	if startup.Getenv(variable) == "" {
-		startup.Setenv(variable, string(b.From)+" "+b.Dir)
-	}
-}
+// Pass offers b to the next call of Take, in this process or its successor.
+func (b Barrier) Pass() { startup.Setenv(variable, string(b.From)+" "+b.Dir) }
 
 // Take removes and returns the Barrier that was passed, or the zero value.
 func Take() Barrier {
@@ -105,12 +101,12 @@ func (b Barrier) RaisedBy(program archive.Digest) bool {
 	return program != "" && (permanent.Program == program || objection.Program == program)
 }
 
-// Admit returns an error if the running binary is barred, and so must not start. It calls digest, which may be slow,
-// only if another version has left a mark.
+// Admit returns an error if the running binary is barred, and so must not start. After a restart with From, it skips
+// the slow call of digest: clients are waiting, and the old process has checked that digest.
 func (b Barrier) Admit(ctx context.Context, running string, digest func(context.Context) (archive.Digest, error)) error {
 	var program archive.Digest
 	for _, name := range []string{NoWayBack, Unreadable} {
-		if m, _ := b.read(name); m.From != "" && m.Version != running {
+		if m, _ := b.read(name); m.From != "" && b.From == "" {
 			program, _ = digest(ctx)
 		}
 	}

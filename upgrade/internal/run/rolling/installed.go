@@ -45,6 +45,14 @@ func startLink(s *guard.Started) string {
 	return path
 }
 
+// observeFile adds what this member knows of its installed file to l. t is the current turn, of any member.
+func (r *Restarter) observeFile(ctx context.Context, l *decide.LocalRestart, t *tracking.Turn) {
+	l.File, l.UpToDate = r.file, r.c.Binaries.AtPath(ctx) == ""
+	if digest := cmp.Or(t.Digest, r.file.Digest); r.c.Started.Barrier().RaisedBy(archive.Digest(digest)) {
+		l.NoWayBack = digest
+	}
+}
+
 // inspect describes the installed file, and returns a refusal unless this member may start it. It does not probe the
 // file known again. The digest is also set after a refusal, if the file is readable.
 func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.InstalledFile) (decide.InstalledFile, error) {
@@ -84,8 +92,9 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.I
 		return no(reasons.Downgrade, "has version "+a.Version+", which is older than "+s.Identity.Version,
 			"install a newer package, or add --allow-downgrade")
 	}
-	if err := durable.Writable(s.Barrier().Dir); s.Barrier().Dir != "" && err != nil {
-		return no(reasons.PrerequisiteFailed, "could not record NoWayBack: "+err.Error(), "make the upgrade directory writable")
+	if dir := s.Barrier().Dir; dir == "" || durable.Writable(dir) != nil {
+		return no(reasons.PrerequisiteFailed, "could not record NoWayBack in the upgrade directory, "+cmp.Or(dir, "since there is none"),
+			"make that directory writable; an application with its own archive store names it in Config.StoreDir")
 	}
 	return file, nil
 }

@@ -196,6 +196,27 @@ func TestBadPackage(t *testing.T) {
 		}
 		wantOrder(f.Cluster, "")
 	})
+	unready := func(c *Config) { UnreadyAs(c, "1.1.0", "a bug") }
+	withPackages(t, "nor one that is unready and leads", unready, func(t *testing.T, f packages) {
+		f.install("1.1.0")
+		f.reboot("1", "m3")
+		f.Must(f.Sim.Member("m1").TransferLeadership(f.Ctx, "m3"))
+		f.restart(RestartOptions{}, reasons.ServerNotReady, "m3 already runs its file")
+		wantOrder(f.Cluster, "")
+	})
+	withPackages(t, "a migration of the previous version does not bar that", func(c *Config) {
+		unready(c)
+		migrates("1.0.0")(c)
+	}, func(t *testing.T, f packages) {
+		f.install("1.1.0", "m3")
+		if r := f.restart(RestartOptions{}, reasons.MemberTimeout, "installed on m3"); !strings.Contains(r.Do, "previous package") {
+			t.Error(r.Do)
+		}
+	})
+	withPackages(t, "nowhere to record NoWayBack", func(c *Config) { c.StoreDir = "" }, func(t *testing.T, f packages) {
+		f.install("1.1.0")
+		RefusedFor(t, f.request(RestartOptions{}), reasons.PrerequisiteFailed)
+	})
 	for name, bars := range map[string]func(*Config){"nothing": nil, "NoWayBack": migrates("1.1.0"), "Readable": func(c *Config) {
 		c.Readable = func(context.Context, string) error { return errors.New("the schema is 2") }
 	}} {

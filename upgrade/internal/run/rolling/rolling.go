@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -118,15 +117,14 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 			l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.App.BusyTimeout
 		}
 	}
-	marks := r.c.Started.Barrier()
-	if own && current.Installed {
-		l.File, l.NoWayBack = r.file, marks.RaisedBy(archive.Digest(cmp.Or(t.Digest, r.file.Digest)))
+	if current.Installed && current.InProgress() {
+		r.observeFile(ctx, l, t)
 	}
 	lease := r.departure.Lease()
 	l.Nonce, l.RequestAge, l.Failure, l.Confirmed = lease.Nonce, lease.Age(), r.failure, r.confirmed
 	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
 	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
-		if marks.From != "" && marks.Check(t.From, marks.From) != nil {
+		if marks := r.c.Started.Barrier(); marks.From != "" && marks.Check(t.From, marks.From) != nil {
 			return false // the predecessor cannot use the data any more
 		}
 		r.withdraw(cutoff.Restart(ctx, current.ID))

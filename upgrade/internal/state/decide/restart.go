@@ -175,7 +175,7 @@ func (v *View) endRestart(reason, cause, remedy string) Step {
 		}
 		r.Status = tracking.Failed
 		if r.Installed && Permitted(r.Turn) && (r.Turn.OldBoot != v.Boot || reason == reasons.RestartFailed) {
-			r.Do = situation.PackageAdvice(r.Turn.Member, r.Turn.From, r.NoWayBack, r.Turn.Member == v.Self)
+			r.Do = situation.PackageAdvice(r.Turn.Member, r.Turn.From, r.NoWayBack == r.Turn.Digest, r.Turn.Member == v.Self)
 		}
 		untouched := slices.DeleteFunc(slices.Clone(r.Pending), func(id string) bool {
 			return r.Turn != nil && r.Turn.Member == id

@@ -72,10 +72,11 @@ func (v *View) unableToRestart(id string) bool {
 }
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.
-// The leader goes last, unless the others are waiting for it to become healthy.
+// The leader goes last, unless the others are waiting for it to become healthy, or its turn only confirms that it
+// runs its installed file.
 func (v View) nextToRestart() (member string, w *tracking.Waiting) {
 	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.unableToRestart)
-	if i := slices.Index(due, v.Self); i >= 0 {
+	if i := slices.Index(due, v.Self); i >= 0 && !v.Local.Restart.UpToDate {
 		due = append(slices.Delete(due, i, i+1), v.Self)
 	}
 	v.outageCache = &outage{}

@@ -29,7 +29,8 @@ type LocalRestart struct {
 	BeforeStart bool          // BeforeStart reports whether the application has yet to start, in which case it takes no turn.
 
 	File      InstalledFile // File is set in this member's turn of a restart with Installed.
-	NoWayBack bool          // NoWayBack reports that File has made the data unusable for older versions.
+	UpToDate  bool          // UpToDate is set throughout such a restart, if this process runs the installed file.
+	NoWayBack string        // NoWayBack is the digest of the file in its turn, if that has barred older versions.
 }
 
 // An InstalledFile describes the binary at a member's path.
@@ -59,8 +60,8 @@ func (v *View) mustUndrain() bool {
 func (v *View) ownRestart(t tracking.Turn) Step {
 	l, cancelled := v.Local.Restart, v.Run.Restart.Wish == tracking.Cancel
 	switch {
-	case l.NoWayBack && !v.Run.Restart.NoWayBack:
-		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = true })
+	case l.NoWayBack != "" && l.NoWayBack != v.Run.Restart.NoWayBack:
+		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = l.NoWayBack })
 	case l.Failure != nil:
 		return v.endRestart(l.Failure.Reason, l.Failure.Message, l.Failure.Do)
 	case t.State == tracking.Granted:
