@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"time"
 
@@ -463,8 +464,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.StartLimit = cmp.Or(c.StartLimit, 3)
 	c.disabledBy = c.Disabled
-	if name := binfile.Variable(c.Started.Identity.Product, binfile.NoUpgrade); c.packaged {
-		c.disabledBy = cmp.Or(c.Disabled, errors.New(name+" is set in the environment of the server"))
+	if c.packaged && (c.Disabled == nil || errors.Is(c.Disabled, fs.ErrNotExist)) { // it needs no key file
+		name := binfile.Variable(c.Started.Identity.Product, binfile.NoUpgrade)
+		c.disabledBy = errors.New(name + " is set in the environment of the server")
 	}
 	return c.withFeed(), c.validateWatch()
 }

@@ -159,13 +159,13 @@ func TestPackages(t *testing.T) {
 	m1.prints("status", 0, "restart --installed")
 	m1.prints("restart --yes", upgradecmd.CodeRefused, "restart --installed")
 	before := elections(roots)
-	m1.prints("restart --installed --yes --watch", 0, "restarted 3 of 3")
+	m1.prints("restart --installed --yes --watch", 0, "restarted 3 of 3", "Now running: 1.1.0")
 	traffic, held := stop(), elections(roots)-before
 	if t.Logf("%+v; %d elections", traffic, held); traffic.Failed > 0 || held != 1 {
 		t.Error("want no failed request, and one election")
 	}
 	m1.awaitVersion("1.1.0")
-	m1.prints("status --exit-code", 0, "severity=ok")
+	m1.prints("status --exit-code", 0, "severity=ok", "RAFTKV_NO_UPGRADE")
 
 	// The third package answers its probe, but no longer knows one of the server's flags.
 	p.build("1.2.0")

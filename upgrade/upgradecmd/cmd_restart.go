@@ -3,6 +3,7 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -130,6 +131,9 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 	s.setFinalStatus(*now)
 	r, code := now.RollingRestart, CodeFailed
 	result := "Result: " + situation.RestartFinding(now).Detail
+	if r.Installed && r.Status == tracking.Finished {
+		result += ". Now running: " + strings.Join(slices.Sorted(maps.Keys(now.Versions)), " and ")
+	}
 	if r.Do != "" {
 		result += ". Next: " + r.Do
 	}

@@ -112,5 +112,5 @@ func TestSwitchedLinkIsRefused(t *testing.T) {
 	s := install(t, "APP_NO_UPGRADE=1")
 	s.startAfter("mv app app-1 && ln -s app-1 app")
 	s.Expect(s.Command("ln", "-sf", tool, "app"))(0)
-	s.prints(restartInstalled, upgradecmd.CodeRefused, "no longer the target of the link")
+	s.prints(restartInstalled, upgradecmd.CodeRefused, "rather than a link")
 }

@@ -62,13 +62,14 @@ func (b Barrier) read(name string) (m mark, err error) {
 	return m, err
 }
 
-// Set durably records in the named file why the given binary bars older ones. If why is "", it removes the file.
+// Set durably records in the named file why the given binary bars older ones. If why is "", it removes the file, unless
+// another binary has written it.
 func (b Barrier) Set(name, version string, program archive.Digest, why string) error {
 	switch was, _ := b.read(name); {
-	case b.Dir == "", why == "" && was.Why == "", why != "" && was.Program == program:
-		return nil
-	case why == "":
+	case was.Program == program && why == "":
 		return os.Remove(filepath.Join(b.Dir, name))
+	case was.Program == program, why == "", b.Dir == "":
+		return nil
 	}
 	text, _ := json.Marshal(mark{version, program, b.From, why})
 	return durable.WriteFile(filepath.Join(b.Dir, name), append(text, '\n'), 0o600)

@@ -17,15 +17,17 @@ func (s *Started) Barrier() barrier.Barrier {
 	return *cmp.Or(s.barrier.Load(), &barrier.Barrier{})
 }
 
-// UseDir makes dir, unless it is "", the directory of the barrier, and records an earlier call of NoWayBack there. It
-// returns an error if the running binary is barred.
+// UseDir makes dir, unless it is "", the directory of the barrier, and records an earlier call of NoWayBack there, also
+// one from before the server was packaged. It returns an error if the running binary is barred.
 func (s *Started) UseDir(ctx context.Context, dir string) error {
 	b := s.Barrier()
 	if absolute, err := filepath.Abs(dir); dir != "" && err == nil {
 		b.Dir = absolute
 	}
 	s.barrier.Store(&b)
-	if err := b.Admit(ctx, s.Identity.Version, s.Program.Digest); err != nil || !s.CalledNoWayBack() {
+	target := s.Journal.Now().Target()
+	migrated := s.CalledNoWayBack() || target != nil && target.Shut && target.NewVersion == s.Identity.Version
+	if err := b.Admit(ctx, s.Identity.Version, s.Program.Digest); err != nil || !migrated {
 		return err
 	}
 	return s.RaiseBarrier(ctx)

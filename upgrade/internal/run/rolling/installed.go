@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -69,7 +70,7 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.I
 	case err != nil:
 		return no(reasons.WrongDigest, "is not readable: "+err.Error(), replace)
 	case r.link != "" && to != s.Program.Path:
-		return no(reasons.WrongDigest, "is no longer the target of the link "+r.link,
+		return no(reasons.WrongDigest, "was started as "+r.link+", which now leads to "+cmp.Or(to, "no file"),
 			"replace the file rather than a link to it; or restart through your supervisor, one member at a time")
 	case digest == running:
 		return file, nil
@@ -102,17 +103,16 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.I
 // checkData returns why the installed file must not use the data, or nil. Only an older version is put to the Readable
 // hook, whose answer replaces an earlier objection.
 func (r *Restarter) checkData(ctx context.Context, file decide.InstalledFile, older bool) error {
-	s := r.c.Started
-	if running, _ := s.Program.Digest(ctx); older && (s.CalledNoWayBack() || s.Journal.Now().Irreversible(running)) {
-		return errors.New(s.Identity.Version + " has called NoWayBack")
-	}
+	b, digest := r.c.Started.Barrier(), archive.Digest(file.Digest)
 	if older {
 		if why, _ := r.c.Checker.AskReadable(ctx, file.Version); why != "" {
 			return errors.New(why)
 		}
-		_ = s.Barrier().Set(barrier.Unreadable, "", "", "") // Check reports a file that has stayed
+		if b.Check(file.Version, digest, barrier.Unreadable) != nil {
+			_ = os.Remove(filepath.Join(b.Dir, barrier.Unreadable)) // the next check reports a file that has stayed
+		}
 	}
-	return s.Barrier().Check(file.Version, archive.Digest(file.Digest))
+	return b.Check(file.Version, digest)
 }
 
 // checkUnchanged returns a refusal unless the installed file is the one that was probed.
@@ -121,7 +121,8 @@ func (r *Restarter) checkUnchanged(ctx context.Context, probed string) error {
 		return nil
 	}
 	return &api.Refusal{Kind: api.Conflict, Reason: reasons.WrongDigest, Member: r.c.Self,
-		Message: r.c.Started.Program.Path + " has changed since it was probed", Remedy: "let the installation finish; then run restart --installed again"}
+		Message: r.c.Started.Program.Path + " has changed since it was probed",
+		Remedy:  "let the installation finish; then run restart --installed again"}
 }
 
 // vouch is the turn of a member that already runs its file. It sets r.failure if the member is not ready, and returns a
@@ -130,11 +131,17 @@ func (r *Restarter) vouch(ctx context.Context, current *tracking.Restart) *track
 	if slices.Contains(current.Overrides, precheck.ServerReady) {
 		return nil
 	}
-	if time.Since(r.c.Started.At) < current.Rules.MinHealthy {
-		return r.waiting(reasons.Soaking, "already runs its file, but has only just started",
-			"if it keeps restarting, cancel, and look at its log")
+	var err error
+	switch w := current.Turn.Waiting; {
+	case w != nil && w.Reason == reasons.Soaking && !r.soaking: // an earlier process has reported that
+		err = errors.New("it keeps exiting")
+	case time.Since(r.c.Started.At) < current.Rules.MinHealthy:
+		r.soaking = true
+		return r.waiting(reasons.Soaking, "already runs its file, but has only just started", "nothing")
+	default:
+		err = r.c.Health.Ready(ctx)
 	}
-	if err := r.c.Health.Ready(ctx); err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil {
 		r.failure = r.waiting(reasons.ServerNotReady, "already runs its file, and is not ready: "+err.Error(),
 			"look at the log of "+r.c.Self+"; install a package that works, or fix its settings and restart it by name")
 	}

@@ -116,19 +116,29 @@ func TestInstalled(t *testing.T) {
 			t.Errorf("next to the binary: %v", files)
 		}
 	})
-	withPackages(t, "an earlier upgrade causes no drift, and no rollback", migrates("1.2.0"), func(t *testing.T, f packages) {
-		f.reboot("", "m1", "m2", "m3")
-		f.MustUpgrade("1.1.0")
-		time.Sleep(time.Hour)
-		f.reboot("1", "m1", "m2", "m3")
-		f.install("1.2.0")
-		f.restart(RestartOptions{}, "", "3 of 3")
-		begin(t, f.At("m1"), "m3")
-		ends(t, f.run, "", "1 of 1")
-		f.wantStatus(situation.StateOK, "commit")
-		_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
-		RefusedFor(t, err, reasons.DataNotReadable)
-	})
+	for _, migrated := range []string{"none", "1.1.0", "1.2.0"} {
+		withPackages(t, "after an upgrade to 1.1.0, with NoWayBack in "+migrated, nil, func(t *testing.T, f packages) {
+			f.reboot("", "m1", "m2", "m3")
+			f.MustUpgrade("1.1.0")
+			migrates(migrated)(&f.At("m1").Config)
+			time.Sleep(time.Hour)
+			f.reboot("1", "m1", "m2", "m3")
+			f.install("1.2.0")
+			f.restart(RestartOptions{}, "", "3 of 3")
+			migrates(migrated)(&f.At("m1").Config)
+			begin(t, f.At("m1"), "m3")
+			ends(t, f.run, "", "1 of 1")
+			f.wantStatus(situation.StateOK, "commit")
+			if migrated == "none" {
+				return
+			}
+			_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
+			RefusedFor(t, err, reasons.DataNotReadable)
+			if f.At("m1").Guard.Barrier().Check("1.0.0", "") == nil {
+				t.Error("1.0.0 would start")
+			}
+		})
+	}
 	disabled := func(c *Config) { c.Disabled, c.AllowUnsigned = errors.New("no key"), false }
 	withPackages(t, "only the member's own variable allows it", disabled, func(t *testing.T, f packages) {
 		f.reboot("0", "m2")
@@ -194,6 +204,9 @@ func TestBadPackage(t *testing.T) {
 				f.Must(f.request(RestartOptions{}))
 			}
 		}
+		if r := f.run().Restart; r.Reason != reasons.ServerNotReady {
+			t.Errorf("%+v", r)
+		}
 		wantOrder(f.Cluster, "")
 	})
 	unready := func(c *Config) { UnreadyAs(c, "1.1.0", "a bug") }
@@ -218,9 +231,11 @@ func TestBadPackage(t *testing.T) {
 		RefusedFor(t, f.request(RestartOptions{}), reasons.PrerequisiteFailed)
 	})
 	for name, bars := range map[string]func(*Config){"nothing": nil, "NoWayBack": migrates("1.1.0"), "Readable": func(c *Config) {
-		c.Readable = func(context.Context, string) error { return errors.New("the schema is 2") }
+		c.Readable = func(_ context.Context, version string) error {
+			return map[string]error{"1.0.0": errors.New("the schema is 2")}[version]
+		}
 	}} {
-		withPackages(t, "unready, and the way back is barred by "+name, func(c *Config) {
+		withPackages(t, "unready, and the previous version is barred by "+name, func(c *Config) {
 			if UnreadyAs(c, "1.1.0", "a bug"); bars != nil {
 				bars(c)
 			}
@@ -239,6 +254,9 @@ func TestBadPackage(t *testing.T) {
 			}
 			f.install("1.1.1")
 			f.restart(RestartOptions{}, "", "restarted 3 of 3")
+			if err := f.At("m2").Guard.Barrier().Check("1.0.0", ""); (err == nil) != (bars == nil) {
+				t.Errorf("after the fix: %v", err)
+			}
 		})
 	}
 }

@@ -124,7 +124,10 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 	err = r.c.Turn.Startable(ctx, want.Overrides)
 	// That check's text is about upgrades.
 	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart {
-		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then run restart again"
+		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then repeat the command"
+		if want.Installed {
+			no.Remedy += ", with --skip-check next-start if only the new version accepts these settings"
+		}
 	}
 	return err
 }

@@ -70,6 +70,7 @@ type attempt struct {
 	overruled         string               // describes the work that has outlasted BusyTimeout
 	file              decide.InstalledFile // zero unless the restart has Installed
 	wasReady          bool                 // before the drain
+	soaking           bool                 // vouch has returned a wait
 	failedDrains      int
 }
 

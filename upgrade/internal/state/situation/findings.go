@@ -172,9 +172,9 @@ func (m *moment) runFinding() Finding {
 		f.Headline = "Cancelling the upgrade, then rolling back to " + run.GoesBack.To
 	case Cancelling(&s):
 		f.Headline = title + " is being cancelled"
-	case (Idle(s) || Finished(&s) && Packaged(&s)) && len(versions) > 1:
+	case (Idle(s) || superseded(&s)) && len(versions) > 1:
 		f.Severity, f.Headline, f.Detail = Warning, "The members run different versions", names(versions)
-	case Idle(s):
+	case Idle(s), superseded(&s):
 		f.Severity, f.Headline = OK, "No upgrade is in progress"
 	case is(&s, tracking.Staging):
 		f.Headline = "Copying " + to + " to the members"

@@ -66,6 +66,12 @@ func Packaged(s *api.Status) bool {
 	return len(ids(s, func(m api.StatusMember) bool { return m.Packaged })) > 0
 }
 
+// superseded reports whether a package has replaced the version of a finished run on any member.
+func superseded(s *api.Status) bool {
+	return Finished(s) && s.Run != nil &&
+		len(ids(s, func(m api.StatusMember) bool { return m.Packaged && m.Expected == "" && m.Version != s.Run.To })) > 0
+}
+
 // awaitsRestart reports whether a packaged member does not run its installed file.
 func awaitsRestart(m api.StatusMember) bool { return m.Packaged && m.AtPath == api.AtPathOther }
 

@@ -316,10 +316,11 @@ func (p *plan) rollback() {
 }
 
 // rollbackAdvisable reports whether there is a rollback target that is neither withdrawn nor too old for the shared
-// data.
+// data, and that no package has made obsolete.
 func (p *plan) rollbackAdvisable() bool {
 	to := Target(&p.Status)
-	return to != "" && !tooOld(&p.Status, to) && Withdrawal(&p.Status, to) == "" && !cannotFollow(&p.Status)
+	return to != "" && !tooOld(&p.Status, to) && Withdrawal(&p.Status, to) == "" && !cannotFollow(&p.Status) &&
+		!superseded(&p.Status)
 }
 
 // install returns the command that installs an archive, with the flags that the cluster's state requires.
