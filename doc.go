@@ -58,7 +58,8 @@
 //
 //	run/turn                      the steps of this member's own turn, its report, and judging a binary on trial
 //	run/staging                   which releases are accepted; receiving, serving and removing archives; free space
-//	run/rolling                   rolling restarts without a new version
+//	run/rolling                   rolling restarts, also into a packaged binary
+//	run/departure                 draining and stopping the application
 //	run/fleet                     joining and leaving a fleet, requests through the record, shared archives, catching up
 //	run/autoupdate                following the feed: polling, the policy, which release is next, one download
 //	run/oldproc                   the old processes of hand-overs: one writer, when they stop, what they hold
@@ -87,6 +88,7 @@
 //	machine/binfile               the running binary's file and digest; the names of the files next to it
 //	machine/datafiles             making and restoring copies of the application's data
 //	machine/crashlog              capturing the output of a failed binary, and how it has exited
+//	machine/barrier               the files that keep older packages from migrated data
 //	machine/oldfile               the file in which an old process describes itself
 //	machine/sysinfo               operating system information on disks, mounts and processes
 //

@@ -4,13 +4,12 @@ import "context"
 
 type restartKey struct{}
 
-// Restart marks ctx as belonging to the rolling restart with the given ID. A rolling restart keeps the binary.
+// Restart marks ctx as belonging to the rolling restart with the given ID. A rolling restart installs nothing.
 func Restart(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, restartKey{}, id)
 }
 
-// RestartID returns the ID of the rolling restart (a restart without a new binary) to which ctx belongs, or "" if there
-// is none. See [Restart].
+// RestartID returns the ID of the rolling restart to which ctx belongs, or "" if there is none. See [Restart].
 func RestartID(ctx context.Context) string {
 	id, _ := ctx.Value(restartKey{}).(string)
 	return id

@@ -101,6 +101,8 @@ type PeerReport struct {
 	Installed string `json:"installed,omitempty"`
 	// Startable reports that the application has a Startable hook, and does not skip its check.
 	Startable bool `json:"startable_hook,omitempty"`
+	// Uptime is the age of the member's process. It is 0 in a fleet.
+	Uptime time.Duration `json:"uptime_ns,omitempty"`
 }
 
 // A PeerSetback describes the last automatic rollback on a member.

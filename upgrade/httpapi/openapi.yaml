@@ -1074,6 +1074,7 @@ components:
         at_path: { type: string }
         packaged: { type: boolean }
         installed: { type: string, description: Digest of the file at its path }
+        uptime_ns: { type: integer }
         startable_hook: { type: boolean }
         program_path: { type: string }
         output: { type: array, items: { type: string } }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -14,6 +16,9 @@ import (
 
 // Commands that overlap with a rolling restart wait here. The server keeps no queue, so nothing restarts for a command
 // that has ended.
+
+// queueGrace is the head start of waiting restarts over a waiting upgrade, since either would refuse the other.
+const queueGrace = 3 * time.Second
 
 // requestRestart begins the restart opt as soon as no other is in progress, or joins one that does the same. *now is
 // the status from before the request. On success, it has the restart to watch.
@@ -82,7 +87,8 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 			Message: "the other restart was cancelled", Remedy: "repeat this command if it is still wanted"}}
 	}
 	if err != nil && ctx.Err() == nil {
-		s.warn("this command has changed nothing, because it has not seen the other restart succeed")
+		s.warn("this command has changed nothing, because the other restart has failed, or met a cancellation or rollback; " +
+			"repeat it if it is still wanted")
 	}
 	return err
 }
@@ -90,10 +96,13 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 // awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
 // every upgrade.
 func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_ api.Status, err error) {
-	for err == nil && now.RollingRestart.InProgress() {
-		if err = s.waitForRestart(ctx, c, &now); err == nil {
-			now, err = c.Status(ctx)
+	for waits := now.RollingRestart.InProgress(); waits && err == nil; {
+		if err := s.waitForRestart(ctx, c, &now); err != nil {
+			return now, err
 		}
+		_ = wait.For(ctx, queueGrace) // Status reports the end of ctx
+		now, err = c.Status(ctx)
+		waits = now.RollingRestart != nil && !situation.RestartSucceeded(now.RollingRestart)
 	}
 	return now, err
 }

@@ -94,6 +94,8 @@ func TestRollingRestart(t *testing.T) {
 		{name: "downgrade alone", args: watch + " --allow-downgrade", code: CodeUsage},
 		{name: "installed on an earlier server", args: watch + " --installed", code: CodeRefused, wantText: "supervisor", sends: "POST restart",
 			refuse: httpapi.Error{Code: 400, Type: "Invalid", Reason: "BadRequest", Messages: []string{"no"}}},
+		{name: "start waits for a queued restart", script: "cluster-staged", args: "start", before: changes{working}, code: CodeFailed,
+			then: changes{finished, next("1s", "failed")}},
 		{name: "file", args: file, before: changes{working}, then: changes{failed}, code: CodeFailed},
 		{name: "stage", args: "stage " + file, before: changes{working}, then: changes{cancelled}, code: CodeCancelled},
 		{name: "retry", args: "retry", before: changes{working}, then: changes{failed}, code: CodeFailed},

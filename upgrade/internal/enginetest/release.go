@@ -17,7 +17,8 @@ import (
 func Script(version string) string {
 	return fmt.Sprintf(`#!/bin/sh
 if [ -n "$LEADERLAST_PROBE" ]; then
-	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1,"features":"waves installed"}' >&3
+	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s",' \
+		'"reads":[1],"writes":1,"features":"waves installed"}' >&3
 	exit 0
 fi
 echo %s # %s

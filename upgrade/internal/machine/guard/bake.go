@@ -183,9 +183,9 @@ func (s *Started) ExpectExit() {
 }
 
 // ExcuseNextStart keeps failures of the following processes from counting in a bake time: see journal.Bake.Restarted.
-// Call undo if this process keeps serving.
+// It does not if crashes have already raised the alarm. Call undo if this process keeps serving.
 func (s *Started) ExcuseNextStart() (undo func()) {
-	if !s.Observed() || !s.Journal.Now().Bake.CountsEveryExit() {
+	if b := s.Journal.Now().Bake; !s.Observed() || !b.CountsEveryExit() || b.Crashing {
 		return func() {}
 	}
 	// If a write fails, the failures count, which is the safe side.

@@ -78,6 +78,14 @@ func TestRestartInABakeTime(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		runs(f, "1.0.0")
 	})
+	InBubble(t, "so is one whose crashes have raised the alarm", func(t *testing.T) {
+		f, _ := baking(t)
+		crash(f, 2)
+		runs(f, "1.1.0")
+		begin(t, f.At("m1"))
+		crash(f, 1)
+		runs(f, "1.0.0")
+	})
 	InBubble(t, "the hook cannot be skipped", func(t *testing.T) {
 		f, _ := baking(t)
 		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Skip: []string{api.CheckNextStart}})

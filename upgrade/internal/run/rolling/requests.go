@@ -76,10 +76,11 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		return err
 	}
 	restarts := func(id string) bool { return len(want.Named) == 0 || slices.Contains(want.Named, id) }
-	unready := map[string]bool{v.Self: r.c.Health.Failing(ctx)}
+	unready := map[string]bool{v.Self: r.c.Health.Failing(ctx) || mayKeepExiting(v, v.Self, time.Since(r.c.Started.At))}
 	upToDate := map[string]bool{v.Self: r.c.Binaries.AtPath(ctx) == ""}
 	for _, report := range others {
-		unready[report.Member], upToDate[report.Member] = !report.Ready, report.AtPath == ""
+		unready[report.Member] = !report.Ready || mayKeepExiting(v, report.Member, report.Uptime)
+		upToDate[report.Member] = report.AtPath == ""
 		report.OnTrial = report.OnTrial || v.Fleet && v.OnTrial(report.Member)
 		if err := r.checkReport(&report, restarts(report.Member), want); err != nil {
 			return err
@@ -92,7 +93,7 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 	for _, m := range v.Members { // the gates of a cluster may not know of readiness
 		if id := string(m.ID); stopsReady && unready[id] && !restarts(id) {
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id,
-				Message: id + " is not ready, and the restart would take another member out of service",
+				Message: id + " is not ready or has only just recovered, and the restart would take another member out of service",
 				Remedy:  "fix or restart " + id + " first; or use --skip-check " + precheck.ServerReady}
 		}
 	}
@@ -102,6 +103,14 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		no.Message += r.describeHolders(ctx, *v, file.Digest, v.Self)
 	}
 	return err
+}
+
+// mayKeepExiting reports whether the last restart has failed at the start of member, whose process is still too young to
+// show a recovery. In a crash loop, a member is ready much of the time. uptime is 0 if unknown.
+func mayKeepExiting(v *decide.View, member string, uptime time.Duration) bool {
+	last := v.Run.Restart
+	failedThere := last != nil && last.Status == tracking.Failed && decide.Permitted(last.Turn) && last.Turn.Member == member
+	return failedThere && uptime > 0 && uptime < 3*last.Rules.MinHealthy
 }
 
 // checkSelf returns a refusal if this member rules out a rolling restart. If restarts is set, the member will be

@@ -326,6 +326,22 @@ func TestBadSetting(t *testing.T) {
 			t.Error("unstage has not removed the failure")
 		}
 	})
+	InBubble(t, "later handlers do not pass a member that keeps exiting", func(t *testing.T) {
+		f, run := three(t, nil)
+		begin(t, f.At("m1"), "m3")
+		for range 5 {
+			time.Sleep(5 * time.Second)
+			f.At("m3").Dies()
+		}
+		ends(t, run, reasons.RestartFailed, "m3 exited")
+		for _, at := range []string{"m2", "m3"} {
+			_, err := f.At(at).Restart(f.Ctx, RestartOptions{Members: []string{"m2"}})
+			RefusedFor(t, err, reasons.MemberUnhealthy)
+		}
+		time.Sleep(time.Minute)
+		begin(t, f.At("m2"), "m2")
+		ends(t, run, "", "1 of 1")
+	})
 	InBubble(t, "the old process is released only after MinHealthy", func(t *testing.T) {
 		var after atomic.Int64
 		f := NewClusterWith(t, func(c *Config) {
