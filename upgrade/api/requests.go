@@ -162,7 +162,7 @@ type CommitOptions struct {
 	By string
 }
 
-// RestartOptions are the options for a rolling restart, which restarts members without a new version.
+// RestartOptions are the options for a rolling restart, which restarts members and installs nothing.
 type RestartOptions struct {
 	// By names the operator who makes the request, for the status and history.
 	By string
