@@ -182,8 +182,9 @@ func TestDrainFreezes(t *testing.T) {
 	answerOf(t, bufio.NewReader(queued))
 }
 
+// A drain that fails resumes the idle connections that it has frozen.
 func TestDrainKeepsDeadlines(t *testing.T) {
-	s, err := New(Config{LameDuck: -1, Quiet: 10 * time.Millisecond})
+	s, err := New(Config{LameDuck: -1, Quiet: 10 * time.Millisecond, DrainBound: 100 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,16 +192,19 @@ func TestDrainKeepsDeadlines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := &http.Server{IdleTimeout: 100 * time.Millisecond, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {})}
+	srv := &http.Server{IdleTimeout: 500 * time.Millisecond, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {})}
 	if err := s.Attach(srv); err != nil {
 		t.Fatal(err)
 	}
 	go srv.Serve(l)
 	defer srv.Close()
+	io.WriteString(dial(t, l.Addr().String()), "GET / HT")
+	awaitConnCounts(t, s, 0, 1)
 	c := dial(t, l.Addr().String())
 	roundTrip(t, c)
-	undo := drained(t, s)
-	undo()
+	if _, err := s.Drain(t.Context()); !errors.As(err, new(*BusyError)) {
+		t.Fatalf("%v, want a BusyError for the partial request", err)
+	}
 	if n, err := c.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
 		t.Errorf("read %d, %v; want the end by IdleTimeout", n, err)
 	}
@@ -317,10 +321,12 @@ func TestDrainUndoUnderLoad(t *testing.T) {
 		{"HTTP/1.1", serverConfig{}, loadConfig{proto: 1, raw: true, noResend: true}},
 		{"HTTP/1.1 TLS", serverConfig{TLS: true}, loadConfig{proto: 1, tls: true, raw: true, noResend: true}},
 		{"HTTP/2 TLS", serverConfig{TLS: true}, loadConfig{proto: 2, tls: true}},
-		{"HTTP/2 TLS without GOAWAY", serverConfig{TLS: true, NoGOAWAY: true, DrainBound: 20 * time.Millisecond, Quiet: 10 * time.Millisecond}, loadConfig{proto: 2, tls: true, noResend: true}},
+		{"HTTP/2 TLS without GOAWAY", serverConfig{TLS: true, NoGOAWAY: true, DrainBound: 20 * time.Millisecond},
+			loadConfig{proto: 2, tls: true, noResend: true}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			tt.server.Quiet = loadQuiet
 			p := run(t, tt.server, nil)
 			tt.load.addr = p.first.Addr
 			l := startLoad(tt.load)
