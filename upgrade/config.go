@@ -344,8 +344,7 @@ type Config struct {
 	// with this error, the feed is not polled, and Keys may be empty. A new binary on trial is rolled back.
 	//
 	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but lets a trial continue.
-	// Only that variable allows [RestartOptions].Installed, and Keys may then be empty.
-	// Neither prevents a rollback.
+	// Neither prevents a rollback. With the variable, Keys may be empty too, and only it allows RestartOptions.Installed.
 	Disabled error
 
 	// These fields are set by withDefaults and CatchUp.
@@ -356,7 +355,7 @@ type Config struct {
 	minHealthySet   bool   // the application has set MinHealthy
 	inCatchUp       bool   // the engine runs before the application, and cannot measure its startup
 	packaged        bool   // PRODUCT_NO_UPGRADE is set
-	disabledBy      error  // Disabled, or else the error for PRODUCT_NO_UPGRADE
+	disabledBy      error  // Disabled, or the error for PRODUCT_NO_UPGRADE
 }
 
 // ErrGivenUp stops the retries of a notification. The [Config.Ended] hook returns it, possibly wrapped, if it should
