@@ -85,12 +85,7 @@ func (s *Set) ChangedSincePrepare() bool {
 
 // Installed reports whether the file at the binary's path has the given digest.
 func (s *Set) Installed(ctx context.Context, digest archive.Digest) bool {
-	now, err := binfile.At(s.started.Program.Path)
-	if err != nil {
-		return false
-	}
-	defer now.Close()
-	d, err := now.Digest(ctx)
+	d, err := s.InstalledDigest(ctx)
 	return err == nil && d == digest
 }
 
