@@ -56,8 +56,12 @@ func (s *session) requestRestart(ctx context.Context, c client, now *api.Status,
 		}
 		// Another restart may have come first, and can cause any refusal.
 		later, statusErr := c.Status(ctx)
-		if next := later.RollingRestart; statusErr != nil || next == nil || next.ID == opt.Follows ||
-			next.Series != "" && situation.RestartSucceeded(r) && next.Series != situation.NextSeries(r, "") {
+		next := later.RollingRestart
+		if statusErr != nil || next == nil || next.ID == opt.Follows {
+			return err
+		}
+		missedFailure := next.Series != "" && situation.RestartSucceeded(r) && next.Series != situation.NextSeries(r, "")
+		if missedFailure {
 			return err
 		}
 		*now = later

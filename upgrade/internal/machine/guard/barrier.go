@@ -37,7 +37,9 @@ func (s *Started) UseDir(ctx context.Context, dir string) error {
 // its predecessor need not have a usable directory.
 func (s *Started) RaiseBarrier(ctx context.Context) error {
 	b, own := s.Barrier(), s.Identity.Version
-	if b.Dir == "" || b.From == "" && (!binfile.IsSet(s.Identity.Product, binfile.NoUpgrade) || durable.Writable(b.Dir) != nil) {
+	required := b.From != ""
+	possible := b.Dir != "" && binfile.IsSet(s.Identity.Product, binfile.NoUpgrade) && durable.Writable(b.Dir) == nil
+	if !required && !possible {
 		return nil
 	}
 	digest, err := s.Program.Digest(ctx)

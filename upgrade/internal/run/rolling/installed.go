@@ -54,8 +54,8 @@ func (r *Restarter) observeFile(ctx context.Context, l *decide.LocalRestart, t *
 	}
 }
 
-// inspect describes the installed file, and returns a refusal unless this member may start it. It does not probe the
-// file known again. The digest is also set after a refusal, if the file is readable.
+// inspect describes the installed file, and returns a refusal unless this member may start it. known is an earlier
+// result, which saves the probe if the file is unchanged. A readable file has its digest set even after a refusal.
 func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.InstalledFile) (decide.InstalledFile, error) {
 	s := r.c.Started
 	digest, err := r.c.Binaries.InstalledDigest(ctx)
@@ -125,9 +125,9 @@ func (r *Restarter) checkUnchanged(ctx context.Context, probed string) error {
 		Remedy:  "let the installation finish; then run restart --installed again"}
 }
 
-// vouch is the turn of a member that already runs its file. It sets r.failure if the member is not ready, and returns a
-// wait while its process is younger than MinHealthy. A repeated command would otherwise take a bad package further.
-func (r *Restarter) vouch(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
+// checkSkippable checks a member that already runs its file, so that a repeated command spreads no bad package. It sets
+// r.failure if the member is not ready, and returns a wait while its process is younger than MinHealthy.
+func (r *Restarter) checkSkippable(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	if slices.Contains(current.Overrides, precheck.ServerReady) {
 		return nil
 	}
@@ -182,8 +182,8 @@ func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Conte
 	return linger.With(ctx, func(h *linger.Hooks) { h.Resumable = resumable })
 }
 
-// describeHolders names the members whose installed file has that digest, as the end of a sentence. The member failed
-// had that file, and may not answer.
+// describeHolders names the members whose installed file has that digest, as the end of a sentence. failed is the
+// member on which that file has failed. It is included even if it does not answer.
 func (r *Restarter) describeHolders(ctx context.Context, v decide.View, digest, failed string) string {
 	if digest == "" || v.Standalone() {
 		return ""

@@ -70,7 +70,7 @@ type attempt struct {
 	overruled         string               // describes the work that has outlasted BusyTimeout
 	file              decide.InstalledFile // zero unless the restart has Installed
 	wasReady          bool                 // before the drain
-	soaking           bool                 // vouch has returned a wait
+	soaking           bool                 // checkSkippable has returned a wait
 	failedDrains      int
 }
 
@@ -113,7 +113,7 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	case own && t.State == tracking.Granted && r.failure == nil:
 		r.check(ctx, current)
 		if current.Installed && r.file.Digest == v.Local.Digest {
-			l.Obstacle = r.vouch(ctx, current)
+			l.Obstacle = r.checkSkippable(ctx, current)
 		} else {
 			l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.App.BusyTimeout
 		}
