@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,6 +140,21 @@ func TestInstalled(t *testing.T) {
 			}
 		})
 	}
+	var compatible atomic.Bool
+	withPackages(t, "a downgrade removes an objection that has ended", func(c *Config) {
+		c.Readable = func(context.Context, string) error {
+			return map[bool]error{false: errors.New("the schema is 2")}[compatible.Load()]
+		}
+	}, func(t *testing.T, f packages) {
+		f.install("1.1.0")
+		f.restart(RestartOptions{}, "", "restarted 3 of 3")
+		if f.At("m1").Guard.Barrier().Check("1.0.0", "") == nil {
+			t.Fatal("the objection was not recorded")
+		}
+		compatible.Store(true)
+		f.install("1.0.0")
+		f.restart(RestartOptions{AllowDowngrade: true}, "", "restarted 3 of 3")
+	})
 	disabled := func(c *Config) { c.Disabled, c.AllowUnsigned = errors.New("no key"), false }
 	withPackages(t, "only the member's own variable allows it", disabled, func(t *testing.T, f packages) {
 		f.reboot("0", "m2")
