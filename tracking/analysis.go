@@ -3,7 +3,7 @@ package tracking
 import "time"
 
 // An Analysis is the result of canary analysis on one member: how the new binary serves its clients, compared with the
-// previous binary. Its text may name a pattern of the router, but no request path. See docs/canary.md.
+// previous binary. Its text may name a pattern of the router, but no request path. See docs/reference/canary.md.
 type Analysis struct {
 	// Run identifies the analyzed upgrade by its [Run.Chain].
 	Run string `json:"run"`

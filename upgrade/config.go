@@ -232,9 +232,9 @@ type Config struct {
 	// Load returns for that write on this member. The member has applied the write, and may have applied later ones,
 	// which must not affect the sum.
 	//
-	// Before a canary is accepted, its sum is compared with those of the old voters: see docs/cluster-trials.md. Only
-	// sums with the same scheme are compared, so change that name whenever a release changes the sum of an unchanged
-	// state.
+	// Before a canary is accepted, its sum is compared with those of the old voters: see
+	// docs/reference/cluster-trials.md. Only sums with the same scheme are compared, so change that name whenever a
+	// release changes the sum of an unchanged state.
 	//
 	// Each call is limited to 30 seconds, and calls never overlap. An error, a panic, an empty sum or a result above 1
 	// KiB counts as no response, and the run is held if too few members respond. Checksum cannot be used with Fleet.
@@ -245,7 +245,7 @@ type Config struct {
 	//
 	// Fleet makes this server one of several identical replicas that coordinate through a shared database. It replaces
 	// Cluster, Tracking and PeerClient. The server joins when Run begins, and leaves when the context of Run is done,
-	// unless it is restarting. See docs/fleet.md.
+	// unless it is restarting. See docs/guides/fleet.md.
 	Fleet Fleet
 
 	// MemberID identifies this server in its Fleet, and must be unique among running servers. The default is the host
@@ -258,7 +258,7 @@ type Config struct {
 
 	// Rollout sets how many members upgrade concurrently, and how many may fail, in runs that are started on this
 	// member. The operator's options override it. The zero value upgrades one member at a time. FetchByWave cannot be
-	// set here. See docs/waves.md.
+	// set here. See docs/reference/waves.md.
 	Rollout tracking.Rollout
 
 	// Zone is this server's failure domain, for Rollout.ByZone. It may have up to 63 letters, digits and ._-/:
@@ -334,10 +334,11 @@ type Config struct {
 	// all members in upgrades that are started here, and to this member in any other. Use it if a check is wrong about
 	// your machine, or if clients cannot skip checks.
 	//
-	// The ID "canary-analysis" turns off the measuring and comparing of this server's traffic: see docs/canary.md. In a
-	// cluster it also turns off counting the crashes of upgraded members, the leader's trial, the snapshot trial and
-	// the comparison of replicas. The IDs "leader-trial" and "snapshot-trial" each turn off only that trial: see
-	// docs/cluster-trials.md. With "response-content", the analysis never reads the body of a response.
+	// The ID "canary-analysis" turns off the measuring and comparing of this server's traffic: see
+	// docs/reference/canary.md. In a cluster it also turns off counting the crashes of upgraded members, the leader's
+	// trial, the snapshot trial and the comparison of replicas. The IDs "leader-trial" and "snapshot-trial" each turn
+	// off only that trial: see docs/reference/cluster-trials.md. With "response-content", the analysis never reads the
+	// body of a response.
 	SkipChecks []string
 
 	// Disabled, if not nil, turns upgrades off and gives the reason, such as a missing key file. Upgrades are refused

@@ -61,7 +61,7 @@
 //
 // An accepted binary is observed until ten minutes after the run. A panic or a second crash then raises an alarm. Once
 // the run is over, crashes cause a rollback only if [Config.Readable] vouches for the data, or during a
-// [Config.BakeTime], which also rolls back a binary that stays unhealthy. See docs/canary.md.
+// [Config.BakeTime], which also rolls back a binary that stays unhealthy. See docs/guides/protection.md.
 //
 // # Requested rollback and commit
 //
@@ -77,10 +77,10 @@
 //
 // With [Config.Fleet], the members are identical replicas that coordinate through a shared database and need not reach
 // each other. A run skips members that have missed their heartbeats, and members that join late update automatically.
-// See docs/fleet.md.
+// See docs/guides/fleet.md.
 //
 // Members that are not needed for a quorum can upgrade concurrently, in batches called waves. See [Config.Rollout] and
-// docs/waves.md.
+// docs/reference/waves.md.
 //
 // # Files
 //

@@ -20,7 +20,7 @@ import (
 //
 // The watchdog does nothing after a requested shutdown: [Started.AskedToEnd], SIGINT, SIGTERM or SIGHUP. A signal that
 // the server survives is not such a request, nor is a terminal that closes because the server crashed. See
-// docs/recovery.md.
+// docs/reference/recovery.md.
 //
 // It releases each socket that the new binary closes, and all sockets before a requested shutdown completes, so that
 // the server can be started again immediately.

@@ -14,7 +14,7 @@
 //	node, err := raftcluster.Join(raftcluster.JoinConfig{Raft: r, FSM: fsm, Logs: logs, Members: toMembers, ...})
 //
 // Assign the Cluster, Tracking and PeerClient of the [Node] to the fields of upgrade.Config with the same names.
-// examples/raftkv is a complete server, and docs/cluster.md explains it.
+// examples/raftkv is a complete server, and docs/guides/cluster.md explains it.
 //
 // # Common questions
 //
@@ -32,7 +32,8 @@
 //     one while the whole cluster starts.
 //   - What if a release applies the log wrongly? An error from Apply counts against it, and so does a different
 //     checksum if your state machine is a [Checksummer]. Snapshots are refused until the release has run on all
-//     members, so that a rollback repairs the state. See docs/cluster-trials.md, and the checklist in docs/cluster.md.
+//     members, so that a rollback repairs the state. See docs/reference/cluster-trials.md, and the checklist in
+//     docs/guides/cluster.md.
 //   - Do I need Applied and Call? Not with Join. They are for [New], below.
 //
 // # Manual wiring
@@ -67,7 +68,7 @@
 //   - Add support for reading a new format one release before you write it. While two releases run side by side, each
 //     may receive the other's snapshots and entries. This applies to snapshot formats, kinds of entries,
 //     MsgpackUseNewTimeFormat and the kind of log store. If your Apply meets an unknown entry, it must neither panic
-//     nor skip it. docs/cluster.md has a recipe for a new kind of entry.
+//     nor skip it. docs/guides/cluster.md has a recipe for a new kind of entry.
 //   - Set TrailingLogs above the number of entries that are written while one member restarts. Otherwise that member
 //     needs a snapshot to catch up.
 //   - Call BootstrapCluster only if HasExistingState returns false.

@@ -27,7 +27,7 @@ const recordEntry = "leaderlast record"
 // [Member.Sync] instead. Replay a log, as raft.RecoverCluster does, only through the returned state machine.
 //
 // During an upgrade, the returned state machine refuses snapshots, including those that the application requests. See
-// docs/cluster-trials.md.
+// docs/reference/cluster-trials.md.
 func Wrap(app raft.FSM) raft.FSM {
 	return withOptionalMethods(&wrapped{app: app, record: new(Machine), snapshots: true, replica: replica.New(app, true)})
 }

@@ -73,7 +73,7 @@ func TestBadReplica(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	d, ctx := runDemo(t, faultApply, "has computed another state", "upgrade repaired"), t.Context()
 
-	// The repair in docs/operating.md.
+	// The repair in docs/guides/runbook.md.
 	i := slices.IndexFunc(d.status.Members, func(m api.StatusMember) bool { return m.Damaged != "" })
 	damaged := d.nodes[i]
 	damaged.process.Stop()

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/deptest"
 )
 
-const page = "../../docs/backends.md"
+const page = "../../docs/reference/backends.md"
 
 // The server imports only public packages, and beside the adapters only main.go knows the library.
 func TestWiring(t *testing.T) {

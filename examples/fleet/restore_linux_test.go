@@ -28,7 +28,8 @@ func client(t *testing.T, pg *localpg.Server, tool string, args ...string) strin
 	return strings.TrimSpace(string(out))
 }
 
-// The primary goes silent during a run, and its streaming replica is promoted. The URL is that of docs/fleet.md.
+// The primary goes silent during a run, and its streaming replica is promoted. The URL is that of
+// docs/reference/fleet-database.md.
 func TestReplicaIsPromotedDuringARun(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
@@ -58,7 +59,7 @@ func TestReplicaIsPromotedDuringARun(t *testing.T) {
 	}
 }
 
-// The test follows both procedures of docs/fleet.md: restoring a dump that lacks a rollback, and starting anew.
+// The test follows both procedures of docs/guides/runbook.md: restoring a dump that lacks a rollback, and starting anew.
 func TestRestoreAndStartAnew(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()

@@ -43,13 +43,13 @@ func TestReadmeFirstCommands(t *testing.T) {
 }
 
 // The commands of "Your server" work as they are typed, in two shells at the top of the clone.
-// Only the home directory and the server's address are the test's own. The workspace may download
+// Only the home directory and the server's address are the test's own. go mod tidy may download
 // modules that the tests themselves do not need.
 func TestReadmeYourServer(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	blocks := readmeCommands(t, "Your server")
-	if len(blocks) != 2 {
-		t.Fatalf("want one block of commands for each terminal, found %q", blocks)
+	if len(blocks) != 3 {
+		t.Fatalf("want the commands to start, upgrade and roll back, found %q", blocks)
 	}
 	free := proctest.Listen(t)
 	env := append(os.Environ(), "HOME="+t.TempDir(), "ADDR="+free.Addr().String(), "GOWORK=", "GOFLAGS=")
@@ -98,10 +98,12 @@ func TestReadmeYourServer(t *testing.T) {
 		case <-time.After(50 * time.Millisecond): // nothing reports that it listens
 		}
 	}
-	if err := shell(blocks[1]).Run(); err != nil {
-		t.Fatal("the second shell:", err)
-	}
-	if text, err := get(); err != nil || text != "hello from 1.1.0\n" {
-		t.Errorf("it serves %q, %v", text, err)
+	for i, version := range []string{"1.1.0", "1.0.0"} {
+		if err := shell("cd ~/leaderlast-hello\n" + blocks[i+1]).Run(); err != nil {
+			t.Fatal("the second shell:", err)
+		}
+		if text, err := get(); err != nil || text != "hello from "+version+"\n" {
+			t.Fatalf("it serves %q, want version %s (error: %v)", text, version, err)
+		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // so the quick tier does not check it.
 func TestSize(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	const limit = 17_700_000 // stated in docs/server.md
+	const limit = 17_700_000 // stated in docs/reference/measurements.md
 	path := filepath.Join(t.TempDir(), "hello")
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", path, ".")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -25,6 +25,6 @@ func TestSize(t *testing.T) {
 	}
 	t.Logf("the stripped binary has %d bytes", info.Size())
 	if info.Size() > limit {
-		t.Errorf("the limit is %d bytes: link less, or raise it and update the README and docs/server.md", limit)
+		t.Errorf("the limit is %d bytes: link less, or raise it and update the README and docs/reference/measurements.md", limit)
 	}
 }

@@ -50,7 +50,7 @@ func added(before, after []string) (lines []string) {
 
 // The page on testing shows the whole rehearsal, which stays short.
 func TestRehearsalDocs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/testing.md")
+	page, err := os.ReadFile("../../docs/reference/testing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,13 +60,13 @@ func TestRehearsalDocs(t *testing.T) {
 	}
 	code := regexp.MustCompile(`(?s)func rehearseCluster.*?\n}\n`).FindString(string(source))
 	if n := strings.Count(code, "\n"); n == 0 || n > 25 || !strings.Contains(string(page), code) {
-		t.Errorf("the rehearsal must have 1 to 25 lines, and be in docs/testing.md:\n%s", code)
+		t.Errorf("the rehearsal must have 1 to 25 lines, and be in docs/reference/testing.md:\n%s", code)
 	}
 }
 
-// docs/cluster.md quotes exactly the lines that this server adds to plain, and they are few.
+// docs/guides/cluster.md quotes exactly the lines that this server adds to plain, and they are few.
 func TestDocs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/cluster.md")
+	page, err := os.ReadFile("../../docs/guides/cluster.md")
 	if err != nil {
 		t.Skip(err) // this copy of the module lacks the docs
 	}

@@ -26,7 +26,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A packager builds releases by the recipes of docs/packages.md.
+// A packager builds releases by the recipes of docs/reference/packages.md.
 type packager struct {
 	*servertest.Server
 	binary *linktest.Binary
@@ -40,7 +40,7 @@ func newPackager(t *testing.T) packager {
 	var err error
 	p.binary, err = linktest.Link(".", nil, "main.version")
 	p.Must(err)
-	page, err := os.ReadFile("../../docs/packages.md")
+	page, err := os.ReadFile("../../docs/reference/packages.md")
 	p.Must(err)
 	for _, recipe := range regexp.MustCompile("(?s)```\\w+\n# (\\S+)\n(.*?)```").FindAllSubmatch(page, -1) {
 		p.WriteFile(string(recipe[1]), recipe[2], 0o644)

@@ -32,10 +32,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-var update = flag.Bool("update", false, "write the screens that the tests see into docs/operating.md")
+var update = flag.Bool("update", false, "write the screens that the tests see into docs/guides/runbook.md")
 
 func runbook() termtest.Runbook {
-	return termtest.Runbook{Path: "../../docs/operating.md", Update: *update}
+	return termtest.Runbook{Path: "../../docs/guides/runbook.md", Update: *update}
 }
 
 // recipes returns the commands that "serve --help" prints: those that create certificates, and the one that starts m1.
@@ -83,7 +83,7 @@ func TestRecipe(t *testing.T) {
 	}
 }
 
-// A runbookCluster is a cluster that was set up by following docs/operating.md, on its own address.
+// A runbookCluster is a cluster that was set up by following docs/reference/examples.md, on its own address.
 type runbookCluster struct {
 	*testing.T
 	dir, page, host string
@@ -245,16 +245,20 @@ var incidents = []struct {
 	{"A member is dead", (*runbookCluster).dead},
 }
 
-// TestOperating breaks a cluster in each way that docs/operating.md describes, and runs the commands shown there.
+// TestOperating breaks a cluster in each way that docs/guides/runbook.md describes, and runs the commands shown there.
 func TestOperating(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	for _, tool := range []string{"openssl", "unzip"} {
 		hosttest.Tool(t, tool)
 	}
-	page, err := os.ReadFile(runbook().Path)
+	book, err1 := os.ReadFile(runbook().Path)
+	setup, err2 := os.ReadFile("../../docs/reference/examples.md")
+	runs, err3 := os.ReadFile("../../docs/reference/runs.md")
+	err := errors.Join(err1, err2, err3)
 	if err != nil {
 		t.Skip(err) // this copy of the module lacks the docs
 	}
+	page := slices.Concat(book, setup, runs)
 	for _, text := range recipes(t) {
 		if !strings.Contains(string(page), "```sh\n"+text+"\n```") {
 			t.Errorf("the page does not show what serve --help prints:\n%s", text)
@@ -470,7 +474,7 @@ func (n *runbookCluster) irreversible() {
 	}
 	n.shows("committed", out, 4, "✗", "✗")
 	back := n.blocks("Downgrade without a previous binary")
-	now := strings.NewReplacer(versionName(1), versionName(4), versionName(0), versionName(2), "--counter 3", "--counter 6")
+	now := strings.NewReplacer(versionName(1), versionName(4), versionName(0), versionName(2), "1000100010000", "6")
 	n.types(".", now.Replace(back[0]), 0)
 	n.types("m1", back[1], 0)
 }

@@ -8,7 +8,7 @@ import (
 
 // The manual quotes compiled code: the wiring of this server, and of one without package httpserver.
 func TestWiring(t *testing.T) {
-	const page, manual = "../../docs/server.md", "../../docs/by-hand.md"
+	const page, manual = "../../docs/reference/examples.md", "../../docs/reference/manual-wiring.md"
 	if !showtest.Wiring(t, "upgrade.go", 25, page, "wire") {
 		t.Errorf("no Go block of %s shows func (s *server) wire", page)
 	}

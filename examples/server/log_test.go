@@ -8,7 +8,7 @@ import (
 )
 
 // With --log-json each line of the log is an object, also that of the next version, and the
-// steps of an upgrade have the names there that docs/monitoring.md promises.
+// steps of an upgrade have the names there that docs/reference/monitoring.md promises.
 func TestLogJSON(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

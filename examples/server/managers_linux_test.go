@@ -64,10 +64,11 @@ func managers() []manager {
 	return all
 }
 
-// configuration returns the manager's configuration from docs/supervisors.md, with further arguments for the server.
+// configuration returns the manager's configuration from docs/reference/supervisors.md, with further arguments for the
+// server.
 func (m manager) configuration(t *testing.T, args string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/supervisors.md")
+	page, err := os.ReadFile("../../docs/reference/supervisors.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,10 +17,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// unitOfThePage returns a unit from docs/systemd.md, with further arguments for the server.
+// unitOfThePage returns a unit from docs/reference/systemd.md, with further arguments for the server.
 func unitOfThePage(t *testing.T, name, args string) string {
 	t.Helper()
-	unit := systemdtest.Unit(t, "../../docs/systemd.md", name)
+	unit := systemdtest.Unit(t, "../../docs/reference/systemd.md", name)
 	const end = "--upgrade-key /etc/kvd/release.pub"
 	if !strings.Contains(unit, end) {
 		t.Fatalf("the command line of unit %s does not end with %s", name, end)

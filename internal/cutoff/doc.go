@@ -7,5 +7,5 @@
 //	rollback.go  marks the context of a rollback, which reaches package restart through the application's own hooks
 //	restart.go   marks the context of a rolling restart in the same way
 //
-// docs/server.md lists every step with its limit.
+// docs/reference/lifecycle.md lists every step with its limit.
 package cutoff

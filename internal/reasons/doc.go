@@ -2,7 +2,7 @@
 // Reasons are stored in the record and read by scripts and by other versions, so none is ever renamed. The reasons
 // that public packages export are aliases of these. Only tests may spell a reason as a literal.
 //
-// docs/reasons.md is generated from the comments here and from situation.Table:
+// docs/reference/reasons.md is generated from the comments here and from situation.Table:
 //
 //	go test ./upgrade/internal/state/situation -run ReasonsPage -update
 //

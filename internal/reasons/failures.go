@@ -13,7 +13,7 @@ const (
 	NoSpace = "NoSpace"
 	// Open requests did not finish before the restart, despite repeated attempts.
 	// Ending their requests also works. To prevent this, the application can
-	// [close long-lived connections](server.md#long-lived-connections),
+	// [close long-lived connections](lifecycle.md#long-lived-connections),
 	DrainFailed = "DrainFailed" // or raise both `restart.Config.DrainBound` and `DrainTimeout`.
 	// The server could not be restarted, or its upgrade was interrupted too many times.
 	RestartFailed = "RestartFailed"
@@ -22,10 +22,10 @@ const (
 	LeaderFailed = "LeaderFailed"
 	// The new binary was rolled back, in its trial or later in the run. The previous binary is serving again.
 	// For the cause, see the member's log,
-	PutBack = "PutBack" // or the binary's [last output](server.md#output-of-a-failed-version) in `status`.
+	PutBack = "PutBack" // or the binary's [last output](lifecycle.md#output-of-a-failed-version) in `status`.
 	// The new binary cannot be rolled back, for example because it has migrated the data. [failure, refusal]
 	// If the server is not responding,
-	NoWayBack = "NoWayBack" // [replace its binary manually](operating.md#a-server-fails-after-the-upgrade).
+	NoWayBack = "NoWayBack" // [replace its binary manually](../guides/runbook.md#a-server-fails-after-the-upgrade).
 	// The member runs an unexpected binary, or the file was replaced manually.
 	WrongDigest = "WrongDigest" // Retrying overwrites that binary; to keep it, do nothing.
 	// The member did not finish its upgrade within `MemberTimeout`.

@@ -56,7 +56,7 @@ const (
 	// The shared upgrade state (the record) cannot be read or written.
 	RecordUnavailable = "RecordUnavailable" // Check the member's log. In a cluster, check that there is a quorum.
 	// The application is using every connection of the database pool that it shares with the fleet. [notice]
-	PoolExhausted = "PoolExhausted" // Give the fleet [its own pool](fleet.md#a-shared-connection-pool).
+	PoolExhausted = "PoolExhausted" // Give the fleet [its own pool](fleet-database.md#a-shared-connection-pool).
 	// The server's upgrade engine has not started yet, has stopped, or hangs. [wait, refusal]
 	// This is needed only if the engine hangs; `put-back` is an alternative. If the server was starting or stopping,
 	// try again. If the engine never starts, check that the application calls `Orchestrator.Run`.

@@ -4,7 +4,7 @@ package reasons
 const (
 	// The previous binary is missing. [failure, refusal]
 	// If only some members lack the binary, you can run `rollback --forget MEMBER`. Otherwise you can
-	NoPrevious = "NoPrevious" // [reinstall the old version](operating.md#downgrade-without-a-previous-binary).
+	NoPrevious = "NoPrevious" // [reinstall the old version](../guides/runbook.md#downgrade-without-a-previous-binary).
 	// The previous binary is unreadable, or was modified after it was saved. [failure, refusal]
 	PreviousChanged = "PreviousChanged"
 	// The previous binary is identical to the running one. [failure, refusal]
@@ -26,7 +26,7 @@ const (
 	// No member has a previous binary, so there is nothing to commit.
 	NothingToCommit = "NothingToCommit" // No action is needed.
 	// `--schema-unchanged` does not apply: that migration is not the latest, is committed, or is in use by a member.
-	NotRetractable = "NotRetractable" // See [a failed migration](fleet.md#a-failed-migration).
+	NotRetractable = "NotRetractable" // See [a failed migration](../guides/runbook.md#a-failed-migration).
 	// The application's `NoWayBack` call was refused: an operator declared this release `--schema-unchanged`.
 	SchemaUnchanged = "SchemaUnchanged" // Abort the migration. Install a fixed release, or this one again.
 	// `put-back` found neither a new binary on trial nor a previous binary at that path.

@@ -20,7 +20,7 @@ const (
 	Stopping = "Stopping"
 	// The member being upgraded is not responding.
 	// If this persists, check the member's log. If the new binary hangs,
-	NotBackYet = "NotBackYet" // run [`put-back`](operating.md#the-new-version-hangs) on that machine.
+	NotBackYet = "NotBackYet" // run [`put-back`](../guides/runbook.md#the-new-version-hangs) on that machine.
 	// The member fails its readiness check, so its upgrade cannot begin.
 	ServerNotReady = "ServerNotReady" // The run then continues.
 	// The application has put off the member's turn, for up to `BusyTimeout`. Other members go first. [wait, member]

@@ -32,7 +32,7 @@ const (
 )
 
 // These are the IDs of the checks that concern an archive, a run or the cluster, rather than one machine.
-// docs/reasons.md lists all checks.
+// docs/reference/reasons.md lists all checks.
 const (
 	CheckSignature = "archive-signature" // the archive is signed by trusted keys
 	CheckCounter   = "archive-counter"   // the release counter is high enough for this machine

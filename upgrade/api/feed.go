@@ -177,7 +177,8 @@ type FeedDownload struct {
 type Notice struct {
 	// ID identifies the event. It stays the same if the event is sent again, even by another member.
 	ID string `json:"id"`
-	// Type is the kind of event, such as "upgrade.started" or "release.available". docs/monitoring.md lists all types.
+	// Type is the kind of event, such as "upgrade.started" or "release.available". docs/reference/monitoring.md lists
+	// all types.
 	Type string `json:"type"`
 	// Product is the sender's product name.
 	Product string `json:"product"`

@@ -30,8 +30,8 @@ const (
 type Refusal struct {
 	// Kind is the category of the refusal.
 	Kind Kind
-	// Reason is the stable, machine-readable cause in CamelCase, such as "AlreadyStaged". docs/reasons.md lists all
-	// reasons.
+	// Reason is the stable, machine-readable cause in CamelCase, such as "AlreadyStaged". docs/reference/reasons.md
+	// lists all reasons.
 	Reason string
 	// Message describes what happened and where, in one sentence.
 	Message string

@@ -19,7 +19,7 @@
 //	dnsd upgrade keygen --out release     # once: the key that signs releases
 //	dnsd upgrade dnsd-1.1.0.zip           # check, stage, start and watch
 //
-// docs/server.md has recipes for UDP, plain TCP, gRPC and frameworks.
+// docs/reference/recipes.md has recipes for UDP, plain TCP, gRPC and frameworks.
 //
 // # Steps of a restart
 //

@@ -93,7 +93,7 @@ func TestStopLeavesACopy(t *testing.T) {
 
 // The code of the manual is that of the example, which compiles.
 func TestManual(t *testing.T) {
-	manual, err := read("../../docs/data.md")
+	manual, err := read("../../docs/reference/data.md")
 	example, e := read("example_test.go")
 	if err := errors.Join(err, e); err != nil {
 		t.Fatal(err)

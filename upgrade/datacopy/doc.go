@@ -16,5 +16,5 @@
 //	data.Attach(&config) // before upgrade.New(config)
 //
 // Use this package for data that only one process uses, and that is small enough to copy at startup. On a file system
-// that shares blocks (Btrfs, XFS), a copy of any size is immediate. See docs/data.md.
+// that shares blocks (Btrfs, XFS), a copy of any size is immediate. See docs/reference/data.md.
 package datacopy

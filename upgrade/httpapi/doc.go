@@ -3,8 +3,8 @@
 //	api, err := httpapi.New(httpapi.Config{Upgrader: orchestrator, Authorize: allowed})
 //	mux.Handle("/api/v3/", api)
 //
-// [Config.Authorize] grants permissions; see [Right]. docs/http.md describes the permissions of each route, long
-// polling, and request limits.
+// [Config.Authorize] grants permissions; see [Right]. docs/reference/http.md describes the permissions of each route,
+// long polling, and request limits.
 //
 // The API is compatible with clients of Digital Rebar Provision's self-upgrade API, such as drpcli. It adds JSON keys,
 // headers and routes, which those clients ignore.

@@ -36,7 +36,7 @@ type Error struct {
 const TypeInternal = reasons.Internal
 
 // Reason codes of the errors that originate in a [Handler] or [Client]. Compare them with the Reason field of an
-// upgrade.Refusal or [Error]. docs/reasons.md explains each.
+// upgrade.Refusal or [Error]. docs/reference/reasons.md explains each.
 const (
 	ReasonUnauthenticated  = reasons.Unauthenticated
 	ReasonForbidden        = reasons.Forbidden

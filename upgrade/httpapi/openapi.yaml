@@ -807,7 +807,7 @@ components:
             rest: { type: string, description: "Path of the copy that was not used, or of what was put aside" }
     Analysis:
       type: object
-      description: Canary analysis on one member; see docs/canary.md. It may name a router pattern, but no path.
+      description: Canary analysis on one member; see docs/reference/canary.md. It may name a router pattern, but no path.
       required: [run, member, version, verdict, at, text, before, after]
       properties:
         run: { type: string, description: ID of the upgrade; its retries keep it }
@@ -1280,7 +1280,7 @@ components:
             by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
         situation:
           type: object
-          description: What the status means; see docs/monitoring.md. Its texts may change, and states and topics may be added.
+          description: What the status means; see docs/reference/monitoring.md. Its texts may change, and states and topics may be added.
           properties:
             state: { type: string, description: The name of the exit code of status --exit-code }
             severity: { type: string, enum: [ok, info, warning, critical] }

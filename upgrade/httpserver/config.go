@@ -70,8 +70,8 @@ type Config struct {
 	Restart restart.Config
 
 	// HandOver, if set, starts each new binary in a second process, while the old process finishes its sessions and
-	// jobs for up to HandOver.Linger. Both must be able to run at the same time: see docs/hand-over.md. The old process
-	// calls Upgrade.Stop last, unless HandOver has its own Stop or Release.
+	// jobs for up to HandOver.Linger. Both must be able to run at the same time: see docs/reference/hand-over.md. The
+	// old process calls Upgrade.Stop last, unless HandOver has its own Stop or Release.
 	HandOver *restart.HandOverConfig
 
 	// SyncTimeout is how long clients wait at startup for this member to replicate the cluster's state. The default is

@@ -23,8 +23,8 @@
 //	db := open()
 //	self.Upgrade.Stop = func(context.Context) error { return db.Close() }
 //
-// docs/server.md covers TLS, remote access, your own commands and the limits. For a server that is not built around
-// net/http, use package daemon.
+// docs/guides/server.md prepares a server for production, and docs/reference/recipes.md has variations. For a server
+// that is not built around net/http, use package daemon.
 //
 // This package only combines [upgrade.New], [httpapi.New], upgradecmd.New and [restart.New], whose settings are fields
 // of [Config]. If it does not fit your server, call those functions yourself.

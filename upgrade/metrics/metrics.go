@@ -2,9 +2,9 @@
 //
 //	registry.MustRegister(metrics.New(metrics.Config{Source: orchestrator}))
 //
-// docs/monitoring.md lists all metrics, and docs/leaderlast.rules.yml has alerts for them. All members export the same
-// values about the current upgrade or rollback, and each exports its own per-server values. All metrics are gauges that
-// are computed at each scrape, because a counter would reset whenever the binary is replaced.
+// docs/reference/monitoring.md lists all metrics, and docs/leaderlast.rules.yml has alerts for them. All members export
+// the same values about the current upgrade or rollback, and each exports its own per-server values. All metrics are
+// gauges that are computed at each scrape, because a counter would reset whenever the binary is replaced.
 //
 // For OpenTelemetry or another system, read [upgrade.Orchestrator.Snapshot], as its example shows. No other package of
 // the library imports the Prometheus client.

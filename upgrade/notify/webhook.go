@@ -6,7 +6,7 @@
 //
 //	config.Notify, err = notify.Notices(address, secret)
 //
-// docs/monitoring.md shows the requests.
+// docs/reference/monitoring.md shows the requests.
 package notify
 
 import (

@@ -26,7 +26,7 @@ type unit struct {
 	dir string // the directory of the binary
 }
 
-// startUnit runs the test binary with the hand-over unit from docs/systemd.md.
+// startUnit runs the test binary with the hand-over unit from docs/reference/systemd.md.
 func startUnit(t *testing.T) *unit {
 	t.Helper()
 	self, err := os.Executable()
@@ -47,7 +47,7 @@ func startUnitOf(t *testing.T, path, user string) *unit {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := systemdtest.Unit(t, "../../docs/systemd.md", "kvd-handover.service")
+	text := systemdtest.Unit(t, "../../docs/reference/systemd.md", "kvd-handover.service")
 	text = strings.Replace(text, "User=kvd", "User="+user, 1)
 	// The watchdog must not expire: the servers built with older library versions send no keep-alives.
 	start := "ExecStart=/opt/kvd/kvd\nEnvironment=" + unitVariable + "=yes\nWatchdogSec=1h"

@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// These tests go through the ways in which a request can end in net/http, as docs/canary.md lists them.
+// These tests go through the ways in which a request can end in net/http, as package traffic lists them.
 
 func flush(w http.ResponseWriter) { w.(http.Flusher).Flush() }
 

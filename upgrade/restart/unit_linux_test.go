@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// systemd accepts the units in docs/systemd.md without a warning.
+// systemd accepts the units in docs/reference/systemd.md without a warning.
 func TestDocumentedUnits(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		skip(t, "needs systemd-analyze")
 	}
-	page, err := os.ReadFile("../../docs/systemd.md")
+	page, err := os.ReadFile("../../docs/reference/systemd.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -171,12 +171,12 @@ func TestReleaseExamplesRun(t *testing.T) {
 }
 
 // documented is a command in the docs: on a line of its own, or between backticks.
-var documented = regexp.MustCompile("(?m)^(?:[A-Z]+=\\S+ )*(?:sudo .*)?[^\\s`]*?(?:kvd|hello) (upgrade .*)$|" +
-	"`(?:[^`\n]*(?:kvd|hello) )?(upgrade [^`\n]*)`")
+var documented = regexp.MustCompile("(?m)^(?:[A-Z]+=\\S+ )*(?:sudo .*)?[^\\s`]*?(?:kvd|hello|notes|shop) (upgrade .*)$|" +
+	"`(?:[^`\n]*(?:kvd|hello|notes|shop) )?(upgrade [^`\n]*)`")
 
 // Each command that the docs show can be pasted.
 func TestCommandsInDocs(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}

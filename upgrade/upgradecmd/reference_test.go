@@ -46,14 +46,14 @@ func TestCommandReference(t *testing.T) {
 			t.Errorf("no help text lists exit code %d %s", code, name)
 		}
 	}
-	path := filepath.Join(here, "../../docs/commands.md")
+	path := filepath.Join(here, "../../docs/reference/commands.md")
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("docs/commands.md is stale (%v); run this test with -update", err)
+		t.Errorf("docs/reference/commands.md is stale (%v); run this test with -update", err)
 	}
 }
 

@@ -13,10 +13,11 @@ import (
 // These screens of the runbook come from a scripted server. The tests of examples/raftserver see the others on a real
 // cluster.
 func TestRunbookScreens(t *testing.T) {
-	book := termtest.Runbook{Path: filepath.Join(here, "../../docs/operating.md"), Update: *update}
+	book := termtest.Runbook{Path: filepath.Join(here, "../../docs/guides/runbook.md"), Update: *update}
+	runs := termtest.Runbook{Path: filepath.Join(here, "../../docs/reference/runs.md"), Update: *update}
 	for _, screen := range (crowd{n: 1000, waves: "1,5%,25%"}).screens(8) {
 		if screen.name == "working" {
-			book.Check(t, "many", run(t, screen.at(80)).text(), "Waves ", "see --all")
+			runs.Check(t, "many", run(t, screen.at(80)).text(), "Waves ", "see --all")
 		}
 	}
 	r := run(t, setup{script: "cluster", single: true, width: 110, args: []string{"upgrade", "status"},
@@ -29,7 +30,7 @@ func TestRunbookScreens(t *testing.T) {
 
 // No screen of the runbook goes unchecked.
 func TestRunbookScreensAreNamed(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operating.md")
+	page, err := os.ReadFile("../../docs/guides/runbook.md")
 	if err != nil {
 		t.Skip(err) // the module was taken without it
 	}

@@ -10,7 +10,7 @@
 //
 // The application implements a raft.FSM, and submits commands with [Node.Apply]. Each is applied once. For upgrades,
 // pass the Membership, Tracking and PeerClient of the [Node] to upgrade.Config, and use [Node.Close] as its Stop hook.
-// See docs/cluster.md, and examples/raftserver for a complete server.
+// See docs/reference/cluster-setups.md, and examples/raftserver for a complete server.
 //
 // # Versions of raft
 //

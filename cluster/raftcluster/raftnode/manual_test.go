@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// The code that docs/cluster.md shows for raftnode is the body of Example, which is compiled.
+// The code that docs/reference/cluster-setups.md shows for raftnode is the body of Example, which is compiled.
 func TestManual(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/cluster.md")
+	manual, err := os.ReadFile("../../../docs/reference/cluster-setups.md")
 	example, err2 := os.ReadFile("example_test.go")
 	if err := errors.Join(err, err2); err != nil {
 		t.Fatal(err)
@@ -26,6 +26,6 @@ func TestManual(t *testing.T) {
 	shown := between(section, "```go\n", "```")
 	want := "func main() {\n" + between(string(example), "\nfunc Example() {\n", "\n}\n") + "\n}\n"
 	if shown != want {
-		t.Errorf("docs/cluster.md must show under \"With raftnode\":\n%s", want)
+		t.Errorf("docs/reference/cluster-setups.md must show under \"With raftnode\":\n%s", want)
 	}
 }

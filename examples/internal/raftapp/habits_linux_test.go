@@ -85,7 +85,7 @@ func TestBadReplica(t *testing.T) {
 		c.expectLeaderFailed()
 		c.expectReplicas(oldVersion)
 	}
-	unseen := func(c *cluster) { // see "What it cannot see" in docs/cluster-trials.md
+	unseen := func(c *cluster) { // see "What it cannot see" in docs/reference/cluster-trials.md
 		c.expectOutcome(finished)
 		if c.clients.stop(); c.differences(c.members...) == "" {
 			c.Error("the release has lost no write")

@@ -41,8 +41,8 @@ func TestStories(t *testing.T) {
 }
 
 func TestManualQuotesTheRecipe(t *testing.T) {
-	if !showtest.Wiring(t, "feature.go", 20, "../../../docs/cluster.md", "entryKind", "committed") {
-		t.Error("docs/cluster.md does not show the recipe for a new kind of entry")
+	if !showtest.Wiring(t, "feature.go", 20, "../../../docs/guides/cluster.md", "entryKind", "committed") {
+		t.Error("docs/guides/cluster.md does not show the recipe for a new kind of entry")
 	}
 }
 

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command recipes runs the recipes of docs/server.md; the environment variable RECIPE selects one. Its tests compare
-// that page with this source, and upgrade each recipe under load.
+// Command recipes runs the recipes of docs/reference/recipes.md; the environment variable RECIPE selects one. Its tests
+// compare that page with this source, and upgrade each recipe under load.
 package main
 
 import (

@@ -253,7 +253,7 @@ func TestTwoListeners(t *testing.T) {
 
 // The recipes of the manual that need no other module are those that are tested here.
 func TestManual(t *testing.T) {
-	page, err1 := os.ReadFile("../../../docs/server.md")
+	page, err1 := os.ReadFile("../../../docs/reference/recipes.md")
 	source, err2 := os.ReadFile("recipes.go")
 	if err1 != nil || err2 != nil {
 		t.Fatal(err1, err2)

@@ -1,5 +1,5 @@
-// Package prooftest checks docs/proofs.md against the tests that it names, and the README and SECURITY.md against that
-// page.
+// Package prooftest checks docs/reference/proofs.md against the tests that it names, and the README and SECURITY.md
+// against that page. It also checks the links and the length of the manual.
 package prooftest
 
 import (
@@ -47,7 +47,7 @@ func rows(t *testing.T, page, heading string) (all []string) {
 
 // Every row of the page names a test, and each test that it names exists.
 func TestNamedTestsExist(t *testing.T) {
-	page := read(t, "docs/proofs.md")
+	page := read(t, "docs/reference/proofs.md")
 	tests := map[string]map[string]bool{}
 	for _, m := range named.FindAllStringSubmatch(page, -1) {
 		dir, name := m[1], m[2]
@@ -55,14 +55,14 @@ func TestNamedTestsExist(t *testing.T) {
 			tests[dir] = testsIn(t, dir)
 		}
 		if !tests[dir][name] {
-			t.Errorf("docs/proofs.md names %s.%s, which does not exist: name the test that holds this now", dir, name)
+			t.Errorf("docs/reference/proofs.md names %s.%s, which does not exist: name the test that holds this now", dir, name)
 		}
 	}
 	lines := strings.Split(page, "\n")
 	for i, line := range lines {
 		head := strings.HasPrefix(line, "|--") || i+1 < len(lines) && strings.HasPrefix(lines[i+1], "|--")
 		if strings.HasPrefix(line, "|") && !head && !named.MatchString(line) {
-			t.Errorf("docs/proofs.md, line %d names no test: %s", i+1, line)
+			t.Errorf("docs/reference/proofs.md, line %d names no test: %s", i+1, line)
 		}
 	}
 }
@@ -91,15 +91,15 @@ func testsIn(t *testing.T, dir string) map[string]bool {
 
 // Each promise in the README and each adversary in SECURITY.md has a row.
 func TestEveryPromiseHasARow(t *testing.T) {
-	page := read(t, "docs/proofs.md")
+	page := read(t, "docs/reference/proofs.md")
 	_, promises, _ := strings.Cut(read(t, "README.md"), "\n## What it promises\n")
 	promises, _, _ = strings.Cut(promises, "\n## ")
 	promised := len(regexp.MustCompile(`(?m)^\d+\. `).FindAllString(promises, -1))
 	if got := len(rows(t, page, "Core guarantees")); promised == 0 || got != promised {
-		t.Errorf("the README promises %d things, and docs/proofs.md has %d rows for them", promised, got)
+		t.Errorf("the README promises %d things, and docs/reference/proofs.md has %d rows for them", promised, got)
 	}
 	against := len(rows(t, read(t, "SECURITY.md"), "Threat model"))
 	if got := len(rows(t, page, "Threat model")); got != against {
-		t.Errorf("SECURITY.md names %d, and docs/proofs.md has %d rows for them", against, got)
+		t.Errorf("SECURITY.md names %d, and docs/reference/proofs.md has %d rows for them", against, got)
 	}
 }

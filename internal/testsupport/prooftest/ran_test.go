@@ -29,7 +29,8 @@ var mayBeSkipped = []string{
 }
 
 // Each test and subtest that a step skipped has passed in another, unless it belongs to a later tier. Before a merge,
-// each row of docs/proofs.md also has a test that has passed. A part of make proof covers only some of the rows.
+// each row of docs/reference/proofs.md also has a test that has passed. A part of make proof covers only some of the
+// rows.
 func TestAllRan(t *testing.T) {
 	if *results == "" {
 		t.Skip("needs the results of .ci/run")
@@ -48,7 +49,7 @@ func TestAllRan(t *testing.T) {
 		all = append(all, f)
 	}
 	var required [][]string
-	for line := range strings.Lines(read(t, "docs/proofs.md")) {
+	for line := range strings.Lines(read(t, "docs/reference/proofs.md")) {
 		var row []string
 		for _, m := range named.FindAllStringSubmatch(line, -1) {
 			row = append(row, m[1]+"."+m[2])

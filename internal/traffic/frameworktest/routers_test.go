@@ -104,7 +104,7 @@ func TestPatternsOfOneShapeShareARoute(t *testing.T) {
 }
 
 func TestManualHasTheTestedRecipes(t *testing.T) {
-	manual, _ := os.ReadFile("../../../docs/server.md")
+	manual, _ := os.ReadFile("../../../docs/reference/recipes.md")
 	source, _ := os.ReadFile("routers_test.go")
 	block := regexp.MustCompile("(?s)## Router patterns.*?```go\n(.*?)```").FindSubmatch(manual)
 	if block == nil {

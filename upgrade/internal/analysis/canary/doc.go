@@ -1,6 +1,6 @@
 // Package canary runs canary analysis on one member: it compares the responses of a new binary with those of the
-// previous one. Package rule implements the comparison, package decide determines how a run reacts, and docs/canary.md
-// is the manual.
+// previous one. Package rule implements the comparison, package decide determines how a run reacts, and
+// docs/reference/canary.md is the manual.
 //
 // Every process collects a baseline, and writes it to the journal before it restarts for an upgrade. From then on, the
 // journal gives each process on the machine one of two roles:

@@ -1,6 +1,6 @@
 // Package integrity checks that this member's replica applies the log as the others do, and keeps a faulty release from
 // damaging it permanently. It needs a replica.Observer from the membership, or a checksum hook from the application.
-// docs/cluster-trials.md has the rules.
+// docs/reference/cluster-trials.md has the rules.
 //
 // # Evidence
 //

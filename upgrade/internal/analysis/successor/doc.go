@@ -1,5 +1,6 @@
 // Package successor implements the leader's trial, which tests a new binary as the leader of a cluster. Fleets have
-// none. Package decide keeps the last voter on the old binary meanwhile, and docs/cluster-trials.md is the manual.
+// none. Package decide keeps the last voter on the old binary meanwhile, and docs/reference/cluster-trials.md is the
+// manual.
 //
 //   - The old leader sends its traffic baseline to the upgraded voters with each question about their progress. They
 //     store it in their journals, since any of them may win an election, and the old leader may be gone by then.

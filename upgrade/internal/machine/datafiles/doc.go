@@ -1,5 +1,5 @@
 // Package datafiles keeps copies of the application's data, and restores them. Applications use it through package
-// datacopy; the engine and the put-back command use it directly. docs/data.md describes it for operators.
+// datacopy; the engine and the put-back command use it directly. docs/reference/data.md describes it for operators.
 //
 // All state is on disk, in these files next to the data:
 //

@@ -1,6 +1,6 @@
 // Package precheck checks the prerequisites of an upgrade on one machine, and words each result and remedy.
-// docs/reasons.md lists the checks for operators. Cluster-wide checks are in package decide, and package upgrade
-// combines both kinds.
+// docs/reference/reasons.md lists the checks for operators. Cluster-wide checks are in package decide, and package
+// upgrade combines both kinds.
 //
 // Start reading at Machine.list, the table of all checks. Each file holds the checks of one topic, and space.go also
 // defines how much of a disk is always left free. Checks leave no lasting changes. The package imports binfile and

@@ -9,10 +9,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// docs/reasons.md has one row for each check and for no other, and says whether it can be skipped as ValidateSkip
-// does. For the checks of a machine it also says whether they block.
+// docs/reference/reasons.md has one row for each check and for no other, and says whether it can be skipped as
+// ValidateSkip does. For the checks of a machine it also says whether they block.
 func TestPageListsChecks(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reasons.md")
+	page, err := os.ReadFile("../../../../docs/reference/reasons.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,6 +47,6 @@ func TestPageListsChecks(t *testing.T) {
 		delete(missing, id)
 	}
 	for id := range missing {
-		t.Errorf("%s has no row in docs/reasons.md", id)
+		t.Errorf("%s has no row in docs/reference/reasons.md", id)
 	}
 }

@@ -42,7 +42,13 @@
 //
 // A requested stop is no failure. AskedToEnd reports it on the socket, and the kernel reports death by SIGTERM, SIGINT
 // or SIGHUP; before Linux 6.15, only until the server is reaped. Ctrl-C and a closed terminal also reach the watchdog,
-// which stays in the process group. Such a signal only explains an exit that follows it; see docs/recovery.md.
+// which stays in the process group. Such a signal explains only an exit that follows within these times:
+//
+//	exit                                         after SIGINT or SIGTERM  after SIGHUP
+//	status 0 or 129                              10 min                   10 min
+//	another or an unknown status                 10 min                   2 s
+//	SIGKILL                                      10 min                   always a crash
+//	a panic (status 2), or another fatal signal  2 s                      always a crash
 //
 // # In the observation
 //

@@ -68,7 +68,7 @@ func (l *signalLog) hangUp() time.Time {
 }
 
 // explains reports whether a server that exited with exitStatus at the time died was stopped on request, judging by the
-// recent signals. docs/recovery.md has the rules as a table.
+// recent signals. The package documentation has the rules as a table.
 func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	const panicked = 2 // the exit status of the Go runtime
 	killed, hangUpAge := exitStatus.Signaled() && exitStatus.Signal() == unix.SIGKILL, died.Sub(l.hangUp())

@@ -129,7 +129,7 @@ func (r *Record) Written() (tracking.Run, tracking.Revision) {
 }
 
 // logChange logs the events that were added to the run between old and next, and any new reason why it waits. These
-// messages are stable: see docs/monitoring.md.
+// messages are stable: see docs/reference/monitoring.md.
 func (r *Record) logChange(old, next tracking.Run) {
 	if w, was := next.WaitsFor(), old.WaitsFor(); w != nil && w.Reason != reasons.Soaking &&
 		(was == nil || was.Reason != w.Reason || was.Message != w.Message) {

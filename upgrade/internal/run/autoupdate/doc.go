@@ -1,6 +1,6 @@
 // Package autoupdate implements automatic updates from the product's feed. As far as the update policy allows, it polls
 // the feed, sends notifications, downloads releases and starts runs. It uses the same engine operations as an operator.
-// docs/feed.md is the manual.
+// docs/reference/feed.md is the manual.
 //
 // # Responsibilities
 //
@@ -22,8 +22,10 @@
 // # Safety times
 //
 // The minimum age, the phased rollout, the daily limit and the retry delay count from stored timestamps. Each is read
-// through a [steady.Clock], so a step of the wall clock does not shorten it, and a timestamp in the future counts as
-// now. The minimum age runs only while a release is offered: a pause, a withdrawal or a change of channel resets it.
+// through a [steady.Clock], so a step of the wall clock does not shorten it, and time in which the machine is suspended
+// does not count. A timestamp in the future counts as the moment at which the process first reads it. The daily limit
+// ignores a run that is dated more than a day ahead. The minimum age runs only while a release is offered: a pause, a
+// withdrawal or a change of channel resets it.
 //
 // # Retries
 //

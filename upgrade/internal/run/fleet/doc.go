@@ -1,5 +1,5 @@
 // Package fleet implements one member of a fleet: identical replicas that join and leave at any time, and share only a
-// backend. Package decide has the rules for runs in a fleet, and docs/fleet.md is the manual.
+// backend. Package decide has the rules for runs in a fleet, and docs/reference/fleet-members.md is the manual.
 //
 //	member.go        joining and leaving; start here
 //	identity.go      the member's ID, the fleet state in its journal, and MinAvailable

@@ -13,9 +13,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// This file grants turns in waves; docs/waves.md has the rules for operators. Run.Wave counts the turns of the current
-// wave that have ended with a result. A member that leaves is therefore replaced, and turns that an older library
-// version accepted only make a wave longer.
+// This file grants turns in waves; docs/reference/waves.md has the rules for operators. Run.Wave counts the turns of
+// the current wave that have ended with a result. A member that leaves is therefore replaced, and turns that an older
+// library version accepted only make a wave longer.
 //
 //   - Turns are concurrent only while every participant reports that its running and target binaries support waves.
 //   - While turns are active, the run does not wait at the admission gate, pause for PauseAfter, or fail because of a

@@ -35,7 +35,7 @@ const (
 	Restage             // upload the same archive again
 )
 
-// A Reason is what a reason in a status means for an operator. docs/reasons.md is generated from these.
+// A Reason is what a reason in a status means for an operator. docs/reference/reasons.md is generated from these.
 type Reason struct {
 	Summary   string // has no path or address, so read-only callers get it in place of the message
 	Wait      Wait

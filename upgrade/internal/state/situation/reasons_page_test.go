@@ -14,13 +14,13 @@ import (
 var update = flag.Bool("update", false, "rewrite the generated files")
 
 const (
-	reasonsPage    = "../../../../docs/reasons.md"
+	reasonsPage    = "../../../../docs/reference/reasons.md"
 	reasonsIntro   = "testdata/reasons-intro.txt"
 	reasonsCommand = "go test ./upgrade/internal/state/situation -run ReasonsPage -update"
 	reasonsMarker  = "<!-- End of the generated part. Edit the text below manually. -->\n"
 )
 
-// The part of docs/reasons.md above the marker is generated. Package precheck tests the part below it.
+// The part of docs/reference/reasons.md above the marker is generated. Package precheck tests the part below it.
 func TestReasonsPage(t *testing.T) {
 	page, err := os.ReadFile(reasonsPage)
 	if err != nil {
@@ -28,7 +28,7 @@ func TestReasonsPage(t *testing.T) {
 	}
 	have, manual, found := strings.Cut(string(page), reasonsMarker)
 	if !found {
-		t.Fatalf("docs/reasons.md lacks the line %s", reasonsMarker)
+		t.Fatalf("docs/reference/reasons.md lacks the line %s", reasonsMarker)
 	}
 	switch want := generateReasons(t); {
 	case t.Failed(), have == want:
@@ -37,7 +37,7 @@ func TestReasonsPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("docs/reasons.md is stale; run: %s", reasonsCommand)
+		t.Errorf("docs/reference/reasons.md is stale; run: %s", reasonsCommand)
 	}
 }
 

@@ -1,5 +1,6 @@
 // Package rule compares the traffic and resource usage of a new binary with those of the previous one. It reads no
-// clock and does no I/O, so the simulation in its tests runs the same code as a server. docs/canary.md states the rule.
+// clock and does no I/O, so the simulation in its tests runs the same code as a server. docs/reference/canary.md states
+// the rule.
 //
 // Each process keeps a [History], and passes its [Baseline] to the next binary, which feeds a [Judge] once a second.
 //
@@ -9,6 +10,27 @@
 //
 // Only the absence of successful responses can fail a binary, because a client can add failures but can hardly remove
 // the successes of other clients.
+//
+// # Scores
+//
+// Requests are grouped into windows, and resources are sampled every 5 s. Each measure has a score, which gains 1 for a
+// bad window and loses 2 for a good one. A binary is degraded from a score of 8 until all scores are back at 0.
+//
+// # Evidence for a changed route
+//
+//   - A route that only rejects needs as much evidence as a total failure. Also, the previous binary would meanwhile
+//     have served the route in 5 separate seconds, or in 14 if it has worked since the restart. More requests do not
+//     shorten that time.
+//   - A slower route needs a score of 8. A window is bad only if its latency is also beyond the route's usual spread:
+//     1.5 standard deviations of its logarithm.
+//   - Lost content needs 8 inspected responses over 30 s, and none since the restart that had it.
+//
+// One response per route and second is inspected, chosen at random. Content is a habit of a route if three quarters of
+// about the last 600 had it, and it has at least 10 points: a response with the content adds 1, up to 30, and any other
+// subtracts 3. About the first 60 JSON keys of the first 4 KiB are tracked. Keys with more than two digits are taken
+// for IDs, and count as one.
+//
+// # Files
 //
 //	history.go    collecting a baseline
 //	variables.go  finding the variable segments in the paths of routes

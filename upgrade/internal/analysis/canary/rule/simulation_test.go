@@ -8,7 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// These tests are seeded. The proof tier has the sample sizes of docs/canary.md, and -v prints the figures.
+// These tests are seeded. The proof tier has the sample sizes of docs/reference/measurements.md, and -v prints the
+// figures.
 
 func runs(t *testing.T, quick, proof int) int {
 	t.Parallel()
