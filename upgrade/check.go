@@ -142,7 +142,8 @@ func noteExcluded(checks []Check, id string, ids []string) {
 // the request is about an archive that has yet to be uploaded, rather than the staged one.
 func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no other run is in progress", At: v.Now}
-	if w := v.Waiting(); v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
+	w := v.Waiting()
+	if v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
 		k.Severity, k.Result, k.Title, k.Fix = Warning, Fail, "The fleet is halted: "+w.Message+".", Fix{Text: w.Do}
 		return k
 	}

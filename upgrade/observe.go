@@ -71,7 +71,8 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 // ignore it after a restart.
 func (o *Orchestrator) standing() tracking.Standing {
 	s := tracking.Standing{Stalled: o.progress.Stalled(), Damaged: o.integrity.Damaged()}
-	if o.successor.Report(&s); s != (tracking.Standing{}) {
+	o.successor.Report(&s)
+	if s != (tracking.Standing{}) {
 		s.Boot = o.started.BootID
 	}
 	return s

@@ -62,7 +62,8 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 		if err != nil {
 			return nil, record.Unavailable(err)
 		}
-		if overruled = overruled || ended || v.Run.Analyzed().Alarm != "" || len(v.Run.Alarms) > 0; !overruled {
+		overruled = overruled || ended || v.Run.Analyzed().Alarm != "" || len(v.Run.Alarms) > 0
+		if !overruled {
 			return nil, nil
 		}
 		return v.OverruleAlarms(opt.By), nil
@@ -92,7 +93,8 @@ func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halte
 		return false, nil
 	}
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		if halted = v.Run.Fleet.Halted != ""; !halted {
+		halted = v.Run.Fleet.Halted != ""
+		if !halted {
 			return nil, nil
 		}
 		r := v.Draft()

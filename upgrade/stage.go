@@ -241,7 +241,8 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 			By: opt.By, Overrides: opt.Skip, Forgotten: opt.Forget, Rejected: v.Rejected(),
 			Archive: staging.Describe(d, rel),
 		}
-		if byWave = opt.FetchByWave && v.CannotFetchByWave() == ""; byWave {
+		byWave = opt.FetchByWave && v.CannotFetchByWave() == ""
+		if byWave {
 			r.Fetch = tracking.Fetch{Of: run, Takeover: r.Takeover}
 		}
 		r.SetNote(tracking.RunNote{Of: run, By: opt.By, Note: opt.Note})

@@ -80,7 +80,8 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 	for attempt := 0; ; attempt++ {
 		changed := m.LeaderChanged()
 		result, err := m.attempt(ctx, request)
-		if hungUp++; !errors.Is(err, errHungUp) {
+		hungUp++
+		if !errors.Is(err, errHungUp) {
 			hungUp = 0
 		}
 		if ctx.Err() == nil || last == nil {

@@ -55,7 +55,8 @@ func parseFlags(args []string) (o options, err error) {
 	f.DurationVar(&o.minHealthy, "min-healthy", 0, "how long a new binary must be healthy; the library's default if 0")
 	f.DurationVar(&o.election, "election-timeout", time.Second, "etcd's election timeout")
 	f.StringVar(&o.logLevel, "log-level", "warn", "etcd's log level")
-	if f.Parse(args); f.NArg() > 0 {
+	f.Parse(args)
+	if f.NArg() > 0 {
 		return o, fmt.Errorf("unknown command %q: use demo, upgrade, or only flags", f.Arg(0))
 	}
 	for member := range strings.SplitSeq(o.members, ",") {

@@ -22,7 +22,8 @@ func Config(c *tls.Config) (*tls.Config, error) {
 	}
 	members := cmp.Or(c.ClientCAs, c.RootCAs)
 	enforce := func(c *tls.Config) *tls.Config {
-		if c = c.Clone(); c != nil {
+		c = c.Clone()
+		if c != nil {
 			c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, cmp.Or(c.ClientCAs, members)
 		}
 		return c

@@ -60,7 +60,8 @@ func runForks(forks <-chan func()) {
 	for fork := range forks {
 		if !private {
 			runtime.LockOSThread()
-			if private = unshareUmask(); !private {
+			private = unshareUmask()
+			if !private {
 				runtime.UnlockOSThread()
 			}
 		}

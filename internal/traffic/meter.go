@@ -91,7 +91,8 @@ func (m *Meter) edit(change func(routes map[string]*route)) {
 	for {
 		old := m.tables[0].Load()
 		routes := maps.Clone(old.routes)
-		if change(routes); m.tables[0].CompareAndSwap(old, newTable(routes, old.other)) {
+		change(routes)
+		if m.tables[0].CompareAndSwap(old, newTable(routes, old.other)) {
 			return
 		}
 	}

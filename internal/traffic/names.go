@@ -208,7 +208,8 @@ func appendPrefix(name []byte, method, path string) []byte {
 	name = append(append(name, method...), " /"...)
 	for i := range 3 {
 		var segment string
-		if segment, path = cutSegment(path); !isWord(segment) {
+		segment, path = cutSegment(path)
+		if !isWord(segment) {
 			break
 		}
 		if i > 0 {

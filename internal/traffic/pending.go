@@ -100,7 +100,8 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	if to == nil && len(t.routes) < MaxRoutes && len(name) > 0 {
 		created := cleanName(string(name))
 		m.edit(func(routes map[string]*route) { addRoute(routes, created) })
-		if to = m.tables[0].Load().routes[created]; to != nil {
+		to = m.tables[0].Load().routes[created]
+		if to != nil {
 			to.missed.Store(m.misses.has(name))
 		}
 	}
@@ -124,7 +125,8 @@ func (p *pending) appendName(name []byte, t *table, endpoint string, rpc bool) [
 		return append(name, p.path...)
 	}
 	method := knownMethod(p.method)
-	if name = append(append(name, method...), ' '); endpoint != "" {
+	name = append(append(name, method...), ' ')
+	if endpoint != "" {
 		return appendEndpoint(name, endpoint)
 	}
 	return appendShape(name, t.methods.child(method), p.path, rpc)

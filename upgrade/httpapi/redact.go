@@ -160,7 +160,8 @@ func redactStatus(s api.Status) api.Status {
 	})
 	s.Members = edited(s.Members, func(m *api.StatusMember) {
 		m.ProgramPath, m.Output, m.Silent = "", nil, ""
-		if message := summary("", text(m.Reason)); m.Message != nil && !situation.QuotesNoError(text(m.Reason)) {
+		message := summary("", text(m.Reason))
+		if m.Message != nil && !situation.QuotesNoError(text(m.Reason)) {
 			m.Message = &message
 		}
 		if m.Behind != "" {

@@ -77,7 +77,8 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 	undo = sync.OnceFunc(func() { s.undrain(gates) })
 	err = s.drainSteps(ctx, d, gates)
 	if err != nil && cutoff.InRollback(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
-		if err = nil; !s.paused.Load() { // the deadline passed during the lame-duck phase
+		err = nil
+		if !s.paused.Load() { // the deadline passed during the lame-duck phase
 			err = s.stopAccepting(context.WithoutCancel(ctx), d, gates)
 		}
 	}
@@ -155,7 +156,8 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		return done, next
 	}
 	err = s.await(ctx, bound, settled)
-	if overdue = errors.Is(err, errBound); overdue {
+	overdue = errors.Is(err, errBound)
+	if overdue {
 		if busy, _, _, _ := s.settle(overdue); busy == 0 {
 			// Nothing is in flight, so give the connections that just became idle time to freeze.
 			err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), settled)
@@ -193,7 +195,8 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 		}
 		select {
 		case <-s.changed:
-			if rest = max(0, rest+scanRestFactor*took-time.Since(begun)); rest >= time.Millisecond {
+			rest = max(0, rest+scanRestFactor*took-time.Since(begun))
+			if rest >= time.Millisecond {
 				if err := sleepContext(ctx, rest); err != nil {
 					return err
 				}

@@ -50,7 +50,8 @@ func (h *inheritedFile) open() (*os.File, error) {
 // dupFile returns a duplicate of f without changing its blocking mode.
 func dupFile(f *os.File, name string) (*os.File, error) {
 	fd, err := unix.FcntlInt(uintptr(descriptor(f)), unix.F_DUPFD_CLOEXEC, firstFD)
-	if runtime.KeepAlive(f); err != nil {
+	runtime.KeepAlive(f)
+	if err != nil {
 		return nil, os.NewSyscallError("dup", err)
 	}
 	return os.NewFile(uintptr(fd), name), nil

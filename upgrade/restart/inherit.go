@@ -130,7 +130,8 @@ func (s *Sockets) inherit() {
 		for _, b := range l.Sockets {
 			inherited := isInheritedFD(b.FD) // if not, it was closed just before the exec, and its number may be reused
 			if h := adopt(b.FD); h != nil {
-				if h.inspect(); inherited || h.network != "" {
+				h.inspect()
+				if inherited || h.network != "" {
 					h.handoffFile = b
 					s.inherited = append(s.inherited, h)
 				}

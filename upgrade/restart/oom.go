@@ -43,7 +43,8 @@ func (s *Sockets) restoreOOMScore(pid int, raised *os.File, score string) {
 	}
 	var err error
 	now := make([]byte, len(maxOOMScore))
-	if _, _ = raised.ReadAt(now, 0); string(now) == maxOOMScore {
+	_, _ = raised.ReadAt(now, 0)
+	if string(now) == maxOOMScore {
 		_, err = raised.WriteString(score)
 	} else if oomScore(pid) == maxOOMScore {
 		err = os.WriteFile(oomScorePath(pid), []byte(score), 0)

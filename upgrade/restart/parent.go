@@ -48,7 +48,8 @@ func (s *Sockets) awaitParent(e *parentProcess) {
 	defer s.forgetParent()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := &s.last.Counts; reported {
+	if reported {
+		c := &s.last.Counts
 		c.Waited, c.Retired, c.Cut, c.Hijacked = r.Waited, r.Retired, r.Cut, r.Hijacked
 	}
 }

@@ -100,7 +100,8 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 		word = "restarted"
 	}
 	text, silent := startedText(p, out), out.Server != 0 && out.Refused == "" && !answers
-	if fields["answers"] = answers; silent {
+	fields["answers"] = answers
+	if silent {
 		text = fmt.Sprintf("%s, but its %s does not answer; check its log, and restart it if it hangs",
 			term.Clean(p.To), processText(out.Server))
 	}

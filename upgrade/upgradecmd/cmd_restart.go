@@ -117,7 +117,8 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 				no.Message = now.ObservedBy + " stopped reporting the restart during the turn of " + turn.Member
 				no.Remedy = "check the logs of both, and ask another member for the status"
 			}
-			if say("waiting", no.Message+"; "+no.Remedy); time.Since(lost) >= cmp.Or(turn.Confirm, 2*time.Minute) {
+			say("waiting", no.Message+"; "+no.Remedy)
+			if time.Since(lost) >= cmp.Or(turn.Confirm, 2*time.Minute) {
 				return &advised{no, s.tree.hint(s.cmd, "status"), false}
 			}
 		case e.Type == httpapi.EventStatus:

@@ -127,7 +127,8 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 				", sha256 "+term.ShortDigest(string(file.Digest), 6, 4),
 			map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
 	}
-	if version := staged.Release.Manifest.Version; staged.Stored {
+	version := staged.Release.Manifest.Version
+	if staged.Stored {
 		s.done("stored", term.Clean(version)+", for members that catch up or roll back; no upgrade is started",
 			map[string]any{"digest": file.Digest, "version": version})
 		return staged, nil

@@ -111,7 +111,8 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, sit) })
 	code := codeOfState(sit.State)
 	if !flagBool(s.cmd, "exit-code") { // the exit code reports the run's result
-		if code = CodeOK; situation.Ended(&status) {
+		code = CodeOK
+		if situation.Ended(&status) {
 			code = codeOfState(situation.Outcome(&status))
 		}
 	}

@@ -154,7 +154,8 @@ func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
 		if err != nil || now.Run == nil || now.Run.ID != run {
 			break
 		}
-		if s = now; situation.Idle(s) {
+		s = now
+		if situation.Idle(s) {
 			break
 		}
 		select {

@@ -150,7 +150,8 @@ func (c *clustered) serving(action func() error) error {
 	err := c.underTraffic(func() error {
 		sent++
 		failed, err := c.failOver(ctx, sent)
-		if retries += failed; ctx.Err() != nil {
+		retries += failed
+		if ctx.Err() != nil {
 			return nil
 		} else if err != nil {
 			cancel() // the step has failed, and each further request would take as long

@@ -62,7 +62,8 @@ func (c *clustered) verifyUnder(step string, wantNew bool) error {
 			continue
 		}
 		err := c.serving(func() error { return c.restartLeader(leader) })
-		if unchanged++; c.leader() != leader {
+		unchanged++
+		if c.leader() != leader {
 			unchanged = 0
 		}
 		if err == errFixedLeader || err == nil && unchanged == 3 { // not errors.Is: requests may have failed too
@@ -106,7 +107,8 @@ func (c *clustered) restartLeader(leader *member) error {
 // the version and role of the member that failed.
 func (c *clustered) explain(step string, err error, advice string) string {
 	var failed memberError
-	switch errors.As(err, &failed); {
+	errors.As(err, &failed)
+	switch {
 	case failed.error == errRestore:
 		advice = "Each version must restore the snapshots of the new one. Change their format in two releases."
 	case c.leaderFailed():

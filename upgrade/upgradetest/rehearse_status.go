@@ -45,7 +45,8 @@ func (c *clustered) await(timeout time.Duration, pending func() error) error {
 // run has failed or is rolled back unexpectedly.
 func (c *clustered) failure() error {
 	for _, m := range c.members {
-		if crashed := m.Crashed(); m.exited() {
+		crashed := m.Crashed()
+		if m.exited() {
 			return memberError{m, errExited}
 		} else if crashed {
 			return memberError{m, errCrashed}

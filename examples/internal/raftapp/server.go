@@ -121,7 +121,8 @@ func (s *server) ready(context.Context) error {
 // followElections does the work of a new leader.
 func (s *server) followElections() {
 	for won := range s.raft.LeaderCh() {
-		if s.warm.Store(false); !won {
+		s.warm.Store(false)
+		if !won {
 			continue
 		}
 		note(elected)

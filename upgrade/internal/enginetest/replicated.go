@@ -197,7 +197,8 @@ func (c *Replicated) catchUp(r *Replica) {
 		if c.app.Apply != nil {
 			n, err = c.app.Apply(r, index)
 		}
-		if r.observer.Applied(index, err); err == nil {
+		r.observer.Applied(index, err)
+		if err == nil {
 			r.sum += n
 		}
 	}
@@ -238,7 +239,8 @@ func (c *Replicated) step(r *Replica, p *Proc, snapshot bool) {
 		p.Kill(ErrKilled)
 		return
 	}
-	if c.catchUp(r); snapshot && !r.Stalled && c.app.Hook == nil {
+	c.catchUp(r)
+	if snapshot && !r.Stalled && c.app.Hook == nil {
 		_ = c.snapshot(r)
 	}
 	for i := 0; i < 5 && c.app.Request != nil; i++ {

@@ -46,7 +46,8 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 		}
 		u.Disabled = cmp.Or(u.Disabled, removed)
 	}
-	if succeeds(err); fatal != nil {
+	succeeds(err)
+	if fatal != nil {
 		return fatal
 	}
 	if hasDir && standalone && (u.Archives == nil || u.Tracking == nil) {

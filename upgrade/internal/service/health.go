@@ -131,7 +131,8 @@ func (r *running) warnAtShutdown(asked context.Context) (await func()) {
 	})
 	stop := context.AfterFunc(asked, func() { until() })
 	return func() {
-		if stop(); asked.Err() != nil && r.hasHealthRoute.Load() {
+		stop()
+		if asked.Err() != nil && r.hasHealthRoute.Load() {
 			time.Sleep(time.Until(until()))
 		}
 	}

@@ -187,7 +187,8 @@ func (r *running) serve(asked context.Context) error {
 	last, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
 	defer stop()
 	failed = append(failed, r.app.Shutdown(last))
-	if keeper.Wait(); r.commands != nil {
+	keeper.Wait()
+	if r.commands != nil {
 		failed = append(failed, r.c.ShutdownHTTP(last, r.commands.Server))
 	}
 	return errors.Join(failed...)

@@ -63,7 +63,8 @@ func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string
 func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Alarm) (ended bool, err error) {
 	var others []cluster.Member
 	for _, a := range alarms {
-		if member, _ := v.MemberOf(a.Member); a.Source == situation.AlarmBake && a.Member != m.c.Self {
+		member, _ := v.MemberOf(a.Member)
+		if a.Source == situation.AlarmBake && a.Member != m.c.Self {
 			others = append(others, member)
 		} else if a.Source == situation.AlarmBake {
 			ended, err = true, m.End()

@@ -108,7 +108,8 @@ func (m *Monitor) elapsed(b journal.Bake) journal.Bake {
 // which is locked.
 func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 	next := b
-	if change(&next); next == b {
+	change(&next)
+	if next == b {
 		return
 	}
 	err := m.c.Started.Journal.Note(func(j *journal.Journal) {
@@ -189,7 +190,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 					m.edit(b, func(b *journal.Bake) { b.Alarm = "" })
 				}
 			}
-			if tick = time.Second; !m.elapsed(m.bake()).Observation().Observed {
+			tick = time.Second
+			if !m.elapsed(m.bake()).Observation().Observed {
 				m.finish(b)
 			}
 		default:
@@ -218,7 +220,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			}
 			m.notify(ctx)
 			// A streak that began within the bake time extends it until the outcome is known.
-			if b = m.bake(); m.elapsed(b).Left <= 0 && (streak.total == 0 || streak.total > 2*unreadyLimit) {
+			b = m.bake()
+			if m.elapsed(b).Left <= 0 && (streak.total == 0 || streak.total > 2*unreadyLimit) {
 				m.finish(b)
 			}
 		}

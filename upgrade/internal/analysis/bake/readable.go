@@ -28,7 +28,8 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 			why, known := m.c.WhyNoRollback(ctx)
 			vouched := known && why == "" && m.c.Vouches()
 			m.edit(j.Bake, func(b *journal.Bake) {
-				if b.Vouched = vouched; known {
+				b.Vouched = vouched
+				if known {
 					b.NoRollback = why
 				}
 			})

@@ -39,7 +39,8 @@ func (m *Monitor) Observe(v *decide.View) {
 	a := &tracking.Analysis{Run: b.Run, Member: v.Self, Version: b.Version, At: b.CrashedAt}
 	if b.Crashing {
 		a.Verdict, a.Crashes = tracking.VerdictDegraded, b.Crashes
-		if a.Text = "has crashed " + humanize.Count(b.Crashes, "time", "times"); b.Panics > 0 {
+		a.Text = "has crashed " + humanize.Count(b.Crashes, "time", "times")
+		if b.Panics > 0 {
 			a.Text += ", with " + humanize.Count(b.Panics, "panic", "panics")
 		}
 		v.Local.Analysis = a

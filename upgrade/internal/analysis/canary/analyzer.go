@@ -138,7 +138,8 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	defer a.mu.Unlock()
 	ready := a.c.Ready()
 	total, merged := a.history.Add(s, ready)
-	if a.c.Meter.Merge(merged); ready {
+	a.c.Meter.Merge(merged) // routes that differ only in a variable segment are counted as one from now on
+	if ready {
 		a.recent.Add(total)
 	}
 	if ready && resources != nil {

@@ -40,7 +40,8 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	case canary && c.Limit > 0 && c.hasTraffic && c.judge.Served():
 		length = rule.MaxWait
 	case waits > 0:
-		if length = waits; !c.judge.Served() && now.Sub(began) >= noticeSilence {
+		length = waits
+		if !c.judge.Served() && now.Sub(began) >= noticeSilence {
 			awaits = waitsForClients
 		}
 	}
@@ -52,7 +53,8 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	}
 	c.holding, c.blind = length > 0 && now.Before(until), !c.judge.Served()
 	c.released = !c.holding && c.finding.Verdict == rule.Doubt
-	if a.publish(); !c.holding {
+	a.publish()
+	if !c.holding {
 		return time.Time{}, ""
 	}
 	return until, awaits

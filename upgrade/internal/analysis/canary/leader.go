@@ -82,7 +82,8 @@ func (a *Analyzer) pollLeadership(ctx context.Context) {
 		}
 		asking, cancel := wait.Within(ctx, leaderInterval)
 		members, err := a.c.Cluster.Members(asking)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			continue
 		}
 		leads := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Leader && string(m.ID) == a.c.Self })

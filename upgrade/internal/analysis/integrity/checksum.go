@@ -137,7 +137,8 @@ func differsFrom(ids []string) string {
 // finding if this replica differs or the comparison fails, and returns a warning if only another replica differs.
 func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	c, err := m.compareWithRetries(ctx, m.isOld)
-	switch others := strings.Join(c.other, " and "); {
+	others := strings.Join(c.other, " and ")
+	switch {
 	case ctx.Err() != nil:
 	case err != nil:
 		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
@@ -158,7 +159,8 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 // compareWithRetries compares the replicas' checksums, making up to compareTries attempts.
 func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
 	for try := 1; ; try++ {
-		if c, err = m.compare(ctx, include); err == nil || try == compareTries || wait.For(ctx, comparePause) != nil {
+		c, err = m.compare(ctx, include)
+		if err == nil || try == compareTries || wait.For(ctx, comparePause) != nil {
 			return c, err
 		}
 	}
@@ -173,7 +175,8 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 	marker := guard.NewID(16)
 	var asked []cluster.Member
 	for _, r := range m.askWitnesses(ctx, peer.Question{Expect: marker}) {
-		if err = errors.Join(err, r.Err); r.Checksums && include(r) {
+		err = errors.Join(err, r.Err)
+		if r.Checksums && include(r) {
 			asked = append(asked, r.Member)
 		}
 	}
@@ -194,7 +197,8 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 	}
 	var others [][]byte
 	for _, r := range m.c.Peers.Question(ctx, asked, peer.Question{Checksum: marker}) {
-		switch id := string(r.Member.ID); {
+		id := string(r.Member.ID)
+		switch {
 		case r.Err != nil:
 			err = errors.Join(err, r.Err)
 		case r.Checksum.Scheme != own.Scheme:

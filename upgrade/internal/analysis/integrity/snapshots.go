@@ -54,7 +54,8 @@ func (m *Monitor) observeRun(v *decide.View) {
 	unproven := onTrial(m.c.Started) || string(a.New) == v.Local.Digest && a.ID != "" && !decide.Proven(&v.Run, a.Run, v.Local.Version)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.unproven, m.escapes = unproven, false; !unproven {
+	m.unproven, m.escapes = unproven, false
+	if !unproven {
 		m.clearSuspicion()
 	}
 	if v.FollowsRelease() {
@@ -63,7 +64,8 @@ func (m *Monitor) observeRun(v *decide.View) {
 		m.followed = ""
 	}
 	if stage := v.TrialStage(); stage != m.stage {
-		if m.stage = stage; stage != "" {
+		m.stage = stage
+		if stage != "" {
 			m.postponed = time.Time{}
 		}
 	}

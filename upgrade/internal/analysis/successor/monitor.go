@@ -291,7 +291,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	if newer || m.sent.Run != v.Run.ID {
 		m.sent = journal.LeaderBaseline{Run: v.Run.ID, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
 		m.sentAt, m.final = time.Now(), transfer
-		if base, _ := rule.Decode(baseline); !m.c.KeepsTiming {
+		base, _ := rule.Decode(baseline)
+		if !m.c.KeepsTiming {
 			m.sent.Length = max(m.sent.Length, base.Patience())
 		}
 	}

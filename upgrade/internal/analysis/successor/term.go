@@ -53,13 +53,15 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 	case due && !finished:
 		next.asked, next.followers = time.Now(), m.askFollowers(ctx, members)
 	}
-	if next.failingSince = cmp.Or(next.failingSince, time.Now()); next.followers < rule.Degraded {
+	next.failingSince = cmp.Or(next.failingSince, time.Now())
+	if next.followers < rule.Degraded {
 		next.failingSince = time.Time{}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if t.warming && !next.warming { // the trial begins now
-		if t.led, t.seconds, t.finding = 0, 0, (rule.Finding{}); t.judge != nil {
+		t.led, t.seconds, t.finding = 0, 0, rule.Finding{}
+		if t.judge != nil {
 			t.judge = rule.New(t.base)
 		}
 	}

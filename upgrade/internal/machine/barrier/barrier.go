@@ -85,7 +85,8 @@ func (b Barrier) Check(candidate string, program archive.Digest, names ...string
 		m, err := b.read(name)
 		order, ordered := version.Compare(candidate, m.Version)
 		replaced := program != "" && program == m.From
-		switch path := filepath.Join(b.Dir, name); {
+		path := filepath.Join(b.Dir, name)
+		switch {
 		case err != nil:
 			return fmt.Errorf("%s may bar %s, and is not readable: %w", path, candidate, err)
 		case ordered && order < 0, replaced && order == 0:

@@ -156,7 +156,8 @@ func DefaultJournalPath(p Program) string { return siblingPath(p, "upgrade.json"
 // statePath returns the path of a file that the server, rather than the Replacer, writes. The file is in [StateDir] if
 // that directory exists, and otherwise next to the binary.
 func statePath(p Program, suffix string) string {
-	if dir := StateDir(p); p.Path != "" {
+	if p.Path != "" {
+		dir := StateDir(p)
 		if info, err := os.Lstat(dir); err == nil && info.IsDir() {
 			return filepath.Join(dir, suffix)
 		}

@@ -101,7 +101,8 @@ func (s *Set) PlanRestore(by, to string) error {
 		return fmt.Errorf("there is no copy of the data for %s next to %s", to, l.home)
 	}
 	n = note{Move: move{In: k.path}, Outcome: outcome{For: to}}
-	if m := l.measure(k.path); by != to {
+	m := l.measure(k.path)
+	if by != to {
 		n.Outcome.By = by
 		n.Undo = undo{By: by, For: to, Copy: k.path, Written: m.written, Size: m.size}
 	}

@@ -44,7 +44,8 @@ func (s *Started) startServing() (bool, error) {
 	}
 	counted, err := s.interceptStop(), error(nil)
 	// An exec by the application itself is no crash, but leaves its watchdog behind.
-	if exec := s.continues(j.Bake.Process); !s.counted {
+	exec := s.continues(j.Bake.Process)
+	if !s.counted {
 		if exec {
 			stopWatchdog(cmp.Or(j.Bake.WatchdogPID, j.Bake.WitnessPID))
 		}
@@ -60,7 +61,8 @@ func (s *Started) startServing() (bool, error) {
 			}
 		})
 	}
-	if counted(); err != nil {
+	counted()
+	if err != nil {
 		return false, fmt.Errorf("upgrade: count this start: %w", err)
 	}
 	why, err := s.FailBake(context.Background())
@@ -175,7 +177,8 @@ func (s *Started) UndoBakeFailure(cause error) error {
 // ExpectExit records that this process is exiting on request, if its crashes are being counted after an upgrade or
 // rollback. If that write fails, the exit counts as a crash.
 func (s *Started) ExpectExit() {
-	if b := s.Journal.Now().Setback; s.Observed() {
+	b := s.Journal.Now().Setback
+	if s.Observed() {
 		_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Running, j.Bake.Recovering = false, false })
 	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {
 		_ = s.Journal.Edit(func(j *journal.Journal) { j.Setback.Running = false })

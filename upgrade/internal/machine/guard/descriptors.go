@@ -93,7 +93,8 @@ func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
 func finishRollback(id Identity, back RestoreFunc) {
 	var why journal.Failure
 	pid, encoded, _ := strings.Cut(startup.Getenv(failedEnv), ":")
-	if startup.Unsetenv(failedEnv); pid != strconv.Itoa(os.Getpid()) || json.Unmarshal([]byte(encoded), &why) != nil {
+	startup.Unsetenv(failedEnv)
+	if pid != strconv.Itoa(os.Getpid()) || json.Unmarshal([]byte(encoded), &why) != nil {
 		return
 	}
 	p, err := binfile.Find()
@@ -123,7 +124,8 @@ func (s *Started) watchDescriptors() {
 	limit := s.Journal.Now().ConfirmTimeout()
 	why := journal.CauseOther.Failure("%s for %v", whyExhausted, limit)
 	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Observed()) && !s.Ending(); time.Sleep(time.Second) {
-		if exhausted += time.Second; !s.OutOfDescriptors() {
+		exhausted += time.Second
+		if !s.OutOfDescriptors() {
 			exhausted = 0
 		}
 		switch j := s.Journal.Now(); {

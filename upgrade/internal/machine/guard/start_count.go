@@ -40,7 +40,8 @@ func Begin(id Identity, back RestoreFunc) {
 	if !guarded {
 		return
 	}
-	switch trace := (crashlog.Trace{Program: at, Run: j.Run}); {
+	trace := crashlog.Trace{Program: at, Run: j.Run}
+	switch {
 	case j.Phase == journal.PhaseReturning:
 		trace.End()
 	case !j.Idle():

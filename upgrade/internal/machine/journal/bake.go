@@ -105,7 +105,8 @@ func (b Bake) Period() string {
 func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 	crashed = !b.IsWatch() || exit >= crashlog.ExitCrash || exit == crashlog.ExitUnknown && (b.Recovering || b.Snapshot.Taking)
 	b.Snapshot.Taking, b.Snapshot.Crashed = false, b.Snapshot.Crashed || crashed && b.Snapshot.Taking
-	if b.Running, b.Recovering = false, crashed; !crashed {
+	b.Running, b.Recovering = false, crashed
+	if !crashed {
 		return false
 	}
 	b.Crashes, b.CrashedAt = b.Crashes+1, time.Now().UTC()

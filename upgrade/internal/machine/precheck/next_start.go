@@ -126,7 +126,8 @@ func (p Machine) restartEffects(ctx context.Context) finding {
 		}
 		todo = append(todo, text)
 	}
-	if todo = slices.Compact(todo); len(seen) == 0 {
+	todo = slices.Compact(todo)
+	if len(seen) == 0 {
 		return passes("%s reports none", p.Method.Name)
 	}
 	return fails("The restart may have side effects.", strings.Join(seen, "; "), strings.Join(todo, " "), "")

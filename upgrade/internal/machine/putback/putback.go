@@ -131,7 +131,8 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	defer s.Program.Close()
 	j := s.Journal.Now()
 	p := &Plan{Program: path, Starter: Operator, guard: cmp.Or(j.Guard, j.LastGuard), file: binfile.StampOf(binfile.Info(s.Program))}
-	if err = p.openData(restore); err == nil && restore {
+	err = p.openData(restore)
+	if err == nil && restore {
 		err = p.planDataOnly(ctx, s, f, to)
 	}
 	if err == nil && !p.DataOnly {
@@ -311,7 +312,8 @@ func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 		return err
 	}
 	locked := p.inPlace() && sysinfo.Locked(p.Program) // asked twice, since a crash loop may start or end a server meanwhile
-	if err = p.freeze(ctx); err == nil && len(p.frozen) == 0 && locked && sysinfo.Locked(p.Program) {
+	err = p.freeze(ctx)
+	if err == nil && len(p.frozen) == 0 && locked && sysinfo.Locked(p.Program) {
 		err = ErrUnseen // it has started since Look
 	}
 	if err == nil {
@@ -338,7 +340,8 @@ func (p *Plan) freeze(ctx context.Context) (err error) {
 	if !until(ctx, 2*stopTime, func() bool {
 		next := p.server
 		if next == nil || len(p.frozen) > 0 {
-			if next, err = find(p.Program, p.file, p.guard, p.frozen...); next == nil {
+			next, err = find(p.Program, p.file, p.guard, p.frozen...)
+			if next == nil {
 				return true
 			}
 		}
@@ -359,7 +362,8 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	if unseen {
 		patience = unsupervisedTime
 	}
-	switch pid = p.await(ctx, patience); {
+	pid = p.await(ctx, patience)
+	switch {
 	case pid != 0 && unseen:
 		// An undetected supervisor has restarted the server.
 		return Supervisor, pid, nil

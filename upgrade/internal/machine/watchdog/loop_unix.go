@@ -31,14 +31,17 @@ func (w *watchdog) run(messages <-chan message) int {
 			if w.Witness && w.server.exiting() { // a supervisor cleans up after the exit
 				continue
 			}
-			if w.signals.add(sig, w.server); isStopSignal(sig) {
-				if w.lent.release(); w.Bake { // a server that survives it starts another watchdog
+			w.signals.add(sig, w.server)
+			if isStopSignal(sig) {
+				w.lent.release()
+				if w.Bake { // a server that survives it starts another watchdog
 					w.noteExit(crashlog.ExitClean)
 					return 0
 				}
 			}
 		case <-ticker.C:
-			if w.releaseClosed(); w.Bake && !w.bakeActive() {
+			w.releaseClosed()
+			if w.Bake && !w.bakeActive() {
 				return 0
 			}
 			switch {
@@ -51,7 +54,8 @@ func (w *watchdog) run(messages <-chan message) int {
 				return w.handleTimeout()
 			}
 		case <-w.server.gone:
-			if w.noteDeath(); w.Witness {
+			w.noteDeath()
+			if w.Witness {
 				w.noteExit(classify(w.exitStatus))
 				return 0
 			}

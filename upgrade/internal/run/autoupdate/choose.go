@@ -346,7 +346,8 @@ func (x *facts) automaticStep() step {
 	case ours && x.shared.policy.Mode == api.AutoDownload:
 		why = waiting(reasons.PolicyTells, "to install it: start", "%s is staged; the policy is to download", r.Version)
 	case ours:
-		if why = x.whyOutsideWindow(r.Version); why == nil {
+		why = x.whyOutsideWindow(r.Version)
+		if why == nil {
 			return step{release: r, start: true}
 		}
 	case dailyLimitEnd.After(x.now) && x.run.Committed.IsZero() && !x.staged():

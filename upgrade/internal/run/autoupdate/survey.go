@@ -161,7 +161,8 @@ func (s *survey) summarizeMembers() {
 	for _, m := range s.view.Members {
 		id := string(m.ID)
 		a, answered := s.answers[id]
-		if r := s.view.Reports[id]; !answered && m.Healthy {
+		if !answered && m.Healthy {
+			r := s.view.Reports[id]
 			a.Version, a.Platform, a.Previous = r.Version, r.Platform, r.Previous
 		}
 		// A member of a fleet that cannot catch up must not keep releases from all others.
@@ -303,7 +304,8 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 	}
 	if job := s.shared.Download; job != nil {
 		d := job.FeedDownload
-		if a := s.answers[d.Member].Feed; d.Run != "" {
+		a := s.answers[d.Member].Feed
+		if d.Run != "" {
 			d.Received = d.Size
 		} else if a != nil && job.running() {
 			d.Received = a.Received

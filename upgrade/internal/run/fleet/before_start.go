@@ -81,7 +81,8 @@ func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 				return v, nil
 			}
 		}
-		if m.Unreachable(); first {
+		m.Unreachable()
+		if first {
 			m.log.Warn("the application waits for the fleet's database", "error", err)
 		}
 		switch {

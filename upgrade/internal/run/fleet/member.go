@@ -139,7 +139,8 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 		leaveCtx, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		err := m.leaveRun(leaveCtx)
-		if stopHeartbeats(); err == nil {
+		stopHeartbeats()
+		if err == nil {
 			err = m.backend.Leave(leaveCtx, cluster.MemberID(m.id))
 		}
 		if err != nil {
@@ -165,7 +166,8 @@ func (m *Member) joinWithRetries(ctx, heartbeatCtx context.Context) bool {
 			e.membership = m.backend.Join(heartbeatCtx, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
 			m.log.Info("joining the fleet", "member", m.id)
 		}
-		if m.lastJoin.Store(e); first {
+		m.lastJoin.Store(e)
+		if first {
 			close(m.attempted)
 		}
 		m.checkPoolError(e.err)

@@ -223,7 +223,8 @@ func (m *Member) setPresence(edit func(*tracking.Presence)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	was := m.presence
-	if edit(&m.presence); m.presence != was {
+	edit(&m.presence)
+	if m.presence != was {
 		m.Record.Wake()
 	}
 }

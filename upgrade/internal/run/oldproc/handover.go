@@ -222,7 +222,8 @@ func (h *handOver) watch(running archive.Digest) {
 		}
 		// Require two polls in a row, since a process without work is briefly listed as an old one.
 		was, limit := tooMany, h.limit()
-		if tooMany = limit > 0 && h.countNewer() >= limit; tooMany && was {
+		tooMany = limit > 0 && h.countNewer() >= limit
+		if tooMany && was {
 			h.requestStop(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
 		}
 	}

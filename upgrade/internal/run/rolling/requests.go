@@ -66,7 +66,8 @@ func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
 func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err error) {
 	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		current := v.Run.Restart
-		if found = current.InProgress() && (id == "" || id == current.ID); !found || current.Wish == tracking.Cancel {
+		found = current.InProgress() && (id == "" || id == current.ID)
+		if !found || current.Wish == tracking.Cancel {
 			return nil, nil
 		}
 		s := v.CancelRestart(by)

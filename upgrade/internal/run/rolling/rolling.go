@@ -101,21 +101,22 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	if isNew {
 		r.noteCut(ctx, r.c.App.TakeCut())
 	}
-	switch ctx := cutoff.Restart(ctx, current.ID); {
+	inRestart := cutoff.Restart(ctx, current.ID)
+	switch {
 	case own && isNew:
 		if current.Installed && t.Digest == v.Local.Digest {
-			r.recordReadable(ctx, v, t.From)
+			r.recordReadable(inRestart, v, t.From)
 		}
-		l.Obstacle = r.checkNewProcess(ctx, current)
+		l.Obstacle = r.checkNewProcess(inRestart, current)
 		if r.c.Started.Booted && replica.Advancing() {
 			l.Replayed = time.Since(r.c.Started.At)
 		}
 	case own && t.State == tracking.Granted && r.failure == nil:
-		r.check(ctx, current)
+		r.check(inRestart, current)
 		if current.Installed && r.file.Digest == v.Local.Digest {
-			l.Obstacle = r.checkSkippable(ctx, current)
+			l.Obstacle = r.checkSkippable(inRestart, current)
 		} else {
-			l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.App.BusyTimeout
+			l.Obstacle, l.BusyLimit = r.askBusy(inRestart, current), r.c.App.BusyTimeout
 		}
 	}
 	if current.Installed && current.InProgress() {

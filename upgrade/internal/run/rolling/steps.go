@@ -63,7 +63,8 @@ func (r *Restarter) Undrain() { r.departure.Undo() }
 
 // ask drains this member, and requests the permission to restart.
 func (r *Restarter) ask(ctx context.Context, v decide.View) error {
-	if r.check(ctx, v.Run.Restart); r.failure != nil {
+	r.check(ctx, v.Run.Restart)
+	if r.failure != nil {
 		return nil
 	}
 	if r.file != v.Local.Restart.File { // it was just replaced, so decide again

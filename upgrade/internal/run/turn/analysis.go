@@ -68,7 +68,8 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *trac
 	until, awaits := t.Canary.Hold(canary, limit)
 	if until.IsZero() && soaked {
 		var warning string
-		if until, warning = t.Integrity.Verify(ctx, canary || own == nil); warning != "" {
+		until, warning = t.Integrity.Verify(ctx, canary || own == nil)
+		if warning != "" {
 			t.addLine(ctx, *v, decide.LineWarning, warning)
 		}
 		if until.IsZero() { // the replica check may just have failed the analysis

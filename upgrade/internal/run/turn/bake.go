@@ -67,8 +67,10 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
 	j := t.journal()
 	b := journal.Bake{Program: j.New, Analyzed: j.Analysis.ID != "" && j.Analysis.New == j.New}
-	if b.Run, b.Time, b.Left = v.SharedBake(); b.Left <= 0 {
-		if b.Run, b.Time, b.Left = j.Analysis.Run, 0, -1; !b.Analyzed {
+	b.Run, b.Time, b.Left = v.SharedBake()
+	if b.Left <= 0 {
+		b.Run, b.Time, b.Left = j.Analysis.Run, 0, -1
+		if !b.Analyzed {
 			return journal.Bake{}
 		}
 	}
@@ -145,8 +147,9 @@ func (c *Checker) AskReadable(ctx context.Context, version string) (why string, 
 		return "", true
 	}
 	err := c.readable(ctx, version)
+	j := c.journal()
 	// The hook could not open the data, so its last answer stands.
-	if j := c.journal(); err != nil && c.Started.OutOfDescriptors() {
+	if err != nil && c.Started.OutOfDescriptors() {
 		return cmp.Or(j.Unreadable, j.Bake.NoRollback), false
 	}
 	if err != nil {

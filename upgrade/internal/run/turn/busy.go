@@ -65,7 +65,8 @@ func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
 			continue
 		}
 		swapped := t.busy.CompareAndSwap(b, next)
-		if t.Record.Wake(); !swapped || next == nil {
+		t.Record.Wake()
+		if !swapped || next == nil {
 			return
 		}
 		b, written = next, time.Now()

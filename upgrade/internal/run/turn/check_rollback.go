@@ -65,7 +65,8 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, r tracking.
 			c.Log.Warn("the rollback target was signed by a key that is no longer trusted",
 				"version", target.OldVersion, "key", keys, "by", r.By)
 		}
-		if no = c.checkTarget(ctx, v, *target, r.Rules.RestoreData); no == nil {
+		no = c.checkTarget(ctx, v, *target, r.Rules.RestoreData)
+		if no == nil {
 			result.Waves, no = c.checkMachine(ctx, *target, skip, r.Rules.RestoreData)
 		}
 	case why != "":

@@ -48,7 +48,8 @@ func (t *Turn) announceCut(ctx context.Context, v *decide.View) {
 // ReportCuts moves the notes about work that the last restart aborted from the journal to the run's transcript. The
 // loop calls it before each step, so the lines precede the end of the turn.
 func (t *Turn) ReportCuts(ctx context.Context) {
-	if text := t.c.App.TakeCut(); t.journal().Run != "" {
+	text := t.c.App.TakeCut()
+	if t.journal().Run != "" {
 		t.Started.Journal.NoteCut(text)
 	}
 	for _, c := range t.journal().Cuts {

@@ -35,7 +35,8 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	t.Started.ExpectExit()
 	t.Started.Watchdog.Over()
 	err := t.exec(standby) // in a hand-over, canceling standby gives up waiting for the new process
-	if release(); err == nil || ctx.Err() != nil {
+	release()
+	if err == nil || ctx.Err() != nil {
 		<-ctx.Done() // a supervisor stops this process
 		return nil
 	}

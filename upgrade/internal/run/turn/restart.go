@@ -210,7 +210,8 @@ func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool, 
 		}
 	}
 	return func(j *journal.Journal) {
-		if markAborted(cause)(j); !targetKept {
+		markAborted(cause)(j)
+		if !targetKept {
 			j.Kept = nil
 		}
 	}, cause

@@ -90,7 +90,8 @@ func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 	if err != nil {
 		return fmt.Errorf("upgrade: end the trial: %w", err)
 	}
-	if version := t.Started.Identity.Version; accepted {
+	version := t.Started.Identity.Version
+	if accepted {
 		t.Log.Info("trial passed outside a run: this binary was healthy, and stays installed", "version", version)
 	} else {
 		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)

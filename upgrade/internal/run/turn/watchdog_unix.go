@@ -64,7 +64,8 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		s.Watchdog.Over()
 		s.Watchdog.Set(w)
 		_ = t.editJournal(func(j *journal.Journal) {
-			if j.Bake.WatchdogPID, j.Bake.WitnessPID = w.PID, 0; c.Witness { // put-back relies on WatchdogPID
+			j.Bake.WatchdogPID, j.Bake.WitnessPID = w.PID, 0
+			if c.Witness { // put-back relies on WatchdogPID
 				j.Bake.WatchdogPID, j.Bake.WitnessPID = 0, w.PID
 			}
 		})

@@ -54,7 +54,8 @@ func (v *View) updateAnalysis() Step {
 		return s
 	}
 	if was.Alarm != "" && next.Alarm == "" {
-		if next.Held = was.Held && r.Wish != tracking.Pause; v.pausedForAlarm() {
+		next.Held = was.Held && r.Wish != tracking.Pause
+		if v.pausedForAlarm() {
 			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
 			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
 		}
@@ -154,7 +155,8 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 	unknown := a.Evidence.Final || a.Evidence.Leader && (leader == nil || !leader.Leader || leader.Verdict != tracking.VerdictPassed)
 	for _, id := range degraded {
 		if now := verdict(id); now == nil || now.Verdict == tracking.VerdictFailed {
-			if _, member := v.MemberOf(id); ofCrashes(a) {
+			_, member := v.MemberOf(id)
+			if ofCrashes(a) {
 				unknown = unknown || member && v.runningVersion(id) == version || v.Now.Sub(a.Evidence.At) < observation.Time
 				continue
 			}

@@ -60,7 +60,8 @@ func crashesIn(r tracking.Report) int {
 // ReportAnalysis copies the local member's latest canary result into its report r. The time series are included only if
 // the status may show them, because the leader reads the reports of all members.
 func (v *View) ReportAnalysis(r *tracking.Report) {
-	if r.Crashes, r.CrashesOf = v.Local.Crashes, ""; r.Crashes > 0 {
+	r.Crashes, r.CrashesOf = v.Local.Crashes, ""
+	if r.Crashes > 0 {
 		r.CrashesOf = v.Boot
 	}
 	own, shown := v.Local.Analysis, v.Run.Analyzed().Evidence
@@ -279,7 +280,8 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 			break
 		}
 	}
-	if evidence = cmp.Or(evidence, t.failed); evidence == nil { // a trial may fail after its run was cancelled
+	evidence = cmp.Or(evidence, t.failed) // a trial may fail after its run was cancelled
+	if evidence == nil {
 		return nil
 	}
 	return &api.StatusAnalysis{

@@ -14,8 +14,10 @@ func Next(v View) Step {
 		return v.nextInRun()
 	}
 	s := v.nextInRestart()
-	if wait := s.Wait; s.Do == ActNothing && v.Local.Restart.Nonce == "" { // start no other work while drained
-		if s = v.nextInRun(); s.Do == ActNothing {
+	if s.Do == ActNothing && v.Local.Restart.Nonce == "" { // start no other work while drained
+		wait := s.Wait
+		s = v.nextInRun()
+		if s.Do == ActNothing {
 			s.Wait = Soonest(s.Wait, wait)
 		}
 	}

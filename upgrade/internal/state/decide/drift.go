@@ -18,7 +18,8 @@ func (v *View) Drift(id string) (expected string) {
 	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) || r.ID != "" && r.Superseded == r.ID {
 		return ""
 	}
-	if expected = commonVersion(&r); v.rollbackLost(expected) || v.precedes(expected, v.lostRollback().BackTo) {
+	expected = commonVersion(&r)
+	if v.rollbackLost(expected) || v.precedes(expected, v.lostRollback().BackTo) {
 		expected = v.latestUsableTarget()
 	}
 	switch last := v.Reports[id].Last; {

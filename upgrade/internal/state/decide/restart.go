@@ -36,7 +36,8 @@ func (v *View) nextInRestart() Step {
 	if r.Turn != nil && r.Turn.Member == v.Self && !v.Local.Restart.BeforeStart {
 		s = v.ownRestart(*r.Turn)
 	}
-	if wait := s.Wait; s.Do == ActNothing {
+	if s.Do == ActNothing {
+		wait := s.Wait
 		s = v.coordinateRestart()
 		s.Wait = Soonest(wait, v.healthPollInterval())
 		if v.Fleet && v.Leads() {

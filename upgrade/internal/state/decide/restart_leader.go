@@ -183,7 +183,8 @@ func (v *View) restartTimedOut() Step {
 			"check the status and the logs of the members, fix the cause, and run restart again")
 	}
 	t, state := *r.Turn, "it answers, but no new process has stayed ready"
-	switch w := v.turnWait(t); {
+	w := v.turnWait(t)
+	switch {
 	case reportsObstacle(&t):
 		state = w.Message
 	case !v.Healthy(t.Member):

@@ -34,7 +34,8 @@ func (p LeaderPlan) Describe(v *View) []string {
 	default:
 		all = append(all, "the last voter is upgraded only after "+p.To+" has passed a trial as the leader")
 	}
-	if voters, _ := v.Voters(); p.Snapshots {
+	if p.Snapshots {
+		voters, _ := v.Voters()
 		trial := "before the last voter is upgraded, one follower takes a snapshot with " + p.To
 		if why != "" || voters < 3 || p.EarlierSnapshot || slices.Contains(p.Skip, api.CheckSnapshotTrial) {
 			trial = "the snapshot code of " + p.To + " is not tried"

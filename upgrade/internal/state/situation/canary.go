@@ -24,7 +24,8 @@ func (m *moment) canaryFindings() (all []Finding) {
 		all = append(all, Finding{Topic: TopicCanary, Severity: severity, Headline: headline, Detail: detail,
 			Members: members[:min(len(members), 50)]})
 	}
-	switch version := a.Evidence.Version; {
+	version := a.Evidence.Version
+	switch {
 	case Held(&m.Status):
 		add(Critical, a.Degraded, "Canary analysis has paused the upgrade", a.Alarm)
 	case a.Alarm != "" && len(a.Degraded) == 0:

@@ -68,7 +68,8 @@ func (m *moment) findings() (all []Finding) {
 			"The cluster did not respond, so "+m.ObservedBy+" reports its own copy")
 	}
 	trouble := cmp.Or(feed.Problem, cmp.Or(feed.Download, &api.FeedDownload{}).Failed)
-	if trouble = cmp.Or(trouble, FeedBlocked(*feed)); trouble != nil {
+	trouble = cmp.Or(trouble, FeedBlocked(*feed))
+	if trouble != nil {
 		severity := Warning
 		if trouble.Reason == reasons.FeedUnreachable && m.now.Sub(trouble.Since) < 6*time.Hour { // as in the alert
 			severity = Info
@@ -167,7 +168,8 @@ func (m *moment) runFinding() Finding {
 	to, versions := cmp.Or(run.To, "the new release"), m.versions()
 	title := "The " + Kind(run) + " to " + to
 	f := Finding{Topic: TopicRun, Severity: Info}
-	switch w := s.Waiting; {
+	w := s.Waiting
+	switch {
 	case run.GoesBack != nil:
 		f.Headline = "Cancelling the upgrade, then rolling back to " + run.GoesBack.To
 	case Cancelling(&s):

@@ -80,7 +80,8 @@ func RollbackWarnings(s *api.Status) (all []string) {
 		}
 		return revoked
 	})
-	if slices.Sort(keys); len(who) > 0 {
+	slices.Sort(keys)
+	if len(who) > 0 {
 		all = append(all, to+" was signed by "+names(slices.Compact(keys))+", which is no longer trusted on "+
 			names(who)+". If that key was stolen, roll back only if nothing else restores service.")
 	}

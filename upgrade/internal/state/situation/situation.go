@@ -139,7 +139,8 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 	stable.Sort(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
 	sit.Severity, sit.Headline = sit.Findings[0].Severity, sit.Findings[0].Headline
 	if sit.State == StateOK && sit.Severity == Critical {
-		if sit.State = StateMemberDown; sit.Findings[0].Topic == TopicRelease || sit.Findings[0].Topic == Alarmed {
+		sit.State = StateMemberDown
+		if sit.Findings[0].Topic == TopicRelease || sit.Findings[0].Topic == Alarmed {
 			sit.State = StateAlarm
 		}
 	}

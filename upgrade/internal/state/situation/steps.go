@@ -166,7 +166,8 @@ func (p *plan) whileWorking() {
 // on trial, so that no other step should be suggested.
 func (p *plan) recoverMembers() bool {
 	s := p.Status
-	if count := CountServing(&s); s.Fleet != nil { // a fleet skips the members that are down
+	count := CountServing(&s)
+	if s.Fleet != nil { // a fleet skips the members that are down
 		p.add(count.Count <= s.Fleet.MinAvailable && len(Down(&s)) > 0 || count.Total < count.Needed,
 			"bring the unavailable members back, or add members")
 		p.add(len(p.with(Duplicated)) > 0, SeparateDuplicates)

@@ -149,7 +149,8 @@ func bakeLines(v term.View, s *api.Status) (lines []string) {
 		if m.Bake == nil {
 			continue
 		}
-		if crashes += m.Bake.Crashes; !m.Bake.Until.IsZero() && (last == nil || m.Bake.Until.After(last.Until)) {
+		crashes += m.Bake.Crashes
+		if !m.Bake.Until.IsZero() && (last == nil || m.Bake.Until.After(last.Until)) {
 			last = m.Bake
 		}
 	}
@@ -172,7 +173,8 @@ func longestObservation(s *api.Status) *api.StatusBake {
 	var all api.StatusBake
 	for _, m := range s.Members {
 		if o := m.Observation; o != nil {
-			if all.Crashes += o.Crashes; o.Until.After(all.Until) {
+			all.Crashes += o.Crashes
+			if o.Until.After(all.Until) {
 				all.Version, all.Until = o.Version, o.Until
 			}
 		}

@@ -76,7 +76,8 @@ func finishedText(v term.View, s *api.Status) string {
 	}
 	unchanged := s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total && len(situation.Tolerated(s)) == 0
 	if situation.IsRollback(run) {
-		if text = "rolled back: "; unchanged && len(done) == len(s.Members) {
+		text = "rolled back: "
+		if unchanged && len(done) == len(s.Members) {
 			return "nothing left to roll back: " + RunningText(s) + "."
 		}
 	}
@@ -126,7 +127,8 @@ func failedLines(v term.View, s *api.Status) []string {
 		text += " (" + term.Clean(*s.Run.Reason) + ")"
 	}
 	count := situation.CountServing(s)
-	if text += "."; !situation.Single(s) {
+	text += "."
+	if !situation.Single(s) {
 		text += " " + count.String() + "."
 	} else if count.Count == 1 {
 		text += " The server is up."

@@ -66,7 +66,8 @@ func servingLines(v term.View, count situation.Serving) []string {
 // stepText returns the command line for a suggested next step, ready to paste, and its explanation. command is "" for a
 // manual step. If the command must run on one member's machine, the explanation names that member.
 func stepText(v term.View, s *api.Status, st situation.Step) (command, text string) {
-	switch text = term.Clean(st.Text); {
+	text = term.Clean(st.Text)
+	switch {
 	case st.Command == nil:
 		return "", text
 	case st.Member == "":

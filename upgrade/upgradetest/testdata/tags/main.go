@@ -62,7 +62,8 @@ func main() {
 		if name, host, ok := strings.Cut(entry, "="); ok {
 			config.Bootstrap = append(config.Bootstrap,
 				raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(host + ":7000")})
-			if m := (cluster.Member{ID: cluster.MemberID(name), Addr: "https://" + host + ":7001", Voter: true}); name == *id {
+			m := cluster.Member{ID: cluster.MemberID(name), Addr: "https://" + host + ":7001", Voter: true}
+			if name == *id {
 				static.Local = m
 			} else {
 				static.Peers = append(static.Peers, m)

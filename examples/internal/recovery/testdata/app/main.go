@@ -150,7 +150,8 @@ func routes(hub *sync.Mutex) http.Handler {
 		must(err)
 	})
 	mux.HandleFunc("/publish", func(http.ResponseWriter, *http.Request) {
-		if hub.Lock(); !has("DEADLOCKS") {
+		hub.Lock()
+		if !has("DEADLOCKS") {
 			hub.Unlock()
 		}
 	})

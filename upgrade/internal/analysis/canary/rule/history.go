@@ -58,7 +58,8 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 			continue
 		}
 		h.recordWarmUp(&p, c)
-		if p.add(c); usable || p.usable() {
+		p.add(c)
+		if usable || p.usable() {
 			total.Add(contributionToTotal(c))
 			open += c.Open
 		}
@@ -93,7 +94,8 @@ func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 		total.Open = openStreams // their clients return after a restart
 	}
 	idle := b.Total.Idle
-	if b.Total.add(total); b.Total.Idle == 0 && b.Total.Seconds > 1 {
+	b.Total.add(total)
+	if b.Total.Idle == 0 && b.Total.Seconds > 1 {
 		b.Silence = max(b.Silence*decay, float32(idle))
 	}
 }

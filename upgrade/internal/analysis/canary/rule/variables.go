@@ -90,7 +90,8 @@ func (p position) variableValues(full bool) (words []string) {
 	var good float32
 	arrivals := map[int]bool{}
 	for word, v := range p {
-		if good += v.sum.Good; v.sum.Seconds <= 1 {
+		good += v.sum.Good
+		if v.sum.Seconds <= 1 {
 			words, arrivals[v.sum.Idle] = append(words, word), true
 		}
 	}

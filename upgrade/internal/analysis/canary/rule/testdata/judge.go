@@ -17,7 +17,8 @@ import (
 func second(m *traffic.Meter, status int) traffic.Sample {
 	for method, status := range map[string]int{"Get": http.StatusOK, "CreateCheckoutSession": status} {
 		m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			if w.WriteHeader(status); status == http.StatusOK {
+			w.WriteHeader(status)
+			if status == http.StatusOK {
 				fmt.Fprint(w, `{"id":1}`)
 			}
 		}), struct{ http.ResponseWriter }{httptest.NewRecorder()}, httptest.NewRequest("POST", "/shop.v1.Orders/"+method, nil))
