@@ -245,12 +245,16 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 			s = decide.Next(*v)
 		}
 	}
-	if (changes && v.Local.NotReadyReason == "" || s.Do == decide.ActCatchUp) && o.turn.AskBusy(ctx, v) {
-		s = decide.Next(*v)
+	if changes && v.Local.NotReadyReason == "" || s.Do == decide.ActCatchUp {
+		if o.turn.AskBusy(ctx, v) {
+			s = decide.Next(*v)
+		}
 	}
 	restarts := s.Do == decide.ActPrepare || s.Do == decide.ActRequestRestart && !v.Local.Drained || v.Permits(s)
-	if v.Automatic() && restarts && !o.feed.Confirm(ctx, *v) {
-		return decide.Step{Wait: time.Second}
+	if v.Automatic() && restarts {
+		if !o.feed.Confirm(ctx, *v) {
+			return decide.Step{Wait: time.Second}
+		}
 	}
 	if witnesses, transfer := v.Witnesses(s); len(witnesses) > 0 {
 		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))

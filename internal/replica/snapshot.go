@@ -36,9 +36,11 @@ func (o *Observer) TakeOne() error {
 // Snapshotting records that a snapshot is about to be taken, or returns [ErrPostponed] if none may be taken now.
 func (o *Observer) Snapshotting() error {
 	until := o.postponed.Load()
-	if until != nil && time.Now().Before(*until) && !o.permitted.Swap(false) {
-		o.refusals.Add(1)
-		return ErrPostponed
+	if until != nil && time.Now().Before(*until) {
+		if permitted := o.permitted.Swap(false); !permitted {
+			o.refusals.Add(1)
+			return ErrPostponed
+		}
 	}
 	o.begun.Store(o.failed.Load() + 1)
 	return nil

@@ -55,7 +55,10 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 		})
 		return err
 	}, func(ctx context.Context) error {
-		if ctx.Err() != nil || begun.Swap(true) {
+		if ctx.Err() != nil {
+			return nil
+		}
+		if begun.Swap(true) {
 			return nil
 		}
 		defer close(returned)

@@ -124,7 +124,8 @@ func (s *Sockets) inherit() {
 	value := startup.Getenv(Variable)
 	startup.Unsetenv(Variable)
 	var l inheritedState
-	if value != "" && json.Unmarshal([]byte(value), &l) == nil && l.Format == stateFormat && s.isRecipient(&l) {
+	err := json.Unmarshal([]byte(value), &l) // fails if the variable is not set
+	if err == nil && l.Format == stateFormat && s.isRecipient(&l) {
 		s.last = l.predecessor
 		s.last.known = true
 		for _, b := range l.Sockets {

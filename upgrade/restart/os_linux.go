@@ -65,8 +65,10 @@ func ignoreSignals() (ignored []int, restore func()) {
 	}
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		was := new(sigaction)
-		if setAction(sig, nil, was) == nil && was[0] != sigIgnore && setAction(sig, &sigaction{}, nil) == nil {
-			old[sig] = was
+		if setAction(sig, nil, was) == nil && was[0] != sigIgnore {
+			if setAction(sig, &sigaction{}, nil) == nil {
+				old[sig] = was
+			}
 		}
 	}
 	return ignored, func() {

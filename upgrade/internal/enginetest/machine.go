@@ -153,7 +153,10 @@ func (m *Machine) Boot() *Proc {
 		if dead.Load() {
 			return false, ErrKilled
 		}
-		if op != trackingtest.OpSwap || m.Ops.Add(1) != int64(m.Crash) {
+		if op != trackingtest.OpSwap {
+			return true, nil
+		}
+		if m.Ops.Add(1) != int64(m.Crash) {
 			return true, nil
 		}
 		m.Killed.Add(1)

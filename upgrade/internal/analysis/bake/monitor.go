@@ -322,8 +322,10 @@ func (m *Monitor) notify(ctx context.Context) {
 		return
 	}
 	n := api.Notice{ID: m.noticeID(b), Type: "bake.alarm", Version: b.Version, Reason: reasons.Baking, Text: b.Alarm}
-	if b.Notified != n.ID && m.c.Notices.Send(ctx, n) {
-		m.edit(b, func(b *journal.Bake) { b.Notified = n.ID })
+	if b.Notified != n.ID {
+		if m.c.Notices.Send(ctx, n) {
+			m.edit(b, func(b *journal.Bake) { b.Notified = n.ID })
+		}
 	}
 }
 

@@ -40,9 +40,12 @@ func (m *Monitor) loadDamage() {
 	}
 	data, err := os.ReadFile(binfile.DamagePath(s.Program))
 	d := new(damage)
+	if err == nil {
+		err = json.Unmarshal(data, d)
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-	case err != nil || json.Unmarshal(data, d) != nil || d.Text == "":
+	case err != nil || d.Text == "":
 		m.damage = &damage{Text: "damage was noted earlier, but the note cannot be read", Lasting: true}
 	case !d.Lasting && d.Suspect != "" && (d.Suspect == s.Identity.Version || onTrial(s)): // it was not rolled back
 		m.suspect = true

@@ -99,8 +99,10 @@ func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
 		t.skipSample = false
 		return
 	}
-	if resources != nil && t.judge.AddResources(*resources) {
-		go runtime.GC()
+	if resources != nil {
+		if collect := t.judge.AddResources(*resources); collect {
+			go runtime.GC()
+		}
 	}
 	var total traffic.Counts
 	t.finding, total = t.judge.Add(s.In(traffic.PreviousLeader), false)

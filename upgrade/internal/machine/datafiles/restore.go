@@ -35,7 +35,10 @@ const formatTimeout = 3 * time.Second
 func (s *Set) Readable(ctx context.Context, version string) error {
 	compared := false
 	defer func() { s.compared.Store(compared) }()
-	if s.Format == nil || s.asking.Swap(true) {
+	if s.Format == nil {
+		return nil
+	}
+	if blocked := s.asking.Swap(true); blocked {
 		return nil
 	}
 	answer := make(chan error, 1)

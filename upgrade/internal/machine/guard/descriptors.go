@@ -94,7 +94,10 @@ func finishRollback(id Identity, back RestoreFunc) {
 	var why journal.Failure
 	pid, encoded, _ := strings.Cut(startup.Getenv(failedEnv), ":")
 	startup.Unsetenv(failedEnv)
-	if pid != strconv.Itoa(os.Getpid()) || json.Unmarshal([]byte(encoded), &why) != nil {
+	if pid != strconv.Itoa(os.Getpid()) {
+		return
+	}
+	if json.Unmarshal([]byte(encoded), &why) != nil {
 		return
 	}
 	p, err := binfile.Find()

@@ -18,7 +18,10 @@ import (
 func (s *Started) WatchApply(on bool) {
 	path := binfile.ApplyingPath(s.Program)
 	switch f := s.applying.Load(); {
-	case on && f == nil && binfile.RemoveOwn(path) == nil:
+	case on && f == nil:
+		if binfile.RemoveOwn(path) != nil {
+			break
+		}
 		if f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 			s.applying.Store(f)
 		}

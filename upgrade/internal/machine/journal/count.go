@@ -31,7 +31,10 @@ func (s *Store) Precount() {
 	path := precountedPath(s.binary)
 	temp := path + "0" // used until the content is synced
 	data, err := s.j.counted().encode()
-	if err != nil || s.j.Broken != nil || s.sealed || binfile.RemoveOwn(temp) != nil {
+	if err != nil || s.j.Broken != nil || s.sealed {
+		return
+	}
+	if binfile.RemoveOwn(temp) != nil {
 		return
 	}
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -39,7 +42,11 @@ func (s *Store) Precount() {
 		return
 	}
 	_, err = f.Write(data)
-	if errors.Join(err, f.Sync(), f.Close()) != nil || os.Rename(temp, path) != nil {
+	err = errors.Join(err, f.Sync(), f.Close())
+	if err == nil {
+		err = os.Rename(temp, path)
+	}
+	if err != nil {
 		_ = os.Remove(temp)
 	}
 }
@@ -51,7 +58,11 @@ func (s *Store) Count() error {
 	defer s.mu.Unlock()
 	j, path := s.j.counted(), binfile.JournalPath(s.binary)
 	defer durable.FreeLater(path)()
-	if s.sealed || s.renamed || s.j.Broken != nil || !isPrecounted(s.binary, j) || os.Rename(precountedPath(s.binary), path) != nil {
+	precounted := !s.sealed && !s.renamed && s.j.Broken == nil && isPrecounted(s.binary, j)
+	if precounted {
+		precounted = os.Rename(precountedPath(s.binary), path) == nil
+	}
+	if !precounted {
 		return s.write(func(n *Journal) { *n = j })
 	}
 	if err := durable.SyncDir(filepath.Dir(path)); err != nil {

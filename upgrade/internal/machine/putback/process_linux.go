@@ -260,7 +260,10 @@ func seesAll() bool {
 // asRoot suspends switchUser until undo is called, because /proc may deny the server's own user access to the server.
 func (p *Plan) asRoot() (undo func()) {
 	user := os.Geteuid()
-	if !p.root || user == 0 || syscall.Seteuid(0) != nil {
+	if !p.root || user == 0 {
+		return func() {}
+	}
+	if syscall.Seteuid(0) != nil {
 		return func() {}
 	}
 	return func() {

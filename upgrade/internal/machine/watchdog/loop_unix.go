@@ -59,7 +59,11 @@ func (w *watchdog) run(messages <-chan message) int {
 				w.noteExit(classify(w.exitStatus))
 				return 0
 			}
-			if w.stoppedOnRequest() || !w.drainMessages(messages) {
+			intended := w.stoppedOnRequest()
+			if !intended {
+				intended = !w.drainMessages(messages) // the server may have dismissed the watchdog
+			}
+			if intended {
 				w.noteExit(crashlog.ExitClean)
 				w.reportHangUp()
 				return 0

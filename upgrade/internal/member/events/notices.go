@@ -92,8 +92,10 @@ func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
 func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
 	for sent := (time.Time{}); s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
 		r, w := current()
-		if w != nil && w.Since != sent && time.Since(w.Since) >= stuckAfter && s.Send(ctx, *stuckMessage(&r, w.Member, w).Notice) {
-			sent = w.Since
+		if w != nil && w.Since != sent && time.Since(w.Since) >= stuckAfter {
+			if s.Send(ctx, *stuckMessage(&r, w.Member, w).Notice) {
+				sent = w.Since
+			}
 		}
 	}
 }
@@ -105,8 +107,10 @@ func (s *Notices) WatchDamage(ctx context.Context, alarms func() []api.Alarm) {
 		for _, a := range alarms() {
 			n := api.Notice{ID: NoticeID(a.Member, a.Text), Type: "replica.damaged", Version: a.Version,
 				Text: a.Member + " has a damaged replica: " + a.Text + ". Next: run status for the repair."}
-			if a.Source == situation.AlarmDamage && n.ID != sent && s.Send(ctx, n) {
-				sent = n.ID
+			if a.Source == situation.AlarmDamage && n.ID != sent {
+				if s.Send(ctx, n) {
+					sent = n.ID
+				}
 			}
 		}
 	}

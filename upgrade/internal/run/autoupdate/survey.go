@@ -116,8 +116,10 @@ func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
 	case newest == f.c.Self:
 	case f.c.Peers.Relayed(): // a feed is too large for the record
 		// The loop polls, so that no request waits for the source.
-		if s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() && !f.behind.Swap(true) {
-			f.Wake()
+		if s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
+			if !f.behind.Swap(true) {
+				f.Wake()
+			}
 		}
 	default:
 		f.fetchFromPeer(ctx, s, newest, false)

@@ -81,8 +81,10 @@ func (m *Member) presenceLoop(ctx context.Context) {
 			retryDue = !retryDue
 			m.Record.Wake() // an idle loop would not notice that it may catch up again
 		}
-		if why := v.Outdated(); why != "" && why != notified && m.Notices.Send(ctx, outdatedNotice(&v)) {
-			notified = why
+		if why := v.Outdated(); why != "" && why != notified {
+			if m.Notices.Send(ctx, outdatedNotice(&v)) {
+				notified = why
+			}
 		}
 		wait.For(ctx, pause)
 	}

@@ -73,8 +73,13 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 				continue
 			}
 			if text := e.DescribeLostWork(); text != "" {
-				recorded[e.PID] = recorded[e.PID] || recordLostWork(ctx, rec, member, e.Restart, text) == nil
-				if !recorded[e.PID] || !notices.Send(ctx, api.Notice{
+				if !recorded[e.PID] {
+					if recordLostWork(ctx, rec, member, e.Restart, text) != nil {
+						continue
+					}
+					recorded[e.PID] = true
+				}
+				if !notices.Send(ctx, api.Notice{
 					ID: events.NoticeID(member, text, e.Since.String()), Type: decide.LineCut, Version: e.Version,
 					Reason: reasons.OldProcess, Text: member + ": " + text,
 				}) {

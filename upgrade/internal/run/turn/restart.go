@@ -287,7 +287,11 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	if err != nil {
 		return err
 	}
-	if rev != v.Rev || !v.Standalone() || t.checkManualInstall(ctx, &v).Do != decide.ActNothing {
+	changed := rev != v.Rev || !v.Standalone()
+	if !changed {
+		changed = t.checkManualInstall(ctx, &v).Do != decide.ActNothing // may undo the drain
+	}
+	if changed {
 		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}
 	t.departure.Hold(renewed)

@@ -91,7 +91,9 @@ func (l *latencyCheck) scoreWindow(now int, old Profile) {
 	is := traffic.Exp(l.window.LogLatency / float64(l.window.Good))
 	was, high := old.latency()
 	l.window, l.scored = traffic.Counts{}, now
-	if l.score.add(is > max(latencyFactor*was, was+minSlowdown, high)) {
+	slow := is > max(latencyFactor*was, was+minSlowdown, high)
+	l.score.add(slow)
+	if slow {
 		l.score.cause.Text = fmt.Sprintf("takes %v instead of %v", is.Round(time.Millisecond), was.Round(time.Millisecond))
 	}
 }

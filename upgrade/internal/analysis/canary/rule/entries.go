@@ -37,7 +37,11 @@ func (j *Judge) AddEntries(c traffic.Counts) Finding {
 	}
 	e.suspect.Add(c)
 	oldRate := float64(old.Failed / old.Ended)
-	if c.Ended() > 0 && e.errors.add(float64(c.Failed) > (2*oldRate+0.01)*float64(c.Ended())) {
+	worse := c.Ended() > 0 && float64(c.Failed) > (2*oldRate+0.01)*float64(c.Ended())
+	if c.Ended() > 0 {
+		e.errors.add(worse)
+	}
+	if worse {
 		e.errors.cause.Text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
 			100*float64(e.suspect.Failed)/float64(e.suspect.Ended()), 100*oldRate)
 	}

@@ -53,7 +53,9 @@ func (j *Judge) AddResources(r Resources) (collect bool) {
 		{r.Descriptors, old.Descriptors, 100, "holds %.0f file descriptors, up from at most %.0f"},
 		{r.CPU, old.CPU, 0.1, "uses %.2f CPU cores, up from at most %.2f"},
 	} {
-		if j.resources[i].add(g.now > factor*g.old+g.floor) {
+		excessive := g.now > factor*g.old+g.floor
+		j.resources[i].add(excessive)
+		if excessive {
 			j.resources[i].cause = Finding{Text: fmt.Sprintf(g.format, g.now, g.old)}
 		}
 	}
