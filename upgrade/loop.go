@@ -223,8 +223,8 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	}
 	err = o.do(ctx, &v, s)
 	// A local failure must not keep the leader from coordinating: time limits and cancellations must still take effect.
-	if err != nil && s.Do != decide.ActSwap && ctx.Err() == nil &&
-		!errors.Is(err, tracking.ErrConflict) && !errors.As(err, new(*turn.FatalError)) {
+	failedLocally := err != nil && s.Do != decide.ActSwap && ctx.Err() == nil && !errors.Is(err, tracking.ErrConflict)
+	if failedLocally && !errors.As(err, new(*turn.FatalError)) {
 		if c := v.Coordinate(); c.Do == decide.ActSwap {
 			err = errors.Join(err, o.do(ctx, &v, c))
 		}

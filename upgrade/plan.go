@@ -37,7 +37,8 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	}
 	rules.Rollout.FetchByWave = rules.Rollout.FetchByWave || opt.Head == nil && v.FetchesByWave()
 	peerReports := o.askVersions(ctx, &v)
-	if c.Archive == nil && opt.Head == nil && (v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback) {
+	noUpgradePending := v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback
+	if c.Archive == nil && opt.Head == nil && noUpgradePending {
 		return PlanReport{}, nothingStaged("stage an archive, or name one")
 	}
 	p := PlanReport{

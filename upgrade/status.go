@@ -67,12 +67,12 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	for i, m := range v.Members {
 		sm := v.StatusMember(m)
 		sm.Duplicate = slices.Contains(duplicated, sm.ID)
+		runLongOver := r.Status != tracking.Working && v.Now.Sub(r.Ended) > peer.UnseenFor
 		switch {
 		case v.Fleet, r.Turn(sm.ID) != nil:
 		case slices.Contains(unready, sm.ID):
 			sm.NotServing = reasons.ServerNotReady
-		case m.Healthy && !members[i].Healthy && (inContact || sm.ID == o.self) &&
-			(sm.OnTrial || r.Status != tracking.Working && v.Now.Sub(r.Ended) > peer.UnseenFor):
+		case m.Healthy && !members[i].Healthy && (inContact || sm.ID == o.self) && (sm.OnTrial || runLongOver):
 			sm.NotServing = reasons.CatchingUp // it responds, and the membership has had time to notice that
 		}
 		sm.Packaged = peerReports[sm.ID].Packaged

@@ -97,8 +97,9 @@ func (m *Monitor) findPeerRollback(ctx context.Context, b journal.Bake) string {
 			continue
 		}
 		v, err := m.c.Observe(ctx)
-		if last := v.Reports[a.Member].Last; err == nil && last != nil && last.State == tracking.Done && last.Version == b.Version &&
-			(last.Run == v.Run.ID || last.Run == b.Run) {
+		last := v.Reports[a.Member].Last
+		wasUpgraded := err == nil && last != nil && last.State == tracking.Done && last.Version == b.Version
+		if wasUpgraded && (last.Run == v.Run.ID || last.Run == b.Run) {
 			return fmt.Sprintf("%s rolled back from %s to %s in the bake time", a.Member, b.Version, a.Version)
 		}
 	}

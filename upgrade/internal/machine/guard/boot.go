@@ -226,7 +226,9 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	// Beside: another server process already runs the new binary, as its lock on that file shows.
 	f.Unfit, f.Beside = unfit && f.Runs == swap.NewBinary, f.Runs == swap.NewBinary && s.Lock.Besides()
 	// The previous binary matters only if a rollback is due or unfinished.
-	if !f.Spent && !f.Unfit && f.Phase != journal.PhaseReturning || f.Phase == journal.PhaseReturning && f.Runs != swap.NewBinary {
+	begun := f.Phase == journal.PhaseReturning
+	due, unfinished := !begun && (f.Spent || f.Unfit), begun && f.Runs == swap.NewBinary
+	if !due && !unfinished {
 		return f, nil
 	}
 	f.Previous, err = swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Binaries())

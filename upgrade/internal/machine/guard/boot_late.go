@@ -36,7 +36,13 @@ func (w *bootWait) begin(p binfile.Program) {
 		}
 		s := Complete(&Started{Program: p})
 		j, err := s.Journal.Open(p)
-		if err != nil || j.Guard == nil || j.Confirmed || j.NoWayBack || j.Why != "" || !s.majorityReachable(j.Guard.Others) || s.CheckRestorable(context.Background()) != nil {
+		onTrial := err == nil && j.Guard != nil && !j.Confirmed
+		alreadyFailed := j.Why != ""
+		if !onTrial || alreadyFailed || j.NoWayBack {
+			return
+		}
+		clusterDown := !s.majorityReachable(j.Guard.Others) // the application may only be waiting for its quorum
+		if clusterDown || s.CheckRestorable(context.Background()) != nil {
 			return
 		}
 		w.noted = s.Journal.Edit(func(j *journal.Journal) {

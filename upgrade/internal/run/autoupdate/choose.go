@@ -139,7 +139,9 @@ func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 		}
 	}
 	for _, running := range x.versions {
-		if own := x.feed.Find(running); own != nil && own.Required && own.Commit && own.Withdrawn == "" && own.Counter < r.Counter && x.hasPrevious {
+		own := x.feed.Find(running)
+		needsCommit := own != nil && own.Required && own.Commit && own.Withdrawn == ""
+		if needsCommit && own.Counter < r.Counter && x.hasPrevious {
 			return waiting(reasons.AwaitsCommit, "if the release is healthy: commit", "%s has to be committed before %s is installed", running, r.Version)
 		}
 	}

@@ -140,7 +140,8 @@ func (s *survey) findSource(interval time.Duration) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
 		a := s.answers[id].Feed
-		if s.problem != nil && a != nil && a.Problem == nil && !a.CheckedAt.Before(s.problem.Since) && s.now.Sub(a.CheckedAt) < 2*interval {
+		reachesSource := a != nil && a.Problem == nil && s.now.Sub(a.CheckedAt) < 2*interval
+		if s.problem != nil && reachesSource && !a.CheckedAt.Before(s.problem.Since) {
 			s.problem, s.downloader = nil, id
 		}
 	}
@@ -241,8 +242,8 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 	if r.Status == tracking.None && r.Reason != "" && r.CancelledBy == "" && r.Kind != tracking.KindRollback {
 		s.addAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
 	}
-	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version ||
-		r.CancelledBy == decide.ByMemory {
+	unstagedBeforeStart := r.Status == tracking.None && r.Started.IsZero()
+	if job == nil || !unstagedBeforeStart || r.Archive.Version != job.Version || r.CancelledBy == decide.ByMemory {
 		return
 	}
 	// A job fails if it is unstaged while the members fetch the archive.

@@ -208,8 +208,9 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 	// Avoid needless writes: the end of an observation shifts slightly all the time, and by minutes while its run is
 	// working.
 	for _, pair := range [][2]*api.StatusBake{{m.peer.Bake, r.Bake}, {m.peer.Observation, r.Observation}} {
-		if was, is := pair[0], pair[1]; was != nil && is != nil && !was.Until.IsZero() && !is.Until.IsZero() &&
-			(m.view.Run.Status == tracking.Working || is.Until.Sub(was.Until).Abs() < time.Minute) {
+		was, is := pair[0], pair[1]
+		bothHaveEnd := was != nil && is != nil && !was.Until.IsZero() && !is.Until.IsZero()
+		if bothHaveEnd && (m.view.Run.Status == tracking.Working || is.Until.Sub(was.Until).Abs() < time.Minute) {
 			is.Until = was.Until
 		}
 	}

@@ -252,7 +252,9 @@ func (h *handOver) countNewer() (n int) {
 // journal j. It returns nil if the process may continue.
 func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 	// Another binary has made an irreversible change to the data.
-	if t := j.Target(); j.Migrated() && j.New != running || t != nil && t.Shut && t.New != running {
+	t := j.Target()
+	migrated, rollbackForbidden := j.Migrated() && j.New != running, t != nil && t.Shut && t.New != running
+	if migrated || rollbackForbidden {
 		return errors.New("its version cannot use the data any more")
 	}
 	if j.Phase != journal.PhaseRunning || !j.Confirmed || j.New == running {

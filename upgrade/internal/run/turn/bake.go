@@ -36,14 +36,14 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	j, s := t.journal(), t.Started
 	b, target := j.Bake, j.Target()
 	inRun := s.Observed() && !b.Observation().Late
+	runsNewBinary := target != nil && string(target.New) == v.Local.Digest
 	var edit func(*journal.Journal)
 	switch {
 	case !j.Idle() || !s.IsServer() || s.Ending():
 		return
 	case inRun && b.IsWatch() && !decide.Continues(v.Run, b.Run):
 		edit = func(j *journal.Journal) { j.Bake.Left = -1 }
-	case !inRun && decide.AnalyzesCanaries(&v.Run) && !v.Standalone() && v.Finished(t.Self) &&
-		target != nil && string(target.New) == v.Local.Digest:
+	case !inRun && decide.AnalyzesCanaries(&v.Run) && !v.Standalone() && v.Finished(t.Self) && runsNewBinary:
 		if b.Program != target.New || b.Failed != "" {
 			b = journal.Bake{Program: target.New}
 		}

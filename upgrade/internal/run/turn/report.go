@@ -54,8 +54,9 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		if c := r.Checked; c != nil && c.Text == "" && v.Local.OnTrial && v.Withholds(c.Run) {
 			r.Checked = nil
 		}
-		if c := r.Checked; c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target != r.Program &&
-			v.Run.Status == tracking.Working && own == nil { // its turn is still to come
+		passedChecks := r.Checked != nil && r.Checked.Run == v.Run.ID && r.Checked.Text == ""
+		awaitsTurn := passedChecks && r.Checked.Target != r.Program && v.Run.Status == tracking.Working && own == nil
+		if awaitsTurn {
 			t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Digest))
 		}
 		r.Keeps, r.Presence = t.Binaries.Kept(), v.Local.Presence

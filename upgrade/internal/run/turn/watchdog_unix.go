@@ -45,13 +45,15 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		t.watchEscape(ctx)
 		return
 	}
-	if !s.Observed() || !t.journal().Idle() || s.Ending() || !b.CountsEveryExit() && !b.Running {
+	exitMayCount := b.CountsEveryExit() || b.Running
+	if !s.Observed() || !t.journal().Idle() || s.Ending() || !exitMayCount {
 		return
 	}
 	if !s.Watchdog.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
 		c := watchdog.Config{Bake: true, Witness: !t.c.Watched(), Confirm: t.bakeTimeout()}
 		// No process outlives the first one of a container.
-		if c.Witness && (!b.IsWatch() || !s.Booted || runtime.GOOS != "linux" || os.Getpid() == 1) {
+		canWitness := s.Booted && runtime.GOOS == "linux" && os.Getpid() != 1
+		if c.Witness && (!b.IsWatch() || !canWitness) {
 			return
 		}
 		w, err := watchdog.Start(ctx, s, c)

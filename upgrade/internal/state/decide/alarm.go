@@ -75,10 +75,11 @@ func (v *View) updateEarlierAlarms() Step {
 	all := slices.Clip(v.Run.Alarms)
 	for _, m := range v.Members {
 		a := analysisIn(v.Reports[string(m.ID)])
-		if a != nil && a.Verdict == tracking.VerdictDegraded && a.Run != v.Run.Chain() && len(all) < maxEarlierAlarms &&
-			!slices.ContainsFunc(append(all, v.Run.Analyzed()), func(known tracking.RunAnalysis) bool {
-				return VersionOf(known) == a.Version && (known.Alarm != "" || known.Of != v.Run.ID)
-			}) {
+		degradedEarlier := a != nil && a.Verdict == tracking.VerdictDegraded && a.Run != v.Run.Chain()
+		coversVersion := func(known tracking.RunAnalysis) bool {
+			return VersionOf(known) == a.Version && (known.Alarm != "" || known.Of != v.Run.ID)
+		}
+		if degradedEarlier && len(all) < maxEarlierAlarms && !slices.ContainsFunc(append(all, v.Run.Analyzed()), coversVersion) {
 			all = append(all, tracking.RunAnalysis{Of: a.Run, Evidence: a})
 		}
 	}
@@ -114,11 +115,11 @@ func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, 
 			next.Degraded = append(slices.Clip(next.Degraded), id)
 		}
 	}
+	alarmContinues := was.Alarm != "" && ends == ""
 	switch {
 	case raises, t.first != nil && (betterEvidence(t.first, was.Evidence) || t.first.Crashes > was.Evidence.Crashes):
 		next.Evidence = withoutSeries(t.first)
-	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict) &&
-		(was.Alarm == "" || ends != "" || latest.Verdict == tracking.VerdictFailed):
+	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict) && (!alarmContinues || latest.Verdict == tracking.VerdictFailed):
 		next.Evidence = withoutSeries(latest)
 	case ends == "" && len(next.Degraded) == len(was.Degraded):
 		return was, nil

@@ -175,8 +175,8 @@ func (v *View) judgedByClients() bool {
 // returns true. A release that reports no analysis at all cannot be judged, and does not extend the wave.
 func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 	w := v.wave()
-	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !AnalyzesCanaries(&v.Run) ||
-		v.Run.Analyzed().Evidence == nil || v.judgedByClients() {
+	firstWaveOver := v.InWaves() && w.Number == 1 && w.Ended >= w.Size && len(v.Run.Turns) == 0
+	if !firstWaveOver || !AnalyzesCanaries(&v.Run) || v.Run.Analyzed().Evidence == nil || v.judgedByClients() {
 		return due, false
 	}
 	i := slices.IndexFunc(due, func(id string) bool { return v.checkResult(id).Traffic && !v.isLeader(id) })
@@ -270,8 +270,8 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 		}
 	}
 	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
-	if evidence == nil || len(t.degraded) > 0 && evidence.Verdict != tracking.VerdictDegraded &&
-		(evidence.Verdict != tracking.VerdictFailed || v.Run.Status != tracking.Failed) {
+	explainsFailure := evidence != nil && evidence.Verdict == tracking.VerdictFailed && v.Run.Status == tracking.Failed
+	if evidence == nil || len(t.degraded) > 0 && evidence.Verdict != tracking.VerdictDegraded && !explainsFailure {
 		evidence = t.first
 	}
 	for _, turn := range v.Run.Turns {

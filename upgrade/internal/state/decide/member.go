@@ -31,8 +31,8 @@ const MaxAttempts = 3
 func (v View) memberStep() Step {
 	r, own := v.Run, v.Reports[v.Self]
 	t := r.Turn(v.Self)
-	if r.Removed.IsZero() && (own.Boot != v.Boot || v.releaseUnreported(own) || own.Addr != v.Local.Addr ||
-		t == nil && own.Previous != v.Local.Previous) {
+	staleDetails := own.Addr != v.Local.Addr || t == nil && own.Previous != v.Local.Previous
+	if r.Removed.IsZero() && (own.Boot != v.Boot || v.releaseUnreported(own) || staleDetails) {
 		return Step{Do: ActReport}
 	}
 	if t == nil && v.Local.NeedsCleanup {
@@ -217,10 +217,11 @@ func (v *View) advanceTurn(t tracking.Turn) Step {
 	case tracking.Prepared:
 		return v.preparedStep(t)
 	case tracking.Restarting:
+		permitted := t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.LeaseExpired
 		switch {
 		case t.OldBoot != v.Boot:
 			return v.RetryTurn(t, "came back as "+v.Local.Version+": the process exited before the new binary was installed")
-		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.LeaseExpired && !v.MustTransferLeadership(t) && v.competingVoter(v.Self) == "":
+		case permitted && !v.MustTransferLeadership(t) && v.competingVoter(v.Self) == "":
 			return Step{Do: ActInstallAndRestart}
 		}
 		return v.ReturnPermission(t)

@@ -187,8 +187,11 @@ func rollbackDeadlineText(from string) string {
 // zero time if the deadline is unknown or has passed, or no rollback is possible.
 func (v *View) autoRollbackAt(t tracking.Turn) time.Time {
 	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Standalone() // no other member can report the restart
-	if !leaves && !isRestarting(t) || v.stopping(t) || v.tooOld(t.From) ||
-		v.irreversible(t.Member) && v.runningVersion(t.Member) != t.From {
+	if !leaves && !isRestarting(t) || v.stopping(t) {
+		return time.Time{}
+	}
+	rollbackForbidden := v.tooOld(t.From) || v.irreversible(t.Member) && v.runningVersion(t.Member) != t.From
+	if rollbackForbidden {
 		return time.Time{}
 	}
 	if at := v.trialDeadline(t); at.After(v.Now) {
