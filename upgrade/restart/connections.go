@@ -185,7 +185,7 @@ func (s *Sockets) connections() []*tracker {
 // period is over. It returns how many have a request in flight, how many others need more time, and how many the
 // application manages itself. next is the time for the next pass, or 0. overdue means that the drain's time is up; h2c
 // (cleartext HTTP/2) connections are then ignored, since they must not fail it.
-func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) {
+func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, next int64) {
 	now := s.now()
 	for _, t := range s.connections() {
 		if overdue && t.h2c.Load() {
@@ -198,7 +198,7 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) 
 		case expired:
 			s.closeOverdue(t)
 		case appOwned:
-			owned++
+			appManaged++
 		case quiet:
 			t.freeze(seq)
 			unsettled++
@@ -211,13 +211,13 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) 
 			busy++
 		}
 	}
-	return busy, unsettled, owned, next
+	return busy, unsettled, appManaged, next
 }
 
-// countUnasked counts the connections in list that have not yet been sent Connection: close. The first phase of a drain
+// countKeepAlive counts the connections in list that have not yet been sent Connection: close. The first phase of a drain
 // waits for that to reach zero. It skips those for which waiting would not help: connections with a long-running
 // request, HTTP/2 connections, which are asked later, and hijacked or non-HTTP ones that are closed in another way.
-func (s *Sockets) countUnasked(list []*tracker) (n int) {
+func (s *Sockets) countKeepAlive(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
 		if isClosed(t.closed) {
@@ -268,10 +268,10 @@ func (s *Sockets) closeFrozen() {
 	}
 }
 
-// thawLate resumes reading on the connections that a drain had suspended as idle, but on which a request has arrived
+// resumeLateRequests resumes reading on the connections that a drain had suspended as idle, but on which a request has arrived
 // since, and reports whether there were any. If so, it closes the other suspended connections, whose requests could
 // otherwise prolong the drain indefinitely.
-func (s *Sockets) thawLate() bool {
+func (s *Sockets) resumeLateRequests() bool {
 	late := func(t *tracker) bool { return t.parked() && !t.sentGoAway() && hasUnread(t.raw) }
 	if !slices.ContainsFunc(s.connections(), late) {
 		return false

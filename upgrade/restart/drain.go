@@ -32,6 +32,10 @@ type drain struct {
 	begun  time.Time
 	paused instant       // when accepting paused
 	waited time.Duration // how long the drain took
+
+	appDeadline   time.Time // ends the wait for connections that the application manages, such as hijacked ones
+	frozenChecked int64     // when frozen connections were last checked for requests, as a value of Sockets.now
+	overdue       bool      // DrainBound has passed
 }
 
 // Drain prepares the server for a restart: it waits until no request is in flight, and prevents new ones from starting.
@@ -124,7 +128,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	lame := time.Now().Add(max(0, s.c.LameDuck))
 	err := s.await(ctx, lame, func() (bool, int64) {
 		// Poll, because the result depends on request ages.
-		return s.countUnasked(existing) == 0, s.now() + int64(ageScanInterval)
+		return s.countKeepAlive(existing) == 0, s.now() + int64(ageScanInterval)
 	})
 	if err != nil && !errors.Is(err, errBound) {
 		return err
@@ -136,31 +140,14 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		return err
 	}
 	bound := time.Now().Add(s.c.DrainBound)
-	ownedDeadline := time.Now().Add(s.c.Quiet) // for connections that the application manages
-	overdue, lastScan := false, s.now()
-	settled := func() (bool, int64) {
-		busy, unsettled, owned, next := s.settle(overdue)
-		done := busy+unsettled == 0 && (owned == 0 || !time.Now().Before(ownedDeadline))
-		if busy+unsettled == 0 {
-			next = int64(ownedDeadline.Sub(s.epoch))
-		}
-		if done {
-			s.closeFrozen() // before the last scan, so that no request can arrive after it
-		}
-		if done || s.now()-lastScan >= int64(frozenScanInterval) {
-			done, lastScan = !s.thawLate() && done, s.now()
-		}
-		if due := lastScan + int64(frozenScanInterval); next == 0 || due < next {
-			next = due
-		}
-		return done, next
-	}
-	err = s.await(ctx, bound, settled)
-	overdue = errors.Is(err, errBound)
-	if overdue {
-		if busy, _, _, _ := s.settle(overdue); busy == 0 {
-			// Nothing is in flight, so give the connections that just became idle time to freeze.
-			err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), settled)
+	d.appDeadline, d.frozenChecked = time.Now().Add(s.c.Quiet), s.now()
+	scan := func() (bool, int64) { return s.drainConnections(d) }
+	err = s.await(ctx, bound, scan)
+	if errors.Is(err, errBound) {
+		d.overdue = true
+		busy, _, _, _ := s.settle(d.overdue)
+		if busy == 0 { // give the connections that just became idle time to freeze
+			err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
 		}
 	}
 	if errors.Is(err, errBound) {
@@ -170,6 +157,28 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		return s.busyError()
 	}
 	return err
+}
+
+// drainConnections makes one pass of the last step of Drain. It freezes idle connections, which means that the server
+// stops reading from them, and resumes those on which a request has arrived since. It reports whether the drain is
+// complete, and when the next pass is due, as a value of s.now.
+func (s *Sockets) drainConnections(d *drain) (done bool, next int64) {
+	busy, unsettled, appManaged, next := s.settle(d.overdue)
+	if busy+unsettled == 0 { // at most the application's connections are left
+		done = appManaged == 0 || !time.Now().Before(d.appDeadline)
+		next = int64(d.appDeadline.Sub(s.epoch))
+	}
+	if done {
+		s.closeFrozen() // before the last check, so that no request can arrive after it
+	}
+	if done || s.now()-d.frozenChecked >= int64(frozenScanInterval) {
+		resumed := s.resumeLateRequests()
+		done, d.frozenChecked = done && !resumed, s.now()
+	}
+	if due := d.frozenChecked + int64(frozenScanInterval); next == 0 || due < next {
+		next = due
+	}
+	return done, next
 }
 
 // errBound is returned by await if its deadline passes.

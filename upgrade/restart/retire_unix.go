@@ -80,7 +80,7 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	if !h.released {
 		if h.hooks.StopServers != nil {
 			// The Shutdown of an http.Server would drop the next request of a busy connection.
-			poll(clients, func() bool { return s.countUnasked(s.connections()) == 0 || time.Since(h.begun) >= s.c.Quiet })
+			poll(clients, func() bool { return s.countKeepAlive(s.connections()) == 0 || time.Since(h.begun) >= s.c.Quiet })
 			h.hooks.StopServers(stops)
 		}
 		s.awaitLingering(clients, h.hooks.CloseIdle)
