@@ -1,6 +1,7 @@
 package nextupgrade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -156,51 +157,60 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 func (k *Check) Verify(ctx context.Context, healthy bool) (failure string, warnings []string) {
 	for len(k.due) > 0 && (healthy || k.due[0] != aspectRestart) {
 		aspect := k.due[0]
-		why, byBuild := k.checkAspect(ctx, aspect)
+		fault, warning := k.checkAspect(ctx, aspect)
 		if ctx.Err() != nil {
 			break
 		}
 		k.due = k.due[1:]
-		if byBuild && why != "" && slices.Contains(k.before.Passed, aspect) {
+		if fault != "" && slices.Contains(k.before.Passed, aspect) {
 			k.due = nil
 			return fmt.Sprintf("could not be upgraded again: it %s (if that is intended, skip the checks %s and %s)",
-				why, precheck.NextUpgrade, precheck.FailedBefore), warnings
-		} else if why != "" {
+				fault, precheck.NextUpgrade, precheck.FailedBefore), warnings
+		}
+		if why := cmp.Or(fault, warning); why != "" {
 			warnings = append(warnings, fmt.Sprintf("%s (%s)", why, precheck.NextUpgrade))
 		}
 	}
 	return "", warnings
 }
 
-// checkAspect returns a problem or notable change in one aspect of the running binary's ability to be upgraded, or "".
-// byBuild reports whether the build, rather than the environment, is known to be the cause.
-func (k *Check) checkAspect(ctx context.Context, aspect string) (why string, byBuild bool) {
+// checkAspect checks one aspect of the running binary's ability to be upgraded, and returns at most one text. A fault
+// prevents the next upgrade of this server, and the build is known to be its cause. Any other problem or notable change
+// is a warning.
+func (k *Check) checkAspect(ctx context.Context, aspect string) (fault, warning string) {
 	address, _ := k.c.Feed()
 	switch aspect {
 	case aspectCompanions:
-		return k.companionsFault(k.c.Machine.Companions), true
+		return k.companionsFault(k.c.Machine.Companions), ""
 	case aspectFeed:
 		switch was := k.before.Feed; {
 		case address == "" && was != "":
-			return "has no usable feed, and its predecessor followed " + was, !k.c.FeedFromEnv
+			why := "has no usable feed, and its predecessor followed " + was
+			if k.c.FeedFromEnv {
+				return "", why
+			}
+			return why, ""
 		case address == "" && k.feedCopy != nil && !k.c.FeedFromEnv:
-			return "has no usable feed, and an earlier version followed one", false
+			return "", "has no usable feed, and an earlier version followed one"
 		case k.before.FeedBuiltIn && !k.c.FeedBuiltIn && !slices.Contains(k.c.Machine.Skip, precheck.NextUpgrade):
-			return LostFeed, false
+			return "", LostFeed // this server does not rely on the built-in feed
 		case address != was && was != "":
-			return fmt.Sprintf("follows the feed %s instead of %s", address, was), false
+			return "", fmt.Sprintf("follows the feed %s instead of %s", address, was)
 		}
 	case aspectKeys:
 		if address != "" && k.feedCopy != nil {
 			if why := k.keysFault(k.feedCopy, k.keys(), k.before.Signers); why != "" {
-				return why, archive.DigestOf(k.feedCopy) == k.before.FeedSum
+				if archive.DigestOf(k.feedCopy) != k.before.FeedSum { // not the copy that the predecessor verified
+					return "", why
+				}
+				return why, ""
 			}
 		}
-		return k.signersFault(), false
+		return "", k.signersWarning()
 	case aspectRestart:
-		return k.c.Machine.RestartFault(ctx), true
+		return k.c.Machine.RestartFault(ctx), ""
 	}
-	return "", false
+	return "", ""
 }
 
 // keys returns all keys with which the running binary verifies the feed.
@@ -230,9 +240,9 @@ func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []
 		strings.Join(ids, " "))
 }
 
-// signersFault returns a warning if the running binary trusts none of the keys that signed its own release. That is no
+// signersWarning returns a warning if the running binary trusts none of the keys that signed its own release. That is no
 // failure, because a maintainer may sign a last release with the key that it drops.
-func (k *Check) signersFault() string {
+func (k *Check) signersWarning() string {
 	j := k.c.Started.Journal.Now()
 	signers := j.SignedBy(j.New)
 	trusted := func(key archive.PublicKey) bool { return slices.Contains(signers, key.ID()) }
