@@ -610,10 +610,10 @@ type Report struct {
 	// Platform names the operating system and architecture of the running binary.
 	Platform string `json:"platform"`
 
-	// Formats lists the versions of the stored layout that the member can read. See [Format].
+	// Formats lists the versions of the shared record's JSON layout that the member's binary can read. See [Format].
 	Formats []int `json:"formats"`
 
-	// Writes is the version of the stored layout that the member writes.
+	// Writes is the version of the shared record's JSON layout that the member's binary writes. See [Format].
 	Writes int `json:"writes,omitempty"`
 
 	// Previous is the version of the previous binary, which the member keeps for a rollback.

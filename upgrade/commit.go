@@ -21,7 +21,7 @@ import (
 //
 // If Commit is refused, the error is a [*Refusal] with a reason such as:
 //
-//	NotFinished      members may still run different binaries, or a lost rollback must be repeated
+//	NotFinished      members may still run different binaries, or a fleet's database has lost writes in a failover or restore
 //	OldProcess       an old process is still running after a hand-over
 //	NothingToCommit  no previous binary is kept
 //	Baking           a member that could still roll back has not confirmed the end of its observation

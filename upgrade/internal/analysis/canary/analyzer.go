@@ -138,7 +138,7 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	defer a.mu.Unlock()
 	ready := a.c.Ready()
 	total, merged := a.history.Add(s, ready)
-	a.c.Meter.Merge(merged) // routes that differ only in a variable segment are counted as one from now on
+	a.c.Meter.Merge(merged) // the meter must count by the same routes as the history
 	if ready {
 		a.recent.Add(total)
 	}
