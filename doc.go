@@ -65,7 +65,7 @@
 //	run/oldproc                   the old processes of hand-overs: one writer, when they stop, what they hold
 //
 //	analysis/canary               canary analysis on this member: baseline, verdict, prolonging a trial
-//	analysis/canary/rule          the thresholds of that analysis, and their simulation
+//	analysis/canary/rule          the comparison of two binaries, and its simulation
 //	analysis/nextupgrade          whether a new binary could be upgraded again
 //	analysis/successor            the trial of this member as the first leader with the new binary
 //	analysis/integrity            judging this member's replica: errors of Apply, checksums, snapshots, damage
@@ -106,6 +106,7 @@
 // Shared helpers, below internal:
 //
 //	reasons                       every reason for a wait, a failure or a refusal
+//	limits                        the time limits and thresholds of trials, observation and analysis
 //	traffic                       counting requests by route; health checks; resource usage
 //	replica                       what a state machine does with the log, as the raft backends observe it
 //	durable                       atomic writes and fsync

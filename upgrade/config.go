@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -443,26 +444,26 @@ func (c Config) withDefaults() (Config, error) {
 	c.StopTimeout, c.BusyTimeout = min(c.StopTimeout, forever), min(c.BusyTimeout, forever)
 	if c.StopTimeout > defaultStopTimeout { // no other default may cut Stop short
 		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
-		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(time.Hour, 3*c.StopTimeout))
+		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(limits.DefaultMemberTimeout, 3*c.StopTimeout))
 		if limit := min(c.RestartLease, c.MemberTimeout); limit <= c.StopTimeout {
 			c.Logger.Warn("StopTimeout exceeds RestartLease or MemberTimeout, so a long Stop installs nothing",
 				"stop_timeout", c.StopTimeout, "limit", limit)
 		}
 	}
 	for d, v := range map[*time.Duration]time.Duration{
-		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: time.Hour, &c.MinHealthy: 10 * time.Second,
+		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: limits.DefaultMemberTimeout, &c.MinHealthy: limits.DefaultMinHealthy,
 		&c.RestartLease: 30 * time.Second, &c.DrainTimeout: 30 * time.Second, &c.StopTimeout: defaultStopTimeout,
-		&c.ProbeTimeout: 10 * time.Second, &c.GraceTime: 2 * time.Second, &c.StartTime: time.Minute,
+		&c.ProbeTimeout: 10 * time.Second, &c.GraceTime: 2 * time.Second, &c.StartTime: limits.DefaultStartTime,
 		&c.BusyTimeout: time.Hour,
 	} {
 		*d = cmp.Or(*d, v)
 	}
 	c.RestartLease = min(c.RestartLease, c.MemberTimeout)
-	c.ConfirmTimeout = cmp.Or(c.ConfirmTimeout, max(c.MemberTimeout/2, 2*c.MinHealthy))
+	c.ConfirmTimeout = cmp.Or(c.ConfirmTimeout, max(c.MemberTimeout/limits.ConfirmDivisor, limits.ConfirmHealthyFactor*c.MinHealthy))
 	if c.ConfirmTimeout <= c.MinHealthy {
 		return c, fmt.Errorf("upgrade: Config.ConfirmTimeout is %v, but a new binary must be healthy for MinHealthy, %v: every upgrade would be rolled back", c.ConfirmTimeout, c.MinHealthy)
 	}
-	c.StartLimit = cmp.Or(c.StartLimit, 3)
+	c.StartLimit = cmp.Or(c.StartLimit, limits.DefaultStartLimit)
 	c.disabledBy = c.Disabled
 	if c.packaged && (c.Disabled == nil || errors.Is(c.Disabled, fs.ErrNotExist)) { // it needs no key file
 		name := binfile.Variable(c.Started.Identity.Product, binfile.NoUpgrade)

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"testing"
 	"unsafe"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
 )
 
 const events = "GET /events"
@@ -37,7 +39,7 @@ func TestOpenStreamIsInEverySample(t *testing.T) {
 }
 
 func TestStreamsThatAreAllAbortedStopSucceeding(t *testing.T) {
-	for _, life := range []int{0, 1, 3, lastingSeconds - 1} {
+	for _, life := range []int{0, 1, 3, limits.LastingSeconds - 1} {
 		m := New()
 		var open []func(bool)
 		for second := range 30 {
@@ -59,7 +61,7 @@ func TestStreamsThatAreAllAbortedStopSucceeding(t *testing.T) {
 func TestAbortsDoNotHideOtherStreams(t *testing.T) {
 	m := New()
 	end := subscribe(m)
-	for range lastingSeconds {
+	for range limits.LastingSeconds {
 		m.Take()
 	}
 	subscribe(m)(true)
@@ -92,9 +94,9 @@ func TestRouteFillsCacheLines(t *testing.T) {
 func TestMeterStaysActiveWhileStreamsAreWithheld(t *testing.T) {
 	m := New()
 	subscribe(m)(true)
-	for second := range lastingSeconds + 2 {
+	for second := range limits.LastingSeconds + 2 {
 		m.Take()
-		if active := len(m.Active()) > 0; active != (second < lastingSeconds) {
+		if active := len(m.Active()) > 0; active != (second < limits.LastingSeconds) {
 			t.Errorf("in second %d, active is %v", second, active)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/kballard/go-shellquote"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
 )
 
 // openrcOptions returns a function that reads the numeric options that OpenRC's supervise-daemon stores for service.
@@ -27,7 +29,7 @@ func openrcOptions(service string) func(name string) (int, error) {
 
 // startsForRollback is the number of starts that a crashing release needs by default to be rolled back. The last of
 // them restores the previous binary.
-const startsForRollback = 4
+const startsForRollback = limits.DefaultStartLimit + 1
 
 // judgeOpenRC returns a *PolicyError if supervise-daemon may stop restarting the service before a crashing release is
 // rolled back. respawn_max limits the restarts per respawn_period, or in total if no period is set.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/window"
@@ -171,7 +172,7 @@ func restrictionsOf(p api.FeedPolicy) map[string]string {
 		p.MinAge = cmp.Or(p.MinAge, day)
 	}
 	flags := map[string]string{"window": p.Window, "only": cmp.Or(p.Only, "minor"), "min-age": screen.SpanText(p.MinAge),
-		"bake-time": screen.SpanText(cmp.Or(p.BakeTime, time.Hour))}
+		"bake-time": screen.SpanText(cmp.Or(p.BakeTime, limits.DefaultAutoBakeTime))}
 	if p.Wariness != nil {
 		flags["wariness"] = fmt.Sprint(*p.Wariness)
 	}

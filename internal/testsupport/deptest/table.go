@@ -32,7 +32,7 @@ type row struct {
 }
 
 // basics are small packages without I/O, which all packages except the examples may import.
-var basics = []string{"internal/backoff", "internal/reasons", "internal/stable"}
+var basics = []string{"internal/backoff", "internal/limits", "internal/reasons", "internal/stable"}
 
 // table holds the import rules of single packages. The first matching row applies, and a package without a row is an
 // error, so that each new package is placed deliberately.
@@ -95,12 +95,11 @@ var table = []row{
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/restart", "internal/..."}},
 
 	{Package: "upgrade/internal/analysis/bake", Engine: []string{"machine/guard", "machine/journal", "member/events",
-		"member/health", "member/peer", "member/record", "state/decide", "state/observation", "state/situation"},
+		"member/health", "member/peer", "member/record", "state/decide", "state/situation"},
 		Ours: []string{"cluster", "tracking", "upgrade/api", "internal/..."}},
 	{Package: "upgrade/internal/analysis/canary",
-		Engine: []string{"analysis/canary/rule", "machine/guard", "machine/journal", "state/decide",
-			"state/observation"},
-		Ours: []string{"archive", "cluster", "tracking", "internal/..."}},
+		Engine: []string{"analysis/canary/rule", "machine/guard", "machine/journal", "state/decide"},
+		Ours:   []string{"archive", "cluster", "tracking", "internal/..."}},
 	{Package: "upgrade/internal/analysis/canary/rule", Ours: []string{"internal/humanize", "internal/traffic"}},
 	{Package: "upgrade/internal/analysis/integrity", Engine: []string{"analysis/canary/...", "machine/binfile",
 		"machine/guard", "machine/journal", "member/peer", "member/record", "state/decide"},
@@ -160,7 +159,7 @@ var table = []row{
 		Ours: []string{"internal/cutoff", "internal/pidfd", "internal/startup", "internal/sched",
 			"internal/supervisor"}, Others: []string{xsys}},
 
-	{Package: "upgrade/internal/state/decide", Engine: []string{"state/observation", "state/rollout", "state/situation"},
+	{Package: "upgrade/internal/state/decide", Engine: []string{"state/rollout", "state/situation"},
 		Ours:   []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"},
 		Others: []string{shellquote}},
 	{Package: "upgrade/internal/state/rollout", Ours: []string{"tracking", "upgrade/api"}},

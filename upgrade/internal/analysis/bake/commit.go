@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -30,9 +30,9 @@ func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string
 	// The observation of a member that is down expires by its own clock, which may differ from this one.
 	clock, length := m.c.Started.Clock, v.Run.Rules.BakeTime
 	if decide.HasAnalysis(&v.Run) && m.c.Vouches() && !m.c.Disabled {
-		length = max(length, observation.Time)
+		length = max(length, limits.ObservationTime)
 	}
-	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(length+2*Grace)
+	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(length+2*limits.MaxDowntime)
 	var baking []cluster.Member
 	var unconfirmed []string
 	for _, member := range v.Members {

@@ -5,7 +5,7 @@
 // # Responsibilities
 //
 //   - The new binary writes the bake time to its journal when it is accepted. The countdown starts when the run has
-//     ended, and pauses while the server is down. It expires in any case [Grace] after its scheduled end, by the wall
+//     ended, and pauses while the server is down. It expires in any case [limits.MaxDowntime] after its scheduled end, by the wall
 //     clock. A running server extends that deadline by each forward step of the clock.
 //   - Crashes are counted by the next start, or by the watchdog. After StartLimit crashes, the machine rolls back
 //     locally (package guard), which needs no record.

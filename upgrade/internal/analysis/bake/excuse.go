@@ -4,15 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-)
-
-const (
-	stableFor  = 10 * time.Second // how long the previous binary must stay ready, or unready, for a verdict
-	maxCompare = time.Hour        // limit for a previous binary that keeps alternating
-	settleTime = time.Minute      // time after a rollback in which other packages may still excuse the release
 )
 
 // Setback describes the last automatic rollback of this member, for other members. Excused means that the release may
@@ -20,7 +15,7 @@ const (
 func (m *Monitor) Setback() api.PeerSetback {
 	b := m.c.Started.Journal.Now().Setback
 	pending := b.Monitors(m.c.Started.Identity.Version, journal.Unready) ||
-		b.Symptom == "" && !b.Excused && time.Since(b.At) < settleTime
+		b.Symptom == "" && !b.Excused && time.Since(b.At) < limits.ExcuseWait
 	return api.PeerSetback{Version: b.Version, At: b.At, Excused: b.Excused, Pending: pending}
 }
 
@@ -77,20 +72,20 @@ func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 
 // staysUnready reports whether this restored binary is not ready for longer than a slow start would explain. That
 // suggests that the environment was at fault, rather than the release. If its error matches that of the rolled-back
-// release in b, the limit is three times its last startup time. Otherwise it is the whole time that a new binary gets.
+// release in b, the limit is a multiple of its last startup time. Otherwise it is the whole time that a new binary gets.
 func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
 	s := m.c.Started
 	changed, unready := s.At, true // a binary that is starting is not ready
 	if b.At.After(changed) {
 		changed = b.At
 	}
-	for end := time.Now().Add(maxCompare); time.Now().Before(end); wait.For(ctx, time.Second) {
+	for end := time.Now().Add(limits.ExcuseTimeout); time.Now().Before(end); wait.For(ctx, time.Second) {
 		err, limit := m.c.Health.Ready(ctx), b.Within
 		if err != nil && b.Took > 0 && b.HadReadyError(err) {
-			limit = min(max(3*b.Took, stableFor), limit)
+			limit = min(max(limits.ExcuseStartFactor*b.Took, limits.ExcuseStableTime), limit)
 		}
 		switch lasted := time.Since(changed); {
-		case ctx.Err() != nil, !unready && err == nil && lasted >= stableFor:
+		case ctx.Err() != nil, !unready && err == nil && lasted >= limits.ExcuseStableTime:
 			return false
 		case unready && s.Progressing(b.Within):
 			changed, unready = time.Now(), err != nil

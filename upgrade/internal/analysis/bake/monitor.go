@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -20,13 +21,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Grace is how long a server may be down during its bake time, and still resume the countdown.
-const Grace = time.Hour
-
 const (
-	maxTick      = 5 * time.Second
-	slowTicks    = 6               // ticks between the costly checks of the application's data and of other members
-	maxUnhealthy = 5 * time.Minute // limit for not being ready, or half the bake time if that is less
+	maxTick   = 5 * time.Second
+	slowTicks = 6 // ticks between the costly checks of the application's data and of other members
 )
 
 // A Config has the parts that a Monitor uses.
@@ -155,9 +152,10 @@ type unreadyStreak struct {
 // watch monitors the binary until its observation, whose initial state is first, is over. At each tick it advances the
 // countdown, and in a bake time checks readiness and crashes. On a failure it raises the alarm and requests a rollback.
 func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
-	tick, unreadyLimit := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
+	tick := min(max(first.Time/20, 50*time.Millisecond), maxTick)
+	unreadyLimit := min(first.Time/limits.UnreadyDivisor, limits.MaxUnready)
 	if first.IsWatch() {
-		tick, unreadyLimit = time.Second, maxUnhealthy
+		tick, unreadyLimit = time.Second, limits.MaxUnready
 	}
 	m.mu.Lock()
 	m.spent = 0
@@ -258,7 +256,7 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 		m.spent = 0
 	}
 	m.mu.Unlock()
-	lapses, serving := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Observed() && !m.leaving()
+	lapses, serving := time.Now().Add(b.Time+limits.MaxDowntime).UTC(), m.c.Started.Observed() && !m.leaving()
 	m.edit(b, func(b *journal.Bake) {
 		// If the next start finds Running still set, it counts a crash.
 		b.Running = b.Running || serving && b.CountsEveryExit() && !m.c.Started.Ending()
@@ -288,7 +286,7 @@ func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unread
 	if streak.cause == nil {
 		elapsed = 1 // the streak may have begun just now
 	}
-	limited, cancel := wait.Within(ctx, health.Timeout)
+	limited, cancel := wait.Within(ctx, limits.ReadyTimeout)
 	defer cancel()
 	streak.cause, streak.total, streak.blamable = err, streak.total+elapsed, streak.blamable+elapsed
 	if _, err := m.c.Record.Revision(limited); err != nil {

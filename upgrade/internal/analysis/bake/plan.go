@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
 // A Plan holds the facts about a planned upgrade that affect its bake time.
@@ -29,7 +29,7 @@ func (p Plan) Describe(v *decide.View) []string {
 		if p.Vouched && !p.NoRollback {
 			then = "it is rolled back if it keeps crashing"
 		}
-		return []string{"after the run " + p.To + " is observed for " + observation.Time.String() + "; " + then}
+		return []string{"after the run " + p.To + " is observed for " + limits.ObservationTime.String() + "; " + then}
 	}
 	watched := "after the run " + p.To + " is monitored for " + p.Length.String()
 	if p.NoRollback {

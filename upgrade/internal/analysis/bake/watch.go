@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
 // Observation returns the state of the running binary's observation for the status, or nil if it is not observed.
@@ -52,7 +52,7 @@ func (m *Monitor) Observe(v *decide.View) {
 
 // noteHealthy records that this process has been healthy for MinHealthy, or that a rolling restart has confirmed it.
 // From then on its exit counts, since its settings evidently work. The crash alarm ends once the process has run for
-// observation.Time.
+// limits.ObservationTime.
 func (m *Monitor) noteHealthy(b journal.Bake, confirmed bool) {
 	s := m.c.Started
 	up, took := time.Since(s.At), m.c.Health.StartTook()
@@ -61,7 +61,7 @@ func (m *Monitor) noteHealthy(b journal.Bake, confirmed bool) {
 		if healthy && b.Restarted != s.BootID {
 			b.Running, b.Recovering, b.Restarted, b.Process = true, false, "", s.ProcessID
 		}
-		b.Crashing = b.Crashing && up < observation.Time
+		b.Crashing = b.Crashing && up < limits.ObservationTime
 	})
 	if now := m.bake(); now.Running != b.Running || now.Crashing != b.Crashing {
 		m.c.Record.Wake()

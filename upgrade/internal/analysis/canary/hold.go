@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 )
@@ -30,15 +31,15 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	var length time.Duration
 	switch inRun, waits := working && r.Chain() == c.Run, c.judge.AwaitsTraffic(); {
 	case c.verdict() == tracking.VerdictFailed: // the rollback has begun
-		return began.Add(rule.MaxTrial), ""
+		return began.Add(limits.MaxTrial), ""
 	case c.verdict() == tracking.VerdictDegraded:
 	case c.finding.Verdict == rule.Doubt && (inRun || !working || now.Sub(c.lastRequest) < 2*noticeSilence):
-		length, awaits = rule.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
+		length, awaits = limits.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
 	case !inRun:
 	case canary && c.Limit > 0 && c.hasTraffic && c.Automatic:
-		length = rule.MaxTrial
+		length = limits.MaxTrial
 	case canary && c.Limit > 0 && c.hasTraffic && c.judge.Served():
-		length = rule.MaxWait
+		length = limits.MaxTrafficWait
 	case waits > 0:
 		length = waits
 		if !c.judge.Served() && now.Sub(began) >= noticeSilence {
@@ -69,7 +70,7 @@ func (a *Analyzer) DescribeTrial(minHealthy time.Duration, standalone bool) stri
 	defer a.mu.Unlock()
 	longest, why := a.history.Baseline().Patience(), " while it waits for client requests"
 	if !standalone {
-		longest, why = rule.MaxWait, " on a member with recent client requests"
+		longest, why = limits.MaxTrafficWait, " on a member with recent client requests"
 	}
 	text := "a trial takes " + minHealthy.String()
 	if longest > minHealthy {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -21,7 +22,7 @@ const (
 
 	// justLed is how long a change of leader is given as the reason for a short baseline. It outlasts the trial of the
 	// next leader.
-	justLed = rule.MaxTrial + time.Minute
+	justLed = limits.MaxTrial + time.Minute
 )
 
 // primary reports whether this member leads a cluster that is not a fleet. Its traffic may then differ from a

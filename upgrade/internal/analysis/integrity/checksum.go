@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -19,11 +20,7 @@ import (
 // markerKey is the key of the record whose write marks the log position of a comparison.
 const markerKey = "checksum"
 
-const (
-	compareTries   = 3
-	compareTimeout = time.Minute // limit for each attempt
-	comparePause   = 5 * time.Second
-)
+const comparePause = 5 * time.Second // between two attempts to compare the checksums
 
 // A comparison is the result of comparing this member's checksum with those of other voters (witnesses) that use the
 // same scheme.
@@ -53,7 +50,7 @@ func (m *Monitor) Verify(ctx context.Context, canary bool) (until time.Time, war
 	v := m.verifying
 	begins := v == nil
 	if begins {
-		v = &verification{done: make(chan struct{}), until: time.Now().Add(compareTries * (compareTimeout + comparePause))}
+		v = &verification{done: make(chan struct{}), until: time.Now().Add(limits.ChecksumTries * (limits.ChecksumTimeout + comparePause))}
 		m.verifying = v
 	}
 	m.mu.Unlock()
@@ -120,7 +117,7 @@ func (m *Monitor) markOutvoted(ctx context.Context, c comparison) {
 	own := append([]string{string(m.c.Cluster.Self())}, c.equal...)
 	switch {
 	case len(own) > len(c.other):
-		ctx, cancel := wait.Within(ctx, compareTimeout)
+		ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout)
 		defer cancel()
 		m.c.Peers.Question(ctx, c.upgraded, peer.Question{OutvotedBy: own})
 	case len(own) < len(c.other) && c.unanimous:
@@ -146,7 +143,7 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	case len(c.other) == 0:
 	case len(c.equal) > 0:
 		return "the state of " + others + " differs from that of the other members, and needs a repair"
-	case c.unanimous && len(c.other) >= 2:
+	case c.unanimous && len(c.other) >= limits.ChecksumWitnesses:
 		m.recordFinding(rule.Failed, differsFrom(c.other), 0)
 	case c.unanimous:
 		m.recordFinding(rule.Degraded, "has another state than "+others+", and no second old member can show which is right", 0)
@@ -156,11 +153,11 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	return ""
 }
 
-// compareWithRetries compares the replicas' checksums, making up to compareTries attempts.
+// compareWithRetries compares the replicas' checksums, making up to limits.ChecksumTries attempts.
 func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
 	for try := 1; ; try++ {
 		c, err = m.compare(ctx, include)
-		if err == nil || try == compareTries || wait.For(ctx, comparePause) != nil {
+		if err == nil || try == limits.ChecksumTries || wait.For(ctx, comparePause) != nil {
 			return c, err
 		}
 	}
@@ -170,7 +167,7 @@ func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Repl
 // position, and compares them. It marks the position by writing a random value to the record. The result is zero if no
 // other voter uses the same checksum scheme.
 func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
-	ctx, cancel := wait.Within(ctx, compareTimeout)
+	ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout)
 	defer cancel()
 	marker := guard.NewID(16)
 	var asked []cluster.Member
@@ -214,7 +211,7 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 		}
 	}
 	c.unanimous = len(slices.CompactFunc(others, bytes.Equal)) == 1
-	if len(c.equal) > 0 || len(c.other) >= 2 { // the missing answers would change nothing
+	if len(c.equal) > 0 || len(c.other) >= limits.ChecksumWitnesses { // the missing answers would change nothing
 		err = nil
 	}
 	return c, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
@@ -33,7 +34,7 @@ func (hook) Expect(string) {}
 // and then calls the application's Checksum hook with the revision of that write. It looks the marker up in this
 // member's store, since only that store can interpret its revisions.
 func (h hook) Checksum(ctx context.Context, marker string) (none replica.Checksum, err error) {
-	ctx, cancel := wait.Within(ctx, compareTimeout/2) // the witnesses need the other half afterwards
+	ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout/2) // the witnesses need the other half afterwards
 	defer cancel()
 	value, at, err := h.c.Store.Load(ctx, markerKey)
 	if err != nil {

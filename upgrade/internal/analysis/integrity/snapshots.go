@@ -5,17 +5,13 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-)
-
-const (
-	maxPostpone     = 10 * time.Minute // how long snapshots are refused in one stage of a run; see decide.View.TrialStage
-	snapshotTimeout = 2 * time.Minute  // how long the snapshot trial waits for its snapshot
 )
 
 // snapshots is the part of a Monitor that refuses and tries snapshots. Monitor.mu guards it.
@@ -35,7 +31,7 @@ type snapshots struct {
 // let raft run for a long time before it creates the engine, for example until the log is replayed.
 func PostponeAtStart(s *guard.Started) {
 	if unproven, escapes := risksAtStart(s); unproven || escapes {
-		replica.PostponeFromReplay(maxPostpone)
+		replica.PostponeFromReplay(limits.MaxSnapshotDelay)
 	}
 }
 
@@ -71,7 +67,7 @@ func (m *Monitor) observeRun(v *decide.View) {
 	}
 }
 
-// postponeSnapshots refuses the replica's snapshots, for at most maxPostpone, while one could make a wrong state
+// postponeSnapshots refuses the replica's snapshots, for at most limits.MaxSnapshotDelay, while one could make a wrong state
 // permanent. That applies to an unproven binary, to an old one under an upgraded leader, and after damage that no
 // snapshot contains yet. Otherwise it allows them again.
 func (m *Monitor) postponeSnapshots() {
@@ -79,7 +75,7 @@ func (m *Monitor) postponeSnapshots() {
 	defer m.mu.Unlock()
 	switch wanted := m.unproven || m.escapes || m.followed != "" || m.causedDamage() && !m.damage.Snapshotted; {
 	case wanted && m.postponed.IsZero():
-		m.postponed = time.Now().Add(maxPostpone)
+		m.postponed = time.Now().Add(limits.MaxSnapshotDelay)
 	case !wanted:
 		m.postponed = time.Time{}
 	}
@@ -129,7 +125,7 @@ func (m *Monitor) trySnapshot(ctx context.Context, run string) {
 		go func() { done <- m.takeSnapshot(run) }()
 		select {
 		case outcome = <-done:
-		case <-time.After(snapshotTimeout):
+		case <-time.After(limits.SnapshotTimeout):
 			outcome = decide.SnapshotSlow
 		case <-ctx.Done():
 		}

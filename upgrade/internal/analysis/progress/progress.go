@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -20,7 +21,6 @@ import (
 )
 
 const (
-	syncTimeout = 2 * time.Second // how long a member may take to catch up
 	// askTimeout is shorter than the time for which a drained member waits for permission to restart.
 	askTimeout = 4 * time.Second
 
@@ -61,10 +61,10 @@ func (p *Checker) Stalled() bool {
 // Check tests whether this member can catch up with the log in time, and stores the result for Stalled. It returns an
 // error if the record cannot be read, since the fault may then lie elsewhere.
 func (p *Checker) Check(ctx context.Context) error {
-	syncing, cancel := wait.Within(ctx, syncTimeout)
+	syncing, cancel := wait.Within(ctx, limits.SyncTimeout)
 	defer cancel()
 	behind := p.c.Cluster.Sync(syncing)
-	reading, cancel := wait.Within(ctx, syncTimeout/2)
+	reading, cancel := wait.Within(ctx, limits.SyncTimeout/2)
 	defer cancel()
 	_, err := p.c.Record.Revision(reading)
 	if behind != nil && err == nil && syncing.Err() != nil {

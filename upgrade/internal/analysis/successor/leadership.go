@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
@@ -20,7 +21,6 @@ const (
 	pollInterval, pollShare, pollAfterRun = 250 * time.Millisecond, 50 * time.Millisecond, 5 * time.Second
 
 	transferPending = 20 * time.Second // how long an announced transfer is expected; an attempt takes at most 15 s
-	hangTimeout     = 15 * time.Second // how long a leader may take to apply what it has committed
 	askTimeout      = 2 * time.Second
 	stepDownTimeout = 5 * time.Second
 )
@@ -151,7 +151,7 @@ func (p *poller) sync(ctx context.Context, c cluster.Membership, leads bool) (ap
 		result := make(chan error, 1)
 		p.syncing = result
 		go func() {
-			limited, cancel := wait.Within(ctx, hangTimeout)
+			limited, cancel := wait.Within(ctx, limits.LeaderHangTimeout)
 			defer cancel()
 			err := c.Sync(limited)
 			if err != nil && limited.Err() != nil && ctx.Err() == nil {
@@ -171,7 +171,7 @@ func (p *poller) sync(ctx context.Context, c cluster.Membership, leads bool) (ap
 
 var (
 	errHangs = errors.New("the leader does not apply the log")
-	whyHangs = "has not applied the log for " + hangTimeout.String()
+	whyHangs = "has not applied the log for " + limits.LeaderHangTimeout.String()
 )
 
 // setMayLead notes in the journal whether the next crash counts as that of a leader. It is written in advance, because

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -88,7 +89,7 @@ func New(c Config) *Monitor {
 // holds m.mu.
 func (m *Monitor) begin(run, chain string) {
 	j := m.c.Started.Journal.Now()
-	m.trial = &trial{run: run, chain: chain, limit: rule.MaxTrial}
+	m.trial = &trial{run: run, chain: chain, limit: limits.MaxTrial}
 	if j.OldLeader.Run == run {
 		m.trial.setBaseline(j.OldLeader, m.c.Meter)
 	}
@@ -165,7 +166,7 @@ func (m *Monitor) Observe(v *decide.View) {
 		t.skipped = !decide.HasLeaderTrial(&r)
 		t.alarmOnly = t.alarmOnly || t.skipped
 		t.length = cmp.Or(t.length, r.Rules.MinHealthy)
-		t.limit = min(rule.MaxTrial, r.Rules.MemberTimeout-r.Rules.MemberTimeout/5)
+		t.limit = min(limits.MaxTrial, r.Rules.MemberTimeout-r.Rules.MemberTimeout/limits.ReserveDivisor)
 		t.length = max(min(t.length, t.limit), r.Rules.MinHealthy)
 	case decide.Continues(r, t.chain): // it may still be elected before its rollback
 		if r.ID == decide.LeaderRollback(t.run) {

@@ -7,23 +7,16 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A leader may need time before it serves, and its followers may fail although it does not. This file detects both, and
 // returns leadership to an old voter after a total failure that does not fail the run.
 
-const (
-	askInterval = time.Second // between two questions to the followers
-
-	// ownVerdictTime is how long failing followers wait for the verdict on a leader that fails too, and is rolled back.
-	ownVerdictTime = 5 * time.Second
-	// recoveryTime is how long a leader must lead without an outage before that outage is over.
-	recoveryTime = 30 * time.Second
-)
+const askInterval = time.Second // between two questions to the followers
 
 // A term is the state of one unbroken period of leadership.
 type term struct {
@@ -40,7 +33,8 @@ type term struct {
 // member does not apply the log.
 func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.Member, hangs bool) {
 	m.mu.Lock()
-	next, limit, finished, judged := t.term, t.limit/2, t.finished, t.finding.Verdict >= rule.Degraded || t.failure != ""
+	next, limit := t.term, t.limit/limits.LeaderWarmUpDivisor
+	finished, judged := t.finished, t.finding.Verdict >= rule.Degraded || t.failure != ""
 	m.mu.Unlock()
 	wasWarming := next.warming
 	next.warming = !judged && m.warmsUp(ctx, &next, limit)
@@ -66,7 +60,7 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 		}
 	}
 	t.term = next
-	awaitsOwn := t.ownOutage() == rule.Doubt && time.Since(t.failingSince) < ownVerdictTime
+	awaitsOwn := t.ownOutage() == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
 	switch {
 	case t.warming:
 	case hangs && t.alarmOnly && !t.finished:
@@ -75,7 +69,7 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 		t.outage, t.led = t.finding.Text, 0 // the first success under the next leader may still reach the finding
 	case t.followers == rule.Degraded && !awaitsOwn:
 		t.outage, t.led = "leaves its followers without a successful request", 0
-	case t.followers == rule.Fine && t.led >= recoveryTime:
+	case t.followers == rule.Fine && t.led >= limits.LeaderRecoveryTime:
 		t.outage = ""
 	}
 }
@@ -85,13 +79,13 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 // counts for longer than limit.
 func (m *Monitor) warmsUp(ctx context.Context, t *term, limit time.Duration) bool {
 	j, age := m.c.Started.Journal.Now(), time.Since(t.began)
-	if age >= min(max(j.ConfirmTimeout(), rule.MaxWait), limit) {
+	if age >= min(max(j.ConfirmTimeout(), limits.MaxTrafficWait), limit) {
 		return false
 	}
 	starting := m.c.Started.Trial.StartingSince(t.began.Add(-pollAfterRun)) // the election precedes its poll
 	if j.Bake.WasReady && m.c.Unready(ctx) {
 		t.wasUnready = true
-		return starting || age < rule.MaxWait
+		return starting || age < limits.MaxTrafficWait
 	}
 	return starting && !t.wasUnready
 }
@@ -119,14 +113,14 @@ func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) ru
 		return rule.Fine
 	}
 	slices.Sort(outages)
-	return outages[len(outages)*3/4]
+	return outages[len(outages)*(limits.FailingFollowersOneIn-1)/limits.FailingFollowersOneIn]
 }
 
 // mustYield reports whether the member, which leads and has raised the alarm, fails so totally that an old voter should
 // lead instead. It stops trying if leadership keeps coming back.
 func (t *trial) mustYield(hangs bool) bool {
 	total := hangs || t.finding.Verdict == rule.Failed || t.ownOutage() == rule.Degraded || t.followers == rule.Degraded
-	return total && !t.finished && !t.skipped && t.stepDowns < decide.MaxReturns
+	return total && !t.finished && !t.skipped && t.stepDowns < limits.MaxLeadershipReturns
 }
 
 // yield transfers leadership to a voter with the old binary that is caught up, unless a rollback is ruled out.

@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
-
-const minSeconds = 2 // seconds of traffic to judge, however short MinHealthy is
 
 // A trial is the state of this member's trial as the leader in one run. Its clock runs only while the member leads.
 type trial struct {
@@ -118,7 +117,7 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		was = t.result.Verdict
 	}
 	doubt := (t.finding.Verdict == rule.Doubt || t.followers > rule.Fine) && t.led < t.limit || t.finding.Verdict == rule.Failed
-	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.AwaitsTraffic() > 0)
+	waits := t.judge != nil && (t.seconds < limits.MinLeaderSeconds || t.judge.AwaitsTraffic() > 0)
 	short := t.led < t.length || !t.applies || t.leads && t.warming || waits && t.led < t.limit
 	// A change that an operator has accepted in advance must not shorten the trial.
 	accepted := t.overruled && was != tracking.VerdictDegraded && (doubt || short) && t.ended.IsZero()

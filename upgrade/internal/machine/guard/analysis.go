@@ -3,18 +3,16 @@ package guard
 import (
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
-
-// startingFor is how long a call of StillStarting counts. The application repeats it at least that often.
-const startingFor = time.Minute
 
 // Healthy reports whether the binary on trial was healthy when it was last checked, and can read the shared record.
 // Canary analysis judges the binary only while both are true.
 func (t *trial) Healthy() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.healthySince.IsZero() && !t.outages.failing && time.Since(t.lastRead) <= stalledAfter
+	return !t.healthySince.IsZero() && !t.outages.failing && time.Since(t.lastRead) <= limits.RecordStalledAfter
 }
 
 // Starting reports whether the application has recently called StillStarting to say that its slow startup continues.
@@ -25,7 +23,7 @@ func (t *trial) Starting() bool { return t.StartingSince(time.Time{}) }
 func (t *trial) StartingSince(since time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.lastProgress.After(since) && time.Since(t.lastProgress) < startingFor
+	return t.lastProgress.After(since) && time.Since(t.lastProgress) < limits.StillStartingFor
 }
 
 // Prolong notes that canary analysis keeps a healthy binary on trial. If the binary has been healthy for minHealthy, it

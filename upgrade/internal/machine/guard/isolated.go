@@ -3,6 +3,7 @@ package guard
 import (
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
@@ -47,7 +48,7 @@ func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
 // firstCheck returns the delay before the guard first judges this start. Time that earlier starts spent without the
 // fleet's database is deducted, but each start gets a chance to connect.
 func (s *Started) firstCheck(g journal.Guard) time.Duration {
-	return max(g.Confirm-s.unreached, min(g.Confirm, stalledAfter))
+	return max(g.Confirm-s.unreached, min(g.Confirm, limits.RecordStalledAfter))
 }
 
 // noteIsolation records how long this binary has run, across all its starts, without reaching its fleet's database. A

@@ -1,10 +1,10 @@
 package guard
 
-import "time"
+import (
+	"time"
 
-// stalledAfter is how long Run may go without reading the record before that counts as an outage, since a store may
-// block rather than fail. It exceeds the longest delay by the Ready hook, which would be the binary's own fault.
-const stalledAfter = 10 * time.Second
+	"github.com/leaderlast/leaderlast/internal/limits"
+)
 
 // outages adds up the time for which a binary on trial could not read the record through no fault of its own. That time
 // counts toward none of its limits.
@@ -19,7 +19,7 @@ type outages struct {
 // between reads counts as an outage; failures that are the binary's own fault do not.
 func (o *outages) total(now time.Time) time.Duration {
 	open := now.Sub(o.noted)
-	if o.noted.IsZero() || o.atFault || !o.failing && open <= stalledAfter {
+	if o.noted.IsZero() || o.atFault || !o.failing && open <= limits.RecordStalledAfter {
 		return o.sum
 	}
 	return o.sum + max(0, open)

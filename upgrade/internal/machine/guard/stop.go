@@ -5,24 +5,21 @@ import (
 	"net"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // An operator who sees that a new binary stays unhealthy is likely to restart the server. A stop is normally no
 // evidence of failure, but if the binary should have been healthy by then, the next start rolls back.
 
-const (
-	// overdueFactor is the multiple of the previous binary's startup time after which a stop counts.
-	overdueFactor = 3
-	// minOverdue is the minimum time after which a stop counts.
-	minOverdue = 30 * time.Second
-	// dialTimeout is how long the other members have to accept a connection.
-	dialTimeout = time.Second
-)
+// dialTimeout is how long the other members have to accept a connection.
+const dialTimeout = time.Second
 
 // overdueAfter returns how long after its start a new binary should be healthy. That is a multiple of the previous
 // binary's startup time. Stopping an unhealthy binary later than that counts as its failure.
-func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.Took, minOverdue) }
+func overdueAfter(g journal.Guard) time.Duration {
+	return max(limits.OverdueFactor*g.Took, limits.MinOverdue)
+}
 
 // overdue returns the failure to record if the binary on trial is stopped at now, long after it should have become
 // healthy. It returns the zero Failure if the stop is early, the binary is healthy, or the cause may lie elsewhere.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
@@ -103,11 +104,8 @@ func (t *trial) healthyFor(now time.Time) time.Duration {
 	return now.Sub(t.healthySince) - (t.outages.total(now) - t.outagesAtHealthy)
 }
 
-// maxContactTimeout is the upper limit of contactTimeout. It is longer than an election.
-const maxContactTimeout = 30 * time.Second
-
 // contactTimeout returns how long the record may go unread before it counts as unreachable.
-func contactTimeout(g journal.Guard) time.Duration { return min(maxContactTimeout, g.Confirm/2) }
+func contactTimeout(g journal.Guard) time.Duration { return min(limits.MaxContactTimeout, g.Confirm/2) }
 
 // MoreTime is appended to the reason for a rollback after a timeout, where the binary may have been merely slow. It
 // names the setting in plain words, since the library does not know the application's flag for it.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
@@ -78,7 +79,7 @@ func (b Bake) Watches(version string) bool { return b.Version == version && b.Ob
 // Failure.
 func (b Bake) CrashFailure() Failure {
 	switch {
-	case b.Leader.Crashes >= MaxLeaderCrashes:
+	case b.Leader.Crashes >= limits.MaxLeaderCrashes:
 		return CauseCrashes.Failure("crashed %d times as the leader", b.Leader.Crashes)
 	case b.Crashes >= b.Limit:
 		return CauseCrashes.Failure("crashed %d times %s", b.Crashes, b.Period())
@@ -122,14 +123,14 @@ func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 
 // Alarming reports whether the crashes have been enough for an alarm.
 func (b Bake) Alarming() bool {
-	return b.Panics > 0 || b.Crashes >= 2 || b.Crashes == 1 && b.Limit == 1
+	return b.Panics > 0 || b.Crashes >= limits.AlarmCrashes || b.Crashes == 1 && b.Limit == 1
 }
 
 // Fail records why the machine is rolling back an accepted binary. During the run, a watch ends with that, and the run
 // fails. Afterwards it becomes a failed bake time, for which every library version rolls back the other members too.
 func (b *Bake) Fail(why string) {
 	if b.Observation().Late {
-		b.Time, b.Left = observation.Time, observation.Time
+		b.Time, b.Left = limits.ObservationTime, limits.ObservationTime
 	} else if b.IsWatch() {
 		b.Lapses = time.Time{}
 	}

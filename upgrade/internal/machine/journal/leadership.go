@@ -7,9 +7,6 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// MaxLeaderCrashes is the number of crashes as the leader at which a machine rolls back. One may be bad luck.
-const MaxLeaderCrashes = 2
-
 // A Leadership records the accepted binary's failures as the leader during one run; see package successor.
 type Leadership struct {
 	Run string `json:"run"` // ID of the run

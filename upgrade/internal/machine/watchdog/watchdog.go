@@ -3,6 +3,8 @@ package watchdog
 import (
 	"strings"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
 )
 
 // readyTimeout limits the time for a watchdog to start and report that it is ready.
@@ -42,5 +44,5 @@ func splitWords(b []byte) []string {
 // margin returns the extra time that the watchdog allows beyond the trial's deadline, so that the server can first try
 // to roll itself back.
 func (c Config) margin() time.Duration {
-	return min(max(c.Confirm/4, 5*time.Second), time.Minute)
+	return min(max(c.Confirm/limits.WatchdogMarginDivisor, limits.MinWatchdogMargin), limits.MaxWatchdogMargin)
 }

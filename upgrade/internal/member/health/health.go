@@ -10,16 +10,14 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 )
 
-const (
-	Timeout = 5 * time.Second        // limit for one call of the Ready hook
-	MaxAge  = 500 * time.Millisecond // how long its result is cached
-)
+const MaxAge = 500 * time.Millisecond // how long the result of the Ready hook is cached
 
 // ErrTimedOut is wrapped by the error for a Ready hook that has not returned in time. Members with an older library
 // version recognize this text, so it must not change.
@@ -55,10 +53,10 @@ type call struct {
 func New(c Config) *Monitor { return &Monitor{c: c, caughtUp: make(chan struct{})} }
 
 // Ready returns why the application is not ready; nil if it is.
-func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, Timeout) }
+func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, limits.ReadyTimeout) }
 
 // ReadyWithin is like Ready, but waits at most limit. If the hook takes longer, its last result is returned, unless
-// that is older than Timeout.
+// that is older than limits.ReadyTimeout.
 func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
 		return err
@@ -73,7 +71,7 @@ func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if last := m.returned; last != nil && time.Since(last.at) < Timeout {
+	if last := m.returned; last != nil && time.Since(last.at) < limits.ReadyTimeout {
 		return last.err
 	}
 	return fmt.Errorf("%w within %v", ErrTimedOut, limit)
@@ -96,7 +94,7 @@ func (m *Monitor) sharedCall(ctx context.Context) *call {
 	}
 	c := &call{done: make(chan struct{})}
 	m.current = c
-	ctx, cancel := wait.Within(context.WithoutCancel(ctx), Timeout)
+	ctx, cancel := wait.Within(context.WithoutCancel(ctx), limits.ReadyTimeout)
 	go func() {
 		defer cancel()
 		err := m.c.Ready(ctx)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
@@ -23,7 +24,7 @@ func TestReadyIsCheap(t *testing.T) {
 		m.Edit = func(c *Config) {
 			c.Ready = func(ctx context.Context) error {
 				calls.Add(1)
-				if limit, ok := ctx.Deadline(); !ok || time.Until(limit) > health.Timeout {
+				if limit, ok := ctx.Deadline(); !ok || time.Until(limit) > limits.ReadyTimeout {
 					t.Error("the hook has more than its time")
 				}
 				if unready.Load() {

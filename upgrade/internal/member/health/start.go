@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
@@ -24,14 +25,14 @@ func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
 			m.startTook.Store(int64(max(time.Since(begin), time.Millisecond)))
 			return
 		}
-		wait.For(ctx, min(max(time.Since(begin)/10, 50*time.Millisecond), Timeout))
+		wait.For(ctx, min(max(time.Since(begin)/10, 50*time.Millisecond), limits.ReadyTimeout))
 	}
 }
 
 // catchUp reports whether this member has reached the state of the leader. If the leader cannot be asked for that
 // state, the end of the replay has to suffice.
 func (m *Monitor) catchUp(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, limits.ReadyTimeout)
 	defer cancel()
 	err := m.c.Cluster.Sync(ctx)
 	return err == nil || errors.Is(err, errors.ErrUnsupported) && !replica.Advancing()
@@ -59,7 +60,7 @@ func (m *Monitor) StartTook() time.Duration { return time.Duration(m.startTook.L
 
 // healthy reports whether this member has caught up with the cluster and is ready, as is required of a binary on trial.
 func (m *Monitor) healthy(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, limits.ReadyTimeout)
 	defer cancel()
 	return m.c.Cluster.Sync(ctx) == nil && m.Ready(ctx) == nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -78,7 +79,7 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 	if !o.HasClient() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, health.Timeout+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, limits.ReadyTimeout+time.Second)
 	defer cancel()
 	checks := make([]api.Check, 2*len(members))
 	o.each(members, func(i int, m cluster.Member) {

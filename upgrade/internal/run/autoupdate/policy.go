@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -18,10 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-const (
-	defaultMinAge   = 24 * time.Hour
-	defaultBakeTime = time.Hour
-)
+const defaultMinAge = 24 * time.Hour
 
 // minAge returns how long a release must have been offered before p updates to it. A negative MinAge means no wait.
 func minAge(p api.FeedPolicy) time.Duration { return max(p.MinAge, 0) }
@@ -70,7 +68,7 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 			Remedy: "correct that, and set the policy again"}
 	}
 	if p.Mode == api.AutoInstall {
-		p.MinAge, p.BakeTime = cmp.Or(p.MinAge, defaultMinAge), cmp.Or(p.BakeTime, f.c.BakeTime, defaultBakeTime)
+		p.MinAge, p.BakeTime = cmp.Or(p.MinAge, defaultMinAge), cmp.Or(p.BakeTime, f.c.BakeTime, limits.DefaultAutoBakeTime)
 	}
 	if err := rollout.Validate(p.Rollout); err != nil {
 		return p, err

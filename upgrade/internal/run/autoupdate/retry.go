@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -61,7 +62,7 @@ func (x *facts) addRun(e tracking.Ending) {
 		return
 	}
 	a, c := x.attempts[e.To], cause(0)
-	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < decide.MaxTries && !slices.Contains(a.Runs, e.ID) {
+	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < limits.MaxTries && !slices.Contains(a.Runs, e.ID) {
 		a.Runs = append(slices.Clip(a.Runs), e.ID)
 		x.attempts[e.To] = a
 	}
@@ -125,7 +126,7 @@ func (x *facts) addLocalRollbacks(r api.PeerReport) {
 func (x *facts) mayRetry(version string) bool {
 	a := x.attempts[version]
 	allowed := a.Cause == excused || a.Cause == rolledBack && x.shared.policy.RetryRolledBack
-	return allowed && x.tried[version] != "" && len(a.Runs) < decide.MaxTries
+	return allowed && x.tried[version] != "" && len(a.Runs) < limits.MaxTries
 }
 
 // whyNotRetried returns the earlier outcome that excludes version, such as "was rolled back". It returns "" if version
@@ -146,7 +147,7 @@ func retryCommand(version string) string {
 // planned.
 func (x *facts) retryWait(version string) *tracking.Waiting {
 	a := x.attempts[version]
-	due := latestOf(a.corrected, x.clock.Correct(a.Ended)).Add(decide.RetryGap)
+	due := latestOf(a.corrected, x.clock.Correct(a.Ended)).Add(limits.RetryGap)
 	if !x.mayRetry(version) || !due.After(x.now) {
 		return nil
 	}
@@ -155,7 +156,7 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 		because, do = "the policy retries rolled-back releases", do+" --skip-check "+precheck.FailedBefore
 	}
 	return until(due, waiting(reasons.DailyLimit, do, "%s %s, and waits a day for try %d of %d, because %s",
-		version, x.tried[version], len(a.Runs)+1, decide.MaxTries, because))
+		version, x.tried[version], len(a.Runs)+1, limits.MaxTries, because))
 }
 
 // checksToSkip returns the pre-upgrade checks that an automatic run of version skips. A retry must skip the check that

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -102,7 +103,7 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	j, state, kind := m.started.Journal.Now(), v.Run.Fleet, v.CatchUpKind()
 	to, b := state.Target.Version, j.Setback
 	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
-	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
+	retries := b.Version == to && b.Excused && b.Repeats+1 < limits.MaxTries
 	failed := slices.IndexFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Version == to })
 	switch {
 	case v.TargetRolledBack() && v.Drift(m.id) != "":
@@ -114,9 +115,9 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	case failed >= 0 && !retries:
 		return false, fmt.Sprintf("%s was rolled back here, and is not tried again "+
 			"without an upgrade with --skip-check %s: it %s", to, precheck.FailedBefore, j.Failed[failed].Why)
-	case failed >= 0 && m.started.Clock.Since(b.At) < decide.RetryGap:
+	case failed >= 0 && m.started.Clock.Since(b.At) < limits.RetryGap:
 		return false, fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
-			to, m.started.Clock.Correct(b.At).Add(decide.RetryGap).Format(time.RFC3339))
+			to, m.started.Clock.Correct(b.At).Add(limits.RetryGap).Format(time.RFC3339))
 	case v.Run.Status == tracking.Working && !v.MayCatchUp():
 		return false, ""
 	case j.Fleet.Pinned == state.SetBy:

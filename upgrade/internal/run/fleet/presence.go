@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -77,7 +78,7 @@ func (m *Member) presenceLoop(ctx context.Context) {
 		m.refreshPeerReport(ctx)
 		duplicate := m.Record.Contested()
 		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
-		if b := m.started.Journal.Now().Setback; retryDue != (b.Excused && m.started.Clock.Since(b.At) >= decide.RetryGap) {
+		if b := m.started.Journal.Now().Setback; retryDue != (b.Excused && m.started.Clock.Since(b.At) >= limits.RetryGap) {
 			retryDue = !retryDue
 			m.Record.Wake() // an idle loop would not notice that it may catch up again
 		}

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
@@ -143,7 +143,7 @@ func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Resta
 	if r.confirmed {
 		return nil
 	}
-	ctx, cancel := wait.Within(ctx, health.Timeout)
+	ctx, cancel := wait.Within(ctx, limits.ReadyTimeout)
 	defer cancel()
 	reason, state, err := reasons.CatchingUp, "is catching up", r.c.Cluster.Sync(ctx)
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -13,14 +14,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// withMargin returns how much of timeout a new binary's trial may spend on collecting evidence. The last fifth is
+// withMargin returns how much of timeout a new binary's trial may spend on collecting evidence. The rest is
 // reserved for accepting the binary before the timeout expires.
-func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/5 }
+func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/limits.ReserveDivisor }
 
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
 // current traffic as the baseline. It is zero for a rollback, for catching up, and if the analysis is skipped.
 func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
-	r, limits := v.Run, t.c.Trial.c.Limits
+	r, configured := v.Run, t.c.Trial.c.Limits
 	catchesUp := t.c.permitted != nil
 	if r.Kind == tracking.KindRollback || catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
 		return journal.Analysis{}
@@ -29,12 +30,12 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 		ID: guard.NewID(4), Run: r.Chain(), Version: v.TargetVersion(t.Self), Automatic: r.By == decide.ByPolicy,
 		Old: archive.Digest(v.Local.Digest), New: archive.Digest(r.Turn(t.Self).Digest),
 	}
-	next.Wait = withMargin(min(limits.ConfirmTimeout, r.Rules.MemberTimeout))
+	next.Wait = withMargin(min(configured.ConfirmTimeout, r.Rules.MemberTimeout))
 	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
 		next.Wait = min(next.Wait, withMargin(handOver))
 	}
 	// KeepsTiming means that the application has chosen the length of the trial by setting MinHealthy.
-	if next.Automatic || !limits.KeepsTiming {
+	if next.Automatic || !configured.KeepsTiming {
 		next.Limit = next.Wait
 	}
 	return t.Canary.Baseline(next)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
@@ -80,8 +80,8 @@ func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
 // completeBake fills in the rest of b, the journal entry for monitoring an accepted binary: its limits, this process,
 // and whether a rollback is possible. waived means that the run did not require readiness.
 func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) journal.Bake {
-	b.Version, b.Lapses = t.Started.Identity.Version, time.Now().Add(b.Left+bake.Grace).UTC()
-	b.Limit, b.ArgsSum = cmp.Or(max(t.c.Limits.StartLimit, 0), 3), journal.SumArgs(t.Started.Start.Args)
+	b.Version, b.Lapses = t.Started.Identity.Version, time.Now().Add(b.Left+limits.MaxDowntime).UTC()
+	b.Limit, b.ArgsSum = cmp.Or(max(t.c.Limits.StartLimit, 0), limits.DefaultStartLimit), journal.SumArgs(t.Started.Start.Args)
 	b.WasReady, b.Running, b.Process = t.journal().WasReady || !waived, true, t.Started.ProcessID
 	if why, known := t.c.Checker.WhyNoRollback(ctx); known || !b.IsWatch() {
 		b.NoRollback = why

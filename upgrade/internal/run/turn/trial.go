@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -85,7 +86,7 @@ func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking
 // diagnose asks the other members in order to find out why this one cannot read the record. The result is zero if the
 // members are unknown.
 func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
-	limited, cancel := context.WithTimeout(ctx, health.Timeout)
+	limited, cancel := context.WithTimeout(ctx, limits.ReadyTimeout)
 	defer cancel()
 	members, err := t.Cluster.Members(limited)
 	if err != nil || len(members) == 0 {
@@ -175,7 +176,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 // with the cluster if member is set, pass the Ready hook if mustBeReady is set, and be upgradable again. If the record
 // is unreadable, checkHealth returns an error instead, so that an outage does not count against the binary.
 func (t *Trial) checkHealth(ctx context.Context, member, mustBeReady bool) (reason string, f journal.Failure, err error) {
-	limit, cancel := wait.Within(ctx, health.Timeout)
+	limit, cancel := wait.Within(ctx, limits.ReadyTimeout)
 	defer cancel()
 	if member {
 		if err := t.Cluster.Sync(limit); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
@@ -27,7 +28,7 @@ func (l Limits) confirmTimeout(took time.Duration) time.Duration {
 	if !l.Adaptive || took == 0 {
 		return l.ConfirmTimeout
 	}
-	return min(max(10*took, 2*time.Minute+l.MinHealthy), l.ConfirmTimeout)
+	return min(max(limits.ConfirmStartFactor*took, limits.MinConfirm+l.MinHealthy), l.ConfirmTimeout)
 }
 
 // nextRules returns, for the journal, the limits that the next binary must meet to avoid an automatic rollback, and the

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
 // This file raises and ends the alarm of canary analysis. The coordinator keeps the evidence and the alarm in the run,
@@ -22,7 +22,7 @@ const LineAlarmEnded = "canary.cleared"
 // upgrade: it is degraded on the leader or by crashes, or on at least a quarter of the members with a verdict. A single
 // slow member is not enough, because a large fleet nearly always has one.
 func (t verdictCount) warrantsAlarm() bool {
-	return t.leader || len(t.degraded) > 0 && (t.first != nil && t.first.Crashes > 0 || 4*len(t.degraded) >= t.judged)
+	return t.leader || len(t.degraded) > 0 && (t.first != nil && t.first.Crashes > 0 || limits.AlarmOneIn*len(t.degraded) >= t.judged)
 }
 
 // alarmText describes the first degraded member, and how many members are degraded.
@@ -142,7 +142,7 @@ const alarmEnded = "the alarm of the canary analysis has ended: "
 //
 // A degraded member counts as degraded until it reports a better verdict, because the release may have killed it, and
 // its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader, and a
-// final verdict never does. If a member that crashed no longer runs the release, it has recovered observation.Time after
+// final verdict never does. If a member that crashed no longer runs the release, it has recovered limits.ObservationTime after
 // its crash.
 func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verdicts, overruled, over bool) string {
 	if a.Alarm == "" || t.warrantsAlarm() || a.Evidence == nil {
@@ -158,7 +158,7 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 		if now := verdict(id); now == nil || now.Verdict == tracking.VerdictFailed {
 			_, member := v.MemberOf(id)
 			if ofCrashes(a) {
-				unknown = unknown || member && v.runningVersion(id) == version || v.Now.Sub(a.Evidence.At) < observation.Time
+				unknown = unknown || member && v.runningVersion(id) == version || v.Now.Sub(a.Evidence.At) < limits.ObservationTime
 				continue
 			}
 			t.degraded, t.judged = append(t.degraded, id), t.judged+1
@@ -244,7 +244,7 @@ func (v *View) alarmHolds() bool {
 	if a.Alarm == "" || v.alarmOverruled() || v.tooOld(v.Run.From) {
 		return false
 	}
-	return !ofCrashes(a) || len(a.Degraded) == maxListed || 4*len(a.Degraded) >= v.countUpgraded(v.Members)
+	return !ofCrashes(a) || len(a.Degraded) == maxListed || limits.AlarmOneIn*len(a.Degraded) >= v.countUpgraded(v.Members)
 }
 
 // alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the

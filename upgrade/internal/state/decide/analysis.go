@@ -3,8 +3,8 @@ package decide
 import (
 	"cmp"
 	"slices"
-	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -22,13 +22,6 @@ const (
 
 	// ByPolicy is the user name under which automatic updates stage and start a run. No login has this name.
 	ByPolicy = "the automatic upgrade"
-)
-
-// A release that gets automatic retries, from the feed or in a catch-up, is tried MaxTries times in all, RetryGap
-// apart.
-const (
-	MaxTries = 3
-	RetryGap = 24 * time.Hour
 )
 
 // analysisIn returns the canary result in r, or nil if there is none or an earlier process of the member wrote it.
@@ -203,7 +196,7 @@ func (v *View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed(
 // A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart looks
 // like a bad release, and large runs occasionally meet one.
 func (v *View) mayDefer(t tracking.Turn, before int) bool {
-	allowance := min(1+len(v.Members)/100, maxListed)
+	allowance := min(1+len(v.Members)/limits.SecondTurnOneIn, maxListed)
 	return t.State == tracking.TurnFailed && t.Reason == reasons.PutBack && t.Verdict == tracking.VerdictFailed &&
 		len(v.Run.Analyzed().Deferred)+before < allowance && !v.deferred(t.Member) && !v.holdsQuorum(t.Member) &&
 		v.Run.Wish != tracking.Cancel && !v.isCanary(v.Run)

@@ -5,8 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -14,15 +14,6 @@ import (
 
 // The last voter with the old binary stays on it until a leader with the new one has passed a trial. That leader judges
 // itself (package successor). This file has the run's steps during that trial, and after its failure.
-
-// leaderCrashLimit is the number of crashes of upgraded leaders, taken together, at which a run fails.
-const leaderCrashLimit = 2
-
-// MaxReturns is how often leadership may come back to a member that has given it up for a trial.
-const MaxReturns = 2
-
-// lossReportTime is how long the old voter waits for a deposed leader's report after leadership has come back.
-const lossReportTime = 2 * time.Second
 
 // HasLeaderTrial reports whether r, in any status, is an upgrade that judges its new binary as the leader.
 func HasLeaderTrial(r *tracking.Run) bool {
@@ -108,13 +99,13 @@ func (v *View) needsSuccessor(t tracking.Turn) bool {
 // because leadership keeps coming back.
 func (v *View) skipsForReturns(was, is tracking.Turn) bool {
 	inTrial := func(t tracking.Turn) bool { return v.AwaitsLeader(t) && t.Snapshot == "" }
-	return was.Returns >= MaxReturns && inTrial(was) && (is.LeaderTrial == 0 || is.Snapshot != "")
+	return was.Returns >= limits.MaxLeadershipReturns && inTrial(was) && (is.LeaderTrial == 0 || is.Snapshot != "")
 }
 
 // keepsReturning reports whether leadership has come back so often to the member of t, in this turn or before an
 // operator resumed the run, that the leader's trial gets no further election.
 func (v *View) keepsReturning(t tracking.Turn) bool {
-	return t.Returns >= MaxReturns || v.heldBefore(true)
+	return t.Returns >= limits.MaxLeadershipReturns || v.heldBefore(true)
 }
 
 // judgeLeader returns the coordinator's step for the turn t, which waits for the trials of the new binary. The step
@@ -159,7 +150,7 @@ func (v *View) judgeReturns(t tracking.Turn) Step {
 		}
 	}
 	mayBeUnreported := len(v.unhealthyExcept("")) > 0 || v.laggingVoterWait(GatePreRestart, v.Self) != nil
-	if mayBeUnreported || v.Local.CoordinatedFor < lossReportTime {
+	if mayBeUnreported || v.Local.CoordinatedFor < limits.LeaderReportWait {
 		return v.waitForTrial(t, "the last leader reports its result")
 	}
 	r := v.Draft()
@@ -225,7 +216,7 @@ func (v *View) rollbackBlocker() string {
 }
 
 // leaderFailure returns the failure of the new binary as the leader; nil if it has not failed. It has failed if a
-// member reports that, or if upgraded leaders have crashed leaderCrashLimit times in total during this run.
+// member reports that, or if upgraded leaders have crashed limits.MaxLeaderCrashesInRun times in total during this run.
 func (v *View) leaderFailure() *tracking.Failure {
 	if v.Fleet {
 		return nil
@@ -246,7 +237,7 @@ func (v *View) leaderFailure() *tracking.Failure {
 			crashed, crashes = append(crashed, id), crashes+s.LeaderCrashes
 		}
 	}
-	if crashes < leaderCrashLimit {
+	if crashes < limits.MaxLeaderCrashesInRun {
 		return nil
 	}
 	return &tracking.Failure{Member: crashed[0], Reason: reasons.LeaderFailed,

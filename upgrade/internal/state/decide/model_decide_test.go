@@ -8,7 +8,7 @@ type choice uint8
 const (
 	leaseOver      choice = 1 << iota // the lease of the member's own request has expired
 	budgetOver                        // the awaited member has timed out, and every lease has expired
-	minHealthyOver                    // MinHealthy is over, and so is lossReportTime
+	minHealthyOver                    // MinHealthy is over, and so is limits.LeaderReportWait
 	justNow                           // the awaited member has only just become unreachable
 
 	// The higher bits hold the number of leadership transfers that the process has tried, which selects the next

@@ -3,9 +3,9 @@ package decide
 import (
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // This file models how packages successor, progress and guard handle a release that fails in one role only.
@@ -177,7 +177,7 @@ func (m *model) crashes(w *world, i int) {
 		w.m[i].marks |= snapshotCrashed
 	}
 	m.exitProcess(w, i, isDead)
-	if counts && (s.crashes >= modelStartLimit || s.leaderCrashes >= journal.MaxLeaderCrashes) {
+	if counts && (s.crashes >= modelStartLimit || s.leaderCrashes >= limits.MaxLeaderCrashes) {
 		m.rollBack(w, i)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -81,7 +82,7 @@ func (m *model) brokenInRoles(v View) Step {
 		v.Reports = maps.Clone(v.Reports)
 		for id, r := range v.Reports {
 			if id != v.Self {
-				r.Standing.LeaderCrashes *= leaderCrashLimit
+				r.Standing.LeaderCrashes *= limits.MaxLeaderCrashesInRun
 				v.Reports[id] = r
 			}
 		}
@@ -131,9 +132,9 @@ func (m *model) brokenInWait(v View) Step {
 		}
 		return s
 	case "endless elections":
-		if own != nil && own.Returns >= MaxReturns && own.To != "" {
+		if own != nil && own.Returns >= limits.MaxLeadershipReturns && own.To != "" {
 			own.Returns = 0
-		} else if own != nil && own.Returns >= MaxReturns && v.Run.Boot == v.Boot {
+		} else if own != nil && own.Returns >= limits.MaxLeadershipReturns && v.Run.Boot == v.Boot {
 			return v.TurnStep(v.Self, own.State, "", func(t *tracking.Turn) { t.To = memberName(1) })
 		}
 	case "endless loss report":

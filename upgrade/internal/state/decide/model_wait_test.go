@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -88,7 +89,7 @@ func (m *model) observeWait(w *world, i int, c choice, v *View) {
 		v.Run.Overrides = []string{api.CheckLeaderTrial}
 	}
 	if c&minHealthyOver > 0 {
-		v.Local.CoordinatedFor = lossReportTime
+		v.Local.CoordinatedFor = limits.LeaderReportWait
 	}
 	v.Local.Snapshots, v.Local.MayCrashAgain = m.snapshots, p.marks.has(crashedInApply)
 	if m.runOf(w) == 0 {
@@ -189,7 +190,7 @@ func (m *model) judgeWait(w *world, i int, d decision) string {
 	r, pend := &m.runs.all[w.run], m.pends.all[d.pend]
 	t, a := m.turn(w, i), r.Analyzed()
 	forTrial := pend.do == ActTransferLeadership && t != nil && t.LeaderTrial != 0
-	if forTrial && (t.Returns >= MaxReturns || a.Evidence != nil && a.Evidence.Final && a.Evidence.Leader) {
+	if forTrial && (t.Returns >= limits.MaxLeadershipReturns || a.Evidence != nil && a.Evidence.Final && a.Evidence.Leader) {
 		return "28: leadership is transferred for a trial after it has returned twice"
 	}
 	for k := range m.n {

@@ -2,11 +2,11 @@
 // pure. The journal stores the facts, so the answer is also available to a starting process and to the watchdog.
 package observation
 
-import "time"
+import (
+	"time"
 
-// Time is how long an accepted binary is observed after its run, unless its bake time is longer. It is also
-// how long a binary must run without a crash to have recovered.
-const Time = 10 * time.Minute
+	"github.com/leaderlast/leaderlast/internal/limits"
+)
 
 // Facts describe an accepted binary on one member.
 type Facts struct {
@@ -34,7 +34,7 @@ type State struct {
 func Of(a Facts) State {
 	length := a.BakeTime
 	if a.Analyzed {
-		length = max(length, Time)
+		length = max(length, limits.ObservationTime)
 	}
 	o := State{Left: max(0, length-a.SinceRun), Late: a.BakeTime == 0 && a.SinceRun > 0}
 	o.Observed = !o.Late || o.Left > 0 || a.Crashing || a.Alarmed

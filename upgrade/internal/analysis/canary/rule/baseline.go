@@ -8,12 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
-
-// maxIdle is how many seconds after its last request a binary still counts as having traffic.
-const maxIdle = 3600
 
 // A Baseline describes the traffic and resource use of a binary, with which the next one is compared. It is stored in
 // the journal, so fields may only be added.
@@ -125,22 +123,24 @@ func (b Baseline) WithoutStart() Baseline {
 }
 
 // HasTraffic reports whether the binary served enough requests, recently, to judge the next one by them.
-func (b Baseline) HasTraffic() bool { return b.Total.established() && b.Total.Idle < maxIdle }
+func (b Baseline) HasTraffic() bool {
+	return b.Total.established() && b.Total.Idle < limits.MaxIdleSeconds
+}
 
 // Patience returns how long a trial waits for requests. They are likely to come only if the binary had some in its last
 // minute, and the more it had, the likelier: each success or open stream of about ten minutes adds two seconds.
 func (b Baseline) Patience() time.Duration {
-	if !b.HasTraffic() || time.Duration(b.Total.Idle)*time.Second >= MaxWait {
+	if !b.HasTraffic() || time.Duration(b.Total.Idle)*time.Second >= limits.MaxTrafficWait {
 		return 0
 	}
-	return min(2*time.Second*time.Duration(min(b.Total.Recent+b.Total.Open, 1e3)+0.5), MaxWait)
+	return min(limits.WaitPerSuccess*time.Duration(min(b.Total.Recent+b.Total.Open, 1e3)+0.5), limits.MaxTrafficWait)
 }
 
 // pace estimates the share of all seconds in which the binary served the usable route p, up to its last request on any
 // route.
 func (b Baseline) pace(p Profile) float64 {
 	served := p.Recent*min(1, (p.Seconds-p.FailedSeconds)/p.Good) + p.Open
-	faded := math.Pow(decay, float64(min(b.Total.Idle, maxIdle)))
+	faded := math.Pow(decay, float64(min(b.Total.Idle, limits.MaxIdleSeconds)))
 	return min(1, float64(served/max(b.Port.Seconds, b.Total.Seconds, 1))/faded)
 }
 
@@ -163,11 +163,11 @@ func (b Baseline) dropped(s traffic.Sample) bool {
 	return s.Dropped&b.Served != 0 || s.Dropped != 0 && b.Served == 0
 }
 
-// Fails reports whether some route was failing when the baseline was taken: its last minFailedSeconds seconds with
+// Fails reports whether some route was failing when the baseline was taken: its last limits.MinFailedSeconds seconds with
 // requests had no success.
 func (b Baseline) Fails() bool {
 	for _, p := range b.Routes {
-		if p.Streak >= minFailedSeconds {
+		if p.Streak >= limits.MinFailedSeconds {
 			return true
 		}
 	}
@@ -177,9 +177,9 @@ func (b Baseline) Fails() bool {
 // FailsSince reports whether a route that worked in the earlier baseline has begun to fail.
 func (b Baseline) FailsSince(earlier Baseline) bool {
 	for name, was := range earlier.Routes {
-		if was.usable() && was.Streak < alreadyFailing && b.Routes[name].Streak >= alreadyFailing {
+		if was.usable() && was.Streak < limits.AlreadyFailing && b.Routes[name].Streak >= limits.AlreadyFailing {
 			return true
 		}
 	}
-	return earlier.Total.Streak < alreadyFailing && b.Total.Streak >= alreadyFailing
+	return earlier.Total.Streak < limits.AlreadyFailing && b.Total.Streak >= limits.AlreadyFailing
 }

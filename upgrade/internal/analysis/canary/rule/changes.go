@@ -6,16 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
 // This file judges changes on single routes, however small their share: rejections, lost habits and latency. A release
 // may intend them, so they never cause a rollback.
-
-const (
-	doubtSeconds = 30                     // how long a doubt about a route lasts without further evidence
-	minSlowdown  = 100 * time.Millisecond // how much slower a route must be, besides latencyFactor
-)
 
 // judgeChanges returns the worst finding about changed routes. It describes the busiest one. It also lists the others,
 // even those that are only suspect, because an operator who overrules the alarm accepts them too.
@@ -43,7 +39,7 @@ func (j *Judge) judgeChanges() (f Finding) {
 func (j *Judge) mayStillFail() bool {
 	for _, r := range j.routes {
 		s := &r.successes
-		failing := s.failedSeconds > 0 && !s.refused() && j.now-s.last < rareExpiry
+		failing := s.failedSeconds > 0 && !s.refused() && j.now-s.last < limits.RareExpiry
 		if failing && j.judgeRoute(r, "").Verdict == Doubt {
 			return true
 		}
@@ -55,17 +51,17 @@ func (j *Judge) mayStillFail() bool {
 // times. A client that adds rejections cannot shorten that time.
 func (j *Judge) judgeRejections(r *route) Finding {
 	s := &r.successes
-	if s.failedSeconds == 0 || !s.refused() || r.old.Streak >= alreadyFailing {
+	if s.failedSeconds == 0 || !s.refused() || r.old.Streak >= limits.AlreadyFailing {
 		return Finding{}
 	}
-	needed := float64(minFailedSeconds)
+	needed := float64(limits.MinFailedSeconds)
 	if s.lastGood > 0 { // the route has worked, so the gap must be too long for chance
-		needed = -math.Log(maxChance)
+		needed = -math.Log(limits.MaxChance)
 	}
 	f := j.judgeRoute(r, "")
 	missed := r.pace * float64(s.last-max(s.lastGood, j.firstRequest))
-	ordinary := s.failedSeconds == 1 && (s.lastGood > 0 || r.old.FailedSeconds > 0 && r.share < busyShare)
-	stale, tooRare := j.now-s.last >= doubtSeconds, r.pace*MaxTrial.Seconds() < needed
+	ordinary := s.failedSeconds == 1 && (s.lastGood > 0 || r.old.FailedSeconds > 0 && r.share < limits.BusyShare)
+	stale, tooRare := j.now-s.last >= limits.DoubtSeconds, r.pace*limits.MaxTrial.Seconds() < needed
 	switch {
 	case f.Verdict >= Degraded && missed >= needed:
 		return Finding{Verdict: Degraded, Text: "rejects all requests"}
@@ -91,7 +87,7 @@ func (l *latencyCheck) scoreWindow(now int, old Profile) {
 	is := traffic.Exp(l.window.LogLatency / float64(l.window.Good))
 	was, high := old.latency()
 	l.window, l.scored = traffic.Counts{}, now
-	slow := is > max(latencyFactor*was, was+minSlowdown, high)
+	slow := is > max(limits.LatencyFactor*was, was+limits.MinSlowdown, high)
 	l.score.add(slow)
 	if slow {
 		l.score.cause.Text = fmt.Sprintf("takes %v instead of %v", is.Round(time.Millisecond), was.Round(time.Millisecond))
@@ -101,7 +97,7 @@ func (l *latencyCheck) scoreWindow(now int, old Profile) {
 // finding returns the finding of the score. One slow window is no reason for doubt, because it may be one request.
 func (l *latencyCheck) finding(now int) Finding {
 	f := l.score.finding()
-	if f.Verdict == Doubt && (l.score.points < 2 || now-l.scored >= doubtSeconds) {
+	if f.Verdict == Doubt && (l.score.points < 2 || now-l.scored >= limits.DoubtSeconds) {
 		return Finding{}
 	}
 	return f

@@ -3,6 +3,7 @@ package rule
 import (
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -31,13 +32,13 @@ func (j *Judge) AddEntries(c traffic.Counts) Finding {
 		return Finding{}
 	}
 	e.now++
-	e.streak.add(e.now, c, streakExpiry)
+	e.streak.add(e.now, c, limits.StreakExpiry)
 	if e.errors.points == 0 {
 		e.suspect = traffic.Counts{}
 	}
 	e.suspect.Add(c)
 	oldRate := float64(old.Failed / old.Ended)
-	worse := c.Ended() > 0 && float64(c.Failed) > (2*oldRate+0.01)*float64(c.Ended())
+	worse := c.Ended() > 0 && float64(c.Failed) > (limits.ErrorFactor*oldRate+limits.ErrorMargin)*float64(c.Ended())
 	if c.Ended() > 0 {
 		e.errors.add(worse)
 	}
@@ -45,7 +46,7 @@ func (j *Judge) AddEntries(c traffic.Counts) Finding {
 		e.errors.cause.Text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
 			100*float64(e.suspect.Failed)/float64(e.suspect.Ended()), 100*oldRate)
 	}
-	total, partial := e.streak.judge(e.now, onset, old, "has rejected every log entry"), e.errors.finding()
+	total, partial := e.streak.judge(e.now, limits.OnsetSeconds, old, "has rejected every log entry"), e.errors.finding()
 	if total.Verdict == Doubt { // the score is quicker, and would end the trial before a rollback is due
 		return total
 	}

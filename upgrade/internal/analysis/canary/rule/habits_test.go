@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -134,7 +135,7 @@ func TestHabits(t *testing.T) {
 func TestEvidenceForALostHabit(t *testing.T) {
 	filled, hollow := good(1, 0), good(1, 0)
 	filled.Outline, hollow.Outline = &withBody, &withoutBody
-	base, unused := baselineOf(every(1, filled), habitPoints), steady(routes{"busy": good(1, 0)})
+	base, unused := baselineOf(every(1, filled), limits.HabitPoints), steady(routes{"busy": good(1, 0)})
 	for name, c := range map[string]struct {
 		base    Baseline
 		traffic func(int) traffic.Sample
@@ -146,7 +147,7 @@ func TestEvidenceForALostHabit(t *testing.T) {
 		"one, and then no more":     {base, every(600, hollow), 31, Fine},
 		"its clients have given up": {base, from(40, every(1, hollow), unused), 600, Degraded},
 		"the body returns":          {base, from(40, every(1, hollow), every(600, filled)), 640, Fine},
-		"too short a baseline":      {baselineOf(every(1, filled), habitPoints-1), every(1, hollow), 60, Fine},
+		"too short a baseline":      {baselineOf(every(1, filled), limits.HabitPoints-1), every(1, hollow), 60, Fine},
 		"content is not judged":     {base.WithoutHabits(), every(1, hollow), 60, Fine},
 	} {
 		if f := last(New(c.base), c.traffic, c.seconds); f.Verdict != c.want {
@@ -157,13 +158,13 @@ func TestEvidenceForALostHabit(t *testing.T) {
 	for second := range 60 {
 		j.Add(every(1, hollow)(second), true)
 	}
-	if _, at := firstAlarm(j, every(1, hollow), 60); at != lossSeconds {
+	if _, at := firstAlarm(j, every(1, hollow), 60); at != limits.HabitLossSeconds {
 		t.Errorf("the alarm is raised %d s after a declared warm-up", at)
 	}
 	j = New(base)
 	last(j, every(1, hollow), 20)
 	j.Skip()
-	if _, at := firstAlarm(j, every(1, hollow), 60); at != lossSeconds+1 {
+	if _, at := firstAlarm(j, every(1, hollow), 60); at != limits.HabitLossSeconds+1 {
 		t.Errorf("the alarm is raised %d s after the member was not ready", at)
 	}
 }
@@ -215,7 +216,7 @@ func TestEncodeKeepsTheBusiestRoutes(t *testing.T) {
 			counts.Outline = outline
 			all[fmt.Sprintf(c.name, n)] = counts
 		}
-		data := baselineOf(steady(all), habitPoints).Encode(limit)
+		data := baselineOf(steady(all), limits.HabitPoints).Encode(limit)
 		b, _ := Decode(data)
 		if len(data) > limit || !b.HasTraffic() || len(b.Routes) < c.names {
 			t.Errorf("%+v: %d bytes, %d routes", c, len(data), len(b.Routes))

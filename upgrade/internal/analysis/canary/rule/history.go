@@ -4,10 +4,9 @@ import (
 	"maps"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
-
-const maxWarmUp = 100 // seconds; later failures are not part of a start
 
 // A History collects the Baseline of the running binary. The zero value is empty.
 //
@@ -90,7 +89,7 @@ func contributionToTotal(c traffic.Counts) traffic.Counts {
 // Open streams count as traffic in a second without requests.
 func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	b := &h.b
-	if total.Begun == 0 && b.Total.Streak < alreadyFailing {
+	if total.Begun == 0 && b.Total.Streak < limits.AlreadyFailing {
 		total.Open = openStreams // their clients return after a restart
 	}
 	idle := b.Total.Idle
@@ -103,7 +102,7 @@ func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 // recordWarmUp records for how long after becoming ready the binary, and the route p, still failed. The next binary
 // gets a multiple of that time to warm up. Call it with each second c before that is added to p.
 func (h *History) recordWarmUp(p *Profile, c traffic.Counts) {
-	if h.age > maxWarmUp {
+	if h.age > limits.MaxWarmUpSeconds {
 		return
 	}
 	if !h.warmed && c.Failed > 0 && c.Good == 0 {

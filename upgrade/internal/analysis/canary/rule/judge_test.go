@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -196,7 +197,7 @@ func TestResources(t *testing.T) {
 			h.AddResources(old)
 		}
 		j := New(h.Baseline())
-		for range alarmScore {
+		for range limits.AlarmScore {
 			j.AddResources(c.now)
 		}
 		if f, _ := j.Add(traffic.Sample{}, false); f.Text != c.want || (f.Verdict == Degraded) != (c.want != "") {
@@ -207,7 +208,7 @@ func TestResources(t *testing.T) {
 
 func TestLeaderMayBeSlowerAndLarger(t *testing.T) {
 	base := baselineOf(steady(routes{"a": good(20, 0)}), 120)
-	base.Samples = minSamples
+	base.Samples = limits.MinResourceSamples
 	j := New(base)
 	j.Leads = true
 	for range 120 {
@@ -220,17 +221,17 @@ func TestLeaderMayBeSlowerAndLarger(t *testing.T) {
 
 func TestGarbageIsCollectedBeforeAnAlarm(t *testing.T) {
 	var h History
-	for range minSamples {
+	for range limits.MinResourceSamples {
 		h.AddResources(Resources{Heap: 10})
 	}
 	j := New(h.Baseline())
 	var asked []int
-	for sample := 1; sample <= 2*maxScore; sample++ {
+	for sample := 1; sample <= 2*limits.MaxScore; sample++ {
 		if j.AddResources(Resources{Heap: 200}) {
 			asked = append(asked, sample)
 		}
 	}
-	if !slices.Equal(asked, []int{1, alarmScore - 1}) {
+	if !slices.Equal(asked, []int{1, limits.AlarmScore - 1}) {
 		t.Errorf("collections after the samples %v", asked)
 	}
 }
@@ -273,13 +274,13 @@ func TestOnlyEvidenceEndsAnAlarm(t *testing.T) {
 	j := New(baselineOf(both, 120))
 	last(j, steady(routes{"a": good(5, 0), "b": {Begun: 5, Rejected: 5}}), 20)
 	j.Skip()
-	if f := last(j, steady(routes{"a": good(5, 0)}), 2*streakExpiry); f.Verdict != Degraded {
+	if f := last(j, steady(routes{"a": good(5, 0)}), 2*limits.StreakExpiry); f.Verdict != Degraded {
 		t.Errorf("after its clients have given up: %+v", f)
 	}
 	if f := last(j, both, 1); f.Verdict != Doubt {
 		t.Errorf("after one success: %+v", f)
 	}
-	if f := last(j, both, 2*minStreakLength); f.Verdict != Fine {
+	if f := last(j, both, 2*limits.MinStreakSeconds); f.Verdict != Fine {
 		t.Errorf("after a recovery: %+v", f)
 	}
 }

@@ -1,15 +1,13 @@
 package rule
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
+)
 
 // ResourceInterval is the number of seconds between two samples of Resources.
 const ResourceInterval = 5
-
-const (
-	minSamples     = 3     // of the previous binary, before resources are judged
-	peakDecay      = 0.999 // per sample: a peak is halved in about an hour
-	resourceFactor = 3
-)
 
 // Resources is one sample of a process's resource use.
 type Resources struct {
@@ -24,9 +22,9 @@ type Resources struct {
 // sample, so that the baseline reflects recent load.
 func (r Resources) peak(next Resources) Resources {
 	return Resources{
-		Heap: max(r.Heap*peakDecay, next.Heap), Goroutines: max(r.Goroutines*peakDecay, next.Goroutines),
-		Descriptors: max(r.Descriptors*peakDecay, next.Descriptors), CPU: max(r.CPU*peakDecay, next.CPU),
-		Rate: max(r.Rate*peakDecay, next.Rate),
+		Heap: max(r.Heap*limits.PeakDecay, next.Heap), Goroutines: max(r.Goroutines*limits.PeakDecay, next.Goroutines),
+		Descriptors: max(r.Descriptors*limits.PeakDecay, next.Descriptors), CPU: max(r.CPU*limits.PeakDecay, next.CPU),
+		Rate: max(r.Rate*limits.PeakDecay, next.Rate),
 	}
 }
 
@@ -37,21 +35,21 @@ func (r Resources) peak(next Resources) Resources {
 // caller for a collection before the next sample: when the heap first looks too large, and again before that raises the
 // alarm.
 func (j *Judge) AddResources(r Resources) (collect bool) {
-	if j.Leads || j.base.Samples < minSamples {
+	if j.Leads || j.base.Samples < limits.MinResourceSamples {
 		return false
 	}
 	heapBefore := j.resources[0].points
 	old := j.base.Peak
 	j.peakRate = max(j.peakRate, r.Rate)
-	factor := resourceFactor * max(1, j.peakRate/max(old.Rate, 1))
+	factor := limits.ResourceFactor * max(1, j.peakRate/max(old.Rate, 1))
 	for i, g := range [...]struct {
 		now, old, floor float32
 		format          string
 	}{
-		{r.Heap, old.Heap, 32, "uses %.0f MiB of heap, up from at most %.0f MiB"},
-		{r.Goroutines, old.Goroutines, 200, "runs %.0f goroutines, up from at most %.0f"},
-		{r.Descriptors, old.Descriptors, 100, "holds %.0f file descriptors, up from at most %.0f"},
-		{r.CPU, old.CPU, 0.1, "uses %.2f CPU cores, up from at most %.2f"},
+		{r.Heap, old.Heap, limits.HeapMargin, "uses %.0f MiB of heap, up from at most %.0f MiB"},
+		{r.Goroutines, old.Goroutines, limits.GoroutineMargin, "runs %.0f goroutines, up from at most %.0f"},
+		{r.Descriptors, old.Descriptors, limits.DescriptorMargin, "holds %.0f file descriptors, up from at most %.0f"},
+		{r.CPU, old.CPU, limits.CPUMargin, "uses %.2f CPU cores, up from at most %.2f"},
 	} {
 		excessive := g.now > factor*g.old+g.floor
 		j.resources[i].add(excessive)
@@ -60,5 +58,5 @@ func (j *Judge) AddResources(r Resources) (collect bool) {
 		}
 	}
 	heap := j.resources[0].points
-	return heap > heapBefore && (heap == 1 || heap == alarmScore-1)
+	return heap > heapBefore && (heap == 1 || heap == limits.AlarmScore-1)
 }

@@ -5,20 +5,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
-)
-
-const (
-	minStreakLength  = 15 // seconds without a success before a streak counts
-	minFailedSeconds = 5  // how many of those seconds must have had requests
-	// onset is how many seconds after the first request a streak may begin, and still be blamed on the release.
-	onset = 10
-	// maxChance bounds the probability that the previous binary would have had as many failed seconds in a row.
-	maxChance = 1e-6
-
-	// Seconds without a request after which an inconclusive streak is discarded. rareExpiry is for routes that are not
-	// established, whose next request may be days away.
-	streakExpiry, rareExpiry = 600, 60
 )
 
 // A failureStreak tracks the requests since the last successful response on one route. Times are in seconds, as in
@@ -73,19 +61,19 @@ func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) (f Fi
 	if s.failedSeconds == 0 {
 		return f
 	}
-	length, wait := time.Duration(now-s.first+1)*time.Second, minStreakLength*time.Second
+	length, wait := time.Duration(now-s.first+1)*time.Second, limits.MinStreakSeconds*time.Second
 	if s.hangs() {
-		wait += 2 * old.Slowest
+		wait += limits.HangFactor * old.Slowest
 	}
-	withRestart := s.lastGood <= onsetEnd && old.Streak < alreadyFailing
-	s.conclusive = s.conclusive || s.failedSeconds >= minFailedSeconds && length >= wait &&
-		math.Pow(old.failureChance(), float64(s.failedSeconds)) < maxChance
+	withRestart := s.lastGood <= onsetEnd && old.Streak < limits.AlreadyFailing
+	s.conclusive = s.conclusive || s.failedSeconds >= limits.MinFailedSeconds && length >= wait &&
+		math.Pow(old.failureChance(), float64(s.failedSeconds)) < limits.MaxChance
 	switch {
 	case s.conclusive:
 		f = Finding{Verdict: Degraded, Text: fmt.Sprintf("%s for %v", what, length), Hangs: s.hangs(), Unserved: s.lastGood == 0}
 		if withRestart {
 			f.Verdict = Failed
-		} else if old.Streak >= alreadyFailing {
+		} else if old.Streak >= limits.AlreadyFailing {
 			f.Text += "; that began before the restart"
 		}
 	case withRestart:

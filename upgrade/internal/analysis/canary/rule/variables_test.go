@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -132,7 +133,7 @@ func TestIdleRouteStaysUntilItsPlaceIsNeeded(t *testing.T) {
 	l := newLearner()
 	l.meter.Request("register")(nil)
 	l.Add(l.meter.Take(), false) // clients return before the first check of readiness
-	for range 2 * maxIdle {
+	for range 2 * limits.MaxIdleSeconds {
 		l.tick()
 	}
 	if got := l.usable(); !slices.Equal(got, []string{"register"}) || l.Baseline().HasTraffic() {
