@@ -18,12 +18,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 func (t Config) pack() *cobra.Command {
 	cmd := cli.Leaf("pack --version V --counter N --out FILE DIR|FILES...", "Create an archive from built binaries",
-		`Create a reproducible, unsigned archive. DIR contains bin/<os>/<arch>/<name>, is
+		`Create a reproducible archive, signed if a key is given.
+
+DIR contains bin/<os>/<arch>/<name>, is
 that bin directory, or is GoReleaser's dist, which also provides the version.
 FILES follow the same layout, or are NAME=FILE with NAME as the archive path.
 
@@ -40,6 +43,9 @@ reject a binary whose version differs from the archive's.`)
 	f.String("format", "", "zip or tar.gz (default: from the extension of --out)")
 	f.String("out", "", "output file")
 	f.Bool("stored", false, "do not compress: larger to send, faster to stage")
+	f.StringArray("key", nil, "secret key file to sign with (repeatable)")
+	addPassword(cmd)
+	addKeyEnv(cmd)
 	for _, name := range []string{"product", "version", "counter", "expires"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions)
 	}
@@ -59,7 +65,7 @@ type packResult struct {
 	Warnings []string          `json:"warnings,omitempty"`
 }
 
-// runPack implements the pack command, which checks built binaries and writes them to an unsigned release archive.
+// runPack implements the pack command, which checks built binaries and writes them to a release archive.
 func runPack(ctx context.Context, s *Session, args []string) error {
 	config, out, left, err := packConfig(s, args)
 	if err != nil {
@@ -70,16 +76,24 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return refusePack(err)
 	}
+	err = protectInputs(s, out, config.Files)
+	if err != nil {
+		return err
+	}
+	keys, err := packKeys(ctx, s, t.warnings)
+	if err != nil {
+		return err
+	}
 	s.Progress("packing")
 	var release archive.Release
 	err = writeFile(out, 0o644, func(w io.Writer) (err error) {
-		release, err = archive.Pack(cli.ContextWriter{Ctx: ctx, W: w}, config)
+		release, err = packAndSign(ctx, w, &config, keys)
 		return err
 	})
 	if err != nil {
 		return refusePack(err)
 	}
-	r := packResult{out, len(config.Files), true, release, left, t.notes, t.warnings}
+	r := packResult{out, len(config.Files), release.Unsigned, release, left, t.notes, t.warnings}
 	platforms := filekind.Of(namesOf(config.Files), t.names).Platforms
 	s.Result(r, func() []string { return packText(s, r, platforms) })
 	return nil
@@ -119,8 +133,11 @@ const maxPackedNames = 20
 // packText returns the output of the pack command: the packed and excluded files, notes, warnings and the next step.
 func packText(s *Session, r packResult, platforms []string) []string {
 	v := s.View
-	text := fmt.Sprintf("%s, %s, %s, sha256 %s; NOT signed yet", humanize.Count(r.Packed, "file", "files"),
+	text := fmt.Sprintf("%s, %s, %s, sha256 %s", humanize.Count(r.Packed, "file", "files"),
 		strings.Join(platforms, " "), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
+	if r.Unsigned {
+		text += "; NOT signed yet"
+	}
 	t := term.Table{Right: map[int]bool{1: true}}
 	files := slices.DeleteFunc(slices.Clone(r.Release.Files),
 		func(f archive.File) bool { return f.Name == archive.ManifestName })
@@ -136,6 +153,10 @@ func packText(s *Session, r packResult, platforms []string) []string {
 	}
 	for _, note := range r.Notes {
 		lines = append(lines, term.Wrap(v.Step("note", ""), "  ", term.Clean(note), v.Width)...)
+	}
+	if !r.Unsigned {
+		return append(lines, v.Step("signed", "by "+strings.Join(r.Release.SignedBy, ", ")+", "+screen.ValidText(r.Release.Manifest)),
+			"Install it:  "+v.Hint(cli.FileWord(r.File)))
 	}
 	if len(r.Warnings) == 0 {
 		return append(lines, "Sign it:  "+v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))

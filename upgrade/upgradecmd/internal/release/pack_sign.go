@@ -1,0 +1,70 @@
+package release
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// packKeys returns the keys with which pack signs, or none if no flag asks for a signature. It refuses if the probe has
+// left warnings, which someone must read before the release is signed.
+func packKeys(ctx context.Context, s *Session, warnings []string) ([]archive.PrivateKey, error) {
+	// An empty value counts, so that an unset variable in a script cannot produce an unsigned archive.
+	signs := slices.ContainsFunc([]string{"key", "key-env", "password-file", "password-env"}, s.Cmd.Flags().Changed)
+	switch {
+	case !signs:
+		return nil, nil
+	case len(warnings) > 0:
+		return nil, cli.Usagef("%s\nFix this. If it affects only this machine, pack without a key, then sign.",
+			term.Clean(strings.Join(warnings, ". ")))
+	}
+	return readKeys(ctx, s, cli.FlagList(s.Cmd, "key"))
+}
+
+// protectInputs returns an error if writing out would replace a key, its password or one of files.
+func protectInputs(s *Session, out string, files []archive.PackFile) error {
+	inputs := append(cli.FlagList(s.Cmd, "key"), cli.FlagText(s.Cmd, "password-file"))
+	for i := range files {
+		inputs = append(inputs, files[i].Path)
+	}
+	existing, _ := os.Stat(out) // SameFile is false for a missing file
+	for _, name := range inputs {
+		input, _ := os.Stat(name)
+		if os.SameFile(existing, input) {
+			return cli.Usagef("the archive would replace %s; choose another --out", term.Clean(name))
+		}
+	}
+	return nil
+}
+
+// packAndSign is like [archive.Pack], but adds a signature by each of keys. It signs in memory, where no other process
+// can replace the unsigned archive.
+func packAndSign(ctx context.Context, w io.Writer, c *archive.PackConfig, keys []archive.PrivateKey) (r archive.Release, err error) {
+	w = cli.ContextWriter{Ctx: ctx, W: w}
+	if len(keys) == 0 {
+		return archive.Pack(w, *c)
+	}
+	packed := new(bytes.Buffer)
+	r, err = archive.Pack(cli.ContextWriter{Ctx: ctx, W: packed}, *c)
+	if err != nil {
+		return r, err
+	}
+	for _, key := range keys {
+		signed := new(bytes.Buffer)
+		err = archive.Sign(signed, bytes.NewReader(packed.Bytes()), int64(packed.Len()), key, "")
+		if err != nil {
+			return r, err
+		}
+		packed, r.SignedBy = signed, append(r.SignedBy, key.ID())
+	}
+	r.Unsigned, r.Archive = false, archive.DigestOf(packed.Bytes())
+	r.Size, err = packed.WriteTo(w)
+	return r, err
+}
