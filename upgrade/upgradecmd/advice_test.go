@@ -149,7 +149,9 @@ func TestHelpExamples(t *testing.T) {
 
 // The examples of the commands for releases, in the order of their use, make a release and a feed.
 func TestReleaseExamplesRun(t *testing.T) {
+	stub := buildStub(t)
 	t.Chdir(t.TempDir())
+	save(t, "build/server", stub+answers("provd", "1.1.0"))
 	for _, dir := range []string{"build", "dist"} {
 		file := filepath.Join(dir, "bin", "linux", "amd64", "provd")
 		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(answers("provd", "1.1.0")), 0o755)); err != nil {

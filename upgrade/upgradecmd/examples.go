@@ -32,7 +32,7 @@ func examples(command string) []string {
 		"feed renew":    {"feed renew --key release.key --to site"},
 		"feed mirror":   {"feed mirror URL --pub release.pub --to site"},
 		"keygen":        {"keygen --out release"},
-		"pack":          {"pack --version 1.1.0 --counter 2 --out server-1.1.0.zip build"},
+		"pack":          {"pack --key release.key build/server", "pack --version 1.1.0 --counter 2 --out server-1.1.0.zip build"},
 		"sign":          {"sign --key release.key server-1.1.0.zip"},
 		"inspect":       {"inspect server-1.1.0.zip", "inspect --pub release.pub server-1.1.0.zip"},
 	}[command]; ok {

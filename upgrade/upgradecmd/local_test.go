@@ -119,7 +119,7 @@ func TestPackUsage(t *testing.T) {
 		{[]string{"--counter", "1", "--out", "a.zip", "bin"}, "--version is required", CodeUsage},
 		{[]string{"--version", "1", "--out", "a.zip", "bin"}, "--counter is required", CodeUsage},
 		{[]string{"--version", "1", "--counter", "1", "bin"}, "--out is required", CodeUsage},
-		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip"}, "specify the directory", CodeUsage},
+		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip"}, "specify a binary, or the directory", CodeUsage},
 		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "--format", "rar", "bin"}, "neither zip nor tar.gz", CodeUsage},
 		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "--expires", "soon", "bin"}, "not a date", CodeUsage},
 		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "bin/linux/amd64"}, "no file named bin/", CodeRefused},

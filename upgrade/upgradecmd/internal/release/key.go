@@ -80,7 +80,7 @@ func runKeygen(ctx context.Context, s *Session, args []string) error {
 		v := s.View
 		return []string{
 			v.Step("wrote", term.Clean(name)+".key (mode 0600, keep it offline) and "+term.Clean(name)+".pub"),
-			"Key " + key.ID() + ". Sign with it:  " + v.Hint("sign", "--key", name+".key", "FILE"),
+			"Key " + key.ID() + ". Sign with it:  " + v.Hint("pack", "--key", name+".key", "BINARY"),
 		}
 	})
 	return nil

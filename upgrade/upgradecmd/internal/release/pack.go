@@ -23,12 +23,18 @@ import (
 )
 
 func (t Config) pack() *cobra.Command {
-	cmd := cli.Leaf("pack --version V --counter N --out FILE DIR|FILES...", "Create an archive from built binaries",
+	cmd := cli.Leaf("pack [--key FILE] BINARY...|DIR|FILES...", "Create an archive from built binaries",
 		`Create a reproducible archive, signed if a key is given.
 
-DIR contains bin/<os>/<arch>/<name>, is
-that bin directory, or is GoReleaser's dist, which also provides the version.
-FILES follow the same layout, or are NAME=FILE with NAME as the archive path.
+A BINARY provides the platform, product and version; one for another platform
+needs --version. Add binaries for more platforms, and companions. The counter is
+derived from a version such as 1.2.3 or 1.2.3-rc.1. Do not mix derived counters
+with your own: servers refuse a counter below the highest they have installed.
+
+DIR and FILES need --version, --counter and --out. DIR contains
+bin/<os>/<arch>/<name>, is that bin directory, or is GoReleaser's dist, which
+provides the version. FILES follow the same layout, or are NAME=FILE with NAME
+as the archive path.
 
 Secret keys, earlier archives, and version control, desktop and editor files are
 excluded and listed. NAME=FILE accepts any file except a signing key.
@@ -37,11 +43,11 @@ A binary that runs on this machine is probed for its version, because servers
 reject a binary whose version differs from the archive's.`)
 	f := cmd.Flags()
 	f.String("product", t.Product, "product name")
-	f.String("version", "", "release version (default: from GoReleaser's dist)")
-	f.Uint64("counter", 0, "release counter; must increase with every release")
+	f.String("version", "", "release version (default: from BINARY or GoReleaser's dist)")
+	f.Uint64("counter", 0, "release counter; must increase (default for BINARY: from the version)")
 	f.String("expires", "", "archive expiry: a date (2027-02-01), an RFC 3339 time, or a duration (90d, 1y)")
 	f.String("format", "", "zip or tar.gz (default: from the extension of --out)")
-	f.String("out", "", "output file")
+	f.String("out", "", "output file (default for BINARY: PRODUCT-VERSION.zip)")
 	f.Bool("stored", false, "do not compress: larger to send, faster to stage")
 	f.StringArray("key", nil, "secret key file to sign with (repeatable)")
 	addPassword(cmd)
@@ -67,14 +73,29 @@ type packResult struct {
 
 // runPack implements the pack command, which checks built binaries and writes them to a release archive.
 func runPack(ctx context.Context, s *Session, args []string) error {
-	config, out, left, err := packConfig(s, args)
+	if len(args) == 0 {
+		return cli.Usagef("specify a binary, or the directory that contains bin/<os>/<arch>/<name>")
+	}
+	short := isShortForm(args)
+	config, out, left, err := packConfig(s, args, short)
 	if err != nil {
 		return refusePack(err)
 	}
 	s.OnInterrupt("Nothing was written.")
-	t, err := probeBinaries(ctx, s, &config.Manifest, config.Files)
+	var t *probe
+	if short {
+		t, err = describeBinaries(ctx, s, config, args)
+	} else {
+		t, err = probeBinaries(ctx, s, &config.Manifest, config.Files)
+	}
 	if err != nil {
 		return refusePack(err)
+	}
+	if out == "" {
+		out = config.Manifest.Product + "-" + config.Manifest.Version + "." + string(config.Format)
+		if !isSafeName(out) {
+			return cli.Usagef("--out is required: %s is not a plain file name", term.Quote(out))
+		}
 	}
 	err = protectInputs(s, out, config.Files)
 	if err != nil {
@@ -87,15 +108,15 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 	s.Progress("packing")
 	var release archive.Release
 	err = writeFile(out, 0o644, func(w io.Writer) (err error) {
-		release, err = packAndSign(ctx, w, &config, keys)
+		release, err = packAndSign(ctx, w, config, keys)
 		return err
 	})
 	if err != nil {
 		return refusePack(err)
 	}
-	r := packResult{out, len(config.Files), release.Unsigned, release, left, t.notes, t.warnings}
+	r := &packResult{out, len(config.Files), release.Unsigned, release, left, t.notes, t.warnings}
 	platforms := filekind.Of(namesOf(config.Files), t.names).Platforms
-	s.Result(r, func() []string { return packText(s, r, platforms) })
+	s.Result(r, func() []string { return packText(s, r, platforms, short) })
 	return nil
 }
 
@@ -131,22 +152,28 @@ func refusePack(err error) error {
 const maxPackedNames = 20
 
 // packText returns the output of the pack command: the packed and excluded files, notes, warnings and the next step.
-func packText(s *Session, r packResult, platforms []string) []string {
-	v := s.View
+func packText(s *Session, r *packResult, platforms []string, short bool) []string {
+	v := &s.View
 	text := fmt.Sprintf("%s, %s, %s, sha256 %s", humanize.Count(r.Packed, "file", "files"),
 		strings.Join(platforms, " "), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
 	if r.Unsigned {
 		text += "; NOT signed yet"
 	}
 	t := term.Table{Right: map[int]bool{1: true}}
-	files := slices.DeleteFunc(slices.Clone(r.Release.Files),
-		func(f archive.File) bool { return f.Name == archive.ManifestName })
-	for _, f := range files[:min(len(files), maxPackedNames)] {
-		t.Add("  "+term.Clean(f.Name), term.SizeText(f.Size))
+	listed := 0
+	for _, f := range r.Release.Files {
+		if f.Name != archive.ManifestName && listed < maxPackedNames {
+			t.Add("  "+term.Clean(f.Name), term.SizeText(f.Size))
+			listed++
+		}
 	}
 	lines := append([]string{v.Step("packed", text)}, t.Lines()...)
-	if more := len(files) - maxPackedNames; more > 0 {
+	if more := r.Packed - listed; more > 0 {
 		lines = append(lines, fmt.Sprintf("  and %d more; -o json lists them all", more))
+	}
+	if short {
+		m := &r.Release.Manifest
+		lines = append(lines, v.Step("release", fmt.Sprintf("%s %s, counter %d", m.Product, m.Version, m.Counter)))
 	}
 	for _, l := range r.LeftOut {
 		lines = append(lines, term.Wrap(v.Step("left out", ""), "  ", term.Clean(l.Name)+", "+l.Why, v.Width)...)
@@ -158,24 +185,28 @@ func packText(s *Session, r packResult, platforms []string) []string {
 		return append(lines, v.Step("signed", "by "+strings.Join(r.Release.SignedBy, ", ")+", "+screen.ValidText(r.Release.Manifest)),
 			"Install it:  "+v.Hint(cli.FileWord(r.File)))
 	}
-	if len(r.Warnings) == 0 {
-		return append(lines, "Sign it:  "+v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
+	next := "Sign it:  "
+	if len(r.Warnings) > 0 {
+		next = "Fix this and pack again. If it affects only this machine, sign it:  "
 	}
 	for _, text := range r.Warnings {
 		lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(text)+".", v.Width)...)
 	}
-	return append(lines, "Fix this and pack again. If it affects only this machine, sign it:  "+
-		v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
+	return append(lines, next+v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
 }
 
 // packConfig builds the configuration of the pack command from its flags and arguments. It also returns the output path
-// and the excluded files.
-func packConfig(s *Session, args []string) (c archive.PackConfig, out string, left []publish.LeftOut, err error) {
+// and the excluded files. In the short form, it reads only the flags, and requires none.
+func packConfig(s *Session, args []string, short bool) (c *archive.PackConfig, out string, left []publish.LeftOut, err error) {
+	c = new(archive.PackConfig)
 	c.Manifest.Product = cli.FlagText(s.Cmd, "product")
 	c.Manifest.Version = cli.FlagText(s.Cmd, "version")
 	c.Manifest.Counter, _ = s.Cmd.Flags().GetUint64("counter")
 	c.Stored = cli.FlagBool(s.Cmd, "stored")
 	out = cli.FlagText(s.Cmd, "out")
+	if short {
+		return c, out, nil, setExpiryAndFormat(s, c, out)
+	}
 	p := packer{out: out, servers: s.serverNames(c.Manifest.Product)}
 	for _, arg := range args {
 		if err = p.add(arg); err != nil {
@@ -185,7 +216,9 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 	unread := err
 	c.Manifest.Product = cmp.Or(c.Manifest.Product, p.dist.Project)
 	c.Manifest.Version = cmp.Or(c.Manifest.Version, p.dist.Version)
-	if unread != nil && slices.ContainsFunc(args, publish.IsDist) {
+	// The flags below may be missing only because an argument that would provide them is wrong.
+	reliesOnArgs := slices.ContainsFunc(args, publish.IsDist) || c.Manifest.Version == ""
+	if unread != nil && reliesOnArgs {
 		return c, out, nil, unread
 	}
 	for _, need := range []struct{ name, value string }{
@@ -198,17 +231,21 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 	if !s.Cmd.Flags().Changed("counter") {
 		return c, out, nil, cli.Usagef("--counter is required and must be higher than that of the previous release")
 	}
-	if len(args) == 0 {
-		return c, out, nil, cli.Usagef("specify the directory that contains bin/<os>/<arch>/<name>, or the files")
-	}
+	c.Files = p.files
+	err = setExpiryAndFormat(s, c, out)
+	return c, out, p.left, cmp.Or(err, unread)
+}
+
+// setExpiryAndFormat applies --expires and --format to c. The default format depends on the output path.
+func setExpiryAndFormat(s *Session, c *archive.PackConfig, out string) (err error) {
 	if text := cli.FlagText(s.Cmd, "expires"); text != "" {
 		now := time.Now()
 		c.Manifest.Expires, err = parseExpiry(text, now)
 		if err != nil {
-			return c, out, nil, err
+			return err
 		}
 		if !c.Manifest.Expires.After(now) {
-			return c, out, nil, cli.Usagef("--expires %s is in the past; servers would reject it", term.Clean(text))
+			return cli.Usagef("--expires %s is in the past; servers would reject it", term.Clean(text))
 		}
 	}
 	switch format := cli.FlagText(s.Cmd, "format"); format {
@@ -220,8 +257,7 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 			c.Format = archive.TarGzip
 		}
 	default:
-		return c, out, nil, cli.Usagef("the format %s is neither zip nor tar.gz", term.Quote(format))
+		return cli.Usagef("the format %s is neither zip nor tar.gz", term.Quote(format))
 	}
-	c.Files = p.files
-	return c, out, p.left, unread
+	return nil
 }

@@ -33,14 +33,15 @@ const probeTimeout = 10 * time.Second
 type probe struct {
 	manifest *archive.Manifest
 	names    []string // file names that servers look for, the product's first
+	variant  string   // as reported by the last binary that answered
 	notes    []string // possible problems
 	warnings []string // problems for which servers would reject the archive
 }
 
 // probeBinaries checks, before a release is packed, that its server binaries match their platforms and the product and
 // version in m. The result holds notes and warnings for the release author.
-func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files []archive.PackFile) (probe, error) {
-	t := probe{manifest: m, names: s.serverNames(m.Product)}
+func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files []archive.PackFile) (*probe, error) {
+	t := &probe{manifest: m, names: s.serverNames(m.Product)}
 	s.Progress("probing the binary")
 	err := t.checkBinaries(ctx, files)
 	t.notes = append(t.notes, unusedNotes(filekind.Of(namesOf(files), t.names))...)
@@ -211,8 +212,11 @@ func probeErrorText(err error) string {
 }
 
 // matchManifest returns an error if the binary name has reported, in a, another product or version than the release's
-// manifest has. If only a leading "v" differs, it corrects the manifest instead.
+// manifest has. If only a leading "v" differs, it corrects the manifest instead. It fills in what the manifest lacks.
 func (t *probe) matchManifest(name string, a api.Answer) error {
+	t.manifest.Product = cmp.Or(t.manifest.Product, a.Product)
+	t.manifest.Version = cmp.Or(t.manifest.Version, a.Version)
+	t.variant = a.Variant
 	version := t.manifest.Version
 	switch {
 	case a.Product != t.manifest.Product:
