@@ -131,7 +131,7 @@ func (e *Error) Remedy() string {
 		if e.Name == ManifestName {
 			return "make the archive with the pack command, and with a counter that is not lower"
 		}
-		return "use a newer release"
+		return "use a newer release; if this one is newer, pack it with a counter that is not lower"
 	case Expired:
 		return "use a newer release, or set the clock of this machine"
 	case NotYetValid:
