@@ -113,7 +113,8 @@ func (s *session) warnOfUpgrade(now *api.Status) {
 func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err error) {
 	p.Window, p.Only, p.Channel = flagText(cmd, "window"), flagText(cmd, "only"), flagText(cmd, "channel")
 	p.Window = cmp.Or(window.Normalize(p.Window), p.Window) // to compare it with the stored one
-	if wariness, _ := cmd.Flags().GetFloat64("wariness"); cmd.Flags().Changed("wariness") {
+	wariness, _ := cmd.Flags().GetFloat64("wariness")
+	if cmd.Flags().Changed("wariness") {
 		p.Wariness = &wariness
 		if !(wariness >= 0 && wariness <= 1) {
 			return p, usagef("--wariness is from 0 to 1")
@@ -141,7 +142,8 @@ func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPoli
 	var changes []string
 	from, to := restrictionsOf(now.Feed.Policy), restrictionsOf(next)
 	for _, flag := range slices.Sorted(maps.Keys(from)) {
-		switch old := term.Quote(from[flag]); {
+		old := term.Quote(from[flag])
+		switch {
 		case !s.loosens(flag, from[flag], to[flag]):
 		case !s.cmd.Flags().Changed(flag) || to[flag] == "":
 			changes = append(changes, strings.TrimSuffix("drops --"+flag+" "+old, ` "true"`))

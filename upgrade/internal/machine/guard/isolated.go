@@ -29,7 +29,8 @@ func (s *Started) Isolated() bool {
 // can use the database, so later outages do not count against it.
 func (s *Started) UsedRecord() {
 	isolated := s.Isolated()
-	if s.joining.Store(false); isolated { // if the write fails, the next start checks again
+	s.joining.Store(false)
+	if isolated { // if the write fails, the next start checks again
 		_ = s.Journal.Note(func(j *journal.Journal) { j.Reached, j.Unreached = true, 0 })
 	}
 }

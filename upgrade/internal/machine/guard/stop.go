@@ -26,7 +26,12 @@ func overdueAfter(g journal.Guard) time.Duration {
 func (s *Started) overdue(now time.Time) journal.Failure {
 	j := s.Journal.Now()
 	g, age := j.Guard, now.Sub(s.At)
-	if g == nil || g.Took == 0 || j.Confirmed || j.NoWayBack || j.Why != "" || age-s.Trial.outageTotal(now) < overdueAfter(*g) {
+	onTrial, alreadyFailed := g != nil && !j.Confirmed, j.Why != ""
+	if !onTrial || alreadyFailed || j.NoWayBack {
+		return journal.Failure{}
+	}
+	knowsStartupTime := g.Took != 0
+	if !knowsStartupTime || age-s.Trial.outageTotal(now) < overdueAfter(*g) {
 		return journal.Failure{}
 	}
 	fault := s.Trial.fault(*g, now)

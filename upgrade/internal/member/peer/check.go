@@ -43,11 +43,13 @@ func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions
 			return
 		}
 		report, err := check(m)
-		if found[i] = report.Checks; err == nil {
+		found[i] = report.Checks
+		if err == nil {
 			return
 		}
 		found[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip) // every library version reports readiness
-		switch why[i] = "has not reported its check results: " + err.Error(); {
+		why[i] = "has not reported its check results: " + err.Error()
+		switch {
 		case errors.Is(err, errOlderLibrary):
 			why[i] = err.Error()
 		case errors.Is(err, context.DeadlineExceeded):

@@ -56,7 +56,8 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 // retried. A rollback counts against the version that it removed. Runs must be added oldest first.
 func (x *facts) addRun(e tracking.Ending) {
 	if e.Kind == tracking.KindRollback {
-		if x.addAttempt(e.From, rolledBack, e.Ended); !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
+		x.addAttempt(e.From, rolledBack, e.Ended)
+		if !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
 			x.addAttempt(e.From, byOperator, e.Ended)
 		}
 		return
@@ -78,9 +79,11 @@ func (x *facts) addRun(e tracking.Ending) {
 // may have lost them. Otherwise a rolled-back release would look new, and be installed again.
 func (x *facts) addFleetRollbacks() {
 	for _, o := range decide.Outcomes(&x.run) {
-		if version := x.feedSpelling(o.Version); o.BackTo != "" {
+		version := x.feedSpelling(o.Version)
+		if o.BackTo != "" {
 			x.tried[version] = cmp.Or(x.tried[version], "was rolled back")
-			if x.addAttempt(version, rolledBack, o.At); !o.Automatic {
+			x.addAttempt(version, rolledBack, o.At)
+			if !o.Automatic {
 				x.addAttempt(version, byOperator, o.At)
 			}
 		}

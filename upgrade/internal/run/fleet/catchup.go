@@ -146,7 +146,8 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 			var err error
 			kept := m.soloRun(&v, state.Target).Kind == tracking.KindRollback && m.hasPreviousBinary(state.Target.Version)
 			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure, the previous binary may be damaged
-				if next, err = m.obtain(ctx, &v); kept && err != nil {
+				next, err = m.obtain(ctx, &v)
+				if kept && err != nil {
 					next, err = catchUpStep{archive: state.Target}, nil
 				}
 			}
@@ -229,7 +230,8 @@ func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) err
 	if err != nil {
 		return err
 	}
-	if m.Observe(&now); now.Run.Fleet.SetBy != setBy {
+	m.Observe(&now)
+	if now.Run.Fleet.SetBy != setBy {
 		return errors.New("the fleet has another target now")
 	}
 	return now.PermitCatchUp()

@@ -123,12 +123,14 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	}
 	most, serial := rollout.MaxInFlight, ""
 	if n := v.Run.Rules.PauseAfter; n > 0 {
-		if most = n - v.countUpgraded(v.Participants()); most <= 0 {
+		most = n - v.countUpgraded(v.Participants())
+		if most <= 0 {
 			return v.pauseAfter(n)
 		}
 	}
 	if v.InWaves() {
-		if serial = v.serialReason(); serial != "" {
+		serial = v.serialReason()
+		if serial != "" {
 			most = 1
 		}
 	}

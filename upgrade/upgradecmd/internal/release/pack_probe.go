@@ -168,7 +168,8 @@ func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 	if err == nil {
 		_, err = io.Copy(copied, r)
 	}
-	switch err = cmp.Or(err, copied.Chmod(0o700), copied.Close()); {
+	err = cmp.Or(err, copied.Chmod(0o700), copied.Close())
+	switch {
 	case err != nil:
 		return t.noteNotProbed(name, err)
 	case !answers && !isPlainGo(f):
