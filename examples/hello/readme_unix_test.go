@@ -52,7 +52,7 @@ func TestReadmeYourServer(t *testing.T) {
 		t.Fatalf("want the commands to start, upgrade and roll back, found %q", blocks)
 	}
 	free := proctest.Listen(t)
-	env := append(os.Environ(), "HOME="+t.TempDir(), "ADDR="+free.Addr().String(), "GOWORK=", "GOFLAGS=")
+	env := append(os.Environ(), "HOME="+t.TempDir(), "ADDR="+free.Addr().String(), "GOWORK=", "GOFLAGS=", "GOSUMDB=off")
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH", "GOENV"} { // by default they are below HOME
 		value, err := exec.Command("go", "env", name).Output()
 		if err != nil {
