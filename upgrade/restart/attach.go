@@ -171,6 +171,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if h.s.c.CloseAfter > 0 {
 			next, r = t.classify(&q, next, w, r)
 		}
+		if q.cancel != nil {
+			defer q.cancel(nil) // only after the meter, which takes a cancelled context for a client that has left
+		}
 		t.addRequest(&q, r.ProtoMajor)
 		defer t.removeRequest(&q)
 	}

@@ -80,9 +80,6 @@ func (q *request) askToReconnect(h http.Header) {
 // ServeHTTP calls the wrapped handler. If a drain cancelled the request as an event stream and the response turns out
 // to be something else, it aborts the response, so that the client does not mistake a part for the whole.
 func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if c.q.cancel != nil {
-		defer c.q.cancel(nil)
-	}
 	c.next.ServeHTTP(w, r)
 	cancelled := context.Cause(r.Context()) == ErrDraining
 	if cancelled && c.status < 300 && !c.events && mediaType(w.Header()) != eventStreamType {

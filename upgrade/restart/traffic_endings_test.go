@@ -49,6 +49,13 @@ func TestCountsAgreeWithTheClient(t *testing.T) {
 		"empty":                 {h: declares("0"), want: empty},
 		"shorter than declared": {h: declares("5", "text"), want: oneFailed},
 		"longer than declared":  {h: declares("3", "text"), want: oneFailed},
+		"long":                  {h: declares("8000", strings.Repeat("text", 2000)), want: content},
+		"middleware that cancels its context": {h: func(w http.ResponseWriter, r *http.Request) {
+			ctx, cancel := context.WithCancel(r.Context())
+			defer cancel()
+			*r = *r.WithContext(ctx)
+			io.WriteString(w, "text")
+		}, want: content},
 		"not modified": {h: func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusNotModified)
 			io.WriteString(w, "text")
@@ -87,11 +94,13 @@ func TestCountsAgreeWithTheClient(t *testing.T) {
 		}, want: oneFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for major := 1; major <= 2; major++ {
-				p := newSpecimen(t, true, major, c.h, func(s *http.Server) { s.WriteTimeout = c.timeout })
-				client := p.get()
-				if got := p.take(); got != c.want || (client == "aborted") != (got.Failed > 0) {
-					t.Errorf("HTTP/%d: the client got %.40q; counted %+v, want %+v", major, client, got, c.want)
+			for _, closeAfter := range []time.Duration{0, time.Second} { // with CloseAfter, a GET has its own context
+				for major := 1; major <= 2; major++ {
+					p := newSpecimenWith(t, Config{CloseAfter: closeAfter}, true, major, c.h, func(s *http.Server) { s.WriteTimeout = c.timeout })
+					client := p.get()
+					if got := p.take(); got != c.want || (client == "aborted") != (got.Failed > 0) {
+						t.Errorf("HTTP/%d, CloseAfter %v: the client got %.40q; counted %+v, want %+v", major, closeAfter, client, got, c.want)
+					}
 				}
 			}
 		})

@@ -43,6 +43,12 @@ func (l logLines) Write(p []byte) (int, error) { l <- string(p); return len(p), 
 // newSpecimen serves h. Its client speaks the given major version of HTTP.
 func newSpecimen(t testing.TB, attached bool, major int, h http.HandlerFunc, edits ...func(*http.Server)) *specimen {
 	t.Helper()
+	return newSpecimenWith(t, Config{}, attached, major, h, edits...)
+}
+
+// newSpecimenWith is like newSpecimen, and configures the sockets with c.
+func newSpecimenWith(t testing.TB, c Config, attached bool, major int, h http.HandlerFunc, edits ...func(*http.Server)) *specimen {
+	t.Helper()
 	p := &specimen{logged: make(logLines, 100), ended: make(chan struct{}, 100)}
 	srv := &http.Server{Handler: h, ErrorLog: log.New(p.logged, "", 0), Protocols: new(http.Protocols)}
 	srv.Protocols.SetHTTP1(true)
@@ -52,7 +58,7 @@ func newSpecimen(t testing.TB, attached bool, major int, h http.HandlerFunc, edi
 	}
 	listen := new(net.ListenConfig).Listen
 	if attached {
-		s, err := New(Config{})
+		s, err := New(c)
 		if err != nil {
 			t.Fatal(err)
 		}
