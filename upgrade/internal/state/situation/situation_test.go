@@ -3,6 +3,7 @@ package situation
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,6 +69,18 @@ func TestWorstFactLeads(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+// A member that has rolled itself back has drifted, but must not be told to run the release that failed.
+func TestDriftDoesNotRecommendAFailedRelease(t *testing.T) {
+	for failed, want := range map[string]string{"1.1.0": "1.0.0 instead of 1.1.0", "0.9.0": "but should run 1.1.0"} {
+		s := upgraded(1)
+		m := &s.Members[0]
+		m.Version, m.Expected, m.Bake = "1.0.0", "1.1.0", &api.StatusBake{Version: failed, Alarm: "crashed 3 times"}
+		if sit := Of(&s, s.ObservedAt); sit.State != "drift" || !strings.Contains(fmt.Sprint(sit.Findings), want) {
+			t.Errorf("after %s has failed: %s, %v; want drift, and %q", failed, sit.State, sit.Findings, want)
 		}
 	}
 }

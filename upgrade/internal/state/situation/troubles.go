@@ -146,7 +146,11 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		t.Then, t.Deadline = "Even if it stays busy, its upgrade goes on", *member.Until
 	}
 	if expected := Expected(&s, member); expected != "" {
-		t := add(Drifted, Warning, "runs "+member.Version+", but should run "+expected, "")
+		relation := ", but should run "
+		if b := member.Bake; b != nil && b.Alarm != "" && b.Version == expected { // do not recommend a release that has failed
+			relation = " instead of "
+		}
+		t := add(Drifted, Warning, "runs "+member.Version+relation+expected, "")
 		if s.Fleet != nil && slices.Contains(s.Fleet.CatchingUp, member.ID) {
 			t.Severity, t.Detail = Info, "It is catching up"
 		} else if busy {
