@@ -117,8 +117,8 @@ func TestDemoKept(t *testing.T) {
 	if err := d.Wait(); err != nil {
 		t.Fatalf("the demo ends with %v", err)
 	}
-	if len(d.Alive()) != 1 {
-		t.Fatalf("processes %v are left, want the server", d.Alive())
+	if len(d.Alive()) != 2 {
+		t.Fatalf("processes %v are left, want the server and the watchdog of its observation", d.Alive())
 	}
 	manual, end := d.ManualSteps()
 	if out := d.Shell(manual); !strings.Contains(out, "finished") || !strings.Contains(out, demoNew) {
