@@ -1,9 +1,11 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -40,6 +42,7 @@ func (b *box) leftovers() (left []string) {
 			// The previous binary and the journal.
 		case name == "."+product+".output", name == "."+product+".upgrade.json.spare": // until the observation ends
 		case strings.HasPrefix(name, "."+product+".kept."): // a rollback target while members run different versions
+		case name == "."+product+".damaged" && b.hasUnprovenSnapshot(name):
 		default:
 			left = append(left, b.id+": "+name)
 		}
@@ -51,4 +54,19 @@ func (b *box) leftovers() (left []string) {
 		return nil
 	})
 	return left
+}
+
+// hasUnprovenSnapshot reports whether the member's damage file only records a snapshot trial, and members still run
+// different versions. A rollback would need that record, so it outlasts a cancelled run.
+func (b *box) hasUnprovenSnapshot(file string) bool {
+	var note struct {
+		Suspect string
+		Lasting bool
+	}
+	text, err := os.ReadFile(filepath.Join(b.dir, file))
+	if err != nil || json.Unmarshal(text, &note) != nil {
+		return false
+	}
+	mixed := slices.ContainsFunc(b.f.boxes, func(other *box) bool { return other.version != b.version })
+	return note.Suspect != "" && !note.Lasting && mixed
 }
