@@ -61,6 +61,7 @@ func (f *fleet) cancel(state string, turn int, absent bool) {
 		return s.Status == "none" || s.Phase != nil && *s.Phase == "cancelling"
 	})
 	f.logf("cancelled")
+	f.cancelled = append(f.cancelled, versionName(f.next))
 	if held != nil {
 		held.release()
 	}

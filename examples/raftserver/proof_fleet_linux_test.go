@@ -42,6 +42,7 @@ type fleet struct {
 	supervised bool        // members that exit unexpectedly are restarted
 	watched    bool        // by their watchdogs rather than by the test
 	way        faults.Kind // the fault of the next version
+	cancelled  []string    // versions whose runs were cancelled
 
 	mu       sync.Mutex
 	digests  map[int]string // digests of the binaries, by version

@@ -56,8 +56,8 @@ func (b *box) leftovers() (left []string) {
 	return left
 }
 
-// hasUnprovenSnapshot reports whether the member's damage file only records a snapshot trial, and members still run
-// different versions. A rollback would need that record, so it outlasts a cancelled run.
+// hasUnprovenSnapshot reports whether the member's damage file only records the snapshot trial of a cancelled run.
+// A rollback would need that record, so it outlasts the run.
 func (b *box) hasUnprovenSnapshot(file string) bool {
 	var note struct {
 		Suspect string
@@ -67,6 +67,5 @@ func (b *box) hasUnprovenSnapshot(file string) bool {
 	if err != nil || json.Unmarshal(text, &note) != nil {
 		return false
 	}
-	mixed := slices.ContainsFunc(b.f.boxes, func(other *box) bool { return other.version != b.version })
-	return note.Suspect != "" && !note.Lasting && mixed
+	return slices.Contains(b.f.cancelled, note.Suspect) && !note.Lasting
 }
