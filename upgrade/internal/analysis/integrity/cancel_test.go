@@ -2,6 +2,7 @@ package integrity_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,5 +92,33 @@ func TestFixForADamagedLeaderHasItsTrials(t *testing.T) {
 		c.TranscriptHas("leader.accepted", "accepted as the leader")
 		c.TranscriptHas("snapshot.taken", "1.2.0")
 		wantIntact(c)
+	})
+}
+
+// An unproven release has taken snapshots. Its successor is accepted, and restarts before it has run on all members.
+func TestNextReleaseIsNoRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	play(t, "", App{Persist: persists}, three, func(t *testing.T, c *Replicated) {
+		pauseAt := func(id string, d time.Duration) {
+			c.AwaitLine(id, "member.rejoining")
+			c.Must(c.At("m1").Pause(t.Context(), upgrade.PauseOptions{}))
+			c.After(d)
+		}
+		pauseAt("m2", 11*time.Minute)
+		c.Unstage()
+		deploy(c, "1.2.0")
+		pauseAt("m2", 12*time.Minute)
+		c.At("m2").Kill(ErrKilled)
+		c.After(time.Minute)
+		if damaged(c) != nil {
+			t.Errorf("reported damaged without a rollback: %v", damaged(c))
+		}
+		_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
+		c.Must(err)
+		c.Settles()
+		c.Want(AllOld)
+		if !slices.Equal(damaged(c), []string{"m2"}) {
+			t.Errorf("reported damaged after the rollback: %v", damaged(c))
+		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
@@ -47,11 +48,17 @@ func (m *Monitor) loadDamage() {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil || d.Text == "":
 		m.damage = &damage{Text: "damage was noted earlier, but the note cannot be read", Lasting: true}
-	case !d.Lasting && d.Suspect != "" && (d.Suspect == s.Identity.Version || onTrial(s)): // it was not rolled back
+	case !d.Lasting && d.Suspect != "" && !rolledBack(s, d.Suspect):
 		m.suspect = true
 	default:
 		m.damage = d
 	}
+}
+
+// rolledBack reports whether s runs neither version nor the binary of a later upgrade.
+func rolledBack(s *guard.Started, version string) bool {
+	upgraded := onTrial(s) || s.Journal.Now().Analysis.Version == s.Identity.Version
+	return s.Identity.Version != version && !upgraded
 }
 
 // save writes the note that this replica may be corrupt to disk, so that it survives a restart. It logs any error. The
