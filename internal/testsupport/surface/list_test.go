@@ -113,6 +113,9 @@ func (l lister) text(t types.Type) string {
 		if !ours {
 			name = qualified(t.Obj())
 		}
+		if name == "encoding/json/jsontext.Value" { // since Go 1.27, RawMessage is an alias of this type
+			name = "encoding/json.RawMessage"
+		}
 		if args := t.TypeArgs(); args != nil {
 			name += "[" + join(args.Len(), ", ", func(i int) string { return l.text(args.At(i)) }) + "]"
 		}
