@@ -199,6 +199,7 @@ func TestBadFeed(t *testing.T) {
 				s.after(poll)
 				s.waits("1.0.0", reason)
 				enginetest.RefusedFor(t, s.fetch("m2", "1.1.0"), reason)
+				s.after(interval) // an unreachable feed is notified only in the round after its third failure
 				if !strings.Contains(s.sentNotices(), "feed.failing "+reason) || len(s.site.Asked(".zip")) > 0 {
 					t.Errorf("it told %q, and %v have downloaded", s.sentNotices(), s.site.Asked(".zip"))
 				}
