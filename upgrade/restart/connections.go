@@ -89,10 +89,6 @@ const (
 // could still start one because reading from it is not suspended yet.
 func (v verdict) blocks() bool { return v == serving || v == partial || v == recent || v == quiet }
 
-// quietAfterGoAway replaces Config.Quiet for an HTTP/2 connection that was sent GOAWAY. Its client opens no more
-// streams, and only needs time to receive the frame.
-const quietAfterGoAway = 100 * time.Millisecond
-
 // judge classifies the connection for a drain, at the time now: busy with a request, recently active, quiet (idle for
 // long enough), frozen (no longer read), or managed by the application. It also returns the value of the activity
 // counter t.seq for which that holds and, for a recently active connection, the time at which it may become quiet.
@@ -122,10 +118,7 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
 	case http.ConnState(state) == http.StateActive, http.ConnState(state) == http.StateClosed:
 		return partial, seq, 0
 	}
-	switch p := t.proto.Load(); {
-	case t.sentGoAway():
-		silent = min(silent, int64(quietAfterGoAway))
-	case t.dirty.Load() && p != http2Proto && p != tlsProto:
+	if p := t.proto.Load(); t.dirty.Load() && p != http2Proto && p != tlsProto {
 		// In HTTP/2 and in a TLS handshake, not every byte belongs to a request.
 		return partial, seq, 0
 	}
@@ -136,7 +129,8 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
 }
 
 // sentGoAway reports whether the connection speaks HTTP/2 and was asked to disconnect. Its server accepts no more
-// streams (RFC 9113, 6.8), so data that still arrives starts no request.
+// streams (RFC 9113, 6.8), so data that still arrives starts no request. The client still gets all of Config.Quiet to
+// disconnect: a closed socket would answer that data with a reset, which fails its requests (golang/go#18701).
 func (t *tracker) sentGoAway() bool { return t.proto.Load() == http2Proto && t.askedToClose.Load() }
 
 // busy reports whether a handler is serving a request on the connection.
