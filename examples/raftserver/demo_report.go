@@ -151,6 +151,6 @@ The cluster is still running. Go on by hand:
   curl --cacert %[1]s/server.crt -u "$(head -n1 %[1]s/users)" %[4]s/api/v3/kv/color
   tail -f %[5]s
 End it and remove everything:
-  kill %[6]s && rm -r %[7]s
-`, data, d.Binary, d.nodes[0].url, d.nodes[len(d.nodes)-1].url, strings.Join(logs, " "), strings.Join(pids, " "), d.Dir)
+  %[6]s
+`, data, d.Binary, d.nodes[0].url, d.nodes[len(d.nodes)-1].url, strings.Join(logs, " "), show.CleanupCommands(d.Dir, pids...))
 }

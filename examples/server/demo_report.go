@@ -107,6 +107,7 @@ The server is still running (pid %d). Go on by hand:
   %s -data %s put color blue
   tail -f %s
 End it and remove everything:
-  kill %d && rm -r %s
-`, d.sum.PIDAfter, data, kvd, kvd, filepath.Join(d.Dir, "installed", "kvctl"), data, filepath.Join(d.Dir, "kvd.log"), d.sum.PIDAfter, d.Dir)
+  %s
+`, d.sum.PIDAfter, data, kvd, kvd, filepath.Join(d.Dir, "installed", "kvctl"), data, filepath.Join(d.Dir, "kvd.log"),
+		show.CleanupCommands(d.Dir, fmt.Sprint(d.sum.PIDAfter)))
 }

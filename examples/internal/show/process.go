@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"time"
+
+	"github.com/kballard/go-shellquote"
 )
 
 // A Process is a running server. It has its own process group, so Ctrl-C does not reach it.
@@ -80,4 +83,11 @@ func (p *Process) LastLog() string {
 		b = b[len(b)-4096:]
 	}
 	return string(b)
+}
+
+// CleanupCommands returns the shell commands that stop servers from [Start], and then remove dir. A server and its
+// watchdog write files while they stop, so the commands wait for its process group. The pattern excludes zombies.
+func CleanupCommands(dir string, pids ...string) string {
+	return fmt.Sprintf("kill %s; while pgrep -g %s -f / >/dev/null; do sleep 1; done\n  rm -r %s",
+		strings.Join(pids, " "), strings.Join(pids, ","), shellquote.Join(dir))
 }
