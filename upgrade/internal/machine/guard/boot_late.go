@@ -36,9 +36,7 @@ func (w *bootWait) begin(p binfile.Program) {
 		}
 		s := Complete(&Started{Program: p})
 		j, err := s.Journal.Open(p)
-		onTrial := err == nil && j.Guard != nil && !j.Confirmed
-		alreadyFailed := j.Why != ""
-		if !onTrial || alreadyFailed || j.NoWayBack {
+		if err != nil || !j.TrialCanFail() {
 			return
 		}
 		clusterDown := !s.majorityReachable(j.Guard.Others) // the application may only be waiting for its quorum

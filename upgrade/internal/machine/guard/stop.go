@@ -26,8 +26,7 @@ func overdueAfter(g journal.Guard) time.Duration {
 func (s *Started) overdue(now time.Time) journal.Failure {
 	j := s.Journal.Now()
 	g, age := j.Guard, now.Sub(s.At)
-	onTrial, alreadyFailed := g != nil && !j.Confirmed, j.Why != ""
-	if !onTrial || alreadyFailed || j.NoWayBack {
+	if !j.TrialCanFail() {
 		return journal.Failure{}
 	}
 	knowsStartupTime := g.Took != 0

@@ -265,6 +265,13 @@ func (j Journal) Idle() bool {
 	return j.Phase == PhaseNone || j.Phase == PhaseRunning && j.Confirmed
 }
 
+// TrialCanFail reports whether a new failure would cause an automatic rollback: New is on trial, has not failed yet, and
+// has left data that Old can read.
+func (j Journal) TrialCanFail() bool {
+	onTrial, alreadyFailed := j.Guard != nil && !j.Confirmed, j.Why != ""
+	return onTrial && !alreadyFailed && !j.NoWayBack
+}
+
 // WithTarget returns a copy of the idle journal j with w as its rollback target. It first clears a finished turn, whose
 // old binary would otherwise remain the target.
 func (j Journal) WithTarget(w *RollbackTarget) Journal {
