@@ -9,16 +9,17 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // deploy stages version, and starts its upgrade ten seconds later.
-func deploy(c *Replicated, version string) {
+func deploy(c *Replicated, version string, skip ...string) {
 	c.T.Helper()
 	Stage(c.T, c.At("m1"), version)
 	c.After(10 * time.Second)
-	_, err := c.At("m1").Start(c.Ctx, upgrade.StartOptions{})
+	_, err := c.At("m1").Start(c.Ctx, upgrade.StartOptions{Skip: skip})
 	c.Must(err)
 }
 
@@ -98,7 +99,7 @@ func TestFixForADamagedLeaderHasItsTrials(t *testing.T) {
 // An unproven release has taken snapshots. Its successor is accepted, and restarts before it has run on all members.
 func TestNextReleaseIsNoRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	play(t, "", App{Persist: persists}, three, func(t *testing.T, c *Replicated) {
+	restartSuccessor := func(t *testing.T, c *Replicated, skip ...string) {
 		pauseAt := func(id string, d time.Duration) {
 			c.AwaitLine(id, "member.rejoining")
 			c.Must(c.At("m1").Pause(t.Context(), upgrade.PauseOptions{}))
@@ -106,13 +107,19 @@ func TestNextReleaseIsNoRollback(t *testing.T) {
 		}
 		pauseAt("m2", 11*time.Minute)
 		c.Unstage()
-		deploy(c, "1.2.0")
+		deploy(c, "1.2.0", skip...)
 		pauseAt("m2", 12*time.Minute)
 		c.At("m2").Kill(ErrKilled)
 		c.After(time.Minute)
 		if damaged(c) != nil {
 			t.Errorf("reported damaged without a rollback: %v", damaged(c))
 		}
+	}
+	play(t, "without analysis", App{Persist: persists}, three, func(t *testing.T, c *Replicated) {
+		restartSuccessor(t, c, api.CheckCanary)
+	})
+	play(t, "then rolled back", App{Persist: persists}, three, func(t *testing.T, c *Replicated) {
+		restartSuccessor(t, c)
 		_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
 		c.Must(err)
 		c.Settles()
