@@ -252,5 +252,6 @@ var table = []row{
 	{Package: "examples/server/kvctl", Ours: []string{"internal/plaintext"}},
 	{Package: "examples/internal/web", Ours: []string{"archive", "upgrade/...", "internal/plaintext", "internal/certfile"},
 		Others: []string{hclog, cobra, pflag, prometheus}},
-	{Package: "examples/...", Ours: []string{"archive", "cluster", "tracking", "capabilities", "upgrade", "upgrade/...", "examples/..."}, Others: []string{hclog, cobra, pflag, xterm, xsys, prometheus}},
+	{Package: "examples/...", Ours: []string{"archive", "cluster", "tracking", "capabilities", "upgrade", "upgrade/...", "examples/..."},
+		Others: []string{hclog, cobra, pflag, xterm, xsys, prometheus, shellquote}},
 }
