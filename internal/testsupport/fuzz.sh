@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs each fuzz target of the module for the given duration: internal/testsupport/fuzz.sh 10m.
+# Runs each fuzz target of the module for a duration or a number of inputs: internal/testsupport/fuzz.sh 10m, or 50000x.
 # A failing input is saved in the package's testdata, where ordinary test runs pick it up.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
