@@ -76,9 +76,15 @@ func TestClientHasTimeToReadGoAway(t *testing.T) {
 func TestFramesAfterGoAwayAreNotCut(t *testing.T) {
 	t.Parallel()
 	s, c := lateClient(t, time.Millisecond)
+	if _, _, err := s.beginDrain(false); err != nil {
+		t.Fatal(err)
+	}
 	poll(t.Context(), func() bool { busy, unsettled, _, _ := s.settle(false); return busy+unsettled == 0 })
 	io.WriteString(c, goAwayFrame)
-	if _, cut, _ := s.countConns(); cut != 0 || s.resumeLateRequests() {
-		t.Errorf("the frame counts as a request; %d cut", cut)
+	if s.resumeLateRequests() {
+		t.Error("the frame counts as a late request")
+	}
+	if r := s.restartCost().Counts; r.Cut != 0 || r.Retired != 1 {
+		t.Errorf("%+v, want one connection retired and none cut", r)
 	}
 }
