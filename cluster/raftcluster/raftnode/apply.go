@@ -137,7 +137,8 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 	if !ok {
 		return reply{status: replyNotLeader}, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, attemptTime, fmt.Errorf("no answer from the leader %s within %v", id, attemptTime))
+	timedOut := fmt.Errorf("no answer from the leader %s within %v", id, n.attemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, n.attemptTimeout, timedOut)
 	defer cancel()
 	ctx, deposed := context.WithCancelCause(ctx)
 	defer deposed(nil)

@@ -28,3 +28,6 @@ func (n *Node) Idle() int {
 func (n *Node) PauseForEver(begun func()) {
 	n.after = func(time.Duration) <-chan time.Time { begun(); return nil }
 }
+
+// DisableAttemptTimeout lets a call to the leader wait for longer than any test runs.
+func (n *Node) DisableAttemptTimeout() { n.attemptTimeout = 24 * time.Hour }

@@ -15,7 +15,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -125,6 +124,7 @@ func TestFrozenLeader(t *testing.T) {
 	}
 	a, b := s.members[0], s.members[1]
 	a.start()
+	a.DisableAttemptTimeout() // only the leader change can end a call to the frozen leader
 	b.start()
 	await(t, "leadership of the other process", func() bool {
 		_, id := a.Raft().LeaderWithID()
@@ -136,22 +136,22 @@ func TestFrozenLeader(t *testing.T) {
 		return id == f.id
 	})
 	var done []string
-	apply := func(command string) time.Duration {
+	apply := func(command string) {
 		t.Helper()
-		begun := time.Now()
 		if _, err := a.Apply(testContext(t), []byte(command)); err != nil {
 			t.Errorf("%s: %v", command, err)
 		}
 		done = append(done, command)
-		return time.Since(begun)
 	}
 	apply("before")
 	if err := cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	if took := apply("frozen"); took > 8*time.Second {
-		t.Errorf("a command took %v while the leader was frozen", took)
+	// The signal is asynchronous, so the leader could still answer until it is reported as stopped.
+	if _, err := syscall.Wait4(cmd.Process.Pid, nil, syscall.WUNTRACED, nil); err != nil {
+		t.Fatal(err)
 	}
+	apply("frozen")
 	if err := cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,8 @@ type Node struct {
 	log   hclog.Logger
 	after func(time.Duration) <-chan time.Time // time.After, except in tests
 
+	attemptTimeout time.Duration // attemptTime, except in tests
+
 	fsm       *fsm
 	store     *raftboltdb.BoltStore
 	logs      raft.LogStore
@@ -56,7 +58,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: open: %w", err)
 	}
-	n := &Node{c: c, log: c.Logger, after: time.After, opened: make(chan struct{}), closed: make(chan struct{})}
+	n := &Node{c: c, log: c.Logger, after: time.After, attemptTimeout: attemptTime, opened: make(chan struct{}), closed: make(chan struct{})}
 	i, err := newIdentity(raft.ServerID(c.ID), c.TLS, n.authorise)
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: open %s: %w", c.ID, err)
