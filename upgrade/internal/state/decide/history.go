@@ -57,8 +57,8 @@ func (v *View) UpgradeFrom(to string) string {
 
 // settledVersion returns the version that a cluster with mixed versions counts as running, in order to choose a
 // rollback target. That is the last version that ran on all members, provided that any member on another version was
-// manually downgraded. Otherwise it returns "". A member that a partial upgrade has reached is recognized by still
-// keeping that version.
+// manually downgraded or missed the upgrade. Otherwise it returns "". A member that a partial upgrade has reached is
+// recognized by still keeping that version.
 func (v *View) settledVersion() string {
 	last := v.commonVersionBefore("")
 	for _, id := range v.reportingIDs() {
@@ -67,11 +67,25 @@ func (v *View) settledVersion() string {
 		case last == "" || len(has) == 0:
 			return ""
 		case has[0] == last:
-		case slices.Contains(has, last) || !v.older(has[0], last):
+		case !v.older(has[0], last), slices.Contains(has, last) && !v.missedUpgrade(id, last):
 			return ""
 		}
 	}
 	return last
+}
+
+// missedUpgrade reports whether another member was upgraded to version after the last turn of member id. Such a member
+// may still keep version from an earlier attempt. It is false for a member that missed a rollback.
+func (v *View) missedUpgrade(id, version string) bool {
+	own := v.Reports[id].Last
+	if own == nil || own.Began.IsZero() || v.isRejected(v.runningVersion(id)) {
+		return false
+	}
+	return v.anyMember(func(other string) bool {
+		turn := v.Reports[other].Last
+		installed := turn != nil && turn.State == tracking.Done && turn.Version == version
+		return installed && turn.Run != own.Run && turn.Began.After(own.Began)
+	})
 }
 
 // older reports whether version runs is older than last, according to the history or to the version strings.
