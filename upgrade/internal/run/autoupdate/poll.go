@@ -153,7 +153,11 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 		}
 	}
 	f.pollNow(ctx)
-	return f.survey(ctx)
+	s, err = f.survey(ctx)
+	if err == nil && s.problem == nil { // an earlier poll of the leader must not hide a failure of this one
+		_, s.problem = s.sourceFor(f.c.Self, f.c.Interval)
+	}
+	return s, err
 }
 
 // fetchFromPeer fetches, verifies and stores the feed of the member id, and reports whether that succeeded. With fresh,

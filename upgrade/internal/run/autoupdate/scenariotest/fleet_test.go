@@ -245,3 +245,34 @@ func TestFleetStateIsBoundedAndKeepsUnknownFields(t *testing.T) {
 		}
 	})
 }
+
+// A command that cannot read the feed reports that, even if the leader's last poll succeeded.
+func TestFollowerReportsItsFailedPoll(t *testing.T) {
+	for reason, spoil := range map[string]func(path string) error{
+		"FeedUnreachable": os.Remove,
+		"FeedCutOff":      func(path string) error { return os.Truncate(path, 200) },
+	} {
+		t.Run(reason, func(t *testing.T) {
+			playFleet(t, func(t *testing.T, s *fleetScene) {
+				s.must(s.At("a").Feed().Available(s.Ctx, true))
+				s.must(s.At("b").Feed().Available(s.Ctx, true))
+				s.Rest(5 * time.Second)
+				path := filepath.Join(s.site.Dir, "kvd.feed")
+				intact, err := os.ReadFile(path)
+				s.must(nil, err)
+				s.must(nil, spoil(path))
+
+				follower := s.At("b").Feed()
+				got, err := follower.Available(s.Ctx, true)
+				if err != nil || got.Problem == nil || got.Problem.Reason != reason {
+					t.Errorf("available reports %+v, %v", got.Problem, err)
+				}
+				_, err = follower.Fetch(s.Ctx, api.FetchOptions{Wait: true})
+				enginetest.RefusedFor(t, err, reason)
+
+				s.must(nil, os.WriteFile(path, intact, 0o644))
+				s.must(follower.Fetch(s.Ctx, api.FetchOptions{Wait: true}))
+			})
+		})
+	}
+}
