@@ -18,6 +18,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
@@ -202,6 +203,7 @@ func TestChecksumIgnoresPages(t *testing.T) {
 func TestVerifyCertificate(t *testing.T) {
 	o := planEmbedded(t)[0].options
 	check(t, o.verifyCertificate())
+	certtest.NeedsBothUsages(t, o.tls.TrustedCAFile, o.tls.CertFile, o.tls.KeyFile, o.verifyCertificate)
 	o.tls.TrustedCAFile = planEmbedded(t)[0].tls.TrustedCAFile
 	if err := o.verifyCertificate(); !errors.As(err, new(x509.UnknownAuthorityError)) {
 		t.Errorf("the wrong CA: %v", err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -86,8 +87,10 @@ func (o options) verifyCertificate() error {
 	opts := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
 	opts.Intermediates.AppendCertsFromPEM(chain)
 	opts.DNSName, _, _ = net.SplitHostPort(o.etcdAddr)
-	_, err = own.Leaf.Verify(opts)
-	return err
+	_, asServer := own.Leaf.Verify(opts)
+	opts.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	_, asClient := own.Leaf.Verify(opts)
+	return cmp.Or(asServer, asClient)
 }
 
 // startEtcd starts the embedded etcd server. It does not wait for a quorum.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -80,8 +81,8 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 		return err
 	}
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second,
-		MaxRPCsInFlight: 1, // raft's pipeline can deadlock when the leader changes
+		// MaxRPCsInFlight disables raft's pipeline, which can deadlock when the leader changes.
+		Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1,
 	})
 	snapshots, err := raft.NewFileSnapshotStore(dir, 2, os.Stderr)
 	if err != nil {
@@ -98,17 +99,16 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 	}
 	s.raft.BootstrapCluster(all) // does nothing where there is a cluster already
 	node, err := raftcluster.Join(raftcluster.JoinConfig{
-		Raft: s.raft, Local: config.LocalID, FSM: fsm, Logs: logs, Members: toMembers,
-		Upgrades: self.Peers(),
+		// self.Peers returns the handler for the other members' upgrade requests.
+		Raft: s.raft, Local: config.LocalID, FSM: fsm, Logs: logs, Members: toMembers, Upgrades: self.Peers(),
 	})
 	if err != nil {
 		return err
 	}
-	up := &self.Upgrade
-	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, node.Tracking, node.PeerClient
-	up.Stop = func(context.Context) error { return errors.Join(s.raft.Shutdown().Error(), logs.Close()) }
+	self.Upgrade.Cluster, self.Upgrade.Tracking, self.Upgrade.PeerClient = node.Cluster, node.Tracking, node.PeerClient
+	self.Upgrade.Stop = func(context.Context) error { return errors.Join(s.raft.Shutdown().Error(), logs.Close()) }
 	if certs != "" {
-		up.Startable = func(context.Context) error { // refuses a restart with a half-replaced or invalid certificate
+		self.Upgrade.Startable = func(context.Context) error { // refuses a restart with a half-replaced or invalid certificate
 			own, err := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
 			chain, err2 := os.ReadFile(filepath.Join(certs, "member.pem"))
 			ca, err3 := os.ReadFile(filepath.Join(certs, "ca.pem"))
@@ -117,8 +117,10 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 			if err != nil || !opts.Roots.AppendCertsFromPEM(ca) || !opts.Intermediates.AppendCertsFromPEM(chain) {
 				return errors.Join(fmt.Errorf("no usable certificates in %s", certs), err, err2, err3)
 			}
-			_, err = own.Leaf.Verify(opts) // this error does not block a rollback
-			return err
+			_, err = own.Leaf.Verify(opts) // as a server
+			opts.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+			_, err2 = own.Leaf.Verify(opts)
+			return cmp.Or(err, err2) // these errors do not block a rollback
 		}
 	}
 	return nil

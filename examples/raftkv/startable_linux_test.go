@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
@@ -42,6 +43,9 @@ func TestStartableVerifiesCertificate(t *testing.T) {
 	if err := self.Upgrade.Startable(t.Context()); err != nil {
 		t.Errorf("a bundle of both CAs: %v", err)
 	}
+	in := func(name string) string { return filepath.Join(dir, name) }
+	certtest.NeedsBothUsages(t, in(democerts.CAFile), in(democerts.CertFile), in(democerts.KeyFile),
+		func() error { return self.Upgrade.Startable(t.Context()) })
 	next.Addresses = nil
 	must(next.Write(dir, "m1"))
 	named := l.Addr().(*net.TCPAddr).IP.Equal(net.IPv4(127, 0, 0, 1))

@@ -70,11 +70,19 @@ func (s *server) startable() func(context.Context) error {
 	return func(context.Context) error {
 		next := flags
 		err := errors.Join(next.settings(), web.CheckUsers(next.dir))
-		if err == nil && time.Now().After(next.tls.Certificates[0].Leaf.NotAfter) {
+		if err != nil {
+			return err
+		}
+		if time.Now().After(next.tls.Certificates[0].Leaf.NotAfter) {
 			expired := x509.CertificateInvalidError{Reason: x509.Expired, Detail: "renew it"} // does not block a rollback
 			return fmt.Errorf("--tls-cert %s has expired, so this member could not rejoin: %w", next.cert, expired)
 		}
-		return err
+		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+			if err := verifyCertificate(next.tls, time.Now(), usage); err != nil {
+				return fmt.Errorf("--tls-cert %s must be valid now for both server and client authentication: %w", next.cert, err)
+			}
+		}
+		return nil
 	}
 }
 
@@ -103,6 +111,12 @@ func host(address string) string {
 
 // signedByCA reports whether the certificate in c was issued by one of c.RootCAs. It ignores expiry.
 func signedByCA(c *tls.Config) bool {
+	err := verifyCertificate(c, c.Certificates[0].Leaf.NotBefore, x509.ExtKeyUsageAny)
+	return !errors.As(err, new(x509.UnknownAuthorityError))
+}
+
+// verifyCertificate verifies the certificate in c against c.RootCAs, for the given time and usage.
+func verifyCertificate(c *tls.Config, at time.Time, usage x509.ExtKeyUsage) error {
 	own := c.Certificates[0]
 	intermediates := x509.NewCertPool()
 	for _, der := range own.Certificate[1:] {
@@ -111,7 +125,6 @@ func signedByCA(c *tls.Config) bool {
 		}
 	}
 	_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: intermediates,
-		CurrentTime: own.Leaf.NotBefore, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-	var unknownCA x509.UnknownAuthorityError
-	return !errors.As(err, &unknownCA)
+		CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage}})
+	return err
 }
