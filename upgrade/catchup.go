@@ -57,8 +57,8 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 // before it takes a job; it is cheap, and safe for concurrent use. It becomes true within a heartbeat after
 // [Orchestrator.Commit] or [Started.NoWayBack] rules this version out, and false again if that is undone.
 //
-// It is also true at startup until [Orchestrator.Run] has read the fleet's state, for at most three seconds unless the
-// binary is newly installed. Outside a fleet it is always false.
+// It is also true at startup until [Orchestrator.Run] has read the fleet's state. Unless the binary is newly installed,
+// that wait ends after three seconds, or when a read fails. Outside a fleet it is always false.
 func (s *Started) Outdated() bool {
 	gate := &s.ensureGuard().Gate
 	gate.Used.Store(true)

@@ -85,7 +85,7 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 	lines, w, d := feedHead(v, f), f.Waiting, f.Download
 	switch {
 	case w == nil:
-		return append(lines, labelled(v, "Updates", "an automatic update is about to start")...)
+		return append(lines, labelled(v, "Updates", "an automatic download or update is about to start")...)
 	case f.Problem != nil && w.Reason == f.Problem.Reason:
 		return lines
 	case situation.FeedBlocked(*f) != nil:
