@@ -109,6 +109,17 @@ func refusalScenes() []adviceScene {
 	return []adviceScene{
 		{reason: reasons.NoPrevious, name: "refused", refused: "rollback", advice: "rollback --to 1.0.0 --forget m3",
 			enter: upgraded(corruptPrevious("m3", ""))},
+		{reason: reasons.PreviousChanged, name: "refused for a second member", refused: "rollback --forget m3",
+			advice: "rollback --to 1.0.0 --forget m2 --forget m3",
+			verify: func(d *drill) {
+				if text := d.try("rollback --forget m3").text(); !strings.Contains(text, "--to 1.0.0 --forget m2 --forget m3") {
+					d.Errorf("the refusal drops the excluded member:\n%s", text)
+				}
+			},
+			enter: upgraded(func(d *drill) {
+				corruptPrevious("m2", enginetest.Script("0.9.0"))(d)
+				corruptPrevious("m3", enginetest.Script("0.9.0"))(d)
+			})},
 		{reason: reasons.NoPrevious, name: "refused, standalone", on: standalone, refused: "rollback", advice: "FILE",
 			enter: upgraded(corruptPrevious("m1", ""))},
 		{reason: reasons.PreviousChanged, name: "refused", refused: "rollback",

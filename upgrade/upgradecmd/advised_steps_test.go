@@ -91,7 +91,8 @@ func (d *drill) enter(s adviceScene) (api.Status, []situation.Step) {
 	steps := doc.Situation.Next
 	if s.refused != "" {
 		verb, _, _ := strings.Cut(s.refused, " ")
-		steps = []situation.Step{situation.AfterRefusal(doc.Status, verb, d.refusal(s.refused, s.reason))}
+		excluded := strings.Split(s.refused, " --forget ")[1:]
+		steps = []situation.Step{situation.AfterRefusal(doc.Status, verb, d.refusal(s.refused, s.reason), excluded...)}
 	}
 	if got := adviceOf(steps); got != s.advice || shown && !showsReason(doc.Status, s.reason) {
 		d.Fatalf("the advice is %q, want %q for %s\n%s", got, s.advice, s.reason, d.try("status").text())

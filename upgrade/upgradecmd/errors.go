@@ -248,7 +248,7 @@ func (s *session) advise(err error, before *api.Status) error {
 	if no == nil || codeOfKind(no.Kind) != CodeRefused {
 		return err
 	}
-	next := situation.AfterRefusal(*before, s.cmd.Name(), no)
+	next := situation.AfterRefusal(*before, s.cmd.Name(), no, s.runOptions.Forget...)
 	if next.Command == nil {
 		return err
 	}

@@ -126,10 +126,11 @@ func lostRollback(s *api.Status) string { return cmp.Or(s.Fleet, &api.StatusFlee
 func restoreCommand(s *api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
 
 // AfterRefusal returns the step to suggest after the server refused the command verb, or the zero Step if the refusal's
-// own remedy is enough. s is the status before the request.
-func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
+// own remedy is enough. s is the status before the request, and excluded has the values of its --forget flags.
+func AfterRefusal(s api.Status, verb string, no *api.Refusal, excluded ...string) Step {
 	way := cmp.Or(s.Rollback, &api.StatusRollback{})
-	others := no.Member != "" && slices.ContainsFunc(way.Members, func(id string) bool { return id != no.Member })
+	excluded = append([]string{no.Member}, excluded...)
+	others := no.Member != "" && slices.ContainsFunc(way.Members, func(id string) bool { return !slices.Contains(excluded, id) })
 	switch no.Reason {
 	case reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning, reasons.Committed:
 		if !others && s.Fleet != nil && way.To != "" && len(way.Members) == 0 && no.Reason == reasons.NoPrevious {
@@ -139,7 +140,7 @@ func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
 			return step("to downgrade anyway, pack the old version with a higher --counter and install it",
 				startCommand(&s, File)...)
 		}
-		without := slices.Compact(slices.Sorted(slices.Values(append([]string{no.Member}, way.Cannot...))))
+		without := slices.Compact(slices.Sorted(slices.Values(append(excluded, way.Cannot...))))
 		s.Rollback = &api.StatusRollback{To: way.To, Members: way.Members, Cannot: without, Further: true}
 		return step("roll back without "+names(without), RollbackCommand(&s)...)
 	case reasons.DataNotReadable:
