@@ -24,10 +24,10 @@ A rollback follows the rules of an upgrade: one member at a time or in waves,
 the leader last. The command returns immediately unless --watch is set.
 
 The rollback target is kept until "commit", or until another version has run on
-all members. A release that reached only some members is never the target, and
-its archive is removed. To roll back a second time, to undo a rollback, or to go
-to a newer version, name the destination with --to. Members that cannot roll
-back are reported first; --forget excludes them.
+all members that were not excluded. A release that stopped halfway is never the
+target. A rollback removes its archive, or a staged one. To roll back a second
+time, to undo a rollback, or to go to a newer version, name the destination with
+--to. Members that cannot roll back are reported first; --forget excludes them.
 
 A fleet (replicas that share a database) returns to the release that it last
 ran, and reinstalls it on members that lack the binary. --watch fails if a
