@@ -16,10 +16,16 @@ func (w *world) ranOnAll(version string) {
 
 // noteRunStart adds the version that all members run to the history of valid rollback targets, if the change from old
 // to now starts a run. That version may be missing if the previous run was cancelled just after the last member
-// installed it.
+// installed it. If that member is still on trial, it may yet roll back, so an upgrade adds the version at its first turn.
 func (w *world) noteRunStart(old, now tracking.Run) {
 	begins := now.Status == tracking.Working && (old.ID != now.ID || old.Status != now.Status)
-	if all := w.machines[w.order[0]].installed(); begins && w.allRun(all) {
+	all := w.machines[w.order[0]].installed()
+	if now.Kind != tracking.KindRollback {
+		onTrial := slices.ContainsFunc(w.currentMembers(), func(m *machine) bool { return m.trial.on })
+		grants := len(now.Turns) > len(old.Turns) && all != now.Archive.Version
+		begins = (begins || grants) && !onTrial
+	}
+	if begins && w.allRun(all) {
 		w.ranOnAll(all)
 	}
 }

@@ -51,6 +51,13 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// In this seed, an upgrade starts while a cancelled release is still on trial. That release then fails, so the later
+// rollback must not be expected to return to it.
+func TestSimulatedRollbackSkipsFailedTrial(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	simulate(t, Sim{Seed: 128536391}, map[string]int{})
+}
+
 func TestSoak(t *testing.T) {
 	if *soakFlag == 0 {
 		t.Skip("runs for as long as -upgradetest.soak says")
