@@ -147,6 +147,7 @@ func (w *world) sawMembers(ctx context.Context, p *process, all []cluster.Member
 	// A read without a caller comes from the control loop, not from an API request.
 	if ctx.Value(caller{}) == nil {
 		p.own.members = p.members
+		p.own.led = p.mayCoordinate()
 	}
 	leaders := 0
 	for _, m := range all {
@@ -176,7 +177,7 @@ func (w *world) loaded(ctx context.Context, p *process, key string, value []byte
 	p.sawRun(r)
 	// A read without a caller comes from the control loop, not from an API request.
 	if ctx.Value(caller{}) == nil {
-		p.own.run = r
+		p.own.run, p.own.led = r, false
 	}
 }
 

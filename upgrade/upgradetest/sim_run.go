@@ -31,7 +31,7 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 	if now.Takeover < old.Takeover || now.Takeover > old.Takeover+1 || (now.Takeover == old.Takeover) != (now.Boot == old.Boot) {
 		w.violate("10: takeover goes from %d by %q to %d by %q", old.Takeover, old.Boot, now.Takeover, now.Boot)
 	}
-	if now.Boot != old.Boot && (now.Boot != p.boot || !p.leads()) {
+	if now.Boot != old.Boot && (now.Boot != p.boot || !p.mayCoordinate()) {
 		w.violate("10: %s, which does not lead, lets %q coordinate", p.name, now.Boot)
 	}
 	// A rollback is created as finished if the cancelled upgrade has left nothing to undo.

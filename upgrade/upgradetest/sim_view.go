@@ -13,7 +13,12 @@ import (
 type loopView struct {
 	run     tracking.Run
 	members []cluster.Member
+	led     bool // a member list that was read after run named this process as the leader
 }
+
+// mayCoordinate reports whether p has seen itself as the leader since its control loop read the run. A background task,
+// such as a download, may have read a newer member list while the loop was writing.
+func (p *process) mayCoordinate() bool { return p.leads() || p.own.led }
 
 // mayStayDrained reports whether p may keep its clients waiting while it is idle. That is allowed only if it has
 // requested its restart, and does not know of a refusal.

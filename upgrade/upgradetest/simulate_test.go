@@ -58,6 +58,12 @@ func TestSimulatedRollbackSkipsFailedTrial(t *testing.T) {
 	simulate(t, Sim{Seed: 128536391}, map[string]int{})
 }
 
+// In this seed, leadership moves while the old leader's control loop writes the run, and another task notices that first.
+func TestSimulatedTakeoverDuringLeaderChange(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	simulate(t, Sim{Seed: 1798922349548565695}, map[string]int{})
+}
+
 func TestSoak(t *testing.T) {
 	if *soakFlag == 0 {
 		t.Skip("runs for as long as -upgradetest.soak says")
