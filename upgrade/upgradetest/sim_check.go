@@ -147,7 +147,7 @@ func (w *world) sawMembers(ctx context.Context, p *process, all []cluster.Member
 	// A read without a caller comes from the control loop, not from an API request.
 	if ctx.Value(caller{}) == nil {
 		p.own.members = p.members
-		p.own.led = p.mayCoordinate()
+		p.own.led = p.own.led || p.leads()
 	}
 	leaders := 0
 	for _, m := range all {
