@@ -74,8 +74,9 @@ func (v *View) settledVersion() string {
 	return last
 }
 
-// missedUpgrade reports whether another member was upgraded to version after the last turn of member id. Such a member
-// may still keep version from an earlier attempt. It is false for a member that missed a rollback.
+// missedUpgrade reports whether another member was upgraded to version after the last turn of member id, which may
+// still keep version from an earlier attempt. It is false if id missed a rollback. It compares the turns' start times,
+// so the clocks must differ by less than the time between two runs.
 func (v *View) missedUpgrade(id, version string) bool {
 	own := v.Reports[id].Last
 	if own == nil || own.Began.IsZero() || v.isRejected(v.runningVersion(id)) {
