@@ -99,6 +99,7 @@ func New(c Config) (*Member, error) {
 	if c.Replica != nil {
 		c.Replica.Replays(c.Raft.LastIndex())
 		c.Replica.Take = func() error { return c.Raft.Snapshot().Error() }
+		c.Replica.HasSnapshot = func() bool { return c.Raft.Stats()["last_snapshot_index"] != "0" }
 	}
 	m := &Member{c: c}
 	m.leadership.observe(c.Raft, c.Local)

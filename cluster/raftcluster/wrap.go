@@ -180,7 +180,7 @@ func (s *wrappedSnapshot) Persist(sink raft.SnapshotSink) error {
 			return errors.Join(fmt.Errorf("raftcluster: write the record into a snapshot: %w", err), sink.Cancel())
 		}
 	}
-	return s.replica.Persisted(s.FSMSnapshot.Persist(sink))
+	return s.replica.Persist(sink, func(to replica.Sink) error { return s.FSMSnapshot.Persist(to) })
 }
 
 // Restore implements raft.FSM. If f.snapshots is set, it restores the upgrade record from the start of the snapshot, or

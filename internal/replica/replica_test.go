@@ -106,6 +106,7 @@ func TestSnapshots(t *testing.T) {
 func TestTakeOneExemptsOneSnapshot(t *testing.T) {
 	o := New(nil, true)
 	o.Postpone(time.Now().Add(time.Hour))
+	o.HasSnapshot = func() bool { return true }
 	o.Take = func() error {
 		if err := o.Snapshotting(); err != nil {
 			t.Errorf("the requested snapshot: %v", err)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"os"
 	"sync/atomic"
 	"time"
 )
@@ -12,11 +13,20 @@ type snapshots struct {
 	// offers the Observer.
 	Take func() error
 
+	// HasSnapshot reports whether raft has a snapshot. The backend sets it together with Take.
+	HasSnapshot func() bool
+
 	begun     atomic.Uint64             // 1 + the count of rejected entries at the last snapshot; 0 before the first
 	postponed atomic.Pointer[time.Time] // snapshots are refused until this time; may be nil
 	permitted atomic.Bool               // the next snapshot is exempt
 	refusals  atomic.Uint64
 	persisted atomic.Pointer[func(error)] // may be nil
+
+	// Raft takes one snapshot at a time, so one flag describes the current one.
+	discardNext  atomic.Bool
+	discarding   atomic.Bool
+	discarded    atomic.Bool // a snapshot was written without an error, and then discarded
+	needsOwnSink atomic.Bool // a type assertion has failed in a snapshot that was to be discarded
 }
 
 // ErrPostponed is returned by [Observer.Snapshotting] while snapshots are postponed.
@@ -26,8 +36,35 @@ var ErrPostponed = errors.New("snapshots are postponed while an upgrade is on tr
 // zero time allows them again.
 func (o *Observer) Postpone(until time.Time) { o.postponed.Store(&until) }
 
-// TakeOne calls Take, and exempts one snapshot from the postponement.
+// KeepVariable is the environment variable by which a rehearsal makes [Observer.TakeOne] keep every snapshot. Its
+// cluster is always new, so Restore would otherwise never be tried.
+const KeepVariable = "LEADERLAST_REHEARSAL_SNAPSHOT"
+
+// TakeOne takes the snapshot of a trial, which is exempt from the postponement.
+//
+// A member's first snapshot is discarded: the application may rely on its log alone, and the previous binary may not
+// read the new format. A later one is kept, because it may be incremental, and the next one would lack its changes.
 func (o *Observer) TakeOne() error {
+	if o.HasSnapshot() || os.Getenv(KeepVariable) != "" {
+		return o.takeExempt()
+	}
+
+	o.discardNext.Store(true)
+	err := o.takeExempt()
+	o.discardNext.Store(false)
+
+	if o.needsOwnSink.Swap(false) {
+		// Persist may expect the sink type of the application's own store. Any other failed assertion panics again.
+		return o.takeExempt()
+	}
+	if o.discarded.Swap(false) {
+		return nil
+	}
+	return err
+}
+
+// takeExempt calls Take, and exempts one snapshot from the postponement.
+func (o *Observer) takeExempt() error {
 	o.permitted.Store(true)
 	defer o.permitted.Store(false)
 	return o.Take()
@@ -42,7 +79,12 @@ func (o *Observer) Snapshotting() error {
 			return ErrPostponed
 		}
 	}
-	o.begun.Store(o.failed.Load() + 1)
+
+	discard := o.discardNext.Load()
+	o.discarding.Store(discard)
+	if !discard {
+		o.begun.Store(o.failed.Load() + 1)
+	}
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -48,6 +49,7 @@ func (h *rehearser) install() error {
 		m.Tool = m.Path(name)
 		m.WriteFile(m.Tool, binary, 0o755)
 		m.Env = slices.Concat([]string{"HOME=" + m.Dir}, m.env, []string{binfile.Variable(old.Product, "FEED") + "=off"})
+		m.Env = append(m.Env, replica.KeepVariable+"=keep")
 	}
 	if h.release != "" {
 		return nil

@@ -170,9 +170,9 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		return fmt.Errorf("raftnode: write the record's snapshot: %w", err)
 	}
 	if s.app != nil {
-		return s.replica.Persisted(s.app.Persist(sink))
+		return s.replica.Persist(sink, func(to replica.Sink) error { return s.app.Persist(to) })
 	}
-	return s.replica.Persisted(sink.Close())
+	return s.replica.Persist(sink, replica.Sink.Close)
 }
 
 // Release implements raft.FSMSnapshot.

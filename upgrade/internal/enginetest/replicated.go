@@ -161,6 +161,7 @@ func (c *Replicated) boot(config *upgrade.Config) {
 	}
 	if c.app.Persist != nil {
 		r.observer.Take = func() error { return c.requestSnapshot(r) }
+		r.observer.HasSnapshot = func() bool { return true }
 		config.Stop = func(context.Context) error {
 			c.mu.Lock()
 			defer c.mu.Unlock()
