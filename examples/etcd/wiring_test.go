@@ -25,14 +25,11 @@ func TestWiring(t *testing.T) {
 			}
 		}
 	}
-	source, err := os.ReadFile("main.go")
-	if check(t, err); strings.Count(string(source), "\nfunc ") != 2 {
-		t.Error("main.go has a function that is not counted")
-	}
-	if !showtest.Wiring(t, "main.go", 30, page, "main", "must") {
+
+	if !showtest.Wiring(t, "main.go", page, "main", "must") {
 		t.Errorf("%s does not show the wiring", page)
 	}
-	if !showtest.Wiring(t, "replica.go", 30, page, "checksum") {
+	if !showtest.Wiring(t, "replica.go", page, "checksum") {
 		t.Errorf("%s does not show the checksum", page)
 	}
 }

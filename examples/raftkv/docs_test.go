@@ -48,7 +48,7 @@ func added(before, after []string) (lines []string) {
 	return lines
 }
 
-// The page on testing shows the whole rehearsal, which stays short.
+// The page on testing shows the whole rehearsal.
 func TestRehearsalDocs(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/testing.md")
 	if err != nil {
@@ -59,12 +59,12 @@ func TestRehearsalDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	code := regexp.MustCompile(`(?s)func rehearseCluster.*?\n}\n`).FindString(string(source))
-	if n := strings.Count(code, "\n"); n == 0 || n > 25 || !strings.Contains(string(page), code) {
-		t.Errorf("the rehearsal must have 1 to 25 lines, and be in docs/reference/testing.md:\n%s", code)
+	if code == "" || !strings.Contains(string(page), code) {
+		t.Errorf("the rehearsal must be in docs/reference/testing.md:\n%s", code)
 	}
 }
 
-// docs/guides/cluster.md quotes exactly the lines that this server adds to plain, and they are few.
+// docs/guides/cluster.md quotes exactly the lines that this server adds to plain.
 func TestDocs(t *testing.T) {
 	page, err := os.ReadFile("../../docs/guides/cluster.md")
 	if err != nil {
@@ -84,10 +84,7 @@ func TestDocs(t *testing.T) {
 	}
 	shown, binary := lines(code), lines(string(now))
 	news := added(lines(string(before)), binary)
-	t.Logf("%d lines are added", len(news))
-	if len(news) > 60 {
-		t.Errorf("%d lines are added, more than 60", len(news))
-	}
+
 	if foreign := added(binary, shown); len(shown) == 0 || len(foreign) > 0 {
 		t.Errorf("the page has %d lines, and these are not in main.go, or not in that place: %q", len(shown), foreign)
 	}

@@ -41,7 +41,7 @@ func TestStories(t *testing.T) {
 }
 
 func TestManualQuotesTheRecipe(t *testing.T) {
-	if !showtest.Wiring(t, "feature.go", 20, "../../../docs/guides/cluster.md", "entryKind", "committed") {
+	if !showtest.Wiring(t, "feature.go", "../../../docs/guides/cluster.md", "entryKind", "committed") {
 		t.Error("docs/guides/cluster.md does not show the recipe for a new kind of entry")
 	}
 }

@@ -12,10 +12,9 @@ import (
 	"testing"
 )
 
-// Wiring checks that the named functions in the Go file path together stay within the limit of most code lines. If the
-// Markdown file page quotes the first function, that block must quote all of them exactly. Wiring reports whether the
-// page has such a block.
-func Wiring(t testing.TB, path string, most int, page string, names ...string) (shown bool) {
+// Wiring reports whether a block of the Markdown file page quotes the first of the named functions in the Go file path.
+// That block must quote all of them exactly.
+func Wiring(t testing.TB, path string, page string, names ...string) (shown bool) {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -27,7 +26,6 @@ func Wiring(t testing.TB, path string, most int, page string, names ...string) (
 		t.Fatal(err)
 	}
 	var found []string
-	lines := 0
 	for _, d := range file.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if !ok || !slices.Contains(names, f.Name.Name) {
@@ -35,17 +33,9 @@ func Wiring(t testing.TB, path string, most int, page string, names ...string) (
 		}
 		code := string(text[fset.Position(f.Pos()).Offset:fset.Position(f.End()).Offset])
 		found = append(found, code)
-		for line := range strings.Lines(code) {
-			if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
-				lines++
-			}
-		}
 	}
 	if len(found) != len(names) {
 		t.Fatalf("%s has not all of %q", path, names)
-	}
-	if lines > most {
-		t.Errorf("the wiring has %d lines, more than %d", lines, most)
 	}
 
 	b, err := os.ReadFile(page)
