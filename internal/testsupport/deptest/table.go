@@ -91,7 +91,8 @@ var table = []row{
 	{Package: "upgrade/internal/run/staging", Engine: []string{"machine/binfile", "machine/journal",
 		"machine/precheck", "member/lifecycle", "member/peer", "member/record", "state/decide"},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "internal/..."}},
-	{Package: "upgrade/internal/run/turn", Engine: []string{"..."},
+	{Package: "upgrade/internal/run/turn", Engine: []string{
+		"state/reversal", "..."},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/restart", "internal/..."}},
 
 	{Package: "upgrade/internal/analysis/bake", Engine: []string{"machine/guard", "machine/journal", "member/events",
@@ -109,7 +110,8 @@ var table = []row{
 		Ours:   []string{"archive", "internal/version"}},
 	{Package: "upgrade/internal/analysis/progress", Engine: []string{"member/peer", "member/record", "state/decide"},
 		Ours: []string{"cluster", "tracking", "internal/wait"}},
-	{Package: "upgrade/internal/analysis/successor", Engine: []string{"analysis/canary/...", "machine/guard",
+	{Package: "upgrade/internal/analysis/successor", Engine: []string{
+		"state/reversal", "analysis/canary/...", "machine/guard",
 		"machine/journal", "member/peer", "member/record", "state/decide"},
 		Ours: []string{"cluster", "tracking", "internal/..."}},
 
@@ -137,15 +139,17 @@ var table = []row{
 		"machine/journal", "machine/swap", "machine/sysinfo"},
 		Ours: []string{"archive", "capabilities", "tracking", "upgrade/api", "internal/..."}, Others: []string{xsys}},
 	{Package: "upgrade/internal/machine/journal",
-		Engine: []string{"machine/binfile", "machine/crashlog", "machine/swap", "state/observation"},
-		Ours:   []string{"archive", "capabilities", "tracking", "internal/..."}},
+		Engine: []string{
+			"state/reversal", "machine/binfile", "machine/crashlog", "machine/swap", "state/observation"},
+		Ours: []string{"archive", "capabilities", "tracking", "internal/..."}},
 	{Package: "upgrade/internal/machine/oldfile", Engine: []string{"machine/binfile"},
 		Ours: []string{"upgrade/api", "internal/durable"}},
 	{Package: "upgrade/internal/machine/precheck", Engine: []string{"machine/binfile", "machine/crashlog",
 		"machine/datafiles", "machine/journal", "machine/swap", "machine/sysinfo", "release/filekind"},
 		Ours:   []string{"archive", "capabilities", "upgrade/api", "upgrade/restart", "internal/..."},
 		Others: []string{shellquote, xsys}},
-	{Package: "upgrade/internal/machine/putback", Engine: []string{"machine/binfile", "machine/datafiles",
+	{Package: "upgrade/internal/machine/putback", Engine: []string{
+		"state/reversal", "machine/binfile", "machine/datafiles",
 		"machine/guard", "machine/journal", "machine/oldfile", "machine/swap", "machine/sysinfo"},
 		Ours: []string{"archive", "tracking", "upgrade/api", "internal/..."}, Others: []string{xsys}},
 	{Package: "upgrade/internal/machine/swap", Engine: []string{"machine/binfile", "machine/sysinfo"},
@@ -159,12 +163,15 @@ var table = []row{
 		Ours: []string{"internal/cutoff", "internal/pidfd", "internal/startup", "internal/sched",
 			"internal/supervisor"}, Others: []string{xsys}},
 
-	{Package: "upgrade/internal/state/decide", Engine: []string{"state/rollout", "state/situation"},
+	{Package: "upgrade/internal/state/decide", Engine: []string{
+		"state/reversal", "state/rollout", "state/situation"},
 		Ours:   []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"},
 		Others: []string{shellquote}},
 	{Package: "upgrade/internal/state/rollout", Ours: []string{"tracking", "upgrade/api"}},
 	{Package: "upgrade/internal/state/observation"},
-	{Package: "upgrade/internal/state/situation", Engine: []string{"state/rollout"}, Ours: []string{"archive",
+	{Package: "upgrade/internal/state/reversal"},
+	{Package: "upgrade/internal/state/situation", Engine: []string{
+		"state/reversal", "state/rollout"}, Ours: []string{"archive",
 		"tracking", "upgrade/api", "internal/humanize", "internal/lazy", "internal/version"},
 		Others: []string{shellquote}},
 

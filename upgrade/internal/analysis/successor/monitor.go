@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 const (
@@ -259,12 +260,12 @@ func (m *Monitor) Report(s *tracking.Standing) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch target := j.Target(); {
+	switch obstacle := j.AcceptedReversal().Reason; {
 	case !m.upgraded, j.Phase == journal.PhaseReturning: // it has no new binary to keep
-	case target == nil || !m.c.Started.Observed():
+	case obstacle == reversal.NoTarget || !m.c.Started.Observed():
 		s.NoRollback = "no previous binary is kept"
-	case target.Shut:
-		s.NoRollback = target.OldVersion + " cannot read the data any more"
+	case obstacle == reversal.Migrated:
+		s.NoRollback = j.Target().OldVersion + " cannot read the data any more"
 	default:
 		s.NoRollback = fmt.Sprintf("%.200s", cmp.Or(j.Bake.NoRollback, j.Bake.Barred))
 	}

@@ -53,7 +53,7 @@ func (s *Started) keepCount() bool {
 // effect.
 func (s *Started) MayReject() bool {
 	j := s.Journal.Now()
-	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.hasStandby(j) || s.checkRollback() == nil)
+	return s.OnTrial() && j.TrialReversible() && (s.hasStandby(j) || s.checkRollback() == nil)
 }
 
 // RequestsHang notes that the binary on trial leaves requests unanswered, so that its rollback waits only briefly for

@@ -99,20 +99,12 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 	return s.StartOver()
 }
 
-// mayFailBake reports whether the journal permits an automatic rollback of an accepted binary: no obstacle is recorded,
-// there is a previous binary, and the upgrade is not irreversible (Shut).
-func mayFailBake(j journal.Journal) bool {
-	target := j.Target()
-	return cmp.Or(j.Bake.NoRollback, j.Bake.Barred) == "" && target != nil && !target.Shut &&
-		j.Bake.Observation().CrashesRollBack
-}
-
 // failBake begins a rollback of the accepted binary in the journal, and returns why. It returns the zero Failure if why
 // is zero or a rollback is impossible.
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
 	j := s.Journal.Now()
 	b, target := j.Bake, j.Target()
-	if why.Why == "" || !mayFailBake(j) {
+	if why.Why == "" || !j.AcceptedReversal().Allows() {
 		return journal.Failure{}, nil
 	}
 	if err := s.checkDigests(ctx, b.Program, target.Old); err != nil {

@@ -17,7 +17,7 @@ func (s *Started) RollbackDeadline() time.Time {
 	default:
 	}
 	j := s.Journal.Now()
-	if s.UpgradedFrom == "" || j.Guard == nil || j.Confirmed || j.NoWayBack {
+	if s.UpgradedFrom == "" || j.Confirmed || !j.TrialReversible() {
 		return time.Time{}
 	}
 	at := s.deadline(*j.Guard)

@@ -135,7 +135,7 @@ func (s *Started) watchDescriptors() {
 		case exhausted <= limit:
 		case s.MayReject():
 			s.Reject(why)
-		case j.Bakes() && mayFailBake(j):
+		case j.Bakes() && j.AcceptedReversal().Allows():
 			undo := s.passOnFailure(why)
 			_ = s.StartOver() // as after a crash; if the exec fails, it is tried again later
 			undo()

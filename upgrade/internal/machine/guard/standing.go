@@ -37,7 +37,7 @@ func (s *Started) Standing(g journal.Guard) (passed, stays bool) {
 	if j.Phase == journal.PhaseReturning {
 		return false, false
 	}
-	stays = (j.Guard == nil || j.NoWayBack || t.StuckReason() != "") && !now.Before(t.deadline(g, s.At, now))
+	stays = (!j.TrialReversible() || t.StuckReason() != "") && !now.Before(t.deadline(g, s.At, now))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	passed = !t.healthySince.IsZero() && t.healthyFor(now) >= g.MinHealthy

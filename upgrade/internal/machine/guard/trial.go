@@ -202,7 +202,7 @@ func (s *Started) watch(g journal.Guard) {
 			if why.Why != "" && s.OutOfDescriptors() {
 				why, advice, isolated = journal.CauseOther.Failure(whyExhausted), "", false
 			}
-			rollsBack := why.Why != "" && !j.NoWayBack
+			rollsBack := why.Why != "" && j.TrialReversible()
 			// After a hand-over, the old process may be standing by to take over again. It checks the files itself.
 			if rollsBack && !s.hasStandby(j) {
 				if err := s.checkRollback(); err != nil {

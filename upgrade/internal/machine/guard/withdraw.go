@@ -11,7 +11,7 @@ import (
 // recorded as failed. Withdraw returns only if the rollback fails or does not apply.
 func (s *Started) Withdraw(why journal.Failure, excused bool) error {
 	j := s.Journal.Now()
-	if s.UpgradedFrom == "" || j.Guard == nil || j.NoWayBack {
+	if s.UpgradedFrom == "" || !j.TrialReversible() {
 		return nil // there is no automatic rollback
 	}
 	// After a hand-over, the old process may be standing by to take over again. It checks the files itself.

@@ -268,8 +268,8 @@ func (j Journal) Idle() bool {
 // TrialCanFail reports whether a new failure would cause an automatic rollback: New is on trial, has not failed yet, and
 // has left data that Old can read.
 func (j Journal) TrialCanFail() bool {
-	onTrial, alreadyFailed := j.Guard != nil && !j.Confirmed, j.Why != ""
-	return onTrial && !alreadyFailed && !j.NoWayBack
+	alreadyFailed := j.Why != ""
+	return !j.Confirmed && !alreadyFailed && j.TrialReversible()
 }
 
 // WithTarget returns a copy of the idle journal j with w as its rollback target. It first clears a finished turn, whose

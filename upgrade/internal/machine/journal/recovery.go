@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // A Guard holds the limits that a new binary must meet until it is confirmed. The old binary writes them, because the
@@ -78,7 +79,7 @@ func (f Found) Recovery() recovery {
 	case f.Beside && (onTrial || f.Phase == PhaseReturning && f.Runs == swap.NewBinary):
 		return StartDuplicate
 	case f.Phase == PhaseReturning && f.Runs == swap.NewBinary, onTrial && (f.Spent || f.Unfit):
-		if f.NoWayBack || f.Previous != swap.OldBinary {
+		if !f.Reversal().Allows() {
 			return StartStuck
 		}
 		return StartRollsBack
@@ -91,7 +92,7 @@ func (f Found) Recovery() recovery {
 // WhyNoRollback returns a message that explains why a rollback is impossible.
 func (f Found) WhyNoRollback() string {
 	switch {
-	case f.NoWayBack:
+	case f.Reversal().Reason == reversal.Migrated:
 		return "the previous binary cannot read its data any more"
 	case f.Previous == swap.Missing:
 		return "no previous binary is kept to roll back to"

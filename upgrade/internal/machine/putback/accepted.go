@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // isAccepted reports whether the put-back command must replace an accepted binary at path, rather than one on trial. to
@@ -112,13 +113,19 @@ func (st *inventory) versions() (all []string) {
 // never one that has failed here, so that a second put-back does not undo the first. Otherwise it is the binary with
 // version to.
 func (st *inventory) choose(to string) (keptBinary, error) {
-	if w := st.target; w != nil && w.Shut {
+	w := st.target
+	answer := reversal.Decide(reversal.Facts{
+		reversal.Migrated: w != nil && w.Shut,
+		reversal.NoTarget: len(st.kept) == 0 || st.version == "",
+	}, reversal.OnPutBack)
+	if answer.Reason == reversal.Migrated {
 		return keptBinary{}, &Obstacle{Reason: NoWayBack,
 			Why: fmt.Sprintf("%s has changed the data so that %s cannot read them", w.NewVersion, w.OldVersion)}
 	}
-	if len(st.kept) == 0 || st.version == "" {
+	if !answer.Allows() {
 		return keptBinary{}, st.nothingKept()
 	}
+
 	candidates := slices.DeleteFunc(slices.Clone(st.kept), func(k keptBinary) bool {
 		if to != "" {
 			return k.version != to

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // For a binary on trial, put-back uses the same decision table as a starting process; see package journal.
@@ -43,7 +44,7 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 		return nil
 	case journal.StartStuck:
 		no := &Obstacle{Reason: NoPrevious, Why: fmt.Sprintf("%s is on trial, and %s", j.NewVersion, f.WhyNoRollback())}
-		if f.NoWayBack {
+		if f.Reversal().Reason == reversal.Migrated {
 			no.Reason = NoWayBack
 		}
 		return no

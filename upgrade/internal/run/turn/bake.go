@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // newBake returns the journal entry for observing the running binary after the run of v accepts it. It is zero if the
@@ -103,22 +104,40 @@ func (c *Checker) Vouches() bool {
 // WhyNoRollback returns why this machine must not roll back to the previous binary automatically, or "" if it may.
 // known is false if the Readable hook gave no usable answer.
 func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
-	target := c.journal().Target()
-	switch revoked := c.Trust.Revoked(); {
-	case c.c.Machine.StartLimit < 0:
-		why = "the server's start limit turns automatic rollback off"
-	case target == nil:
-		why = "no previous binary is kept"
-	case target.Shut:
-		why = target.OldVersion + " cannot read the data any more"
-	case len(revoked) > 0:
-		why = target.OldVersion + " was signed by " + strings.Join(revoked, " and ") + ", which is not trusted any more"
-	case c.Data.Copies() && c.Data.previousHasOlderLibrary():
-		why = target.OldVersion + " has an earlier version of the library, and might overwrite the data with the copy"
-	default:
-		return c.AskReadable(ctx, target.OldVersion)
+	j := c.journal()
+	to := cmp.Or(j.Target(), &journal.RollbackTarget{}).OldVersion
+	revoked := c.Trust.Revoked()
+	barrier := c.Started.Barrier().Check(to, "")
+
+	facts := j.TargetFacts()
+	facts[reversal.Disabled] = c.c.Machine.StartLimit < 0
+	facts[reversal.Barrier] = barrier != nil
+	facts[reversal.Revoked] = len(revoked) > 0
+	facts[reversal.CopyAtRisk] = c.Data.Copies() && c.Data.previousHasOlderLibrary()
+
+	occasion := reversal.AfterAcceptance
+	if reversal.Decide(facts, occasion).Allows() { // the hook may be slow, so it is asked last
+		why, known = c.AskReadable(ctx, to)
+		facts[reversal.Unreadable] = known && why != ""
+		facts[reversal.Unanswered] = !known
 	}
-	return why, true
+
+	answer := reversal.Decide(facts, occasion)
+	switch answer.Reason {
+	case reversal.Disabled:
+		why = "the server's start limit turns automatic rollback off"
+	case reversal.NoTarget:
+		why = "no previous binary is kept"
+	case reversal.Migrated:
+		why = to + " cannot read the data any more"
+	case reversal.Barrier:
+		why = to + " cannot read the data: " + barrier.Error()
+	case reversal.Revoked:
+		why = to + " was signed by " + strings.Join(revoked, " and ") + ", which is not trusted any more"
+	case reversal.CopyAtRisk:
+		why = to + " has an earlier version of the library, and might overwrite the data with the copy"
+	}
+	return why, answer.Verdict != reversal.Unknown
 }
 
 // Unreadable returns why the previous binary could not read the data if the binary on trial were rolled back, or "" if

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -36,7 +37,7 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, 
 		why := fmt.Sprintf("does not keep %s, and refuses its archive: %v", a.Version, err)
 		return result, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, a.Version))
 	}
-	if no := c.checkData(ctx, v, a.Version, r.Rules.RestoreData); no != nil {
+	if no := c.checkData(ctx, v, journal.RollbackTarget{OldVersion: a.Version}, r.Rules.RestoreData); no != nil {
 		return result, no
 	}
 	if !held {

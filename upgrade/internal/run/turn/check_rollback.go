@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // ForRollback checks this machine for the rollback r, before r is written to the record. The rollback may still be
@@ -128,38 +129,48 @@ func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journa
 			"find out who changed it; "+rollForward)
 	case c.c.InFleet && !slices.Contains(c.journal().Fleet.Ran, target.Old):
 		return c.refuse(reasons.NoPrevious, "keeps "+to+", which has never been a member of the fleet", rollForward)
-	case target.Shut:
-		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, according to %s", to,
-			target.NewVersion), rollForward)
 	}
-	return c.checkData(ctx, v, to, restore)
+	return c.checkData(ctx, v, target, restore)
 }
 
-// checkData asks the Readable hook whether the version to can read the current data. With restore, it checks instead
-// that the pre-upgrade copy can be restored.
-func (c *Checker) checkData(ctx context.Context, v *decide.View, to string, restore bool) *api.Refusal {
-	switch barred := c.Started.Barrier().Check(to, ""); {
-	case barred != nil:
-		return c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read: "+barred.Error(), rollForward)
-	case restore:
-		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
-	case c.c.Readable == nil:
-		return nil
+// checkData returns a refusal unless the old version of target can read the current data. With restore, the Readable
+// hook is not asked, and the pre-upgrade copy must be restorable instead.
+func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
+	to := target.OldVersion
+	barrier := c.Started.Barrier().Check(to, "")
+	facts := reversal.Facts{reversal.Migrated: target.Shut, reversal.Barrier: barrier != nil}
+
+	var err error
+	asksHook := !restore && c.c.Readable != nil
+	if asksHook && reversal.Decide(facts, reversal.OnRequest).Allows() {
+		err = c.readable(ctx, to)
+		hangs := errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded)
+		facts[reversal.Unanswered] = hangs
+		facts[reversal.Unreadable] = err != nil && !hangs
 	}
-	err := c.readable(ctx, to)
-	if errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded) {
+
+	switch reversal.Decide(facts, reversal.OnRequest).Reason {
+	case reversal.Migrated:
+		why := fmt.Sprintf("has data that %s cannot read any more, according to %s", to, target.NewVersion)
+		return c.refuse(reasons.DataNotReadable, why, rollForward)
+	case reversal.Barrier:
+		return c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read: "+barrier.Error(), rollForward)
+	case reversal.Unanswered:
 		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("cannot check whether %s can read the data: %v", to, err),
 			"its Readable hook hangs: restart that server and repeat the rollback, or stop it and use put-back")
+	case reversal.Unreadable:
+		no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), rollForward)
+		no.Err = err
+		if c.Data.mayRestore(v, to, false) == nil {
+			no.Remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + rollForward
+		}
+		return no
 	}
-	if err == nil {
-		return nil
+
+	if restore {
+		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
 	}
-	no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), rollForward)
-	no.Err = err
-	if c.Data.mayRestore(v, to, false) == nil {
-		no.Remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + rollForward
-	}
-	return no
+	return nil
 }
 
 // checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. waves reports

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // maxPast is how many replaced versions a fleet remembers.
@@ -44,7 +45,7 @@ func (v *View) Outdated() string {
 
 // Unreadable returns a refusal if the rollback target to cannot read the fleet's shared data, and otherwise nil.
 func (v *View) Unreadable(to string) error {
-	if !v.tooOld(to) {
+	if reversal.Decide(reversal.Facts{reversal.Migrated: v.tooOld(to)}, reversal.OnRequest).Allows() {
 		return nil
 	}
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.DataNotReadable,

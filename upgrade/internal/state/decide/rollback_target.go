@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // A rollback takes all members to one version (see history.go), and skips those that already run it.
@@ -63,13 +64,11 @@ func (v *View) RollbackPlan() api.StatusRollback {
 	rebuilt := v.Local.Rebuilt && v.sharedVersion(v.reportingIDs()) == w.To
 	for _, m := range v.Members {
 		id := string(m.ID)
-		switch has := v.versionsOn(id); {
+		switch {
 		case slices.Contains(r.Forgotten, id) && (r.Status == tracking.Working || !v.Healthy(id)):
 		case v.runningVersion(id) == "":
 		case v.runningVersion(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
-		case v.tooOld(w.To):
-			w.Cannot = append(w.Cannot, id)
-		case slices.Contains(has, w.To), v.mayFetch(id, w.To), r.Turn(id) != nil: // reports are incomplete in a turn
+		case v.mayRollBack(id, w.To, false):
 			w.Members = append(w.Members, id)
 		default:
 			w.Cannot = append(w.Cannot, id)
@@ -86,12 +85,26 @@ func (v *View) RollbackPlan() api.StatusRollback {
 // unable to roll back. If no member is left, the result has no target.
 func (v *View) PossibleRollback() api.StatusRollback {
 	w := v.RollbackPlan()
-	barred := slices.DeleteFunc(slices.Clone(w.Members), func(id string) bool { return !v.irreversible(id) })
-	w.Members, w.Cannot = slices.DeleteFunc(w.Members, v.irreversible), append(w.Cannot, barred...)
+	able := func(id string) bool { return v.mayRollBack(id, w.To, v.irreversible(id)) }
+	barred := slices.DeleteFunc(slices.Clone(w.Members), able)
+	w.Members = slices.DeleteFunc(w.Members, func(id string) bool { return !able(id) })
+	w.Cannot = append(w.Cannot, barred...)
+
 	if len(barred) > 0 && len(w.Members) == 0 || v.tooOld(w.To) && len(w.Cannot) > 0 {
 		w.To, w.Further = "", false
 	}
 	return w
+}
+
+// mayRollBack reports whether the record permits the rollback of a member to the version to. migrated adds the member's
+// own call of NoWayBack to the facts.
+func (v *View) mayRollBack(id, to string, migrated bool) bool {
+	inTurn := v.Run.Turn(id) != nil // its report is incomplete then
+	available := inTurn || slices.Contains(v.versionsOn(id), to) || v.mayFetch(id, to)
+	return reversal.Decide(reversal.Facts{
+		reversal.NoTarget: !available,
+		reversal.Migrated: migrated || v.tooOld(to),
+	}, reversal.OnRequest).Allows()
 }
 
 // irreversible reports whether the binary of a member has forbidden a rollback by calling NoWayBack. It is false in a

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
@@ -40,8 +41,12 @@ func TargetTooOld(s *api.Status) bool { return tooOld(s, Target(s)) }
 // Reversible reports whether the member m, which is being upgraded, can still roll back on its own machine,
 // automatically or with the put-back command. An irreversible data migration (NoWayBack) rules that out.
 func Reversible(s *api.Status, m api.StatusMember) bool {
-	return s.Run != nil && !IsRollback(s.Run) && Migration(s) == "" && !tooOld(s, s.Run.From) &&
-		!(m.NoWayBack && m.Version == s.Run.To)
+	if s.Run == nil || IsRollback(s.Run) {
+		return false
+	}
+	migratedHere := m.NoWayBack && m.Version == s.Run.To
+	migrated := migratedHere || Migration(s) != "" || tooOld(s, s.Run.From)
+	return reversal.Decide(reversal.Facts{reversal.Migrated: migrated}, reversal.OnPutBack).Allows()
 }
 
 // CanRestoreCopy reports whether m has rolled back without checking that the old version can read its data, and has a

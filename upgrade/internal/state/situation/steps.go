@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // A Step is something to do next. Steps without a command are manual, and have to be done before the commands that
@@ -316,12 +317,20 @@ func (p *plan) rollback() {
 		!nothingToUndo(&s), text, RollbackCommand(&s)...)
 }
 
-// rollbackAdvisable reports whether there is a rollback target that is neither withdrawn nor too old for the shared
-// data, and that no package has made obsolete.
-func (p *plan) rollbackAdvisable() bool {
-	to := Target(&p.Status)
-	return to != "" && !tooOld(&p.Status, to) && Withdrawal(&p.Status, to) == "" && !cannotFollow(&p.Status) &&
-		!superseded(&p.Status)
+// rollbackAdvisable reports whether the status may suggest a rollback to the default target.
+func (p *plan) rollbackAdvisable() bool { return p.advisable(Target(&p.Status)) }
+
+// advisable reports whether the status may suggest a rollback to the version to.
+func (p *plan) advisable(to string) bool {
+	s := &p.Status
+	return reversal.Decide(reversal.Facts{
+		reversal.NoTarget:   to == "",
+		reversal.Migrated:   tooOld(s, to),
+		reversal.Withdrawn:  Withdrawal(s, to) != "",
+		reversal.Diverged:   cannotFollow(s),
+		reversal.Superseded: superseded(s),
+		reversal.Alarmed:    AlarmOn(Alarms(s), to) && IsRollback(s.Run),
+	}, reversal.AsAdvice).Allows()
 }
 
 // install returns the command that installs an archive, with the flags that the cluster's state requires.

@@ -1,0 +1,42 @@
+package journal
+
+import (
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
+)
+
+// This file passes the facts in the journal to package reversal.
+
+// TrialReversible reports whether the journal permits the automatic rollback of the binary on trial.
+func (j Journal) TrialReversible() bool {
+	return reversal.Decide(reversal.Facts{
+		reversal.Disabled:   j.Guard == nil,
+		reversal.Migrated:   j.Migrated(),
+		reversal.Unreadable: j.NoWayBack && !j.Migrated(),
+	}, reversal.InTrial).Allows()
+}
+
+// TargetFacts returns the obstacles that the journal's rollback target has.
+func (j Journal) TargetFacts() reversal.Facts {
+	target := j.Target()
+	return reversal.Facts{
+		reversal.NoTarget: target == nil,
+		reversal.Migrated: target != nil && target.Shut,
+	}
+}
+
+// AcceptedReversal answers from the journal alone whether crashes may roll back the accepted binary.
+func (j Journal) AcceptedReversal() reversal.Answer {
+	facts := j.TargetFacts()
+	facts[reversal.Noted] = j.Bake.NoRollback != "" || j.Bake.Barred != ""
+	facts[reversal.Unvouched] = !j.Bake.Observation().CrashesRollBack
+	return reversal.Decide(facts, reversal.AfterAcceptance)
+}
+
+// Reversal answers whether the binary whose trial has failed may be rolled back.
+func (f Found) Reversal() reversal.Answer {
+	return reversal.Decide(reversal.Facts{
+		reversal.Migrated: f.NoWayBack,
+		reversal.NoTarget: f.Previous != swap.OldBinary,
+	}, reversal.AtStart)
+}

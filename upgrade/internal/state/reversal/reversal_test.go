@@ -1,0 +1,59 @@
+package reversal
+
+import "testing"
+
+// released returns whether commit 43dd3320 allowed a rollback. Each expression is that of the code named beside it.
+func released(f Facts, occasion Occasion) bool {
+	noWayBack := f[Migrated] || f[Unreadable] // the journal has one field for both
+	switch occasion {
+	case AtStart, OnPutBack: // Found.Recovery, inventory.choose
+		return !(noWayBack || f[NoTarget])
+	case InTrial: // TrialCanFail, MayReject, Withdraw, Standing
+		return !f[Disabled] && !noWayBack && !f[NoTarget]
+	case AfterAcceptance: // WhyNoRollback, mayFailBake
+		why := f[Disabled] || f[NoTarget] || noWayBack || f[Revoked] || f[CopyAtRisk] || f[Unanswered]
+		return !why && !f[Noted] && !f[Unvouched]
+	case OnRequest: // checkTarget, checkData, PossibleRollback
+		return !(f[NoTarget] || noWayBack || f[Barrier] || f[Unanswered])
+	case AsAdvice: // rollbackAdvisable
+		return !f[NoTarget] && !f[Migrated] && !f[Withdrawn] && !f[Diverged] && !f[Superseded]
+	}
+	return false // a restored binary was not observed
+}
+
+func TestDiffersFromReleasedOnlyAsIntended(t *testing.T) {
+	all := []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, CopyAtRisk, Unreadable, Unanswered, Unvouched,
+		Noted, Diverged, Withdrawn, Superseded, Failed, Alarmed, DataRestored}
+	f := Facts{}
+	for combination := range 1 << len(all) {
+		for i, obstacle := range all {
+			f[obstacle] = combination&(1<<i) != 0
+		}
+		cannotReturn := f[Disabled] || f[NoTarget] || f[Migrated] || f[Barrier] || f[Noted]
+		mustNotReturn := f[Withdrawn] || f[Revoked] || f[Failed] || f[Alarmed] || f[DataRestored]
+		intended := map[Occasion]bool{
+			AfterAcceptance: released(f, AfterAcceptance) && !f[Barrier],
+			AfterRollback:   !cannotReturn && !mustNotReturn,
+			AsAdvice:        released(f, AsAdvice) && !f[Alarmed],
+		}
+
+		for occasion := AtStart; occasion <= AsAdvice; occasion++ {
+			want, differs := intended[occasion]
+			if !differs {
+				want = released(f, occasion)
+			}
+			got := Decide(f, occasion)
+			if got.Allows() != want || f[got.Reason] == want {
+				t.Fatalf("occasion %d with %v: got %+v, want allowed = %v", occasion, f, got, want)
+			}
+		}
+	}
+}
+
+func TestHangingHook(t *testing.T) {
+	for occasion, want := range map[Occasion]Verdict{InTrial: Allowed, AfterAcceptance: Unknown, OnRequest: Barred} {
+		if got := Decide(Facts{Unanswered: true}, occasion).Verdict; got != want {
+			t.Errorf("occasion %d: verdict %d, want %d", occasion, got, want)
+		}
+	}
+}
