@@ -29,6 +29,10 @@ type Analysis struct {
 	// Final is set if no later result supersedes the verdict, so that only an operator ends its alarm.
 	Final bool `json:"final,omitempty"`
 
+	// Findings has an opaque key for each finding that Text describes, the main one first. An operator who resumes accepts
+	// these.
+	Findings []string `json:"findings,omitempty"`
+
 	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its
 	// requests".
 	Text string `json:"text"`
@@ -116,8 +120,13 @@ type RunAnalysis struct {
 	Degraded []string `json:"degraded,omitempty"`
 
 	// Held means that the coordinator has paused the run for the alarm. If an operator resumes the run, Held stays set,
-	// and the run is not paused again. A resume after the end of the run sets it too.
+	// and only another finding pauses the run again. A resume after the end of the run sets it too.
 	Held bool `json:"held,omitempty"`
+
+	// Accepted has the [Analysis.Findings] of earlier alarms that an operator has overruled, and AcceptedCrashes their
+	// highest [Analysis.Crashes].
+	Accepted        []string `json:"accepted,omitempty"`
+	AcceptedCrashes int      `json:"accepted_crashes,omitempty"`
 
 	// Deferred lists the members that canary analysis has rolled back ([VerdictFailed]), and that get a second attempt
 	// at the end of the run.

@@ -43,12 +43,12 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 // Resume continues a paused upgrade or rollback. Resuming a run that is not paused succeeds. Resume also overrides
 // these automatic holds:
 //
-//   - If canary analysis has paused the run, its alarm is overridden for the rest of the run.
+//   - If canary analysis has paused the run, the findings that were shown are accepted. Another finding raises
+//     a new alarm.
 //   - If the run is not paused but waits for a busy member, [Config.Busy] is ignored for the rest of the run.
 //   - If a fleet is halted because its database has lost commits, the halt ends. A pause then stays in effect.
-//   - If no run is in progress, the alarms of all releases end. Members whose bake time has raised one also end their
-//     observation. The others continue it, so another crash raises the alarm again. A damaged replica needs a repair
-//     instead.
+//   - If no run is in progress, the alarms of all releases end. A bake time that has raised one ends too. The
+//     observation continues, so another crash or finding raises a new alarm. A damaged replica needs a repair instead.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
 		return err

@@ -99,9 +99,11 @@ var table = []row{
 		"member/health", "member/peer", "member/record", "state/decide", "state/situation"},
 		Ours: []string{"cluster", "tracking", "upgrade/api", "internal/..."}},
 	{Package: "upgrade/internal/analysis/canary",
-		Engine: []string{"analysis/canary/rule", "machine/guard", "machine/journal", "state/decide"},
-		Ours:   []string{"archive", "cluster", "tracking", "internal/..."}},
-	{Package: "upgrade/internal/analysis/canary/rule", Ours: []string{"internal/humanize", "internal/traffic"}},
+		Engine: []string{
+			"state/finding", "analysis/canary/rule", "machine/guard", "machine/journal", "state/decide"},
+		Ours: []string{"archive", "cluster", "tracking", "internal/..."}},
+	{Package: "upgrade/internal/analysis/canary/rule", Engine: []string{"state/finding"},
+		Ours: []string{"internal/humanize", "internal/traffic"}},
 	{Package: "upgrade/internal/analysis/integrity", Engine: []string{"analysis/canary/...", "machine/binfile",
 		"machine/guard", "machine/journal", "member/peer", "member/record", "state/decide"},
 		Ours: []string{"cluster", "tracking", "internal/..."}},
@@ -111,6 +113,7 @@ var table = []row{
 	{Package: "upgrade/internal/analysis/progress", Engine: []string{"member/peer", "member/record", "state/decide"},
 		Ours: []string{"cluster", "tracking", "internal/wait"}},
 	{Package: "upgrade/internal/analysis/successor", Engine: []string{
+		"state/finding",
 		"state/reversal", "analysis/canary/...", "machine/guard",
 		"machine/journal", "member/peer", "member/record", "state/decide"},
 		Ours: []string{"cluster", "tracking", "internal/..."}},
@@ -164,11 +167,13 @@ var table = []row{
 			"internal/supervisor"}, Others: []string{xsys}},
 
 	{Package: "upgrade/internal/state/decide", Engine: []string{
+		"state/finding",
 		"state/reversal", "state/rollout", "state/situation"},
 		Ours:   []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"},
 		Others: []string{shellquote}},
 	{Package: "upgrade/internal/state/rollout", Ours: []string{"tracking", "upgrade/api"}},
 	{Package: "upgrade/internal/state/observation"},
+	{Package: "upgrade/internal/state/finding"},
 	{Package: "upgrade/internal/state/reversal"},
 	{Package: "upgrade/internal/state/situation", Engine: []string{
 		"state/reversal", "state/rollout"}, Ours: []string{"archive",

@@ -15,12 +15,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// End durably ends this member's observation, after which it no longer rolls back automatically.
+// End durably ends this member's observation, after which it no longer rolls back automatically. If the bake time has
+// raised an alarm, only those two end, and a watch follows: resume calls End once, and commit until nothing is left.
 func (m *Monitor) End() error {
 	if !m.c.Started.Observed() {
 		return nil
 	}
-	return m.c.Started.Journal.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
+	return m.c.Started.Journal.Edit(func(j *journal.Journal) {
+		if j.Bake.Alarm == "" || !j.Bake.Analyzed {
+			j.Bake = journal.Bake{}
+			return
+		}
+		j.Bake.Alarm = ""
+		j.Bake.Time, j.Bake.Left = 0, -1
+	})
 }
 
 // EndAll ends the observation on all members of v, and reports whether any was still in it. A commit calls it before

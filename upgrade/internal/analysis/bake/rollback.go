@@ -55,6 +55,9 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 		return
 	}
 	m.edit(b, func(b *journal.Bake) {
+		if b.IsWatch() { // an operator has ended the bake time meanwhile
+			return
+		}
 		b.Alarm = fault
 		if outcome != "" {
 			b.Alarm += "; " + outcome

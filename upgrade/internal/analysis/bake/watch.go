@@ -43,7 +43,10 @@ func (m *Monitor) Observe(v *decide.View) {
 		if b.Panics > 0 {
 			a.Text += ", with " + humanize.Count(b.Panics, "panic", "panics")
 		}
-		v.Local.Analysis = a
+		otherIsNew := decide.IsNewFinding(&v.Run, v.Local.Analysis)
+		if decide.IsNewFinding(&v.Run, a) || !otherIsNew { // accepted crashes must not hide another finding
+			v.Local.Analysis = a
+		}
 	} else if v.Local.Analysis == nil { // without a verdict, the member would still count as degraded
 		a.Verdict, a.Text = tracking.VerdictNotJudged, "was not judged by requests"
 		v.Local.Analysis = a

@@ -188,26 +188,18 @@ func (m *Monitor) Observe(v *decide.View) {
 		return
 	}
 	t.overruled = decide.Overruled(&r, v.Local.Version)
+	t.accepted = decide.AcceptedFindings(&r, v.Local.Version)
 	m.publish()
 	v.Local.LeaderTrial = t.result
 	if t.lostFailing {
 		v.Local.LostLeadership = t.run
 	}
 	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
-	asLeader, asMember := weight(t.result), weight(v.Local.Analysis)
+	asLeader, asMember := decide.Significance(&r, t.result), decide.Significance(&r, v.Local.Analysis)
 	t.reported = asLeader > asMember || asLeader == asMember && (decide.Alarmed(&r, v.Local.Version) || t.overruled)
 	if t.reported {
 		v.Local.Analysis = t.result
 	}
-}
-
-// weight ranks analysis results by significance: failed, degraded, passed, and then all others. A member that was
-// judged both as a follower and as the leader reports the higher-ranking result.
-func weight(a *tracking.Analysis) int {
-	if a == nil {
-		return 0
-	}
-	return map[string]int{tracking.VerdictPassed: 1, tracking.VerdictDegraded: 2, tracking.VerdictFailed: 3}[a.Verdict]
 }
 
 // publish replaces the reported result of the leader's trial if the verdict has changed or its figures are due for a
@@ -216,14 +208,21 @@ func (m *Monitor) publish() bool {
 	t := m.trial
 	after := t.after.Summary(canary.PointsAfter, t.finding.Hangs)
 	verdict, text := t.verdict(after)
-	if old := t.result; old != nil && old.Verdict == verdict &&
-		(verdict != tracking.VerdictDegraded || time.Since(old.At) < refreshAlarm) {
-		return false
-	}
-	t.result = &tracking.Analysis{
+	next := &tracking.Analysis{
 		Run: t.chain, Member: m.c.Self, Version: m.c.Started.Identity.Version, Verdict: verdict, Text: text,
 		At: time.Now().UTC(), Leader: true, Before: t.before, After: after,
 	}
+	degraded := verdict == tracking.VerdictDegraded
+	if degraded {
+		next.Findings = t.findingKeys()
+	}
+
+	old := t.result
+	unchanged := old != nil && old.Verdict == verdict && decide.MainFinding(old) == decide.MainFinding(next)
+	if unchanged && (!degraded || time.Since(old.At) < refreshAlarm) {
+		return false
+	}
+	t.result = next
 	return true
 }
 

@@ -1,7 +1,9 @@
 package successor
 
 import (
+	"cmp"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
@@ -11,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
 // A trial is the state of this member's trial as the leader in one run. Its clock runs only while the member leads.
@@ -21,6 +24,7 @@ type trial struct {
 	finished      bool      // the run has upgraded all members
 	skipped       bool      // the operator has turned this trial off
 	overruled     bool      // an operator has resumed the run in spite of the alarm
+	accepted      []string  // the findings that an operator has accepted
 
 	base   rule.Baseline
 	judge  *rule.Judge // nil if the old leader had no traffic, or has sent none
@@ -103,6 +107,7 @@ func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
 			go runtime.GC()
 		}
 	}
+	t.judge.Accept(t.accepted)
 	var total traffic.Counts
 	t.finding, total = t.judge.Add(s.In(traffic.PreviousLeader), false)
 	t.after.Add(total)
@@ -120,7 +125,7 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	waits := t.judge != nil && (t.seconds < limits.MinLeaderSeconds || t.judge.AwaitsTraffic() > 0)
 	short := t.led < t.length || !t.applies || t.leads && t.warming || waits && t.led < t.limit
 	// A change that an operator has accepted in advance must not shorten the trial.
-	accepted := t.overruled && was != tracking.VerdictDegraded && (doubt || short) && t.ended.IsZero()
+	accepted := t.overruled && t.finding.Accepted && was != tracking.VerdictDegraded && (doubt || short) && t.ended.IsZero()
 	switch {
 	case t.failure != "":
 		return tracking.VerdictFailed, t.failure
@@ -140,4 +145,15 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	}
 	led := t.led.Round(time.Second).String()
 	return tracking.VerdictNotJudged, "has led for " + led + ", with too little traffic to be judged"
+}
+
+// findingKeys returns the keys of the findings behind a degraded verdict.
+func (t *trial) findingKeys() []string {
+	switch {
+	case t.finding.Verdict >= rule.Degraded:
+		return strings.Fields(cmp.Or(t.finding.Keys, finding.Outage))
+	case t.outage != "":
+		return []string{finding.Outage}
+	}
+	return t.result.Findings // a doubt keeps the last verdict
 }

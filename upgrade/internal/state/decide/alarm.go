@@ -8,12 +8,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
 // This file raises and ends the alarm of canary analysis. The coordinator keeps the evidence and the alarm in the run,
 // even after the run has ended. During an alarm, it revokes the turns that have no permission to restart, and pauses
-// the run instead of granting the next turn. Once an operator has resumed the run, it does neither again. When another run
-// replaces this one, the alarm moves to Run.Alarms, where it holds nothing.
+// the run instead of granting the next turn. Once an operator has resumed the run, it does so only for another
+// finding. When another run replaces this one, the alarm moves to Run.Alarms, where it holds nothing.
 
 // LineAlarmEnded is the type of the transcript line that explains why an alarm has ended.
 const LineAlarmEnded = "canary.cleared"
@@ -99,41 +100,110 @@ func (v *View) updateEarlierAlarms() Step {
 // nextAlarm returns the next state of the alarm was, given each member's verdict, and a draft of the run with the
 // transcript line for it. r is nil if nothing has changed. over means that the release's run is not in progress.
 func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, over bool) (_ tracking.RunAnalysis, r *tracking.Run) {
-	next, t := was, v.countVerdicts(verdict)
-	var latest *tracking.Analysis // the current result of the member that supplied the evidence
-	if was.Evidence != nil {
-		latest = verdict(was.Evidence.Member)
+	next := withAccepted(was, overruled)
+	count, hasNew := v.countForAlarm(next, verdict)
+	active := was.Alarm != ""
+
+	firstAlarm := !active && count.warrantsAlarm()
+	if firstAlarm || overruled && hasNew {
+		// A finding without a key, from an older library version, stays accepted only during its run.
+		staysAccepted := !hasNew && (!over || MainFinding(count.first) != "")
+		next.Held = was.Held && staysAccepted
+		return v.raiseAlarm(next, count)
 	}
-	// An operator who has overruled an alarm has not accepted further crashes.
-	crashes := t.warrantsAlarm() && t.first.Crashes > cmp.Or(was.Evidence, &tracking.Analysis{}).Crashes
-	raises, ends := was.Alarm == "" && t.warrantsAlarm() || overruled && crashes, v.whyAlarmEnds(was, t, verdict, overruled, over)
-	if raises { // resuming a run does not overrule an alarm that is raised after the run has ended
-		next.Degraded, next.Held = nil, was.Held && !over && !crashes
+
+	if active {
+		next.Degraded = addDegraded(was.Degraded, count.degraded)
 	}
-	for _, id := range t.degraded {
-		if (raises || was.Alarm != "") && len(next.Degraded) < maxListed && !slices.Contains(next.Degraded, id) {
-			next.Degraded = append(slices.Clip(next.Degraded), id)
-		}
+	endReason := v.whyAlarmEnds(was, count, verdict, overruled, over)
+	evidence := newerEvidence(was.Evidence, count.first, verdict, active && endReason == "")
+
+	// The evidence must be what the status shows, since that is what an operator accepts.
+	if hasNew && !sameFindings(was.Evidence, count.first) && !cmp.Or(was.Evidence, count.first).Final {
+		evidence = count.first
 	}
-	alarmContinues := was.Alarm != "" && ends == ""
-	switch {
-	case raises, t.first != nil && (betterEvidence(t.first, was.Evidence) || t.first.Crashes > was.Evidence.Crashes):
-		next.Evidence = withoutSeries(t.first)
-	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict) && (!alarmContinues || latest.Verdict == tracking.VerdictFailed):
-		next.Evidence = withoutSeries(latest)
-	case ends == "" && len(next.Degraded) == len(was.Degraded):
+	if evidence != nil {
+		next.Evidence = withoutSeries(evidence)
+	}
+
+	if endReason != "" {
+		return v.endAlarm(next, endReason)
+	}
+	if evidence == nil && len(next.Degraded) == len(was.Degraded) {
 		return was, nil
 	}
-	draft := v.Draft()
-	draft.Waiting = v.Run.Waiting
-	if raises {
-		next.Alarm, next.AlarmAt = t.alarmText(), v.Now
-		draft.Add(v.Now, "", "canary.alarm", next.Alarm)
-	} else if ends != "" {
-		next.Alarm, next.AlarmAt, next.Degraded = "", time.Time{}, nil
-		draft.Add(v.Now, "", LineAlarmEnded, alarmEnded+ends)
+	return next, v.draftKeepingWait()
+}
+
+// raiseAlarm returns a with an alarm for the degraded members in count, and a draft of the run that reports it.
+func (v *View) raiseAlarm(a tracking.RunAnalysis, count verdictCount) (tracking.RunAnalysis, *tracking.Run) {
+	a.Alarm, a.AlarmAt = count.alarmText(), v.Now
+	a.Evidence = withoutSeries(count.first)
+	a.Degraded = addDegraded(nil, count.degraded)
+
+	r := v.draftKeepingWait()
+	r.Add(v.Now, "", "canary.alarm", a.Alarm)
+	return a, r
+}
+
+// endAlarm returns a without its alarm, and a draft of the run that gives the reason.
+func (v *View) endAlarm(a tracking.RunAnalysis, reason string) (tracking.RunAnalysis, *tracking.Run) {
+	a.Alarm, a.AlarmAt = "", time.Time{}
+	a.Degraded = nil
+
+	// An outage that has ended is not accepted for the future.
+	if v.Run.Status != tracking.Working {
+		a.Accepted = slices.DeleteFunc(slices.Clone(a.Accepted), func(key string) bool { return key == finding.Outage })
 	}
-	return next, &draft
+
+	r := v.draftKeepingWait()
+	r.Add(v.Now, "", LineAlarmEnded, alarmEnded+reason)
+	return a, r
+}
+
+// draftKeepingWait returns a draft of the run for a change that leaves its wait reason as it is.
+func (v *View) draftKeepingWait() *tracking.Run {
+	r := v.Draft()
+	r.Waiting = v.Run.Waiting
+	return &r
+}
+
+// addDegraded returns listed with the members in more, up to maxListed.
+func addDegraded(listed, more []string) []string {
+	for _, id := range more {
+		if len(listed) < maxListed && !slices.Contains(listed, id) {
+			listed = append(slices.Clip(listed), id)
+		}
+	}
+	return listed
+}
+
+// newerEvidence returns the result that replaces the evidence shown, or nil. first is verdictCount.first.
+func newerEvidence(shown, first *tracking.Analysis, verdict verdicts, alarmContinues bool) *tracking.Analysis {
+	if first != nil && (betterEvidence(first, shown) || first.Crashes > shown.Crashes) {
+		return first
+	}
+	if shown == nil {
+		return nil
+	}
+
+	latest := verdict(shown.Member)
+	if latest == nil || !supersedes(latest.Verdict, shown.Verdict) {
+		return nil
+	}
+	if alarmContinues && latest.Verdict != tracking.VerdictFailed {
+		return nil
+	}
+	return latest
+}
+
+// sameFindings reports whether the evidence shown needs no update for the degraded result a. A failure stays, because it
+// explains a rollback.
+func sameFindings(shown, a *tracking.Analysis) bool {
+	if shown == nil {
+		return false
+	}
+	return shown.Verdict == tracking.VerdictFailed || slices.Equal(shown.Findings, a.Findings)
 }
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
@@ -256,7 +326,7 @@ func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy !=
 // holdFinally returns the step that raises the alarm for a failure of member that cannot recover, even if an operator
 // has overruled an earlier alarm. asLeader tells the leader's trial from the snapshot trial.
 func (v *View) holdFinally(member string, asLeader bool, text string) Step {
-	r, a := v.Draft(), v.Run.Analyzed()
+	r, a := v.Draft(), withAccepted(v.Run.Analyzed(), v.alarmOverruled())
 	a.Evidence = &tracking.Analysis{
 		Run: r.Chain(), Member: member, Version: v.RunVersion(), Verdict: tracking.VerdictDegraded, At: v.Now,
 		Leader: asLeader, Final: true, Text: text,

@@ -47,7 +47,8 @@ func RunAlarms(r *tracking.Run) (all []api.Alarm) {
 // the reports of the members that were asked. It needs the reports of the record.
 func (v *View) Alarms(answers map[string]api.PeerReport) (all []api.Alarm) {
 	for _, a := range RunAlarms(&v.Run) {
-		if t := v.countVerdicts(v.verdictsOn(a.Version)); t.warrantsAlarm() { // the stored text has older counts
+		t, _ := v.countForAlarm(acceptedOf(&v.Run, a.Version), v.verdictsOn(a.Version))
+		if t.warrantsAlarm() { // the stored text has older counts
 			a.Text = t.alarmText()
 		}
 		if v.inUse(a.Version) || v.Run.Status == tracking.Working && a.Version == v.RunVersion() {

@@ -39,6 +39,7 @@ func (v *View) analysisUnreported() bool {
 		return false
 	}
 	return (was == nil) != (is == nil) || is != nil && (!was.At.Equal(is.At) || was.Verdict != is.Verdict) ||
+		MainFinding(was) != MainFinding(is) ||
 		UnderWay(&v.Run) && crashesIn(v.Reports[v.Self]) != v.Local.Crashes
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
 // This file judges changes on single routes, however small their share: rejections, lost habits and latency. A release
@@ -18,13 +19,17 @@ import (
 func (j *Judge) judgeChanges() (f Finding) {
 	var worst *route
 	var suspects []*route
+	var keys []string
 	for _, r := range j.routes {
-		found := j.judgeRejections(r).Worse(r.habits.finding(j.now)).Worse(r.latency.finding(j.now))
+		found := j.labelRoute(j.judgeRejections(r), finding.Rejections, r)
+		found = found.Worse(j.labelRoute(r.habits.finding(j.now), finding.Content, r))
+		found = found.Worse(j.labelRoute(r.latency.finding(j.now), finding.Latency, r))
 		if found.Verdict == Fine || r.name == traffic.Other { // any client decides what is requested there
 			continue
 		}
 		suspects = append(suspects, r)
-		if found.Verdict > f.Verdict || found.Verdict == f.Verdict && r.share > worst.share {
+		keys = append(keys, found.Keys)
+		if found.worseThan(f) || !f.worseThan(found) && r.share > worst.share {
 			f, worst = found, r
 		}
 	}
@@ -32,6 +37,7 @@ func (j *Judge) judgeChanges() (f Finding) {
 		return f.atMost(Doubt)
 	}
 	f.Text += " on one route"
+	f = f.withKeys(keys)
 	return f.withRoute(worst).withOthers(slices.DeleteFunc(suspects, func(r *route) bool { return r == worst }))
 }
 

@@ -38,6 +38,7 @@
 //	profile.go    the baseline of one route
 //	judge.go      the comparison, and when a trial has enough evidence
 //	routes.go     routes that only fail
+//	accept.go     findings that an operator has accepted
 //	changes.go    routes that only reject, have lost a habit or are slower
 //	habits.go     what the responses of a route nearly always have
 //	streak.go     the statistical test for a streak of failed seconds

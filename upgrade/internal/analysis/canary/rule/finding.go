@@ -25,14 +25,28 @@ type Finding struct {
 	// router. Any other name may contain secrets, and is only in Route.
 	Text  string
 	Route string
+
+	// Keys identifies what Text describes, separated by spaces; see package finding. Accepted is set if an operator has
+	// accepted the first of them.
+	Keys     string
+	Accepted bool
 }
 
-// Worse returns other if that has a worse verdict, and otherwise f.
+// Worse returns other if that has a worse verdict, and otherwise f. An accepted finding never hides another one that
+// raises the alarm.
 func (f Finding) Worse(other Finding) Finding {
-	if other.Verdict > f.Verdict {
+	if other.worseThan(f) {
 		return other
 	}
 	return f
+}
+
+func (f Finding) worseThan(other Finding) bool {
+	bothAlarm := f.Verdict >= Degraded && other.Verdict >= Degraded
+	if bothAlarm && f.Accepted != other.Accepted {
+		return other.Accepted
+	}
+	return f.Verdict > other.Verdict
 }
 
 // atMost returns f with its verdict no worse than v, for cases in which failures may not be the release's fault. A
