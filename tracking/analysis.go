@@ -33,6 +33,9 @@ type Analysis struct {
 	// these.
 	Findings []string `json:"findings,omitempty"`
 
+	// LastGood is set if the binary is degraded only in comparison with this earlier version. Such a verdict holds no run.
+	LastGood string `json:"last_good,omitempty"`
+
 	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its
 	// requests".
 	Text string `json:"text"`

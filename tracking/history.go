@@ -62,6 +62,8 @@ type Ending struct {
 
 	// FailedMember is the ID of the member on which the run failed, if any.
 	FailedMember string `json:"failed_member,omitempty"`
+	// Member is set if the entry is no run, but a rollback of this one member: after crashes, or by put-back.
+	Member string `json:"member,omitempty"`
 
 	// Text summarizes the result in one line, for the operator.
 	Text string `json:"text"`

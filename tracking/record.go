@@ -239,6 +239,16 @@ type Run struct {
 	// rollback restores one of them only if an operator names it.
 	Rejected []string `json:"rejected,omitempty"`
 
+	// Unhealthy is the last version that an upgrade replaced under its alarm, and LastGood the version before the first
+	// of such releases in a row. Members keep the binary of LastGood until a commit or a healthy release.
+	Unhealthy string `json:"unhealthy,omitempty"`
+	LastGood  string `json:"last_good,omitempty"`
+
+	// Troubled equals ID in a rollback from a release that had failed, or was under an alarm. Damaged does if that alarm
+	// was about replicas.
+	Troubled string `json:"troubled,omitempty"`
+	Damaged  string `json:"damaged,omitempty"`
+
 	// Back is a queued rollback, which starts automatically once the cancellation of this run is complete.
 	Back Back `json:"back,omitzero"`
 
@@ -677,6 +687,9 @@ type Report struct {
 	// Crashes counts the crashes of the member's observed binary during a run. It is stale unless CrashesOf equals Boot.
 	Crashes   int    `json:"crashes,omitempty"`
 	CrashesOf string `json:"crashes_of,omitempty"`
+
+	// Observed equals Boot while the binary is on trial or observed. It is reported only while [Run.LastGood] is set.
+	Observed string `json:"observed,omitempty"`
 
 	// Snapshot is the outcome of the snapshot that [Turn.Snapshot] has requested in the run with the ID SnapshotOf.
 	Snapshot   string `json:"snapshot,omitempty"`

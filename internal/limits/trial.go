@@ -64,6 +64,7 @@ const (
 	SyncTimeout       = 2 * time.Second  // how long a member may take to show that it still applies the log
 	ChecksumTries     = 3                // attempts to compare the checksums of replicas
 	ChecksumTimeout   = time.Minute      // limit for each of those attempts
+	RollbackCheckTime = 10 * time.Second // limit for the whole comparison in a rollback
 	ChecksumWitnesses = 2                // members that must agree on another checksum; a single one may be wrong itself
 	MaxSnapshotDelay  = 10 * time.Minute // how long snapshots are refused in one stage of a run; see decide.View.TrialStage
 	SnapshotTimeout   = 2 * time.Minute  // how long the snapshot trial waits for its snapshot

@@ -29,6 +29,7 @@ type Observer struct {
 
 	start
 	snapshots
+	first  firstResults
 	marker atomic.Pointer[marker]
 }
 
@@ -58,6 +59,7 @@ func (o *Observer) Applied(index uint64, result any) {
 	if index <= o.backlog.Load() {
 		o.advance()
 	}
+	o.first.add(index, result)
 	if index <= o.ignored.Load() {
 		return
 	}

@@ -29,6 +29,7 @@ type Meter struct {
 
 	served, dropped                           atomic.Uint32 // bit sets of type Protocol
 	disabled, uninspected, portLost, draining atomic.Bool
+	lacksRoutes                               atomic.Bool // see MayLackRoutes
 
 	reader sync.Mutex // held by Take, Merge and Watch
 }
@@ -255,5 +256,13 @@ func (m *Meter) Request(name string) (done func(error)) {
 			r = rejected
 		}
 		p.end(r, r, "", p.age())
+	}
+}
+
+// MayLackRoutes makes the status 501 a rejection, because clients may still ask for the routes of a newer version. m may
+// be nil.
+func (m *Meter) MayLackRoutes() {
+	if m != nil {
+		m.lacksRoutes.Store(true)
 	}
 }

@@ -188,6 +188,12 @@ type StatusRollback struct {
 	// ByName lists other kept versions, such as one that was rolled back. A rollback restores one of them only if
 	// [RollbackOptions.To] names it.
 	ByName []string `json:"by_name,omitempty"`
+
+	// LastGood is the kept version that ran before a release which was replaced under its alarm, or "".
+	LastGood string `json:"last_good,omitempty"`
+
+	// Unobserved lists the kept versions whose library is not known to observe a rollback to them.
+	Unobserved []string `json:"unobserved,omitempty"`
 }
 
 // StatusRun describes the current or last run, an upgrade or rollback of all members, in a [Status].
@@ -227,6 +233,9 @@ type StatusRun struct {
 	// NoRollback explains why the previous version cannot follow the log, if the run has found that. No member then rolls
 	// back automatically, and a manual rollback may fail or lose writes.
 	NoRollback string `json:"no_rollback,omitempty"`
+
+	// Troubled reports that this rollback leaves a release that had failed, or was under an alarm.
+	Troubled bool `json:"troubled,omitempty"`
 	// StartedBy names the operator who staged or started the run.
 	StartedBy string `json:"started_by"`
 	// StartedAt is the time at which the run started, or nil before that.
@@ -473,6 +482,8 @@ type StatusBake struct {
 	Crashes int `json:"crashes"`
 	// Alarm describes a failure in the bake time and the action taken, or is "" if there was none.
 	Alarm string `json:"alarm,omitempty"`
+	// Returned reports that a rollback had restored Version, and that the member has returned to the newer binary.
+	Returned bool `json:"returned,omitempty"`
 }
 
 // These are the values of [StatusMember.AtPath], for a member whose running binary is no longer installed.

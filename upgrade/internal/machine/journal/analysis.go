@@ -11,11 +11,12 @@ import (
 // An Analysis is the canary analysis of the last upgrade: see package canary. The previous binary writes it before the
 // restart. The zero value means that the new binary is not judged.
 type Analysis struct {
-	ID      string         `json:"id"`  // identifies this attempt
-	Run     string         `json:"run"` // tracking.Run.Chain
-	Old     archive.Digest `json:"old"`
-	New     archive.Digest `json:"new"`
-	Version string         `json:"version"` // version of New
+	ID         string         `json:"id"`  // identifies this attempt
+	Run        string         `json:"run"` // tracking.Run.Chain
+	Old        archive.Digest `json:"old"`
+	New        archive.Digest `json:"new"`
+	Version    string         `json:"version"` // version of New
+	OldVersion string         `json:"old_version,omitempty"`
 
 	// Limit is how long after its start the trial of New may be prolonged; 0 forbids that. Wait is the corresponding
 	// limit for missing or inconclusive traffic, which prolongs a trial even if the application has set MinHealthy.
@@ -29,6 +30,35 @@ type Analysis struct {
 	Baseline json.RawMessage  `json:"baseline,omitempty"`
 	Before   tracking.Traffic `json:"before,omitzero"`
 
+	LastGood LastGood `json:"last_good,omitzero"`
+
 	Result *tracking.Analysis `json:"result,omitempty"` // the latest result that must survive a restart
 	Route  string             `json:"route,omitempty"`  // the worst route in Result, if learned from request paths
+}
+
+// A LastGood describes the traffic of the version that ran before a release which was replaced under its alarm.
+type LastGood struct {
+	Version  string           `json:"version"`
+	Baseline json.RawMessage  `json:"baseline,omitempty"`
+	AsLeader json.RawMessage  `json:"as_leader,omitempty"`
+	Before   tracking.Traffic `json:"before,omitzero"`
+
+	Finding  string   `json:"finding,omitempty"`  // the key of the finding that raised that alarm here
+	Accepted []string `json:"accepted,omitempty"` // the changes since Version that operators have accepted
+
+	Result *tracking.Analysis `json:"result,omitempty"` // set while the binary does worse than Version
+}
+
+// Judged returns the analysis of the last turn, whether that was an upgrade or a rollback.
+func (j *Journal) Judged() *Analysis {
+	if j.Analysis.ID == "" && j.Rollback.Analysis.ID != "" {
+		return &j.Rollback.Analysis
+	}
+	return &j.Analysis
+}
+
+// baselineBytes returns the size of all baselines in j.
+func (j *Journal) baselineBytes() int {
+	a := j.Judged()
+	return len(a.Baseline) + len(a.LastGood.Baseline) + len(a.LastGood.AsLeader) + len(j.OldLeader.Baseline)
 }

@@ -22,6 +22,7 @@ type Bake struct {
 	Lapses time.Time     `json:"lapses"` // latest end, however long the server was down
 
 	Analyzed bool `json:"analyzed,omitempty"` // the run has not skipped canary analysis
+	Restored bool `json:"restored,omitempty"` // the run is a rollback
 
 	Limit    int    `json:"limit"` // number of crashes that causes a rollback
 	ArgsSum  string `json:"args_sum"`
@@ -129,7 +130,9 @@ func (b Bake) Alarming() bool {
 // Fail records why the machine is rolling back an accepted binary. During the run, a watch ends with that, and the run
 // fails. Afterwards it becomes a failed bake time, for which every library version rolls back the other members too.
 func (b *Bake) Fail(why string) {
-	if b.Observation().Late {
+	if b.Restored { // the other members must not follow
+		b.Lapses = time.Time{}
+	} else if b.Observation().Late {
 		b.Time, b.Left = limits.ObservationTime, limits.ObservationTime
 	} else if b.IsWatch() {
 		b.Lapses = time.Time{}

@@ -18,6 +18,7 @@ const (
 	CauseCrashes     Cause = "crashes"      // it crashed too often after it was accepted
 	CauseNextUpgrade Cause = "next-upgrade" // it failed the next-upgrade check
 	CauseOperator    Cause = "operator"     // an operator ran the put-back command
+	CauseLeader      Cause = "leader"       // it failed as the leader
 	CauseOther       Cause = "other"
 )
 

@@ -100,6 +100,16 @@ type Journal struct {
 
 	Analysis Analysis `json:"analysis,omitzero"` // canary analysis of the last upgrade
 
+	Rollback Rollback `json:"rollback,omitzero"` // takes the place of Analysis if the last turn was a rollback
+
+	// Observers lists the last versions that had a turn here, and would observe a rollback to them. Older library
+	// versions erase it.
+	Observers []string `json:"observers,omitempty"`
+
+	Unlisted LocalRollback `json:"unlisted,omitzero"` // has yet to be added to the history
+
+	Mixed Mixed `json:"mixed,omitzero"`
+
 	OldLeader LeaderBaseline `json:"old_leader,omitzero"`
 
 	Fleet Fleet `json:"fleet,omitzero"`
@@ -244,7 +254,8 @@ func (j *Journal) Accept() {
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
 		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Setback: j.Setback,
-		Companions: j.Companions, Cuts: j.Cuts, Broken: j.Broken}
+		Companions: j.Companions, Cuts: j.Cuts, Broken: j.Broken,
+		Rollback: j.Rollback, Observers: j.Observers, Unlisted: j.Unlisted, Mixed: j.Mixed, OldLeader: j.OldLeader}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password
@@ -292,6 +303,11 @@ func (j Journal) RolledBack(kept bool) Journal {
 	}
 	n.Run, n.Attempt, n.PutBack = j.Run, j.Attempt, j.Why
 	n.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
+	if j.Back || j.HasEnded(j.Run) { // otherwise a trial has failed, which its run reports
+		n.Unlisted = LocalRollback{
+			Run: j.Run, From: j.NewVersion, To: j.OldVersion, Why: j.Why, At: time.Now().UTC(), Manual: j.EndedByOperator(),
+		}
+	}
 	if !j.Excused {
 		n.Blame(FailedBinary{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
@@ -382,7 +398,7 @@ func (j Journal) encode() ([]byte, error) {
 	}
 	data = append(data, '\n')
 	if j.InFlight() {
-		rest := len(data) - len(j.Analysis.Baseline) // a large baseline must not use up the padding
+		rest := len(data) - j.baselineBytes() // a large baseline must not use up the padding
 		data = append(data, bytes.Repeat([]byte{' '}, paddedSize-rest%paddedSize)...)
 	}
 	return data, nil

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -41,4 +42,12 @@ type LeaderBaseline struct {
 	Length   time.Duration    `json:"length"`             // duration of the leader's trial
 	Baseline json.RawMessage  `json:"baseline,omitempty"` // contains request paths; nil without traffic
 	Before   tracking.Traffic `json:"before,omitzero"`
+}
+
+// A Mixed records an upgrade that has not finished, and has left this member on the old binary. The record may lose that
+// run, while the versions still differ.
+type Mixed struct {
+	Run      string         `json:"run"` // tracking.Run.Chain
+	Old      archive.Digest `json:"old"`
+	Followed bool           `json:"followed,omitempty"` // the member has made way for an upgraded leader
 }

@@ -30,7 +30,15 @@ func (j Journal) AcceptedReversal() reversal.Answer {
 	facts := j.TargetFacts()
 	facts[reversal.Noted] = j.Bake.NoRollback != "" || j.Bake.Barred != ""
 	facts[reversal.Unvouched] = !j.Bake.Observation().CrashesRollBack
-	return reversal.Decide(facts, reversal.AfterAcceptance)
+	if !j.Bake.Restored {
+		return reversal.Decide(facts, reversal.AfterAcceptance)
+	}
+
+	// Without the word of the newer binary, the reason for its rollback is unknown.
+	isNewerBinary := j.Rollback.Run == j.Bake.Run && j.Target() != nil && j.Target().Old == j.Rollback.From
+	facts[reversal.NoTarget] = !isNewerBinary
+	facts[j.Rollback.NoReturn] = j.Rollback.NoReturn != ""
+	return reversal.Decide(facts, reversal.AfterRollback)
 }
 
 // Reversal answers whether the binary whose trial has failed may be rolled back.

@@ -83,7 +83,7 @@ func (j *Journal) NoteReturn() {
 	switch {
 	case j.EndedByOperator():
 		j.Setback = Setback{}
-	case !j.IsRollback() || j.Why == j.Bake.Failed: // a rollback that fails is no setback of a release
+	case !j.IsRollback() || j.Why == j.Bake.Failed && !j.Bake.Restored: // a rollback that fails is no setback of a release
 		j.NoteSetback(j.NewVersion, j.Failure)
 	}
 }

@@ -45,6 +45,9 @@ type Reply struct {
 	Checksums  bool                `json:"checksums,omitempty"`  // its state machine supports checksums
 	Checksum   replica.Checksum    `json:"checksum,omitzero"`
 
+	Disputed bool     `json:"disputed,omitempty"` // a rollback has changed its state, so its checksum outvotes nobody
+	Failed   []string `json:"failed,omitempty"`   // the versions that have failed there as the leader
+
 	Traffic *journal.LeaderBaseline `json:"traffic,omitempty"` // see Question.Baseline
 
 	Outage int `json:"outage,omitempty"` // a rule.Verdict; see canary.Analyzer.Outage
