@@ -202,6 +202,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 		o.trial.RecordRead()
 	}
 	o.turn.NoteEnded(&v.Run)
+	o.turn.ListLocalRollback(ctx, &v)
 	if err := o.trial.Observe(ctx, &v); err != nil {
 		return 0, o.readFailed(ctx, err)
 	}

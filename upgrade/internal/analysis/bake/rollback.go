@@ -174,6 +174,9 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 // b. An automatic rollback is attempted only once.
 func rolledBack(history []tracking.Ending, b journal.Bake) bool {
 	for _, e := range history {
+		if e.Member != "" { // one machine has rolled back, and the others must follow
+			continue
+		}
 		if e.Kind == tracking.KindRollback || e.ID == b.Run {
 			return e.Kind == tracking.KindRollback
 		}

@@ -34,7 +34,7 @@ func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
 // for the history: a failure is logged, and the next call tries again.
 func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 	e, ended := run.Ending()
-	key := fmt.Sprint(run.ID, " ", cutLines(e))
+	key := fmt.Sprint(run.ID, " ", e.Result, " ", cutLines(e))
 	r.mu.Lock()
 	done := r.inHistory == key
 	r.mu.Unlock()
@@ -63,6 +63,9 @@ func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed b
 	old := h.Runs[i]
 	h.Runs = slices.Clone(h.Runs)
 	entry := &h.Runs[i]
+	if old.Result == tracking.EndFinished && e.Result == tracking.EndFailed { // a rollback can fail in its observation
+		*entry = e
+	}
 	entry.Note, entry.CancelNote = cmp.Or(old.Note, e.Note), cmp.Or(old.CancelNote, e.CancelNote)
 	entry.CancelledBy = cmp.Or(old.CancelledBy, e.CancelledBy)
 	if cutLines(e) > cutLines(old) {
@@ -136,4 +139,10 @@ func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (t
 		return fmt.Errorf("upgrade: write the history: %w", err)
 	}
 	return nil
+}
+
+// AddLocalRollback adds e, a rollback without a run, to the history. run is the current run, whose result comes first.
+func (r *Record) AddLocalRollback(ctx context.Context, run *tracking.Run, e tracking.Ending) error {
+	r.AddToHistory(ctx, run)
+	return r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) { return merge(h, e) })
 }

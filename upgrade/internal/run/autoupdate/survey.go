@@ -73,6 +73,8 @@ func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[
 		return nil, err
 	}
 	history, err := f.c.Record.History(ctx)
+	// The members report their local rollbacks themselves, with the facts that decide on a retry.
+	history = slices.DeleteFunc(history, func(e tracking.Ending) bool { return e.Member != "" })
 	if err != nil {
 		return nil, err
 	}

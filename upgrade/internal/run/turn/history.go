@@ -1,0 +1,58 @@
+package turn
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// ListLocalRollback adds this machine's last rollback to the history, unless a run reports it. After an error, the next
+// call tries again.
+func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
+	local, r := t.journal().Unlisted, &v.Run
+	inRun := r.ID == local.Run
+	if local.At.IsZero() || r.ID == "" || inRun && r.Status == tracking.Working {
+		return
+	}
+
+	failedTheRun := inRun && r.FailedMember == t.Self && r.Reason == reasons.PutBack
+	if !failedTheRun {
+		if err := t.Record.AddLocalRollback(ctx, r, t.endingOf(local, v.Fleet)); err != nil {
+			t.Log.Warn("cannot add a local rollback to the history", "error", err)
+			return
+		}
+	}
+
+	// If this write fails, a later process merely repeats the entry under the same ID.
+	_ = t.Started.Journal.Note(func(j *journal.Journal) { j.Unlisted = journal.LocalRollback{} })
+}
+
+// endingOf returns the entry of the history for a local rollback.
+func (t *Turn) endingOf(local journal.LocalRollback, inFleet bool) tracking.Ending {
+	// Members of a fleet that leave the same release share one entry, or they would displace all runs.
+	identity := []string{local.Run, local.From, local.To}
+	if !inFleet {
+		identity = append(identity, t.Self, local.At.Format(time.RFC3339Nano))
+	}
+	sum := sha256.Sum256(fmt.Append(nil, identity))
+
+	// The reason may go on to quote the application, which not every reader of the history may see.
+	why, _, _ := strings.Cut(local.Why, ": ")
+	e := tracking.Ending{
+		ID: decide.RunID([8]byte(sum[:])), Product: t.Started.Identity.Product, Kind: tracking.KindRollback,
+		By: decide.ByAnalysis, Member: t.Self, From: local.From, To: local.To, Started: local.At, Ended: local.At,
+		Result: tracking.EndFinished,
+		Text:   fmt.Sprintf("%s rolled back to %s: %s %s", t.Self, local.To, local.From, why),
+	}
+	if local.Manual {
+		e.By = "put-back"
+	}
+	return e
+}
