@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -54,8 +55,10 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 		}
 		back := l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback
 		var versionErr error
+		var answers map[string]PeerReport
 		if back {
-			versionErr = requireVersions(&v, o.askVersions(ctx, &v), l.Forget)
+			answers = o.askVersions(ctx, &v)
+			versionErr = requireVersions(&v, answers, l.Forget)
 		}
 		if done, err := admit(v); done || err != nil {
 			id = v.Run.ID
@@ -93,6 +96,9 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 		r, err := o.begin(ctx, &v, &l)
 		if err != nil {
 			return nil, err
+		}
+		if back {
+			v.NoteTrouble(&r, o.alarms(&v, answers))
 		}
 		if v.Run.Status == tracking.None || !v.Fleet { // a member that has stalled notices no change
 			nudge = v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)).Members
@@ -209,6 +215,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View, l decide.Laun
 		r.From = v.UpgradeFrom(r.Archive.Version)
 		if !again {
 			r.Ran = v.RanAtStart()
+			o.noteLastGood(ctx, *v, &r)
 		}
 	}
 	return r, rel, err
@@ -242,4 +249,14 @@ func runID() string {
 	var random [8]byte
 	rand.Read(random[:])
 	return decide.RunID(random)
+}
+
+// noteLastGood keeps the last good release if the upgrade r replaces one under an alarm. The members are asked, because
+// the record lacks the alarms of a bake time.
+func (o *Orchestrator) noteLastGood(ctx context.Context, v decide.View, r *tracking.Run) {
+	if len(r.Ran) < 2 {
+		return
+	}
+	v.Reports = maps.Clone(v.Reports) // the answers must not change the plan
+	decide.KeepLastGood(r, o.alarms(&v, o.askVersions(ctx, &v)))
 }

@@ -145,6 +145,7 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 	}
 	r := peer.Reply{Boot: o.started.BootID, Version: o.started.Identity.Version, Standing: o.standing()}
 	r.Traffic, r.Outage = o.successor.Baseline(q.Baseline), int(o.canary.Outage())
+	r.Failed = o.successor.FailedVersions()
 	if err := o.integrity.Answer(ctx, q, &r); err != nil {
 		return nil, &Refusal{Kind: Unavailable, Reason: reasons.PeerFailed, Err: err,
 			Message: "no checksum: " + err.Error(), Remedy: "look at the log of " + o.self}

@@ -28,6 +28,9 @@ import (
 // when that upgrade has ended with any result. The request is stored in the record, so neither the caller nor this
 // process has to keep running. Repeating it changes nothing.
 //
+// The restored binaries are observed, and an alarm may hold the run: see docs/reference/rollbacks.md. Naming the version
+// that a held rollback was leaving cancels that rollback, and returns to that version.
+//
 // If there is a target, a rolling restart is cancelled before the members are checked. Rollback waits up to 40 seconds
 // for a member that is restarting.
 //
@@ -65,6 +68,9 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 	}
 	if no, _ := o.life.Stalled(); no != nil && o.fleet == nil { // a fleet continues without this member
 		return "", no
+	}
+	if err := o.endHeldRollback(ctx, opt); err != nil {
+		return "", err
 	}
 	if opt.Now {
 		if run, err := o.rollbackNow(ctx, opt); run != "" || err != nil {
@@ -104,6 +110,22 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(target.To)}
 		}
 		return false, cmp.Or(requireTarget(opt.To, target.To), v.Unreadable(target.To))
+	})
+}
+
+// endHeldRollback cancels a rollback that an alarm holds, if opt names the version that it was leaving.
+func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions) error {
+	if opt.To == "" {
+		return nil
+	}
+	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		if !v.HeldRollback() || opt.To != v.Run.From || opt.To == v.Run.Archive.Version {
+			return nil, nil
+		}
+		r := v.Draft()
+		r.Wish, r.CancelledBy = tracking.Go, opt.By
+		s := v.FailRun(r, "", reasons.Cancelled, "cancelled"+decide.By(opt.By))
+		return &s.Run, nil
 	})
 }
 
@@ -164,12 +186,18 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	var stuck error
 	var others sync.WaitGroup
 	others.Go(func() { cannot, stuck = o.peers.CheckRollback(ctx, v, r.Archive.Version, l) })
+	undo := o.binaries.HoldTarget()
 	own, no := o.checker.ForRollback(ctx, &v, &r, l.Skip)
 	others.Wait()
 	if no != nil {
 		cannot = slices.Insert(cannot, 0, no)
 	}
-	return own, cmp.Or(v.CheckRollbackExclusions(cannot, l.Forget), stuck)
+
+	err := cmp.Or(v.CheckRollbackExclusions(cannot, l.Forget), stuck)
+	if err != nil && r.Archive.Version == decide.LastGood(&v.Run) {
+		undo(ctx)
+	}
+	return own, err
 }
 
 // requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is

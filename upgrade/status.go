@@ -54,6 +54,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	s.Unsigned = o.c.AllowUnsigned && !o.started.Journal.Now().Signed
 	if r.ID != "" {
 		s.Run = v.StatusRun()
+		s.Run.Troubled = r.Troubled == r.ID
 		if wasCancelled(&r) { // even if it also failed
 			s.Run.Result = decide.NilIfEmpty("cancelled")
 		}
@@ -111,6 +112,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
 	rollback := v.PossibleRollback()
 	rollback.Forward = v.LeadsForward(rollback.To)
+	rollback.Unobserved = o.binaries.Unobserved()
 	s.Rollback, s.Feed, s.Fleet = &rollback, o.feed.Status(ctx, &v, peerReports), v.StatusFleet()
 	s.Waves = v.StatusWaves()
 	if s.Waves != nil {

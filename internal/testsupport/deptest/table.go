@@ -104,7 +104,8 @@ var table = []row{
 		Ours: []string{"archive", "cluster", "tracking", "internal/..."}},
 	{Package: "upgrade/internal/analysis/canary/rule", Engine: []string{"state/finding"},
 		Ours: []string{"internal/humanize", "internal/traffic"}},
-	{Package: "upgrade/internal/analysis/integrity", Engine: []string{"analysis/canary/...", "machine/binfile",
+	{Package: "upgrade/internal/analysis/integrity", Engine: []string{
+		"state/finding", "analysis/canary/...", "machine/binfile",
 		"machine/guard", "machine/journal", "member/peer", "member/record", "state/decide"},
 		Ours: []string{"cluster", "tracking", "internal/..."}},
 	{Package: "upgrade/internal/analysis/nextupgrade",
@@ -176,6 +177,7 @@ var table = []row{
 	{Package: "upgrade/internal/state/finding"},
 	{Package: "upgrade/internal/state/reversal"},
 	{Package: "upgrade/internal/state/situation", Engine: []string{
+		"state/finding",
 		"state/reversal", "state/rollout"}, Ours: []string{"archive",
 		"tracking", "upgrade/api", "internal/humanize", "internal/lazy", "internal/version"},
 		Others: []string{shellquote}},

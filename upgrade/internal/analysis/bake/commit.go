@@ -18,7 +18,7 @@ import (
 // End durably ends this member's observation, after which it no longer rolls back automatically. If the bake time has
 // raised an alarm, only those two end, and a watch follows: resume calls End once, and commit until nothing is left.
 func (m *Monitor) End() error {
-	if !m.c.Started.Observed() {
+	if r := m.c.LastRun(); !m.c.Started.Observed() && !returned(m.bake(), &r) {
 		return nil
 	}
 	return m.c.Started.Journal.Edit(func(j *journal.Journal) {
@@ -37,7 +37,9 @@ func (m *Monitor) End() error {
 func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
 	// The observation of a member that is down expires by its own clock, which may differ from this one.
 	clock, length := m.c.Started.Clock, v.Run.Rules.BakeTime
-	if decide.HasAnalysis(&v.Run) && m.c.Vouches() && !m.c.Disabled {
+	mayRollBack := decide.HasAnalysis(&v.Run) && m.c.Vouches()
+	mayReturn := decide.Judges(&v.Run) && decide.OperatorLeaves(&v.Run, v.Run.From) && !v.Fleet
+	if (mayRollBack || mayReturn) && !m.c.Disabled {
 		length = max(length, limits.ObservationTime)
 	}
 	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(length+2*limits.MaxDowntime)

@@ -80,6 +80,9 @@ func (m *Monitor) bake() journal.Bake { return m.c.Started.Journal.Now().Bake }
 // lasts. Otherwise it returns nil.
 func (m *Monitor) Status() *api.StatusBake {
 	b := m.bake()
+	if r := m.c.LastRun(); returned(b, &r) {
+		return &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Alarm: m.describeReturn(b), Returned: true}
+	}
 	if !b.Active() && b.Failed == "" || b.IsWatch() && b.Alarm == "" { // the run reports a failure in a watch
 		return nil
 	}
@@ -130,6 +133,9 @@ func (m *Monitor) Run(ctx context.Context) {
 		if b := m.c.Started.Journal.Now().Setback; !b.At.Equal(compared) {
 			compared = b.At
 			background.Go(func() { m.excuseIfSameFailure(ctx) })
+		}
+		if m.bake().Restored {
+			m.notify(ctx)
 		}
 		if b := m.bake(); b.Active() && m.c.Started.IsServer() {
 			m.watch(ctx, b)
@@ -316,6 +322,9 @@ func (m *Monitor) describeLocalRollback(b journal.Bake) string {
 // notify sends the bake time's alarm to the application, unless it was already sent.
 func (m *Monitor) notify(ctx context.Context) {
 	b := m.bake()
+	if r := m.c.LastRun(); returned(b, &r) {
+		b.Alarm = m.describeReturn(b)
+	}
 	if b.Alarm == "" {
 		return
 	}

@@ -30,7 +30,9 @@ func (m *Monitor) Observe(v *decide.View) {
 		m.noteHealthy(m.bake(), true) // before the restart is reported as finished
 	}
 	b := m.bake()
+	v.Local.Returned = returned(b, &v.Run)
 	if b.Watches(v.Local.Version) {
+		v.Local.Observed = true
 		v.Local.Crashes = b.Crashes
 	}
 	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version {
@@ -97,6 +99,9 @@ func (m *Monitor) totalFailure(b journal.Bake) string {
 	if why == "" || b.Observation().Late || !decide.Alarmed(&r, b.Version) {
 		return ""
 	}
+	if e := r.Analyzed().Evidence; e != nil && e.LastGood != "" { // that alarm rolls nothing back
+		return ""
+	}
 	return fmt.Sprintf("%s %s on %s", b.Version, why, m.c.Self)
 }
 
@@ -113,4 +118,15 @@ func (m *Monitor) rollBackInRun(ctx context.Context, b journal.Bake) {
 		m.outcome = outcome
 		m.c.Log.Warn("this binary fails its first requests", "which", fault, "outcome", outcome)
 	}
+}
+
+// returned reports whether this member has undone the rollback r, because the restored binary kept crashing. That alarm
+// lasts until r is removed or replaced, or an operator ends it.
+func returned(b journal.Bake, r *tracking.Run) bool {
+	return b.Restored && b.Failed != "" && !b.Over && b.Run == r.Chain() && r.Status != tracking.None
+}
+
+// describeReturn returns the text of that alarm.
+func (m *Monitor) describeReturn(b journal.Bake) string {
+	return fmt.Sprintf("%s %s on %s, which returned to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
 }

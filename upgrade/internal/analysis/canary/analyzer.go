@@ -63,7 +63,11 @@ type Analyzer struct {
 // New returns an Analyzer that has measured nothing yet.
 func New(c Config) *Analyzer {
 	a := &Analyzer{c: c, hadRequests: make(chan struct{}, 1), observed: make(chan struct{}, 1)}
-	base, found := rule.Decode(c.Started.Journal.Now().Analysis.Baseline)
+	j := c.Started.Journal.Now()
+	if j.Rollback.Analysis.Baseline != nil {
+		c.Meter.MayLackRoutes()
+	}
+	base, found := rule.Decode(j.Judged().Baseline)
 	c.Meter.Watch(traffic.PreviousBinary, base.Watched()) // from the first request on, which may be a stream
 	if found && c.Started.PutBackFrom != "" {
 		a.history = rule.Resume(base)
@@ -121,6 +125,7 @@ func (a *Analyzer) addSecond(s traffic.Sample) {
 		act()
 		a.c.Wake()
 	}
+	a.saveLastGood()
 	a.logRoute()
 }
 
@@ -168,7 +173,12 @@ func (a *Analyzer) Result() *tracking.Analysis {
 	if a.current == nil {
 		return nil
 	}
-	return a.current.result
+
+	own, second := a.current.result, a.current.LastGood.Result
+	if run := &a.facts.Run; !a.current.restored && decide.Significance(run, second) > decide.Significance(run, own) {
+		return second
+	}
+	return own
 }
 
 // Unserved describes how the running binary fails on routes that it has never served, if this process was accepted
@@ -209,6 +219,9 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	base.Led = a.primary() || time.Since(a.led) < justLed
 	next.Baseline, _ = json.Marshal(base) // on error, the next binary is not judged
 	next.Before = a.recent.Summary(pointsBefore, false)
+	if good := a.inheritLastGood(); good.Version != next.Version {
+		next.LastGood = good
+	}
 	return next
 }
 

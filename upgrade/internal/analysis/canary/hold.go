@@ -24,7 +24,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c, now, r := a.current, time.Now(), &a.facts.Run
-	if c == nil || c.judge == nil || c.restored {
+	if c == nil || c.judge == nil || c.restored || c.rollback {
 		return time.Time{}, ""
 	}
 	began, working := cmp.Or(c.began, now), r.Status == tracking.Working

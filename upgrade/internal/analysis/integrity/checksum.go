@@ -28,6 +28,10 @@ type comparison struct {
 	equal, other []string         // the witnesses with the same checksum, and with a different one
 	upgraded     []cluster.Member // those with a different checksum that run this member's version
 	unanimous    bool             // those with a different checksum agree with each other
+
+	// Replicas that a rollback has changed are never in other.
+	disputed       []string // those with a different checksum
+	equalsDisputed bool     // one of them is in equal
 }
 
 // A verification is the last check of a binary on trial.
@@ -46,16 +50,27 @@ func (m *Monitor) Verify(ctx context.Context, canary bool) (until time.Time, war
 	if m.observer == nil || !m.c.Canary.Judging() {
 		return time.Time{}, ""
 	}
+	const limit = limits.ChecksumTries * (limits.ChecksumTimeout + comparePause)
+	return m.poll(limit, func() string { return m.verify(ctx, canary) })
+}
+
+// poll starts check at its first call, and returns the results that Verify describes. check returns a warning.
+func (m *Monitor) poll(limit time.Duration, check func() string) (until time.Time, warning string) {
 	m.mu.Lock()
 	v := m.verifying
 	begins := v == nil
 	if begins {
-		v = &verification{done: make(chan struct{}), until: time.Now().Add(limits.ChecksumTries * (limits.ChecksumTimeout + comparePause))}
+		v = &verification{done: make(chan struct{}), until: time.Now().Add(limit)}
 		m.verifying = v
 	}
 	m.mu.Unlock()
 	if begins {
-		go m.verify(ctx, v, canary)
+		go func() {
+			v.warning = check()
+			m.report(rule.Finding{})
+			close(v.done)
+			m.c.Wake()
+		}()
 		select {
 		case <-v.done:
 		case <-time.After(time.Second): // usually it ends sooner, and the report need not mention it
@@ -70,22 +85,21 @@ func (m *Monitor) Verify(ctx context.Context, canary bool) (until time.Time, war
 	}
 }
 
-// verify performs v, the last check of the replicated state before a new binary is accepted. It compares rejected log
-// entries, and optionally checksums, with other members, and reports the finding to canary analysis.
-func (m *Monitor) verify(ctx context.Context, v *verification, canary bool) {
-	defer m.c.Wake()
-	defer close(v.done)
+// verify is the last check of the replicated state before a new binary is accepted. It compares rejected log entries,
+// and optionally checksums, with other members.
+func (m *Monitor) verify(ctx context.Context, canary bool) (warning string) {
 	m.checking.Lock()
 	m.checkRejections(ctx)
 	m.checking.Unlock()
+
 	switch {
 	case !m.sums.Checksums() || m.Damaged() != "":
 	case !slices.ContainsFunc(m.askWitnesses(ctx, peer.Question{}), m.isOld):
-		v.warning = m.compareLastVoter(ctx)
+		return m.compareLastVoter(ctx)
 	case canary:
-		v.warning = m.compareWithOldMembers(ctx)
+		return m.compareWithOldMembers(ctx)
 	}
-	m.report(rule.Finding{})
+	return ""
 }
 
 // isOld reports whether the member that sent r is not known to run this member's version.
@@ -140,6 +154,8 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	case err != nil:
 		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
 		m.recordFinding(rule.Degraded, "could not compare its state with that of the other members", 0)
+	case len(c.other) == 0 && len(c.disputed) > 0:
+		return "its state differs from that of " + strings.Join(c.disputed, " and ") + ", which a rollback has changed"
 	case len(c.other) == 0:
 	case len(c.equal) > 0:
 		return "the state of " + others + " differs from that of the other members, and needs a repair"
@@ -203,6 +219,9 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 				"member", id, "scheme", r.Checksum.Scheme, "own", own.Scheme)
 		case bytes.Equal(r.Checksum.Sum, own.Sum):
 			c.equal = append(c.equal, id)
+			c.equalsDisputed = c.equalsDisputed || r.Disputed
+		case r.Disputed:
+			c.disputed = append(c.disputed, id)
 		default:
 			c.other, others = append(c.other, id), append(others, r.Checksum.Sum)
 			if !m.isOld(r) {

@@ -27,9 +27,15 @@ type damage struct {
 	// damage only after a rollback.
 	Suspect string `json:"suspect,omitempty"`
 
+	// Rollback is Text without the version, if a rollback has caused the difference. Accepted is set once an operator has
+	// accepted it.
+	Rollback string `json:"rollback,omitempty"`
+	Accepted bool   `json:"accepted,omitempty"`
+
+	Following bool `json:"following,omitempty"` // it arose under an upgraded leader
+
 	from      uint64 // see recordDamage
 	unsaved   bool
-	following bool // it arose in this process, under an upgraded leader
 	comparing bool // verifyRecovery has begun to decide by checksums
 }
 
@@ -88,12 +94,15 @@ func (m *Monitor) causedDamage() bool {
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.damage != nil {
+	if m.damage != nil && (!m.damage.Accepted || m.causedDamage()) {
 		return
 	}
 	m.damage = &damage{
 		Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text,
-		from: from, following: m.following, Snapshotted: m.observer.Snapshotted(from),
+		from: from, Following: m.following || m.mixed != "", Snapshotted: m.observer.Snapshotted(from),
+	}
+	if m.restored {
+		m.damage.Rollback = text
 	}
 	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
 	m.save()
@@ -138,6 +147,8 @@ func (m *Monitor) Damaged() string {
 		return ""
 	}
 	switch {
+	case d.Accepted:
+		return ""
 	case d.Lasting, d.Snapshotted, m.observer == nil, !m.observer.Rebuilt() && !m.causedDamage():
 		if d.comparing && !d.Lasting {
 			return d.Text + "; a checksum may still clear it"
@@ -171,7 +182,7 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	running, err := m.c.Started.Program.Digest(ctx)
 	m.mu.Lock()
 	found := m.damage
-	due := found != nil && err == nil && !found.Lasting && found.Binary != string(running)
+	due := found != nil && err == nil && !found.Lasting && !found.Accepted && found.Binary != string(running)
 	if due {
 		found.comparing = m.sums.Checksums()
 	}
@@ -192,13 +203,18 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	case ctx.Err() != nil, m.damage != found:
 	case len(c.equal) > 0, len(c.other) == 0 && m.observer.Rebuilt() && !found.Snapshotted:
 		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", found.Text)
-		if _, err := binfile.ClearDamage(m.c.Started.Program); err != nil {
-			m.c.Log.Warn("cannot remove the note about the damage", "error", err)
-		}
-		m.damage = nil
+		m.clearDamage()
 	default:
 		m.c.Log.Error("this replica is damaged, and needs a repair", "which", found.Text)
 		found.Lasting = true
 		m.save()
 	}
+}
+
+// clearDamage forgets the damage, and removes its file. The caller holds m.mu.
+func (m *Monitor) clearDamage() {
+	if _, err := binfile.ClearDamage(m.c.Started.Program); err != nil {
+		m.c.Log.Warn("cannot remove the note about the damage", "error", err)
+	}
+	m.damage = nil
 }

@@ -28,5 +28,5 @@
 // same file records that, so that a previous binary of any library version reports it after a rollback.
 //
 // monitor.go has the checks that run each second, checksum.go the comparison, hook.go the call of the hook, damage.go
-// the file, and snapshots.go the refusal and the trial of snapshots.
+// the file, snapshots.go the refusal and the trial of snapshots, and rollback.go the comparison after a rollback.
 package integrity

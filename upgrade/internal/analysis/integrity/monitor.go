@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,6 +53,8 @@ type Monitor struct {
 	binary    string       // digest of the running binary; "" before the first Observe
 	working   bool         // an upgrade with canary analysis is in progress
 	following bool         // this old binary follows an upgraded leader, so its rejections are checked
+	mixed     string       // the unfinished upgrade that has left this member on its old binary; see journal.Mixed
+	restored  bool         // a rollback that compares replicas has restored this binary, and has not finished
 	proven    rule.Finding // the worst finding from witnesses or checksums
 	damage    *damage      // nil if none is known
 	suspect   bool         // the damage file has damage.Suspect
@@ -108,9 +111,10 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	m.mu.Lock()
 	m.binary, m.working, m.following = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), v.StillFollows(m.followed)
 	// Only recent damage under an upgraded leader shows that this binary mishandles the release's entries.
-	cannotFollow := m.causedDamage() && m.damage.following && !m.damage.Snapshotted
+	cannotFollow := m.causedDamage() && m.damage.Following && !m.damage.Snapshotted
 	inNextRun := m.working && m.followed != "" && m.followed != v.Run.Chain()
-	v.Local.Diverged = cannotFollow && (m.following || inNextRun)
+	v.Local.Diverged = cannotFollow && (m.following || inNextRun || m.mixed != "" && m.mixed == v.Run.Chain())
+	m.observeAcceptance(v)
 	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
 	if m.observer != nil {
@@ -149,8 +153,8 @@ func (m *Monitor) tick(ctx context.Context) {
 	case rule.Failed:
 		m.recordDamage(vsBaseline.Text, m.clean+1)
 	}
-	m.report(vsBaseline)
 	m.postponeSnapshots()
+	m.report(vsBaseline)
 }
 
 // counts expresses the results of applying log entries as request counts, for canary analysis.
@@ -162,7 +166,7 @@ func counts(succeeded, failed uint64) traffic.Counts {
 // from the comparison with the previous binary, and the one from the comparison with other members.
 func (m *Monitor) report(vsBaseline rule.Finding) {
 	m.mu.Lock()
-	f := m.proven.Worse(vsBaseline)
+	f := m.rollbackFinding().Worse(m.proven).Worse(vsBaseline)
 	m.mu.Unlock()
 	m.c.Canary.NoteReplica(f)
 }
@@ -176,14 +180,14 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 		return 0
 	}
 	m.mu.Lock()
-	following, working, known := m.following, m.working, m.binary != ""
+	known := m.binary != ""
 	m.mu.Unlock()
 	if !known { // the role of this process is not known yet
 		return 0
 	}
 	own, witnesses, caughtUp := m.observer.Rejections(), []replica.Rejections(nil), false
-	if len(own.Indexes) > 0 && (following || m.c.Canary.Judging() && (working || m.c.Started.OnTrial())) {
-		for _, r := range m.askWitnesses(ctx, peer.Question{}) {
+	if len(own.Indexes) > 0 {
+		for _, r := range m.witnessesOfRejections(ctx) {
 			if r.Rejections != nil {
 				witnesses = append(witnesses, *r.Rejections)
 				caughtUp = caughtUp || r.Rejections.Last >= own.Indexes[len(own.Indexes)-1]
@@ -192,7 +196,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	}
 	switch diverged, shared := own.Compare(witnesses...); {
 	case diverged > 0:
-		m.recordFinding(rule.Failed, fmt.Sprintf("rejected log entry %d, which other members applied", diverged), m.clean+1)
+		m.recordFinding(rule.Failed, rejectedEntry(diverged), m.clean+1)
 	case shared > m.shared:
 		m.shared = shared
 	case len(witnesses) > 0 && !caughtUp:
@@ -205,18 +209,46 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	return unwitnessed
 }
 
+// rejectedEntry describes the damage of a replica that alone has rejected the entry at index.
+func rejectedEntry(index uint64) string {
+	return fmt.Sprintf("rejected log entry %d, which other members applied", index)
+}
+
+// witnessesOfRejections asks the voters against which this member's rejections are checked in its present role.
+func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
+	m.mu.Lock()
+	following, working, restored, mixed := m.following, m.working, m.restored, m.mixed != ""
+	m.mu.Unlock()
+
+	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
+	if following || upgraded && (working || m.c.Started.OnTrial()) {
+		return m.askWitnesses(ctx, peer.Question{})
+	}
+	if !restored && !mixed {
+		return nil
+	}
+
+	// Members with the same old binary reject the same entries, which excuses none of them.
+	newer := slices.DeleteFunc(m.askWitnesses(ctx, peer.Question{}), func(r peer.Reply) bool { return !m.isOld(r) })
+	newerLeads := slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Member.Leader })
+	if restored || newerLeads {
+		return newer
+	}
+	return nil
+}
+
 // askWitnesses sends q to the other healthy voters, and returns the replies of those whose replicas are not damaged.
 // They are the reference against which this member's replica is checked.
-func (m *Monitor) askWitnesses(ctx context.Context, q peer.Question) (replies []peer.Reply) {
+func (m *Monitor) askWitnesses(ctx context.Context, q peer.Question) []peer.Reply {
+	return slices.DeleteFunc(m.askVoters(ctx, q), func(r peer.Reply) bool { return r.Standing.Damaged != "" })
+}
+
+// askVoters sends q to the other healthy voters, and returns their replies.
+func (m *Monitor) askVoters(ctx context.Context, q peer.Question) []peer.Reply {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 	members, _ := m.c.Cluster.Members(ctx) // on error, there are no witnesses
-	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), q) {
-		if r.Standing.Damaged == "" {
-			replies = append(replies, r)
-		}
-	}
-	return replies
+	return m.c.Peers.Question(ctx, peer.Voters(members), q)
 }
 
 // recordFinding keeps the worst finding from comparing this replica with those of other members. A Failed verdict also
@@ -227,7 +259,9 @@ func (m *Monitor) recordFinding(verdict rule.Verdict, text string, from uint64) 
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.proven = m.proven.Worse(rule.Finding{Verdict: verdict, Text: text})
+	if !m.restored { // see rollbackFinding
+		m.proven = m.proven.Worse(rule.Finding{Verdict: verdict, Text: text})
+	}
 }
 
 // Rejections returns which recent log entries this member has rejected, or nil if its replica is not observed.
@@ -247,6 +281,7 @@ func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (e
 		return nil
 	}
 	r.Checksums = m.sums.Checksums()
+	r.Disputed = m.disputed()
 	if len(q.OutvotedBy) > 0 {
 		m.recordDamage(differsFrom(q.OutvotedBy), 0)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -17,7 +18,7 @@ import (
 // snapshots is the part of a Monitor that refuses and tries snapshots. Monitor.mu guards it.
 type snapshots struct {
 	unproven  bool   // the running binary has not yet run on all members
-	escapes   bool   // this process may follow an upgraded leader, and has not read the record yet
+	escapes   bool   // this process may apply the entries of a newer leader, and has not checked its role or state yet
 	followed  string // the upgrade in which this old binary last followed an upgraded leader; "" once a run has finished
 	stage     string
 	postponed time.Time
@@ -36,9 +37,11 @@ func PostponeAtStart(s *guard.Started) {
 }
 
 // risksAtStart reports, from the journal alone, whether the binary of s may not have run on all members yet, and whether
-// it may be an old one under an upgraded leader.
+// it may be an old one that applies the entries of a newer leader.
 func risksAtStart(s *guard.Started) (unproven, escapes bool) {
-	return onTrial(s) || s.Observed(), s.Journal.Now().Escape.Armed
+	j := s.Journal.Now()
+	unproven = onTrial(s) || s.Observed() && !j.Bake.Restored
+	return unproven, j.Escape.Armed || j.Mixed.Followed || s.OnTrial() && comparesAfterRollback(s)
 }
 
 // onTrial reports whether an upgrade has installed the running binary, and has not accepted it yet.
@@ -48,16 +51,22 @@ func onTrial(s *guard.Started) bool { return s.OnTrial() && !s.Journal.Now().IsR
 func (m *Monitor) observeRun(v *decide.View) {
 	a := m.c.Started.Journal.Now().Analysis
 	unproven := onTrial(m.c.Started) || string(a.New) == v.Local.Digest && a.ID != "" && !decide.Proven(&v.Run, a.Run, v.Local.Version)
+	mixed := m.updateMixed(v)
+	ownRollback := m.c.Started.Journal.Now().Rollback.Run == v.Run.Chain()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.unproven, m.escapes = unproven, false
+	m.restored = comparesAfterRollback(m.c.Started) && ownRollback && v.Run.Status != tracking.Finished
+	m.unproven, m.escapes = unproven, m.restored && v.Local.OnTrial
 	if !unproven {
 		m.clearSuspicion()
 	}
-	if v.FollowsRelease() {
-		m.followed = v.Run.Chain()
-	} else if v.Run.Status == tracking.Finished {
-		m.followed = ""
+	m.mixed, m.followed = mixed.Run, ""
+	if mixed.Followed {
+		m.followed = mixed.Run
+	}
+	if v.Run.GoesBack() || v.Run.Kind == tracking.KindRollback { // the release is being left, and is no reference
+		m.mixed = ""
 	}
 	if stage := v.TrialStage(); stage != m.stage {
 		m.stage = stage
@@ -65,6 +74,33 @@ func (m *Monitor) observeRun(v *decide.View) {
 			m.postponed = time.Time{}
 		}
 	}
+}
+
+// updateMixed returns this member's role as an old voter, and keeps it in the journal for the next process.
+func (m *Monitor) updateMixed(v *decide.View) journal.Mixed {
+	store := m.c.Started.Journal
+	running := archive.Digest(v.Local.Digest)
+	was := store.Now().Mixed
+
+	role := was
+	switch {
+	case v.FollowsRelease():
+		role = journal.Mixed{Run: v.Run.Chain(), Old: running, Followed: true}
+	case v.Run.Status == tracking.Finished:
+		role = journal.Mixed{}
+	case v.LeftOnOldVersion() && !(was.Followed && was.Old == running):
+		role = journal.Mixed{Run: v.Run.Chain(), Old: running}
+	}
+	if role != was {
+		if err := store.Note(func(j *journal.Journal) { j.Mixed = role }); err != nil {
+			m.c.Log.Warn("cannot record in the journal that the versions differ", "error", err)
+		}
+	}
+
+	if role.Old != running {
+		return journal.Mixed{}
+	}
+	return role
 }
 
 // postponeSnapshots refuses the replica's snapshots, for at most limits.MaxSnapshotDelay, while one could make a wrong state

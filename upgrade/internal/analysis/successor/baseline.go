@@ -39,7 +39,7 @@ func (m *Monitor) keepUnfinished(q peer.Question) {
 // request until all voters have answered.
 func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster.Member) {
 	m.mu.Lock()
-	due := t.judge == nil && !t.fetched && t.ended.IsZero()
+	due := t.judge == nil && !t.fetched && t.takesBaseline()
 	m.mu.Unlock()
 	if !due {
 		return
@@ -52,7 +52,7 @@ func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster
 	t.fetched = true
 	for _, r := range replies {
 		t.fetched = t.fetched && r.Err == nil
-		if b := r.Traffic; b != nil && t.judge == nil && m.trial == t && t.ended.IsZero() {
+		if b := r.Traffic; b != nil && t.judge == nil && m.trial == t && t.takesBaseline() {
 			t.setBaseline(*b, m.c.Meter)
 			m.editJournal(func(j *journal.Journal) { j.OldLeader = *b })
 		}

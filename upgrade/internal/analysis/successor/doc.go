@@ -15,5 +15,6 @@
 //
 // monitor.go connects the trial to the control loop and the other members, trial.go computes its verdict, and
 // leadership.go polls for the leader and steps down. term.go covers the warm-up and the followers, and early.go and
-// baseline.go a member that is elected during its own turn.
+// baseline.go a member that is elected during its own turn. watch.go judges a leader while the versions differ and after
+// a rollback, and damaged.go makes a damaged leader step down.
 package successor

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -27,6 +28,10 @@ const (
 
 // Run tracks whether this member is the leader, and acts on the verdict of its trial, until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { m.yieldWhileDamaged(ctx) })
+
 	m.guardOwnTrial(ctx)
 	var p poller
 	for ctx.Err() == nil {
@@ -109,7 +114,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	degraded, route := t.result.Verdict == tracking.VerdictDegraded, t.finding.Route
 	alarmed := leads && degraded && !t.overruled
 	yields := alarmed && !changed && t.mustYield(p.hangs) // the loop has had time to report the verdict
-	if !running && !m.c.Started.Observed() && !alarmed {
+	if !running && !t.watch && !m.c.Started.Observed() && !alarmed {
 		m.end()
 		changed = true
 	}
@@ -129,7 +134,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	case yields:
 		m.yield(ctx, t, members, p.hangs)
 		return time.Second
-	case running, changed:
+	case running, changed, t.restored && m.c.LastRun().Status == tracking.Working:
 		return pollPeriod(members)
 	}
 	return pollAfterRun

@@ -43,6 +43,9 @@ type Config struct {
 	WhyNoRollback func(context.Context) (why string, known bool) // turn.Checker.WhyNoRollback
 	Unready       func(context.Context) bool                     // health.Monitor.Failing
 
+	Damaged func() string       // integrity.Monitor.Damaged
+	LastRun func() tracking.Run // the run that the control loop last saw
+
 	InFleet     bool
 	KeepsTiming bool   // the application has set MinHealthy
 	Wake        func() // wakes the control loop
@@ -54,6 +57,7 @@ type Config struct {
 type Monitor struct {
 	c      Config
 	wakeup chan struct{}
+	damage chan struct{} // wakes yieldWhileDamaged
 
 	mu          sync.Mutex
 	upcoming    upcomingTrial
@@ -79,7 +83,7 @@ type Monitor struct {
 // New returns a Monitor, which tests a new binary as the cluster's leader. It resumes any such trial from the local
 // journal, since the shared record may be unreadable.
 func New(c Config) *Monitor {
-	m := &Monitor{c: c, wakeup: make(chan struct{}, 1)}
+	m := &Monitor{c: c, wakeup: make(chan struct{}, 1), damage: make(chan struct{}, 1)}
 	if b := c.Started.Journal.Now().Bake; b.Leader.Run != "" && c.Started.Observed() {
 		m.begin(b.Leader.Run, b.Run)
 	}
@@ -130,7 +134,9 @@ func (m *Monitor) blame() {
 	m.trial.blamed = true
 	m.editJournal(func(j *journal.Journal) {
 		if b := j.Bake; b.Program != "" {
-			j.Blame(journal.FailedBinary{Program: b.Program, Version: b.Version, Why: "failed as the leader, or in a snapshot"})
+			j.Blame(journal.FailedBinary{
+				Program: b.Program, Version: b.Version, Why: "failed as the leader, or in a snapshot", Cause: journal.CauseLeader,
+			})
 		}
 	})
 }
@@ -143,6 +149,13 @@ func (m *Monitor) Observe(v *decide.View) {
 	self, _ := v.MemberOf(v.Self)
 	// After a local rollback, the report is at first still that of the new binary.
 	finished := v.Finished(v.Self) && v.Reports[v.Self].Program == v.Local.Digest
+	if v.Local.Standing.Damaged != "" {
+		wait.Signal(m.damage)
+	}
+	if r.Kind == tracking.KindRollback && v.Leads() && !v.Fleet && !v.Standalone() {
+		m.Question(*v, false) // takes the baseline now, since an election may come before any question
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.upgraded = decide.AnalyzesCanaries(&r) && !v.Fleet && !v.Standalone() && finished && !v.Local.OnTrial
@@ -153,9 +166,10 @@ func (m *Monitor) Observe(v *decide.View) {
 	if v.Local.OnTrial {
 		m.updateUpcoming(v)
 	}
-	if m.upgraded && self.Voter && m.c.Started.Observed() && (m.trial == nil || m.trial.run != r.ID) {
+	if m.upgraded && self.Voter && m.c.Started.Observed() && (m.trial == nil || m.trial.watch || m.trial.run != r.ID) {
 		m.begin(r.ID, r.Chain())
 	}
+	m.updateWatch(v)
 	if b, why := m.c.Started.Journal.Now().Bake, decide.RollbackBar(&r); why != "" && b.Run == r.Chain() && b.Barred == "" {
 		m.editJournal(func(j *journal.Journal) { j.Bake.Barred = why })
 	}
@@ -163,6 +177,8 @@ func (m *Monitor) Observe(v *decide.View) {
 	switch {
 	case t == nil:
 		return
+	case t.watch:
+		t.skipped = r.Chain() == t.chain && !decide.HasLeaderTrial(&r)
 	case r.ID == t.run && r.Status == tracking.Working:
 		t.skipped = !decide.HasLeaderTrial(&r)
 		t.alarmOnly = t.alarmOnly || t.skipped
@@ -179,24 +195,29 @@ func (m *Monitor) Observe(v *decide.View) {
 			m.blame()
 		}
 		t.ended, t.alarmOnly, t.failure = time.Now(), true, ""
-		m.editJournal(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
+		m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{} })
 	}
 	t.finished = t.finished || !t.ended.IsZero() && r.Status == tracking.Finished
 	idle := t.finished && t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
-	if !t.ended.IsZero() && (idle || !r.Committed.IsZero()) {
+	if !t.watch && !t.ended.IsZero() && (idle || !r.Committed.IsZero()) {
 		m.end()
 		return
 	}
 	t.overruled = decide.Overruled(&r, v.Local.Version)
 	t.accepted = decide.AcceptedFindings(&r, v.Local.Version)
 	m.publish()
-	v.Local.LeaderTrial = t.result
+	if !t.watch {
+		v.Local.LeaderTrial = t.result
+	}
 	if t.lostFailing {
 		v.Local.LostLeadership = t.run
 	}
 	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
 	asLeader, asMember := decide.Significance(&r, t.result), decide.Significance(&r, v.Local.Analysis)
 	t.reported = asLeader > asMember || asLeader == asMember && (decide.Alarmed(&r, v.Local.Version) || t.overruled)
+	if t.restored {
+		t.reported = reportsAsLeader(t.result, v.Local.Analysis, t.reported)
+	}
 	if t.reported {
 		v.Local.Analysis = t.result
 	}
@@ -277,9 +298,14 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	if transfer {
 		q.Transfer = v.Self
 	}
-	if !decide.AnalyzesCanaries(&v.Run) || v.Finished(v.Self) {
+	if v.Run.Status != tracking.Working || !decide.Judges(&v.Run) || v.Finished(v.Self) {
 		return q
 	}
+	run, rollback := v.Run.ID, v.Run.Kind == tracking.KindRollback
+	if rollback { // its watch outlasts a retry
+		run = v.Run.Chain()
+	}
+
 	baseline, before := m.c.Canary.LeaderTraffic()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -289,12 +315,16 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
 	// with nil.
 	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
-	if newer || m.sent.Run != v.Run.ID {
-		m.sent = journal.LeaderBaseline{Run: v.Run.ID, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
+	if newer || m.sent.Run != run {
+		m.sent = journal.LeaderBaseline{Run: run, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
 		m.sentAt, m.final = time.Now(), transfer
 		base, _ := rule.Decode(baseline)
 		if !m.c.KeepsTiming {
 			m.sent.Length = max(m.sent.Length, base.Patience())
+		}
+		// This member may lead again with its next binary. Under an alarm, the stored baseline is the last good one.
+		if baseline != nil && (rollback || !decide.Alarmed(&v.Run, v.Local.Version)) {
+			m.editJournal(func(j *journal.Journal) { j.OldLeader = m.sent })
 		}
 	}
 	sent := m.sent
@@ -318,7 +348,7 @@ func (m *Monitor) Answer(q peer.Question) {
 	if q.Transfer != "" {
 		m.transferFrom, m.transferAt = q.Transfer, time.Now()
 	}
-	if t := m.trial; t != nil && t.ended.IsZero() {
+	if t := m.trial; t != nil && t.takesBaseline() {
 		m.applyReceived()
 	}
 }
@@ -333,7 +363,7 @@ func (m *Monitor) applyReceived() {
 		t.setBaseline(b, m.c.Meter)
 		m.editJournal(func(j *journal.Journal) { j.OldLeader = b })
 	}
-	if time.Since(m.transferAt) < askTimeout { // the poll decides from then on
+	if time.Since(m.transferAt) < askTimeout && !t.watch { // the poll decides from then on
 		m.setMayLead(true)
 	}
 }

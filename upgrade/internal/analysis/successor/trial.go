@@ -26,6 +26,9 @@ type trial struct {
 	overruled     bool      // an operator has resumed the run in spite of the alarm
 	accepted      []string  // the findings that an operator has accepted
 
+	watch    bool // only total failure counts; see updateWatch
+	restored bool // a rollback has restored the binary
+
 	base   rule.Baseline
 	judge  *rule.Judge // nil if the old leader had no traffic, or has sent none
 	before tracking.Traffic
@@ -62,6 +65,9 @@ func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
 		meter.Watch(traffic.PreviousLeader, base.Watched())
 	}
 }
+
+// takesBaseline reports whether the old leader's traffic may still arrive.
+func (t *trial) takesBaseline() bool { return t.ended.IsZero() || t.restored }
 
 // setLeads records whether the member currently leads a quorum, and adds elapsed to its time as the leader. When it
 // loses leadership, any inconclusive evidence is discarded.
@@ -102,6 +108,7 @@ func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
 		t.skipSample = false
 		return
 	}
+	t.judge.OnlyOutages = t.watch
 	if resources != nil {
 		if collect := t.judge.AddResources(*resources); collect {
 			go runtime.GC()
@@ -135,6 +142,8 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		return tracking.VerdictDegraded, t.outage + ", as the leader"
 	case was == tracking.VerdictDegraded && t.finding.Verdict == rule.Doubt: // so that an alarm does not flap
 		return was, t.result.Text
+	case t.watch:
+		return t.watchVerdict(after)
 	case (doubt || short) && t.ended.IsZero():
 		return tracking.VerdictPending, "is on trial as the leader"
 	case (doubt || short) && was != tracking.VerdictPassed:

@@ -104,12 +104,16 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	if n := len(r.Ran); n > 0 {
 		last = r.Ran[n-1]
 	}
-	bounds := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
+	needed := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
+	if earlier := s.started.Journal.Now().Kept; earlier == nil || !earlier.Shut {
+		needed = append(needed, decide.LastGood(&r))
+	}
+
 	return s.whileIdle(func() error {
 		return swap.DropVersions(s.files, func(v binfile.Version) bool {
 			// Keep a binary if no version is known to have run on all members, if it has and this member is not on the
-			// last such version, or if a fleet needs it to admit an older archive.
-			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(bounds, v.Name)
+			// last such version, if it is the last good one, or if a fleet needs it to admit an older archive.
+			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(needed, v.Name)
 		})
 	})
 }
@@ -147,6 +151,31 @@ func (s *Set) deleteKept() error {
 // this machine keeps it.
 func (s *Set) SelectTarget(ctx context.Context, version string, running archive.Digest) error {
 	return errors.Join(s.makePrevious(ctx, version), s.adoptManualInstall(version, running))
+}
+
+// HoldTarget returns a function that undoes later calls of SelectTarget. A rollback that is only checked must not change
+// the binary that an automatic one restores.
+func (s *Set) HoldTarget() (undo func(context.Context)) {
+	was := s.PreviousVersion()
+	return func(ctx context.Context) {
+		if was == s.PreviousVersion() {
+			return
+		}
+		if err := s.makePrevious(context.WithoutCancel(ctx), was); err != nil {
+			s.log.Warn("cannot make the default rollback target the previous binary again", "version", was, "error", err)
+		}
+	}
+}
+
+// Unobserved returns the kept versions that are not known to observe a rollback to them.
+func (s *Set) Unobserved() (versions []string) {
+	observers := s.started.Journal.Now().Observers
+	for _, kept := range s.OnDisk() {
+		if kept != s.started.Identity.Version && !slices.Contains(observers, kept) {
+			versions = append(versions, kept)
+		}
+	}
+	return versions
 }
 
 // makePrevious makes the kept binary of version the previous binary, and records it in the journal as the rollback

@@ -40,7 +40,7 @@ func (s *Stager) AwaitSweep(ctx context.Context) error {
 // covers the run, its archive, whether the run has ended, and whether the journal is idle. Prune deletes nothing until
 // the last two are true, and a turn or a trial can outlast its run.
 func (s *Stager) sweepKey(r tracking.Run) string {
-	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
+	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", r.LastGood, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
 }
 
 // setSweptFor records the state (see sweepKey) in which unneeded archives were last deleted, so that the cleanup is

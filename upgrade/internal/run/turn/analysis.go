@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // withMargin returns how much of timeout a new binary's trial may spend on collecting evidence. The rest is
@@ -19,17 +20,21 @@ import (
 func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/limits.ReserveDivisor }
 
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
-// current traffic as the baseline. It is zero for a rollback, for catching up, and if the analysis is skipped.
+// current traffic as the baseline. It is zero for catching up, and if the analysis is skipped.
 func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 	r, configured := v.Run, t.c.Trial.c.Limits
 	catchesUp := t.c.permitted != nil
-	if r.Kind == tracking.KindRollback || catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
+	if catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
 		return journal.Analysis{}
 	}
 	next := journal.Analysis{
 		ID: guard.NewID(4), Run: r.Chain(), Version: v.TargetVersion(t.Self), Automatic: r.By == decide.ByPolicy,
-		Old: archive.Digest(v.Local.Digest), New: archive.Digest(r.Turn(t.Self).Digest),
+		Old: archive.Digest(v.Local.Digest), New: archive.Digest(r.Turn(t.Self).Digest), OldVersion: v.Local.Version,
 	}
+	if r.Kind == tracking.KindRollback { // it waits for no traffic
+		return t.Canary.Baseline(next)
+	}
+
 	next.Wait = withMargin(min(configured.ConfirmTimeout, r.Rules.MemberTimeout))
 	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
 		next.Wait = min(next.Wait, withMargin(handOver))
@@ -41,15 +46,35 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 	return t.Canary.Baseline(next)
 }
 
+// nextRollback returns the journal entry for the binary that the rollback of v restores.
+func (t *Turn) nextRollback(v *decide.View, analysis journal.Analysis) journal.Rollback {
+	r, j := &v.Run, t.journal()
+	running := archive.Digest(v.Local.Digest)
+	damaged := v.Local.Standing.Damaged != ""
+	blamed := slices.ContainsFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Program == running })
+
+	answer := reversal.Decide(reversal.Facts{
+		reversal.Disabled:     !decide.OperatorLeaves(r, v.Local.Version),
+		reversal.Withdrawn:    t.c.Checker.withdrawn(v.Local.Version),
+		reversal.Failed:       blamed || r.Troubled == r.ID,
+		reversal.Alarmed:      decide.Alarmed(r, v.Local.Version) || j.Bake.Alarm != "" || j.Bake.Crashing || damaged,
+		reversal.DataRestored: r.Rules.RestoreData,
+	}, reversal.AfterRollback)
+	return journal.Rollback{
+		Run: r.Chain(), From: running, Analysis: analysis, NoReturn: answer.Reason,
+		Compares: v.ComparesReplicas() && !damaged && analysis.ID != "",
+	}
+}
+
 // updateBaseline saves the old binary's traffic statistics, with which the new binary is compared, again if requests
 // have begun to fail during the drain, so that the new binary is not blamed for that. Clients are waiting, so nothing
 // is written otherwise.
 func (t *Turn) updateBaseline(v *decide.View) {
-	if t.journal().Analysis.ID == "" || !t.Canary.Failing() {
+	if j := t.journal(); j.Judged().ID == "" || !t.Canary.Failing() {
 		return
 	}
 	next := t.nextAnalysis(v)
-	if err := t.editJournal(func(j *journal.Journal) { j.Analysis = next }); err != nil {
+	if err := t.editJournal(func(j *journal.Journal) { *j.Judged() = next }); err != nil {
 		t.Log.Warn("cannot update the baseline in the journal", "error", err)
 	}
 }
@@ -58,6 +83,15 @@ func (t *Turn) updateBaseline(v *decide.View) {
 // evidence. It returns the latest end of that wait, or zero if there is none, and its cause. own is this member's turn,
 // or nil for a trial without one. soaked means that the binary has been healthy for MinHealthy.
 func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn, soaked bool) (time.Time, string) {
+	if t.journal().IsRollback() {
+		// The comparison runs during MinHealthy, and so rarely takes any time of its own.
+		until, warning := t.Integrity.VerifyRollback(ctx)
+		if warning != "" {
+			t.addLine(ctx, *v, decide.LineWarning, warning)
+		}
+		return until, ""
+	}
+
 	var limit time.Time
 	switch {
 	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded

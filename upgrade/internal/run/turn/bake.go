@@ -26,7 +26,8 @@ func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 	if !decide.Observes(&r) {
 		return journal.Bake{}
 	}
-	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Digest), Analyzed: decide.AnalyzesCanaries(&r)}
+	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Digest), Analyzed: decide.Judges(&r)}
+	b.Restored = r.Kind == tracking.KindRollback
 	b.Time, b.Left = r.Rules.BakeTime, r.Rules.BakeTime
 	return t.completeBake(ctx, b, health.Waives(r))
 }
@@ -45,7 +46,7 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	case inRun && b.IsWatch() && !decide.Continues(v.Run, b.Run):
 		edit = func(j *journal.Journal) { j.Bake.Left = -1 }
 	case !inRun && decide.AnalyzesCanaries(&v.Run) && !v.Standalone() && v.Finished(t.Self) && runsNewBinary:
-		if b.Program != target.New || b.Failed != "" {
+		if b.Program != target.New || b.Failed != "" || b.Restored {
 			b = journal.Bake{Program: target.New}
 		}
 		b.Run, b.Time, b.Left, b.Analyzed, b.Over = v.Run.Chain(), 0, 0, true, false
@@ -67,10 +68,12 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 // catches up gets the rest of the fleet's bake time. The entry is zero if none is left, and the binary is not analyzed.
 func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
 	j := t.journal()
-	b := journal.Bake{Program: j.New, Analyzed: j.Analysis.ID != "" && j.Analysis.New == j.New}
+	a := j.Judged()
+	b := journal.Bake{Program: j.New, Analyzed: a.ID != "" && a.New == j.New}
 	b.Run, b.Time, b.Left = v.SharedBake()
 	if b.Left <= 0 {
-		b.Run, b.Time, b.Left = j.Analysis.Run, 0, -1
+		b.Run, b.Time, b.Left = a.Run, 0, -1
+		b.Restored = j.IsRollback()
 		if !b.Analyzed {
 			return journal.Bake{}
 		}
@@ -114,9 +117,12 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	facts[reversal.Barrier] = barrier != nil
 	facts[reversal.Revoked] = len(revoked) > 0
 	facts[reversal.CopyAtRisk] = c.Data.Copies() && c.Data.previousHasOlderLibrary()
+	facts[reversal.Withdrawn] = c.withdrawn(to)
 
 	occasion := reversal.AfterAcceptance
-	if reversal.Decide(facts, occasion).Allows() { // the hook may be slow, so it is asked last
+	if c.restored() {
+		occasion = reversal.AfterRollback
+	} else if reversal.Decide(facts, occasion).Allows() { // the hook may be slow, so it is asked last
 		why, known = c.AskReadable(ctx, to)
 		facts[reversal.Unreadable] = known && why != ""
 		facts[reversal.Unanswered] = !known
@@ -134,10 +140,26 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 		why = to + " cannot read the data: " + barrier.Error()
 	case reversal.Revoked:
 		why = to + " was signed by " + strings.Join(revoked, " and ") + ", which is not trusted any more"
+	case reversal.Withdrawn:
+		why = to + " was withdrawn"
 	case reversal.CopyAtRisk:
 		why = to + " has an earlier version of the library, and might overwrite the data with the copy"
 	}
 	return why, answer.Verdict != reversal.Unknown
+}
+
+// restored reports whether the running binary is on trial or observed after a rollback to it.
+func (c *Checker) restored() bool {
+	j := c.journal()
+	if c.Started.OnTrial() {
+		return j.IsRollback()
+	}
+	return j.Bake.Restored
+}
+
+// withdrawn reports whether the feed says that version was withdrawn.
+func (c *Checker) withdrawn(version string) bool {
+	return c.c.Machine.Withdrawn != nil && c.c.Machine.Withdrawn(version) != ""
 }
 
 // Unreadable returns why the previous binary could not read the data if the binary on trial were rolled back, or "" if

@@ -38,6 +38,9 @@ func (c *Checker) ForRollback(ctx context.Context, v *decide.View, r *tracking.R
 func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api.CheckReport, opt api.CheckOptions) api.CheckReport {
 	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
 	r.Rules.RestoreData = opt.RestoreData
+	if opt.Rollback == decide.LastGood(&v.Run) {
+		defer c.Binaries.HoldTarget()(ctx)
+	}
 	result, no := c.ForRollback(ctx, v, &r, opt.Skip)
 	report.Ready, report.Checks = no == nil, []api.Check{}
 	report.Rollback = &api.RollbackCheck{Reason: result.Reason, Message: result.Text}

@@ -97,6 +97,7 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Closed()
 		j.EndCommit()
+		j.NoteObserver(v.Local.Version)
 		if j.Bake.Failed != "" {
 			j.Bake = journal.Bake{}
 		}

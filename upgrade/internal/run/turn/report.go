@@ -42,6 +42,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 			r.Holds, r.HoldsFor = "", ""
 		}
 		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
+		r.Observed = v.ObservedBoot()
 		v.Local.OnTrial = t.Started.OnTrial() // it may have been accepted just now
 		v.ReportAnalysis(r)
 		v.ReportTrials(r)

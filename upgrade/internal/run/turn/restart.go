@@ -42,9 +42,15 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		return t.Apply(ctx, &v, s)
 	}
 	analysis := t.nextAnalysis(&v)
+	var rollback journal.Rollback
+	if v.Run.Kind == tracking.KindRollback {
+		rollback = t.nextRollback(&v, analysis)
+		analysis = journal.Analysis{}
+	}
 	t.Started.WatchApply(false)
 	if err := t.editJournal(func(j *journal.Journal) {
 		j.Analysis, j.Escape = analysis, journal.Escape{}
+		j.Rollback = rollback
 		j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next)
 		if t.c.App.Restart.Overlaps {
 			j.Waits = t.Started.BootID

@@ -81,11 +81,22 @@ func (all verdicts) where(counts func(*tracking.Analysis) bool) verdicts {
 // countForAlarm counts the verdicts for an alarm. If the findings that are not accepted warrant one, it counts only
 // those, and reports true.
 func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_ verdictCount, hasNew bool) {
+	all := v.countVerdicts(verdict)
+	if !all.warrantsAlarm() {
+		return all, false
+	}
+
 	unaccepted := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
-	if count := v.countVerdicts(unaccepted); count.warrantsAlarm() {
+	worseThanBefore := unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood == "" })
+	if count := v.countVerdicts(worseThanBefore); count.warrantsAlarm() {
 		return count, true
 	}
-	return v.countVerdicts(verdict), false
+	if count := v.countVerdicts(unaccepted); count.warrantsAlarm() {
+		// The members that are worse than before are too few to hold the run, so they are not the evidence.
+		count.first = v.countVerdicts(unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood != "" })).first
+		return count, true
+	}
+	return all, false
 }
 
 // Significance ranks the results of one member, which reports the highest. a may be nil.
@@ -94,6 +105,8 @@ func Significance(r *tracking.Run, a *tracking.Analysis) int {
 	case a == nil:
 		return 0
 	case a.Verdict == tracking.VerdictFailed:
+		return 5
+	case IsNewFinding(r, a) && a.LastGood == "":
 		return 4
 	case IsNewFinding(r, a):
 		return 3

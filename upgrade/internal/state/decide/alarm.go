@@ -42,11 +42,15 @@ func (v *View) updateAnalysis() Step {
 	if !v.Leads() {
 		return Step{}
 	}
+	if s := v.updateLastGood(); s.Do != ActNothing {
+		return s
+	}
+
 	s := v.updateEarlierAlarms()
 	if s.Do == ActNothing && slices.ContainsFunc(storedAlarms(&v.Run), ofCrashes) {
 		s.Wait = time.Minute // such an alarm can end without a report
 	}
-	if s.Do != ActNothing || v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() {
+	if s.Do != ActNothing || v.Run.Started.IsZero() {
 		return s
 	}
 	was := v.Run.Analyzed()
@@ -203,7 +207,10 @@ func sameFindings(shown, a *tracking.Analysis) bool {
 	if shown == nil {
 		return false
 	}
-	return shown.Verdict == tracking.VerdictFailed || slices.Equal(shown.Findings, a.Findings)
+	if shown.Verdict == tracking.VerdictFailed {
+		return true
+	}
+	return shown.LastGood == a.LastGood && slices.Equal(shown.Findings, a.Findings)
 }
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
@@ -261,6 +268,10 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 	if next.ID == v.Run.ID {
 		return
 	}
+	if LastGood(&v.Run) != "" && next.LastGood == "" {
+		next.LastGood, next.Unhealthy = v.Run.LastGood, v.Run.Unhealthy
+	}
+
 	next.Alarms = nil
 	if v.Run.Committed.IsZero() {
 		next.Alarms = v.Run.Alarms
@@ -312,6 +323,12 @@ func (v *View) pausedForAlarm() bool {
 func (v *View) alarmHolds() bool {
 	a := v.Run.Analyzed()
 	if a.Alarm == "" || v.alarmOverruled() || v.tooOld(v.Run.From) {
+		return false
+	}
+	if v.Run.Kind == tracking.KindRollback && !v.mayHoldRollback(a) {
+		return false
+	}
+	if a.Evidence != nil && a.Evidence.LastGood != "" { // a dependency may be at fault, and the release is no worse
 		return false
 	}
 	return !ofCrashes(a) || len(a.Degraded) == maxListed || limits.AlarmOneIn*len(a.Degraded) >= v.countUpgraded(v.Members)

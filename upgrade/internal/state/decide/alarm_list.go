@@ -66,8 +66,8 @@ func (v *View) Alarms(answers map[string]api.PeerReport) (all []api.Alarm) {
 	return all
 }
 
-// CheckAlarms returns a pre-upgrade warning if there are alarms, because the next upgrade deletes the binary to roll
-// back to. Otherwise it returns nil.
+// CheckAlarms returns a pre-upgrade warning if there are alarms, because the next upgrade changes the default
+// rollback target. Otherwise it returns nil.
 func (v *View) CheckAlarms(alarms []api.Alarm) []api.Check {
 	if len(alarms) == 0 {
 		return nil
@@ -80,7 +80,7 @@ func (v *View) CheckAlarms(alarms []api.Alarm) []api.Check {
 	}
 	return []api.Check{{
 		ID: api.CheckAlarm, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
-		Title: title + ".", Why: "a commit or the next upgrade removes the binary from before that release",
+		Title: title + ".", Why: "after the next upgrade, only rollback --to reaches the version before that release",
 		Fix: api.Fix{Text: "run status for the evidence; then roll back, or install a release that fixes it"},
 	}}
 }

@@ -251,7 +251,7 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 	case earlier >= 0 && v.Run.Status != tracking.Working:
 		a, verdict = v.Run.Alarms[earlier], v.verdictsOn(alarm.Version)
 		a.Alarm = alarm.Text
-	case v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero():
+	case v.Run.Started.IsZero():
 		return nil
 	default:
 		a.Alarm = ""
@@ -273,6 +273,9 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 			evidence = live
 			break
 		}
+	}
+	if a.Alarm == "" {
+		evidence = cmp.Or(v.awaitedVerdict(), evidence)
 	}
 	evidence = cmp.Or(evidence, t.failed) // a trial may fail after its run was cancelled
 	if evidence == nil {

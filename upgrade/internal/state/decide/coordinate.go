@@ -42,6 +42,9 @@ func (v View) Coordinate() Step {
 		}
 		return v.updateAnalysis()
 	default:
+		if s := v.failFinishedRollback(); s.Do != ActNothing {
+			return s
+		}
 		return v.updateAnalysis()
 	}
 	if v.Run.Boot != v.Boot {

@@ -55,7 +55,7 @@ func (v *View) nextByRole() Step {
 	}
 	unreported := v.Local.Irreversible && UnderWay(&v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
 	unreported = unreported || v.Reports[v.Self].Busy != v.Local.Busy || v.standingUnreported() || v.LostBinary() != nil
-	unreported = unreported || v.trialsUnreported()
+	unreported = unreported || v.trialsUnreported() || v.Reports[v.Self].Observed != v.ObservedBoot()
 	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported || v.analysisUnreported()) {
 		return Step{Do: ActReport} // even after the run was removed, because a commit relies on the reports
 	}

@@ -299,3 +299,19 @@ func RunID(random [8]byte) string {
 	}
 	return string(random[:])
 }
+
+// FailedAsLeader reports whether r shows that version has failed as the leader, or has an alarm in that role.
+func FailedAsLeader(r *tracking.Run, version string) bool {
+	if r.Reason == reasons.LeaderFailed && r.Archive.Version == version {
+		return true
+	}
+	return slices.ContainsFunc(storedAlarms(r), func(a tracking.RunAnalysis) bool {
+		return a.Evidence != nil && a.Evidence.Leader && a.Evidence.Version == version
+	})
+}
+
+// MovesLeadership reports whether a run or a rolling restart is restarting members, and so decides who leads.
+func MovesLeadership(r *tracking.Run) bool {
+	advances := r.Status == tracking.Working && r.Wish != tracking.Pause && r.Waiting == nil
+	return advances || len(r.Turns) > 0 || r.Restart.InProgress()
+}

@@ -75,6 +75,10 @@ type LocalTurn struct {
 	RestartError string
 	// RollbackReason explains why this run's binary was rolled back on this machine. It is "" if it was not.
 	RollbackReason string
+
+	// Returned reports whether this run is a rollback whose binary kept crashing here after its acceptance, and was
+	// replaced by the newer one again.
+	Returned bool
 	// InstalledManually reports whether the running binary was installed manually during this run.
 	InstalledManually bool
 	// NeedsCleanup reports whether a turn may have left a drain, a prepared binary or an open journal entry behind.
@@ -122,6 +126,9 @@ type LocalRequest struct {
 type LocalTrial struct {
 	// OnTrial reports whether the running binary has been neither accepted nor rolled back yet.
 	OnTrial bool
+
+	// Observed reports whether the running binary is accepted, and still observed.
+	Observed bool
 	// Rejoin is the health that this process has just observed, for its report. It is nil unless its turn is in the
 	// rejoining state.
 	Rejoin *tracking.Rejoin

@@ -141,5 +141,6 @@ func (v *View) byFitness(due []string) []string {
 // UnfitToLead reports whether leadership must not be transferred to a member. That is so if it is not known to be
 // applying the replicated log, or its data may be corrupt.
 func (v *View) UnfitToLead(id string) bool {
-	return v.lagReason(id) != "" || v.standing(id).Damaged != ""
+	damaged := v.standing(id).Damaged != "" && !v.differsByRollback(id)
+	return damaged || v.lagReason(id) != ""
 }

@@ -79,9 +79,12 @@ func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
 }
 
 // explicitTargets returns the kept versions that are rollback targets only if an operator names them: rejected
-// versions, a version that machine images brought to a whole fleet without a run, and any version if the fleet cannot
+// versions, the last good one, a version that machine images brought to a whole fleet without a run, and any version if the fleet cannot
 // obtain usual, the default target.
 func (v *View) explicitTargets(usual string) (all []string) {
+	if v.HeldRollback() {
+		return []string{v.Run.From}
+	}
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
 		return nil
 	}
@@ -92,7 +95,8 @@ func (v *View) explicitTargets(usual string) (all []string) {
 				continue
 			}
 			byImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)
-			if v.isRejected(version) || unreachable || byImages && v.precedes(usual, version) {
+			offered := version == LastGood(&v.Run) || version == v.leftByRollback()
+			if offered || v.isRejected(version) || unreachable || byImages && v.precedes(usual, version) {
 				all = append(all, version)
 			}
 		}

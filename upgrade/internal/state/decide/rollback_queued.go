@@ -70,6 +70,7 @@ func (v *View) startQueuedRollback() Step {
 		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now, Notes: old.Notes,
 		Rejected: v.Rejected(),
 	}
+	v.NoteTrouble(&r, v.Alarms(nil))
 	if !v.cancelledBeforeAnyChange() {
 		r.Add(v.Now, "", "run.started", StartLine(&r))
 		return writeRun(r)

@@ -168,3 +168,11 @@ func (v *View) TrialStage() string {
 	}
 	return "leader"
 }
+
+// LeftOnOldVersion reports whether an upgrade is paused or has ended halfway, and has not reached the local member. Any
+// election can then give it an upgraded leader.
+func (v *View) LeftOnOldVersion() bool {
+	r := &v.Run
+	stopped := r.Wish == tracking.Pause || r.Reason != ""
+	return stopped && !r.Started.IsZero() && HasAnalysis(r) && v.Local.Version == r.From && r.From != r.Archive.Version
+}

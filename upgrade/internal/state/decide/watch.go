@@ -20,8 +20,11 @@ func AnalyzesCanaries(r *tracking.Run) bool {
 
 // HasAnalysis reports whether r, in any status, is an upgrade with canary analysis enabled.
 func HasAnalysis(r *tracking.Run) bool {
-	return r.Kind != tracking.KindRollback && !slices.Contains(r.Overrides, api.CheckCanary)
+	return r.Kind != tracking.KindRollback && Judges(r)
 }
+
+// Judges reports whether the traffic of the binaries that the upgrade or rollback r installs is analyzed.
+func Judges(r *tracking.Run) bool { return !slices.Contains(r.Overrides, api.CheckCanary) }
 
 // JudgesContent reports whether the canary analysis of r includes the bodies and media types of responses.
 func JudgesContent(r *tracking.Run) bool {
@@ -30,7 +33,8 @@ func JudgesContent(r *tracking.Run) bool {
 
 // Observes reports whether the binaries that r installs are observed after their acceptance.
 func Observes(r *tracking.Run) bool {
-	return AnalyzesCanaries(r) || r.Kind != tracking.KindRollback && r.Rules.BakeTime > 0
+	bakes := r.Kind != tracking.KindRollback && r.Rules.BakeTime > 0
+	return bakes || r.Status == tracking.Working && Judges(r)
 }
 
 // Continues reports whether the upgrade whose first attempt had the ID chain is still active in r: it or a retry is in
@@ -55,7 +59,11 @@ func (v *View) AcceptedTurn() *tracking.Turn {
 // replaced after it was done with the run. It returns nil otherwise, and once that is reported.
 func (v *View) LostBinary() *tracking.LastWord {
 	r, last, c := v.Run, v.TurnResult(v.Self), v.checkResult(v.Self)
-	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || v.failure(v.Self) != nil {
+	watched := r.Status == tracking.Working
+	if r.Kind == tracking.KindRollback {
+		watched = v.Local.Returned && last != nil
+	}
+	if !watched || v.failure(v.Self) != nil {
 		return nil
 	}
 	// Once its result is reported, an accepted turn counts as ended: the coordinator may remove it at any moment.
@@ -74,6 +82,9 @@ func (v *View) LostBinary() *tracking.LastWord {
 	switch {
 	case w.State == tracking.TurnFailed, w.Program == v.Local.Digest:
 		return nil
+	case v.Local.Returned:
+		w.Reason = reasons.PutBack
+		w.Text = fmt.Sprintf("returned to %s: %s %s", v.Local.Version, w.Version, v.Local.RollbackReason)
 	case v.Local.RollbackReason != "":
 		w.Reason = reasons.PutBack
 		w.Text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.RollbackReason)
@@ -90,9 +101,10 @@ func (v *View) LostBinary() *tracking.LastWord {
 // was not.
 func (v *View) reverted(id string) *tracking.Failure {
 	switch w := v.TurnResult(id); {
-	case w == nil || v.Run.Kind == tracking.KindRollback:
+	case w == nil:
 	case w.State == tracking.TurnFailed:
 		return &tracking.Failure{Member: id, Reason: w.Reason, Text: w.Text}
+	case v.Run.Kind == tracking.KindRollback:
 	case !v.Finished(id) && !v.Fleet && !v.Supports(id, FeatureWatch): // older library versions report no cause
 		f := &tracking.Failure{Member: id, Reason: reasons.WrongDigest,
 			Text: fmt.Sprintf("runs %s, which replaced %s after its trial", v.runningVersion(id), w.Version)}
@@ -107,7 +119,7 @@ func (v *View) reverted(id string) *tracking.Failure {
 // lateFailure returns a failure of an already accepted member that the run has not recorded yet, or nil if there is
 // none.
 func (v *View) lateFailure() *tracking.Failure {
-	if v.Run.Kind == tracking.KindRollback || v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
+	if v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
 		return nil
 	}
 	if f := v.leaderFailure(); f != nil {

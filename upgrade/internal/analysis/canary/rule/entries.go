@@ -28,7 +28,7 @@ type entryJudge struct {
 func (j *Judge) AddEntries(c traffic.Counts) Finding {
 	e, old := &j.entries, j.base.Entries
 	// There is nothing to compare with unless the previous binary mostly succeeded.
-	if !old.usable() {
+	if !old.usable() || j.OnlyOutages {
 		return Finding{}
 	}
 	e.now++

@@ -35,7 +35,7 @@ func (r Resources) peak(next Resources) Resources {
 // caller for a collection before the next sample: when the heap first looks too large, and again before that raises the
 // alarm.
 func (j *Judge) AddResources(r Resources) (collect bool) {
-	if j.Leads || j.base.Samples < limits.MinResourceSamples {
+	if j.Leads || j.OnlyOutages || j.base.Samples < limits.MinResourceSamples {
 		return false
 	}
 	heapBefore := j.resources[0].points

@@ -1,0 +1,131 @@
+package integrity
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
+)
+
+// A binary that a rollback restores may not understand what the newer one has written to the log. Its state then
+// differs, but so does that of a replica which the rollback has healed. The difference counts as damage until an operator
+// accepts it. Even then, such a replica outvotes no later release.
+
+// comparesAfterRollback reports whether a rollback has restored the binary of s, and wants its replica compared.
+func comparesAfterRollback(s *guard.Started) bool {
+	r := s.Journal.Now().Rollback
+	return r.Compares && r.Analysis.Version == s.Identity.Version
+}
+
+// VerifyRollback is like Verify, for a binary that a rollback has restored.
+func (m *Monitor) VerifyRollback(ctx context.Context) (until time.Time, warning string) {
+	if m.observer == nil || !comparesAfterRollback(m.c.Started) {
+		return time.Time{}, ""
+	}
+	return m.poll(limits.RollbackCheckTime, func() string {
+		ctx, cancel := wait.Within(ctx, limits.RollbackCheckTime)
+		defer cancel()
+		return m.compareAfterRollback(ctx)
+	})
+}
+
+// compareAfterRollback marks this replica as damaged if it differs from those of the newer version. The last member
+// compares itself with the restored ones.
+func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
+	m.checking.Lock()
+	m.checkRejections(ctx)
+	m.checking.Unlock()
+
+	newer := slices.DeleteFunc(m.askWitnesses(ctx, peer.Question{}), func(r peer.Reply) bool { return !m.isOld(r) })
+	var c comparison
+	var err error
+	if m.sums.Checksums() {
+		c, err = m.compareWithRetries(ctx, func(r peer.Reply) bool { return len(newer) == 0 || m.isOld(r) })
+	}
+
+	switch {
+	case len(c.equal) > 0 && !c.equalsDisputed:
+		return ""
+	case len(c.other) > 0:
+		m.recordDamage(differsFrom(c.other), 0)
+		return ""
+	case len(newer) == 0 && m.othersDiffered(ctx):
+		m.recordDamage("has changed the state of the other replicas, and may have changed this one", 0)
+		return ""
+	}
+
+	compared := len(newer) == 0
+	for _, r := range newer {
+		if r.Rejections == nil {
+			continue
+		}
+		compared = true
+		if index := m.observer.RejectedInReplay(*r.Rejections); index > 0 {
+			m.recordDamage(rejectedEntry(index), 0)
+			return ""
+		}
+	}
+	if err != nil || !compared {
+		m.c.Log.Warn("cannot compare the replicas after the rollback", "error", err)
+		return "its state could not be compared with that of the other members within " + limits.RollbackCheckTime.String()
+	}
+	return ""
+}
+
+// othersDiffered reports whether the rollback has changed the state of another voter.
+func (m *Monitor) othersDiffered(ctx context.Context) bool {
+	return slices.ContainsFunc(m.askVoters(ctx, peer.Question{}), func(r peer.Reply) bool { return r.Disputed })
+}
+
+// rollbackFinding returns the finding for a replica that the running binary has changed after its rollback. It follows
+// from the damage file, so that a restart keeps the run held. The caller holds m.mu.
+func (m *Monitor) rollbackFinding() rule.Finding {
+	if !m.causedDamage() || m.damage.Rollback == "" {
+		return rule.Finding{}
+	}
+	text := m.damage.Rollback
+	if time.Now().Before(m.postponed) {
+		text += "; its snapshots wait until " + m.postponed.UTC().Format("15:04 UTC")
+	}
+	return rule.Finding{Verdict: rule.Degraded, Text: text}
+}
+
+// observeAcceptance notes that an operator has accepted the state that a rollback has left. It forgets that state once
+// another release has run on all members. The caller holds m.mu.
+func (m *Monitor) observeAcceptance(v *decide.View) {
+	d := m.damage
+	if d == nil || d.Rollback == "" {
+		return
+	}
+
+	accepted := finding.Covers(decide.AcceptedFindings(&v.Run, v.Local.Version), finding.Replica)
+	if accepted && m.causedDamage() && !d.Accepted {
+		d.Accepted = true
+		m.save()
+		m.c.Wake()
+	}
+
+	replaced := !m.causedDamage() && !v.Local.OnTrial && v.Run.Status == tracking.Finished
+	if d.Accepted && replaced {
+		m.clearDamage()
+	}
+}
+
+// disputed reports whether this replica may still have the state that a rollback has changed.
+func (m *Monitor) disputed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d := m.damage
+	if d == nil || d.Rollback == "" {
+		return false
+	}
+	return m.causedDamage() || d.Snapshotted || !m.observer.Rebuilt()
+}

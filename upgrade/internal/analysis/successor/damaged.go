@@ -1,0 +1,85 @@
+package successor
+
+import (
+	"context"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A leader with a damaged replica answers clients from wrong data, and sends its snapshots to other members.
+
+// yieldWhileDamaged transfers leadership whenever this member has it and is damaged, until ctx is done. It tries once
+// per term, because every attempt stops writes.
+func (m *Monitor) yieldWhileDamaged(ctx context.Context) {
+	tried := false
+	for ctx.Err() == nil {
+		if m.c.Damaged() == "" {
+			tried = false
+			select {
+			case <-m.damage:
+			case <-ctx.Done():
+			}
+			continue
+		}
+
+		asking, cancel := wait.Within(ctx, askTimeout)
+		members, err := m.c.Cluster.Members(asking)
+		cancel()
+		leads := slices.ContainsFunc(members, func(o cluster.Member) bool { return o.Leader && string(o.ID) == m.c.Self })
+		switch {
+		case err != nil:
+		case !leads:
+			tried = false
+		case !tried:
+			tried = m.yieldToUndamaged(ctx, members)
+		}
+		wait.For(ctx, askInterval)
+	}
+}
+
+// yieldToUndamaged transfers leadership to a voter that is fit for it, and reports whether there was one.
+func (m *Monitor) yieldToUndamaged(ctx context.Context, members []cluster.Member) bool {
+	run := m.c.LastRun()
+	if run.ID == "" || decide.MovesLeadership(&run) {
+		return false
+	}
+
+	asking, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	replies := m.c.Peers.Question(asking, peer.Voters(members), peer.Question{Progress: true})
+	failed := m.FailedVersions()
+	for _, r := range replies {
+		failed = append(failed, r.Failed...)
+	}
+
+	var fit []cluster.MemberID
+	for _, r := range replies {
+		intact := r.Err == nil && r.Standing.Damaged == "" && !r.Standing.Stalled
+		badLeader := slices.Contains(failed, r.Version) || decide.FailedAsLeader(&run, r.Version)
+		if intact && !badLeader {
+			fit = append(fit, r.Member.ID)
+		}
+	}
+	if len(fit) == 0 {
+		return false
+	}
+
+	err := m.stepDown(ctx, members, fit)
+	m.c.Log.Warn("giving up leadership, since this replica is damaged", "to", fit[0], "error", err)
+	return true
+}
+
+// FailedVersions returns the versions that have failed as the leader on this machine.
+func (m *Monitor) FailedVersions() []string {
+	j := m.c.Started.Journal.Now()
+	failed := j.FailedWith(journal.CauseLeader)
+	if j.Bake.Leader.Failure != "" {
+		failed = append(failed, j.Bake.Version)
+	}
+	return failed
+}
