@@ -75,10 +75,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		if err := cmp.Or(s.advise(rollbackConflict(&before), &before), s.requireNamedTarget(before.Rollback)); err != nil {
 			return err
 		}
-		if err := s.confirmRollback(ctx, &before); err != nil {
-			return err
-		}
-		if err := s.checkNextStart(ctx, c, tracking.Status(before.Status)); err != nil {
+		if err := s.confirmRollback(ctx, c, &before); err != nil {
 			return err
 		}
 		to = cmp.Or(to, situation.Target(&before)) // pin the target that the operator confirmed
@@ -106,7 +103,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 func rollbackConflict(s *api.Status) error {
 	no := &api.Refusal{Kind: api.Conflict}
 	switch run := s.Run; {
-	case run == nil:
+	case run == nil, undoesHeldRollback(s):
 		return nil
 	case s.Status == string(tracking.Working):
 		no.Reason, no.Message = reasons.RunInProgress,
@@ -125,7 +122,7 @@ func rollbackConflict(s *api.Status) error {
 
 // confirmRollback describes what a rollback would do to the members and their data, and asks the operator to confirm
 // it. It refuses without asking if the status already shows that the rollback cannot succeed.
-func (s *session) confirmRollback(ctx context.Context, before *api.Status) error {
+func (s *session) confirmRollback(ctx context.Context, c client, before *api.Status) error {
 	// With --yes, leave these refusals to a server that supports them, since it runs all its checks first.
 	if err := cmp.Or(s.foreseenRefusal(before), s.lacksCopy(before)); err != nil && (!s.yes || before.Rollback == nil) {
 		return err
@@ -136,6 +133,7 @@ func (s *session) confirmRollback(ctx context.Context, before *api.Status) error
 		where = " from " + b.moves[0].from + " to " + b.moves[0].to
 	}
 	s.warnOfTarget(before)
+	s.warnOfRestart(ctx, c)
 	means := b.text(before)
 	if situation.MayRestoreRejected(before) {
 		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than the running version.")

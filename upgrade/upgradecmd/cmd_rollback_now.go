@@ -20,7 +20,7 @@ import (
 // so the command need not keep running.
 func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) error {
 	if situation.PendingRollback(&before) == nil { // otherwise the rollback is already requested
-		if err := s.confirmRollbackNow(ctx, &before); err != nil {
+		if err := s.confirmRollbackNow(ctx, c, &before); err != nil {
 			return err
 		}
 	} else {
@@ -71,7 +71,7 @@ func (s *session) reportNothingToRollBack(before api.Status) error {
 
 // confirmRollbackNow asks the operator to confirm "rollback --now", which cancels the upgrade in progress and then
 // reverts the members that were already upgraded.
-func (s *session) confirmRollbackNow(ctx context.Context, before *api.Status) error {
+func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.Status) error {
 	if err := s.foreseenRefusal(before); err != nil && !s.yes { // with --yes, the server refuses
 		return err
 	}
@@ -84,6 +84,7 @@ func (s *session) confirmRollbackNow(ctx context.Context, before *api.Status) er
 		then = "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
 	}
 	s.warnOfTarget(before)
+	s.warnOfRestart(ctx, c)
 	means := []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", then}
 	return s.confirm(ctx, confirmation{
 		required:     "run " + name + " is running; confirmation is required to cancel it and roll back",

@@ -3,6 +3,8 @@ package upgradecmd
 import (
 	"context"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -47,4 +49,35 @@ func (s *session) checkNextStart(ctx context.Context, c client, from tracking.St
 		return context.Cause(ctx)
 	}
 	return s.confirmNextStart(ctx, report.Checks)
+}
+
+// warningsTimeout limits the checks before a rollback, which may be urgent, and whose release may hang.
+const warningsTimeout = 3 * time.Second
+
+// warnOfRestart prints what the checks have found against any restart of the members, such as an invalid certificate.
+// It refuses nothing: the rollback has its own checks.
+func (s *session) warnOfRestart(ctx context.Context, c client) {
+	limited, cancel := context.WithTimeout(ctx, warningsTimeout)
+	defer cancel()
+	report, err := c.Check(limited, api.CheckOptions{Skip: append([]string{"server-ready"}, s.runOptions.Skip...)})
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		s.warn("the members have not reported within " + warningsTimeout.String() + " whether they could start again.")
+	}
+
+	relevant := []string{api.CheckNextStart, api.CheckCertificate, dataCopyCheck, "restart-effects"}
+	var texts []string
+	members := map[string][]string{}
+	for _, k := range report.Checks {
+		if k.Result != api.Fail || !slices.Contains(relevant, k.ID) {
+			continue
+		}
+		text := strings.TrimSpace(k.Title + " " + k.Seen)
+		if members[text] == nil {
+			texts = append(texts, text)
+		}
+		members[text] = append(members[text], k.Member)
+	}
+	for _, text := range texts {
+		s.warn(term.Clean(screen.Abridged(members[text]) + ": " + text))
+	}
 }

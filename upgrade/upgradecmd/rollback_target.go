@@ -18,7 +18,7 @@ func withNamedTarget(s api.Status, to string) api.Status {
 	if s.Rollback == nil || !slices.Contains(s.Rollback.ByName, to) {
 		return s
 	}
-	s.Rollback = &api.StatusRollback{To: to}
+	s.Rollback = &api.StatusRollback{To: to, Unobserved: s.Rollback.Unobserved}
 	for _, m := range s.Members {
 		if m.Version != to { // the server checks whether each has the binary
 			s.Rollback.Members = append(s.Rollback.Members, m.ID)
@@ -41,7 +41,7 @@ func furtherLines(v term.View, s *api.Status) []string {
 func (s *session) nothingToAsk(before *api.Status) bool {
 	run, to := before.Run, s.runOptions.To
 	switch {
-	case run == nil:
+	case run == nil, undoesHeldRollback(before):
 		return false
 	case situation.IsRollback(run) && before.Status == string(tracking.Working):
 		return true
@@ -139,4 +139,10 @@ func (s *session) warnOfTarget(before *api.Status) {
 	for _, text := range situation.RollbackWarnings(before) {
 		s.warn(term.Clean(text))
 	}
+}
+
+// undoesHeldRollback reports whether the target in s, the result of withNamedTarget, is the version that a held
+// rollback was leaving.
+func undoesHeldRollback(s *api.Status) bool {
+	return situation.Held(s) && situation.IsRollback(s.Run) && situation.Target(s) != s.Run.To
 }

@@ -48,6 +48,7 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 		o.Run = w.last.Run.ID
 	}
 	status = w.last
+	onlyWatches := w.act == nil
 	for e, err := range w.c.Watch(ctx, o) {
 		if err != nil {
 			if err = w.explainError(ctx, err); err == nil {
@@ -79,6 +80,9 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 		}
 		if situation.EngineStalled(&status) && (situation.IsRollback(status.Run) || situation.PendingRollback(&status) != nil) {
 			return status, false, w.stalled(&status)
+		}
+		if situation.Held(&status) && situation.IsRollback(status.Run) && onlyWatches && e.Status != nil {
+			return status, false, w.heldError(status)
 		}
 		if !w.gone(&status) {
 			w.last = status

@@ -35,6 +35,10 @@ func (w *watch) toEnd(ctx context.Context) error {
 		}
 	}
 	if over {
+		status, err = w.awaitVerdict(ctx, status)
+		if err != nil {
+			return err
+		}
 		status = w.awaitRemoval(ctx, w.awaitRolledBackMember(ctx, status))
 	}
 	w.s.reporter.Doing("")
@@ -71,7 +75,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 	return alarmError(&status)
 }
 
-// alarmError returns the exit error for an upgrade that has finished although the release is not healthy, or nil.
+// alarmError returns the exit error for a run that has finished although the release is not healthy, or nil.
 func alarmError(s *api.Status) error {
 	if situation.Outcome(s) != situation.StateAlarm {
 		return nil

@@ -16,8 +16,8 @@ const (
 // MemberAlarms returns the alarms in a member's report: for the bake time of the version that it runs, and for a
 // damaged replica.
 func MemberAlarms(r *api.PeerReport) (all []api.Alarm) {
-	if b := r.Bake; b != nil && b.Alarm != "" && b.Version == r.Version {
-		all = append(all, api.Alarm{Source: AlarmBake, Version: r.Version, Member: r.Member, Text: b.Alarm})
+	if b := r.Bake; b != nil && b.Alarm != "" && (b.Version == r.Version || b.Returned) {
+		all = append(all, api.Alarm{Source: AlarmBake, Version: b.Version, Member: r.Member, Text: b.Alarm})
 	}
 	if r.Damaged != "" {
 		all = append(all, api.Alarm{Source: AlarmDamage, Version: r.Version, Member: r.Member, Text: r.Damaged})
@@ -44,12 +44,15 @@ func AlarmOn(alarms []api.Alarm, version string) bool {
 	return slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Source != AlarmDamage && a.Version == version })
 }
 
-// Outcome returns how a deploy has ended. Unlike Result, it is not StateOK for an upgrade that has finished under an
+// Outcome returns how a deploy has ended. Unlike Result, it is not StateOK for a run that has finished under an
 // alarm, or whose binary has failed every request.
 func Outcome(s *api.Status) State {
 	after := analysis(s).Evidence.After
 	failing := len(Alarms(s)) > 0 || after.Requests > 0 && after.Failed == after.Requests
-	if Result(s) == StateOK && !IsRollback(s.Run) && failing {
+	if IsRollback(s.Run) { // what the other release has left behind is not its fault
+		failing = AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s)
+	}
+	if Result(s) == StateOK && failing {
 		return StateAlarm
 	}
 	return Result(s)

@@ -26,6 +26,8 @@ func (m *moment) canaryFindings() (all []Finding) {
 	}
 	version := a.Evidence.Version
 	switch {
+	case Held(&m.Status) && IsRollback(m.Run):
+		add(Critical, a.Degraded, "An alarm has paused the rollback", a.Alarm+". "+explainHold(&m.Status))
 	case Held(&m.Status):
 		add(Critical, a.Degraded, "Canary analysis has paused the upgrade", a.Alarm)
 	case a.Alarm != "" && len(a.Degraded) == 0:
@@ -51,6 +53,11 @@ func (m *moment) canaryFindings() (all []Finding) {
 // whileHeld adds the commands to suggest to the operator while canary analysis has paused the run: roll back or cancel,
 // or resume. Resuming is not suggested if the maintainer has withdrawn the release.
 func (p *plan) whileHeld(withdrawn bool) {
+	if IsRollback(p.Run) {
+		p.whileRollbackHeld()
+		return
+	}
+
 	s, reversible := p.Status, RollbackCancels(&p.Status) && p.rollbackAdvisable()
 	p.add(reversible, "cancel and roll back to "+Target(&s), RollbackCommand(&s)...)
 	p.add(!reversible, cancelFirst, "cancel")

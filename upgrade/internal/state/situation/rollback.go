@@ -77,6 +77,10 @@ func RollbackWarnings(s *api.Status) (all []string) {
 	if cannotFollow(s) {
 		all = append(all, to+" may crash or lose writes: "+s.Run.NoRollback+". Prefer a fixed release.")
 	}
+	if s.Rollback != nil && slices.Contains(s.Rollback.Unobserved, to) {
+		all = append(all, to+" seems to have an earlier version of the library, which does not observe a rollback: "+
+			"check its requests and data yourself afterwards.")
+	}
 	var keys []string
 	who := ids(s, func(m api.StatusMember) bool {
 		revoked := len(m.Revoked) > 0 && m.Previous != nil && cmp.Or(to, *m.Previous) == *m.Previous && !Excluded(s, &m)

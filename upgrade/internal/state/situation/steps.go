@@ -46,7 +46,8 @@ func (p *plan) add(when bool, text string, command ...string) {
 	if slices.Contains(command, "--allow-outage") && command[0] != "check" {
 		text += " (with an outage)"
 	}
-	if when && text != "" {
+	repeated := len(command) > 0 && slices.ContainsFunc(p.all, func(s Step) bool { return slices.Equal(s.Command, command) })
+	if when && text != "" && !repeated {
 		p.all = append(p.all, step(text, command...))
 	}
 }
@@ -97,9 +98,12 @@ func (m *moment) steps() []Step {
 		p.add(!usable, "install another release", p.install()...)
 		p.add(true, "remove the archive", "unstage")
 	case is(&s, tracking.Failed) && s.Run != nil && Result(&s) != StateCancelled:
+		p.leaveBadVersion()
 		p.afterFailure()
 	default:
+		p.leaveBadVersion()
 		p.atRest()
+		p.offerLastGood()
 	}
 	p.addLocal(ids(&s, CanRestoreCopy), "restore the copy of the data", "--restore-data")
 	p.repair(p.with(Damaged))
@@ -329,7 +333,7 @@ func (p *plan) advisable(to string) bool {
 		reversal.Withdrawn:  Withdrawal(s, to) != "",
 		reversal.Diverged:   cannotFollow(s),
 		reversal.Superseded: superseded(s),
-		reversal.Alarmed:    AlarmOn(Alarms(s), to) && IsRollback(s.Run),
+		reversal.Alarmed:    IsRollback(s.Run) && AlarmOn(Alarms(s), to),
 	}, reversal.AsAdvice).Allows()
 }
 

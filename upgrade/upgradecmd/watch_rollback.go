@@ -1,0 +1,76 @@
+package upgradecmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// maxVerdictWait limits awaitVerdict. With very few requests, a verdict may never come.
+const maxVerdictWait = 2 * time.Minute
+
+// awaitVerdict returns the status once the rollback that has finished in s is known to serve or to fail. It returns at
+// once unless requests have only failed.
+func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, error) {
+	if situation.AwaitsVerdict(&s) {
+		e := s.Analysis.Evidence
+		w.s.warn(term.Clean("on " + e.Member + ", " + e.Version + " " + e.Text + "; waiting for the verdict."))
+	}
+
+	began := time.Now()
+	pendingAt := began
+	for time.Since(began) < maxVerdictWait {
+		if situation.AwaitsVerdict(&s) {
+			pendingAt = time.Now()
+		} else if !alarmMayFollow(&s) || time.Since(pendingAt) > settleTime {
+			break
+		}
+
+		if err := wait.For(ctx, settleTime/6); err != nil {
+			return s, w.explainError(ctx, err)
+		}
+		now, err := w.c.Status(ctx)
+		if err != nil { // the failing binary may be restarting
+			continue
+		}
+		if now.Run == nil || now.Run.ID != s.Run.ID {
+			break
+		}
+		s = now
+	}
+	return s, nil
+}
+
+// alarmMayFollow reports whether a member is degraded after a rollback, and the leader has raised no alarm yet.
+func alarmMayFollow(s *api.Status) bool {
+	a := s.Analysis
+	return situation.IsRollback(s.Run) && a != nil && a.Alarm == "" && len(a.Degraded) > 0
+}
+
+// heldError ends the watch of a rollback that an alarm has paused, and shows the operator's choices.
+func (w *watch) heldError(s api.Status) error {
+	w.s.reporter.Doing("")
+	w.s.setFinalStatus(s)
+	w.s.printText(func(v term.View) (lines []string) {
+		now := situation.Of(&s, s.ObservedAt)
+		for _, f := range now.Findings {
+			if f.Topic == situation.TopicCanary {
+				lines = append(lines, term.Wrap("", "  ", term.Clean(f.Headline+": "+f.Detail+"."), v.Width)...)
+			}
+		}
+		for _, step := range now.Next {
+			if len(step.Command) > 0 && step.Member == "" {
+				lines = append(lines, "  To "+term.Clean(step.Text)+":  "+v.Hint(step.Command...))
+			}
+		}
+		return lines
+	})
+	return &ExitError{Code: CodeAlarm, Err: &api.Refusal{
+		Kind: api.Conflict, Reason: reasons.Failed, Message: "the rollback is paused: " + s.Analysis.Alarm, Remedy: seeStatus,
+	}}
+}
