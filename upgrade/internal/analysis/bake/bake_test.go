@@ -69,14 +69,14 @@ func (s *scene) crash(id string, times int) {
 	}
 }
 
-// runs fails unless the members run these versions, after so many rollbacks.
+// runs fails unless the members run these versions, after so many rollback runs.
 func (s *scene) runs(versions string, rollbacks int) {
 	s.T.Helper()
 	history, err := s.At("m1").History(s.Ctx)
 	s.Must(err)
 	n := 0
 	for _, e := range history {
-		if e.Kind == tracking.KindRollback {
+		if e.Kind == tracking.KindRollback && e.Member == "" {
 			n++
 		}
 	}
