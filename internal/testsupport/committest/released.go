@@ -15,9 +15,10 @@ const (
 	Third  = "7fdcf13a5e5055421dbbe4a88816ba292cd36047" // adds feeds, bake time, fleets and waves
 	Fourth = "9f6fcb3c099b82bb584734cf36b838c70002406f" // adds canary analysis, rollback by archive, fetch by wave
 	Fifth  = "f7a15277d582f4fb4419246e5988cfb84889566b" // adds the trials of a cluster, learned routes, rolling restarts
+	Sixth  = "43dd3320b74da1d01b37a1efb17a9e0b23a8871b" // adds the observation, alarms, response habits, barrier files
 )
 
-func released() []string { return []string{First, Second, Third, Fourth, Fifth} }
+func released() []string { return []string{First, Second, Third, Fourth, Fifth, Sixth} }
 
 // Before reports whether commit was released before other.
 func Before(commit, other string) bool {
