@@ -39,6 +39,7 @@ type App struct {
 	Entries time.Duration           // between two log entries; a quarter of a second if zero
 	Scheme  func(r *Replica) string // names the checksum scheme; nil for no checksum
 	OnDisk  bool                    // the state outlives the process, and is not rebuilt from the log
+	FromLog bool                    // no snapshot is ever due, so every start replays the whole log
 
 	// Hook makes the cluster one of another consensus library, whose membership offers no observer. It returns
 	// Config.Checksum for a process, given a correct one. Such a cluster takes no snapshots.
@@ -53,10 +54,11 @@ type ChecksumFunc = func(context.Context, tracking.Revision) (string, []byte, er
 
 // A Replica is one process of a Replicated cluster.
 type Replica struct {
-	Member string
-	New    bool // it runs another version than 1.0.0
-	Born   time.Time
-	Leads  bool
+	Member  string
+	Version string
+	New     bool // it runs another version than 1.0.0
+	Born    time.Time
+	Leads   bool
 
 	Stalled bool // it applies nothing, and its store reports no change
 	Wedged  bool // it cannot transfer leadership
@@ -138,7 +140,7 @@ func (c *Replicated) Wrong(ids ...string) (wrong []string) {
 func (c *Replicated) boot(config *upgrade.Config) {
 	r := &Replica{
 		Member: string(config.Cluster.Self()), New: config.Started.Identity.Version != "1.0.0", Born: time.Now(),
-		meter: traffic.New(), marked: map[string]uint64{},
+		Version: config.Started.Identity.Version, meter: traffic.New(), marked: map[string]uint64{},
 	}
 	var machine any
 	if c.app.Scheme != nil {
@@ -176,6 +178,9 @@ func (c *Replicated) boot(config *upgrade.Config) {
 	r.state = c.snapshots[r.Member]
 	if c.app.OnDisk && c.replicas[r.Member] != nil {
 		r.state = c.replicas[r.Member].state
+	}
+	if c.app.FromLog {
+		r.observer.Replays(uint64(len(c.log)))
 	}
 	c.replicas[r.Member] = r
 	c.catchUp(r)
@@ -241,7 +246,7 @@ func (c *Replicated) step(r *Replica, p *Proc, snapshot bool) {
 		return
 	}
 	c.catchUp(r)
-	if snapshot && !r.Stalled && c.app.Hook == nil {
+	if snapshot && !r.Stalled && c.app.Hook == nil && !c.app.FromLog {
 		_ = c.snapshot(r)
 	}
 	for i := 0; i < 5 && c.app.Request != nil; i++ {

@@ -96,16 +96,21 @@ func (v *View) differsByRollback(id string) bool {
 // failFinishedRollback returns the step that fails a finished rollback because a member has returned to the newer
 // binary, or the zero Step. A fleet's target stays, since members may have caught up with it.
 func (v *View) failFinishedRollback() Step {
-	if v.Run.Kind != tracking.KindRollback || v.Run.Status != tracking.Finished || v.Fleet {
+	if v.Run.Kind != tracking.KindRollback || v.Run.Status != tracking.Finished {
 		return Step{}
 	}
 	f := v.lateFailure()
 	if f == nil {
 		return Step{}
 	}
+	if v.toleratesLateFailure() {
+		return v.tolerate(*f)
+	}
 
 	r := v.Draft()
-	r.Ran = []string{r.Archive.Version, r.From} // as after a rollback that has stopped halfway
+	if !v.Fleet {
+		r.Ran = []string{r.Archive.Version, r.From} // as after a rollback that has stopped halfway
+	}
 	return v.FailRun(r, f.Member, f.Reason, f.Member+" "+f.Text)
 }
 

@@ -141,7 +141,7 @@ func (v View) noteLateFailure() Step {
 	switch {
 	case f == nil:
 		return Step{}
-	case v.Fleet && v.wave().Number > 1 && v.belowMaxFailures():
+	case v.toleratesLateFailure():
 		return v.tolerate(*f)
 	}
 	if v.Run.Turn(f.Member) == nil {
@@ -152,4 +152,9 @@ func (v View) noteLateFailure() Step {
 		})
 	}
 	return v.FailTurn(*v.Run.Turn(f.Member), f.Reason, f.Text)
+}
+
+// toleratesLateFailure reports whether MaxFailures covers one more member that has lost its binary after acceptance.
+func (v *View) toleratesLateFailure() bool {
+	return v.Fleet && v.wave().Number > 1 && v.belowMaxFailures()
 }

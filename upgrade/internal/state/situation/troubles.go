@@ -131,7 +131,9 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 	case (waitsFor(&s, reasons.TooManyDown) || waitsFor(&s, reasons.QuorumAtRisk)) && m.awaits(member.ID):
 		add(OutOfService, Warning, "counts as unavailable, and blocks the run", "")
 	}
-	if b := member.Bake; b != nil && b.Alarm != "" {
+	if b := member.Bake; b != nil && b.Returned {
+		add(Alarmed, Critical, "has undone its rollback", b.Alarm)
+	} else if b != nil && b.Alarm != "" {
 		t := add(Alarmed, Critical, "raised an alarm after its upgrade", b.Alarm)
 		if !slices.ContainsFunc(s.Members, func(o api.StatusMember) bool { return o.Version == b.Version }) {
 			t.Severity = Warning // the release has been rolled back everywhere
