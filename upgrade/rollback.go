@@ -12,7 +12,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // Rollback starts a run that returns all members to the previous version, and returns the run's ID. As in an upgrade,
@@ -29,7 +31,8 @@ import (
 // process has to keep running. Repeating it changes nothing.
 //
 // The restored binaries are observed, and an alarm may hold the run: see docs/reference/rollbacks.md. Naming the version
-// that a held rollback was leaving cancels that rollback, and returns to that version.
+// that a held rollback was leaving cancels that rollback, and returns to that version. It stays cancelled if a member
+// then refuses.
 //
 // If there is a target, a rolling restart is cancelled before the members are checked. Rollback waits up to 40 seconds
 // for a member that is restarting.
@@ -117,6 +120,9 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions) error {
 	if opt.To == "" {
 		return nil
+	}
+	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), rollout.Validate(opt.Rollout)); err != nil {
+		return err
 	}
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if !v.HeldRollback() || opt.To != v.Run.From || opt.To == v.Run.Archive.Version {

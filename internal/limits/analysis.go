@@ -47,6 +47,9 @@ const (
 	// An error rate of requests or log entries is bad above ErrorFactor times the baseline's, plus ErrorMargin.
 	ErrorFactor, ErrorMargin = 2, 0.01
 
+	// An error rate is another finding once it lasts at NewErrorFactor times its level, a power of two in percent.
+	NewErrorFactor = 4
+
 	// A latency is bad above LatencyFactor times the baseline's. A single route must also be slower by MinSlowdown, and
 	// by LatencyDeviations standard deviations of the logarithm, because its responses may be either quick or slow.
 	LatencyFactor, MinSlowdown, LatencyDeviations = 3, 100 * time.Millisecond, 1.5

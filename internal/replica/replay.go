@@ -1,45 +1,55 @@
 package replica
 
-import "sync/atomic"
+import (
+	"slices"
+	"sync/atomic"
+)
 
-// firstResults are the earliest results of a process, including those of its replay, which Rejections may omit.
-type firstResults struct {
-	applied  atomic.Uint64 // the first index that succeeded; 0 before
+// allResults are the results of a process including those of its replay, which Rejections may omit.
+type allResults struct {
+	firstApplied, firstRejected atomic.Uint64 // 0 before
+
 	count    atomic.Uint64
-	rejected [maxRejections]atomic.Uint64
+	rejected [maxRejections]atomic.Uint64 // the latest ones
 }
 
-func (f *firstResults) add(index uint64, result any) {
+func (a *allResults) add(index uint64, result any) {
 	if _, failed := result.(error); !failed {
-		if f.applied.Load() == 0 {
-			f.applied.Store(index)
+		if a.firstApplied.Load() == 0 {
+			a.firstApplied.Store(index)
 		}
 		return
 	}
-	if n := f.count.Load(); n < maxRejections {
-		f.rejected[n].Store(index)
-		f.count.Store(n + 1)
-	}
+
+	a.firstRejected.CompareAndSwap(0, index)
+	a.rejected[a.count.Load()%maxRejections].Store(index)
+	a.count.Add(1)
 }
 
-// RejectedInReplay returns the first entry that this process has rejected and witness has applied, or 0.
+func (a *allResults) reset() {
+	a.firstApplied.Store(0)
+	a.firstRejected.Store(0)
+	a.count.Store(0)
+}
+
+// RejectedInReplay returns an entry that this process has rejected and witness has applied, or 0.
 //
-// A state on disk may answer any replayed entry with an error. So the result is 0 unless the replay of the entries from
-// before the witness started has succeeded entirely: the errors then begin with what its version wrote.
-func (o *Observer) RejectedInReplay(witness Rejections) uint64 {
-	var own Rejections
-	for i := range o.first.count.Load() {
-		own.Indexes = append(own.Indexes, o.first.rejected[i].Load())
-	}
-	if len(own.Indexes) == 0 || !o.Rebuilt() {
-		return 0
+// A state on disk may answer any replayed entry with an error. So the result is proof only if the entries from before
+// the witness started were all replayed without one: the errors then begin with what its version wrote.
+func (o *Observer) RejectedInReplay(witness Rejections) (index uint64, proof bool) {
+	if !o.Rebuilt() {
+		return 0, false
 	}
 
-	applied := o.first.applied.Load()
-	replaysCleanly := applied != 0 && applied <= witness.Since && own.Indexes[0] > witness.Since
-	if !replaysCleanly {
-		return 0
+	var own Rejections
+	for i := range min(o.all.count.Load(), maxRejections) {
+		own.Indexes = append(own.Indexes, o.all.rejected[i].Load())
 	}
-	diverged, _ := own.Compare(witness)
-	return diverged
+	slices.Sort(own.Indexes)
+
+	index, _ = own.Compare(witness)
+
+	applied := o.all.firstApplied.Load()
+	replaysCleanly := applied != 0 && applied <= witness.Since && o.all.firstRejected.Load() > witness.Since
+	return index, index > 0 && replaysCleanly
 }

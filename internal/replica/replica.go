@@ -29,7 +29,7 @@ type Observer struct {
 
 	start
 	snapshots
-	first  firstResults
+	all    allResults
 	marker atomic.Pointer[marker]
 }
 
@@ -59,7 +59,7 @@ func (o *Observer) Applied(index uint64, result any) {
 	if index <= o.backlog.Load() {
 		o.advance()
 	}
-	o.first.add(index, result)
+	o.all.add(index, result)
 	if index <= o.ignored.Load() {
 		return
 	}

@@ -78,8 +78,7 @@ func (o *Observer) advance() {
 func (o *Observer) Restore(r io.ReadCloser, restore func(io.ReadCloser) error) error {
 	o.last.Store(0)
 	o.ignored.Store(0)
-	o.first.applied.Store(0)
-	o.first.count.Store(0)
+	o.all.reset()
 	o.rebuilt.Store(true)
 	if err := restore(&snapshotReader{ReadCloser: r, o: o}); err != nil {
 		o.restoreFailed.Store(true)

@@ -789,6 +789,7 @@ components:
         result: { type: string, enum: [finished, failed, cancelled] }
         reason: { type: string }
         failed_member: { type: string }
+        member: { type: string, description: "Set if the entry is no run, but a rollback of this one member" }
         text: { type: string, description: One line for people }
         note: { $ref: "#/components/schemas/Note" }
         cancelled_by: { type: string }
@@ -817,6 +818,8 @@ components:
         at: { $ref: "#/components/schemas/Time" }
         crashes: { type: integer, description: Set if crashes are the reason for the verdict }
         final: { type: boolean, description: Set if no later result supersedes the verdict }
+        findings: { type: array, items: { type: string }, description: Opaque keys of the findings that resume accepts }
+        last_good: { type: string, description: Set if the binary is degraded only in comparison with this earlier version }
         text: { type: string, description: Explains the verdict; continues a sentence that begins with the version }
         before: { $ref: "#/components/schemas/Traffic" }
         after: { $ref: "#/components/schemas/Traffic" }
@@ -1120,6 +1123,7 @@ components:
         until: { type: string, format: date-time, description: Left out once it is over }
         crashes: { type: integer }
         alarm: { type: string }
+        returned: { type: boolean, description: "A rollback had restored the version, and the member has returned to the newer one" }
     OldProcesses:
       type: array
       description: The processes that still run after a hand-over, the oldest first
@@ -1278,6 +1282,8 @@ components:
             further: { type: boolean, description: "A rollback has finished; to go further back, name the version with to" }
             forward: { type: boolean, description: "The version is newer than what runs; a rollback must name it" }
             by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
+            last_good: { type: string, description: The kept version from before a release that was replaced under its alarm }
+            unobserved: { type: array, items: { type: string }, description: Kept versions that may not observe a rollback to them }
         situation:
           type: object
           description: What the status means; see docs/reference/monitoring.md. Its texts may change, and states and topics may be added.
@@ -1386,6 +1392,7 @@ components:
         rollback_of: { $ref: "#/components/schemas/Text" }
         back_to: { type: string, description: Version that a rollback would go to }
         no_rollback: { type: string, description: Why the previous version cannot follow the log }
+        troubled: { type: boolean, description: "This rollback leaves a release that had failed, or was under an alarm" }
         started_by: { type: string }
         note: { $ref: "#/components/schemas/Note" }
         started_at: { $ref: "#/components/schemas/TimeOrNull" }

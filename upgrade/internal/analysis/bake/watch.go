@@ -35,7 +35,7 @@ func (m *Monitor) Observe(v *decide.View) {
 		v.Local.Observed = true
 		v.Local.Crashes = b.Crashes
 	}
-	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version {
+	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version || m.mightHoldRollback(b, &v.Run) {
 		return
 	}
 	a := &tracking.Analysis{Run: b.Run, Member: v.Self, Version: b.Version, At: b.CrashedAt}
@@ -53,6 +53,14 @@ func (m *Monitor) Observe(v *decide.View) {
 		a.Verdict, a.Text = tracking.VerdictNotJudged, "was not judged by requests"
 		v.Local.Analysis = a
 	}
+}
+
+// mightHoldRollback reports whether a verdict could pause r, an automatic rollback that has restored this binary. That is
+// so if the newer binary has an older library version, whose leaders pause any run for an alarm.
+func (m *Monitor) mightHoldRollback(b journal.Bake, r *tracking.Run) bool {
+	announced := m.c.Started.Journal.Now().Rollback.Run == b.Run
+	inProgress := r.Status == tracking.Working && r.Chain() == b.Run
+	return b.Restored && inProgress && !announced && !decide.ByOperator(r)
 }
 
 // noteHealthy records that this process has been healthy for MinHealthy, or that a rolling restart has confirmed it.

@@ -12,7 +12,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
 // A release that replaces one under its alarm is no worse than its predecessor if it has the same fault. It is therefore
@@ -41,9 +40,10 @@ func (a *Analyzer) inheritLastGood() journal.LastGood {
 	running := a.c.Started.Identity.Version
 	alarmed := decide.Alarmed(run, running) || run.Unhealthy == running
 
-	good := c.LastGood
+	good, kept := c.LastGood, decide.LastGood(run)
+	superseded := kept != "" && kept == c.OldVersion && alarmed // a fix has worked, and its successor is bad again
 	switch {
-	case good.Version != "" && (alarmed || decide.LastGood(run) != ""):
+	case good.Version != "" && !superseded && (alarmed || kept != ""):
 		good.Finding = cmp.Or(decide.MainFinding(good.Result), good.Finding)
 		good.Result = nil
 	case alarmed && !c.restored && !c.rollback:
@@ -108,9 +108,7 @@ func (a *Analyzer) beginSecondComparison() {
 	}
 
 	c.second = secondComparison{judge: rule.New(base), asLeader: a.primary()}
-	if c.LastGood.Finding == finding.Errors && base.HasTraffic() {
-		c.second.judge.SuspectErrors()
-	}
+	c.second.judge.SuspectErrors(c.LastGood.Finding)
 	a.c.Meter.Watch(traffic.LastGood, base.Watched())
 }
 

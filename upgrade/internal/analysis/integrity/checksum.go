@@ -41,6 +41,19 @@ type verification struct {
 	warning string // for the transcript; set before done is closed
 }
 
+// ended reports whether the check has a result. v may be nil.
+func (v *verification) ended() bool {
+	if v == nil {
+		return false
+	}
+	select {
+	case <-v.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // Verify starts the final check of the replica at the end of a trial, and is called again to poll it. It compares the
 // state of a canary with that of the old members, and the state of the last voter with that of the upgraded ones. Its
 // findings go to canary analysis.
@@ -76,13 +89,11 @@ func (m *Monitor) poll(limit time.Duration, check func() string) (until time.Tim
 		case <-time.After(time.Second): // usually it ends sooner, and the report need not mention it
 		}
 	}
-	select {
-	case <-v.done:
-		warning, v.warning = v.warning, ""
-		return time.Time{}, warning
-	default:
+	if !v.ended() {
 		return v.until, ""
 	}
+	warning, v.warning = v.warning, ""
+	return time.Time{}, warning
 }
 
 // verify is the last check of the replicated state before a new binary is accepted. It compares rejected log entries,

@@ -120,6 +120,7 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	if m.observer != nil {
 		m.postponeSnapshots()
 		m.observeSnapshotTrial(ctx, v)
+		m.observeLocalRollback(ctx, v)
 	}
 }
 

@@ -37,6 +37,27 @@ func (m *Monitor) VerifyRollback(ctx context.Context) (until time.Time, warning 
 	})
 }
 
+// observeLocalRollback begins the comparison for a binary that this machine has restored without a run.
+func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
+	if !v.ComparesAfterLocalRollback(m.c.Started.PutBackFrom) {
+		return
+	}
+	m.poll(limits.ChecksumTimeout, func() string {
+		ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout)
+		defer cancel()
+		for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
+		}
+		if m.Damaged() != "" { // that is the newer binary's, and verifyRecovery decides on it
+			return ""
+		}
+
+		if warning := m.compareAfterRollback(ctx); warning != "" {
+			m.c.Log.Warn("this replica may differ from the others after its rollback", "which", warning)
+		}
+		return ""
+	})
+}
+
 // compareAfterRollback marks this replica as damaged if it differs from those of the newer version. The last member
 // compares itself with the restored ones.
 func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
@@ -62,22 +83,34 @@ func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 		return ""
 	}
 
-	compared := len(newer) == 0
+	compared, warning := m.compareReplay(newer)
+	if warning == "" && m.Damaged() == "" && (err != nil || !compared) {
+		m.c.Log.Warn("cannot compare the replicas after the rollback", "error", err)
+		return "its state could not be compared with that of the other members within " + limits.RollbackCheckTime.String()
+	}
+	return warning
+}
+
+// compareReplay marks this replica as damaged if it has provably rejected a replayed entry that one of the newer members
+// has applied. Without proof, it returns a warning. compared is false if none of them knows its results.
+func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool, warning string) {
+	compared = len(newer) == 0
 	for _, r := range newer {
 		if r.Rejections == nil {
 			continue
 		}
 		compared = true
-		if index := m.observer.RejectedInReplay(*r.Rejections); index > 0 {
+
+		index, proof := m.observer.RejectedInReplay(*r.Rejections)
+		if proof {
 			m.recordDamage(rejectedEntry(index), 0)
-			return ""
+			return true, ""
+		}
+		if index > 0 {
+			warning = "its replay " + rejectedEntry(index) + "; unless its state is kept on disk, it has lost that write"
 		}
 	}
-	if err != nil || !compared {
-		m.c.Log.Warn("cannot compare the replicas after the rollback", "error", err)
-		return "its state could not be compared with that of the other members within " + limits.RollbackCheckTime.String()
-	}
-	return ""
+	return compared, warning
 }
 
 // othersDiffered reports whether the rollback has changed the state of another voter.
@@ -88,7 +121,7 @@ func (m *Monitor) othersDiffered(ctx context.Context) bool {
 // rollbackFinding returns the finding for a replica that the running binary has changed after its rollback. It follows
 // from the damage file, so that a restart keeps the run held. The caller holds m.mu.
 func (m *Monitor) rollbackFinding() rule.Finding {
-	if !m.causedDamage() || m.damage.Rollback == "" {
+	if !m.causedDamage() || m.damage.Rollback == "" || m.damage.Accepted {
 		return rule.Finding{}
 	}
 	text := m.damage.Rollback

@@ -53,11 +53,14 @@ func (m *Monitor) observeRun(v *decide.View) {
 	unproven := onTrial(m.c.Started) || string(a.New) == v.Local.Digest && a.ID != "" && !decide.Proven(&v.Run, a.Run, v.Local.Version)
 	mixed := m.updateMixed(v)
 	ownRollback := m.c.Started.Journal.Now().Rollback.Run == v.Run.Chain()
+	restoredByRun := comparesAfterRollback(m.c.Started) && ownRollback && v.Run.Status != tracking.Finished
+	restoredLocally := v.ComparesAfterLocalRollback(m.c.Started.PutBackFrom)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.restored = comparesAfterRollback(m.c.Started) && ownRollback && v.Run.Status != tracking.Finished
-	m.unproven, m.escapes = unproven, m.restored && v.Local.OnTrial
+	m.restored = restoredByRun || restoredLocally
+	m.unproven = unproven
+	m.escapes = restoredByRun && v.Local.OnTrial || restoredLocally && !m.verifying.ended()
 	if !unproven {
 		m.clearSuspicion()
 	}

@@ -210,7 +210,8 @@ func sameFindings(shown, a *tracking.Analysis) bool {
 	if shown.Verdict == tracking.VerdictFailed {
 		return true
 	}
-	return shown.LastGood == a.LastGood && slices.Equal(shown.Findings, a.Findings)
+	nowAsLeader := a.Leader && !shown.Leader
+	return shown.LastGood == a.LastGood && slices.Equal(shown.Findings, a.Findings) && !nowAsLeader
 }
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
@@ -247,12 +248,19 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 		return version + " was committed"
 	case over && overruled:
 		return "an operator has overruled it"
-	case over && !v.inUse(version):
+	case over && !v.inUse(version) && !v.mayReturnTo(version):
 		return "no member runs " + version + " any more"
 	case t.warrantsAlarm(), unknown:
 		return ""
 	}
 	return version + " has recovered"
+}
+
+// mayReturnTo reports whether an upgrade is replacing version, which members run again if their trials fail.
+func (v *View) mayReturnTo(version string) bool {
+	r := &v.Run
+	onTrial := r.Status == tracking.Working || v.anyMember(v.OnTrial)
+	return r.Kind != tracking.KindRollback && r.From == version && onTrial
 }
 
 // inUse reports whether a member runs version, or new members of a fleet would install it.

@@ -14,12 +14,12 @@ import (
 // A rollback is observed with the verdicts and alarms of an upgrade. This file has the differences: which rollbacks an
 // alarm may hold, which compare replicas, and how one fails after it has finished.
 
-// byOperator reports whether a person has requested the run r.
-func byOperator(r *tracking.Run) bool { return !IsAutomatic(r.By) && r.By != ByPolicy }
+// ByOperator reports whether a person has requested the run r.
+func ByOperator(r *tracking.Run) bool { return !IsAutomatic(r.By) && r.By != ByPolicy }
 
 // OperatorLeaves reports whether r is an operator's rollback from the release running, and undoes no earlier rollback.
 func OperatorLeaves(r *tracking.Run, running string) bool {
-	return r.Kind == tracking.KindRollback && byOperator(r) && r.From == running && !goesForward(r)
+	return r.Kind == tracking.KindRollback && ByOperator(r) && r.From == running && !goesForward(r)
 }
 
 // goesForward reports whether the rollback r restores a release that is newer than the one it leaves.
@@ -43,10 +43,11 @@ func (v *View) NoteTrouble(r *tracking.Run, alarms []api.Alarm) {
 			damaged = damaged || a.Source == situation.AlarmDamage
 		}
 	}
-	for _, a := range storedAlarms(old) {
-		damaged = damaged || VersionOf(a) == r.From && MainFinding(a.Evidence) == finding.Replica
-	}
+	damaged = damaged || hasReplicaAlarm(old, r.From)
 
+	if old.NoRollback != "" && old.NoRollbackOf == r.RollbackOf {
+		r.NoRollback, r.NoRollbackOf = old.NoRollback, old.NoRollbackOf
+	}
 	if troubled {
 		r.Troubled = r.ID
 	}
@@ -55,23 +56,52 @@ func (v *View) NoteTrouble(r *tracking.Run, alarms []api.Alarm) {
 	}
 }
 
+// hasReplicaAlarm reports whether r has an alarm about the replicas of version.
+func hasReplicaAlarm(r *tracking.Run, version string) bool {
+	return slices.ContainsFunc(storedAlarms(r), func(a tracking.RunAnalysis) bool {
+		return VersionOf(a) == version && MainFinding(a.Evidence) == finding.Replica
+	})
+}
+
+// ComparesAfterLocalRollback is like ComparesReplicas, for the local member if it has left the version from without a
+// run. from is "" if it has not.
+func (v *View) ComparesAfterLocalRollback(from string) bool {
+	r := &v.Run
+	if from == "" || v.Fleet || v.Standalone() {
+		return false
+	}
+	if r.Kind == tracking.KindRollback {
+		return r.From == from && v.ComparesReplicas() && r.Status != tracking.Finished
+	}
+	return finished(r) && r.Archive.Version == from && Judges(r) && !hasReplicaAlarm(r, from)
+}
+
 // ComparesReplicas reports whether the run is a rollback whose members compare their state with that of the newer
-// version. That version is a reference only if it ran on all members, and its replicas have raised no alarm.
+// version. That version is a reference if it ran on all members, or if the target is known to mishandle its entries. It
+// is none if its replicas have raised an alarm.
 func (v *View) ComparesReplicas() bool {
 	r := &v.Run
 	if r.Kind != tracking.KindRollback || v.Fleet || v.Standalone() {
 		return false
 	}
-	return ranLast(r) == r.From && r.Damaged != r.ID && !goesForward(r)
+	isReference := ranLast(r) == r.From || r.NoRollback != "" && r.NoRollbackOf == r.RollbackOf
+	return isReference && r.Damaged != r.ID && !goesForward(r)
 }
 
 // mayHoldRollback reports whether the alarm a may pause the rollback in progress.
 func (v *View) mayHoldRollback(a tracking.RunAnalysis) bool {
-	if !OperatorLeaves(&v.Run, v.Run.From) {
+	r := &v.Run
+	if !OperatorLeaves(r, r.From) {
 		return false
 	}
-	// Members on a bad release are no better off, unless the rollback would cost them data.
-	return v.Run.Troubled != v.Run.ID || MainFinding(a.Evidence) == finding.Replica
+
+	switch MainFinding(a.Evidence) {
+	case finding.Replica: // going on would cost the other members data
+		return ranLast(r) == r.From
+	case finding.Inherited:
+		return false
+	}
+	return r.Troubled != r.ID // members on a bad release are no better off
 }
 
 // HeldRollback reports whether the run is a rollback that an alarm has brought to a stop.

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -163,7 +164,8 @@ func (c *scriptCluster) step(id string) string {
 		p.LocalRequest = LocalRequest{}
 		return "serve again"
 	case ActInstallAndRestart:
-		c.start(id, run.Archive.Version).OnTrial = true
+		next := c.start(id, run.Archive.Version)
+		next.OnTrial, next.Previous = true, p.Version
 		return "restart into " + run.Archive.Version
 	case ActCleanUp:
 		p.LocalRequest, p.NeedsCleanup = LocalRequest{}, false
@@ -197,6 +199,9 @@ func (c *scriptCluster) report(v View) {
 				Run: v.Run.ID, Attempt: t.Attempt, State: tracking.Done, Version: p.Version, Program: p.Digest,
 			}
 		}
+		r.Last = cmp.Or(v.LostBinary(), r.Last)
+		r.Observed, r.Standing = v.ObservedBoot(), p.Standing
+		r.Keeps = []string{LastGood(&v.Run)}
 		r.Boot, r.Version, r.Program, r.Previous = p.boot, p.Version, p.Digest, p.Previous
 		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.VerifiedSums, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
 		r.Features, r.FeaturesOf = Features(), p.boot

@@ -41,6 +41,8 @@ import (
 //	sleep DURATION      let time pass
 //	until ID: STEP      let all members work, and time pass, up to and including that step
 //	versions VERSION... expect the members to run these versions
+//
+// executeAfterRun has more.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -80,11 +82,11 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "upgrade":
 		*run = tracking.Run{
 			ID: "upgrade", Kind: tracking.KindUpgrade, Status: tracking.Working, Started: c.shared.Now, From: scriptOld,
-			Archive: tracking.Archive{Version: scriptNew, Sums: "sums"}, Rules: scriptRules,
+			Archive: tracking.Archive{Version: scriptNew, Sums: "sums"}, Rules: scriptRules, Ran: []string{scriptOld},
 		}
 		run.Rules.Rollout.Waves = arg
 	case "stage", "unstage":
-		next := tracking.Run{ID: command, Status: tracking.None}
+		next := tracking.Run{ID: command, Status: tracking.None, Ran: run.Ran}
 		if command == "stage" {
 			next.Kind, next.Status, next.Archive.Version = tracking.KindUpgrade, tracking.Staged, "3.0.0"
 		}
@@ -97,7 +99,8 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "pause":
 		run.Wish = tracking.Pause
 	case "resume":
-		if run.Wish, run.PausedBy = tracking.Go, ""; run.Status != tracking.Working {
+		run.Wish, run.PausedBy = tracking.Go, ""
+		if run.Status != tracking.Working {
 			*run = *c.shared.OverruleAlarms("")
 		}
 	case "commit":
@@ -144,7 +147,7 @@ func (c *scriptCluster) execute(command, arg string) {
 		}
 		c.expect(strings.Join(versions, " "), arg)
 	default:
-		c.fatalf("unknown command %q", command)
+		c.executeAfterRun(command, arg)
 	}
 }
 
@@ -200,6 +203,10 @@ func describeWrite(old, next tracking.Run) string {
 		return "raise the alarm"
 	case len(storedAlarms(&next)) < len(storedAlarms(&old)):
 		return "end the alarm"
+	case next.LastGood == "" && old.LastGood != "":
+		return "drop the last good release"
+	case next.Analysis.Alarm != old.Analysis.Alarm:
+		return "raise another alarm"
 	case next.PausedBy != old.PausedBy:
 		return "pause for the alarm"
 	case next.Takeover != old.Takeover:

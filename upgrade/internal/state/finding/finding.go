@@ -22,12 +22,24 @@ const (
 	Descriptors = "descriptors"
 	CPU         = "cpu"
 	Replica     = "replica"
+
+	// Inherited is an outage that began before the restart, where the baseline is only searched for outages.
+	Inherited = "inherited"
 )
 
 // OnRoute returns the key of a finding about one route. It has only a short hash of the name, which may contain secrets.
 func OnRoute(kind, route string) string {
 	sum := sha256.Sum256([]byte(route))
 	return fmt.Sprintf("%s:%x", kind, sum[:3])
+}
+
+// ErrorsAt returns the key of a raised error rate. level is a power of two, in percent.
+func ErrorsAt(level int) string { return fmt.Sprint(Errors, ":", level) }
+
+// ErrorLevel returns the level in a key from ErrorsAt, and 0 for any other key.
+func ErrorLevel(key string) (level int) {
+	_, _ = fmt.Sscanf(key, Errors+":%d", &level)
+	return level
 }
 
 // Covers reports whether accepted has key, or the same kind of finding about the whole server.

@@ -59,13 +59,20 @@ func (p *plan) leaveBadVersion() {
 	case good != "" && good != Target(s) && len(Alarms(s)) > 0:
 		p.rollBackTo(good, "roll back to "+good+", the last good release")
 	case !targetIsBad(s), good != "":
-	case s.Run.Troubled:
+	case s.Run.Troubled, s.Fleet == nil && !allHave(s, s.Run.From):
 		p.add(AlarmOn(Alarms(s), s.Run.To), "install a fixed release", p.install()...)
 	case s.Versions[s.Run.To] > 0, s.Fleet != nil && Finished(s):
 		p.rollBackTo(s.Run.From, "undo the rollback, and return to "+s.Run.From)
 	default:
 		p.add(AlarmOn(Alarms(s), s.Run.To), "stay on "+s.Run.From+", and dismiss the rollback", "unstage")
 	}
+}
+
+// allHave reports whether every member runs version, or has it as its previous binary.
+func allHave(s *api.Status, version string) bool {
+	return !slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return m.Version != version && value(m.Previous) != version && !Excluded(s, &m)
+	})
 }
 
 // offerLastGood adds the rollback to the last good release, while its replacement has yet to prove healthy.

@@ -77,7 +77,11 @@ func RollbackWarnings(s *api.Status) (all []string) {
 	if cannotFollow(s) {
 		all = append(all, to+" may crash or lose writes: "+s.Run.NoRollback+". Prefer a fixed release.")
 	}
-	if s.Rollback != nil && slices.Contains(s.Rollback.Unobserved, to) {
+	way := cmp.Or(s.Rollback, &api.StatusRollback{})
+	if way.LastGood != "" && way.LastGood != to {
+		all = append(all, way.LastGood+" is the last good release, and --to "+way.LastGood+" restores it.")
+	}
+	if slices.Contains(way.Unobserved, to) {
 		all = append(all, to+" seems to have an earlier version of the library, which does not observe a rollback: "+
 			"check its requests and data yourself afterwards.")
 	}

@@ -43,6 +43,7 @@
 //	habits.go     what the responses of a route nearly always have
 //	streak.go     the statistical test for a streak of failed seconds
 //	windows.go    error rate and latency
+//	level.go      how high a raised error rate is
 //	resources.go  heap, goroutines, descriptors and CPU
 //	entries.go    results of applying the replicated log
 package rule

@@ -30,6 +30,8 @@ type Finding struct {
 	// accepted the first of them.
 	Keys     string
 	Accepted bool
+
+	inherited bool // the failures began before the restart
 }
 
 // Worse returns other if that has a worse verdict, and otherwise f. An accepted finding never hides another one that

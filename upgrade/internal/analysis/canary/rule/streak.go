@@ -75,6 +75,7 @@ func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) (f Fi
 			f.Verdict = Failed
 		} else if old.Streak >= limits.AlreadyFailing {
 			f.Text += "; that began before the restart"
+			f.inherited = true
 		}
 	case withRestart:
 		f.Verdict = Doubt

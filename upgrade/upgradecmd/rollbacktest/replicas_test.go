@@ -1,0 +1,272 @@
+package rollbacktest
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+var (
+	// summed is an application with a checksum.
+	summed = enginetest.App{Scheme: func(*enginetest.Replica) string { return "sum" }}
+
+	errUnknownKind = errors.New("unknown kind of entry")
+)
+
+// A newKind is a stretch of the log whose entries 1.0.0 does not know.
+type newKind struct {
+	last, from, to atomic.Uint64
+	silent         bool // 1.0.0 ignores them without an error
+}
+
+// app returns base with an Apply that mishandles those entries.
+func (k *newKind) app(base enginetest.App) enginetest.App {
+	base.Apply = func(r *enginetest.Replica, index uint64) (uint64, error) {
+		k.last.Store(max(k.last.Load(), index))
+		known := r.New || index < k.from.Load() || index >= k.to.Load()
+		switch {
+		case known:
+			return index, nil
+		case k.silent:
+			return 0, nil
+		}
+		return 0, errUnknownKind
+	}
+	return base
+}
+
+// write lets clients write such entries for five seconds.
+func (k *newKind) write(s *scene) {
+	k.from.Store(k.last.Load() + 1)
+	k.to.Store(k.last.Load() + 21)
+	s.after(10 * time.Second)
+}
+
+// holdRollback rolls back an upgrade that has written new entries, and checks that only one member loses them.
+func (s *scene) holdRollback(k *newKind) {
+	s.t.Helper()
+	s.install("1.1.0")
+	k.write(s)
+
+	s.want(alarm, "rollback --watch", "its snapshots wait until", "resume", "cancel", "or it has healed")
+	s.after(time.Minute)
+	s.wantVersions("1.0.0 1.1.0 1.1.0")
+	if wrong := s.cluster.Wrong(s.ids...); len(wrong) != 1 {
+		s.t.Fatalf("%v have lost writes", wrong)
+	}
+}
+
+func TestRollbackThatLosesWritesIsHeld(t *testing.T) {
+	for name, c := range map[string]struct {
+		app    enginetest.App
+		silent bool
+	}{
+		"errors and a checksum": {app: summed},
+		"only a checksum":       {app: summed, silent: true},
+		"only errors":           {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := &newKind{silent: c.silent}
+			play(t, onlyRaft, k.app(c.app), func(s *scene) {
+				s.holdRollback(k)
+				s.reboot("m1")
+				s.want(upgradecmd.CodePaused, "status --exit-code", "severity=critical")
+
+				s.want(upgradecmd.CodeRefused, "rollback --to 1.1.0 --skip-check nonsense")
+				s.want(upgradecmd.CodePaused, "status --exit-code")
+				s.follow("rollback --to 1.1.0", "")
+				s.wantHealthy("1.1.0")
+				s.want(0, "history", "cancelled")
+			})
+		})
+	}
+}
+
+func TestDamagedMembersDoNotOutvoteTheFix(t *testing.T) {
+	for name, decide := range map[string]func(*scene){
+		"after cancel": func(s *scene) { s.run("cancel") },
+		"after resume": func(s *scene) {
+			s.want(0, "resume")
+			s.after(2 * time.Minute)
+			s.wantVersions("1.0.0")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := new(newKind)
+			play(t, onlyRaft, k.app(summed), func(s *scene) {
+				s.holdRollback(k)
+				decide(s)
+				s.after(time.Minute)
+
+				s.want(0, s.release("1.2.0"))
+				s.wantHealthy("1.2.0")
+			})
+		})
+	}
+}
+
+func TestAdviceAfterACancelledRollback(t *testing.T) {
+	k := new(newKind)
+	play(t, onlyRaft, k.app(summed), func(s *scene) {
+		s.holdRollback(k)
+		s.run("cancel")
+		s.after(time.Minute)
+
+		s.want(alarm, "status --exit-code", "severity=critical")
+		s.follow("rollback --to 1.1.0", "")
+		s.wantHealthy("1.1.0")
+	})
+}
+
+func TestAutomaticRollbackReportsLostWrites(t *testing.T) {
+	k := new(newKind)
+	play(t, onlyRaft, k.app(summed), func(s *scene) {
+		s.install("1.1.0", "--bake-time", "1h")
+		k.write(s)
+		s.keepCrashing("m3")
+		s.after(3 * time.Minute)
+		s.wantVersions("1.0.0")
+		s.want(alarm, "status --exit-code", "severity=critical")
+
+		s.follow("FILE", "1.2.0")
+		s.wantHealthy("1.2.0")
+	})
+}
+
+func TestRollbackOfAnUnfinishedUpgradeReportsLostWrites(t *testing.T) {
+	k := new(newKind)
+	play(t, onlyRaft, k.app(summed), func(s *scene) {
+		s.cancelInLeadersTrial()
+		k.write(s)
+
+		s.run("rollback --watch")
+		s.wantVersions("1.0.0")
+		s.after(time.Minute)
+		s.want(alarm, "status --exit-code", "severity=critical")
+
+		s.follow("FILE", "1.2.0")
+		s.wantHealthy("1.2.0")
+	})
+}
+
+func TestHarmlessErrorsHoldNoRollback(t *testing.T) {
+	conflicts := func(_ *enginetest.Replica, index uint64) (uint64, error) {
+		if index%7 == 0 {
+			return 0, errors.New("the key exists")
+		}
+		return index, nil
+	}
+	for name, app := range map[string]enginetest.App{
+		"conflicts":                 {Apply: conflicts},
+		"conflicts, and a checksum": {Apply: conflicts, Scheme: summed.Scheme},
+		"a state on disk":           {Apply: conflicts, OnDisk: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, onlyRaft, app, func(s *scene) {
+				s.install("1.1.0")
+				if output := s.want(0, "rollback --watch"); strings.Contains(output, "warning") {
+					s.t.Error("the rollback has warned")
+				}
+				s.after(time.Minute)
+				s.want(0, "status --exit-code", "severity=ok")
+			})
+		})
+	}
+}
+
+// With errors from before the upgrade, a replay proves nothing: the state may be on disk.
+func TestUnprovenLossIsAWarning(t *testing.T) {
+	k := new(newKind)
+	app := k.app(enginetest.App{})
+	apply := app.Apply
+	app.Apply = func(r *enginetest.Replica, index uint64) (uint64, error) {
+		if index == 5 {
+			return 0, errors.New("the key exists")
+		}
+		return apply(r, index)
+	}
+	play(t, onlyRaft, app, func(s *scene) {
+		s.install("1.1.0")
+		k.write(s)
+		s.want(0, "rollback --watch", "it has lost that write")
+	})
+}
+
+func TestRollbackDoesNotWaitForAChecksum(t *testing.T) {
+	var hangs atomic.Bool
+	app := enginetest.App{Hook: func(_ *enginetest.Replica, correct enginetest.ChecksumFunc) enginetest.ChecksumFunc {
+		return func(ctx context.Context, at tracking.Revision) (string, []byte, error) {
+			if hangs.Load() {
+				<-ctx.Done()
+				return "", nil, ctx.Err()
+			}
+			return correct(ctx, at)
+		}
+	}}
+	play(t, onlyRaft, app, func(s *scene) {
+		s.install("1.1.0")
+		hangs.Store(true)
+
+		began := time.Now()
+		s.want(0, "rollback --watch", "could not be compared")
+		if took := time.Since(began); took > 45*time.Second {
+			s.t.Errorf("the rollback took %v", took)
+		}
+		s.wantHealthy("1.0.0")
+	})
+}
+
+func TestRollbackFromDivergingReplicasIsNotHeld(t *testing.T) {
+	var last, from atomic.Uint64
+	app := summed
+	app.Apply = func(r *enginetest.Replica, index uint64) (uint64, error) {
+		last.Store(max(last.Load(), index))
+		if r.New && r.Member != "m1" && from.Load() > 0 && index > from.Load() {
+			return 0, errUnknownKind
+		}
+		return index, nil
+	}
+	play(t, onlyRaft, app, func(s *scene) {
+		s.install("1.1.0")
+		from.Store(last.Load())
+		s.after(time.Minute)
+		s.want(alarm, "status --exit-code")
+
+		s.follow("rollback", "")
+		s.wantHealthy("1.0.0")
+	})
+}
+
+// A release that has corrupted all replicas alike raises no alarm, and the rollback that heals them differs too.
+func TestResumeContinuesARollbackThatHeals(t *testing.T) {
+	var last, wrong atomic.Uint64
+	app := summed
+	app.Apply = func(r *enginetest.Replica, index uint64) (uint64, error) {
+		last.Store(max(last.Load(), index))
+		if r.New && index == wrong.Load() {
+			return 0, nil
+		}
+		return index, nil
+	}
+	play(t, onlyRaft, app, func(s *scene) {
+		s.install("1.1.0")
+		wrong.Store(last.Load() + 1)
+		s.after(time.Minute)
+
+		s.want(alarm, "rollback --watch")
+		if !slices.Contains(s.advice(), "resume") {
+			s.t.Error("the status does not suggest resume")
+		}
+		s.want(0, "resume")
+		s.after(2 * time.Minute)
+		s.wantHealthy("1.0.0")
+	})
+}
