@@ -60,6 +60,33 @@ func TestGoodRollbackIsUndisturbed(t *testing.T) {
 	}
 }
 
+// The handlers of other protocols report an unknown request as an error.
+func TestErrorsOnANewRouteAreNoFailure(t *testing.T) {
+	for name, onlyLeader := range map[string]bool{"any member": false, "the leader": true} {
+		t.Run(name, func(t *testing.T) {
+			asks := func(r request) bool { return r.leads || !onlyLeader }
+			play(t, raftFirst, enginetest.App{}, func(s *scene) {
+				s.install("1.1.0")
+				s.addRoute("/search")
+				s.behave(func(r request) int {
+					if r.route != "/search" {
+						return http.StatusOK
+					}
+					if !asks(r) {
+						return 0
+					}
+					return dead("1.0.0")(r)
+				})
+				s.after(3 * time.Minute)
+
+				s.want(0, "rollback --watch")
+				s.after(2 * time.Minute)
+				s.want(0, "status --exit-code", "severity=ok")
+			})
+		})
+	}
+}
+
 func TestRollbackToADeadVersion(t *testing.T) {
 	for name, b := range map[string]behaviour{
 		"every route": dead("1.0.0"),

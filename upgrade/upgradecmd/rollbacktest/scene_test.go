@@ -37,9 +37,6 @@ var (
 	onlyRaft   = []layout{raft}
 )
 
-// routes are the paths that clients request on every member, four times a second each.
-var routes = []string{"/items", "/users", "/orders", "/report"}
-
 // A scene is a deployment with clients. Its members begin with 1.0.0, and m1 leads.
 type scene struct {
 	t   *testing.T
@@ -51,6 +48,7 @@ type scene struct {
 
 	mu       sync.Mutex
 	serve    behaviour
+	routes   []string // the paths that clients request on every member, four times a second each
 	meters   map[string]*traffic.Meter
 	failures int
 }
@@ -69,6 +67,7 @@ func play(t *testing.T, layouts []layout, app enginetest.App, story func(*scene)
 
 func newScene(t *testing.T, kind layout, app enginetest.App) *scene {
 	s := &scene{t: t, ids: []string{"m1", "m2", "m3"}, serve: healthy, meters: map[string]*traffic.Meter{}}
+	s.routes = []string{"/items", "/users", "/orders", "/report"}
 	if kind == standalone {
 		s.ids = s.ids[:1]
 	}
@@ -154,8 +153,18 @@ func (s *scene) behave(b behaviour) {
 	s.serve = b
 }
 
+// addRoute makes clients request one more path.
+func (s *scene) addRoute(path string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.routes = append(s.routes, path)
+}
+
 func (s *scene) sendRequests(ctx context.Context) {
 	for number := 0; wait.For(ctx, 250*time.Millisecond) == nil; number++ {
+		s.mu.Lock()
+		routes := s.routes
+		s.mu.Unlock()
 		leader := ""
 		if s.cluster != nil {
 			leader = s.cluster.Leader()

@@ -38,6 +38,9 @@
 //
 // # After a rollback
 //
+// A binary that a rollback run has restored has a watch too (journal.Bake.Restored). Its crashes make only their own
+// member return to the newer binary, and the run then fails.
+//
 // The journal records each automatic rollback, including one in a trial (journal.Setback). If the previous binary then
 // fails in the same way, it excuses the release: excuse.go compares readiness, and package guard counts crashes.
 // Package autoupdate decides on retries.

@@ -227,10 +227,23 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 
 // baselineForRun returns this binary's baseline, without what the current run does not judge. The caller holds a.mu.
 func (a *Analyzer) baselineForRun() rule.Baseline {
-	if !decide.JudgesContent(&a.facts.Run) {
-		return a.history.Baseline().WithoutHabits()
+	base, run := a.history.Baseline(), &a.facts.Run
+	if !decide.JudgesContent(run) {
+		base = base.WithoutHabits()
 	}
-	return a.history.Baseline()
+
+	target := a.c.Started.Journal.Now().Observer(run.Archive.Version)
+	if run.Kind == tracking.KindRollback && target != nil {
+		base = base.MarkAdded(target.Routes)
+	}
+	return base
+}
+
+// Routes returns the result of [rule.Baseline.RouteKeys] for this process.
+func (a *Analyzer) Routes() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.history.Baseline().RouteKeys()
 }
 
 // HasTraffic reports whether this member has enough client traffic to serve as the baseline for its next binary. A

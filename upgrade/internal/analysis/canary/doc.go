@@ -13,6 +13,8 @@
 //
 // Package integrity adds its findings about the replica, and package successor applies the same rule to a new leader.
 //
-// A rollback, a member that catches up, and a run that skips the canary-analysis check get no baseline, and are not
-// judged.
+// A binary that a rollback run has restored takes the role of the new one, but is judged only for total failure, and is
+// never rolled back for it. One that replaces a release under an alarm has a second baseline: see last_good.go.
+//
+// A member that catches up, and a run that skips the canary-analysis check, get no baseline, and are not judged.
 package canary

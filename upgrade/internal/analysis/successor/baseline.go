@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
@@ -26,6 +27,17 @@ func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
 		return &b
 	}
 	return nil
+}
+
+// storeBaseline writes the old leader's traffic b to the journal. Its routes stay there for a rollback to its version.
+func (m *Monitor) storeBaseline(b journal.LeaderBaseline) {
+	base, _ := rule.Decode(b.Baseline)
+	m.editJournal(func(j *journal.Journal) {
+		j.OldLeader = b
+		if j.Observer(b.Version) != nil {
+			j.NoteObserver(b.Version, base.RouteKeys())
+		}
+	})
 }
 
 // keepUnfinished stores the baseline of q in m.unfinished, if q announces a leadership transfer. The caller holds m.mu.
@@ -54,7 +66,7 @@ func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster
 		t.fetched = t.fetched && r.Err == nil
 		if b := r.Traffic; b != nil && t.judge == nil && m.trial == t && t.takesBaseline() {
 			t.setBaseline(*b, m.c.Meter)
-			m.editJournal(func(j *journal.Journal) { j.OldLeader = *b })
+			m.storeBaseline(*b)
 		}
 	}
 }

@@ -316,7 +316,9 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	// with nil.
 	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
 	if newer || m.sent.Run != run {
-		m.sent = journal.LeaderBaseline{Run: run, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
+		m.sent = journal.LeaderBaseline{
+			Run: run, Version: v.Local.Version, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before,
+		}
 		m.sentAt, m.final = time.Now(), transfer
 		base, _ := rule.Decode(baseline)
 		if !m.c.KeepsTiming {
@@ -324,7 +326,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 		}
 		// This member may lead again with its next binary. Under an alarm, the stored baseline is the last good one.
 		if baseline != nil && (rollback || !decide.Alarmed(&v.Run, v.Local.Version)) {
-			m.editJournal(func(j *journal.Journal) { j.OldLeader = m.sent })
+			m.storeBaseline(m.sent)
 		}
 	}
 	sent := m.sent
@@ -361,7 +363,7 @@ func (m *Monitor) applyReceived() {
 	isNew := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
 	if b.Run == t.run && isNew && t.led == 0 {
 		t.setBaseline(b, m.c.Meter)
-		m.editJournal(func(j *journal.Journal) { j.OldLeader = b })
+		m.storeBaseline(b)
 	}
 	if time.Since(m.transferAt) < askTimeout && !t.watch { // the poll decides from then on
 		m.setMayLead(true)

@@ -169,9 +169,9 @@ func (s *Set) HoldTarget() (undo func(context.Context)) {
 
 // Unobserved returns the kept versions that are not known to observe a rollback to them.
 func (s *Set) Unobserved() (versions []string) {
-	observers := s.started.Journal.Now().Observers
+	j := s.started.Journal.Now()
 	for _, kept := range s.OnDisk() {
-		if kept != s.started.Identity.Version && !slices.Contains(observers, kept) {
+		if kept != s.started.Identity.Version && j.Observer(kept) == nil {
 			versions = append(versions, kept)
 		}
 	}

@@ -102,9 +102,7 @@ type Journal struct {
 
 	Rollback Rollback `json:"rollback,omitzero"` // takes the place of Analysis if the last turn was a rollback
 
-	// Observers lists the last versions that had a turn here, and would observe a rollback to them. Older library
-	// versions erase it.
-	Observers []string `json:"observers,omitempty"`
+	Observers []Observer `json:"observers,omitempty"` // oldest first; older library versions erase it
 
 	Unlisted LocalRollback `json:"unlisted,omitzero"` // has yet to be added to the history
 

@@ -29,11 +29,37 @@ type LocalRollback struct {
 	Manual bool      `json:"manual,omitempty"` // an operator has run put-back
 }
 
-// maxObservers limits the length of Journal.Observers. It exceeds the number of binaries that are ever kept.
-const maxObservers = 8
+// An Observer is a version that has had a turn here, and would observe a rollback to it.
+type Observer struct {
+	Version string   `json:"version"`
+	Routes  []string `json:"routes,omitempty"` // hashes of the routes that it has served, here or as the leader
+}
 
-// NoteObserver records that version observes a rollback to it.
-func (j *Journal) NoteObserver(version string) {
-	others := slices.DeleteFunc(slices.Clone(j.Observers), func(other string) bool { return other == version })
-	j.Observers = append(others[max(0, len(others)-maxObservers+1):], version)
+const (
+	maxObservers = 8   // exceeds the number of binaries that are kept
+	maxRoutes    = 256 // for each Observer: the routes of one follower and one leader
+)
+
+// Observer returns the entry of version in j.Observers, or nil.
+func (j Journal) Observer(version string) *Observer {
+	i := slices.IndexFunc(j.Observers, func(o Observer) bool { return o.Version == version })
+	if i < 0 {
+		return nil
+	}
+	return &j.Observers[i]
+}
+
+// NoteObserver records that version observes a rollback to it, and that it has served routes.
+func (j *Journal) NoteObserver(version string, routes []string) {
+	next := Observer{Version: version, Routes: slices.Clone(routes)}
+	if earlier := j.Observer(version); earlier != nil {
+		for _, route := range earlier.Routes {
+			if len(next.Routes) < maxRoutes && !slices.Contains(next.Routes, route) {
+				next.Routes = append(next.Routes, route)
+			}
+		}
+	}
+
+	others := slices.DeleteFunc(slices.Clone(j.Observers), func(o Observer) bool { return o.Version == version })
+	j.Observers = append(others[max(0, len(others)-maxObservers+1):], next)
 }

@@ -90,6 +90,7 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	}
 	// Do this before locking the journal: it queries the cluster, which may query this member.
 	rules, skipped := t.c.Trial.nextRules(usesPrevious), t.c.Checker.skipped(v.Run.Overrides)
+	routes := t.Canary.Routes()
 	var predecessor journal.Predecessor
 	if !rollback {
 		predecessor = t.NextUpgrade.Result(rel.Release(), skipped)
@@ -97,7 +98,7 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Closed()
 		j.EndCommit()
-		j.NoteObserver(v.Local.Version)
+		j.NoteObserver(v.Local.Version, routes)
 		if j.Bake.Failed != "" {
 			j.Bake = journal.Bake{}
 		}

@@ -27,10 +27,13 @@ const (
 	Inherited = "inherited"
 )
 
-// OnRoute returns the key of a finding about one route. It has only a short hash of the name, which may contain secrets.
-func OnRoute(kind, route string) string {
+// OnRoute returns the key of a finding about one route.
+func OnRoute(kind, route string) string { return kind + ":" + RouteKey(route) }
+
+// RouteKey returns a short hash of a route's name, which may contain secrets.
+func RouteKey(route string) string {
 	sum := sha256.Sum256([]byte(route))
-	return fmt.Sprintf("%s:%x", kind, sum[:3])
+	return fmt.Sprintf("%x", sum[:3])
 }
 
 // ErrorsAt returns the key of a raised error rate. level is a power of two, in percent.

@@ -38,6 +38,7 @@
 //	profile.go    the baseline of one route
 //	judge.go      the comparison, and when a trial has enough evidence
 //	routes.go     routes that only fail
+//	added.go      routes that the target of a rollback may lack
 //	accept.go     findings that an operator has accepted
 //	changes.go    routes that only reject, have lost a habit or are slower
 //	habits.go     what the responses of a route nearly always have
