@@ -61,6 +61,31 @@ func TestPageRollbackMatchesItsDialog(t *testing.T) {
 	}
 }
 
+// After a broken fix, the default target is the bad release.
+func TestPageRollsBackToTheLastGoodRelease(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["finished"]
+	status.Rollback = &upgrade.StatusRollback{
+		To: "1.0.0", Members: []string{"m1", "m2", "m3"}, ByName: []string{"0.9.0"}, LastGood: "0.9.0",
+	}
+	status.Alarms = []api.Alarm{{Source: "canary", Version: "1.1.0", Text: "fails its requests"}}
+	f := newShown(status)
+	b := openPage(t, showing(t, f))
+
+	b.AwaitText("fails its requests")
+	b.Click("Roll back")
+	b.AwaitText("Roll back to 0.9.0?", "the last good release")
+	b.Type("#word", "0.9.0")
+	b.Click("Roll back")
+	b.Await(`!$('ask').open`)
+
+	f.fake.mu.Lock()
+	defer f.fake.mu.Unlock()
+	if f.rollback.To != "0.9.0" {
+		t.Errorf("asked for %+v", f.rollback)
+	}
+}
+
 // The dialog offers to skip a skippable check. The request has all entered options and the displayed plan.
 func TestPageStartsWithOptions(t *testing.T) {
 	t.Parallel()

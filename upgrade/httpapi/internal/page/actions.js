@@ -17,6 +17,17 @@ const previous = () => status.members.find(m => m.previous)?.previous
 const rollbackTarget = () => status.rollback?.to || status.run?.back_to || previous()
 const staying = () => status.members.filter(m => status.rollback?.cannot?.includes(m.id))
 
+// namedRollback returns the first suggested rollback if it names a version that the usual button does not restore.
+function namedRollback() {
+  const step = steps().find(step => step.command?.[0] === 'rollback')
+  if (step?.command[1] !== '--to' || !may('rollback')) return null
+  const isUsual = offered('rollback') && step.command[2] === rollbackTarget()
+  return isUsual ? null : { to: step.command[2], text: step.text }
+}
+
+const unobserved = to => status.rollback?.unobserved?.includes(to)
+  && 'Warning: ' + to + ' seems to have an earlier version of the library, which does not observe a rollback.'
+
 // rollback asks for confirmation, and requests exactly the target version and exclusions that the dialog shows.
 function rollback(title, yes, means, query, waves) {
   const to = rollbackTarget(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
@@ -25,7 +36,7 @@ function rollback(title, yes, means, query, waves) {
   return question({ title, yes, word: to || 'back', reason: true, waves,
     lines: [...means, ...stay.slice(0, most).map(m => m.id + ' cannot roll back to ' + to + ', and stays on ' + named(m.version) + '.'),
       stay.length > most && 'The same applies to ' + (stay.length - most) + ' more.',
-      withdrawn && 'Warning: ' + to + ' was withdrawn by its maintainer: ' + withdrawn,
+      withdrawn && 'Warning: ' + to + ' was withdrawn by its maintainer: ' + withdrawn, unobserved(to),
       keys.length && 'That version was signed by a key that is no longer trusted: ' + list(keys) + '.'],
     send: () => post('rollback', [...query, ...exactly], { rollout: rollout() }) })
 }
@@ -111,6 +122,11 @@ const buttonActions = {
   rollback: { label: 'Roll back', run: () => rollback('Roll back to ' + named(rollbackTarget()) + '?', 'Roll back',
     [single() ? 'The server restarts into that version.' : 'The members that run another version restart into it, the leader last.',
       status.status === 'staged' && 'The staged release is removed.'], [], status.waves?.rollout || {}) },
+  'rollback-named': { label: 'Roll back', run: () => {
+    const { to, text } = namedRollback()
+    return question({ title: 'Roll back to ' + named(to) + '?', yes: 'Roll back', word: to, reason: true,
+      lines: [sentence(text), unobserved(to)], send: () => post('rollback', [['to', to]]) })
+  } },
   'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade and roll back to ' + named(rollbackTarget()) + '?',
     'Roll back now', ['This waits for a member that is restarting, even if it hangs.',
       'Then the upgraded members roll back, ' + (status.waves ? 'with the same waves and limits.' : 'one at a time.')], [['now', '1']]) },
@@ -140,18 +156,20 @@ function slots() {
     can = verb => offered(verb) && may(verb) && (advised(verb) || !['start', 'retry', 'commit'].includes(verb)) && verb
   if (working()) {
     const back = s.phase !== 'cancelling' && r.kind === 'upgrade' && r.back_to && may('rollback-now')
+    if (alarmHolds() && namedRollback()) return ['rollback-named', can('resume'), can('unstage')]
     if (alarmHolds() && back && advised('rollback')) return ['rollback-now', can('resume'), can('unstage')]
     return [can('resume') || !single() && can('pause'), back && 'rollback-now', can('unstage')]
   }
   if (s.status.startsWith('stag')) return [can('resume') || can('start'), can('unstage') && 'discard', can('rollback')]
   const next = canUpload() && (s.feed?.latest && may('start') ? 'latest' : 'stage'), dismiss = can('unstage') && 'dismiss'
-  const buttons = { rollback: can('rollback'), retry: can('retry'), FILE: next, latest: next }
+  const rollback = namedRollback() ? 'rollback-named' : can('rollback')
+  const buttons = { rollback, retry: can('retry'), FILE: next, latest: next }
   const urgent = (s.status === 'failed' || s.feed?.withdrawn || s.analysis?.alarm)
     && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
   const alarm = s.analysis?.alarm && s.waiting?.reason !== 'CommitsLost' // resume then overrules it
   const overrule = alarm && can('resume') && advised('resume') && 'overrule'
   const first = !alarm && can('resume') || urgent || next
-  const rest = [can('rollback'), can('retry') || can('commit') || overrule, dismiss]
+  const rest = [rollback, can('retry') || can('commit') || overrule, dismiss]
   return [first, ...rest.map(verb => verb === first ? next : verb).filter(verb => verb || s.status !== 'failed')]
 }
 
