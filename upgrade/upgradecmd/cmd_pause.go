@@ -25,7 +25,8 @@ func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Resume a paused upgrade",
 		`Resume a paused upgrade, or a fleet that halted because its database lost
 commits. If the upgrade waits for a busy member instead, stop waiting for busy
-members. The alarm of a release is overruled, also after the upgrade.
+members. The alarm of a release is overruled, also after the upgrade. That
+accepts only the findings that "status" shows; another one raises a new alarm.
 Otherwise the command has no effect.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
@@ -67,8 +68,10 @@ func runResume(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	text, fields := "the upgrade continues", map[string]any{}
+	accepted := ""
 	if now, err := c.Status(ctx); err == nil && now.Run != nil {
 		fields["run"] = now.Run.ID
+		accepted = acceptedFinding(&now)
 		text = "run " + term.ShortRun(now.Run.ID) + " continues"
 		if lastResume(&now) == "run.resumed" && !situation.Working(&now) {
 			text = "the alarm is overruled"
@@ -79,8 +82,21 @@ func runResume(ctx context.Context, s *session, args []string) error {
 		text = "the fleet is no longer halted"
 	}
 	s.done("resumed", text, fields)
+	if accepted != "" {
+		s.printText(func(v term.View) []string { return term.Wrap("", "  ", "Accepted: "+term.Clean(accepted)+".", v.Width) })
+	}
 	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 	return nil
+}
+
+// acceptedFinding describes the evidence of an alarm that was overruled, or returns "". It may have changed since the
+// operator read the status.
+func acceptedFinding(s *api.Status) string {
+	a := s.Analysis
+	if a == nil || a.Alarm != "" || a.Evidence.Verdict != tracking.VerdictDegraded || len(a.Evidence.Findings) == 0 {
+		return ""
+	}
+	return a.Evidence.Version + " " + a.Evidence.Text
 }
 
 // lastResume returns the type of the last resume event in the event log, or "" if the run has ended since. It shows whether

@@ -28,6 +28,10 @@ all members that were not excluded. A release that stopped halfway is never the
 target. A rollback removes its archive, or a staged one. To roll back a second
 time, to undo a rollback, or to go to a newer version, name the destination with
 --to. Members that cannot roll back are reported first; --forget excludes them.
+After a bad release was replaced, --to also reaches the last good one.
+
+The restored version is observed. If it fails every request, or loses writes in
+a cluster, an alarm is raised and may hold the run; --watch then exits with 27.
 
 A fleet (replicas that share a database) returns to the release that it last
 ran, and reinstalls it on members that lack the binary. --watch fails if a
@@ -94,8 +98,16 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 				run.From, run.To = way.moves[0].from, way.to
 			}
 		},
-		defaultRemedy: "after the fix:  " + s.tree.hint(s.cmd, "rollback"),
+		defaultRemedy: "after the fix:  " + s.rollbackHint(),
 	})
+}
+
+// rollbackHint returns the command that repeats this rollback, with the target that the operator has named.
+func (s *session) rollbackHint() string {
+	if to := s.runOptions.To; to != "" {
+		return s.tree.hint(s.cmd, "rollback", "--to", to)
+	}
+	return s.tree.hint(s.cmd, "rollback")
 }
 
 // rollbackConflict returns a refusal if s shows that a rollback is impossible now, because of a run in progress, a
@@ -150,16 +162,12 @@ func (s *session) confirmRollback(ctx context.Context, c client, before *api.Sta
 		where, means = where+"\n"+text, append(means, text)
 		s.printIfUnprompted(text)
 	}
-	again := []string{"rollback"}
-	if to := s.runOptions.To; to != "" {
-		again = append(again, "--to", to)
-	}
 	return s.confirm(ctx, confirmation{
 		required:     "confirmation is required to roll back" + where,
 		to:           "To confirm without a terminal",
 		consequences: means,
 		question:     "Roll back? [y/N] ",
-		ifDeclined:   "to roll back later:  " + s.tree.hint(s.cmd, again...),
+		ifDeclined:   "to roll back later:  " + s.rollbackHint(),
 	})
 }
 

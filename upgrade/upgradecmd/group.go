@@ -35,7 +35,7 @@ Exit codes of all commands:
     7  unknown      no server was reachable; the upgrade may continue
     8  timeout      --timeout expired; the upgrade continues
     9  cancelled    the watched upgrade was cancelled
-   27  alarm        the upgrade finished, but the release is not healthy
+   27  alarm        the release is not healthy, or an alarm holds the rollback
   130  signal       interrupted by Ctrl-C; the upgrade continues
   143  signal       stopped by SIGTERM; the upgrade continues`
 

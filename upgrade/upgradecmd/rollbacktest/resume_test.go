@@ -27,7 +27,7 @@ func TestResumeAcceptsOnlyWhatWasShown(t *testing.T) {
 				s.after(90 * time.Second)
 				s.want(alarm, "status --exit-code")
 
-				s.want(0, "resume")
+				s.want(0, "resume", "Accepted: 1.1.0 ")
 				s.reboot("m1")
 				s.after(2 * time.Minute)
 				s.want(0, "status --exit-code")

@@ -119,7 +119,8 @@ func Irreversible(s *api.Status) bool {
 // would require and the options of the last run. Outside fleets, it excludes members that cannot roll back.
 func RollbackCommand(s *api.Status) []string {
 	words, without := []string{"rollback"}, []string(nil)
-	if Further(s) {
+	named := s.Rollback != nil && slices.Contains(s.Rollback.ByName, s.Rollback.To)
+	if Further(s) || named {
 		words = append(words, "--to", s.Rollback.To)
 	}
 	if s.Rollback != nil && len(s.Rollback.Members) > 0 && s.Fleet == nil {
