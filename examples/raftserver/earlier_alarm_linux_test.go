@@ -63,13 +63,7 @@ func TestEarlierAlarm(t *testing.T) {
 	crash(first, 1)
 	crash(first, 2)
 	c.await("the current leader raises the alarm", alarmed)
-	path := filepath.Join(c.Dir, releasePath)
-	c.must(os.Remove(path))
-	c.must(copyFile(released(3), path))
-	var err error
-	c.digests[3], err = show.FileDigest(path)
-	c.must(err)
-	c.stageWritten(3)
+	c.stageBinary(3, released(3))
 	c.run(upgradecmd.CodeAlarm, c.nodes[0], "status", "--exit-code")
 	c.run(upgradecmd.CodeOK, c.nodes[0], "start", "--watch")
 	c.allRun(3)
@@ -87,4 +81,17 @@ func (c *testCluster) observation(n *node) (b struct {
 	c.must(err)
 	c.must(json.Unmarshal(text, &struct{ Bake any }{&b}))
 	return b
+}
+
+// stageBinary stages a binary that was built elsewhere as version n.
+func (c *testCluster) stageBinary(n int, binary string) {
+	c.t.Helper()
+	path := filepath.Join(c.Dir, releasePath)
+	c.must(os.Remove(path))
+	c.must(copyFile(binary, path))
+
+	var err error
+	c.digests[n], err = show.FileDigest(path)
+	c.must(err)
+	c.stageWritten(n)
 }

@@ -98,6 +98,9 @@ func main() {
 		self.Upgrade.Ready = func(context.Context) error { return errors.New("this release is no good") }
 	}
 	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR"), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("crash") != "" {
+			os.Exit(2) // the status of a panic, which raises the alarm at once
+		}
 		statement := fmt.Sprintf("select notes.c%d from notes", schema)
 		if note, err := strconv.Atoi(r.FormValue("add")); err == nil {
 			statement = fmt.Sprintf("insert into notes(c%d) values(%d)", schema, note)

@@ -30,6 +30,11 @@ func TestIdenticalCode(t *testing.T) {
 			if n := count(elected, c.members...) - before; n != 1 {
 				t.Errorf("leadership changed %d times, want once", n)
 			}
+
+			c.command("rollback", "--yes")
+			c.expectOutcome(rolledBack)
+			c.expectReplicas(oldVersion)
+			c.expectSeverityOK()
 			if len(c.alarms) > 0 || len(c.clients.missed) > 0 {
 				t.Errorf("there were %d alarms, and healthy members missed the old keys %q", len(c.alarms), c.clients.missed)
 			}
@@ -38,6 +43,10 @@ func TestIdenticalCode(t *testing.T) {
 	all := cases{
 		plain:    identical(),
 		compacts: identical(compacts),
+
+		"replay-errors-no-checksum": identical(onDisk, replayFails, duplicates, noChecksum),
+		"conflicts-no-checksum":     identical(duplicates, noChecksum),
+
 		// These three cover all habits.
 		"database":    identical(onDisk, replaySkipped, replayFails, duplicates, slowReplay),
 		"large-state": identical(snapshots, slowRestore, failOver),

@@ -37,7 +37,8 @@ func TestStories(t *testing.T) {
 		"cold-start-sync-timeout":     with(coldStartWithSyncTimeout, plain, "-sync-timeout=1s"),
 		"restart-with-slow-replay":    with(rollingRestart, slowReplay),
 		"new-kind-after-commit":       with(newKindAfterCommit, gatedKind),
-	}.run(t, "old-voter-panics", "snapshot-panics", "forwarded-writes-fail", "cold-start", "new-kind-after-commit")
+		"rollback-loses-writes":       with(rollbackLosesWrites, join(earlyKind, unknownSkips)),
+	}.run(t, "rollback-loses-writes", "old-voter-panics", "snapshot-panics", "forwarded-writes-fail", "cold-start", "new-kind-after-commit")
 }
 
 func TestManualQuotesTheRecipe(t *testing.T) {
@@ -59,6 +60,23 @@ func oldVoterSkips(c *cluster) {
 	c.upgrade()
 	c.expectOutcome(finished)
 	c.expectReplicas(newVersion)
+}
+
+// The previous version skips the entries of the release, so its rollback stops at the first member, and is undone.
+func rollbackLosesWrites(c *cluster) {
+	c.upgrade()
+	c.expectOutcome(finished)
+
+	c.command("rollback", "--yes")
+	c.expectOutcome(held)
+	if n := c.status.Versions[oldVersion]; n != 1 {
+		c.Fatalf("%d members have rolled back, want one", n)
+	}
+
+	c.command("rollback", "--yes", "--to", newVersion)
+	c.expectOutcome(rolledBack)
+	c.expectReplicas(newVersion)
+	c.expectSeverityOK()
 }
 
 // With a state on disk, the skipped entries are lost, and only the checksum shows that.
