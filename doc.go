@@ -94,6 +94,8 @@
 //
 //	state/decide                  order, gates, waves, timeouts, cancellation, rollback target, drift, polling, features
 //	state/observation             whether an accepted binary is still observed, and what may follow from a failure
+//	state/reversal                whether a binary may be rolled back, on each occasion
+//	state/finding                 the keys by which an operator accepts single findings
 //	state/situation               what a status means, and what to do next
 //	state/rollout                 the table of run options; parsing wave sizes and limits
 //

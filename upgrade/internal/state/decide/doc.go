@@ -60,8 +60,9 @@
 //	waves.go, failures.go              concurrent turns, tolerated failures
 //	analysis.go, alarm.go, watch.go    canary analysis, failures after acceptance
 //	alarm_list.go                      the one list of alarms, which every output reads
+//	accepted.go, last_good.go          findings that an operator has accepted; the release before an alarm
 //	trial_detached.go                  trials that outlive their run
-//	rollback*.go, history.go           rollback targets and commits
+//	rollback*.go, history.go           rollback targets, observed rollbacks, commits
 //	fleet*.go, restart*.go             fleets, rolling restarts
 //	features.go, legacy.go             compatibility with older library versions
 //	status.go, plan.go, forecast.go    the information shown to operators

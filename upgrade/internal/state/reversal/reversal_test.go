@@ -1,6 +1,13 @@
 package reversal
 
-import "testing"
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+var all = []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, CopyAtRisk, Unreadable, Unanswered, Unvouched,
+	Noted, Diverged, Withdrawn, Superseded, Failed, Alarmed, DataRestored}
 
 // released returns whether commit 43dd3320 allowed a rollback. Each expression is that of the code named beside it.
 func released(f Facts, occasion Occasion) bool {
@@ -22,8 +29,6 @@ func released(f Facts, occasion Occasion) bool {
 }
 
 func TestDiffersFromReleasedOnlyAsIntended(t *testing.T) {
-	all := []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, CopyAtRisk, Unreadable, Unanswered, Unvouched,
-		Noted, Diverged, Withdrawn, Superseded, Failed, Alarmed, DataRestored}
 	f := Facts{}
 	for combination := range 1 << len(all) {
 		for i, obstacle := range all {
@@ -54,6 +59,28 @@ func TestHangingHook(t *testing.T) {
 	for occasion, want := range map[Occasion]Verdict{InTrial: Allowed, AfterAcceptance: Unknown, OnRequest: Barred} {
 		if got := Decide(Facts{Unanswered: true}, occasion).Verdict; got != want {
 			t.Errorf("occasion %d: verdict %d, want %d", occasion, got, want)
+		}
+	}
+}
+
+// The columns of the manual's table are the occasions, in their order.
+func TestManualHasTheRules(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/reference/rollbacks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, obstacle := range all {
+		_, rest, found := strings.Cut(string(page), "\n| `"+string(obstacle)+"` |")
+		if !found {
+			t.Fatalf("the table lacks %s", obstacle)
+		}
+
+		cells := strings.Split(rest, "|")[1:]
+		for occasion := AtStart; occasion <= AsAdvice; occasion++ {
+			marked := strings.TrimSpace(cells[occasion]) == "x"
+			if allowed := Decide(Facts{obstacle: true}, occasion).Allows(); marked == allowed {
+				t.Errorf("%s on occasion %d: marked %v, allowed %v", obstacle, occasion, marked, allowed)
+			}
 		}
 	}
 }
