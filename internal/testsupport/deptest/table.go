@@ -205,7 +205,7 @@ var table = []row{
 			"upgrade/upgradecmd/internal/release", "upgrade/upgradecmd/internal/screen", "upgrade/api",
 			"upgrade/httpapi", "archive", "cluster", "tracking", "capabilities", "internal/..."},
 		Others: []string{cobra, pflag, xterm, xsys, hclog, shellquote}},
-	{Package: "upgrade/upgradecmd/rollbacktest"},
+	{Package: "upgrade/upgradecmd/internal/rollbacktest"},
 	{Package: "upgrade/upgradecmd/internal/release", Engine: []string{"machine/guard", "release/download",
 		"release/feed", "release/filekind", "release/publish"}, Ours: []string{"upgrade/upgradecmd/internal/cli",
 		"upgrade/upgradecmd/internal/term", "upgrade/api", "upgrade/upgradecmd/internal/screen", "archive",

@@ -47,10 +47,11 @@ func AlarmOn(alarms []api.Alarm, version string) bool {
 // Outcome returns how a deploy has ended. Unlike Result, it is not StateOK for a run that has finished under an
 // alarm, or whose binary has failed every request.
 func Outcome(s *api.Status) State {
-	after := analysis(s).Evidence.After
-	failing := len(Alarms(s)) > 0 || after.Requests > 0 && after.Failed == after.Requests
+	evidence := analysis(s).Evidence
+	onlyFailed := evidence.After.Requests > 0 && evidence.After.Failed == evidence.After.Requests
+	failing := len(Alarms(s)) > 0 || onlyFailed
 	if IsRollback(s.Run) { // what the other release has left behind is not its fault
-		failing = AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s)
+		failing = AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s) || onlyFailed && evidence.Version == s.Run.To
 	}
 	if Result(s) == StateOK && failing {
 		return StateAlarm

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
@@ -108,6 +109,28 @@ func TestRollbackToADeadVersion(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRollbackToADeadVersionWithLittleTraffic(t *testing.T) {
+	play(t, everywhere, enginetest.App{}, func(s *scene) {
+		rare := func(b behaviour) behaviour {
+			return func(r request) int {
+				if r.route != "/items" || r.number%100 != 0 {
+					return 0
+				}
+				return b(r)
+			}
+		}
+		s.behave(rare(healthy))
+		s.install("1.1.0")
+		s.after(15 * time.Minute)
+		s.behave(rare(dead("1.0.0")))
+
+		// Requests come every 25 s. The next one is due during the first trial.
+		const period = 25 * time.Second
+		s.after(period - time.Since(s.began)%period + period - 5*time.Second)
+		s.want(alarm, "rollback --watch")
+	})
 }
 
 func TestRollbackThatFailsOnlyAsTheLeader(t *testing.T) {
@@ -306,7 +329,7 @@ func TestNoReturnToAFailedUpgrade(t *testing.T) {
 	})
 }
 
-func TestNoReturnToAnUntrustedRelease(t *testing.T) {
+func TestNoReturnToAWithdrawnRelease(t *testing.T) {
 	for name, distrust := range map[string]func(*enginetest.Site){
 		"withdrawn": func(site *enginetest.Site) {
 			site.Edit("1.1.0", func(r *feed.Release) { r.Withdrawn = "it loses data" })
@@ -332,6 +355,27 @@ func TestNoReturnToAnUntrustedRelease(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNoReturnToARevokedRelease(t *testing.T) {
+	other, err := archive.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var rotated atomic.Bool
+	app := enginetest.App{Edit: func(c *upgrade.Config) {
+		if rotated.Load() {
+			c.Keys = []archive.PublicKey{other.Public()}
+		}
+	}}
+	play(t, []layout{fleet}, app, func(s *scene) {
+		s.install("1.1.0")
+		rotated.Store(true)
+		s.want(0, "rollback --watch")
+
+		s.keepCrashing("m1")
+		s.wantVersions("1.0.0")
+	})
 }
 
 func TestWarningsPrecedeTheQuestion(t *testing.T) {

@@ -39,8 +39,9 @@ var (
 
 // A scene is a deployment with clients. Its members begin with 1.0.0, and m1 leads.
 type scene struct {
-	t   *testing.T
-	ids []string
+	t     *testing.T
+	ids   []string
+	began time.Time // when the clients started
 
 	cluster *enginetest.Replicated // nil in a fleet
 	fleet   *enginetest.Servers
@@ -93,6 +94,7 @@ func newScene(t *testing.T, kind layout, app enginetest.App) *scene {
 
 	var clients sync.WaitGroup
 	t.Cleanup(clients.Wait)
+	s.began = time.Now()
 	clients.Go(func() { s.sendRequests(t.Context()) })
 	s.serveAPI()
 	s.after(2 * time.Minute)

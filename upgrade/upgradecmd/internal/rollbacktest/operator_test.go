@@ -117,16 +117,6 @@ func (s *scene) install(version string, flags ...string) {
 	s.after(2 * time.Minute)
 }
 
-// status returns the status and its meaning.
-func (s *scene) status() (d situation.Document) {
-	s.t.Helper()
-	status, err := s.at("m1").Status(s.t.Context())
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return situation.Document{Status: status, Situation: situation.Of(&status, status.ObservedAt)}
-}
-
 // advice returns the commands that the status command suggests, in their order.
 func (s *scene) advice() (commands []string) {
 	s.t.Helper()
