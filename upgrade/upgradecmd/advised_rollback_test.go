@@ -93,7 +93,7 @@ func rollbackScenes() []adviceScene {
 		{reason: reasons.RestartFailed, name: "in a rollback", code: CodeFailed, advice: "manual; retry; unstage",
 			enter: despite(func(d *drill) { d.inject(failsRestart, "m3", "") })},
 		{name: "previous version is not ready", code: CodeFailed,
-			advice: "FILE; retry --skip-check failed-before; unstage",
+			advice: "rollback --to 1.1.0; FILE; retry --skip-check failed-before; unstage",
 			enter: func(d *drill) {
 				despite(func(d *drill) { d.inject(failsReady, "m3", "1.0.0") })(d)
 				d.clearFaults()

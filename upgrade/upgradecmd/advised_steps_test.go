@@ -139,7 +139,11 @@ func (d *drill) follow(s adviceScene, command string, manual bool) {
 		d.finishesOn(before.Run.To)
 	case "rollback":
 		d.exits(CodeOK, command)
-		d.finishesOn(situation.Target(&before))
+		target := situation.Target(&before)
+		if i := slices.Index(flags, "--to"); i >= 0 {
+			target = flags[i+1]
+		}
+		d.finishesOn(target)
 	case "status":
 		if d.exits(s.watched, command); s.watched == CodeOK && len(flags) > 0 {
 			d.finishesOn(before.Run.To)

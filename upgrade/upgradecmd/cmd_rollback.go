@@ -145,7 +145,7 @@ func (s *session) confirmRollback(ctx context.Context, c client, before *api.Sta
 		where = " from " + b.moves[0].from + " to " + b.moves[0].to
 	}
 	s.warnOfTarget(before)
-	s.warnOfRestart(ctx, c)
+	doubtful := s.warnOfRestart(ctx, c)
 	means := b.text(before)
 	if situation.MayRestoreRejected(before) {
 		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than the running version.")
@@ -162,13 +162,17 @@ func (s *session) confirmRollback(ctx context.Context, c client, before *api.Sta
 		where, means = where+"\n"+text, append(means, text)
 		s.printIfUnprompted(text)
 	}
-	return s.confirm(ctx, confirmation{
+	err := s.confirm(ctx, confirmation{
 		required:     "confirmation is required to roll back" + where,
 		to:           "To confirm without a terminal",
 		consequences: means,
 		question:     "Roll back? [y/N] ",
 		ifDeclined:   "to roll back later:  " + s.rollbackHint(),
 	})
+	if err != nil || !doubtful {
+		return err
+	}
+	return s.confirmRestart(ctx)
 }
 
 // A rollbackPreview describes what a rollback would do to each member.

@@ -18,14 +18,22 @@ const dataCopyCheck = "data-copy"
 // confirmNextStart prints the warnings that a server may fail to restart, or that a rollback would not restore its
 // data, and asks whether to continue. Without a terminal it only prints them, because many such servers do restart.
 func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) error {
-	warned := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool {
-		return c.ID != api.CheckNextStart && c.ID != dataCopyCheck ||
-			c.Result != api.Fail || c.Severity != api.Warning
-	})
+	warned := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool { return !needsConsent(c) })
 	if len(warned) == 0 {
 		return nil
 	}
 	s.printText(func(v term.View) []string { return screen.ProblemLines(v, warned)[1:] })
+	return s.confirmRestart(ctx)
+}
+
+// needsConsent reports whether c is such a warning.
+func needsConsent(c api.Check) bool {
+	relevant := c.ID == api.CheckNextStart || c.ID == dataCopyCheck
+	return relevant && c.Result == api.Fail && c.Severity == api.Warning
+}
+
+// confirmRestart asks an interactive operator whether to continue after such a warning.
+func (s *session) confirmRestart(ctx context.Context) error {
 	if !s.interactive() {
 		return nil
 	}
@@ -55,10 +63,11 @@ func (s *session) checkNextStart(ctx context.Context, c client, from tracking.St
 const warningsTimeout = 3 * time.Second
 
 // warnOfRestart prints what the checks have found against any restart of the members, such as an invalid certificate.
-// It refuses nothing: the rollback has its own checks.
-func (s *session) warnOfRestart(ctx context.Context, c client) {
+// It refuses nothing: the rollback has its own checks. doubtful reports whether a warning needs a question of its own.
+func (s *session) warnOfRestart(ctx context.Context, c client) (doubtful bool) {
 	limited, cancel := context.WithTimeout(ctx, warningsTimeout)
 	defer cancel()
+	defer s.size.Store(s.size.Load()) // the report may lack members, but the question is about all
 	report, err := c.Check(limited, api.CheckOptions{Skip: append([]string{"server-ready"}, s.runOptions.Skip...)})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		s.warn("the members have not reported within " + warningsTimeout.String() + " whether they could start again.")
@@ -72,6 +81,9 @@ func (s *session) warnOfRestart(ctx context.Context, c client) {
 			continue
 		}
 		text := strings.TrimSpace(k.Title + " " + k.Seen)
+		if k.Fix.Text != "" {
+			text = strings.TrimSuffix(text, ".") + ". Fix: " + k.Fix.Text
+		}
 		if members[text] == nil {
 			texts = append(texts, text)
 		}
@@ -80,4 +92,5 @@ func (s *session) warnOfRestart(ctx context.Context, c client) {
 	for _, text := range texts {
 		s.warn(term.Clean(screen.Abridged(members[text]) + ": " + text))
 	}
+	return slices.ContainsFunc(report.Checks, needsConsent)
 }
