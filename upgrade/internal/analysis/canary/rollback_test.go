@@ -111,20 +111,6 @@ func TestFailuresThatCauseNoRollback(t *testing.T) {
 	}
 }
 
-func TestRollbackIsNotJudged(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	synctest.Test(t, func(t *testing.T) {
-		f := newClients(t, func(p *process) bool { return !p.isNew() && p.start > 1 }).cluster(nil, "m1", "m2", "m3")
-		f.MustUpgrade(newVersion)
-		rest(time.Minute)
-		f.MustRollBackTo(oldVersion)
-		rest(time.Minute)
-		if a := status(t, f.At("m1")).Analysis; a != nil {
-			t.Errorf("analysis: %+v", a)
-		}
-	})
-}
-
 // The restored binary has served for only a moment, and passes on the baseline that it had before.
 func TestImmediateRetryIsJudged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

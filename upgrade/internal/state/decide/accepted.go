@@ -47,9 +47,10 @@ func MainFinding(a *tracking.Analysis) string {
 	return a.Findings[0]
 }
 
-// IsNewFinding reports whether a, which may be nil, is degraded for a reason that no operator has accepted.
+// IsNewFinding reports whether a, which may be nil, is degraded for a reason that no operator has accepted. A commit
+// accepts everything.
 func IsNewFinding(r *tracking.Run, a *tracking.Analysis) bool {
-	return a != nil && isNew(acceptedOf(r, a.Version), a)
+	return a != nil && r.Committed.IsZero() && isNew(acceptedOf(r, a.Version), a)
 }
 
 // isNew reports whether a is degraded beyond what is accepted. Older library versions name no findings, so only their
