@@ -197,7 +197,8 @@ func New(c Config) (*Orchestrator, error) {
 	o.successor = successor.New(successor.Config{
 		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
 		Rejections: o.integrity.Rejections, WhyNoRollback: o.checker.WhyNoRollback, KeepsTiming: c.minHealthySet,
-		Damaged: o.integrity.Damaged, LastRun: func() tracking.Run { return o.snapshot.Load().Run },
+		Damaged: o.integrity.Damaged, DamagedAsLeader: o.integrity.DamagedAsLeader,
+		LastRun: func() tracking.Run { return o.snapshot.Load().Run },
 		Unready: o.health.Failing, InFleet: member != nil, Wake: o.record.Wake, Log: log,
 	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{

@@ -33,6 +33,7 @@ type damage struct {
 	Accepted bool   `json:"accepted,omitempty"`
 
 	Following bool `json:"following,omitempty"` // it arose under an upgraded leader
+	Leading   bool `json:"leading,omitempty"`   // it was found while this member led
 
 	from      uint64 // see recordDamage
 	unsaved   bool
@@ -104,6 +105,7 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	if m.restored {
 		m.damage.Rollback = text
 	}
+	m.damage.Leading = m.leads && !m.restored && !m.damage.Following
 	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
 	m.save()
 	m.c.Wake()
@@ -158,6 +160,14 @@ func (m *Monitor) Damaged() string {
 		return d.Text + "; another binary may still heal it from the log"
 	}
 	return "" // this process rebuilds the state from the log, and verifyRecovery checks it
+}
+
+// DamagedAsLeader reports whether the running binary has damaged this replica while it led. It might do the same to
+// any other leader.
+func (m *Monitor) DamagedAsLeader() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.causedDamage() && m.damage.Leading
 }
 
 // recoveryWait limits AwaitRecovery. A longer replay must not keep the member from its turn.

@@ -50,9 +50,10 @@ type Monitor struct {
 	clean    uint64     // how many failures are known to be harmless
 
 	mu        sync.Mutex
-	binary    string       // digest of the running binary; "" before the first Observe
-	working   bool         // an upgrade with canary analysis is in progress
-	following bool         // this old binary follows an upgraded leader, so its rejections are checked
+	binary    string // digest of the running binary; "" before the first Observe
+	working   bool   // an upgrade with canary analysis is in progress
+	following bool   // this old binary follows an upgraded leader, so its rejections are checked
+	leads     bool
 	mixed     string       // the unfinished upgrade that has left this member on its old binary; see journal.Mixed
 	restored  bool         // a rollback that compares replicas has restored this binary, and has not finished
 	proven    rule.Finding // the worst finding from witnesses or checksums
@@ -110,6 +111,7 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	}
 	m.mu.Lock()
 	m.binary, m.working, m.following = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), v.StillFollows(m.followed)
+	m.leads = v.Leads()
 	// Only recent damage under an upgraded leader shows that this binary mishandles the release's entries.
 	cannotFollow := m.causedDamage() && m.damage.Following && !m.damage.Snapshotted
 	inNextRun := m.working && m.followed != "" && m.followed != v.Run.Chain()

@@ -67,7 +67,8 @@ func TestUpgradedReplicasDiffer(t *testing.T) {
 		rollBack(c)
 		wantDamaged(c, "m2")
 	})
-	play(t, "the damage outlasts resume", miscountsIf(leads), three, func(t *testing.T, c *Replicated) {
+	firstLeader := func(r *Replica) bool { return r.Leads && r.Member == "m2" }
+	play(t, "the damage outlasts resume", miscountsIf(firstLeader), three, func(t *testing.T, c *Replicated) {
 		wantHeld(c)
 		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
 		c.WantEnd("", "", AllNew)
@@ -75,6 +76,7 @@ func TestUpgradedReplicasDiffer(t *testing.T) {
 	})
 	noTrial := miscountsIf(leads)
 	noTrial.Edit = skip(api.CheckSnapshotTrial)
+	// The damaged leader stays, since the release would damage its successor too.
 	play(t, "only the last voter compares", noTrial, three, func(t *testing.T, c *Replicated) {
 		c.WantEnd("", "", AllNew)
 		wantDamaged(c, "m2")

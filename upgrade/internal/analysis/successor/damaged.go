@@ -81,5 +81,8 @@ func (m *Monitor) FailedVersions() []string {
 	if j.Bake.Leader.Failure != "" {
 		failed = append(failed, j.Bake.Version)
 	}
+	if m.c.DamagedAsLeader() {
+		failed = append(failed, m.c.Started.Identity.Version)
+	}
 	return failed
 }

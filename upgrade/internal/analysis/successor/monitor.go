@@ -43,7 +43,10 @@ type Config struct {
 	WhyNoRollback func(context.Context) (why string, known bool) // turn.Checker.WhyNoRollback
 	Unready       func(context.Context) bool                     // health.Monitor.Failing
 
-	Damaged func() string       // integrity.Monitor.Damaged
+	// These are methods of integrity.Monitor.
+	Damaged         func() string
+	DamagedAsLeader func() bool
+
 	LastRun func() tracking.Run // the run that the control loop last saw
 
 	InFleet     bool

@@ -82,8 +82,13 @@ func TestGoodRelease(t *testing.T) {
 			if c.Leaders() != "m1 m2" || e.Analysis.Verdict != tc.verdict {
 				t.Errorf("leaders: %s; evidence: %+v", c.Leaders(), e.Analysis)
 			}
-			if j := c.At("m2").Journal(); j.Bake.Leader.Run != "" || j.OldLeader.Baseline != nil {
-				t.Errorf("left in the journal: %+v, %+v", j.Bake, j.OldLeader)
+			if j := c.At("m2").Journal(); j.Bake.Leader.Run != "" {
+				t.Errorf("left in the journal: %+v", j.Bake)
+			}
+
+			c.After(11 * time.Minute) // an alarm in the observation would make it the last good baseline
+			if j := c.At("m2").Journal(); j.OldLeader.Baseline != nil {
+				t.Errorf("left in the journal: %+v", j.OldLeader)
 			}
 		})
 	}
