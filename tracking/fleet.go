@@ -21,6 +21,9 @@ type FleetState struct {
 	// Before is the previous Target, for as long as the fleet can roll back to it.
 	Before Archive `json:"before,omitzero"`
 
+	// LastGood is the archive of [Run.LastGood]. It counts only while that field names its version.
+	LastGood Archive `json:"last_good,omitzero"`
+
 	// Undone is the version that the fleet has rolled back from.
 	Undone string `json:"undone,omitempty"`
 

@@ -259,8 +259,8 @@ func (m *Meter) Request(name string) (done func(error)) {
 	}
 }
 
-// MayLackRoutes makes the status 501 a rejection, because clients may still ask for the routes of a newer version. m may
-// be nil.
+// MayLackRoutes makes the status 501 a rejection on routes that this process has never served, because clients may still
+// ask for the routes of a newer version. m may be nil.
 func (m *Meter) MayLackRoutes() {
 	if m != nil {
 		m.lacksRoutes.Store(true)

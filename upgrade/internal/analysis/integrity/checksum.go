@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
 // markerKey is the key of the record whose write marks the log position of a comparison.
@@ -127,7 +128,7 @@ func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
 		text := "has another state than " + strings.Join(c.other, " and ") + " after its upgrade"
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.damage = &damage{Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text, Snapshotted: true}
+		m.damage = &damage{Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text, Snapshotted: true, Following: true}
 		m.save()
 		return text
 	default:
@@ -164,18 +165,21 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	case ctx.Err() != nil:
 	case err != nil:
 		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
-		m.recordFinding(rule.Degraded, "could not compare its state with that of the other members", 0)
+		const text = "could not compare its state with that of the other members"
+		m.recordFinding(rule.Finding{Verdict: rule.Degraded, Text: text, Keys: finding.Uncompared}, 0)
 	case len(c.other) == 0 && len(c.disputed) > 0:
 		return "its state differs from that of " + strings.Join(c.disputed, " and ") + ", which a rollback has changed"
 	case len(c.other) == 0:
 	case len(c.equal) > 0:
 		return "the state of " + others + " differs from that of the other members, and needs a repair"
 	case c.unanimous && len(c.other) >= limits.ChecksumWitnesses:
-		m.recordFinding(rule.Failed, differsFrom(c.other), 0)
+		m.recordFinding(rule.Finding{Verdict: rule.Failed, Text: differsFrom(c.other)}, 0)
 	case c.unanimous:
-		m.recordFinding(rule.Degraded, "has another state than "+others+", and no second old member can show which is right", 0)
+		text := "has another state than " + others + ", and no second old member can show which is right"
+		m.recordFinding(rule.Finding{Verdict: rule.Degraded, Text: text}, 0)
 	default:
-		m.recordFinding(rule.Degraded, "has another state than "+others+", which also differ from each other", 0)
+		text := "has another state than " + others + ", which also differ from each other"
+		m.recordFinding(rule.Finding{Verdict: rule.Degraded, Text: text}, 0)
 	}
 	return ""
 }

@@ -95,7 +95,8 @@ func (m *Monitor) causedDamage() bool {
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.damage != nil && (!m.damage.Accepted || m.causedDamage()) {
+	sameRollback := m.causedDamage() && m.restored
+	if m.damage != nil && (!m.damage.Accepted || sameRollback) {
 		return
 	}
 	m.damage = &damage{

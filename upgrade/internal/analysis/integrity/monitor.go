@@ -199,7 +199,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	}
 	switch diverged, shared := own.Compare(witnesses...); {
 	case diverged > 0:
-		m.recordFinding(rule.Failed, rejectedEntry(diverged), m.clean+1)
+		m.recordFinding(rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(diverged)}, m.clean+1)
 	case shared > m.shared:
 		m.shared = shared
 	case len(witnesses) > 0 && !caughtUp:
@@ -256,14 +256,14 @@ func (m *Monitor) askVoters(ctx context.Context, q peer.Question) []peer.Reply {
 
 // recordFinding keeps the worst finding from comparing this replica with those of other members. A Failed verdict also
 // marks the replica as damaged, starting at the from-th log entry that this process has rejected (0 if unknown).
-func (m *Monitor) recordFinding(verdict rule.Verdict, text string, from uint64) {
-	if verdict == rule.Failed {
-		m.recordDamage(text, from)
+func (m *Monitor) recordFinding(f rule.Finding, from uint64) {
+	if f.Verdict == rule.Failed {
+		m.recordDamage(f.Text, from)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.restored { // see rollbackFinding
-		m.proven = m.proven.Worse(rule.Finding{Verdict: verdict, Text: text})
+		m.proven = m.proven.Worse(f)
 	}
 }
 
@@ -285,6 +285,7 @@ func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (e
 	}
 	r.Checksums = m.sums.Checksums()
 	r.Disputed = m.disputed()
+	r.Corrupts = m.corrupts()
 	if len(q.OutvotedBy) > 0 {
 		m.recordDamage(differsFrom(q.OutvotedBy), 0)
 	}

@@ -61,11 +61,16 @@ func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
 // compareAfterRollback marks this replica as damaged if it differs from those of the newer version. The last member
 // compares itself with the restored ones.
 func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
+	newer := slices.DeleteFunc(m.askVoters(ctx, peer.Question{}), func(r peer.Reply) bool { return !m.isOld(r) })
+	if slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Corrupts }) {
+		return "" // that version is no reference
+	}
+	newer = slices.DeleteFunc(newer, func(r peer.Reply) bool { return r.Standing.Damaged != "" })
+
 	m.checking.Lock()
 	m.checkRejections(ctx)
 	m.checking.Unlock()
 
-	newer := slices.DeleteFunc(m.askWitnesses(ctx, peer.Question{}), func(r peer.Reply) bool { return !m.isOld(r) })
 	var c comparison
 	var err error
 	if m.sums.Checksums() {
@@ -161,4 +166,11 @@ func (m *Monitor) disputed() bool {
 		return false
 	}
 	return m.causedDamage() || d.Snapshotted || !m.observer.Rebuilt()
+}
+
+// corrupts reports whether the running release has damaged this replica, rather than found it damaged.
+func (m *Monitor) corrupts() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.causedDamage() && !m.damage.Following && m.damage.Rollback == ""
 }

@@ -328,7 +328,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 			m.sent.Length = max(m.sent.Length, base.Patience())
 		}
 		// This member may lead again with its next binary. Under an alarm, the stored baseline is the last good one.
-		if baseline != nil && (rollback || !decide.Alarmed(&v.Run, v.Local.Version)) {
+		alarmed := decide.Alarmed(&v.Run, v.Local.Version) || v.Run.Unhealthy == v.Local.Version
+		if baseline != nil && (rollback || !alarmed) {
 			m.storeBaseline(m.sent)
 		}
 	}

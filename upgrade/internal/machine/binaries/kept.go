@@ -106,7 +106,8 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	}
 	needed := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
 	if earlier := s.started.Journal.Now().Kept; earlier == nil || !earlier.Shut {
-		needed = append(needed, decide.LastGood(&r))
+		good := decide.LastGood(&r)
+		needed = append(needed, good, s.lowerBound(decide.ArchiveOf(&r, good).Version))
 	}
 
 	return s.whileIdle(func() error {

@@ -46,6 +46,7 @@ type Reply struct {
 	Checksum   replica.Checksum    `json:"checksum,omitzero"`
 
 	Disputed bool     `json:"disputed,omitempty"` // a rollback has changed its state, so its checksum outvotes nobody
+	Corrupts bool     `json:"corrupts,omitempty"` // its running release has damaged its state
 	Failed   []string `json:"failed,omitempty"`   // the versions that have failed there as the leader
 
 	Traffic *journal.LeaderBaseline `json:"traffic,omitempty"` // see Question.Baseline

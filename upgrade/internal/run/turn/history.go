@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,9 +17,18 @@ import (
 // ListLocalRollback adds this machine's last rollback to the history, unless a run reports it. After an error, the next
 // call tries again.
 func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
-	local, r := t.journal().Unlisted, &v.Run
+	j, r := t.journal(), &v.Run
+	local := j.Unlisted
+	if local.At.IsZero() || r.ID == "" {
+		return
+	}
+
+	// A finished rollback still fails if a member returns, unless it tolerates that.
 	inRun := r.ID == local.Run
-	if local.At.IsZero() || r.ID == "" || inRun && r.Status == tracking.Working {
+	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
+	returned := j.Bake.Restored && j.Bake.Failed != "" && !tolerated
+	mayFail := r.Status == tracking.Working || r.Status == tracking.Finished && returned
+	if inRun && mayFail {
 		return
 	}
 

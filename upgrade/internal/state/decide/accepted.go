@@ -97,6 +97,9 @@ func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_
 		count.first = v.countVerdicts(unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood != "" })).first
 		return count, true
 	}
+
+	// A new finding on too few members must not become evidence, or it would count as accepted.
+	all.first = v.countVerdicts(verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })).first
 	return all, false
 }
 

@@ -58,7 +58,9 @@ func (v *View) updateAnalysis() Step {
 	if r == nil {
 		return s
 	}
-	if was.Alarm != "" && next.Alarm == "" {
+	ended := was.Alarm != "" && next.Alarm == ""
+	onlyLastGood := v.pausedForAlarm() && next.Evidence != nil && next.Evidence.LastGood != ""
+	if ended || onlyLastGood {
 		next.Held = was.Held && r.Wish != tracking.Pause
 		if v.pausedForAlarm() {
 			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}

@@ -124,7 +124,7 @@ func (v *View) previousVersion(id string) string {
 
 // ArchiveOf returns the fleet's stored archive of version according to r, or the zero Archive if there is none.
 func ArchiveOf(r *tracking.Run, version string) tracking.Archive {
-	for _, a := range []tracking.Archive{r.Fleet.Target, r.Fleet.Before} {
+	for _, a := range []tracking.Archive{r.Fleet.Target, r.Fleet.Before, lastGoodArchive(r)} {
 		if a.Version == version && a.Digest != "" {
 			return a
 		}

@@ -100,6 +100,7 @@ func (v *View) setTarget(r *tracking.Run) {
 		f.Terms.BakeEnds = v.Now.Add(r.Rules.BakeTime)
 	}
 	clearRejection(r, r.Archive.Version)
+	f.LastGood = ArchiveOf(&v.Run, LastGood(&v.Run))
 	switch to := r.Archive.Version; {
 	case r.Kind != tracking.KindRollback:
 		f.Target, f.Past = r.Archive, withPast(f.Past, was.Version)
@@ -114,6 +115,8 @@ func (v *View) setTarget(r *tracking.Run) {
 	case to == was.Version: // the rollback undid an upgrade that had stopped halfway
 	case to == f.Before.Version:
 		f.Target, f.Before = f.Before, tracking.Archive{}
+	case to == f.LastGood.Version:
+		f.Target, f.Before = f.LastGood, tracking.Archive{}
 	default:
 		f.Target, f.Before = r.Archive, tracking.Archive{}
 	}
@@ -153,6 +156,9 @@ func (v *View) WithStored(a tracking.Archive) *tracking.Run {
 	case version.Same(a.Version, f.Before.Version):
 		a.Version = f.Before.Version
 		f.Before = a
+	case version.Same(a.Version, LastGood(&r)):
+		a.Version = r.LastGood
+		f.LastGood = a
 	case f.Before.Version == "" && i >= 0: // older library versions do not record the fleet's first version
 		a.Version = known[i]
 		f.Before = a
@@ -167,8 +173,8 @@ func (v *View) WithStored(a tracking.Archive) *tracking.Run {
 
 // NeededArchives returns the digests of the archives that a member of a fleet may still have to fetch.
 func NeededArchives(r *tracking.Run) []string {
-	return slices.DeleteFunc([]string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest},
-		func(d string) bool { return d == "" })
+	all := []string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest, lastGoodArchive(r).Digest}
+	return slices.DeleteFunc(all, func(d string) bool { return d == "" })
 }
 
 // Halt records in r that the local member has detected lost database commits, which stops all restarts until an

@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"slices"
+
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -17,6 +19,14 @@ func LastGood(r *tracking.Run) string {
 	return r.LastGood
 }
 
+// lastGoodArchive returns a fleet's archive of that version, or the zero Archive.
+func lastGoodArchive(r *tracking.Run) tracking.Archive {
+	if a := r.Fleet.LastGood; a.Version == LastGood(r) {
+		return a
+	}
+	return tracking.Archive{}
+}
+
 // ranLast returns the last version that ran on all members, or "" if none is known.
 func ranLast(r *tracking.Run) string { return Before(r.Ran, "") }
 
@@ -30,7 +40,7 @@ func KeepLastGood(r *tracking.Run, alarms []api.Alarm) bool {
 	}
 
 	before := Before(r.Ran, replaced)
-	if before == "" {
+	if before == "" || slices.Contains(r.Rejected, before) {
 		return false
 	}
 	if before != r.Unhealthy {
@@ -57,20 +67,28 @@ func (v *View) updateLastGood() Step {
 	return writeRun(r)
 }
 
-// provedHealthy reports whether the release of this run has ended its observation on all members without an alarm.
+// provedHealthy reports whether the release of this run has ended its observation on all members without an alarm. If its
+// predecessor had clients, it must also have served them.
 func (v *View) provedHealthy() bool {
 	r := &v.Run
-	if !finished(r) || !HasAnalysis(r) || len(storedAlarms(r)) > 0 || ranLast(r) == r.Unhealthy {
+	hadAlarm := len(storedAlarms(r)) > 0 || r.Analyzed().Held
+	if !finished(r) || !HasAnalysis(r) || hadAlarm || ranLast(r) == r.Unhealthy {
 		return false
 	}
 
+	hadClients := false
 	for _, id := range v.participantIDs() {
 		report := v.Reports[id]
 		if !v.Healthy(id) || report.Observed == report.Boot || v.runningVersion(id) != ranLast(r) {
 			return false
 		}
+		if a := v.analysisOf(id); a != nil && a.Before.Requests > 0 {
+			hadClients = true
+		}
 	}
-	return len(v.countVerdicts(v.analysisOf).degraded) == 0
+
+	count := v.countVerdicts(v.analysisOf)
+	return len(count.degraded) == 0 && (count.judged > 0 || !hadClients)
 }
 
 // ObservedBoot returns the value of Report.Observed for the local member.

@@ -79,8 +79,8 @@ func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
 }
 
 // explicitTargets returns the kept versions that are rollback targets only if an operator names them: rejected
-// versions, the last good one, a version that machine images brought to a whole fleet without a run, and any version if the fleet cannot
-// obtain usual, the default target.
+// versions, the last good one, a version that machine images brought to a whole fleet without a run, and any version if
+// the fleet cannot obtain usual, the default target.
 func (v *View) explicitTargets(usual string) (all []string) {
 	if v.HeldRollback() {
 		return []string{v.Run.From}
@@ -100,6 +100,9 @@ func (v *View) explicitTargets(usual string) (all []string) {
 				all = append(all, version)
 			}
 		}
+	}
+	if good := lastGoodArchive(&v.Run).Version; good != "" && good != usual { // all machines may have been replaced
+		all = Union(all, []string{good})
 	}
 	return all
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A rollback is observed with the verdicts and alarms of an upgrade. This file has the differences: which rollbacks an
@@ -24,26 +23,33 @@ func OperatorLeaves(r *tracking.Run, running string) bool {
 
 // goesForward reports whether the rollback r restores a release that is newer than the one it leaves.
 func goesForward(r *tracking.Run) bool {
-	order, _ := version.Compare(r.Archive.Version, r.From)
-	return order > 0 || slices.Contains(r.Rejected, r.Archive.Version)
+	if order, ordered := version.Compare(r.Archive.Version, r.From); ordered && order != 0 {
+		return order > 0
+	}
+	return slices.Contains(r.Rejected, r.Archive.Version)
 }
+
+// undoesFinished reports whether the rollback r leaves a release that has run on all members. A fix for that release may
+// have reached some of them since.
+func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r) != r.Archive.Version }
 
 // NoteTrouble records in the new rollback r what is known against the release that it leaves. The alarms themselves end
 // while the members roll back.
 func (v *View) NoteTrouble(r *tracking.Run, alarms []api.Alarm) {
 	old := &v.Run
 	retries := r.RetryOf != "" && r.RetryOf == old.ID
-	failed := old.Kind != tracking.KindRollback && old.Archive.Version == r.From && old.Reason != "" && old.Reason != reasons.Cancelled
-	troubled := failed || retries && old.Troubled == old.ID
+	upgradeFailed := old.Kind != tracking.KindRollback && old.Reason != "" && old.Reason != reasons.Cancelled
+	troubled := upgradeFailed && old.Archive.Version == r.From || retries && old.Troubled == old.ID
 	damaged := retries && old.Damaged == old.ID
 
-	for _, a := range alarms {
-		if a.Version == r.From {
-			troubled = true
-			damaged = damaged || a.Source == situation.AlarmDamage
-		}
+	left := []string{r.From}
+	if undoesFinished(r) {
+		left = append(left, ranLast(r))
 	}
-	damaged = damaged || hasReplicaAlarm(old, r.From)
+	for _, release := range left {
+		troubled = troubled || slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Version == release })
+		damaged = damaged || hasReplicaAlarm(old, release)
+	}
 
 	if old.NoRollback != "" && old.NoRollbackOf == r.RollbackOf {
 		r.NoRollback, r.NoRollbackOf = old.NoRollback, old.NoRollbackOf
@@ -84,7 +90,7 @@ func (v *View) ComparesReplicas() bool {
 	if r.Kind != tracking.KindRollback || v.Fleet || v.Standalone() {
 		return false
 	}
-	isReference := ranLast(r) == r.From || r.NoRollback != "" && r.NoRollbackOf == r.RollbackOf
+	isReference := undoesFinished(r) || r.NoRollback != "" && r.NoRollbackOf == r.RollbackOf
 	return isReference && r.Damaged != r.ID && !goesForward(r)
 }
 
@@ -97,7 +103,7 @@ func (v *View) mayHoldRollback(a tracking.RunAnalysis) bool {
 
 	switch MainFinding(a.Evidence) {
 	case finding.Replica: // going on would cost the other members data
-		return ranLast(r) == r.From
+		return undoesFinished(r)
 	case finding.Inherited:
 		return false
 	}

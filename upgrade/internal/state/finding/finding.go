@@ -22,6 +22,7 @@ const (
 	Descriptors = "descriptors"
 	CPU         = "cpu"
 	Replica     = "replica"
+	Uncompared  = "uncompared" // the replica could not be compared
 
 	// Inherited is an outage that began before the restart, where the baseline is only searched for outages.
 	Inherited = "inherited"

@@ -268,3 +268,59 @@ func TestLastGoodReleaseMustReadTheData(t *testing.T) {
 		})
 	}
 }
+
+func TestLastGoodReleaseIsKeptWithoutProof(t *testing.T) {
+	for name, install := range map[string]func(*scene){
+		"the alarm is overruled": func(s *scene) {
+			s.installBrokenFixes("1.2.0")
+			s.want(0, "resume")
+		},
+		"the clients have given up": func(s *scene) {
+			s.installUnderAlarm("1.1.0")
+			s.behave(func(request) int { return 0 })
+			s.install("1.2.0")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, everywhere, enginetest.App{}, func(s *scene) {
+				install(s)
+				s.after(15 * time.Minute)
+				if !s.keeps("1.0.0") {
+					s.t.Error("1.0.0 was deleted")
+				}
+			})
+		})
+	}
+}
+
+func TestReleaseThatWasRolledBackIsNotGood(t *testing.T) {
+	play(t, everywhere, enginetest.App{}, func(s *scene) {
+		s.install("1.1.0")
+		s.want(0, "rollback --watch")
+		s.crash("m1")
+		s.crash("m1")
+		s.want(alarm, "status --exit-code")
+
+		s.install("1.2.0")
+		if advice := s.advice(); slices.Contains(advice, "rollback --to 1.1.0") {
+			s.t.Errorf("the status suggests %q", advice)
+		}
+	})
+}
+
+func TestNewMachinesReachTheLastGoodRelease(t *testing.T) {
+	play(t, []layout{fleet}, enginetest.App{}, func(s *scene) {
+		s.install("1.1.0")
+		s.installUnderAlarm("1.2.0")
+		s.behave(flaky("1.2.0", "1.3.0"))
+		s.run(s.release("1.3.0"))
+
+		s.fleet.Replace("1.0.0", "m2")
+		s.after(2 * time.Minute)
+		s.wantVersions("1.3.0")
+		s.follow("rollback --to 1.1.0", "")
+
+		s.fleet.Replace("1.0.0", "m3")
+		s.wantHealthy("1.1.0")
+	})
+}

@@ -229,7 +229,9 @@ func TestMemberThatCannotStayUpReturns(t *testing.T) {
 			s.t.Fatalf("m1 has %s", got)
 		}
 		s.want(upgradecmd.CodeFailed, "status --exit-code", "severity=critical", "returned to 1.1.0")
-		s.want(0, "history", "failed")
+		if history := s.want(0, "history", "returned to 1.1.0"); strings.Count(history, "crashed 3 times") != 1 {
+			s.t.Error("the history does not have the return exactly once")
+		}
 
 		if len(s.ids) == 1 {
 			s.follow("unstage", "")

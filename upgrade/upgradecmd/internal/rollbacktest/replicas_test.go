@@ -3,12 +3,14 @@ package rollbacktest
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -85,9 +87,46 @@ func TestRollbackThatLosesWritesIsHeld(t *testing.T) {
 				s.follow("rollback --to 1.1.0", "")
 				s.wantHealthy("1.1.0")
 				s.want(0, "history", "cancelled")
+
+				s.want(alarm, "rollback --to 1.0.0 --watch")
+				if wrong := s.cluster.Wrong(s.ids...); len(wrong) != 1 {
+					s.t.Errorf("in a second rollback, %v have lost writes", wrong)
+				}
 			})
 		})
 	}
+}
+
+func TestRollbackPastAnUnfinishedFixIsHeld(t *testing.T) {
+	k := new(newKind)
+	play(t, onlyRaft, k.app(summed), func(s *scene) {
+		s.installUnderAlarm("1.1.0")
+		k.write(s)
+		s.want(0, "stage "+s.release("1.2.0"))
+		s.want(0, "start --pause-after 1")
+		s.after(2 * time.Minute)
+		s.run("cancel")
+
+		s.want(alarm, "rollback --to 1.0.0 --watch", "or it has healed")
+		if wrong := s.cluster.Wrong(s.ids...); len(wrong) != 1 {
+			s.t.Errorf("%v have lost writes", wrong)
+		}
+	})
+}
+
+// Damage from before the release says nothing against its other replicas.
+func TestEarlierDamageKeepsTheComparison(t *testing.T) {
+	k := new(newKind)
+	play(t, onlyRaft, k.app(summed), func(s *scene) {
+		s.install("1.1.0")
+		note := `{"text":"0.9.0 has lost a write","lasting":true}`
+		hosttest.WriteFile(s.t, filepath.Dir(s.machine("m3").Path), ".kvd.damaged", note)
+		s.reboot("m3")
+		k.write(s)
+
+		s.want(alarm, "rollback --watch", "or it has healed")
+		s.wantVersions("1.0.0 1.1.0 1.1.0")
+	})
 }
 
 func TestDamagedMembersDoNotOutvoteTheFix(t *testing.T) {
@@ -268,5 +307,19 @@ func TestResumeContinuesARollbackThatHeals(t *testing.T) {
 		s.want(0, "resume")
 		s.after(2 * time.Minute)
 		s.wantHealthy("1.0.0")
+	})
+}
+
+func TestAcceptedDifferenceHidesNoLaterDamage(t *testing.T) {
+	k := new(newKind)
+	play(t, onlyRaft, k.app(summed), func(s *scene) {
+		s.holdRollback(k)
+		s.want(0, "resume")
+		s.after(2 * time.Minute)
+		s.want(0, "status --exit-code")
+
+		s.cancelInLeadersTrial()
+		k.write(s)
+		s.want(alarm, "status --exit-code", "rejected log entry")
 	})
 }
