@@ -144,7 +144,7 @@ func (c *testCluster) ending(kind string) (end tracking.Ending) {
 	c.t.Helper()
 	history, err := c.api.History(c.t.Context())
 	c.must(err)
-	found := slices.DeleteFunc(slices.Clone(history), func(e tracking.Ending) bool { return e.Kind != kind })
+	found := slices.DeleteFunc(slices.Clone(history), func(e tracking.Ending) bool { return e.Kind != kind || e.Member != "" })
 	if len(found) != 1 {
 		c.t.Fatalf("want one %s in the history: %+v", kind, history)
 	}

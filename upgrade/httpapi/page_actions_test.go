@@ -72,7 +72,7 @@ func TestPageRollsBackToTheLastGoodRelease(t *testing.T) {
 	f := newShown(status)
 	b := openPage(t, showing(t, f))
 
-	b.AwaitText("fails its requests")
+	b.AwaitText("Fails its requests")
 	b.Click("Roll back")
 	b.AwaitText("Roll back to 0.9.0?", "the last good release")
 	b.Type("#word", "0.9.0")

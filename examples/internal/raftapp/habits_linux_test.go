@@ -30,11 +30,6 @@ func TestIdenticalCode(t *testing.T) {
 			if n := count(elected, c.members...) - before; n != 1 {
 				t.Errorf("leadership changed %d times, want once", n)
 			}
-
-			c.command("rollback", "--yes")
-			c.expectOutcome(rolledBack)
-			c.expectReplicas(oldVersion)
-			c.expectSeverityOK()
 			if len(c.alarms) > 0 || len(c.clients.missed) > 0 {
 				t.Errorf("there were %d alarms, and healthy members missed the old keys %q", len(c.alarms), c.clients.missed)
 			}
@@ -43,10 +38,6 @@ func TestIdenticalCode(t *testing.T) {
 	all := cases{
 		plain:    identical(),
 		compacts: identical(compacts),
-
-		"replay-errors-no-checksum": identical(onDisk, replayFails, duplicates, noChecksum),
-		"conflicts-no-checksum":     identical(duplicates, noChecksum),
-
 		// These three cover all habits.
 		"database":    identical(onDisk, replaySkipped, replayFails, duplicates, slowReplay),
 		"large-state": identical(snapshots, slowRestore, failOver),
@@ -58,6 +49,29 @@ func TestIdenticalCode(t *testing.T) {
 		}
 	}
 	all.run(t, "database", "large-state", "scheduler")
+}
+
+// No habit makes a rollback to identical code look like a loss of writes, with or without a checksum.
+func TestRollbackToIdenticalCode(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	upAndBack := func(c *cluster) {
+		c.upgrade()
+		c.expectOutcome(finished)
+		c.command("rollback", "--yes")
+		c.expectOutcome(rolledBack)
+		c.expectReplicas(oldVersion)
+		c.expectSeverityOK()
+		if len(c.alarms) > 0 {
+			c.Errorf("there were %d alarms", len(c.alarms))
+		}
+	}
+
+	all := cases{"database": with(upAndBack, join(onDisk, replayFails, duplicates, noChecksum))}
+	for _, habit := range habits {
+		all[habit] = with(upAndBack, habit)
+		all[join(habit, noChecksum)] = with(upAndBack, join(habit, noChecksum))
+	}
+	all.run(t, "database")
 }
 
 // A release that fails every write as the leader is rolled back with every habit, and no write is lost.

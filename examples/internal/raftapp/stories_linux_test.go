@@ -10,11 +10,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
+// with returns the test of story in a cluster with those switches and flags.
+func with(story func(*cluster), switches string, flags ...string) func(*testing.T) {
+	return func(t *testing.T) { story(newCluster(t, switches, flags...)) }
+}
+
 func TestStories(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	with := func(story func(*cluster), switches string, flags ...string) func(*testing.T) {
-		return func(t *testing.T) { story(newCluster(t, switches, flags...)) }
-	}
 	const outlastsCrashes = "-min-healthy=12s" // the old voter must use up its starts during the leader's trial
 	const outlastsFailure = "-min-healthy=25s" // the followers must fail totally during that trial
 	skips := join(earlyKind, unknownSkips, snapshots)
