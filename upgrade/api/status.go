@@ -192,6 +192,9 @@ type StatusRollback struct {
 	// LastGood is the kept version that ran before a release which was replaced under its alarm, or "".
 	LastGood string `json:"last_good,omitempty"`
 
+	// Unhealthy is the last version that was replaced under its alarm, or "". It may still be the default target.
+	Unhealthy string `json:"unhealthy,omitempty"`
+
 	// Unobserved lists the kept versions whose library is not known to observe a rollback to them.
 	Unobserved []string `json:"unobserved,omitempty"`
 }

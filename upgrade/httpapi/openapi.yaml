@@ -1283,6 +1283,7 @@ components:
             forward: { type: boolean, description: "The version is newer than what runs; a rollback must name it" }
             by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
             last_good: { type: string, description: The kept version from before a release that was replaced under its alarm }
+            unhealthy: { type: string, description: The last version that was replaced under its alarm }
             unobserved: { type: array, items: { type: string }, description: Kept versions that may not observe a rollback to them }
         situation:
           type: object

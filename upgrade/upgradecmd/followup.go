@@ -61,6 +61,9 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 			if situation.Further(&before) {
 				s.printText(func(v term.View) []string { return furtherLines(v, &before) })
 			}
+			if watches && situation.IsRollback(before.Run) {
+				return alarmError(&before)
+			}
 			return nil
 		}
 		if s.runOptions.Now {

@@ -73,7 +73,7 @@ func (s *session) warnOfRestart(ctx context.Context, c client) (doubtful bool) {
 		s.warn("the members have not reported within " + warningsTimeout.String() + " whether they could start again.")
 	}
 
-	relevant := []string{api.CheckNextStart, api.CheckCertificate, dataCopyCheck, "restart-effects"}
+	relevant := []string{api.CheckNextStart, api.CheckCertificate, dataCopyCheck}
 	var texts []string
 	members := map[string][]string{}
 	for _, k := range report.Checks {

@@ -18,7 +18,9 @@ func withNamedTarget(s api.Status, to string) api.Status {
 	if s.Rollback == nil || !slices.Contains(s.Rollback.ByName, to) {
 		return s
 	}
-	s.Rollback = &api.StatusRollback{To: to, ByName: []string{to}, Unobserved: s.Rollback.Unobserved}
+	s.Rollback = &api.StatusRollback{
+		To: to, ByName: []string{to}, Unhealthy: s.Rollback.Unhealthy, Unobserved: s.Rollback.Unobserved,
+	}
 	for _, m := range s.Members {
 		if m.Version != to { // the server checks whether each has the binary
 			s.Rollback.Members = append(s.Rollback.Members, m.ID)

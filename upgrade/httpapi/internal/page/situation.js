@@ -139,7 +139,8 @@ function notices(top) {
   const observed = status.members.map(m => m.observation).filter(o => o?.until).sort((a, b) => byName(a.until, b.until)).at(-1)
   if (observed && !baking) {
     all.push({ tone: 'calm', lines: [observed.version + ' is observed until '
-      + new Date(observed.until).toLocaleTimeString([], { timeStyle: 'short' }), 'Crashes and worse service raise the alarm.'] })
+      + new Date(observed.until).toLocaleTimeString([], { timeStyle: 'short' }),
+      'Crashes and ' + (rollingBack() ? 'total failure' : 'worse service') + ' raise the alarm.'] })
   }
   return all
 }

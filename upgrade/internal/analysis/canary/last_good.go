@@ -38,15 +38,14 @@ func (a *Analyzer) inheritLastGood() journal.LastGood {
 		return journal.LastGood{}
 	}
 	running := a.c.Started.Identity.Version
-	alarmed := decide.Alarmed(run, running) || run.Unhealthy == running
-
 	good, kept := c.LastGood, decide.LastGood(run)
+	alarmed := decide.Alarmed(run, running) || run.Unhealthy == running && kept != ""
 	superseded := kept != "" && kept == c.OldVersion && alarmed // a fix has worked, and its successor is bad again
 	switch {
 	case good.Version != "" && !superseded && (alarmed || kept != ""):
 		good.Finding = cmp.Or(decide.MainFinding(good.Result), good.Finding)
 		good.Result = nil
-	case alarmed && !c.restored && !c.rollback:
+	case alarmed && !c.restored && (!c.rollback || kept == c.OldVersion):
 		good = journal.LastGood{
 			Version:  cmp.Or(c.OldVersion, decide.Before(run.Ran, running)),
 			Baseline: c.Baseline,
@@ -108,7 +107,7 @@ func (a *Analyzer) beginSecondComparison() {
 	}
 
 	c.second = secondComparison{judge: rule.New(base), asLeader: a.primary()}
-	c.second.judge.SuspectErrors(c.LastGood.Finding)
+	c.second.judge.Suspect(c.LastGood.Finding)
 	a.c.Meter.Watch(traffic.LastGood, base.Watched())
 }
 

@@ -278,9 +278,7 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 	if next.ID == v.Run.ID {
 		return
 	}
-	if LastGood(&v.Run) != "" && next.LastGood == "" {
-		next.LastGood, next.Unhealthy = v.Run.LastGood, v.Run.Unhealthy
-	}
+	v.carryLastGood(next)
 
 	next.Alarms = nil
 	if v.Run.Committed.IsZero() {

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -50,6 +51,21 @@ func KeepLastGood(r *tracking.Run, alarms []api.Alarm) bool {
 	return true
 }
 
+// carryLastGood copies the last good version to next, the run that replaces the current one.
+func (v *View) carryLastGood(next *tracking.Run) {
+	old := &v.Run
+	if next.LastGood != "" || !old.Committed.IsZero() {
+		return
+	}
+	next.LastGood, next.Unhealthy = LastGood(old), cmp.Or(next.Unhealthy, old.Unhealthy)
+
+	// If the target of a rollback turns out to be bad, the release that it has replaced may be the last that worked.
+	leftGoodRelease := finished(old) && OperatorLeaves(old, old.From) && old.Troubled != old.ID
+	if next.LastGood == "" && leftGoodRelease && Alarmed(old, old.Archive.Version) {
+		next.LastGood, next.Unhealthy = old.From, old.Archive.Version
+	}
+}
+
 // updateLastGood returns the leader's step that sets or clears Run.LastGood, or the zero Step.
 func (v *View) updateLastGood() Step {
 	if v.Run.Status == tracking.Working && len(v.Run.Alarms) > 0 {
@@ -63,7 +79,7 @@ func (v *View) updateLastGood() Step {
 
 	r := v.Draft()
 	r.Add(v.Now, "", "run.note", v.RunVersion()+" is healthy, so "+r.LastGood+" is no longer kept")
-	r.LastGood, r.Unhealthy = "", ""
+	r.LastGood = ""
 	return writeRun(r)
 }
 

@@ -55,7 +55,7 @@ func (v *View) RollbackPlan() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
 	w.ByName = v.explicitTargets(w.To)
-	w.LastGood = v.keptLastGood()
+	w.LastGood, w.Unhealthy = v.keptLastGood(), r.Unhealthy
 	if slices.Contains(w.ByName, v.NamedTarget) {
 		w.To = v.NamedTarget
 	}

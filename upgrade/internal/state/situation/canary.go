@@ -34,6 +34,9 @@ func (m *moment) canaryFindings() (all []Finding) {
 		add(Critical, nil, "Canary analysis raised an alarm", a.Alarm+"; no member has shown a recovery")
 	case a.Alarm != "":
 		add(Critical, a.Degraded, "Canary analysis raised an alarm", a.Alarm)
+	case AwaitsVerdict(&m.Status):
+		add(Warning, []string{a.Evidence.Member}, "The rollback is waiting for a verdict",
+			"On "+a.Evidence.Member+", "+version+" "+a.Evidence.Text)
 	case len(a.Degraded) > 0:
 		add(Warning, a.Degraded, version+" is degraded on "+names(a.Degraded),
 			"Too few members are affected for an alarm, or it was overruled")

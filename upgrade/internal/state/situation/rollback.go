@@ -78,6 +78,9 @@ func RollbackWarnings(s *api.Status) (all []string) {
 		all = append(all, to+" may crash or lose writes: "+s.Run.NoRollback+". Prefer a fixed release.")
 	}
 	way := cmp.Or(s.Rollback, &api.StatusRollback{})
+	if to != "" && way.Unhealthy == to {
+		all = append(all, to+" was replaced under an alarm.")
+	}
 	if way.LastGood != "" && way.LastGood != to {
 		all = append(all, way.LastGood+" is the last good release, and --to "+way.LastGood+" restores it.")
 	}

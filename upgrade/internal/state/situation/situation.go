@@ -170,6 +170,8 @@ func (m *moment) state() State {
 		return StateStaged
 	case RestartFailed(&s):
 		return StateFailed
+	case AwaitsVerdict(&s):
+		return StateWaiting
 	case !Working(&s):
 		return StateOK
 	case len(m.with(Overdue))+len(m.awaitedDown()) > 0:

@@ -100,6 +100,8 @@ func (m *moment) steps() []Step {
 	case is(&s, tracking.Failed) && s.Run != nil && Result(&s) != StateCancelled:
 		p.leaveBadVersion()
 		p.afterFailure()
+	case AwaitsVerdict(&s):
+		p.add(true, "check again in a few seconds", "status")
 	default:
 		p.leaveBadVersion()
 		p.atRest()
@@ -327,13 +329,15 @@ func (p *plan) rollbackAdvisable() bool { return p.advisable(Target(&p.Status)) 
 // advisable reports whether the status may suggest a rollback to the version to.
 func (p *plan) advisable(to string) bool {
 	s := &p.Status
+	raisedAlarm := IsRollback(s.Run) && AlarmOn(Alarms(s), to)
+	replacedUnderAlarm := Finished(s) && s.Rollback != nil && s.Rollback.Unhealthy == to
 	return reversal.Decide(reversal.Facts{
 		reversal.NoTarget:   to == "",
 		reversal.Migrated:   tooOld(s, to),
 		reversal.Withdrawn:  Withdrawal(s, to) != "",
 		reversal.Diverged:   cannotFollow(s),
 		reversal.Superseded: superseded(s),
-		reversal.Alarmed:    IsRollback(s.Run) && AlarmOn(Alarms(s), to),
+		reversal.Alarmed:    raisedAlarm || replacedUnderAlarm,
 	}, reversal.AsAdvice).Allows()
 }
 

@@ -67,8 +67,8 @@ func TestDefaultTargetStaysThePredecessor(t *testing.T) {
 	play(t, fleetFirst, enginetest.App{}, func(s *scene) {
 		s.installBrokenFixes("1.2.0")
 
-		if got := s.run("rollback --watch"); !strings.Contains(got.output, "1.0.0 is the last good release") {
-			s.t.Error("the rollback does not mention the last good release")
+		if got := s.run("rollback --watch"); !strings.Contains(got.output, "1.1.0 was replaced under an alarm") {
+			s.t.Error("the rollback does not warn of its target")
 		}
 		s.wantVersions("1.1.0")
 		s.after(2 * time.Minute)
@@ -88,6 +88,9 @@ func TestRealFixTurnsGreen(t *testing.T) {
 		}
 
 		s.after(10 * time.Minute)
+		if slices.Contains(s.advice(), "rollback") {
+			s.t.Error("the status suggests the release that was replaced under its alarm")
+		}
 		for _, id := range s.ids {
 			if got := s.at(id).Binaries.OnDisk(); !slices.Equal(got, []string{"1.2.0", "1.1.0"}) {
 				s.t.Errorf("%s has %v after a healthy release", id, got)
@@ -215,12 +218,12 @@ func TestLastGoodReleaseAfterOtherAlarms(t *testing.T) {
 }
 
 func TestFixThatLeavesARouteDead(t *testing.T) {
-	play(t, raftFirst, enginetest.App{}, func(s *scene) {
+	play(t, everywhere, enginetest.App{}, func(s *scene) {
 		s.install("1.1.0")
 		s.behave(failsIf(func(r request) bool { return r.version != "1.0.0" && r.route == "/orders" }))
 		s.after(20 * time.Minute)
 
-		s.run(s.release("1.2.0"))
+		s.want(alarm, s.release("1.2.0"))
 		s.after(2 * time.Minute)
 		s.wantVersions("1.2.0")
 		s.want(alarm, "status --exit-code")
@@ -295,7 +298,7 @@ func TestLastGoodReleaseIsKeptWithoutProof(t *testing.T) {
 
 func TestReleaseThatWasRolledBackIsNotGood(t *testing.T) {
 	play(t, everywhere, enginetest.App{}, func(s *scene) {
-		s.install("1.1.0")
+		s.installUnderAlarm("1.1.0")
 		s.want(0, "rollback --watch")
 		s.crash("m1")
 		s.crash("m1")
@@ -305,6 +308,20 @@ func TestReleaseThatWasRolledBackIsNotGood(t *testing.T) {
 		if advice := s.advice(); slices.Contains(advice, "rollback --to 1.1.0") {
 			s.t.Errorf("the status suggests %q", advice)
 		}
+	})
+}
+
+func TestFixAfterARollbackToADeadVersion(t *testing.T) {
+	play(t, []layout{standalone}, enginetest.App{}, func(s *scene) {
+		s.install("1.1.0")
+		s.behave(both(dead("1.0.0"), dead("1.2.0")))
+		s.want(alarm, "rollback --watch")
+		s.want(alarm, "rollback --watch")
+		s.after(3 * time.Minute)
+
+		s.want(alarm, s.release("1.2.0"), "compared with 1.1.0")
+		s.follow("rollback --to 1.1.0", "")
+		s.wantHealthy("1.1.0")
 	})
 }
 

@@ -146,6 +146,17 @@ func TestRollbackThatFailsOnlyAsTheLeader(t *testing.T) {
 	})
 }
 
+func TestStatusIsNotGreenBeforeTheVerdict(t *testing.T) {
+	play(t, []layout{standalone}, enginetest.App{}, func(s *scene) {
+		s.install("1.1.0")
+		s.behave(failsIf(func(r request) bool { return r.version == "1.0.0" && r.route == "/orders" }))
+
+		s.want(0, "rollback")
+		s.after(13 * time.Second)
+		s.want(upgradecmd.CodeWaiting, "status --exit-code", "status=finished", "waiting for a verdict")
+	})
+}
+
 func TestRollbackThatFailsLater(t *testing.T) {
 	play(t, fleetFirst, enginetest.App{}, func(s *scene) {
 		s.install("1.1.0")

@@ -87,7 +87,7 @@ func (s *scene) want(code int, line string, texts ...string) string {
 		s.t.Fatalf("%s: exit code %d, want %d", line, got.code, code)
 	}
 	for _, text := range texts {
-		if !strings.Contains(got.output, text) {
+		if !strings.Contains(strings.Join(strings.Fields(got.output), " "), text) {
 			s.t.Fatalf("%s: the output lacks %q", line, text)
 		}
 	}

@@ -155,7 +155,11 @@ func bakeLines(v term.View, s *api.Status) (lines []string) {
 		}
 	}
 	if o := longestObservation(s); last == nil && o != nil {
-		return labelled(v, "Observed", term.Clean(o.Version)+" until "+v.Clock(o.Until)+", for crashes and worse service")
+		faults := "crashes and worse service"
+		if situation.IsRollback(s.Run) {
+			faults = "crashes and total failure"
+		}
+		return labelled(v, "Observed", term.Clean(o.Version)+" until "+v.Clock(o.Until)+", for "+faults)
 	} else if last == nil {
 		return lines
 	}

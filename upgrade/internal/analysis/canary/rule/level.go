@@ -11,7 +11,7 @@ type errorLevel struct {
 	percent int // a power of two; 0 until the score has raised the alarm
 	higher  int // consecutive windows with limits.NewErrorFactor times that rate
 
-	suspected int // the level that the previous binary is known to have had; see SuspectErrors
+	suspected int // the level that the previous binary is known to have had; see Judge.Suspect
 }
 
 // levelOf returns the greatest power of two that is at most the error rate of w in percent, and at least 1.
@@ -22,9 +22,6 @@ func levelOf(w window) int {
 	}
 	return level
 }
-
-// SuspectErrors lets the first window confirm the finding of the previous binary with that key, if it is an error rate.
-func (j *Judge) SuspectErrors(key string) { j.level.suspected = finding.ErrorLevel(key) }
 
 // gradeErrors updates the level after w, the latest window, was scored.
 func (j *Judge) gradeErrors(w window) {
