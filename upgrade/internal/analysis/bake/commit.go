@@ -27,7 +27,8 @@ func (m *Monitor) End() error {
 			return
 		}
 		j.Bake.Alarm = ""
-		j.Bake.Time, j.Bake.Left = 0, -1
+		j.Bake.Time = 0
+		j.Bake.Left = -1 // the run is over
 	})
 }
 

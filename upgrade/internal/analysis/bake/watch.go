@@ -131,7 +131,8 @@ func (m *Monitor) rollBackInRun(ctx context.Context, b journal.Bake) {
 // returned reports whether this member has undone the rollback r, because the restored binary kept crashing. That alarm
 // lasts until r is removed or replaced, or an operator ends it.
 func returned(b journal.Bake, r *tracking.Run) bool {
-	return b.Restored && b.Failed != "" && !b.Over && b.Run == r.Chain() && r.Status != tracking.None
+	undone := b.Restored && b.Failed != "" && !b.Over
+	return undone && b.Run == r.Chain() && r.Status != tracking.None
 }
 
 // describeReturn returns the text of that alarm.

@@ -174,8 +174,10 @@ func (a *Analyzer) Result() *tracking.Analysis {
 		return nil
 	}
 
-	own, second := a.current.result, a.current.LastGood.Result
-	if run := &a.facts.Run; !a.current.restored && decide.Significance(run, second) > decide.Significance(run, own) {
+	own := a.current.result
+	second := a.current.LastGood.Result
+	secondIsWorse := decide.Significance(&a.facts.Run, second) > decide.Significance(&a.facts.Run, own)
+	if secondIsWorse && !a.current.restored {
 		return second
 	}
 	return own
@@ -227,7 +229,8 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 
 // baselineForRun returns this binary's baseline, without what the current run does not judge. The caller holds a.mu.
 func (a *Analyzer) baselineForRun() rule.Baseline {
-	base, run := a.history.Baseline(), &a.facts.Run
+	base := a.history.Baseline()
+	run := &a.facts.Run
 	if !decide.JudgesContent(run) {
 		base = base.WithoutHabits()
 	}

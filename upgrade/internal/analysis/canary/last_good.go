@@ -29,7 +29,7 @@ type secondComparison struct {
 // inheritLastGood returns the baseline of the last good version for the next binary. It is zero if the running binary
 // is that version. The caller holds a.mu.
 func (a *Analyzer) inheritLastGood() journal.LastGood {
-	c, run := a.current, &a.facts.Run
+	c := a.current
 	if c == nil { // during the drain, the journal already describes the next binary
 		j := a.c.Started.Journal.Now()
 		if next := j.Judged(); string(next.Old) == a.facts.Binary {
@@ -37,9 +37,14 @@ func (a *Analyzer) inheritLastGood() journal.LastGood {
 		}
 		return journal.LastGood{}
 	}
+
+	run := &a.facts.Run
 	running := a.c.Started.Identity.Version
-	good, kept := c.LastGood, decide.LastGood(run)
-	alarmed := decide.Alarmed(run, running) || run.Unhealthy == running && kept != ""
+	kept := decide.LastGood(run)
+	replacedUnderAlarm := run.Unhealthy == running && kept != ""
+	alarmed := decide.Alarmed(run, running) || replacedUnderAlarm
+
+	good := c.LastGood
 	superseded := kept != "" && kept == c.OldVersion && alarmed // a fix has worked, and its successor is bad again
 	switch {
 	case good.Version != "" && !superseded && (alarmed || kept != ""):

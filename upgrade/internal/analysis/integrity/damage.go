@@ -105,6 +105,7 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	}
 	if m.restored {
 		m.damage.Rollback = text
+		m.damage.Accepted = m.accepted
 	}
 	m.damage.Leading = m.leads && !m.restored && !m.damage.Following
 	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
@@ -193,7 +194,8 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	running, err := m.c.Started.Program.Digest(ctx)
 	m.mu.Lock()
 	found := m.damage
-	due := found != nil && err == nil && !found.Lasting && !found.Accepted && found.Binary != string(running)
+	undecided := found != nil && !found.Lasting && !found.Accepted
+	due := undecided && err == nil && found.Binary != string(running)
 	if due {
 		found.comparing = m.sums.Checksums()
 	}

@@ -53,6 +53,7 @@ type Monitor struct {
 	binary    string // digest of the running binary; "" before the first Observe
 	working   bool   // an upgrade with canary analysis is in progress
 	following bool   // this old binary follows an upgraded leader, so its rejections are checked
+	accepted  bool   // an operator has accepted that such a rollback changes the state
 	leads     bool
 	mixed     string       // the unfinished upgrade that has left this member on its old binary; see journal.Mixed
 	restored  bool         // a rollback that compares replicas has restored this binary, and has not finished
@@ -115,7 +116,8 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	// Only recent damage under an upgraded leader shows that this binary mishandles the release's entries.
 	cannotFollow := m.causedDamage() && m.damage.Following && !m.damage.Snapshotted
 	inNextRun := m.working && m.followed != "" && m.followed != v.Run.Chain()
-	v.Local.Diverged = cannotFollow && (m.following || inNextRun || m.mixed != "" && m.mixed == v.Run.Chain())
+	leftBehind := m.mixed != "" && m.mixed == v.Run.Chain()
+	v.Local.Diverged = cannotFollow && (m.following || inNextRun || leftBehind)
 	m.observeAcceptance(v)
 	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
@@ -220,11 +222,13 @@ func rejectedEntry(index uint64) string {
 // witnessesOfRejections asks the voters against which this member's rejections are checked in its present role.
 func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	m.mu.Lock()
-	following, working, restored, mixed := m.following, m.working, m.restored, m.mixed != ""
+	following, working := m.following, m.working
+	restored, mixed := m.restored, m.mixed != ""
 	m.mu.Unlock()
 
 	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
-	if following || upgraded && (working || m.c.Started.OnTrial()) {
+	judged := upgraded && (working || m.c.Started.OnTrial())
+	if following || judged {
 		return m.askWitnesses(ctx, peer.Question{})
 	}
 	if !restored && !mixed {

@@ -139,13 +139,13 @@ func (m *Monitor) rollbackFinding() rule.Finding {
 // observeAcceptance notes that an operator has accepted the state that a rollback has left. It forgets that state once
 // another release has run on all members. The caller holds m.mu.
 func (m *Monitor) observeAcceptance(v *decide.View) {
+	m.accepted = finding.Covers(decide.AcceptedFindings(&v.Run, v.Local.Version), finding.Replica)
 	d := m.damage
 	if d == nil || d.Rollback == "" {
 		return
 	}
 
-	accepted := finding.Covers(decide.AcceptedFindings(&v.Run, v.Local.Version), finding.Replica)
-	if accepted && m.causedDamage() && !d.Accepted {
+	if m.accepted && m.causedDamage() && !d.Accepted {
 		d.Accepted = true
 		m.save()
 		m.c.Wake()

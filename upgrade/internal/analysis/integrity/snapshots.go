@@ -40,8 +40,9 @@ func PostponeAtStart(s *guard.Started) {
 // it may be an old one that applies the entries of a newer leader.
 func risksAtStart(s *guard.Started) (unproven, escapes bool) {
 	j := s.Journal.Now()
-	unproven = onTrial(s) || s.Observed() && !j.Bake.Restored
-	return unproven, j.Escape.Armed || j.Mixed.Followed || s.OnTrial() && comparesAfterRollback(s)
+	observedUpgrade := s.Observed() && !j.Bake.Restored
+	uncompared := s.OnTrial() && comparesAfterRollback(s)
+	return onTrial(s) || observedUpgrade, j.Escape.Armed || j.Mixed.Followed || uncompared
 }
 
 // onTrial reports whether an upgrade has installed the running binary, and has not accepted it yet.
@@ -60,11 +61,16 @@ func (m *Monitor) observeRun(v *decide.View) {
 	defer m.mu.Unlock()
 	m.restored = restoredByRun || restoredLocally
 	m.unproven = unproven
-	m.escapes = restoredByRun && v.Local.OnTrial || restoredLocally && !m.verifying.ended()
+	m.escapes = restoredByRun && v.Local.OnTrial
+	if restoredLocally {
+		m.escapes = !m.verifying.ended()
+	}
 	if !unproven {
 		m.clearSuspicion()
 	}
-	m.mixed, m.followed = mixed.Run, ""
+
+	m.mixed = mixed.Run
+	m.followed = ""
 	if mixed.Followed {
 		m.followed = mixed.Run
 	}

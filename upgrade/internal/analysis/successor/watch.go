@@ -21,7 +21,8 @@ func (m *Monitor) updateWatch(v *decide.View) {
 	j := m.c.Started.Journal.Now()
 	self, _ := v.MemberOf(v.Self)
 	a := j.Judged()
-	installed := a.ID != "" && string(a.New) == v.Local.Digest && self.Voter && !v.Fleet && !v.Standalone()
+	installed := a.ID != "" && string(a.New) == v.Local.Digest
+	mayLead := self.Voter && !v.Fleet && !v.Standalone()
 	alarmed := decide.Alarmed(&v.Run, v.Local.Version)
 
 	restored := a.ID == j.Rollback.Analysis.ID
@@ -29,7 +30,7 @@ func (m *Monitor) updateWatch(v *decide.View) {
 	if restored {
 		wanted = v.Local.OnTrial || m.c.Started.Observed() || alarmed
 	}
-	wanted = wanted && installed && v.Run.Committed.IsZero()
+	wanted = wanted && installed && mayLead && v.Run.Committed.IsZero()
 
 	switch t := m.trial; {
 	case t == nil && wanted:

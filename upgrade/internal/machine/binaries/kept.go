@@ -114,7 +114,8 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 		return swap.DropVersions(s.files, func(v binfile.Version) bool {
 			// Keep a binary if no version is known to have run on all members, if it has and this member is not on the
 			// last such version, if it is the last good one, or if a fleet needs it to admit an older archive.
-			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(needed, v.Name)
+			mayBeTarget := last != running && slices.Contains(r.Ran, v.Name)
+			return last == "" || mayBeTarget || slices.Contains(needed, v.Name)
 		})
 	})
 }

@@ -80,10 +80,11 @@ func (j Journal) EndedByOperator() bool { return j.cause() == CauseOperator }
 // failure, which would clear the release of blame. A rollback by an operator is never reconsidered, so it clears
 // j.Setback instead.
 func (j *Journal) NoteReturn() {
+	releaseFailedLate := j.Why == j.Bake.Failed && !j.Bake.Restored
 	switch {
 	case j.EndedByOperator():
 		j.Setback = Setback{}
-	case !j.IsRollback() || j.Why == j.Bake.Failed && !j.Bake.Restored: // a rollback that fails is no setback of a release
+	case !j.IsRollback() || releaseFailedLate: // a rollback that fails is no setback of a release
 		j.NoteSetback(j.NewVersion, j.Failure)
 	}
 }

@@ -17,8 +17,9 @@ import (
 // ListLocalRollback adds this machine's last rollback to the history, unless a run reports it. After an error, the next
 // call tries again.
 func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
-	j, r := t.journal(), &v.Run
+	j := t.journal()
 	local := j.Unlisted
+	r := &v.Run
 	if local.At.IsZero() || r.ID == "" {
 		return
 	}
@@ -27,8 +28,8 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 	inRun := r.ID == local.Run
 	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
 	returned := j.Bake.Restored && j.Bake.Failed != "" && !tolerated
-	mayFail := r.Status == tracking.Working || r.Status == tracking.Finished && returned
-	if inRun && mayFail {
+	willFail := r.Status == tracking.Finished && returned
+	if inRun && (r.Status == tracking.Working || willFail) {
 		return
 	}
 

@@ -111,7 +111,8 @@ func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, 
 	active := was.Alarm != ""
 
 	firstAlarm := !active && count.warrantsAlarm()
-	if firstAlarm || overruled && hasNew {
+	anotherAlarm := overruled && hasNew
+	if firstAlarm || anotherAlarm {
 		// A finding without a key, from an older library version, stays accepted only during its run.
 		staysAccepted := !hasNew && (!over || MainFinding(count.first) != "")
 		next.Held = was.Held && staysAccepted

@@ -57,12 +57,14 @@ func (v *View) carryLastGood(next *tracking.Run) {
 	if next.LastGood != "" || !old.Committed.IsZero() {
 		return
 	}
-	next.LastGood, next.Unhealthy = LastGood(old), cmp.Or(next.Unhealthy, old.Unhealthy)
+	next.LastGood = LastGood(old)
+	next.Unhealthy = cmp.Or(next.Unhealthy, old.Unhealthy)
 
 	// If the target of a rollback turns out to be bad, the release that it has replaced may be the last that worked.
 	leftGoodRelease := finished(old) && OperatorLeaves(old, old.From) && old.Troubled != old.ID
 	if next.LastGood == "" && leftGoodRelease && Alarmed(old, old.Archive.Version) {
-		next.LastGood, next.Unhealthy = old.From, old.Archive.Version
+		next.LastGood = old.From
+		next.Unhealthy = old.Archive.Version
 	}
 }
 

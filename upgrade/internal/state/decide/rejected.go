@@ -96,7 +96,8 @@ func (v *View) explicitTargets(usual string) (all []string) {
 			}
 			byImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)
 			offered := version == LastGood(&v.Run) || version == v.leftByRollback()
-			if offered || v.isRejected(version) || unreachable || byImages && v.precedes(usual, version) {
+			byImages = byImages && v.precedes(usual, version)
+			if offered || v.isRejected(version) || unreachable || byImages {
 				all = append(all, version)
 			}
 		}

@@ -39,8 +39,12 @@ func (v *View) NoteTrouble(r *tracking.Run, alarms []api.Alarm) {
 	old := &v.Run
 	retries := r.RetryOf != "" && r.RetryOf == old.ID
 	upgradeFailed := old.Kind != tracking.KindRollback && old.Reason != "" && old.Reason != reasons.Cancelled
-	troubled := upgradeFailed && old.Archive.Version == r.From || retries && old.Troubled == old.ID
-	damaged := retries && old.Damaged == old.ID
+	troubled := upgradeFailed && old.Archive.Version == r.From
+	damaged := false
+	if retries {
+		troubled = old.Troubled == old.ID
+		damaged = old.Damaged == old.ID
+	}
 
 	left := []string{r.From}
 	if undoesFinished(r) {
@@ -90,7 +94,8 @@ func (v *View) ComparesReplicas() bool {
 	if r.Kind != tracking.KindRollback || v.Fleet || v.Standalone() {
 		return false
 	}
-	isReference := undoesFinished(r) || r.NoRollback != "" && r.NoRollbackOf == r.RollbackOf
+	targetMishandles := r.NoRollback != "" && r.NoRollbackOf == r.RollbackOf
+	isReference := undoesFinished(r) || targetMishandles
 	return isReference && r.Damaged != r.ID && !goesForward(r)
 }
 

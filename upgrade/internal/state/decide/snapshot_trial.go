@@ -173,6 +173,7 @@ func (v *View) TrialStage() string {
 // election can then give it an upgraded leader.
 func (v *View) LeftOnOldVersion() bool {
 	r := &v.Run
-	stopped := r.Wish == tracking.Pause || r.Reason != ""
-	return stopped && !r.Started.IsZero() && HasAnalysis(r) && v.Local.Version == r.From && r.From != r.Archive.Version
+	stopped := !r.Started.IsZero() && (r.Wish == tracking.Pause || r.Reason != "")
+	isOld := v.Local.Version == r.From && r.From != r.Archive.Version
+	return stopped && isOld && HasAnalysis(r)
 }

@@ -34,7 +34,8 @@ func JudgesContent(r *tracking.Run) bool {
 // Observes reports whether the binaries that r installs are observed after their acceptance.
 func Observes(r *tracking.Run) bool {
 	bakes := r.Kind != tracking.KindRollback && r.Rules.BakeTime > 0
-	return bakes || r.Status == tracking.Working && Judges(r)
+	watches := r.Status == tracking.Working && Judges(r)
+	return bakes || watches
 }
 
 // Continues reports whether the upgrade whose first attempt had the ID chain is still active in r: it or a retry is in

@@ -51,7 +51,8 @@ func Outcome(s *api.Status) State {
 	onlyFailed := evidence.After.Requests > 0 && evidence.After.Failed == evidence.After.Requests
 	failing := len(Alarms(s)) > 0 || onlyFailed
 	if IsRollback(s.Run) { // what the other release has left behind is not its fault
-		failing = AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s) || onlyFailed && evidence.Version == s.Run.To
+		targetFailed := onlyFailed && evidence.Version == s.Run.To
+		failing = AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s) || targetFailed
 	}
 	if Result(s) == StateOK && failing {
 		return StateAlarm

@@ -316,10 +316,12 @@ func TestAcceptedDifferenceHidesNoLaterDamage(t *testing.T) {
 		s.holdRollback(k)
 		s.want(0, "resume")
 		s.after(2 * time.Minute)
-		s.want(0, "status --exit-code")
+		if transcript := s.want(0, "status --exit-code"); strings.Count(transcript, "Z alarm on") != 1 {
+			s.t.Error("the other members have raised the accepted alarm again")
+		}
 
 		s.cancelInLeadersTrial()
 		k.write(s)
-		s.want(alarm, "status --exit-code", "rejected log entry")
+		s.want(alarm, "status --exit-code", "m1 has a damaged replica")
 	})
 }

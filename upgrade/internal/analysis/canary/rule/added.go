@@ -35,5 +35,6 @@ func (b Baseline) MarkAdded(known []string) Baseline {
 // ignores reports whether failures of r alone are no evidence.
 func (j *Judge) ignores(r *route) bool {
 	anyClientCanFail := r.name == traffic.Other
-	return anyClientCanFail || j.OnlyOutages && r.old.Added
+	mayBeMissing := j.OnlyOutages && r.old.Added
+	return anyClientCanFail || mayBeMissing
 }

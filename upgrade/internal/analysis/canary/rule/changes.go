@@ -29,7 +29,8 @@ func (j *Judge) judgeChanges() (f Finding) {
 		}
 		suspects = append(suspects, r)
 		keys = append(keys, found.Keys)
-		if found.worseThan(f) || !f.worseThan(found) && r.share > worst.share {
+		busier := worst != nil && !f.worseThan(found) && r.share > worst.share
+		if found.worseThan(f) || busier {
 			f, worst = found, r
 		}
 	}
