@@ -45,6 +45,11 @@ func timeRollback(t *testing.T, library string, b breakage, operator bool) time.
 	if b.timeout > 0 {
 		c.memberTimeout = b.timeout
 	}
+	canaryMustJudge := b.fault == faults.Errors && !operator
+	if canaryMustJudge {
+		c.minHealthy = 0 // the default trial lasts until there is evidence
+	}
+
 	binary := func(n int, fault faults.Kind) string {
 		if library != committest.Sixth {
 			return c.write("built/"+versionName(n), n, fault)
@@ -56,6 +61,9 @@ func timeRollback(t *testing.T, library string, b breakage, operator bool) time.
 	c.write(releasePath, 1, b.fault)
 	c.stageBinary(1, bad)
 	c.load.warm(t.Context())
+	if canaryMustJudge {
+		c.must(c.Baseline(t.Context()))
+	}
 
 	began := time.Now()
 	if operator {
