@@ -27,7 +27,7 @@ With --exit-code:
    5  needs-hands  a member is down, or has another critical problem
   20  staged       an archive is staged or being staged
   21  working      a run is in progress
-  22  waiting      the run is waiting, and all members are healthy
+  22  waiting      the run waits with all members healthy, or for a verdict
   23  paused       the run is paused, or the fleet is halted
   24  stalled      the run is waiting for an unreachable member
   25  drift        a member is not on the expected version, or IDs are shared
