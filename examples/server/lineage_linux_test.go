@@ -153,18 +153,23 @@ func TestLongLineage(t *testing.T) {
 				}
 				h.tidy()
 				if binary == 0 {
+					files = filesIn(t, h.data)
+					h.operate(upgradecmd.CodeOK, "commit", "--yes") // ends the observation, which has a watchdog
 					h.until("nobody watches", func() bool { return !slices.Contains(h.holdings(h.info().PID), "a child") })
-					held, files = h.holdings(h.info().PID), filesIn(t, h.data)
+					held = h.holdings(h.info().PID)
 				}
 			}
+
+			if left := more(filesIn(t, h.data), files); len(left) > 0 {
+				t.Errorf("left in the data: %q", left)
+			}
+
+			h.operate(upgradecmd.CodeOK, "commit", "--yes")
 			var grown []string
 			h.until("it holds what it held at first", func() bool {
 				grown = more(h.holdings(h.info().PID), held)
 				return len(grown) == 0
 			})
-			if left := more(filesIn(t, h.data), files); len(left) > 0 {
-				t.Errorf("left in the data: %q", left)
-			}
 		})
 	}
 }
