@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -139,7 +140,11 @@ func (f *fleet) checkFinalLine(s upgrade.Status, state string) {
 	if down(got) != want {
 		f.problem("the final line is %q, want %q", got, want)
 	}
-	lines := f.record.transcript(s.Run.ID)
+
+	// A member that is killed in two scenarios raises the alarm for its release, which may be after the run.
+	lines := slices.DeleteFunc(f.record.transcript(s.Run.ID), func(l tracking.Line) bool {
+		return l.Type == "canary.alarm" || l.Type == "canary.cleared"
+	})
 	if last := lines[len(lines)-1]; !strings.HasSuffix(down(last.Text), "Now: "+strings.Join(all, ", ")) {
 		f.problem("the last line is %q, want the versions %v", last.Text, all)
 	}
