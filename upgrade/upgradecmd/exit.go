@@ -33,7 +33,7 @@ const (
 
 	CodeStaged  = 20 // a release is uploaded or being distributed, and its upgrade has not started
 	CodeWorking = 21 // an upgrade, rollback or rolling restart is in progress
-	CodeWaiting = 22 // the upgrade is waiting for a precondition of its next step
+	CodeWaiting = 22 // an upgrade waits for a precondition, or a rollback for its verdict
 	CodePaused  = 23 // the upgrade is paused, or a fleet has halted all upgrades
 	CodeStalled = 24 // the upgrade is waiting for an unreachable member
 	CodeDrift   = 25 // no upgrade is in progress, but a member runs an unexpected version or shares its ID
