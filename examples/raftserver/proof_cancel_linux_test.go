@@ -141,7 +141,7 @@ func (f *fleet) checkFinalLine(s upgrade.Status, state string) {
 		f.problem("the final line is %q, want %q", got, want)
 	}
 
-	// A member that is killed in two scenarios raises the alarm for its release, which may be after the run.
+	// Killing a member in two scenarios raises an alarm, whose lines may follow the end of the run.
 	lines := slices.DeleteFunc(f.record.transcript(s.Run.ID), func(l tracking.Line) bool {
 		return l.Type == "canary.alarm" || l.Type == "canary.cleared"
 	})
