@@ -92,11 +92,16 @@ func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, count
 }
 
 // askVersions asks the members which binaries they run and keep, updates v.Reports, and returns the responses by member
-// ID. See peer.Others.Versions.
+// ID. See peer.Others.Versions. The local member also adds the crashes that it has yet to report.
 func (o *Orchestrator) askVersions(ctx context.Context, v *decide.View) map[string]PeerReport {
 	own := v.Reports[v.Self]
 	own.Keeps = o.binaries.Kept()
+	if crashes := o.bake.CrashVerdict(v); decide.IsNewFinding(&v.Run, crashes) {
+		own.Analysis = crashes
+		own.AnalysisOf = own.Boot
+	}
 	v.Reports[v.Self] = own
+
 	return o.peers.Versions(ctx, v)
 }
 

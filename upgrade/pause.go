@@ -63,11 +63,13 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 		if err != nil {
 			return nil, record.Unavailable(err)
 		}
-		overruled = overruled || ended || v.Run.Analyzed().Alarm != "" || len(v.Run.Alarms) > 0
+
+		shown := v.WithDueAlarms()
+		overruled = overruled || ended || shown.Run.Analyzed().Alarm != "" || len(shown.Run.Alarms) > 0
 		if !overruled {
 			return nil, nil
 		}
-		return v.OverruleAlarms(opt.By), nil
+		return shown.OverruleAlarms(opt.By), nil
 	}); overruled || err != nil {
 		return err
 	}

@@ -26,7 +26,12 @@ func TestEarlierAlarm(t *testing.T) {
 	}
 	c := newTestCluster(t)
 	c.begin(released(0))
-	alarmed := func() bool { s := c.status(); return s.Analysis != nil && s.Analysis.Alarm != "" }
+	// alarmed reports whether the leader has stored an alarm.
+	alarmed := func() bool {
+		s := c.status()
+		stored := slices.ContainsFunc(s.Transcript.Lines, func(l tracking.Line) bool { return l.Type == "canary.alarm" })
+		return stored && s.Analysis != nil && s.Analysis.Alarm != ""
+	}
 	// crash kills a member once its crashes count, and waits until it has counted that many.
 	crash := func(n *node, crashes int) {
 		c.await(n.id+" is observed", func() bool {

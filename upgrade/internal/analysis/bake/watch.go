@@ -35,24 +35,39 @@ func (m *Monitor) Observe(v *decide.View) {
 		v.Local.Observed = true
 		v.Local.Crashes = b.Crashes
 	}
-	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version || m.mightHoldRollback(b, &v.Run) {
+
+	crashes := m.CrashVerdict(v)
+	if crashes == nil {
 		return
 	}
-	a := &tracking.Analysis{Run: b.Run, Member: v.Self, Version: b.Version, At: b.CrashedAt}
-	if b.Crashing {
-		a.Verdict, a.Crashes = tracking.VerdictDegraded, b.Crashes
-		a.Text = "has crashed " + humanize.Count(b.Crashes, "time", "times")
-		if b.Panics > 0 {
-			a.Text += ", with " + humanize.Count(b.Panics, "panic", "panics")
-		}
-		otherIsNew := decide.IsNewFinding(&v.Run, v.Local.Analysis)
-		if decide.IsNewFinding(&v.Run, a) || !otherIsNew { // accepted crashes must not hide another finding
-			v.Local.Analysis = a
-		}
-	} else if v.Local.Analysis == nil { // without a verdict, the member would still count as degraded
-		a.Verdict, a.Text = tracking.VerdictNotJudged, "was not judged by requests"
-		v.Local.Analysis = a
+	// Accepted crashes must not hide another finding.
+	hidesNews := decide.IsNewFinding(&v.Run, v.Local.Analysis) && !decide.IsNewFinding(&v.Run, crashes)
+	if v.Local.Analysis == nil || crashes.Verdict == tracking.VerdictDegraded && !hidesNews {
+		v.Local.Analysis = crashes
 	}
+}
+
+// CrashVerdict returns the verdict on the running binary's crashes, or nil if they have never warranted an alarm.
+func (m *Monitor) CrashVerdict(v *decide.View) *tracking.Analysis {
+	b := m.bake()
+	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version || m.mightHoldRollback(b, &v.Run) {
+		return nil
+	}
+
+	a := &tracking.Analysis{Run: b.Run, Member: v.Self, Version: b.Version, At: b.CrashedAt}
+	if !b.Crashing { // without a verdict, the member would still count as degraded
+		a.Verdict = tracking.VerdictNotJudged
+		a.Text = "was not judged by requests"
+		return a
+	}
+
+	a.Verdict = tracking.VerdictDegraded
+	a.Crashes = b.Crashes
+	a.Text = "has crashed " + humanize.Count(b.Crashes, "time", "times")
+	if b.Panics > 0 {
+		a.Text += ", with " + humanize.Count(b.Panics, "panic", "panics")
+	}
+	return a
 }
 
 // mightHoldRollback reports whether a verdict could pause r, an automatic rollback that has restored this binary. That is

@@ -50,14 +50,27 @@ func (v *View) updateAnalysis() Step {
 	if s.Do == ActNothing && slices.ContainsFunc(storedAlarms(&v.Run), ofCrashes) {
 		s.Wait = time.Minute // such an alarm can end without a report
 	}
-	if s.Do != ActNothing || v.Run.Started.IsZero() {
+	if s.Do != ActNothing {
 		return s
 	}
+	if own := v.updateOwnAlarm(); own.Do != ActNothing {
+		return own
+	}
+	return s
+}
+
+// updateOwnAlarm is the part of updateAnalysis for the release of the current run.
+func (v *View) updateOwnAlarm() Step {
+	if v.Run.Started.IsZero() {
+		return Step{}
+	}
+
 	was := v.Run.Analyzed()
 	next, r := v.nextAlarm(was, v.analysisOf, v.alarmOverruled(), v.Run.Status != tracking.Working)
 	if r == nil {
-		return s
+		return Step{}
 	}
+
 	ended := was.Alarm != "" && next.Alarm == ""
 	onlyLastGood := v.pausedForAlarm() && next.Evidence != nil && next.Evidence.LastGood != ""
 	if ended || onlyLastGood {

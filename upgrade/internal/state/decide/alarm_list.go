@@ -43,9 +43,29 @@ func RunAlarms(r *tracking.Run) (all []api.Alarm) {
 	return all
 }
 
+// WithDueAlarms returns v with the alarms that the leader's next steps would raise. A leader that keeps crashing, or
+// cannot write the record, may never store them. A run in progress is left as it is: its status is not "ok" anyway, and
+// its alarm comes with a hold.
+func (v *View) WithDueAlarms() *View {
+	if v.Run.Status == tracking.Working {
+		return v
+	}
+
+	due := *v
+	for _, update := range []func() Step{due.updateEarlierAlarms, due.updateOwnAlarm} {
+		s := update()
+		raises := s.Do == ActSwap && len(RunAlarms(&s.Run)) > len(RunAlarms(&due.Run))
+		if raises {
+			due.Run = s.Run
+		}
+	}
+	return &due
+}
+
 // Alarms returns all alarms of the cluster: those of releases that are in use, and those of its members. answers holds
 // the reports of the members that were asked. It needs the reports of the record.
 func (v *View) Alarms(answers map[string]api.PeerReport) (all []api.Alarm) {
+	v = v.WithDueAlarms()
 	for _, a := range RunAlarms(&v.Run) {
 		t, _ := v.countForAlarm(acceptedOf(&v.Run, a.Version), v.verdictsOn(a.Version))
 		if t.warrantsAlarm() { // the stored text has older counts

@@ -240,6 +240,7 @@ func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 // At rest, an alarm of an earlier release takes precedence over a run without one, since older commands and the page
 // read only this section.
 func (v *View) StatusAnalysis() *api.StatusAnalysis {
+	v = v.WithDueAlarms()
 	a, verdict := v.Run.Analyzed(), verdicts(v.analysisOf)
 	alarm := api.Alarm{}
 	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary {
