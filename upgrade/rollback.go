@@ -192,18 +192,12 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	var stuck error
 	var others sync.WaitGroup
 	others.Go(func() { cannot, stuck = o.peers.CheckRollback(ctx, v, r.Archive.Version, l) })
-	undo := o.binaries.HoldTarget()
 	own, no := o.checker.ForRollback(ctx, &v, &r, l.Skip)
 	others.Wait()
 	if no != nil {
 		cannot = slices.Insert(cannot, 0, no)
 	}
-
-	err := cmp.Or(v.CheckRollbackExclusions(cannot, l.Forget), stuck)
-	if err != nil && r.Archive.Version == decide.LastGood(&v.Run) {
-		undo(ctx)
-	}
-	return own, err
+	return own, cmp.Or(v.CheckRollbackExclusions(cannot, l.Forget), stuck)
 }
 
 // requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is

@@ -41,6 +41,9 @@ type Set struct {
 	// it is the one path for which a sudoers rule grants capabilities.
 	scratch chan struct{}
 
+	// target is held while a caller chooses the previous binary and relies on that choice. It is taken before scratch.
+	target chan struct{}
+
 	// oldProbe is done once the probe's path cannot hold the file of an earlier process. A check can
 	// use that path before RemoveLeftovers is called.
 	oldProbe sync.Once
@@ -69,6 +72,7 @@ func New(c Config) *Set {
 	return &Set{
 		started: c.Started, log: c.Log, replacer: serial{r: c.Replacer, lock: c.Started.Files}, builtin: c.Builtin,
 		files:   &swap.Executable{Program: p, Companions: all, Copier: c.Copier},
+		target:  make(chan struct{}, 1),
 		scratch: make(chan struct{}, 1), running: binfile.StampOf(binfile.Info(p)),
 	}
 }

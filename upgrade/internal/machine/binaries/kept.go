@@ -93,6 +93,8 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
+
+	defer s.HoldTarget()()
 	running := s.started.Identity.Version
 	good := slices.DeleteFunc(slices.Clone(r.Ran), func(ran string) bool { return slices.Contains(r.Rejected, ran) })
 	if target := cmp.Or(decide.Before(good, running), decide.Before(r.Ran, running)); target != "" {
@@ -150,23 +152,15 @@ func (s *Set) deleteKept() error {
 }
 
 // SelectTarget makes version the rollback target of the running binary, whose digest is running, if
-// this machine keeps it.
+// this machine keeps it. Call HoldTarget first.
 func (s *Set) SelectTarget(ctx context.Context, version string, running archive.Digest) error {
 	return errors.Join(s.makePrevious(ctx, version), s.adoptManualInstall(version, running))
 }
 
-// HoldTarget returns a function that undoes later calls of SelectTarget. A rollback that is only checked must not change
-// the binary that an automatic one restores.
-func (s *Set) HoldTarget() (undo func(context.Context)) {
-	was := s.PreviousVersion()
-	return func(ctx context.Context) {
-		if was == s.PreviousVersion() {
-			return
-		}
-		if err := s.makePrevious(context.WithoutCancel(ctx), was); err != nil {
-			s.log.Warn("cannot make the default rollback target the previous binary again", "version", was, "error", err)
-		}
-	}
+// HoldTarget keeps Prune and other callers from changing the previous binary, until release is called.
+func (s *Set) HoldTarget() (release func()) {
+	s.target <- struct{}{}
+	return func() { <-s.target }
 }
 
 // Unobserved returns the kept versions that are not known to observe a rollback to them.

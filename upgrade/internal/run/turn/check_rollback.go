@@ -38,9 +38,6 @@ func (c *Checker) ForRollback(ctx context.Context, v *decide.View, r *tracking.R
 func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api.CheckReport, opt api.CheckOptions) api.CheckReport {
 	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
 	r.Rules.RestoreData = opt.RestoreData
-	if opt.Rollback == decide.LastGood(&v.Run) {
-		defer c.Binaries.HoldTarget()(ctx)
-	}
 	result, no := c.ForRollback(ctx, v, &r, opt.Skip)
 	report.Ready, report.Checks = no == nil, []api.Check{}
 	report.Rollback = &api.RollbackCheck{Reason: result.Reason, Message: result.Text}
@@ -55,11 +52,14 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 // to fetch the archive first.
 func (c *Checker) checkRollback(ctx context.Context, v *decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
 	running, to := archive.Digest(v.Local.Digest), r.Archive.Version
-	if v.Local.Version != to && c.journal().Idle() {
-		if err := c.Binaries.SelectTarget(ctx, to, running); err != nil {
-			c.Log.Warn("cannot make the rollback target the previous binary", "version", to, "error", err)
-		}
+	defer c.Binaries.HoldTarget()()
+
+	// A check of the last good release must not change the binary that an automatic rollback restores.
+	if was := c.Binaries.PreviousVersion(); to == decide.LastGood(&v.Run) && to != was {
+		defer c.selectTarget(context.WithoutCancel(ctx), v, was)
 	}
+	c.selectTarget(ctx, v, to)
+
 	result := tracking.Checked{Run: r.ID, Target: v.Local.Digest, Waves: true}
 	var no *api.Refusal
 	switch target, why := rollbackTarget(c.journal(), &r, running, v.Local.Version); {
@@ -86,6 +86,17 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, r tracking.
 		}
 	}
 	return result, no
+}
+
+// selectTarget makes the kept binary of version the previous one. A failure is only logged, since every use of that
+// binary verifies its digest. The caller holds the target.
+func (c *Checker) selectTarget(ctx context.Context, v *decide.View, version string) {
+	if v.Local.Version == version || !c.journal().Idle() {
+		return
+	}
+	if err := c.Binaries.SelectTarget(ctx, version, archive.Digest(v.Local.Digest)); err != nil {
+		c.Log.Warn("cannot make the rollback target the previous binary", "version", version, "error", err)
+	}
 }
 
 // rollbackTarget returns the previous binary that the rollback r would restore on a member with the journal j. running

@@ -88,6 +88,11 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	if health.Waives(v.Run) { // in any other run, the loop has just checked readiness
 		unready = t.Health.Ready(ctx)
 	}
+	if usesPrevious {
+		defer t.Binaries.HoldTarget()()
+		t.selectCheckedTarget(ctx, v)
+	}
+
 	// Do this before locking the journal: it queries the cluster, which may query this member.
 	rules, skipped := t.c.Trial.nextRules(usesPrevious), t.c.Checker.skipped(v.Run.Overrides)
 	routes := t.Canary.Routes()
@@ -158,6 +163,17 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 		}
 		return s
 	})
+}
+
+// selectCheckedTarget makes the target of the rollback the previous binary, which may have changed since this member's
+// check. The caller holds the target.
+func (t *Turn) selectCheckedTarget(ctx context.Context, v *decide.View) {
+	version := v.TargetVersion(t.Self)
+	if t.Binaries.PreviousVersion() == version {
+		return
+	}
+	t.c.Checker.selectTarget(ctx, v, version)
+	t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Digest))
 }
 
 // prepareFiles places the binary to install next to the running one: the previous binary for a rollback to it, and
