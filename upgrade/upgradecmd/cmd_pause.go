@@ -93,7 +93,10 @@ func runResume(ctx context.Context, s *session, args []string) error {
 // operator read the status.
 func acceptedFinding(s *api.Status) string {
 	a := s.Analysis
-	if a == nil || a.Alarm != "" || a.Evidence.Verdict != tracking.VerdictDegraded || len(a.Evidence.Findings) == 0 {
+	if a == nil || a.Alarm != "" || a.Evidence.Verdict != tracking.VerdictDegraded {
+		return ""
+	}
+	if len(a.Evidence.Findings) == 0 && a.Evidence.Crashes == 0 {
 		return ""
 	}
 	return a.Evidence.Version + " " + a.Evidence.Text

@@ -43,9 +43,9 @@ func RunAlarms(r *tracking.Run) (all []api.Alarm) {
 	return all
 }
 
-// WithDueAlarms returns v with the alarms that the leader's next steps would raise. A leader that keeps crashing, or
-// cannot write the record, may never store them. A run in progress is left as it is: its status is not "ok" anyway, and
-// its alarm comes with a hold.
+// WithDueAlarms returns v with the alarms that the leader's next steps would raise or update. A leader that keeps
+// crashing, or cannot write the record, may never take them. A run in progress is left as it is: its status is not "ok"
+// anyway, and its alarm comes with a hold.
 func (v *View) WithDueAlarms() *View {
 	if v.Run.Status == tracking.Working {
 		return v
@@ -54,8 +54,9 @@ func (v *View) WithDueAlarms() *View {
 	due := *v
 	for _, update := range []func() Step{due.updateEarlierAlarms, due.updateOwnAlarm} {
 		s := update()
-		raises := s.Do == ActSwap && len(RunAlarms(&s.Run)) > len(RunAlarms(&due.Run))
-		if raises {
+		alarms := len(RunAlarms(&s.Run))
+		raisesOrUpdates := alarms > 0 && alarms >= len(RunAlarms(&due.Run))
+		if raisesOrUpdates {
 			due.Run = s.Run
 		}
 	}

@@ -3,6 +3,7 @@ package rollbacktest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -121,14 +122,21 @@ func TestResumeAcceptsAnAlarmBeforeItIsStored(t *testing.T) {
 	exceptResume := writeFilter(func(key, value string) bool {
 		return key == tracking.KeyRun && !strings.Contains(value, "run.resumed")
 	})
-	playWithFilter(t, []layout{standalone, raft}, func(s *scene, failing *atomic.Pointer[writeFilter]) {
-		failing.Store(&exceptResume)
-		s.crashTwice("m1")
+	for name, storedCrashes := range map[string]int{"no alarm is stored": 0, "an older alarm is stored": 2} {
+		t.Run(name, func(t *testing.T) {
+			playWithFilter(t, []layout{standalone, raft}, func(s *scene, failing *atomic.Pointer[writeFilter]) {
+				for range storedCrashes {
+					s.crash("m1")
+				}
+				failing.Store(&exceptResume)
+				s.crashTwice("m1")
 
-		s.want(0, "resume", "the alarm is overruled")
-		s.after(time.Minute)
-		s.want(0, "status --exit-code")
-	})
+				s.want(0, "resume", fmt.Sprintf("Accepted: 1.1.0 has crashed %d times", storedCrashes+2))
+				s.after(time.Minute)
+				s.want(0, "status --exit-code")
+			})
+		})
+	}
 }
 
 func TestOneKillIsNoAlarmWhileTheRecordIsReadOnly(t *testing.T) {
