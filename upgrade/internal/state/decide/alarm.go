@@ -262,6 +262,8 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 	switch {
 	case !v.Run.Committed.IsZero():
 		return version + " was committed"
+	case overruled && v.replacing(version): // the alarm holds what was accepted, for a member that returns
+		return ""
 	case over && overruled:
 		return "an operator has overruled it"
 	case over && !v.inUse(version) && !v.mayReturnTo(version):
@@ -274,9 +276,13 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 
 // mayReturnTo reports whether an upgrade is replacing version, which members run again if their trials fail.
 func (v *View) mayReturnTo(version string) bool {
-	r := &v.Run
-	onTrial := r.Status == tracking.Working || v.anyMember(v.OnTrial)
-	return r.Kind != tracking.KindRollback && r.From == version && onTrial
+	return v.Run.Kind != tracking.KindRollback && v.replacing(version)
+}
+
+// replacing is like mayReturnTo, and includes rollbacks.
+func (v *View) replacing(version string) bool {
+	onTrial := v.Run.Status == tracking.Working || v.anyMember(v.OnTrial)
+	return v.Run.From == version && onTrial
 }
 
 // inUse reports whether a member runs version, or new members of a fleet would install it.

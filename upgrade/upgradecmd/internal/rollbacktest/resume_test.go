@@ -76,6 +76,21 @@ func TestAcceptedCrashesHideNoOutage(t *testing.T) {
 	})
 }
 
+func TestAcceptedCrashesOutlastAFailedTrial(t *testing.T) {
+	play(t, everywhere, enginetest.App{}, func(s *scene) {
+		s.install("1.1.0")
+		s.crashTwice(s.ids[len(s.ids)/2]) // the member with the first turn
+		s.want(0, "resume")
+		s.after(time.Minute)
+
+		s.behave(dead("1.2.0"))
+		s.want(upgradecmd.CodeFailed, s.release("1.2.0"))
+		s.want(0, "unstage")
+		s.after(time.Minute)
+		s.want(0, "status --exit-code")
+	})
+}
+
 func TestResumeAcceptsAFixAsItIs(t *testing.T) {
 	play(t, everywhere, enginetest.App{}, func(s *scene) {
 		s.installBrokenFixes("1.2.0")
