@@ -30,7 +30,7 @@ func (m *Monitor) Observe(v *decide.View) {
 		m.noteHealthy(m.bake(), true) // before the restart is reported as finished
 	}
 	b := m.bake()
-	v.Local.Returned = returned(b, &v.Run)
+	v.Local.Returned = returned(b, &v.Run) && isRunOf(b, &v.Run)
 	if b.Watches(v.Local.Version) {
 		v.Local.Observed = true
 		v.Local.Crashes = b.Crashes
@@ -143,11 +143,24 @@ func (m *Monitor) rollBackInRun(ctx context.Context, b journal.Bake) {
 	}
 }
 
-// returned reports whether this member has undone the rollback r, because the restored binary kept crashing. That alarm
-// lasts until r is removed or replaced, or an operator ends it.
+// returned reports whether this member has undone a rollback, because the restored binary kept crashing. That alarm
+// lasts until an operator ends it, or next stages, starts or removes a run. r is the current run.
 func returned(b journal.Bake, r *tracking.Run) bool {
 	undone := b.Restored && b.Failed != "" && !b.Over
-	return undone && b.Run == r.Chain() && r.Status != tracking.None
+	if !undone || len(r.Log) == 0 {
+		return false
+	}
+	if isRunOf(b, r) {
+		return true
+	}
+
+	lastRequest := cmp.Or(r.Removed, r.Started, r.Log[0].At)
+	return b.CrashedAt.After(lastRequest)
+}
+
+// isRunOf reports whether r has installed the binary that b observes, and has not been removed.
+func isRunOf(b journal.Bake, r *tracking.Run) bool {
+	return b.Run == r.Chain() && r.Status != tracking.None
 }
 
 // describeReturn returns the text of that alarm.

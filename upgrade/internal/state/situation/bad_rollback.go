@@ -63,7 +63,7 @@ func (p *plan) leaveBadVersion() {
 		p.add(AlarmOn(Alarms(s), s.Run.To), "install a fixed release", p.install()...)
 	case s.Versions[s.Run.To] > 0, s.Fleet != nil && Finished(s):
 		p.rollBackTo(s.Run.From, "undo the rollback, and return to "+s.Run.From)
-	default:
+	case !Idle(*s):
 		p.add(AlarmOn(Alarms(s), s.Run.To), "stay on "+s.Run.From+", and dismiss the rollback", "unstage")
 	}
 }

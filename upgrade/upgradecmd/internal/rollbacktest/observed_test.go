@@ -253,6 +253,38 @@ func TestMemberThatCannotStayUpReturns(t *testing.T) {
 	})
 }
 
+// Only what an operator does after the return can dismiss its alarm.
+func TestReturnAfterTheRollbackHasLeftTheRecord(t *testing.T) {
+	for name, c := range map[string]struct{ stage, unstage bool }{
+		"replaced":             {stage: true},
+		"removed":              {unstage: true},
+		"replaced and removed": {stage: true, unstage: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, []layout{standalone, raft}, enginetest.App{}, func(s *scene) {
+				s.install("1.1.0")
+				s.want(0, "rollback --watch")
+				if c.stage {
+					s.want(0, "stage "+s.release("1.2.0"))
+				}
+				if c.unstage {
+					s.want(0, "unstage")
+				}
+				s.after(time.Minute)
+
+				s.keepCrashing("m1")
+				s.want(0, "status", "severity=critical", "returned to 1.1.0")
+				if c.unstage && slices.Contains(s.advice(), "unstage") {
+					s.t.Error("the status suggests removing the run again")
+				}
+
+				s.want(0, s.release("1.2.0"))
+				s.wantHealthy("1.2.0")
+			})
+		})
+	}
+}
+
 func TestMemberReturnsDuringTheRollback(t *testing.T) {
 	play(t, []layout{raft, fleet}, enginetest.App{}, func(s *scene) {
 		s.install("1.1.0")
