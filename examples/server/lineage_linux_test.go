@@ -98,6 +98,7 @@ func TestLineage(t *testing.T) {
 					if s := h.outcome(); s.Status != "finished" {
 						t.Fatalf("the rollback ended as %s", describeRun(s))
 					}
+					h.operate(upgradecmd.CodeOK, "commit", "--yes") // ends the observation, which has a watchdog
 				}
 				h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", fault: c.fault}, 2, h.key, nil)).ok(t, http.StatusCreated)
 				log := h.logged()
