@@ -61,7 +61,8 @@ func timeRollback(t *testing.T, library string, b breakage, operator bool) time.
 	c.write(releasePath, 1, b.fault)
 	c.stageBinary(1, bad)
 	c.load.warm(t.Context())
-	if canaryMustJudge {
+	leaderMustBeJudged := b.fault == breaks[breakLeading].fault && !operator
+	if canaryMustJudge || leaderMustBeJudged {
 		c.must(c.Baseline(t.Context()))
 	}
 
