@@ -37,7 +37,9 @@ func (j Journal) AcceptedReversal() reversal.Answer {
 	// Without the word of the newer binary, the reason for its rollback is unknown.
 	isNewerBinary := j.Rollback.Run == j.Bake.Run && j.Target() != nil && j.Target().Old == j.Rollback.From
 	facts[reversal.NoTarget] = !isNewerBinary
-	facts[j.Rollback.NoReturn] = j.Rollback.NoReturn != ""
+	if j.Rollback.NoReturn != "" { // a later library version may have named an obstacle that this one does not know
+		facts[reversal.Noted] = true
+	}
 	return reversal.Decide(facts, reversal.AfterRollback)
 }
 
