@@ -4,32 +4,28 @@
 // Only the goroutine that applies the log may call Applying, Applied, Marked, Snapshotting and Restore.
 package replica
 
-import (
-	"slices"
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // Provider is the optional method by which a cluster.Membership offers its Observer, which may be nil.
 type Provider interface {
 	Replica() *Observer
 }
 
-// maxRejections is how many rejected entries an Observer remembers.
-const maxRejections = 256
+// How many rejected entries an Observer remembers for Rejections, and for Results. Both must fit into one reply to
+// another member.
+const maxRejections, maxResults = 256, 4096
 
 // An Observer follows one state machine in one process. It is safe for concurrent use.
 type Observer struct {
 	machine Checksummer // nil if the state machine offers no checksum
 
-	succeeded, failed atomic.Uint64
-	since, last       atomic.Uint64 // rejected is complete for the indexes in (since, last]
-	rejected          [maxRejections]atomic.Uint64
+	recent ledger // without the results that start.ignored excludes
+	all    ledger
 
 	applying atomic.Pointer[func(bool)] // see OnApply; may be nil
 
 	start
 	snapshots
-	all    allResults
 	marker atomic.Pointer[marker]
 }
 
@@ -37,6 +33,8 @@ type Observer struct {
 // snapshot and the log at every start.
 func New(machine any, rebuilt bool) *Observer {
 	o := new(Observer)
+	o.recent.rejected = make([]atomic.Uint64, maxRejections)
+	o.all.rejected = make([]atomic.Uint64, maxResults)
 	o.machine, _ = machine.(Checksummer)
 	o.rebuilt.Store(rebuilt)
 	o.applying.Store(process.applying.Load())
@@ -59,64 +57,17 @@ func (o *Observer) Applied(index uint64, result any) {
 	if index <= o.backlog.Load() {
 		o.advance()
 	}
+
 	o.all.add(index, result)
-	if index <= o.ignored.Load() {
-		return
+	if index > o.ignored.Load() {
+		o.recent.add(index, result)
 	}
-	if o.last.Load() == 0 {
-		o.since.Store(index - 1)
-	}
-	if _, failed := result.(error); failed {
-		slot := &o.rejected[o.failed.Load()%maxRejections]
-		o.since.Store(max(o.since.Load(), slot.Load())) // first, so that no reader misses the evicted index
-		slot.Store(index)
-		o.failed.Add(1)
-	} else {
-		o.succeeded.Add(1)
-	}
-	o.last.Store(index)
 }
 
 // Counts returns how many entries have succeeded and failed in this process.
-func (o *Observer) Counts() (succeeded, failed uint64) { return o.succeeded.Load(), o.failed.Load() }
-
-// Rejections are the results of a state machine for the entries with an index in (Since, Last].
-type Rejections struct {
-	Since   uint64   `json:"since"`
-	Last    uint64   `json:"last"`
-	Indexes []uint64 `json:"indexes,omitempty"` // the rejected entries, in ascending order
+func (o *Observer) Counts() (succeeded, failed uint64) {
+	return o.recent.succeeded.Load(), o.recent.failed.Load()
 }
 
 // Rejections returns which of the most recent log entries the state machine has rejected.
-func (o *Observer) Rejections() Rejections {
-	r := Rejections{Last: o.last.Load()}
-	for i := range o.rejected {
-		r.Indexes = append(r.Indexes, o.rejected[i].Load())
-	}
-	r.Since = max(o.since.Load(), o.ignored.Load())
-	r.Indexes = slices.DeleteFunc(r.Indexes, func(index uint64) bool { return !r.covers(index) })
-	slices.Sort(r.Indexes)
-	return r
-}
-
-// covers reports whether r knows the result of the log entry at index, whether applied or rejected.
-func (r Rejections) covers(index uint64) bool { return r.Since < index && index <= r.Last }
-
-// Compare looks up the entries that r has rejected in the results of other replicas. diverged is the first one that
-// another replica has applied and none has rejected; 0 if there is none. shared is the last one that another replica
-// has rejected too, or 0.
-func (r Rejections) Compare(others ...Rejections) (diverged, shared uint64) {
-	for _, index := range r.Indexes {
-		known, rejected := false, false
-		for _, other := range others {
-			_, found := slices.BinarySearch(other.Indexes, index)
-			known, rejected = known || other.covers(index), rejected || found
-		}
-		if rejected {
-			shared = index
-		} else if known && diverged == 0 {
-			diverged = index
-		}
-	}
-	return diverged, shared
-}
+func (o *Observer) Rejections() Rejections { return o.recent.after(o.ignored.Load()) }

@@ -142,35 +142,3 @@ func BenchmarkApplied(b *testing.B) {
 		})
 	}
 }
-
-func TestRejectedInReplay(t *testing.T) {
-	witness := Rejections{Since: 500, Last: 1000, Indexes: []uint64{700}}
-	for name, test := range map[string]struct {
-		rejects   func(index uint64) bool
-		onDisk    bool
-		wantIndex uint64
-		wantProof bool
-	}{
-		"nothing":                 {rejects: func(uint64) bool { return false }},
-		"a shared conflict":       {rejects: func(i uint64) bool { return i == 700 }},
-		"after the witness's log": {rejects: func(i uint64) bool { return i > 1000 }},
-		"a new kind of entry":     {rejects: func(i uint64) bool { return i == 800 }, wantIndex: 800, wantProof: true},
-		"a state on disk":         {rejects: func(i uint64) bool { return i == 800 }, onDisk: true},
-		"many earlier errors":     {rejects: func(i uint64) bool { return i > 1 && i < 400 || i == 800 }, wantIndex: 800},
-		"only errors until then":  {rejects: func(i uint64) bool { return i <= 501 }, wantIndex: 501},
-	} {
-		o := New(nil, !test.onDisk)
-		o.Replays(1100)
-		for index := uint64(1); index <= 1100; index++ {
-			var result error
-			if test.rejects(index) {
-				result = errors.New("rejected")
-			}
-			o.Applied(index, result)
-		}
-
-		if index, proof := o.RejectedInReplay(witness); index != test.wantIndex || proof != test.wantProof {
-			t.Errorf("%s: entry %d, proof %v; want %d, %v", name, index, proof, test.wantIndex, test.wantProof)
-		}
-	}
-}

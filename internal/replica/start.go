@@ -76,9 +76,9 @@ func (o *Observer) advance() {
 // Restore passes the snapshot r to restore, the method of the application. The results of earlier log entries are no
 // longer reported.
 func (o *Observer) Restore(r io.ReadCloser, restore func(io.ReadCloser) error) error {
-	o.last.Store(0)
+	o.recent.forget()
+	o.all.forget()
 	o.ignored.Store(0)
-	o.all.reset()
 	o.rebuilt.Store(true)
 	if err := restore(&snapshotReader{ReadCloser: r, o: o}); err != nil {
 		o.restoreFailed.Store(true)

@@ -110,6 +110,9 @@ func (s *store) apply(key string, it item) error {
 	defer s.mu.Unlock()
 	defer s.save()
 	replayed, unknown := it.Index <= s.state.Applied, it.Kind == newKind && version == oldVersion
+	if unknown && has(unknownFails) {
+		return errFlaw
+	}
 	if unknown && !has(unknownSkips) {
 		crash("unknown kind of entry: " + it.Kind)
 	}

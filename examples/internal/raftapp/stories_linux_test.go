@@ -39,6 +39,7 @@ func TestStories(t *testing.T) {
 		"cold-start-sync-timeout":     with(coldStartWithSyncTimeout, plain, "-sync-timeout=1s"),
 		"restart-with-slow-replay":    with(rollingRestart, slowReplay),
 		"new-kind-after-commit":       with(newKindAfterCommit, gatedKind),
+		"rollback-rejects-writes":     with(rollbackLosesWrites, join(earlyKind, unknownFails, duplicates, noChecksum)),
 		"rollback-loses-writes":       with(rollbackLosesWrites, join(earlyKind, unknownSkips)),
 	}.run(t, "rollback-loses-writes", "old-voter-panics", "snapshot-panics", "forwarded-writes-fail", "cold-start", "new-kind-after-commit")
 }
@@ -64,7 +65,7 @@ func oldVoterSkips(c *cluster) {
 	c.expectReplicas(newVersion)
 }
 
-// The previous version skips the entries of the release, so its rollback stops at the first member, and is undone.
+// The previous version drops the entries of the release, so its rollback stops at the first member, and is undone.
 func rollbackLosesWrites(c *cluster) {
 	c.upgrade()
 	c.expectOutcome(finished)

@@ -31,6 +31,7 @@ const (
 	supervised   = "supervised"    // a shell loop restarts the server
 	unknownExits = "unknown-exits" // an unknown kind of entry causes exit status 1 instead of a panic
 	unknownSkips = "unknown-skips" // an unknown kind of entry is skipped silently
+	unknownFails = "unknown-fails" // an unknown kind of entry is answered with an error
 )
 
 // Flaws and changes, which apply only to newVersion.

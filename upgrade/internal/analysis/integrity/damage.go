@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -203,8 +202,7 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	if !due {
 		return
 	}
-	for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
-	}
+	m.catchUp(ctx)
 	var c comparison
 	if m.sums.Checksums() {
 		c, _ = m.compareWithRetries(ctx, func(r peer.Reply) bool { return r.Version != found.Suspect }) // on error, the snapshots decide

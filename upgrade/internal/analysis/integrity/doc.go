@@ -28,5 +28,6 @@
 // same file records that, so that a previous binary of any library version reports it after a rollback.
 //
 // monitor.go has the checks that run each second, checksum.go the comparison, hook.go the call of the hook, damage.go
-// the file, snapshots.go the refusal and the trial of snapshots, and rollback.go the comparison after a rollback.
+// the file, and snapshots.go the refusal and the trial of snapshots. rollback.go has the comparison after a rollback,
+// and replay.go its part for applications without a checksum.
 package integrity

@@ -133,9 +133,12 @@ func (m *Monitor) Run(ctx context.Context) {
 	if m.observer == nil {
 		return
 	}
-	var healing sync.WaitGroup
-	defer healing.Wait()
-	healing.Go(func() { m.verifyRecovery(ctx) })
+
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { m.verifyRecovery(ctx) })
+	background.Go(func() { m.verifyReplay(ctx) })
+
 	for wait.For(ctx, time.Second) == nil {
 		m.tick(ctx)
 	}
@@ -290,6 +293,9 @@ func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (e
 	r.Checksums = m.sums.Checksums()
 	r.Disputed = m.disputed()
 	r.Corrupts = m.corrupts()
+	if q.Results {
+		r.Results = m.results()
+	}
 	if len(q.OutvotedBy) > 0 {
 		m.recordDamage(differsFrom(q.OutvotedBy), 0)
 	}

@@ -45,8 +45,7 @@ func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
 	m.poll(limits.ChecksumTimeout, func() string {
 		ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout)
 		defer cancel()
-		for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
-		}
+		m.catchUp(ctx)
 		if m.Damaged() != "" { // that is the newer binary's, and verifyRecovery decides on it
 			return ""
 		}
@@ -61,7 +60,8 @@ func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
 // compareAfterRollback marks this replica as damaged if it differs from those of the newer version. The last member
 // compares itself with the restored ones.
 func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
-	newer := slices.DeleteFunc(m.askVoters(ctx, peer.Question{}), func(r peer.Reply) bool { return !m.isOld(r) })
+	voters := m.askVoters(ctx, peer.Question{Results: true})
+	newer := slices.DeleteFunc(voters, func(r peer.Reply) bool { return !m.isOld(r) })
 	if slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Corrupts }) {
 		return "" // that version is no reference
 	}
@@ -94,28 +94,6 @@ func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 		return "its state could not be compared with that of the other members within " + limits.RollbackCheckTime.String()
 	}
 	return warning
-}
-
-// compareReplay marks this replica as damaged if it has provably rejected a replayed entry that one of the newer members
-// has applied. Without proof, it returns a warning. compared is false if none of them knows its results.
-func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool, warning string) {
-	compared = len(newer) == 0
-	for _, r := range newer {
-		if r.Rejections == nil {
-			continue
-		}
-		compared = true
-
-		index, proof := m.observer.RejectedInReplay(*r.Rejections)
-		if proof {
-			m.recordDamage(rejectedEntry(index), 0)
-			return true, ""
-		}
-		if index > 0 {
-			warning = "its replay " + rejectedEntry(index) + "; unless its state is kept on disk, it has lost that write"
-		}
-	}
-	return compared, warning
 }
 
 // othersDiffered reports whether the rollback has changed the state of another voter.

@@ -108,6 +108,8 @@ type Journal struct {
 
 	Mixed Mixed `json:"mixed,omitzero"`
 
+	ExactReplay uint64 `json:"exact_replay,omitempty"` // a log index; see replica.Observer.ExactReplay
+
 	OldLeader LeaderBaseline `json:"old_leader,omitzero"`
 
 	Fleet Fleet `json:"fleet,omitzero"`
@@ -253,7 +255,8 @@ func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
 		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Setback: j.Setback,
 		Companions: j.Companions, Cuts: j.Cuts, Broken: j.Broken,
-		Rollback: j.Rollback, Observers: j.Observers, Unlisted: j.Unlisted, Mixed: j.Mixed, OldLeader: j.OldLeader}
+		Rollback: j.Rollback, Observers: j.Observers, Unlisted: j.Unlisted, Mixed: j.Mixed, OldLeader: j.OldLeader,
+		ExactReplay: j.ExactReplay}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password

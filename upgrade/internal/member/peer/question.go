@@ -32,6 +32,8 @@ type Question struct {
 	Expect   string `json:"expect,omitempty"`   // asks the receiver to compute its checksum at this marker
 	Checksum string `json:"checksum,omitempty"` // asks for that checksum, once it is computed
 
+	Results bool `json:"results,omitempty"` // asks for Reply.Results
+
 	OutvotedBy []string `json:"outvoted_by,omitempty"` // a majority, whose checksum differs from the receiver's
 }
 
@@ -42,7 +44,8 @@ type Reply struct {
 	Standing tracking.Standing `json:"standing,omitzero"`
 
 	Rejections *replica.Rejections `json:"rejections,omitempty"` // nil if its state machine is not observed
-	Checksums  bool                `json:"checksums,omitempty"`  // its state machine supports checksums
+	Results    *replica.Results    `json:"results,omitempty"`
+	Checksums  bool                `json:"checksums,omitempty"` // its state machine supports checksums
 	Checksum   replica.Checksum    `json:"checksum,omitzero"`
 
 	Disputed bool     `json:"disputed,omitempty"` // a rollback has changed its state, so its checksum outvotes nobody

@@ -221,24 +221,6 @@ func TestHarmlessErrorsHoldNoRollback(t *testing.T) {
 	}
 }
 
-// With errors from before the upgrade, a replay proves nothing: the state may be on disk.
-func TestUnprovenLossIsAWarning(t *testing.T) {
-	k := new(newKind)
-	app := k.app(enginetest.App{})
-	apply := app.Apply
-	app.Apply = func(r *enginetest.Replica, index uint64) (uint64, error) {
-		if index == 5 {
-			return 0, errors.New("the key exists")
-		}
-		return apply(r, index)
-	}
-	play(t, onlyRaft, app, func(s *scene) {
-		s.install("1.1.0")
-		k.write(s)
-		s.want(0, "rollback --watch", "it has lost that write")
-	})
-}
-
 func TestRollbackDoesNotWaitForAChecksum(t *testing.T) {
 	var hangs atomic.Bool
 	app := enginetest.App{Hook: func(_ *enginetest.Replica, correct enginetest.ChecksumFunc) enginetest.ChecksumFunc {
