@@ -234,12 +234,14 @@ func (a *Analyzer) baselineForRun() rule.Baseline {
 	if !decide.JudgesContent(run) {
 		base = base.WithoutHabits()
 	}
+	if run.Kind != tracking.KindRollback {
+		return base
+	}
 
-	target := a.c.Started.Journal.Now().Observer(run.Archive.Version)
-	if run.Kind == tracking.KindRollback && target != nil {
+	if target := a.c.Started.Journal.Now().Observer(run.Archive.Version); target != nil {
 		base = base.MarkAdded(target.Routes)
 	}
-	return base
+	return base.WithLongOutages()
 }
 
 // Routes returns the result of [rule.Baseline.RouteKeys] for this process.

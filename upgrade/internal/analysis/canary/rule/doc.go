@@ -39,6 +39,7 @@
 //	judge.go      the comparison, and when a trial has enough evidence
 //	routes.go     routes that only fail
 //	added.go      routes that the target of a rollback may lack
+//	outage.go     routes that have failed for long, and that a rollback must restore
 //	suspect.go    faults that the previous binary is known to have had
 //	accept.go     findings that an operator has accepted
 //	changes.go    routes that only reject, have lost a habit or are slower
