@@ -39,7 +39,7 @@ func TestStories(t *testing.T) {
 		"cold-start-sync-timeout":     with(coldStartWithSyncTimeout, plain, "-sync-timeout=1s"),
 		"restart-with-slow-replay":    with(rollingRestart, slowReplay),
 		"new-kind-after-commit":       with(newKindAfterCommit, gatedKind),
-		"rollback-rejects-writes":     with(rollbackLosesWrites, join(earlyKind, unknownFails, duplicates, noChecksum)),
+		"rollback-rejects-writes":     with(replayLosesWrites, join(earlyKind, unknownFails, duplicates, noChecksum)),
 		"rollback-loses-writes":       with(rollbackLosesWrites, join(earlyKind, unknownSkips)),
 	}.run(t, "rollback-loses-writes", "old-voter-panics", "snapshot-panics", "forwarded-writes-fail", "cold-start", "new-kind-after-commit")
 }
@@ -69,13 +69,31 @@ func oldVoterSkips(c *cluster) {
 func rollbackLosesWrites(c *cluster) {
 	c.upgrade()
 	c.expectOutcome(finished)
+	holdRollback(c)
+	undoRollback(c)
+}
 
+// Without further writes, only the replay of the first member shows that.
+func replayLosesWrites(c *cluster) {
+	c.upgrade()
+	c.expectOutcome(finished)
+
+	c.clients.stop()
+	holdRollback(c)
+
+	c.startClients()
+	undoRollback(c)
+}
+
+func holdRollback(c *cluster) {
 	c.command("rollback", "--yes")
 	c.expectOutcome(held)
 	if n := c.status.Versions[oldVersion]; n != 1 {
 		c.Fatalf("%d members have rolled back, want one", n)
 	}
+}
 
+func undoRollback(c *cluster) {
 	c.command("rollback", "--yes", "--to", newVersion)
 	c.expectOutcome(rolledBack)
 	c.expectReplicas(newVersion)

@@ -36,6 +36,13 @@ func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
 	return f
 }
 
+// ForgetEntries removes the results of log entries from the next binary's baseline.
+func (a *Analyzer) ForgetEntries() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.history.ForgetEntries()
+}
+
 // NoteReplica passes in f, the result of checking that the new binary applies the replicated log correctly. It updates
 // the verdict at once, which may start a rollback.
 func (a *Analyzer) NoteReplica(f rule.Finding) {

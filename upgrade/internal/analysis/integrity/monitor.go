@@ -115,9 +115,8 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	m.leads = v.Leads()
 	// Only recent damage under an upgraded leader shows that this binary mishandles the release's entries.
 	cannotFollow := m.causedDamage() && m.damage.Following && !m.damage.Snapshotted
-	inNextRun := m.working && m.followed != "" && m.followed != v.Run.Chain()
-	leftBehind := m.mixed != "" && m.mixed == v.Run.Chain()
-	v.Local.Diverged = cannotFollow && (m.following || inNextRun || leftBehind)
+	leftBehind := m.mixed != "" && (m.mixed == v.Run.Chain() || m.working) // by this run, or by an earlier one
+	v.Local.Diverged = cannotFollow && (m.following || leftBehind)
 	m.observeAcceptance(v)
 	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
@@ -155,6 +154,10 @@ func (m *Monitor) tick(ctx context.Context) {
 	counted := counts(now.succeeded-m.counted.succeeded, m.checkRejections(ctx))
 	m.counted = now
 	vsBaseline := m.c.Canary.AddEntries(all, counted)
+	if m.disputed() { // a release that heals this state may rightly reject other entries
+		m.c.Canary.ForgetEntries()
+	}
+
 	switch vsBaseline.Verdict {
 	case rule.Fine:
 		m.clean = m.settled
@@ -196,7 +199,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	own, witnesses, caughtUp := m.observer.Rejections(), []replica.Rejections(nil), false
 	if len(own.Indexes) > 0 {
 		for _, r := range m.witnessesOfRejections(ctx) {
-			if r.Rejections != nil {
+			if r.Rejections != nil && !r.Disputed {
 				witnesses = append(witnesses, *r.Rejections)
 				caughtUp = caughtUp || r.Rejections.Last >= own.Indexes[len(own.Indexes)-1]
 			}
@@ -204,7 +207,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	}
 	switch diverged, shared := own.Compare(witnesses...); {
 	case diverged > 0:
-		m.recordFinding(rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(diverged)}, m.clean+1)
+		m.recordFinding(rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(diverged, "other members")}, m.clean+1)
 	case shared > m.shared:
 		m.shared = shared
 	case len(witnesses) > 0 && !caughtUp:
@@ -217,9 +220,9 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	return unwitnessed
 }
 
-// rejectedEntry describes the damage of a replica that alone has rejected the entry at index.
-func rejectedEntry(index uint64) string {
-	return fmt.Sprintf("rejected log entry %d, which other members applied", index)
+// rejectedEntry describes the damage of a replica that has rejected the entry at index, unlike witnesses.
+func rejectedEntry(index uint64, witnesses string) string {
+	return fmt.Sprintf("rejected log entry %d, which %s applied", index, witnesses)
 }
 
 // witnessesOfRejections asks the voters against which this member's rejections are checked in its present role.
@@ -297,7 +300,7 @@ func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (e
 		r.Results = m.results()
 	}
 	if len(q.OutvotedBy) > 0 {
-		m.recordDamage(differsFrom(q.OutvotedBy), 0)
+		m.recordOutvoted(q.OutvotedBy)
 	}
 	if q.Expect != "" {
 		m.sums.Expect(q.Expect)

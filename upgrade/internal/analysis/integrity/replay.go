@@ -1,7 +1,9 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -28,7 +30,7 @@ func (m *Monitor) verifyReplay(ctx context.Context) {
 
 	var witnesses []replica.Rejections
 	for _, r := range m.askWitnesses(ctx, peer.Question{}) {
-		if r.Rejections != nil {
+		if r.Rejections != nil && !r.Disputed {
 			witnesses = append(witnesses, *r.Rejections)
 		}
 	}
@@ -51,24 +53,56 @@ func (m *Monitor) results() *replica.Results {
 	return &r
 }
 
-// compareReplay marks this replica as damaged if it has provably rejected a replayed entry that one of the newer members
-// has applied. Without proof, it returns a warning. compared is false if none of them knows its results.
-func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool, warning string) {
-	compared = len(newer) == 0
-	for _, r := range newer {
-		if r.Results == nil {
-			continue
-		}
-		compared = true
+// ResultsForRollback returns this member's results for the binary that a rollback restores here, or nil.
+func (m *Monitor) ResultsForRollback() json.RawMessage {
+	if m.observer == nil {
+		return nil
+	}
+	data, _ := json.Marshal(m.results()) // on error, that binary has no witness
+	return data
+}
 
-		index, proof := m.observer.RejectedInReplay(*r.Results)
-		if proof {
-			m.recordDamage(rejectedEntry(index), 0)
-			return true, ""
-		}
-		if index > 0 {
-			warning = "its replay " + rejectedEntry(index) + "; unless its state is kept on disk, it has lost that write"
+// compareReplay compares this replica's results with those of the newer members, and returns a warning as
+// checkReplay does. compared is false if none of them knows its results.
+func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool, warning string) {
+	var witnesses []replica.Results
+	for _, r := range newer {
+		if r.Results != nil {
+			witnesses = append(witnesses, *r.Results)
 		}
 	}
-	return compared, warning
+	return len(witnesses) > 0, m.checkReplay("other members", witnesses...)
+}
+
+// compareWithPredecessor is like compareReplay for the last member, whose only witness is the newer binary that it has
+// replaced. Any of voters may know that the replays of that binary are exact.
+func (m *Monitor) compareWithPredecessor(voters []peer.Reply) (warning string) {
+	rollback := m.c.Started.Journal.Now().Rollback
+	var witness replica.Results
+	if !comparesAfterRollback(m.c.Started) || json.Unmarshal(rollback.Results, &witness) != nil {
+		return ""
+	}
+
+	for _, r := range voters {
+		if r.Results != nil {
+			witness.Exact = cmp.Or(witness.Exact, r.Results.Exact)
+		}
+	}
+	return m.checkReplay(rollback.Analysis.OldVersion, witness)
+}
+
+// checkReplay marks this replica as damaged if it has provably rejected an entry that one of witnesses has applied.
+// Without proof, it returns a warning. who names the witnesses.
+func (m *Monitor) checkReplay(who string, witnesses ...replica.Results) (warning string) {
+	for _, witness := range witnesses {
+		index, proof := m.observer.RejectedInReplay(witness)
+		if proof {
+			m.recordDamage(rejectedEntry(index, who), 0)
+			return ""
+		}
+		if index > 0 {
+			warning = "its replay " + rejectedEntry(index, who) + "; unless its state is kept on disk, it has lost that write"
+		}
+	}
+	return warning
 }

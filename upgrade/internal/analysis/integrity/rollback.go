@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -61,7 +62,7 @@ func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
 // compares itself with the restored ones.
 func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 	voters := m.askVoters(ctx, peer.Question{Results: true})
-	newer := slices.DeleteFunc(voters, func(r peer.Reply) bool { return !m.isOld(r) })
+	newer := slices.DeleteFunc(slices.Clone(voters), func(r peer.Reply) bool { return !m.isOld(r) })
 	if slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Corrupts }) {
 		return "" // that version is no reference
 	}
@@ -77,7 +78,11 @@ func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 		c, err = m.compareWithRetries(ctx, func(r peer.Reply) bool { return len(newer) == 0 || m.isOld(r) })
 	}
 
+	differing := slices.Concat(c.other, c.disputed)
 	switch {
+	case len(newer) == 0 && len(differing) > 0 && m.differenceAccepted():
+		m.markMinority(ctx, voters, c.equal, differing)
+		return ""
 	case len(c.equal) > 0 && !c.equalsDisputed:
 		return ""
 	case len(c.other) > 0:
@@ -88,12 +93,57 @@ func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 		return ""
 	}
 
-	compared, warning := m.compareReplay(newer)
+	compared := true
+	if len(newer) > 0 {
+		compared, warning = m.compareReplay(newer)
+	} else {
+		warning = m.compareWithPredecessor(voters)
+	}
 	if warning == "" && m.Damaged() == "" && (err != nil || !compared) {
 		m.c.Log.Warn("cannot compare the replicas after the rollback", "error", err)
 		return "its state could not be compared with that of the other members within " + limits.RollbackCheckTime.String()
 	}
 	return warning
+}
+
+// differenceAccepted reports whether an operator has accepted that the rollback in progress changes the state.
+func (m *Monitor) differenceAccepted() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.restored && m.accepted
+}
+
+// markMinority handles restored replicas that differ from each other, which the operator has not accepted. It marks the
+// differing voters as damaged if most members agree with this one, and otherwise this one.
+func (m *Monitor) markMinority(ctx context.Context, voters []peer.Reply, equal, differing []string) {
+	own := append([]string{string(m.c.Cluster.Self())}, equal...)
+	if len(own) <= len(differing) {
+		m.recordOutvoted(differing)
+		return
+	}
+
+	var minority []cluster.Member
+	for _, r := range voters {
+		if slices.Contains(differing, string(r.Member.ID)) {
+			minority = append(minority, r.Member)
+		}
+	}
+	m.c.Peers.Question(ctx, minority, peer.Question{OutvotedBy: own})
+}
+
+// recordOutvoted marks this replica as damaged because it differs from those of others, which run the same version.
+func (m *Monitor) recordOutvoted(others []string) {
+	if !m.differenceAccepted() {
+		m.recordDamage(differsFrom(others), 0)
+		return
+	}
+
+	// This replaces the accepted difference from the newer version.
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.damage = &damage{Binary: m.binary, Text: m.c.Started.Identity.Version + " " + differsFrom(others)}
+	m.save()
+	m.c.Wake()
 }
 
 // othersDiffered reports whether the rollback has changed the state of another voter.

@@ -43,7 +43,8 @@ type LastGood struct {
 	AsLeader json.RawMessage  `json:"as_leader,omitempty"`
 	Before   tracking.Traffic `json:"before,omitzero"`
 
-	Finding  string   `json:"finding,omitempty"`  // the key of the finding that raised that alarm here
+	Run      string   `json:"run,omitempty"`      // tracking.Run.Chain of the release under that alarm
+	Finding  string   `json:"finding,omitempty"`  // the key of the finding that raised it here
 	Accepted []string `json:"accepted,omitempty"` // the changes since Version that operators have accepted
 
 	Result *tracking.Analysis `json:"result,omitempty"` // set while the binary does worse than Version
@@ -57,8 +58,9 @@ func (j *Journal) Judged() *Analysis {
 	return &j.Analysis
 }
 
-// baselineBytes returns the size of all baselines in j.
+// baselineBytes returns the size of all baselines in j, including the results of a replica.
 func (j *Journal) baselineBytes() int {
 	a := j.Judged()
-	return len(a.Baseline) + len(a.LastGood.Baseline) + len(a.LastGood.AsLeader) + len(j.OldLeader.Baseline)
+	traffic := len(a.Baseline) + len(a.LastGood.Baseline) + len(a.LastGood.AsLeader) + len(j.OldLeader.Baseline)
+	return traffic + len(j.Rollback.Results)
 }

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ type Rollback struct {
 	Analysis Analysis       `json:"analysis,omitzero"`
 
 	Compares bool              `json:"compares,omitempty"`  // the replica is compared with those of the newer version
+	Results  json.RawMessage   `json:"results,omitempty"`   // the replica.Results of From, if Compares is set
 	NoReturn reversal.Obstacle `json:"no_return,omitempty"` // why the member must not return to From
 }
 

@@ -48,7 +48,7 @@ type Reply struct {
 	Checksums  bool                `json:"checksums,omitempty"` // its state machine supports checksums
 	Checksum   replica.Checksum    `json:"checksum,omitzero"`
 
-	Disputed bool     `json:"disputed,omitempty"` // a rollback has changed its state, so its checksum outvotes nobody
+	Disputed bool     `json:"disputed,omitempty"` // a rollback has changed its state, so it outvotes nobody
 	Corrupts bool     `json:"corrupts,omitempty"` // its running release has damaged its state
 	Failed   []string `json:"failed,omitempty"`   // the versions that have failed there as the leader
 

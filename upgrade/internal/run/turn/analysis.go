@@ -60,10 +60,13 @@ func (t *Turn) nextRollback(v *decide.View, analysis journal.Analysis) journal.R
 		reversal.Alarmed:      decide.Alarmed(r, v.Local.Version) || j.Bake.Alarm != "" || j.Bake.Crashing || damaged,
 		reversal.DataRestored: r.Rules.RestoreData,
 	}, reversal.AfterRollback)
-	return journal.Rollback{
-		Run: r.Chain(), From: running, Analysis: analysis, NoReturn: answer.Reason,
-		Compares: v.ComparesReplicas() && !damaged && analysis.ID != "",
+
+	next := journal.Rollback{Run: r.Chain(), From: running, Analysis: analysis, NoReturn: answer.Reason}
+	if v.ComparesReplicas() && !damaged && analysis.ID != "" {
+		next.Compares = true
+		next.Results = t.Integrity.ResultsForRollback()
 	}
+	return next
 }
 
 // updateBaseline saves the old binary's traffic statistics, with which the new binary is compared, again if requests

@@ -42,8 +42,12 @@ func (p *plan) whileRollbackHeld() {
 	if replicasDiffer(&p.Status) {
 		text = "roll the others back too, if the state of " + to + " is the right one"
 	}
+
+	const stop = "stop here, to install a fixed release; changes no member"
+	hasCommand := slices.ContainsFunc(p.all, func(s Step) bool { return len(s.Command) > 0 })
+	p.add(!hasCommand, stop, "cancel") // resuming may cost data, so it never comes first
 	p.add(true, text, "resume")
-	p.add(true, "stop here, to install a fixed release; changes no member", "cancel")
+	p.add(true, stop, "cancel")
 }
 
 // targetIsBad reports whether the run is a rollback whose target has raised an alarm, or could not stay up.

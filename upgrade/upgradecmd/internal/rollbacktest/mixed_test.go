@@ -1,6 +1,7 @@
 package rollbacktest
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -112,6 +113,9 @@ func TestRestartedOldVoterReportsItsDamage(t *testing.T) {
 
 				s.follow("FILE", "1.1.0")
 				s.wantHealthy("1.1.0")
+				if slices.Contains(s.advice(), "rollback") {
+					s.t.Error("the status suggests the version that has lost writes")
+				}
 			})
 		})
 	}

@@ -70,6 +70,20 @@ func TestReplayShowsLostWrites(t *testing.T) {
 	}
 }
 
+// No member with the newer version is left to compare the last one with.
+func TestLastMemberReportsLostWrites(t *testing.T) {
+	k := &newKind{snapshots: []string{"m1", "m3"}}
+	play(t, onlyRaft, withErrors(k.app(enginetest.App{}), manyConflicts), func(s *scene) {
+		s.install("1.1.0")
+		k.write(s)
+
+		s.want(alarm, "rollback --watch", "on m2, 1.0.0 rejected log entry")
+		s.follow("rollback --to 1.1.0", "")
+		s.after(time.Minute)
+		s.want(0, "status --exit-code", "severity=ok")
+	})
+}
+
 // A state on disk answers some replayed entries with an error, although it has lost nothing.
 func TestReplayOntoAStateOnDiskOnlyWarns(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -26,7 +26,8 @@ var (
 // A newKind is a stretch of the log whose entries 1.0.0 does not know.
 type newKind struct {
 	last, from, to atomic.Uint64
-	silent         bool // 1.0.0 ignores them without an error
+	silent         bool     // 1.0.0 ignores them without an error
+	snapshots      []string // these members find them in a snapshot
 }
 
 // app returns base with an Apply that mishandles those entries.
@@ -34,6 +35,7 @@ func (k *newKind) app(base enginetest.App) enginetest.App {
 	base.Apply = func(r *enginetest.Replica, index uint64) (uint64, error) {
 		k.last.Store(max(k.last.Load(), index))
 		known := r.New || index < k.from.Load() || index >= k.to.Load()
+		known = known || slices.Contains(k.snapshots, r.Member)
 		switch {
 		case known:
 			return index, nil
@@ -150,6 +152,69 @@ func TestDamagedMembersDoNotOutvoteTheFix(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A client sends its lost writes again. The damaged replicas apply them, and only the healed one finds a conflict.
+func TestDamagedMembersDoNotOutvoteConflictsOfTheFix(t *testing.T) {
+	var resent atomic.Uint64 // the first of those entries
+	isConflict := func(r *enginetest.Replica, index uint64) bool {
+		first := resent.Load()
+		return r.New && first > 0 && index >= first && index%4 == 0
+	}
+
+	k := new(newKind)
+	play(t, onlyRaft, withErrors(k.app(enginetest.App{}), isConflict), func(s *scene) {
+		s.holdRollback(k)
+		s.want(0, "resume")
+		s.after(2 * time.Minute)
+
+		resent.Store(k.last.Load())
+		s.want(0, s.release("1.2.0"))
+		s.after(5 * time.Minute)
+		s.wantVersions("1.2.0")
+		s.want(0, "status --exit-code", "severity=ok")
+	})
+}
+
+// The operator accepts that 1.0.0 differs from 1.1.0, but not that its replicas differ from each other.
+func TestResumedRollbackReportsReplicasThatDisagree(t *testing.T) {
+	for name, c := range map[string]struct {
+		snapshots []string // the order is m1, m3, m2
+		minority  string
+	}{
+		"the last member has a snapshot":   {snapshots: []string{"m2"}, minority: "m2"},
+		"the second member has a snapshot": {snapshots: []string{"m3"}, minority: "m3"},
+		"only the first has lost writes":   {snapshots: []string{"m2", "m3"}, minority: "m1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := &newKind{silent: true, snapshots: c.snapshots}
+			play(t, onlyRaft, k.app(summed), func(s *scene) {
+				s.holdRollback(k)
+				s.want(0, "resume")
+				s.after(2 * time.Minute)
+
+				s.wantVersions("1.0.0")
+				s.want(alarm, "status --exit-code", "severity=critical", c.minority+" has a damaged replica")
+			})
+		})
+	}
+}
+
+// Resuming would cost the other members their writes, so it never comes first.
+func TestAdviceIfTheNewerVersionIsUnderAnAlarm(t *testing.T) {
+	k := new(newKind)
+	play(t, onlyRaft, k.app(summed), func(s *scene) {
+		s.installUnderAlarm("1.1.0")
+		k.write(s)
+		s.want(alarm, "rollback --watch", "or it has healed")
+
+		if advice := s.advice(); advice[0] != "cancel" {
+			s.t.Fatalf("the status suggests %q", advice)
+		}
+		s.run("cancel")
+		s.follow("FILE", "1.2.0")
+		s.wantHealthy("1.2.0")
+	})
 }
 
 func TestAdviceAfterACancelledRollback(t *testing.T) {

@@ -10,6 +10,9 @@ import (
 // AddEntries adds one second of results from applying replicated log entries to the baseline.
 func (h *History) AddEntries(c traffic.Counts) { h.b.Entries.add(c) }
 
+// ForgetEntries discards those results.
+func (h *History) ForgetEntries() { h.b.Entries = Profile{} }
+
 // ForgetClients discards the measurements of client traffic and resource use when a leader becomes a follower, whose
 // load differs. It keeps the results of applying log entries, which are the same in both roles.
 func (h *History) ForgetClients() { *h = History{b: Baseline{Entries: h.b.Entries}} }
