@@ -177,7 +177,7 @@ func (a *Analyzer) Result() *tracking.Analysis {
 	own := a.current.result
 	second := a.current.LastGood.Result
 	secondIsWorse := decide.Significance(&a.facts.Run, second) > decide.Significance(&a.facts.Run, own)
-	if secondIsWorse && !a.current.restored {
+	if secondIsWorse {
 		return second
 	}
 	return own
@@ -221,9 +221,7 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	base.Led = a.primary() || time.Since(a.led) < justLed
 	next.Baseline, _ = json.Marshal(base) // on error, the next binary is not judged
 	next.Before = a.recent.Summary(pointsBefore, false)
-	if good := a.inheritLastGood(); good.Version != next.Version {
-		next.LastGood = good
-	}
+	next.LastGood = a.inheritLastGood() // also for that version itself, whose trial may fail
 	return next
 }
 

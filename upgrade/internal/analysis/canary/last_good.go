@@ -26,6 +26,32 @@ type secondComparison struct {
 	unsaved   bool
 }
 
+// lastGoodFor returns the part of good that concerns a process of the version running. After a local rollback, the result
+// is of another binary.
+func lastGoodFor(good journal.LastGood, running string) journal.LastGood {
+	if good.Version == running {
+		return journal.LastGood{}
+	}
+	if good.Result != nil && good.Result.Version != running {
+		good.Result = nil
+	}
+	return good
+}
+
+// dropLastGood forgets the last good version after the analysis has ended, unless the next binary will need it. The
+// caller holds a.mu.
+func (a *Analyzer) dropLastGood() {
+	c := a.current
+	run := &a.facts.Run
+	needed := decide.LastGood(run) != "" || decide.Alarmed(run, a.c.Started.Identity.Version)
+	if c.LastGood.Version == "" || needed {
+		return
+	}
+
+	c.LastGood = journal.LastGood{}
+	c.second.unsaved = true
+}
+
 // inheritLastGood returns the baseline of the last good version for the next binary. It is zero if the running binary
 // is that version. The caller holds a.mu.
 func (a *Analyzer) inheritLastGood() journal.LastGood {
@@ -56,6 +82,7 @@ func (a *Analyzer) inheritLastGood() journal.LastGood {
 			Baseline: c.Baseline,
 			AsLeader: a.c.Started.Journal.Now().OldLeader.Baseline,
 			Before:   c.Before,
+			Run:      c.Run,
 			Finding:  decide.MainFinding(c.result),
 		}
 	default:
@@ -79,8 +106,15 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 		return
 	}
 
+	// The record forgets what was accepted about an earlier release once its alarm has ended.
+	accepted := decide.Union(good.Accepted, decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version))
+	if len(accepted) > len(good.Accepted) {
+		good.Accepted = accepted
+		second.unsaved = true
+	}
+
 	second.judge.Leads = a.facts.Leads && !second.asLeader
-	second.judge.Accept(decide.Union(good.Accepted, decide.AcceptedFindings(&a.facts.Run, c.Version)))
+	second.judge.Accept(accepted)
 	if resources != nil && !starting {
 		if collect := second.judge.AddResources(*resources); collect {
 			go runtime.GC()
@@ -120,9 +154,16 @@ func (a *Analyzer) beginSecondComparison() {
 func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 	c := a.current
 	c.second.confirmed = true
+
+	run := c.Run
+	if c.restored { // that run has installed another binary, and must not get this one's alarm
+		run = c.LastGood.Run
+	}
+
 	was := c.LastGood.Result
 	next := &tracking.Analysis{
-		Run: c.Run, Member: a.c.Self, Version: c.Version, Verdict: tracking.VerdictDegraded, At: time.Now().UTC(),
+		Run: run, Member: a.c.Self, Version: a.c.Started.Identity.Version,
+		Verdict: tracking.VerdictDegraded, At: time.Now().UTC(),
 		Text:     found.Text + ", compared with " + c.LastGood.Version,
 		Findings: strings.Fields(found.Keys), LastGood: c.LastGood.Version,
 		Before: c.LastGood.Before, After: c.second.after.Summary(PointsAfter, found.Hangs),
@@ -133,7 +174,7 @@ func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 	}
 }
 
-// saveLastGood stores a changed result of the second comparison in the journal, and has it reported.
+// saveLastGood stores any change of the second comparison in the journal, and has it reported.
 func (a *Analyzer) saveLastGood() {
 	a.mu.Lock()
 	c := a.current
@@ -142,9 +183,9 @@ func (a *Analyzer) saveLastGood() {
 		return
 	}
 	c.second.unsaved = false
-	result := c.LastGood.Result
+	good := c.LastGood
 	a.mu.Unlock()
 
-	a.store(c, func(j *journal.Journal) { j.Judged().LastGood.Result = result })
+	a.store(c, func(j *journal.Journal) { j.Judged().LastGood = good })
 	a.c.Wake()
 }

@@ -266,7 +266,7 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 		return ""
 	case over && overruled:
 		return "an operator has overruled it"
-	case over && !v.inUse(version) && !v.mayReturnTo(version):
+	case over && !v.inUse(version) && !v.replacing(version):
 		return "no member runs " + version + " any more"
 	case t.warrantsAlarm(), unknown:
 		return ""
@@ -274,12 +274,7 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 	return version + " has recovered"
 }
 
-// mayReturnTo reports whether an upgrade is replacing version, which members run again if their trials fail.
-func (v *View) mayReturnTo(version string) bool {
-	return v.Run.Kind != tracking.KindRollback && v.replacing(version)
-}
-
-// replacing is like mayReturnTo, and includes rollbacks.
+// replacing reports whether the run is replacing version, which members run again if their trials fail.
 func (v *View) replacing(version string) bool {
 	onTrial := v.Run.Status == tracking.Working || v.anyMember(v.OnTrial)
 	return v.Run.From == version && onTrial

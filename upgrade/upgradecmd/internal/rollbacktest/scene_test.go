@@ -121,14 +121,19 @@ func (s *scene) machine(id string) *enginetest.Machine {
 	return s.cluster.Machines[id]
 }
 
-// crash kills the process of a member, and waits until the next one has had time to become healthy.
-func (s *scene) crash(id string) {
+// kill kills the process of a member, which is then started again.
+func (s *scene) kill(id string) {
 	if s.fleet != nil { // unlike Dies, this does not let the member leave the fleet
 		s.fleet.Kill(id)
 		s.fleet.Start(id)
 	} else {
 		s.at(id).Dies()
 	}
+}
+
+// crash kills the process of a member, and waits until the next one has had time to become healthy.
+func (s *scene) crash(id string) {
+	s.kill(id)
 	s.after(20 * time.Second)
 }
 
