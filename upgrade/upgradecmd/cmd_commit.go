@@ -80,6 +80,11 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 	}
 	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.Of(&before, before.ObservedAt)) })
 	all := []string{means}
+	if way := before.Rollback; way != nil && way.LastGood != "" {
+		text := "It deletes " + term.Clean(way.LastGood) + ", the last good release."
+		all = append(all, text)
+		to += "\n" + text
+	}
 	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
 		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
 	}

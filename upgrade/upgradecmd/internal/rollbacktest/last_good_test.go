@@ -112,6 +112,10 @@ func TestFixTurnsGreenWithItsDependency(t *testing.T) {
 func TestCommitDeletesTheLastGoodRelease(t *testing.T) {
 	play(t, everywhere, enginetest.App{}, func(s *scene) {
 		s.installBrokenFixes("1.2.0")
+		if got := s.execute("commit"); !strings.Contains(got.output, "It deletes 1.0.0, the last good release.") {
+			s.t.Error("the question does not name 1.0.0")
+		}
+
 		s.want(0, "commit")
 		s.after(time.Minute)
 		for _, id := range s.ids {
