@@ -106,6 +106,11 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	case status.Status == string(tracking.Working), status.Status == string(tracking.Staging), status.Status == string(tracking.Staged):
 		return (&watch{s: s, c: c, last: status}).toEnd(ctx)
 	}
+
+	status, err = (&watch{s: s, c: c, last: status}).awaitVerdict(ctx, status)
+	if err != nil {
+		return err
+	}
 	s.setFinalStatus(status)
 	sit := situation.Of(&status, status.ObservedAt)
 	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, sit) })

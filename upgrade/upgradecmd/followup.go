@@ -61,10 +61,12 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 			if situation.Further(&before) {
 				s.printText(func(v term.View) []string { return furtherLines(v, &before) })
 			}
-			if watches && situation.IsRollback(before.Run) {
-				return alarmError(&before)
+			if !watches || !situation.IsRollback(before.Run) {
+				return nil
 			}
-			return nil
+
+			now, err := (&watch{s: s, c: c, last: before}).awaitVerdict(ctx, before)
+			return cmp.Or(err, alarmError(&now))
 		}
 		if s.runOptions.Now {
 			return s.reportNothingToRollBack(before)

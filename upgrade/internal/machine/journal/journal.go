@@ -336,6 +336,10 @@ func (j Journal) Revoked(w RollbackTarget, why Failure) Journal {
 	n.Run, n.Attempt = j.Run, j.Attempt // if that run is still active, it fails here rather than replace w.Old
 	n.Old, n.OldVersion, n.New, n.NewVersion = w.Old, w.OldVersion, w.New, w.NewVersion
 	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == w.Old })
+
+	if j.Bake.Restored { // a rollback has failed indeed, and an operator may retry it
+		n.Kept = &RollbackTarget{Old: w.New, New: w.Old, OldVersion: w.NewVersion, NewVersion: w.OldVersion}
+	}
 	return n
 }
 

@@ -157,6 +157,23 @@ func TestStatusIsNotGreenBeforeTheVerdict(t *testing.T) {
 	})
 }
 
+func TestEveryWatchAwaitsTheVerdict(t *testing.T) {
+	for _, command := range []string{"status --watch", "rollback --watch"} {
+		t.Run(command, func(t *testing.T) {
+			play(t, []layout{standalone}, enginetest.App{}, func(s *scene) {
+				s.install("1.1.0")
+				s.behave(dead("1.0.0"))
+				s.want(0, "rollback")
+				s.after(12 * time.Second)
+				s.want(upgradecmd.CodeWaiting, "status --exit-code")
+
+				s.behave(healthy) // it was only warming up
+				s.want(0, command)
+			})
+		})
+	}
+}
+
 func TestRollbackThatFailsLater(t *testing.T) {
 	play(t, fleetFirst, enginetest.App{}, func(s *scene) {
 		s.install("1.1.0")
@@ -250,6 +267,22 @@ func TestMemberThatCannotStayUpReturns(t *testing.T) {
 			s.follow("rollback --to 1.1.0", "")
 		}
 		s.wantHealthy("1.1.0")
+	})
+}
+
+func TestRollbackCanBeRetriedAfterAReturn(t *testing.T) {
+	play(t, everywhere, enginetest.App{}, func(s *scene) {
+		s.install("1.1.0")
+		s.want(0, "rollback --watch")
+		s.keepCrashing("m1")
+		s.after(time.Minute)
+
+		const retry = "retry --skip-check failed-before"
+		if !slices.Contains(s.advice(), retry) {
+			s.t.Error("the status does not suggest a retry")
+		}
+		s.want(0, retry+" --watch")
+		s.wantHealthy("1.0.0")
 	})
 }
 
