@@ -36,11 +36,11 @@ func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
 	return f
 }
 
-// ForgetEntries removes the results of log entries from the next binary's baseline.
-func (a *Analyzer) ForgetEntries() {
+// ExcuseRejections applies [rule.History.ExcuseRejections] to the next binary's baseline.
+func (a *Analyzer) ExcuseRejections() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.history.ForgetEntries()
+	a.history.ExcuseRejections()
 }
 
 // NoteReplica passes in f, the result of checking that the new binary applies the replicated log correctly. It updates

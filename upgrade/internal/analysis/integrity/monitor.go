@@ -155,7 +155,7 @@ func (m *Monitor) tick(ctx context.Context) {
 	m.counted = now
 	vsBaseline := m.c.Canary.AddEntries(all, counted)
 	if m.disputed() { // a release that heals this state may rightly reject other entries
-		m.c.Canary.ForgetEntries()
+		m.c.Canary.ExcuseRejections()
 	}
 
 	switch vsBaseline.Verdict {

@@ -176,6 +176,20 @@ func TestDamagedMembersDoNotOutvoteConflictsOfTheFix(t *testing.T) {
 	})
 }
 
+func TestFixThatRejectsEveryEntryFailsWithoutWitnesses(t *testing.T) {
+	isBroken := func(r *enginetest.Replica, _ uint64) bool { return r.Version == "1.2.0" }
+
+	k := new(newKind)
+	play(t, onlyRaft, withErrors(k.app(enginetest.App{}), isBroken), func(s *scene) {
+		s.holdRollback(k)
+		s.want(0, "resume")
+		s.after(2 * time.Minute)
+
+		s.want(upgradecmd.CodeFailed, s.release("1.2.0"), "has rejected every log entry")
+		s.wantVersions("1.0.0")
+	})
+}
+
 // The operator accepts that 1.0.0 differs from 1.1.0, but not that its replicas differ from each other.
 func TestResumedRollbackReportsReplicasThatDisagree(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -10,8 +10,8 @@ import (
 // AddEntries adds one second of results from applying replicated log entries to the baseline.
 func (h *History) AddEntries(c traffic.Counts) { h.b.Entries.add(c) }
 
-// ForgetEntries discards those results.
-func (h *History) ForgetEntries() { h.b.Entries = Profile{} }
+// ExcuseRejections lets the next binary reject any share of the entries. It still fails if it rejects all of them.
+func (h *History) ExcuseRejections() { h.b.Entries.Failed = h.b.Entries.Ended }
 
 // ForgetClients discards the measurements of client traffic and resource use when a leader becomes a follower, whose
 // load differs. It keeps the results of applying log entries, which are the same in both roles.

@@ -31,7 +31,8 @@ func (p Profile) beforeOutage() Profile {
 	// The streak's share of the decaying sums. After hours, rounding errors are all that is left of the time before it.
 	streak := float32((1 - math.Pow(decay, float64(p.Streak))) / (1 - decay))
 	const roundingError = 0.1
-	before, failedBefore := p.Seconds-streak, p.FailedSeconds-streak
+	before := p.Seconds - streak
+	failedBefore := p.FailedSeconds - streak
 	if failedBefore >= before/2+roundingError {
 		return p
 	}
