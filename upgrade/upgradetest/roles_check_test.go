@@ -129,6 +129,12 @@ func (r *roleSim) wanted(run tracking.Run) string {
 		if w.calm && run.Wish == tracking.Pause && !w.networkReliable() {
 			return "resume" // a slow machine has hung as the leader between two runs, which raises the alarm
 		}
+
+		alarm := run.Analyzed()
+		failedBetweenRuns := r.defect != noDefect && !back && alarm.Alarm != "" && !alarm.AlarmAt.After(run.Started)
+		if w.calm && run.Wish == tracking.Pause && failedBetweenRuns { // that alarm holds the retry
+			return "rollback now"
+		}
 		return ""
 	case tracking.Failed:
 		switch {

@@ -78,6 +78,12 @@ func TestRoleSimulation(t *testing.T) {
 	}
 }
 
+// In this seed, a run fails while an upgraded member leads. That leader then raises the alarm, which holds the retry.
+func TestSimulatedAlarmBetweenTwoRuns(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
+	simulateDefect(t, 1186762851, map[string]int{})
+}
+
 // simulateDefect runs the simulation of the defect that seed chooses, and counts what has happened.
 func simulateDefect(t *testing.T, seed uint64, seen map[string]int) {
 	t.Helper()
