@@ -74,6 +74,11 @@ func timeRollback(t *testing.T, library string, b breakage, operator bool) time.
 	} else {
 		c.run(upgradecmd.CodeFailed, c.nodes[0], "start", "--watch")
 	}
+
+	// A run that times out can end before its member has rolled back.
+	for _, n := range c.nodes {
+		c.await(n.id+" runs the previous version", func() bool { return c.infos()[n.id].Version == versionName(0) })
+	}
 	took := time.Since(began)
 
 	c.allRun(0)
