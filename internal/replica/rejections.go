@@ -69,11 +69,13 @@ func (r Rejections) covers(index uint64) bool { return r.Since < index && index 
 // has rejected too, or 0.
 func (r Rejections) Compare(others ...Rejections) (diverged, shared uint64) {
 	for _, index := range r.Indexes {
-		known, rejected := false, false
+		var known, rejected bool
 		for _, other := range others {
 			_, found := slices.BinarySearch(other.Indexes, index)
-			known, rejected = known || other.covers(index), rejected || found
+			known = known || other.covers(index)
+			rejected = rejected || found
 		}
+
 		if rejected {
 			shared = index
 		} else if known && diverged == 0 {
