@@ -143,6 +143,12 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
+// catchUp returns once this member has applied the log, or ctx is done.
+func (m *Monitor) catchUp(ctx context.Context) {
+	for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
+	}
+}
+
 // tick checks the log entries of the last second against other members and the baseline. It records any damage, and
 // reports the finding to canary analysis.
 func (m *Monitor) tick(ctx context.Context) {

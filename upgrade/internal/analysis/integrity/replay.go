@@ -4,22 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/replica"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
 // Without a checksum, only its replay of the log shows that a restored binary has lost writes. An upgrade finds out
 // whether the errors of a replay mean anything in this application, and the journal keeps the answer for the rollback.
-
-// catchUp returns once this member has applied the log, or ctx is done.
-func (m *Monitor) catchUp(ctx context.Context) {
-	for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
-	}
-}
 
 // verifyReplay records in the journal whether a binary on trial has replayed the log exactly.
 func (m *Monitor) verifyReplay(ctx context.Context) {
