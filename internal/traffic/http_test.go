@@ -57,7 +57,7 @@ func TestClientLeaves(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if responded {
-				w.Write(make([]byte, minUnbuffered))
+				w.Write(make([]byte, connectionBuffer+1))
 				want = routes{"GET /": {Begun: 1, Good: 1}}
 			}
 			leave()

@@ -47,10 +47,14 @@ func (r *route) takeOutline(successes int64) *Outline {
 	return i.outline
 }
 
+// mayInspect reports whether the body of the response that begins now may be read.
+func (c *call) mayInspect() bool {
+	return c.isWhole() && !c.settled.Load() && !c.meter.uninspected.Load()
+}
+
 // beginInspection returns an inspection for the response that begins now, or nil if none of its routes needs one.
 func (c *call) beginInspection() *inspection {
-	whole := c.status < 300 && c.status != http.StatusPartialContent && c.method != http.MethodHead
-	if !whole || c.settled.Load() || c.meter.uninspected.Load() {
+	if !c.mayInspect() {
 		return nil
 	}
 	limit, claimed := baselineBytes, c.inspection != nil // a response begins again after an empty ReadFrom
@@ -116,18 +120,6 @@ func (i *inspection) wanted() int {
 		return 0
 	}
 	return i.limit - len(i.start)
-}
-
-// inspect copies what i, which may be nil, needs of the next part of the body.
-func inspect[T string | []byte](i *inspection, p T) {
-	if n := min(len(p), i.wanted()); n > 0 {
-		i.start = append(i.start, p[:n]...)
-	}
-}
-
-func (i *inspection) Write(p []byte) (int, error) {
-	inspect(i, p)
-	return len(p), nil
 }
 
 // decoded returns the start of the body without its content coding, and whether that was possible.

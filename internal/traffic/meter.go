@@ -166,8 +166,10 @@ func (m *Meter) Watch(v View, watched Routes) {
 		if old != nil && old.prefixes == watched.Prefixes && old.routes[name] != nil {
 			routes[name] = old.routes[name] // with its open streams
 		}
+		routes[name].ignoreDelivery.Store(watched.IgnoreDelivery)
 	}
 	other.byStatus = watched.Prefixes
+	other.ignoreDelivery.Store(watched.IgnoreDelivery)
 	t := newTable(routes, other)
 	t.prefixes = watched.Prefixes
 	m.tables[1+v].Store(t)

@@ -33,6 +33,10 @@ type Baseline struct {
 
 	Led bool `json:"led,omitempty"` // the member has just led its cluster, and that time is left out
 
+	// Delivery means that bodies that were never sent, or that did not decode, were counted as failures. The next binary
+	// must count in the same way, or a fault of both would be taken for a regression.
+	Delivery bool `json:"delivery,omitempty"`
+
 	Peak    Resources `json:"peak"`
 	Samples int       `json:"samples,omitempty"` // the number of samples behind Peak
 
@@ -101,6 +105,7 @@ func (b Baseline) WithoutHabits() Baseline {
 // Watched returns the routes by which traffic must be counted for a comparison with b.
 func (b Baseline) Watched() traffic.Routes {
 	watched := traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
+	watched.IgnoreDelivery = !b.Delivery
 	for _, name := range watched.Names {
 		p := b.Routes[name]
 		waited := p.Open > p.Recent/10 || p.Slowest > time.Second/10 // for over 100 ms, after or before the header
