@@ -15,6 +15,9 @@ import (
 // added fields have moved back.
 const baselineBytes, comparedBytes = 4 << 10, 64 << 10
 
+// sniffBytes is how much of a body http.DetectContentType considers.
+const sniffBytes = 512
+
 // streamTime is the age of a request up to which its inspection waits for the rest of a flushed JSON body.
 const streamTime = 5 * time.Second
 
@@ -25,6 +28,7 @@ type inspection struct {
 	limit               int // of len(start)
 	hasBody, unfinished bool
 	outline             *Outline
+	reduced             bool // outline is set, unless there is none
 }
 
 // claimInspection reports whether the response that begins now is the route's one to inspect in this second.
@@ -41,8 +45,10 @@ func (r *route) takeOutline(successes int64) *Outline {
 	if i == nil {
 		return nil
 	}
-	if i.outline == nil { // the routes of several views may share i
-		i.outline, i.start = i.reduce(), nil
+	if !i.reduced { // the routes of several views may share i
+		i.outline = i.reduce()
+		i.reduced = true
+		i.start = nil
 	}
 	return i.outline
 }
@@ -140,31 +146,91 @@ func gunzip(compressed []byte, limit int) (data []byte, ok bool) {
 	return data, err == nil || len(data) > 0
 }
 
-// reduce returns the Outline of the response.
+// reduce returns the Outline of the response, or nil if it was cut too early to tell whether it has a body.
 func (i *inspection) reduce() *Outline {
-	o, hasBody, mediaType := new(Outline), i.hasBody, i.mediaType
 	body, readable := i.decoded()
+	if i.hidesBody(body) {
+		return nil
+	}
+
+	o := new(Outline)
+	hasBody := i.hasBody
 	var keys []Trait
 	switch {
 	case !readable:
-		o.HidesKeys, o.HidesValues = true, true
-	case isFramed(mediaType):
+		o.HidesKeys = true
+		o.HidesValues = true
+	case isFramed(i.mediaType):
 		hasBody = beginsWithMessage(body)
 	case i.mayBeJSON():
-		keys = scanJSON(body)
-		o.HidesValues = i.unfinished && !json.Valid(body)
-		o.HidesKeys = o.HidesValues || max(len(body), len(i.start)) == i.limit
-		fallthrough
+		keys = i.describeJSON(o, body)
+		hasBody = len(body) > 0
 	case i.encoding == "gzip":
 		hasBody = len(body) > 0
 	}
 	if !hasBody {
 		return o
 	}
+
+	mediaType := i.mediaType
 	if mediaType == "" {
 		mediaType = withoutParameters(http.DetectContentType(body))
 		o.Untyped = mediaType == "text/plain" || mediaType == "application/octet-stream"
+		o.HidesType = o.Untyped && i.unfinished && len(body) < sniffBytes && len(keys) == 0
 	}
 	o.Traits = append([]Trait{HasBody, typeTrait(mediaType)}, keys...)
 	return o
+}
+
+// isCut reports whether the response may continue after body, which is its decoded start.
+func (i *inspection) isCut(body []byte) bool {
+	return i.unfinished || max(len(body), len(i.start)) == i.limit
+}
+
+// hidesBody reports whether body, the decoded start, is too short to tell an empty response from one with content.
+func (i *inspection) hidesBody(body []byte) bool {
+	if i.encoding == "gzip" && len(body) == 0 {
+		return i.isCut(body)
+	}
+	return i.unfinished && isFramed(i.mediaType) && endsInFirstFrame(body)
+}
+
+// describeJSON returns the traits of the keys in body, which is the decoded start, and notes in o what else it shows.
+func (i *inspection) describeJSON(o *Outline, body []byte) []Trait {
+	scan := scanJSON(body)
+	o.EmptyLists = scan.emptyLists
+
+	mayContinue := i.unfinished && (isJSONSequence(i.mediaType) || !json.Valid(body))
+	o.HidesValues = mayContinue
+	o.HidesKeys = mayContinue || max(len(body), len(i.start)) == i.limit
+
+	if i.isCut(body) {
+		o.CutKey = scan.lastKey
+	}
+	o.BaselineCutKey = i.keyAtBaselineCut(body)
+	return scan.traits
+}
+
+// keyAtBaselineCut returns the key in whose value a baseline would have cut this response, if the inspection has read
+// further, and otherwise WholeBody.
+func (i *inspection) keyAtBaselineCut(body []byte) Trait {
+	if max(len(body), len(i.start)) <= baselineBytes {
+		return WholeBody
+	}
+
+	short := *i
+	short.limit = baselineBytes
+	short.start = i.start[:min(len(i.start), baselineBytes)]
+	start, _ := short.decoded()
+	return scanJSON(start).lastKey
+}
+
+// isJSONSequence reports whether a media type has several JSON texts in one body, as application/x-ndjson does.
+func isJSONSequence(mediaType string) bool {
+	for _, ending := range []string{"ndjson", "jsonl", "jsonlines", "stream+json"} {
+		if strings.HasSuffix(mediaType, ending) {
+			return true
+		}
+	}
+	return false
 }

@@ -53,6 +53,9 @@ func TestEveryWayOfWritingIsInspected(t *testing.T) {
 			want := &Outline{
 				Traits: []Trait{HasBody, typeTrait("text/plain"), key, key.As(HasValue)}, Untyped: true, HidesKeys: size >= baselineBytes,
 			}
+			if size > baselineBytes {
+				want.CutKey = key
+			}
 			sent, got := fetch(t, New(), "GET", func(w http.ResponseWriter, _ *http.Request) { write(w, body) })
 			if diff := cmp.Diff(want, got); diff != "" || sent != body {
 				t.Errorf("%s: %d of %d bytes arrived\n%s", name, len(sent), size, diff)

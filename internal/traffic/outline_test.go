@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -33,8 +34,8 @@ func decodeTraits(d *json.Decoder, text []byte, key Trait, traits map[Trait]bool
 	return filled
 }
 
-// FuzzScanJSON checks that the scanner survives any input, agrees with encoding/json, and finds no other keys in a text
-// that is cut off.
+// FuzzScanJSON checks that the scanner survives any input, agrees with encoding/json, and finds no other traits in a
+// text that is cut off.
 func FuzzScanJSON(f *testing.F) {
 	for _, seed := range []string{
 		`{"a":1,"b":null,"c":"","d":[],"e":{},"f":[null,[""]],"g":false}`, `[{"a":{"b":[1,{"c":"x"}]}},{"a":null}]`,
@@ -43,7 +44,7 @@ func FuzzScanJSON(f *testing.F) {
 		f.Add([]byte(seed), uint(len(seed)/2))
 	}
 	f.Fuzz(func(t *testing.T, text []byte, cut uint) {
-		got := scanJSON(text)
+		got := scanJSON(text).traits
 		if !json.Valid(text) {
 			return
 		}
@@ -53,8 +54,8 @@ func FuzzScanJSON(f *testing.F) {
 		if slices.Sort(got); !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
 			t.Errorf("%v, want %v", got, want)
 		}
-		for _, trait := range scanJSON(text[:cut%uint(len(text))]) {
-			if !want[trait.As(HasKey)] {
+		for _, trait := range scanJSON(text[:cut%uint(len(text))]).traits {
+			if !want[trait] {
 				t.Errorf("the start of the text has the trait %d", trait)
 			}
 		}
@@ -65,7 +66,8 @@ func TestValuesAreNotHashed(t *testing.T) {
 	for _, text := range []string{
 		`{"a":"V","b":["V",{"c":"\"V\":1"}]}`, `{"a":"V":1}`, `["V":1]`, `{"V"}`, `{"a":"V`, `"V":1`, `[INFO] {"V":1}`,
 	} {
-		if !slices.Equal(scanJSON([]byte(text)), scanJSON([]byte(strings.ReplaceAll(text, "V", "secret")))) {
+		other := strings.ReplaceAll(text, "V", "secret")
+		if !reflect.DeepEqual(scanJSON([]byte(text)), scanJSON([]byte(other))) {
 			t.Errorf("the traits of %s depend on V", text)
 		}
 	}

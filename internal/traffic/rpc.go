@@ -57,6 +57,18 @@ func beginsWithMessage(body []byte) bool {
 	return length > 0
 }
 
+// endsInFirstFrame reports whether the start of a framed body is too short for beginsWithMessage.
+func endsInFirstFrame(start []byte) bool {
+	if len(start) == 0 || len(start) >= frameBytes {
+		return false
+	}
+	if len(start) < frameHeader {
+		return true
+	}
+	length := binary.BigEndian.Uint32(start[1:])
+	return start[0]&compressedFrame != 0 && length > uint32(len(start)-frameHeader)
+}
+
 // timeoutOf returns the timeout that the client of an RPC has sent, or 0. Call it before the handler, whose goroutines
 // may change the header.
 func timeoutOf(r *http.Request) time.Duration {

@@ -33,15 +33,19 @@ type Baseline struct {
 
 	Led bool `json:"led,omitempty"` // the member has just led its cluster, and that time is left out
 
-	// Delivery means that bodies that were never sent, or that did not decode, were counted as failures. The next binary
-	// must count in the same way, or a fault of both would be taken for a regression.
-	Delivery bool `json:"delivery,omitempty"`
+	// Revision says by which rules the responses were counted. The next binary must allow for those, or it would take a
+	// change of the rules for a regression.
+	Revision int `json:"revision,omitempty"`
 
 	Peak    Resources `json:"peak"`
 	Samples int       `json:"samples,omitempty"` // the number of samples behind Peak
 
 	prefixes bool // as in traffic.Routes
 }
+
+// asDelivered is the Revision from which a body that is never sent or does not decode is a failure, and no habit comes
+// from a guess at a cut. The older library versions up to 43dd3320 have revision 0.
+const asDelivered = 1
 
 // Decode parses a Baseline from JSON, and reports whether data held one. It also accepts the format of the older
 // library version 9f6fcb3c, whose routes are path prefixes.
@@ -105,7 +109,7 @@ func (b Baseline) WithoutHabits() Baseline {
 // Watched returns the routes by which traffic must be counted for a comparison with b.
 func (b Baseline) Watched() traffic.Routes {
 	watched := traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
-	watched.IgnoreDelivery = !b.Delivery
+	watched.IgnoreDelivery = b.Revision < asDelivered
 	for _, name := range watched.Names {
 		p := b.Routes[name]
 		waited := p.Open > p.Recent/10 || p.Slowest > time.Second/10 // for over 100 ms, after or before the header

@@ -21,7 +21,7 @@ func TestBodiesThatDoNotDecode(t *testing.T) {
 
 	// Library version 43dd3320 counted a broken body like any other.
 	released := baselineOf(metered(traffic.New(), encoded("br", "")), 100)
-	released.Delivery = false
+	released.Revision = 0
 
 	for name, c := range map[string]struct {
 		base Baseline

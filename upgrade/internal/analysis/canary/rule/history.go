@@ -36,7 +36,7 @@ func (h *History) Baseline() Baseline {
 // traffic.Meter.Merge takes.
 func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merged map[string]string) {
 	b := &h.b
-	b.Delivery = true
+	b.Revision = asDelivered
 	if b.Routes == nil {
 		b.Routes = map[string]Profile{}
 	}

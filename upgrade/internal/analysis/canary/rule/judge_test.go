@@ -345,7 +345,7 @@ func TestBaselineFormat(t *testing.T) {
 		`"log_squares":8,"slowest":7,"dry":8,"idle":9,"recent":1,"open":5,"streams":6,"content":2,"empty":3,` +
 		`"habits":"AAABAg==","warm_up":4,"pattern":true}},` +
 		`"all":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"served":3,"silence":7,"warm_up":4,"led":true,` +
-		`"delivery":true,"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
+		`"revision":1,"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
 	b, _ := Decode([]byte(stored))
 	if again, err := json.Marshal(b); err != nil || string(again) != stored || b.Watched().Prefixes {
 		t.Errorf("%s, %v", again, err)
