@@ -22,7 +22,7 @@ func (j *Judge) judgeChanges() (f Finding) {
 	var keys []string
 	for _, r := range j.routes {
 		found := j.labelRoute(j.judgeRejections(r), finding.Rejections, r)
-		found = found.Worse(j.labelRoute(r.habits.finding(j.now), finding.Content, r))
+		found = found.Worse(j.labelRoute(j.judgeContent(r), finding.Content, r))
 		found = found.Worse(j.labelRoute(r.latency.finding(j.now), finding.Latency, r))
 		if found.Verdict == Fine || r.name == traffic.Other { // any client decides what is requested there
 			continue

@@ -97,7 +97,7 @@ func TestHabits(t *testing.T) {
 		"that, in a long list":     {asJSON(list(book, 5000)), asJSON(list(untagged, 5000)), "1 JSON key"},
 		"that, with gzip":          {encoded("gzip", list(book, 500)), encoded("gzip", list(untagged, 500)), "1 JSON key"},
 		"a few clients get Brotli": {usual, during(5, 7, encoded("br", ""), asJSON("{}")), "3 of 3"},
-		"an empty list":            {asJSON(list(book, 1)), asJSON(`{"books":[],"total":0}`), "1 JSON key"},
+		"a list that is null":      {asJSON(list(book, 1)), asJSON(`{"books":null,"total":0}`), "1 JSON key"},
 		"after a rare absence":     {during(90, 91, asJSON("{}"), usual), asJSON("{}"), "3 of 3"},
 
 		"other values and order":     {usual, asJSON(`{ "tags": [false], "title": 0, "id": {"a": null} }`), ""},

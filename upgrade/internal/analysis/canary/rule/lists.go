@@ -1,0 +1,64 @@
+package rule
+
+import "github.com/leaderlast/leaderlast/internal/traffic"
+
+// This file excuses one list that has become empty, as a queue or a cache in memory is after every restart. Several
+// such lists still raise the alarm, because a wrong database looks like that.
+
+// countEmptyLists adds the empty lists of one inspected response, as far as they had entries in the previous binary.
+func (h *habitCheck) countEmptyLists(o *traffic.Outline) {
+	for _, key := range o.EmptyLists {
+		if key == traffic.WholeBody || h.isHabit(key.As(traffic.HasValue)) {
+			h.emptyLists[key]++
+		}
+	}
+}
+
+// lostOnlyOneList reports whether one empty list explains all that the route has lost. The keys of its entries are lost
+// with it. Their hashes do not show their parent, so they cannot be told from other lost keys.
+func (h *habitCheck) lostOnlyOneList() bool {
+	if h.loss == "" {
+		return false
+	}
+
+	var lostValues []traffic.Trait
+	for t := range h.shown {
+		if !h.lacks(t) {
+			continue
+		}
+		switch t.Kind() {
+		case traffic.HasBody, traffic.HasType:
+			return false
+		case traffic.HasValue:
+			lostValues = append(lostValues, t)
+		}
+	}
+
+	switch len(lostValues) {
+	case 0:
+		return h.often(h.emptyLists[traffic.WholeBody])
+	case 1:
+		return h.often(h.emptyLists[lostValues[0].As(traffic.HasKey)])
+	}
+	return false
+}
+
+// judgeContent returns the finding about the habits of r. An empty list counts only as far as one on another route
+// confirms it.
+func (j *Judge) judgeContent(r *route) Finding {
+	f := r.habits.finding(j.now)
+	if !r.habits.oneEmptyList {
+		return f
+	}
+	return f.atMost(j.otherEmptyLists(r))
+}
+
+// otherEmptyLists returns the worst verdict for an empty list on any route but r.
+func (j *Judge) otherEmptyLists(r *route) (worst Verdict) {
+	for _, other := range j.routes {
+		if other != r && other.habits.oneEmptyList {
+			worst = max(worst, other.habits.finding(j.now).Verdict)
+		}
+	}
+	return worst
+}
