@@ -135,7 +135,8 @@ func endsEarly(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// decodeGzip decodes the members of a gzip body. Like browsers and curl, it ignores other bytes after a member.
+// decodeGzip decodes the members of a gzip body. It ignores other bytes after a member, because clients have all of
+// the content by then.
 func decodeGzip(body []byte) error {
 	const magic = "\x1f\x8b"
 	rest := bytes.NewReader(body)

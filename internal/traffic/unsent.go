@@ -17,6 +17,9 @@ const (
 	// minUnbuffered is the smallest body of which ReadFrom sends a part without a flush, unless the connection has TLS.
 	minUnbuffered = 512
 
+	// gzipHeaderBytes is the size of a gzip header without optional fields.
+	gzipHeaderBytes = 10
+
 	// maxHeldSeconds is how long an open stream still works while all of its body waits for a flush.
 	maxHeldSeconds = 5
 )
@@ -30,13 +33,24 @@ func (c *call) willWrite(n int) {
 		c.markSent()
 		return
 	}
-
-	// A stream that writes only after its client has left was idle.
-	beginsToHold := c.streams() && !c.held && c.hasWholeBody() && c.ctx.Err() == nil
-	if beginsToHold {
-		c.held = true
-		c.addHeld(1)
+	if c.streams() {
+		c.markHeld()
 	}
+}
+
+// willFlush records that the handler is about to flush what it has written.
+func (c *call) willFlush() {
+	if c.sent || c.written == 0 {
+		return
+	}
+
+	// A gzip writer passes on its header with the first write, and keeps the data until it is flushed itself.
+	onlyGzipHeader := c.written == gzipHeaderBytes && firstValue(c.header, "Content-Encoding") == "gzip"
+	if onlyGzipHeader && c.streams() {
+		c.markHeld()
+		return
+	}
+	c.markSent()
 }
 
 // copied records that ReadFrom has returned, and that c.written includes its bytes.
@@ -56,6 +70,20 @@ func (c *call) overflows(size int64) bool {
 		return size > eventBuffer
 	}
 	return true
+}
+
+// markHeld records that a stream has written, and has sent none of its body.
+func (c *call) markHeld() {
+	if c.held || !c.hasWholeBody() {
+		return
+	}
+
+	// A stream that writes only after its client has left was idle.
+	if c.ctx.Err() != nil {
+		return
+	}
+	c.held = true
+	c.addHeld(1)
 }
 
 // markSent records that a part of the body may have left the buffers. Later parts are not tracked, because a good

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"bufio"
+	"compress/gzip"
 	"context"
 	"io"
 	"net/http"
@@ -84,6 +85,27 @@ func TestBodyThatIsNeverSentFails(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestEventsThatStayInACompressor(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, start func(http.HandlerFunc) *testServer) {
+		for flushesCompressor, want := range map[bool]int64{true: 0, false: 1} {
+			var z *gzip.Writer
+			h := waitingHandler{after: func(http.ResponseWriter) { z.Close() }}
+			h.before = func(w http.ResponseWriter) {
+				w.Header().Set("Content-Encoding", "gzip")
+				z = gzip.NewWriter(w)
+				io.WriteString(z, event(700))
+				if flushesCompressor {
+					z.Flush()
+				}
+				flush(w)
+			}
+			if n := h.visit(t, start); n != want {
+				t.Errorf("%d failures, want %d", n, want)
+			}
+		}
+	})
 }
 
 func TestBuffersDifferByProtocol(t *testing.T) {
