@@ -19,6 +19,8 @@
 //   - The server closes the connection during a write.
 //   - The server aborts a stream in one of those ways, except during a drain.
 //   - The client leaves before any of the response is sent, as it does if the handler hangs or never flushes.
+//   - The client leaves a stream that has written a body, and has sent none of it.
+//   - The body does not decode as its Content-Encoding declares.
 //   - The gRPC status is UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE or DATA_LOSS.
 //   - A gRPC or Connect call reaches its deadline before any message, or its client leaves in the last fifth of that
 //     time.
@@ -34,6 +36,19 @@
 //
 // For 10 s after an abort, new streams on that route count only once some response there is complete or has lasted
 // 10 s. Otherwise a release that aborts every stream would still succeed in every second.
+//
+// # Unsent and undecodable bodies
+//
+// These rules apply to 2xx responses, except for HEAD, 204 and 206.
+//
+// A body is unsent until it is flushed or exceeds the buffers of net/http: 4 KiB, or 7.5 KiB for an event stream over
+// HTTP/1. A flush of nothing but a gzip header sends none of it. A stream that has held its whole body for over 5 s
+// does not count as open, and has the effect of an abort. A stream that has written nothing is idle, and works.
+//
+// The codings gzip and deflate are checked in the response that is inspected, and after a failure in the next 100
+// encoded responses of that route. A check reads up to 64 KiB, decodes up to 1 MiB, and is given up at a flush after
+// 5 s. Bytes after the end of the encoded data are ignored. A missing end is a failure only if the body is complete:
+// not if those limits, the client or a drain have cut it, and not in an event stream.
 //
 // # Dropped connections
 //
@@ -78,9 +93,12 @@
 //	names.go        the names of routes
 //	http.go         an HTTP request, with the wrappers of writer.go and body.go
 //	response.go     the result of an HTTP request
+//	unsent.go       bodies that stay in the buffers of net/http
+//	coding.go       bodies that do not decode
 //	rpc.go          the names, deadlines and statuses of RPCs
 //	inspection.go   sampling one response per route and second
-//	outline.go      what is kept of that response, and the scanner for JSON
+//	outline.go      what is kept of that response
+//	json.go         the scanner for JSON
 //	healthcheck.go  requests that are not traffic
 //	usage.go        resource usage
 package traffic

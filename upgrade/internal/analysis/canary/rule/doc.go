@@ -28,7 +28,8 @@
 // One response per route and second is inspected, chosen at random. Content is a habit of a route if three quarters of
 // about the last 600 had it, and it has at least 10 points: a response with the content adds 1, up to 30, and any other
 // subtracts 3. About the first 60 JSON keys of the first 4 KiB are tracked. Keys with more than two digits are taken
-// for IDs, and count as one.
+// for IDs, and count as one. Only what the inspected bytes prove is learned. Content is not lost if half of the
+// responses were cut where it would have shown.
 //
 // # Files
 //
@@ -44,6 +45,7 @@
 //	accept.go     findings that an operator has accepted
 //	changes.go    routes that only reject, have lost a habit or are slower
 //	habits.go     what the responses of a route nearly always have
+//	lists.go      the exception for one empty list
 //	streak.go     the statistical test for a streak of failed seconds
 //	windows.go    error rate and latency
 //	level.go      how high a raised error rate is
