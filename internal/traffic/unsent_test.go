@@ -159,8 +159,8 @@ func TestClientsThatLeaveGoodResponses(t *testing.T) {
 	}
 }
 
-// TestBufferSizesOfNetHTTP checks the constants against the Go version in use. If an event should not arrive, the server
-// closes the connection, so that the client gets only what had been sent.
+// TestBufferSizesOfNetHTTP checks the constants against the Go version in use. If an event should not arrive, the
+// server closes the connection, so that the client gets only what had been sent.
 func TestBufferSizesOfNetHTTP(t *testing.T) {
 	for _, c := range []struct {
 		protocol string
