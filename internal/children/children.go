@@ -16,12 +16,20 @@ type Child struct {
 func (c Child) String() string { return fmt.Sprintf("%s (%d)", c.Name, c.PID) }
 
 // Reap waits for the child pid in the background, so that it leaves no zombie. It reaps no other child, because the
-// code that started those needs their exit status.
-func Reap(pid int) {
+// code that started those needs their exit status. If a signal has killed the child, it calls killed.
+func Reap(pid int, killed func()) {
 	if pid <= 0 { // wait(2) would treat these as process groups
 		return
 	}
-	if p, err := os.FindProcess(pid); err == nil {
-		go p.Wait() // fails at once if pid is not a child
+	p, err := os.FindProcess(pid)
+	if err != nil {
+		return
 	}
+
+	go func() {
+		state, err := p.Wait() // fails at once if pid is not a child
+		if err == nil && !state.Exited() {
+			killed()
+		}
+	}()
 }

@@ -90,8 +90,10 @@ func AddChild(pid int) {
 // Children returns the running child processes that the application has started. It leaves
 // out those of the library, and those that were there before main, such as the log pipe of a
 // start script.
-func Children() []children.Child {
-	all := children.List()
+func Children() []children.Child { return OfApplication(children.List()) }
+
+// OfApplication returns the members of all that Children would return. It may change all.
+func OfApplication(all []children.Child) []children.Child {
 	process.Lock()
 	defer process.Unlock()
 	return slices.DeleteFunc(all, func(c children.Child) bool { return c.Ended || slices.Contains(process.foreign, c.PID) })

@@ -18,6 +18,7 @@ type body struct {
 	io.ReadCloser
 	original *http.Request
 	request  http.Request // the handler's copy: net/http inspects the type of the original's Body
+	observer Observer     // nil if there is none
 
 	filledFor atomic.Uintptr // the caller of the last Read, if that filled a shortened buffer
 	ended     atomic.Bool    // that Read also reached the end of the body
@@ -41,6 +42,9 @@ func callWithBody(r *http.Request) (*call, *http.Request) {
 // it also notes the caller, by which enforceLimit recognizes an http.MaxBytesReader that has exceeded its limit.
 func (b *body) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
+	if n > 0 && b.observer != nil {
+		b.observer.Moved(n, 0)
+	}
 	var caller [1]uintptr
 	if n > 0 && n == len(p) && n < cap(p) {
 		runtime.Callers(2, caller[:])

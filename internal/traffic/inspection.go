@@ -55,7 +55,7 @@ func (r *route) takeOutline(successes int64) *Outline {
 
 // mayInspect reports whether the body of the response that begins now may be read.
 func (c *call) mayInspect() bool {
-	return c.isWhole() && !c.settled.Load() && !c.meter.uninspected.Load()
+	return c.isWhole() && c.awaitsResult() && !c.meter.uninspected.Load()
 }
 
 // beginInspection returns an inspection for the response that begins now, or nil if none of its routes needs one.

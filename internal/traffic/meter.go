@@ -43,6 +43,9 @@ func New() *Meter {
 	return m
 }
 
+// Disabled reports whether Disable has been called.
+func (m *Meter) Disabled() bool { return m.off() }
+
 func (m *Meter) off() bool { return m == nil || m.disabled.Load() }
 
 // Take returns what was counted since the previous call. Call it once a second.

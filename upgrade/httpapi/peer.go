@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -175,6 +176,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) 
 	var draining <-chan struct{}
 	if h.c.Draining != nil {
 		draining = h.c.Draining()
+		lameduck.Awaited(r.Context()) // marks the download as one that ends at a drain, so that no restart waits for it
 	}
 	src := sched.Yielding(io.LimitReader(s.src, s.size))
 	n, err := io.Copy(w, &streamReader{src: src, rc: rc, draining: draining})

@@ -9,6 +9,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
@@ -22,11 +23,19 @@ type request struct {
 	since        time.Time
 
 	kind     responseKind
-	cancel   context.CancelCauseFunc // cancels a GET if CloseAfter is set; otherwise nil
-	poll     bool                    // a long poll of package httpapi, which ends when a drain begins
+	cancel   context.CancelCauseFunc // cancels a GET, unless CloseAfter is Never; otherwise nil
+	poll     bool                    // a request of package httpapi that ends at a drain, such as a long poll
 	http1    bool
 	unframed bool // the client speaks HTTP/1.0, which has no chunked encoding
+
+	cancelled atomic.Bool // a drain has called cancel
+
+	progress
+	firstMoveInDrain int64 // the first value of movedAt that a drain has seen after it closed Draining
+	ignoresDrain     bool  // the request has continued after Draining was closed
 }
+
+func (q *request) describe() Request { return Request{q.method, q.path, time.Since(q.since)} }
 
 // trackerKey is the context key for the tracker of a request's connection.
 type trackerKey struct{}
@@ -160,22 +169,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	t, _ := r.Context().Value(trackerKey{}).(*tracker)
 	next := h.next
 	if t != nil {
-		q := request{method: r.Method, path: r.URL.Path, since: time.Now()}
-		q.http1, q.unframed = r.ProtoMajor < 2, !r.ProtoAtLeast(1, 1)
-		if q.path == "" {
-			q.path = r.URL.Host // CONNECT
+		c := t.classify(next, w, r)
+		next = c.asHandler()
+		if c.cancel != nil {
+			defer c.cancel(nil) // only after the meter, which takes a cancelled context for a client that has left
 		}
-		if asksForEvents(r) {
-			q.kind = eventStream
-		}
-		if h.s.c.CloseAfter > 0 {
-			next, r = t.classify(&q, next, w, r)
-		}
-		if q.cancel != nil {
-			defer q.cancel(nil) // only after the meter, which takes a cancelled context for a client that has left
-		}
-		t.addRequest(&q, r.ProtoMajor)
-		defer t.removeRequest(&q)
+		t.addRequest(&c.request, r.ProtoMajor)
+		defer t.removeRequest(&c.request)
 	}
 	if h.s.lameDuck.Load() && (r.ProtoMajor < 2 || h.s.paused.Load()) {
 		w.Header().Set("Connection", "close")
@@ -244,6 +244,9 @@ func (t *tracker) removeRequest(q *request) {
 		q.next.prev = q.prev
 	}
 	t.mu.Unlock()
+	if q.kind != eventStream && t.s.paused.Load() {
+		t.answeredAt.Store(t.s.now())
+	}
 	t.seq.Add(1)
 	t.s.notify()
 }

@@ -34,7 +34,8 @@ type successor struct {
 	oomScore string   // the oom_score_adj that it inherited, restored once it is confirmed
 	oomFile  *os.File // from raiseOOMScore
 
-	ready, confirmed chan struct{} // closed when the successor sends msgReady and msgConfirmed
+	started          chan struct{} // closed when the successor sends msgWarmingUp or msgReady
+	ready, confirmed chan struct{} // closed when it sends msgReady and msgConfirmed
 	linkClosed       chan struct{} // closed when no more messages can arrive
 	exited           chan struct{} // closed when the successor has exited, after status is set
 	status           syscall.WaitStatus
@@ -62,7 +63,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	}
 	defer done()
 	c := &successor{
-		link: ours, oomScore: p.OOMScore,
+		link: ours, oomScore: p.OOMScore, started: make(chan struct{}),
 		ready: make(chan struct{}), confirmed: make(chan struct{}), linkClosed: make(chan struct{}), exited: make(chan struct{}),
 	}
 	pid := 0
@@ -150,9 +151,10 @@ func (c *successor) wait() {
 }
 
 // readMessages reads the new process's progress messages during a hand-over, until their socket is closed. It closes
-// c.ready when that process is ready to serve, and c.confirmed when its binary is accepted.
+// c.started when that process has started, c.ready when it serves, and c.confirmed when its binary is accepted.
 func (c *successor) readMessages() {
 	defer close(c.linkClosed)
+	started := sync.OnceFunc(func() { close(c.started) })
 	ready := sync.OnceFunc(func() { close(c.ready) })
 	confirmed := sync.OnceFunc(func() { close(c.confirmed) })
 	b := make([]byte, 64)
@@ -160,8 +162,11 @@ func (c *successor) readMessages() {
 		n, err := c.link.Read(b)
 		for _, msg := range b[:n] {
 			switch msg {
+			case msgWarmingUp:
+				started()
 			case msgReady:
 				ready()
+				started()
 			case msgConfirmed:
 				confirmed()
 			}

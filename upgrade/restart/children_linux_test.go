@@ -1,6 +1,8 @@
 package restart
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -33,10 +35,58 @@ func TestChildIsAWarning(t *testing.T) {
 		}
 		for _, m := range []Method{s.Exec(), s.HandOver(HandOverConfig{})} {
 			list := m.Warnings(t.Context())
-			if warned := len(list) == 1 && strings.Contains(list[0].Error(), "may then run twice"); warned == keep {
+			if warned := warns(list, child, "may then run twice"); warned == keep {
 				t.Errorf("%s with KeepChildren %v: %v", m.Name, keep, list)
 			}
 		}
+	}
+}
+
+// warns reports whether one of the warnings in list names child, and contains text.
+func warns(list []error, child *exec.Cmd, text string) bool {
+	name := fmt.Sprintf("(%d)", child.Process.Pid)
+	return slices.ContainsFunc(list, func(err error) bool {
+		return strings.Contains(err.Error(), name) && strings.Contains(err.Error(), text)
+	})
+}
+
+// The test is not parallel, because a warning names only five children.
+func TestWarningKnowsWhichChildrenLoseAPipe(t *testing.T) {
+	// Like a server's own standard output, this pipe has a descriptor that an exec leaves open.
+	_, inherited, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inherited.Close()
+	open, err := syscall.Dup(int(inherited.Fd()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(open)
+
+	const killed, survives = "normally kills the child", "outlives the restart"
+	for name, c := range map[string]struct {
+		connect func(*exec.Cmd)
+		want    string
+	}{
+		"output":           {connect: func(c *exec.Cmd) { c.Stdout = io.Discard }, want: killed},
+		"errors":           {connect: func(c *exec.Cmd) { c.Stderr = io.Discard }, want: killed},
+		"input":            {connect: func(c *exec.Cmd) { c.StdinPipe() }, want: killed},
+		"inherited output": {connect: func(c *exec.Cmd) { c.Stdout = inherited }, want: survives},
+	} {
+		t.Run(name, func(t *testing.T) {
+			child := exec.Command("sleep", "600")
+			c.connect(child)
+			if err := child.Start(); err != nil {
+				t.Fatal(err)
+			}
+			defer child.Wait()
+			defer child.Process.Kill()
+
+			if list := newSockets(t, Config{}).Exec().Warnings(t.Context()); !warns(list, child, c.want) {
+				t.Errorf("want %q: %v", c.want, list)
+			}
+		})
 	}
 }
 

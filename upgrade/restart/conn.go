@@ -40,6 +40,9 @@ type tracker struct {
 	closeHeaderSet atomic.Bool  // like askedToClose, but also set if the request itself had Connection: close
 	h2c            atomic.Bool  // the connection was hijacked to speak HTTP/2
 	hungUp         atomic.Bool  // a read found that the client has disconnected
+	answeredAt     atomic.Int64 // when a request other than an event stream last ended during a drain
+	sentBytes      atomic.Int64 // counted by write
+	sentAt         atomic.Int64 // when write last sent anything
 
 	closed chan struct{}
 	once   sync.Once
@@ -291,6 +294,7 @@ type unixConn struct {
 }
 
 func (c *unixConn) Read(p []byte) (int, error)        { return c.t.read(p) }
+func (c *unixConn) Write(p []byte) (int, error)       { return c.t.write(p) }
 func (c *unixConn) Close() error                      { defer c.t.markClosed(); return c.UnixConn.Close() }
 func (c *unixConn) SetDeadline(d time.Time) error     { return c.t.setReadDeadline(d, true) }
 func (c *unixConn) SetReadDeadline(d time.Time) error { return c.t.setReadDeadline(d, false) }
@@ -302,6 +306,7 @@ type otherConn struct {
 }
 
 func (c *otherConn) Read(p []byte) (int, error)        { return c.t.read(p) }
+func (c *otherConn) Write(p []byte) (int, error)       { return c.t.write(p) }
 func (c *otherConn) Close() error                      { defer c.t.markClosed(); return c.Conn.Close() }
 func (c *otherConn) SetDeadline(d time.Time) error     { return c.t.setReadDeadline(d, true) }
 func (c *otherConn) SetReadDeadline(d time.Time) error { return c.t.setReadDeadline(d, false) }

@@ -37,18 +37,27 @@ type BusyError struct {
 	// count too.
 	Unattached int
 	peers      string // the addresses of those connections
+
+	foreseen bool // the drain has not waited for Requests, because they would need far longer than Bound
 }
 
 // Error lists the requests and connections that blocked the drain, with a remedy for each kind.
 func (e *BusyError) Error() string {
+	const requestAdvice = "; let them finish, or disconnect their clients; " +
+		"the application can end them when Draining is closed, cut them with CloseAfter, or keep them with HandOver"
+	if e.foreseen {
+		return fmt.Sprintf("restart: drain: %s need far longer than %v: %s%s",
+			humanize.Count(len(e.Requests), "request would", "requests would"), e.Bound,
+			describeRequests(e.Requests), requestAdvice)
+	}
+
 	var parts []string
 	add := func(n int, one, many, rest string) {
 		if n > 0 {
 			parts = append(parts, humanize.Count(n, one, many)+" "+rest)
 		}
 	}
-	add(len(e.Requests), "request is", "requests are", "still in flight: "+describeRequests(e.Requests)+
-		"; let them finish, or disconnect their clients; the application can end them when Draining is closed, or set CloseAfter")
+	add(len(e.Requests), "request is", "requests are", "still in flight: "+describeRequests(e.Requests)+requestAdvice)
 	add(e.Half, "connection is", "connections are", "half-way through a request or a response; "+
 		"try again; the application can set its ReadHeaderTimeout and WriteTimeout below DrainBound")
 	add(e.Restless, "connection is", "connections are", "never idle for long enough; try again; the application can lower Quiet")
@@ -162,7 +171,7 @@ func (t *tracker) appendRequests(list []Request, wanted func(*request) bool) []R
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
 		if wanted(q) {
-			list = append(list, Request{q.method, q.path, time.Since(q.since)})
+			list = append(list, q.describe())
 		}
 	}
 	return list

@@ -25,6 +25,10 @@ const (
 	frozenScanInterval = 100 * time.Millisecond
 	// freezeTimeout is the time allowed for a silent connection to freeze.
 	freezeTimeout = 250 * time.Millisecond
+	// transferScanInterval is how often a drain looks for transfers that should make it give up.
+	transferScanInterval = 100 * time.Millisecond
+	// boundAfterHang replaces DrainBound in the rollback of a binary whose requests hang. Healthy requests get this time.
+	boundAfterHang = time.Second
 )
 
 // A drain holds the timing of the current drain, which lasts until it is undone or the binary is replaced.
@@ -44,7 +48,7 @@ type drain struct {
 //  1. The server still accepts. HTTP/1 responses ask their clients to disconnect (Connection: close), until all
 //     existing connections have been asked or [Config.LameDuck] has passed.
 //  2. Accepting pauses, and new clients wait in the kernel's queue. The [Sockets.Draining] channel is closed, and
-//     HTTP/2 clients are asked to disconnect too, with GOAWAY.
+//     HTTP/2 clients are asked to disconnect too, with GOAWAY. Event streams are cancelled: see [Config.CloseAfter].
 //  3. Drain waits for the requests in flight, for at most [Config.DrainBound]. A connection that has been silent for
 //     [Config.Quiet] is frozen: anything more that its client sends stays in the kernel. If a request arrives there
 //     during the drain, it is served. The other frozen connections are closed then, or else when the drain ends, so
@@ -125,8 +129,12 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	close(s.lameDuckBegun)
 	s.mu.Unlock()
 
-	lame := time.Now().Add(max(0, s.c.LameDuck))
-	err := s.await(ctx, lame, func() (bool, int64) {
+	lameDuck, drainBound := max(0, s.c.LameDuck), s.c.DrainBound
+	if cutoff.AfterHang(ctx) {
+		lameDuck, drainBound = 0, min(drainBound, boundAfterHang)
+	}
+
+	err := s.await(ctx, time.Now().Add(lameDuck), func() (bool, int64) {
 		// Poll, because the result depends on request ages.
 		return s.countKeepAlive(existing) == 0, s.now() + int64(ageScanInterval)
 	})
@@ -136,27 +144,46 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	if err := lameduck.AwaitEnd(ctx); err != nil {
 		return fmt.Errorf("restart: drain: %w", err)
 	}
+
+	if err := s.checkTransfers(ctx); err != nil {
+		return err
+	}
 	if err := s.stopAccepting(ctx, d, gates); err != nil {
 		return err
 	}
-	bound := time.Now().Add(s.c.DrainBound)
-	d.appDeadline, d.frozenChecked = time.Now().Add(s.c.Quiet), s.now()
+	return s.awaitRequests(ctx, d, time.Now().Add(drainBound))
+}
+
+// awaitRequests performs the last step of Drain: it waits until bound for the requests in flight.
+func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) error {
+	d.appDeadline = time.Now().Add(s.c.Quiet)
+	d.frozenChecked = s.now()
 	scan := func() (bool, int64) { return s.drainConnections(d) }
-	err = s.await(ctx, bound, scan)
-	if errors.Is(err, errBound) {
-		d.overdue = true
-		busy, _, _, _ := s.settle(d.overdue)
-		if busy == 0 { // give the connections that just became idle time to freeze
-			err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
+
+	for !d.overdue {
+		err := s.await(ctx, time.Now().Add(min(transferScanInterval, time.Until(bound))), scan)
+		if !errors.Is(err, errBound) {
+			return err
+		}
+
+		d.overdue = time.Until(bound) <= 0
+		s.noteReactions(d.overdue)
+		if err := s.checkTransfers(ctx); err != nil {
+			return err
 		}
 	}
-	if errors.Is(err, errBound) {
-		if s.c.CutRequests {
-			return nil
-		}
-		return s.busyError()
+
+	err := errBound
+	if busy, _, _, _ := s.settle(d.overdue); busy == 0 { // give the connections that just became idle time to freeze
+		err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
 	}
-	return err
+	if !errors.Is(err, errBound) {
+		return err
+	}
+	if s.c.CutRequests {
+		return nil
+	}
+	return s.busyError()
 }
 
 // drainConnections makes one pass of the last step of Drain. It freezes idle connections, which means that the server

@@ -35,6 +35,7 @@ func (s *Sockets) Exec() Method {
 		Policy:  checkPolicy,
 		Last:    s.Last,
 		Traffic: s.meter,
+		Control: control{s, beforeRestart},
 
 		KeepSockets: s.keepSockets,
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/kballard/go-shellquote"
 	"golang.org/x/sys/unix"
 
-	"github.com/leaderlast/leaderlast/internal/children"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
@@ -169,9 +168,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 	ignored, restore := ignoreSignals()
 	defer restore()
 	p.Ignored = ignored
-	for _, c := range children.List() {
-		p.Children = append(p.Children, c.PID)
-	}
+	s.noteChildren(&p)
 	if err := signals.err(ctx); err != nil {
 		return err
 	}

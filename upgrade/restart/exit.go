@@ -72,6 +72,7 @@ func Exit(c ExitConfig) Method {
 	}
 	if s := c.Sockets; s != nil {
 		m.Become, m.KeepSockets, m.Traffic = s.restartExec, s.keepSockets, s.meter
+		m.Control = control{s, beforeRestart}
 		m.Warnings = func(ctx context.Context) []error { return s.drainWarnings(ctx, s.stops.attached()) }
 	}
 	return m

@@ -37,7 +37,8 @@ type HandOverConfig struct {
 	Until Until
 
 	// ReadyTimeout limits the time from the start of the new process until it calls [Sockets.Ready]. If zero,
-	// [DefaultReadyTimeout] is used.
+	// [DefaultReadyTimeout] is used. With packages httpserver and daemon, it covers only the time until the server has
+	// started. The warm-up that follows, until upgrade.Config.Ready passes, belongs to the trial.
 	ReadyTimeout time.Duration
 
 	// ConfirmTimeout limits the time between the new process's calls of [Sockets.Ready] and [Sockets.Confirm]. It must
@@ -138,6 +139,10 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 	if c.Until == UntilConfirmed {
 		confirmTimeout = c.withDefaults().ConfirmTimeout
 	}
+	drain := noDrain
+	if c.Release != nil {
+		drain = withinRestart
+	}
 	return Method{
 		Name:  "hand-over",
 		Check: func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
@@ -164,6 +169,7 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 		KeepSockets: s.keepSockets, // for Become
 
 		Traffic:        s.meter,
+		Control:        control{s, drain},
 		ConfirmTimeout: confirmTimeout,
 	}
 }

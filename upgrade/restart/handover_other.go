@@ -19,5 +19,11 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	return s.checkHandOver(ctx, c, path)
 }
 
+// checkSecondProcess always fails, because a hand-over is implemented only on Unix.
+func checkSecondProcess(context.Context) error { return errors.ErrUnsupported }
+
+// awaitSelfConnection returns false, because only a hand-over needs it.
+func (s *Sockets) awaitSelfConnection(context.Context) bool { return false }
+
 // claimLink returns no connection to an old process, because this platform has no restart by hand-over.
 func claimLink(*link, int) *parentProcess { return nil }

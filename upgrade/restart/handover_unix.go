@@ -63,6 +63,9 @@ func (c HandOverConfig) checkOverlap(ctx context.Context) error {
 	return checkNotifySocket()
 }
 
+// checkSecondProcess returns an error if a hand-over with default settings would be refused.
+func checkSecondProcess(ctx context.Context) error { return HandOverConfig{}.checkOverlap(ctx) }
+
 // A handOver holds the old process's state during a hand-over.
 type handOver struct {
 	s        *Sockets
@@ -153,8 +156,14 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	h.stopEarly, h.requestStop = context.WithCancelCause(stopEarly)
 	h.urgent, h.hurry = context.WithCancel(context.Background())
 	h.unshare = s.shareFiles()
+	p.KeepsServing = h.offersToServe()
 	if err := h.startSuccessor(ctx, path, p); err != nil {
 		return err
+	}
+	if !isClosed(h.child.ready) {
+		if err := h.serveDuringWarmUp(ctx); err != nil {
+			return err
+		}
 	}
 	if err := h.stopAccepting(ctx); err != nil {
 		return err
@@ -162,11 +171,14 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	if c.Until == UntilReady {
 		return nil
 	}
-	return h.await(ctx, h.child.confirmed, true, c.ConfirmTimeout, "before it was confirmed")
+	return h.await(ctx, phase{
+		done: h.child.confirmed, before: "before it was confirmed", limit: c.ConfirmTimeout, setting: "ConfirmTimeout",
+		last: true,
+	})
 }
 
-// startSuccessor starts the new process and waits until it is ready. It retries if SIGHUP kills the process, as log
-// rotation may do before the successor has reached main.
+// startSuccessor starts the new process and waits until it is ready or warming up. It retries if SIGHUP kills the
+// process, as log rotation may do before the successor has reached main.
 func (h *handOver) startSuccessor(ctx context.Context, path string, p predecessor) (err error) {
 	const maxStarts = 3
 	for start := 1; ; start++ {
@@ -174,7 +186,9 @@ func (h *handOver) startSuccessor(ctx context.Context, path string, p predecesso
 		if err != nil {
 			return err
 		}
-		err = h.await(ctx, h.child.ready, false, h.c.ReadyTimeout, "before it was ready")
+		err = h.await(ctx, phase{
+			done: h.child.started, before: "before it was ready", limit: h.c.ReadyTimeout, setting: "ReadyTimeout",
+		})
 		if err == nil || start == maxStarts || !h.child.diedOfHangUp() {
 			return err
 		}
@@ -209,13 +223,21 @@ func (h *handOver) release(ctx context.Context) error {
 	return err
 }
 
-// await waits up to limit for a message from the successor, whose arrival closes msg. It fails if the successor exits
-// or closes the link, or if ctx ends. before names the phase in errors.
+// A phase is a time in which the old process waits for a message from its successor.
+type phase struct {
+	done    <-chan struct{} // closed when the message arrives
+	before  string          // names the phase in errors
+	limit   time.Duration
+	setting string // the field of HandOverConfig that has the limit
+	last    bool   // the message is "confirmed"
+}
+
+// await waits for the end of p. It fails if the successor exits or closes the link, or if ctx ends.
 //
-// The successor sends "ready" and then "confirmed"; last is true when waiting for the latter. Once it has sent
-// "confirmed", either wait succeeds even if it has exited since, because others may have acted on the confirmation.
-func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, limit time.Duration, before string) error {
-	timer := time.NewTimer(limit)
+// Once the successor has sent "confirmed", every phase succeeds even if it has exited since, because others may have
+// acted on the confirmation.
+func (h *handOver) await(ctx context.Context, p phase) error {
+	timer := time.NewTimer(p.limit)
 	defer timer.Stop()
 	c, stopEarly := h.child, h.stopEarly.Done()
 	if h.retirement != nil {
@@ -224,9 +246,9 @@ func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, li
 	select {
 	case <-stopEarly: // stop serving, but stay to restart the server if the successor fails
 		h.stopServing(ctx)
-		return h.await(ctx, msg, last, limit, before)
-	case <-msg:
-		if last || !isClosed(c.exited) {
+		return h.await(ctx, p)
+	case <-p.done:
+		if p.last || !isClosed(c.exited) {
 			return nil
 		}
 		closedWithin(c.linkClosed, exitTimeout) // the confirmation may still be unread
@@ -235,25 +257,21 @@ func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, li
 	case <-c.linkClosed:
 		closedWithin(c.exited, exitTimeout) // it is about to exit, or has only closed the link
 	case <-timer.C:
-		setting := "ReadyTimeout"
-		if last {
-			setting = "ConfirmTimeout"
-		}
 		return fmt.Errorf("the successor (process %d) took longer than %v, %s, "+
 			"and was stopped: %w; if it is only slow, the application can raise HandOverConfig.%s",
-			c.process.Pid, limit, before, os.ErrDeadlineExceeded, setting)
+			c.process.Pid, p.limit, p.before, os.ErrDeadlineExceeded, p.setting)
 	case <-ctx.Done():
-		return fmt.Errorf("%s the successor (process %d) was stopped: %w", before, c.process.Pid, context.Cause(ctx))
+		return fmt.Errorf("%s the successor (process %d) was stopped: %w", p.before, c.process.Pid, context.Cause(ctx))
 	}
 	switch {
-	case isClosed(msg) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
+	case isClosed(p.done) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
 		return nil
 	case isClosed(c.exited):
 		return linger.ExitError{
-			Message: fmt.Sprintf("the successor (process %d) %s, %s; check its output", c.process.Pid, c.describeExit(), before),
+			Message: fmt.Sprintf("the successor (process %d) %s, %s; check its output", c.process.Pid, c.describeExit(), p.before),
 		}
 	}
-	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped", c.process.Pid, before)
+	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped", c.process.Pid, p.before)
 }
 
 // stopServing makes this process finish its work while it stands by. It keeps the sockets for the next binary.

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/children"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
@@ -87,6 +86,11 @@ type predecessor struct {
 	Children []int  `json:"children,omitempty"`  // child PIDs that the new binary must reap after the exec
 	OOMScore string `json:"oom_score,omitempty"` // the oom_score_adj to restore after the trial of a hand-over
 
+	Running     []int  `json:"running,omitempty"`      // the application's children, unless ClosedPipes names them
+	ClosedPipes string `json:"closed_pipes,omitempty"` // see describeClosedPipes
+
+	KeepsServing bool `json:"keeps_serving,omitempty"` // the old process of a hand-over understands msgWarmingUp
+
 	known bool
 }
 
@@ -144,9 +148,7 @@ func (s *Sockets) inherit() {
 			h.Network = b.Asked
 			s.received = append(s.received, h)
 		}
-		for _, pid := range l.Children {
-			children.Reap(pid)
-		}
+		s.reapChildren(l.predecessor)
 		s.activate(len(l.Manager), l.Manager)
 	}
 

@@ -29,7 +29,8 @@ func claimLink(l *link, parent int) *parentProcess {
 	if setCloseOnExec(l.FD, true) != nil || unix.SetNonblock(l.FD, true) != nil {
 		return nil
 	}
-	return &parentProcess{pid: parent, link: os.NewFile(uintptr(l.FD), "link to the previous process")}
+	link := os.NewFile(uintptr(l.FD), "link to the previous process")
+	return &parentProcess{pid: parent, link: link, unfit: make(chan struct{})}
 }
 
 // peerClosed reports whether the other end of a socket pair is closed.

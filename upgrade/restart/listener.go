@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/sched"
@@ -29,6 +30,8 @@ type gate struct {
 	s    *Sockets
 	tune func(net.Conn) // applies keep-alive settings; nil unless the listener is inherited
 	file *socketFile    // the socket file that Close removes, or nil
+
+	commands atomic.Bool // see MarkForCommands
 
 	mu            sync.Mutex
 	paused        bool

@@ -67,7 +67,7 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 
 // graceEnd returns until when a drain waits for the long-lived connection t, whose state is v, and whether the drain
 // then closes t. With leftToStop, hijacked and non-HTTP ("opaque") connections are left for the application's stop
-// functions to close. end is 0 if neither that nor CloseAfter applies to t.
+// functions to close. end is 0 if neither that nor CloseAfter applies to t, unless it has only event streams.
 func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, closes bool) {
 	grace := s.c.CloseAfter
 	end = s.long.notifiedAt.Load() + int64(grace)
@@ -76,6 +76,9 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 	switch {
 	case t.opaque() && grace >= 0 && leftToStop:
 		return first, false
+	case grace == 0 && t.raw != nil && v == serving && !t.opaque() && t.onlyEventStreams():
+		// The handlers have ignored their contexts. The last other response on the connection may still be on its way.
+		return max(end, t.answeredAt.Load()) + int64(s.c.Quiet), true
 	case grace <= 0 || t.raw == nil:
 		return 0, false
 	case t.opaque():
@@ -139,6 +142,14 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
 		})
 	}
+	if awaited := s.lastingTransfers(); len(awaited) > 0 {
+		list = append(list, fixable{
+			error: fmt.Errorf("%s in progress (%s): unless the server ends such requests when it drains, "+
+				"the upgrade waits for them while the server keeps serving, for at most BusyTimeout",
+				humanize.Count(len(awaited), "long request is", "long requests are"), describeRequests(awaited)),
+			text: "Let these requests finish. The application can avoid the wait with CloseAfter or HandOver.",
+		})
+	}
 	return list
 }
 
@@ -157,19 +168,34 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 	return slices.DeleteFunc(list, harmless)
 }
 
-// lastingRequests returns the requests that are likely to block a drain: streams, and requests older than DrainBound.
-// They are listed in a warning before the upgrade. stopFollows is true if the application's stop functions would run
-// after the drain.
+// lastingRequests returns the requests that are likely to block a drain: event streams that it may not close, and
+// requests older than DrainBound that make no progress. They are listed in a warning before the upgrade. stopFollows is
+// true if the application's stop functions would run after the drain.
 func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
+	now := s.now()
 	for _, t := range s.connections() {
 		// Skip opaque (hijacked or non-HTTP) connections, whose requests the library cannot see.
-		if v, _, _ := s.assess(t, s.now(), stopFollows); v.blocks() && !t.opaque() {
-			list = t.appendRequests(list, func(q *request) bool {
-				return !q.poll && (q.kind != ordinary || time.Since(q.since) > s.c.DrainBound)
-			})
+		if v, _, _ := s.assess(t, now, stopFollows); !v.blocks() || t.opaque() {
+			continue
 		}
+		list = t.appendRequests(list, func(q *request) bool {
+			if q.kind == eventStream {
+				return q.cancel == nil
+			}
+			return !q.poll && time.Since(q.since) > s.c.DrainBound && !t.isTransfer(q, now)
+		})
 	}
 	sortByAge(list)
+	return list
+}
+
+// lastingTransfers returns the transfers that are too long for a drain, for a warning before the upgrade.
+func (s *Sockets) lastingTransfers() (list []Request) {
+	for _, t := range s.listTransfers() {
+		if t.outlasts(s.c.DrainBound) {
+			list = append(list, t.Request)
+		}
+	}
 	return list
 }
 

@@ -300,8 +300,8 @@ func TestWarningsForetellTheDrain(t *testing.T) {
 		stop       bool
 		failing    string
 	}{
-		{0, false, "busy stream download"},
-		{0, true, "stream download"},
+		{0, false, "busy download"},
+		{0, true, "download"},
 		{Never, true, "busy silent stream download"},
 		{time.Millisecond, false, ""},
 	} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -82,6 +83,10 @@ type Method struct {
 	// Traffic holds the request counts by which canary analysis compares a new binary with the previous one. Exec and
 	// HandOver set it, as does Exit with [ExitConfig.Sockets]; copy it from [Sockets.Exec] into any other Method.
 	Traffic *traffic.Meter
+
+	// Control lets the upgrade engine wait for long downloads and uploads before it drains, and report child processes
+	// that an exec has cut off. The methods that set Traffic set it too; copy it in the same way.
+	Control socketcontrol.Control
 
 	// ConfirmTimeout is how long the old process waits for the new one to call Confirm, or 0 if it does not wait.
 	ConfirmTimeout time.Duration

@@ -5,6 +5,8 @@ package restart
 import (
 	"context"
 	"syscall"
+
+	"github.com/leaderlast/leaderlast/internal/children"
 )
 
 // These are stubs for features that need Linux. On other systems only the PID identifies a process, the wall clock
@@ -36,6 +38,9 @@ func (*Sockets) socketWarnings() []error { return nil }
 
 // lockWarnings returns nil: file locks that would block a hand-over's new process are detected only on Linux.
 func (*Sockets) lockWarnings(context.Context) []error { return nil }
+
+// withPipes returns nil: the pipes of child processes are detected only on Linux.
+func (*Sockets) withPipes([]children.Child) []children.Child { return nil }
 
 // ofAnotherUser returns false: hidden processes are detected only on Linux.
 func ofAnotherUser(int) bool { return false }

@@ -12,9 +12,13 @@ import (
 
 // The one-byte messages that a successor sends to the old process.
 const (
+	msgWarmingUp = 'W' // only if the old process has set KeepsServing
 	msgReady     = 'R'
 	msgConfirmed = 'C'
 )
+
+// msgAccept is the old process's request that a successor that is warming up accepts clients now.
+const msgAccept = 'A'
 
 // msgReleased is the old process's reply that it will not take over again. Its Report follows as JSON when it exits.
 // Older library versions parse both together, so the byte is white space.
@@ -25,6 +29,8 @@ type parentProcess struct {
 	pid   int
 	child bool     // this process is its child
 	link  *os.File // reaches EOF when the old process exits for any reason
+
+	unfit chan struct{} // closed when it has sent msgAccept, or no longer stands by
 }
 
 // send writes msg to the old process. It ignores errors, which occur only if that process has exited.
@@ -35,7 +41,13 @@ func (e *parentProcess) send(msg byte) { e.link.Write([]byte{msg}) }
 func (s *Sockets) awaitParent(e *parentProcess) {
 	defer e.link.Close()
 	link := bufio.NewReader(e.link)
-	if first, _ := link.Peek(1); len(first) == 1 && first[0] == msgReleased {
+	first, _ := link.Peek(1)
+	close(e.unfit) // whatever it has sent, and also if it has exited
+	if len(first) == 1 && first[0] == msgAccept {
+		link.Discard(1)
+		first, _ = link.Peek(1)
+	}
+	if len(first) == 1 && first[0] == msgReleased {
 		s.forgetParent()
 	}
 	msg, _ := io.ReadAll(link) // an error also means that the process has exited

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/linger"
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // A retirement is the time in which the old process of a hand-over finishes its work.
@@ -109,6 +110,9 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	}
 	if n := s.meter.OpenJobs(); n > 0 {
 		lost = append(lost, "left "+humanize.Count(n, "job", "jobs")+" unfinished")
+	}
+	if text := describeClosedPipes(s.withPipes(startup.Children())); text != "" {
+		lost = append(lost, text)
 	}
 	if err != nil && stops.Err() != nil {
 		lost = append(lost, "did not finish its stop functions")

@@ -63,15 +63,19 @@ type Config struct {
 	//     clients wait meanwhile, so CloseAfter must not exceed DrainBound.
 	//   - With [Never], a drain waits for them to close, and fails after DrainBound. In a rollback the drain succeeds
 	//     anyway, and the restart closes them.
-	//   - If it is 0, a drain waits for requests, and also for active connections unless AttachStop is used. Silent and
-	//     hijacked connections are closed by the restart.
+	//   - If it is 0, a drain cancels the context of each event stream (text/event-stream in answer to a GET), and
+	//     closes those that are left after Quiet. It waits for other requests, and also for active connections unless
+	//     AttachStop is used. Silent and hijacked connections are closed by the restart.
+	//
+	// Unless CloseAfter is positive or CutRequests is set, the upgrade engine waits for long downloads, uploads and
+	// other streams before it drains: see upgrade.Config.BusyTimeout.
 	//
 	// In a hand-over without Release, new clients do not wait, so [HandOverConfig.Linger] applies instead.
 	CloseAfter time.Duration
 
 	// KeepChildren declares that this process's children are meant to outlive a restart, so that [Method.Warnings] does
-	// not list them. A restart never stops a child. After an exec on Linux or macOS, the new binary reaps inherited
-	// children when they exit.
+	// not list them. A restart never signals a child, but closes the pipes between it and this process, which is
+	// always reported as cut work. After an exec on Linux or macOS, the new binary reaps inherited children when they exit.
 	KeepChildren bool
 
 	// AcceptWhenReady keeps the listeners of [Sockets.Listen] from accepting until the application calls
@@ -118,13 +122,16 @@ type Sockets struct {
 	draining      chan struct{}
 	lameDuckBegun chan struct{} // closed when a drain begins, and replaced when it is undone
 	ready         bool
+	deferred      bool // the old process of a hand-over was asked to serve until Ready
 	last          predecessor
 	parent        *parentProcess // the old process of a hand-over while it stands by, or nil
 
 	restarting bool
 
-	long  longLived
-	stops ownStops
+	long      longLived
+	transfers transferWait
+	stops     ownStops
+	killed    killedChildren
 
 	connMu   sync.Mutex
 	conns    map[*tracker]struct{}
@@ -254,7 +261,15 @@ func (s *Sockets) Last() Report {
 // binary at once.
 //
 // Undoing a drain replaces the channel, so call Draining each time instead of storing the result.
+//
+// A long request may end with the drain once the application has called Draining. An upgrade then begins to drain
+// before it waits for such a request, and resumes serving if the request continues.
 func (s *Sockets) Draining() <-chan struct{} {
+	s.transfers.usesDraining.Store(true)
+	return s.drainingChannel()
+}
+
+func (s *Sockets) drainingChannel() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.draining

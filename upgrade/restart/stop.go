@@ -70,7 +70,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 	s.stops.once.Do(func() {
 		s.hasWaiter.Store(s.stops.linger == nil)
 		defer s.hasWaiter.Store(false)
-		if !isClosed(s.Draining()) {
+		if !isClosed(s.drainingChannel()) {
 			_ = s.pause(ctx, s.gates()) // if this fails, accepting ends when the stop functions close the listeners
 			s.announcePause()
 		}

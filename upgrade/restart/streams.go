@@ -1,19 +1,21 @@
 package restart
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 )
 
-// A responseKind determines how a drain with CloseAfter ends a request.
+// A responseKind determines how a drain ends a request.
 type responseKind int8
 
 const (
-	ordinary    responseKind = iota // it may last DrainBound, and is then cut
-	stream                          // it is cut after CloseAfter
-	eventStream                     // a stream whose context is cancelled first: its client reconnects after any end
+	ordinary    responseKind = iota // with CloseAfter, it may last DrainBound, and is then cut
+	stream                          // with CloseAfter, it is cut after that time
+	eventStream                     // a stream that is cancelled and then closed: its client reconnects after any end
 )
 
 const eventStreamType = "text/event-stream"
@@ -42,37 +44,54 @@ func isDownload(h http.Header) bool {
 	return h.Get("Content-Length") != "" || strings.HasPrefix(strings.ToLower(h.Get("Content-Disposition")), "attachment")
 }
 
-// A classifier serves one request if CloseAfter is set, and keeps its kind up to date.
+// A classifier serves one request, and keeps its kind and its progress up to date.
 type classifier struct {
-	next  http.Handler
-	t     *tracker
-	q     *request
-	asked bool // the client asked for server-sent events
+	request
+	handler http.Handler
+	t       *tracker
+	asked   bool // the client asked for server-sent events
 
 	status int
 	events bool // the response has begun as an event stream
 }
 
-// classify wraps next in a classifier, which detects streaming responses, so that a drain need not wait for them to
-// end. For a GET it also returns a copy of r with a context that a drain can cancel.
-func (t *tracker) classify(
-	q *request, next http.Handler, w http.ResponseWriter, r *http.Request,
-) (http.Handler, *http.Request) {
-	c := &classifier{next: next, t: t, q: q, asked: q.kind == eventStream}
-	if c.asked {
-		q.askToReconnect(w.Header())
-	}
-	if r.Method == http.MethodGet {
+// classify wraps handler in a classifier for r, which detects streaming responses, so that a drain need not wait for
+// them to end. It gives a GET a context that a drain can cancel.
+func (t *tracker) classify(handler http.Handler, w http.ResponseWriter, r *http.Request) *classifier {
+	c := &classifier{handler: handler, t: t, asked: asksForEvents(r)}
+	c.method = r.Method
+	c.path = cmp.Or(r.URL.Path, r.URL.Host) // CONNECT has only a host
+	c.since = time.Now()
+	c.http1 = r.ProtoMajor < 2
+	c.unframed = !r.ProtoAtLeast(1, 1)
+	c.uploadSize = r.ContentLength
+
+	if r.Method == http.MethodGet && t.s.c.CloseAfter != Never {
 		var ctx context.Context
-		ctx, q.cancel = context.WithCancelCause(r.Context())
-		r = r.WithContext(ctx)
+		ctx, c.cancel = context.WithCancelCause(r.Context())
+		*r = *r.WithContext(ctx) // in place, so that an outer handler sees the Pattern that a ServeMux sets
 	}
-	return c, r
+	if c.asked {
+		c.kind = eventStream
+		c.askToReconnect(w.Header())
+	}
+	return c
+}
+
+// asHandler returns the handler that serves c's request. If the application has turned the meter off, its handlers get
+// the real ResponseWriter, so only the connection shows their progress. CloseAfter cannot do without the wrapper.
+func (c *classifier) asHandler() http.Handler {
+	s := c.t.s
+	if s.meter.Disabled() && s.c.CloseAfter <= 0 {
+		c.unobserved = true
+		return http.HandlerFunc(c.ServeHTTP) // hides the methods of traffic.Observer
+	}
+	return c
 }
 
 // askToReconnect keeps the client of an event stream from sending its next request to this process.
 func (q *request) askToReconnect(h http.Header) {
-	if q.http1 {
+	if q.http1 && q.cancel != nil {
 		h.Set("Connection", "close")
 	}
 }
@@ -80,8 +99,8 @@ func (q *request) askToReconnect(h http.Header) {
 // ServeHTTP calls the wrapped handler. If a drain cancelled the request as an event stream and the response turns out
 // to be something else, it aborts the response, so that the client does not mistake a part for the whole.
 func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c.next.ServeHTTP(w, r)
-	cancelled := context.Cause(r.Context()) == ErrDraining
+	c.handler.ServeHTTP(w, r)
+	cancelled := c.cancelled.Load()
 	if cancelled && c.status < 300 && !c.events && mediaType(w.Header()) != eventStreamType {
 		c.t.resetOnClose()
 		panic(http.ErrAbortHandler)
@@ -92,15 +111,19 @@ func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // headers and whether it was flushed. A drain waits for an ordinary response, closes a stream after CloseAfter, and
 // cancels an event stream at once.
 func (c *classifier) Observe(status int, h http.Header, flushed bool) {
+	if c.flushed { // only the handler's goroutine changes this field
+		return
+	}
+
 	kind, name := ordinary, mediaType(h)
 	if name == "" && c.asked && flushed {
 		name = eventStreamType
 	}
 	switch {
 	case isDownload(h):
-	case name == eventStreamType && c.q.method == http.MethodGet:
+	case name == eventStreamType && c.method == http.MethodGet:
 		if !flushed {
-			c.q.askToReconnect(h)
+			c.askToReconnect(h)
 		}
 		if c.asked || flushed {
 			kind = eventStream
@@ -110,22 +133,35 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 	}
 	c.status, c.events = status, kind == eventStream
 	c.t.mu.Lock()
-	c.q.kind = kind
+	c.kind = kind
+	c.noteResponse(c.t, h, flushed)
 	c.t.mu.Unlock()
 	c.t.s.notify()
 }
 
-// endStreams cancels the contexts of the server-sent event streams on t during a drain, if CloseAfter is set, so that
-// their clients reconnect to the next binary. Other requests are not cancelled, because a truncated response would look
-// complete to its client.
+// endStreams cancels the contexts of the server-sent event streams on t during a drain, so that their clients reconnect
+// to the next binary. Other requests are not cancelled, because a truncated response would look complete to its client.
 func (t *tracker) endStreams() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
 		if q.kind == eventStream && q.cancel != nil {
+			q.cancelled.Store(true)
 			q.cancel(ErrDraining)
 		}
 	}
+}
+
+// onlyEventStreams reports whether t has requests, and all of them are event streams.
+func (t *tracker) onlyEventStreams() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for q := t.reqs; q != nil; q = q.next {
+		if q.kind != eventStream {
+			return false
+		}
+	}
+	return t.reqs != nil
 }
 
 // resetOnClose makes Close send a TCP reset if an HTTP/1.0 request is in flight. Its client would take an orderly close

@@ -4,12 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // minLifetime is how long a child or a lock must persist to cause a warning. Those of a health check or a transaction
@@ -18,14 +13,7 @@ const minLifetime = 200 * time.Millisecond
 
 // warnings returns the Method.Warnings that apply to both exec and hand-over.
 func (s *Sockets) warnings(ctx context.Context) (list []error) {
-	if names := s.lastingChildren(ctx); len(names) > 0 {
-		list = append(list, fixable{
-			error: fmt.Errorf("%s running (%s): a child that Stop does not end outlives the restart, and may then run twice",
-				humanize.Count(len(names), "child process is", "child processes are"), strings.Join(names[:min(len(names), 5)], ", ")),
-			text: "The application should stop such children in Stop, or set KeepChildren " +
-				"if they are meant to stay. Children started by requests exit on their own.",
-		})
-	}
+	list = s.childWarnings(ctx)
 	if s.h2c.Load() {
 		list = append(list, fixable{
 			error: fmt.Errorf("clients of golang.org/x/net/http2/h2c cannot be asked to disconnect: "+
@@ -65,22 +53,4 @@ func trackingWarnings(ctx context.Context, trust bool) []error {
 		}}
 	}
 	return nil
-}
-
-// lastingChildren returns the names of the child processes that are still running after minLifetime. It returns nil if
-// KeepChildren is set.
-func (s *Sockets) lastingChildren(ctx context.Context) (names []string) {
-	if s.c.KeepChildren {
-		return nil
-	}
-	first := startup.Children()
-	if len(first) == 0 || sleepContext(ctx, minLifetime) != nil {
-		return nil
-	}
-	for _, c := range startup.Children() {
-		if slices.Contains(first, c) {
-			names = append(names, c.String())
-		}
-	}
-	return names
 }

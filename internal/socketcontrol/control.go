@@ -1,0 +1,68 @@
+// Package socketcontrol gives the engine and the servers above it access to restart.Sockets, beyond its public methods.
+package socketcontrol
+
+import (
+	"context"
+	"errors"
+)
+
+// A Control is the part of restart.Sockets that only the library uses. It belongs to one restart method.
+type Control interface {
+	// Drains reports whether the method drains clients, and keeps new ones waiting until the next binary serves.
+	Drains() bool
+
+	// Transfers describes the downloads and uploads for which the run or restart with the given ID should wait before
+	// it drains. It returns "" if there are none, and never blocks.
+	Transfers(id string) string
+
+	// DeclarePlainDrain declares that the application has no Drain hook of its own, in which it could end requests.
+	DeclarePlainDrain()
+
+	// Draining is restart.Sockets.Draining for the library's own handlers. Unlike that method, it does not suggest that
+	// the application ends its requests at a drain.
+	Draining() <-chan struct{}
+
+	// HandOverObstacles returns what would keep a second process from taking over, as far as that can be detected.
+	HandOverObstacles(ctx context.Context) []error
+
+	// CutChildren describes the child processes that were cut off by the exec that started this binary, or returns "".
+	CutChildren() string
+
+	// DeferAccepting asks the old process of a hand-over to keep serving until restart.Sockets.Ready is called, and
+	// takes over the operator's commands. It returns nil if no process can do that. Otherwise the channel is closed
+	// once the old process is no longer fit to serve, and the caller must then call Ready.
+	DeferAccepting() (mustAccept <-chan struct{})
+
+	// Deferred reports whether DeferAccepting has taken effect, and this process has not accepted a client yet.
+	Deferred() bool
+
+	// AwaitSelfConnection waits until this process has a connection to one of its own listeners, and returns true. It
+	// returns false if ctx ends first. It polls, at first without pauses, so that it also sees a brief connection.
+	AwaitSelfConnection(ctx context.Context) bool
+}
+
+// ErrWaitFirst is wrapped by the error of a drain that has given up early, because Control.Transfers now names a
+// transfer to wait for. Only a drain with [CanWait] does that.
+var ErrWaitFirst = errors.New("a transfer has to finish first")
+
+// A Patience says what the caller of a drain can do about transfers that are too long for it.
+type Patience int
+
+const (
+	Unknown    Patience = iota // the caller is not the engine
+	CanWait                    // the engine waits for them, and then drains again
+	CannotWait                 // the wait was skipped, overruled or used up
+)
+
+type patienceKey struct{}
+
+// WithPatience returns a context for a drain whose caller has the patience p.
+func WithPatience(ctx context.Context, p Patience) context.Context {
+	return context.WithValue(ctx, patienceKey{}, p)
+}
+
+// PatienceOf returns the value that [WithPatience] has stored in ctx, or Unknown.
+func PatienceOf(ctx context.Context) Patience {
+	p, _ := ctx.Value(patienceKey{}).(Patience)
+	return p
+}

@@ -1,0 +1,55 @@
+package restart
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/children"
+)
+
+// withPipes returns the members of list that share a pipe with this process, if a restart closes this end of it.
+func (s *Sockets) withPipes(list []children.Child) (piped []children.Child) {
+	if len(list) == 0 {
+		return nil
+	}
+
+	// A pipe that stays open, such as the server's own standard output, may have further descriptors that are closed.
+	staysOpen := map[fileID]bool{}
+	for _, fd := range s.unpassedFDs(unix.S_IFIFO) {
+		id, _ := statOf(fd)
+		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
+		if err == nil {
+			staysOpen[id] = staysOpen[id] || flags&unix.FD_CLOEXEC == 0
+		}
+	}
+	willClose := func(id fileID) bool {
+		stays, shared := staysOpen[id]
+		return shared && !stays
+	}
+
+	for _, c := range list {
+		if slices.ContainsFunc(pipesOf(c.PID), willClose) {
+			piped = append(piped, c)
+		}
+	}
+	return piped
+}
+
+// pipesOf returns the pipes that the process pid has open, or none if /proc hides them.
+func pipesOf(pid int) (pipes []fileID) {
+	dir := fmt.Sprintf("/proc/%d/fd/", pid)
+	open, _ := os.ReadDir(dir)
+	for _, entry := range open {
+		var st unix.Stat_t
+		target, _ := os.Readlink(dir + entry.Name())
+		// Only look at pipes, since another file may be on a file system that hangs.
+		if strings.HasPrefix(target, "pipe:") && unix.Stat(dir+entry.Name(), &st) == nil {
+			pipes = append(pipes, fileID{uint64(st.Dev), uint64(st.Ino)})
+		}
+	}
+	return pipes
+}

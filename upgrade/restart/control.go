@@ -1,0 +1,46 @@
+package restart
+
+import (
+	"context"
+	"slices"
+)
+
+// A control implements socketcontrol.Control for one restart method.
+type control struct {
+	s     *Sockets
+	drain drainTime
+}
+
+// A drainTime says when a restart method drains the clients.
+type drainTime int
+
+const (
+	beforeRestart drainTime = iota // the engine calls Drain, and repeats it if necessary
+	withinRestart                  // a hand-over with Release, which fails if its only drain does
+	noDrain                        // any other hand-over
+)
+
+func (c control) Drains() bool                    { return c.drain != noDrain }
+func (c control) DeclarePlainDrain()              { c.s.transfers.plainDrain.Store(true) }
+func (c control) Draining() <-chan struct{}       { return c.s.drainingChannel() }
+func (c control) CutChildren() string             { return c.s.cutChildren() }
+func (c control) DeferAccepting() <-chan struct{} { return c.s.deferAccepting() }
+func (c control) Deferred() bool                  { return c.s.isDeferred() }
+
+func (c control) AwaitSelfConnection(ctx context.Context) bool { return c.s.awaitSelfConnection(ctx) }
+
+func (c control) Transfers(id string) string {
+	if c.drain == noDrain {
+		return ""
+	}
+
+	c.s.transfers.begin(id, c.drain)
+	return describeTransfers(c.s.awaitedTransfers())
+}
+
+func (c control) HandOverObstacles(ctx context.Context) []error {
+	if err := checkSecondProcess(ctx); err != nil {
+		return []error{err}
+	}
+	return slices.Concat(c.s.socketWarnings(), trackingWarnings(ctx, false), c.s.lockWarnings(ctx))
+}

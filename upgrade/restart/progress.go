@@ -1,0 +1,153 @@
+package restart
+
+import (
+	"net/http"
+	"strconv"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// minTransferAge is the age at which a request counts as long.
+	minTransferAge = time.Second
+	// stallTime is how long a transfer may go without progress. A slow client opens its TCP window in large steps.
+	stallTime = 15 * time.Second
+	// bulkSize is the size from which a response is a download even if it has only filled the buffers so far.
+	bulkSize = 32 << 10
+)
+
+// A progress tracks how the bodies of a request and its response advance. Times are values of Sockets.now.
+type progress struct {
+	movedAt  atomic.Int64 // when the handler last read from the request or wrote to the response
+	received atomic.Int64
+	written  atomic.Int64
+
+	uploadSize int64 // the request's Content-Length, or -1
+	unobserved bool  // the handler's calls are not visible, so the remaining fields stay zero
+
+	// The tracker's mutex guards the remaining fields.
+	respondedAt  int64 // 0 until the response begins
+	flushed      bool
+	download     bool  // see isDownload
+	downloadSize int64 // the response's Content-Length, if it is at least bulkSize
+	sentBefore   int64 // the bytes that the connection had sent when such a response began
+}
+
+// Moved implements traffic.Observer.
+func (c *classifier) Moved(received, written int) {
+	c.movedAt.Store(c.t.s.now())
+	if received > 0 {
+		c.received.Add(int64(received))
+	} else {
+		c.written.Add(int64(written))
+	}
+}
+
+// noteResponse records that the response has begun with the header h, or was flushed. t.mu must be held.
+func (p *progress) noteResponse(t *tracker, h http.Header, flushed bool) {
+	p.flushed = flushed
+	if p.respondedAt != 0 {
+		return
+	}
+
+	p.respondedAt = t.s.now()
+	p.download = isDownload(h)
+	if !p.download {
+		return
+	}
+	if size, _ := strconv.ParseInt(h.Get("Content-Length"), 10, 64); size >= bulkSize {
+		p.downloadSize = size
+		p.sentBefore, _ = t.sent()
+	}
+}
+
+// advances reports whether q is a long request that makes progress. t.mu must be held.
+func (t *tracker) advances(q *request, now int64) bool {
+	began := int64(q.since.Sub(t.s.epoch))
+	if now-began < int64(minTransferAge) {
+		return false
+	}
+
+	movedAt := t.lastMove(q)
+	if movedAt == 0 || now-movedAt > int64(stallTime) {
+		return false
+	}
+
+	// A long poll or a hung handler may have read its request and sent a header, but only at its beginning.
+	movedLater := movedAt-began >= int64(minTransferAge/2)
+	isBulk := q.downloadSize > 0 || q.written.Load() >= bulkSize
+	return movedLater || isBulk
+}
+
+// lastMove returns when a body of q last advanced, or 0 if none has. t.mu must be held.
+func (t *tracker) lastMove(q *request) int64 {
+	if q.unobserved {
+		_, sentAt := t.sent()
+		return max(sentAt, t.silentSince.Load())
+	}
+
+	// One call of the handler can last for a whole download, so ask the connection too. The streams of HTTP/2 share a
+	// connection, whose traffic says nothing about one that has flushed and may be idle.
+	movedAt := q.movedAt.Load()
+	mayBeSending := q.respondedAt != 0 && (q.http1 || !q.flushed)
+	if !mayBeSending {
+		return movedAt
+	}
+	if _, sentAt := t.sent(); sentAt > q.respondedAt-int64(kernelTick) {
+		return max(movedAt, sentAt)
+	}
+	return movedAt
+}
+
+// kernelTick is the largest error of the kernel's time stamps for a connection.
+const kernelTick = 20 * time.Millisecond
+
+// timeLeft estimates how long q still needs, from its size and its rate so far. It returns 0 if that is unknown. t.mu
+// must be held.
+func (t *tracker) timeLeft(q *request, now int64) time.Duration {
+	if q.downloadSize > 0 {
+		sent, _ := t.sent()
+		return extrapolate(time.Duration(now-q.respondedAt), sent-q.sentBefore, q.downloadSize)
+	}
+	return extrapolate(time.Since(q.since), q.received.Load(), q.uploadSize)
+}
+
+// extrapolate returns how long the rest of size bytes takes if done of them took elapsed, or 0 if that is unknown.
+func extrapolate(elapsed time.Duration, done, size int64) time.Duration {
+	if done <= 0 || done >= size {
+		return 0
+	}
+
+	const longest = 1000 * time.Hour // keeps the result from overflowing
+	left := float64(elapsed) * float64(size-done) / float64(done)
+	return time.Duration(min(left, float64(longest)))
+}
+
+// sent returns how many bytes the connection has delivered, and when it last sent any. Both are 0 if they are unknown.
+func (t *tracker) sent() (bytes, at int64) {
+	if bytes, ago, ok := sentByKernel(t.raw); ok {
+		return bytes, t.s.now() - int64(ago)
+	}
+	return t.sentBytes.Load(), t.sentAt.Load()
+}
+
+// write implements Write for a connection whose progress the kernel does not report. It writes a large HTTP response in
+// parts, so that its progress shows. Other protocols may rely on concurrent writes staying whole.
+func (t *tracker) write(p []byte) (total int, err error) {
+	for {
+		part := p[total:]
+		if len(part) > bulkSize && !t.opaque() {
+			part = part[:bulkSize]
+		}
+
+		n, err := t.raw.Write(part)
+		total += n
+		if n > 0 {
+			t.sentBytes.Add(int64(n))
+			t.sentAt.Store(t.s.now())
+		}
+		if err != nil || total == len(p) {
+			return total, err
+		}
+	}
+}

@@ -1,0 +1,195 @@
+package restart
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
+	"github.com/leaderlast/leaderlast/internal/stable"
+)
+
+// A transfer is a long request that makes progress: a download, an upload, or a stream other than an event stream. A
+// drain would keep new clients waiting until it ends, so the engine waits for it first, while the server still accepts.
+//
+// That wait must not hold up what a drain can finish. It therefore leaves out transfers that begin later and are short
+// enough for a drain, and those that the application may end when it is notified.
+
+const (
+	// reactionTime is how long a transfer must continue after Draining is closed to count as ignoring that.
+	reactionTime = 1250 * time.Millisecond
+	// hopelessFactor times DrainBound is more than the time that all attempts of the engine give a transfer.
+	hopelessFactor = 6
+)
+
+// A transfer describes such a request at one moment.
+type transfer struct {
+	Request
+	left   time.Duration // the estimate of timeLeft
+	mayEnd bool          // the application may end it when a drain begins
+}
+
+// outlasts reports whether the transfer is likely to need more than bound. Without an estimate, its age has to do.
+func (t transfer) outlasts(bound time.Duration) bool { return cmp.Or(t.left, t.Age) > bound }
+
+// A transferWait is the state of the engine's wait for transfers.
+type transferWait struct {
+	plainDrain   atomic.Bool // see socketcontrol.Control.DeclarePlainDrain
+	usesDraining atomic.Bool // the application has called Sockets.Draining
+	singleDrain  atomic.Bool // a drain that fails is not repeated, so it cannot be used to test a download
+
+	mu      sync.Mutex
+	id      string    // the run or rolling restart that waits
+	horizon time.Time // it waits for the transfers that began before this time; zero until there was one
+}
+
+// begin notes that the run or rolling restart with the given ID asks for transfers.
+func (w *transferWait) begin(id string, drain drainTime) {
+	w.singleDrain.Store(drain == withinRestart)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.id != id {
+		w.id = id
+		w.horizon = time.Time{}
+	}
+}
+
+// mayEnd reports whether the application may end q when a drain begins. The tracker's mutex must be held.
+func (w *transferWait) mayEnd(q *request) bool {
+	switch {
+	case q.ignoresDrain:
+		return false
+	case q.finite() && w.singleDrain.Load():
+		return false
+	}
+	return w.usesDraining.Load() || !w.plainDrain.Load()
+}
+
+// finite reports whether q is known to end by itself. The tracker's mutex must be held.
+func (q *request) finite() bool { return q.download || q.uploadSize >= bulkSize }
+
+// cutsTransfers reports whether the application has chosen to cut long requests rather than to wait for them.
+func (c *Config) cutsTransfers() bool { return c.CutRequests || c.CloseAfter > 0 }
+
+// listTransfers returns the current transfers, oldest first, or none if a drain would cut them.
+func (s *Sockets) listTransfers() (list []transfer) {
+	if s.c.cutsTransfers() {
+		return nil
+	}
+
+	now := s.now()
+	for _, t := range s.connections() {
+		t.mu.Lock()
+		for q := t.reqs; q != nil; q = q.next {
+			if t.isTransfer(q, now) {
+				list = append(list, transfer{q.describe(), t.timeLeft(q, now), s.transfers.mayEnd(q)})
+			}
+		}
+		t.mu.Unlock()
+	}
+
+	stable.Sort(list, func(a, b transfer) int { return cmp.Compare(b.Age, a.Age) })
+	return list
+}
+
+// isTransfer reports whether q is a transfer. t.mu must be held.
+func (t *tracker) isTransfer(q *request, now int64) bool {
+	return !q.poll && q.kind != eventStream && t.advances(q, now)
+}
+
+// awaitedTransfers returns the transfers for which the engine should wait, oldest first.
+func (s *Sockets) awaitedTransfers() []transfer {
+	list := slices.DeleteFunc(s.listTransfers(), func(t transfer) bool { return t.mayEnd })
+	if len(list) == 0 {
+		return nil
+	}
+
+	w := &s.transfers
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	// While one transfer is too long for a drain, those beside it may turn out to be as long.
+	tooLong := slices.ContainsFunc(list, func(t transfer) bool { return t.outlasts(s.c.DrainBound) })
+	if tooLong || w.horizon.IsZero() {
+		w.horizon = time.Now()
+		return list
+	}
+
+	waited := time.Since(w.horizon)
+	isNewer := func(t transfer) bool { return t.Age < waited }
+
+	// Overlapping transfers leave no gap for the drain. An application that has raised DrainBound accepts that pause,
+	// and the wait could take as long again.
+	if s.c.DrainBound > DefaultDrainBound && slices.ContainsFunc(list, isNewer) {
+		return nil
+	}
+	return slices.DeleteFunc(list, isNewer)
+}
+
+// describeTransfers names the transfers in list, or returns "" if there are none. The text has no times, because each
+// change of it is written to the record.
+func describeTransfers(list []transfer) string {
+	if len(list) == 0 {
+		return ""
+	}
+
+	oldest := fmt.Sprintf("%.20s %.100s", list[0].Method, list[0].Path)
+	if len(list) == 1 {
+		return "a long request is in progress: " + oldest
+	}
+	return "long requests are in progress: " + oldest + " and " + humanize.Count(len(list)-1, "other", "others")
+}
+
+// checkTransfers returns an error if the drain with the context ctx should give up now, rather than keep new clients
+// waiting for a transfer.
+func (s *Sockets) checkTransfers(ctx context.Context) error {
+	switch socketcontrol.PatienceOf(ctx) {
+	case socketcontrol.CanWait:
+		if list := s.awaitedTransfers(); len(list) > 0 {
+			return fmt.Errorf("restart: drain: %w: %s", socketcontrol.ErrWaitFirst, describeTransfers(list))
+		}
+
+	case socketcontrol.CannotWait:
+		hopeless := &BusyError{Bound: s.c.DrainBound, foreseen: true}
+		for _, t := range s.listTransfers() {
+			if !t.mayEnd && t.left/hopelessFactor > s.c.DrainBound {
+				hopeless.Requests = append(hopeless.Requests, t.Request)
+			}
+		}
+		if len(hopeless.Requests) > 0 {
+			return hopeless
+		}
+	}
+	return nil
+}
+
+// noteReactions marks the requests that the application has not ended although Draining is closed. overdue means that
+// the drain's time is up.
+func (s *Sockets) noteReactions(overdue bool) {
+	notifiedAt := s.long.notifiedAt.Load()
+	hadTime := s.now()-notifiedAt >= int64(reactionTime)
+
+	for _, t := range s.connections() {
+		t.mu.Lock()
+		for q := t.reqs; q != nil; q = q.next {
+			// The handler of an endless stream may look at Draining only between two writes, and would miss it after
+			// an early undo. So only further writes prove that it does not look.
+			movedAt := q.movedAt.Load()
+			if q.firstMoveInDrain < notifiedAt {
+				q.firstMoveInDrain = movedAt
+			}
+			keepsMoving := movedAt-q.firstMoveInDrain >= int64(reactionTime)
+
+			if overdue || keepsMoving || q.finite() && hadTime {
+				q.ignoresDrain = true
+			}
+		}
+		t.mu.Unlock()
+	}
+}

@@ -1,0 +1,475 @@
+package restart
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/lameduck"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+)
+
+// largeSize is more than the buffers of a connection hold, and than a slow client reads in a test.
+const largeSize = 1 << 30
+
+// A transferServer has routes for all kinds of long requests, and clients that read and write slowly.
+type transferServer struct {
+	*testing.T
+	*Sockets
+	control socketcontrol.Control
+	client  *http.Client
+	url     string
+}
+
+// The protocols of a transferServer.
+const (
+	overHTTP1 = "HTTP1"
+	overTLS   = "TLS"
+	overHTTP2 = "HTTP2"
+	overUnix  = "Unix"
+)
+
+func newTransferServer(t *testing.T, protocol string, c Config) *transferServer {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	c.LameDuck = -1
+	s := &transferServer{T: t, Sockets: newSockets(t, c)}
+	s.control = s.Exec().Control
+	s.control.DeclarePlainDrain()
+
+	network, addr := "tcp", ownAddr(t)
+	if protocol == overUnix {
+		network, addr = "unix", fmt.Sprintf("@transfers-%p", s)
+	}
+	l, err := s.Listen(t.Context(), network, addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: s.routes()}, EnableHTTP2: protocol == overHTTP2}
+	if err := s.Attach(server.Config); err != nil {
+		t.Fatal(err)
+	}
+
+	s.url = "http://example.com"
+	if protocol == overTLS || protocol == overHTTP2 {
+		s.url = "https://example.com"
+		server.StartTLS()
+	} else {
+		server.Start()
+	}
+	t.Cleanup(func() { server.Config.Close() })
+
+	s.client = server.Client()
+	s.client.Transport.(*http.Transport).DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, l.Addr().String())
+	}
+	return s
+}
+
+func (s *transferServer) routes() http.Handler {
+	file := filepath.Join(s.TempDir(), "large")
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, largeSize)); err != nil {
+		s.Fatal(err)
+	}
+
+	// repeat flushes a line again and again, until the request or the channel that end returns is done.
+	repeat := func(contentType string, end func() <-chan struct{}) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", contentType)
+			for {
+				io.WriteString(w, "data: {}\n\n")
+				http.NewResponseController(w).Flush()
+				select {
+				case <-time.After(50 * time.Millisecond):
+				case <-end():
+					return
+				case <-r.Context().Done():
+					return
+				}
+			}
+		}
+	}
+	never := func() <-chan struct{} { return nil }
+	hang := func(http.ResponseWriter, *http.Request) { <-s.Context().Done() }
+
+	mux := http.NewServeMux()
+	mux.HandleFunc("/file/", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, file) })
+	mux.HandleFunc("/one-write", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 128<<20)) })
+	mux.HandleFunc("/upload", func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
+	mux.Handle("/lines/", repeat("application/x-ndjson", never))
+	mux.Handle("/events", repeat(eventStreamType, never))
+	mux.Handle("/lines-until-drain", repeat("application/x-ndjson", s.Draining))
+	mux.HandleFunc("/hang", hang)
+	mux.HandleFunc("/read-and-hang", func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		hang(w, r)
+	})
+	mux.HandleFunc("/flush-and-hang", func(w http.ResponseWriter, r *http.Request) {
+		http.NewResponseController(w).Flush()
+		hang(w, r)
+	})
+	mux.HandleFunc("/deaf-events", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", eventStreamType)
+		http.NewResponseController(w).Flush()
+		hang(w, r)
+	})
+	mux.HandleFunc("/own-api", func(w http.ResponseWriter, r *http.Request) {
+		lameduck.Awaited(r.Context())
+		repeat("application/zip", s.control.Draining)(w, r)
+	})
+	mux.HandleFunc("/rare-checks", func(w http.ResponseWriter, r *http.Request) {
+		for !isClosed(s.Draining()) && r.Context().Err() == nil {
+			time.Sleep(2 * reactionTime)
+			io.WriteString(w, "{}\n")
+			http.NewResponseController(w).Flush()
+		}
+	})
+	return mux
+}
+
+// A slowReader returns at most 16 KiB every 10 ms.
+type slowReader struct{ io.Reader }
+
+func (r slowReader) Read(p []byte) (int, error) {
+	time.Sleep(10 * time.Millisecond)
+	return r.Reader.Read(p[:min(len(p), 16<<10)])
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) { return len(p), nil }
+
+// request begins a request for path, and returns once its handler runs. The client reads slowly. stop disconnects it,
+// and waits for the handler.
+func (s *transferServer) request(path string) (stop func()) {
+	s.Helper()
+	method, body := http.MethodGet, io.Reader(nil)
+	switch path {
+	case "/upload":
+		method, body = http.MethodPut, slowReader{zeros{}}
+	case "/read-and-hang":
+		method, body = http.MethodPost, bytes.NewReader(make([]byte, 1<<20))
+	}
+	ctx, cancel := context.WithCancel(s.Context())
+	r, err := http.NewRequestWithContext(ctx, method, s.url+path, body)
+	if err != nil {
+		s.Fatal(err)
+	}
+
+	go func() {
+		if resp, err := s.client.Do(r); err == nil {
+			io.Copy(io.Discard, slowReader{resp.Body})
+			resp.Body.Close()
+		}
+	}()
+	s.until("the handler runs", func() bool { return s.serves(path) })
+	return func() {
+		cancel()
+		s.until("the handler has returned", func() bool { return !s.serves(path) })
+	}
+}
+
+func (s *transferServer) serves(path string) bool {
+	for _, t := range s.connections() {
+		if t.appendRequests(nil, func(q *request) bool { return q.path == path }) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *transferServer) until(what string, done func() bool) {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+	defer cancel()
+	if !poll(ctx, done) {
+		s.Fatal("timed out waiting until", what)
+	}
+}
+
+// transfer begins a request for path, and returns once it counts as a transfer.
+func (s *transferServer) transfer(path string) (stop func()) {
+	s.Helper()
+	stop = s.request(path)
+	s.until(path+" is a transfer", func() bool {
+		for _, t := range s.listTransfers() {
+			if t.Path == path {
+				return true
+			}
+		}
+		return false
+	})
+	return stop
+}
+
+func (s *transferServer) wantAwaited(want string) {
+	s.Helper()
+	got := s.control.Transfers("run")
+	if want == "" && got != "" || !strings.HasSuffix(got, want) {
+		s.Errorf("the restart waits because %q, want %q", got, want)
+	}
+}
+
+// drainWith drains as the engine does, and undoes that at the end of the test.
+func (s *transferServer) drainWith(p socketcontrol.Patience) error {
+	s.control.Transfers("run")
+	undo, err := s.Drain(socketcontrol.WithPatience(s.Context(), p))
+	if err == nil {
+		s.Cleanup(undo)
+	}
+	return err
+}
+
+func TestTransfersAreAwaited(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []string{overHTTP1, overTLS, overHTTP2, overUnix} {
+		for _, request := range []string{"GET /file/a", "GET /one-write", "GET /lines/a", "PUT /upload"} {
+			t.Run(protocol+" "+request, func(t *testing.T) {
+				s := newTransferServer(t, protocol, Config{})
+				_, path, _ := strings.Cut(request, " ")
+				stop := s.transfer(path)
+				s.wantAwaited(request)
+
+				stop()
+				s.wantAwaited("")
+			})
+		}
+	}
+}
+
+func TestTransfersAreAwaitedWithoutTheMeter(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/file/a", "/upload"} {
+		t.Run(path, func(t *testing.T) {
+			s := newTransferServer(t, overHTTP1, Config{})
+			s.meter.Disable()
+			s.request("/hang")
+			s.transfer(path)
+			if got := s.control.Transfers("run"); !strings.HasSuffix(got, path) {
+				t.Errorf("the restart waits because %q", got)
+			}
+		})
+	}
+}
+
+// The later stream shows that the other requests are old enough. With HTTP/2 it also keeps their connection busy.
+func TestOtherRequestsAreNotAwaited(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []string{overHTTP1, overHTTP2} {
+		t.Run(protocol, func(t *testing.T) {
+			s := newTransferServer(t, protocol, Config{})
+			for _, path := range []string{"/hang", "/read-and-hang", "/flush-and-hang", "/events", "/own-api"} {
+				s.request(path)
+			}
+			s.transfer("/lines/later")
+			s.wantAwaited("is in progress: GET /lines/later")
+		})
+	}
+}
+
+func TestStalledDownloadIsNotAwaited(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{})
+	resp, err := s.client.Get(s.url + "/file/a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+
+	s.until("the download is awaited", func() bool { return s.control.Transfers("run") != "" })
+	s.until("the download has stalled", func() bool { return s.control.Transfers("run") == "" })
+}
+
+func TestSettingsThatCutDoNotWait(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]Config{
+		"CutRequests": {CutRequests: true, DrainBound: 2 * minTransferAge},
+		"CloseAfter":  {CloseAfter: time.Millisecond, DrainBound: 2 * minTransferAge},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newTransferServer(t, overHTTP1, c)
+			s.request("/file/a")
+			if err := s.drainWith(socketcontrol.CanWait); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestOnlyAMethodThatDrainsWaits(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{})
+	s.transfer("/file/a")
+	s.Draining() // a hand-over has no second drain with which to test the download
+
+	nothing := func(context.Context) error { return nil }
+	if got := s.HandOver(HandOverConfig{}).Control.Transfers("run"); got != "" {
+		t.Errorf("a hand-over waits because %s", got)
+	}
+	if s.HandOver(HandOverConfig{Release: nothing, Reacquire: nothing}).Control.Transfers("run") == "" {
+		t.Error("a hand-over with Release does not wait")
+	}
+}
+
+// A stream is younger than DrainBound, and so counts as short enough for a drain.
+func TestOverlappingTransfersEndTheWait(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{})
+	stopFirst := s.transfer("/lines/first")
+	s.wantAwaited("GET /lines/first")
+
+	s.transfer("/lines/second")
+	stopFirst()
+	if s.listTransfers()[0].Age < DefaultDrainBound { // a slow machine may have made it too long
+		s.wantAwaited("")
+	}
+}
+
+func TestRaisedDrainBoundAcceptsOverlap(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
+	s.transfer("/lines/first")
+	s.wantAwaited("GET /lines/first")
+
+	s.transfer("/lines/second")
+	s.wantAwaited("")
+}
+
+func TestLaterTransferThatIsTooLongIsAwaited(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{})
+	stopFirst := s.transfer("/lines/first")
+	s.wantAwaited("GET /lines/first")
+
+	s.transfer("/file/second")
+	stopFirst()
+	s.wantAwaited("GET /file/second")
+}
+
+// With this DrainBound, only giving up can end the drain.
+func TestDrainGivesUpForANewTransfer(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/file/a", "/lines/a", "/upload"} {
+		t.Run(path, func(t *testing.T) {
+			s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
+			s.request(path)
+			if err := s.drainWith(socketcontrol.CanWait); !errors.Is(err, socketcontrol.ErrWaitFirst) {
+				t.Fatal(err)
+			}
+			s.wantAwaited(path)
+		})
+	}
+}
+
+func TestStreamThatEndsAtDrainingIsDrained(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/lines-until-drain", "/rare-checks"} {
+		t.Run(path, func(t *testing.T) {
+			s := newTransferServer(t, overHTTP2, Config{DrainBound: forever})
+			s.transfer(path)
+			s.wantAwaited("")
+			if err := s.drainWith(socketcontrol.CanWait); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestTransferThatIgnoresDrainingIsAwaited(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/file/a", "/lines/a"} {
+		t.Run(path, func(t *testing.T) {
+			s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
+			s.request("/lines-until-drain")
+			s.transfer(path)
+			if err := s.drainWith(socketcontrol.CanWait); !errors.Is(err, socketcontrol.ErrWaitFirst) {
+				t.Fatal(err)
+			}
+			s.wantAwaited("is in progress: GET " + path)
+		})
+	}
+}
+
+func TestOwnDrainHookMayEndTransfers(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{})
+	s.transfers.plainDrain.Store(false)
+	s.transfer("/lines/a")
+	s.wantAwaited("")
+}
+
+func TestDrainThatCannotWait(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		path     string
+		patience socketcontrol.Patience
+		pauses   bool
+	}{
+		"a hopeless download":   {path: "/file/a", patience: socketcontrol.CannotWait, pauses: false},
+		"a stream that may end": {path: "/lines/a", patience: socketcontrol.CannotWait, pauses: true},
+		"without the engine":    {path: "/file/a", patience: socketcontrol.Unknown, pauses: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newTransferServer(t, overHTTP1, Config{DrainBound: time.Second})
+			s.transfer(c.path)
+			draining := s.control.Draining()
+
+			err := s.drainWith(c.patience)
+			if !errors.As(err, new(*BusyError)) {
+				t.Fatal(err)
+			}
+			for _, want := range []string{c.path, "CloseAfter", "HandOver"} {
+				if !strings.Contains(err.Error(), want) {
+					t.Errorf("the error does not name %s: %v", want, err)
+				}
+			}
+			if isClosed(draining) != c.pauses {
+				t.Errorf("accepting has paused: %v", !c.pauses)
+			}
+		})
+	}
+}
+
+func TestEventStreamsEndByDefault(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []string{overHTTP1, overHTTP2} {
+		for _, path := range []string{"/events", "/deaf-events"} {
+			t.Run(protocol+path, func(t *testing.T) {
+				s := newTransferServer(t, protocol, Config{DrainBound: forever})
+				s.request(path)
+				if err := s.drainWith(socketcontrol.CanWait); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+	}
+}
+
+// Closing the connection for the event stream would also cut the other request.
+func TestEventStreamDoesNotCutItsNeighbour(t *testing.T) {
+	s := newTransferServer(t, overHTTP2, Config{DrainBound: time.Second, Quiet: time.Millisecond})
+	s.request("/deaf-events")
+	s.request("/hang")
+	if err := s.drainWith(socketcontrol.CanWait); !errors.As(err, new(*BusyError)) || !s.serves("/hang") {
+		t.Errorf("the drain ends with %v", err)
+	}
+}
+
+func TestDrainAfterAHangIsShort(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
+	s.c.LameDuck = forever
+	s.request("/hang")
+	dial(t, s.gates()[0].Addr().String()) // an idle client would prolong the first phase
+	s.until("the idle client is accepted", func() bool { return len(s.connections()) == 2 })
+
+	ctx := cutoff.Hang(cutoff.Rollback(t.Context()))
+	if _, err := s.Drain(ctx); err != nil || cutoff.Unfinished(ctx).Load() != 1 {
+		t.Errorf("the drain leaves %d requests, with the error %v", cutoff.Unfinished(ctx).Load(), err)
+	}
+}
