@@ -45,12 +45,16 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 //
 //   - If canary analysis has paused the run, the findings that were shown are accepted. Another finding raises
 //     a new alarm.
-//   - If the run is not paused but waits for a busy member, [Config.Busy] is ignored for the rest of the run.
+//   - If the run is not paused but waits for a busy member, [Config.Busy] and long requests are ignored for the rest
+//     of the run. The same holds for a rolling restart.
 //   - If a fleet is halted because its database has lost commits, the halt ends. A pause then stays in effect.
 //   - If no run is in progress, the alarms of all releases end. A bake time that has raised one ends too. The
 //     observation continues, so another crash or finding raises a new alarm. A damaged replica needs a repair instead.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
+		return err
+	}
+	if waited, err := o.rolling.Resume(ctx); waited || err != nil {
 		return err
 	}
 	overruled := false

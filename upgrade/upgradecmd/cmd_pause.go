@@ -24,10 +24,10 @@ The command returns once the pause is recorded. Pausing again has no effect.`)
 func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Resume a paused upgrade",
 		`Resume a paused upgrade, or a fleet that halted because its database lost
-commits. If the upgrade waits for a busy member instead, stop waiting for busy
-members. The alarm of a release is overruled, also after the upgrade. That
-accepts only the findings that "status" shows; another one raises a new alarm.
-Otherwise the command has no effect.`)
+commits. If an upgrade or restart waits for a busy member or a long request,
+stop waiting for those. The alarm of a release is overruled, also after the
+upgrade. That accepts only the findings that "status" shows; another one raises
+a new alarm. Otherwise the command has no effect.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
 }
@@ -69,7 +69,9 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	}
 	text, fields := "the upgrade continues", map[string]any{}
 	accepted := ""
-	if now, err := c.Status(ctx); err == nil && now.Run != nil {
+	if now, err := c.Status(ctx); err == nil && now.RollingRestart.InProgress() {
+		text = "the rolling restart continues"
+	} else if err == nil && now.Run != nil {
 		fields["run"] = now.Run.ID
 		accepted = acceptedFinding(&now)
 		text = "run " + term.ShortRun(now.Run.ID) + " continues"

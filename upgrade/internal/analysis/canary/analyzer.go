@@ -56,6 +56,7 @@ type Analyzer struct {
 	excused time.Time // the leader warms up until then, so failures prove nothing
 	history rule.History
 	recent  Timeline
+	service service
 	saved   rule.Baseline // the last one that was written for the next binary
 	current *comparison   // nil unless the journal gives this process a role
 }
@@ -141,6 +142,7 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.service.add(s)
 	ready := a.c.Ready()
 	total, merged := a.history.Add(s, ready)
 	a.c.Meter.Merge(merged) // the meter must count by the same routes as the history

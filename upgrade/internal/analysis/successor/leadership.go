@@ -118,8 +118,12 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		m.end()
 		changed = true
 	}
+	hangs := p.hangs || t.finding.Hangs
 	m.mu.Unlock()
 
+	if hangs {
+		m.c.Canary.NoteHang()
+	}
 	if degraded && route != "" && route != p.logged {
 		m.c.Log.Warn("worst route as the leader", "route", route)
 		p.logged = route

@@ -57,7 +57,7 @@ func (s *Started) MayReject() bool {
 }
 
 // RequestsHang notes that the binary on trial leaves requests unanswered, so that its rollback waits only briefly for
-// the application to stop. Call it before Reject.
+// them and for the application to stop. Call it before Reject.
 func (t *trial) RequestsHang() { t.hangs.Store(true) }
 
 // Reject asks the guard to roll back the binary on trial, for the given reason. It does not wait.

@@ -106,16 +106,17 @@ func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) 
 	go s.heartbeat(ctx, cancel)
 	h.Leave()
 	h.AwaitParked() // Run may be in the middle of its own Drain
-	undo = h.Drain(ctx)
+
+	// If requests hang, waiting for them only prolongs the outage, and Stop will probably hang too.
+	hooks := ctx
+	if s.Trial.hangs.Load() {
+		hooks = cutoff.Hang(ctx)
+	}
+	undo = h.Drain(hooks)
 	if s.exiting() {
 		return undo, errEnding // the application stops itself
 	}
-	if s.Trial.hangs.Load() {
-		// Requests hang, so Stop probably will too: give it less time.
-		h.Stop(cutoff.Hang(ctx))
-	} else {
-		h.Stop(ctx)
-	}
+	h.Stop(hooks)
 	if s.exiting() {
 		return undo, errEnding
 	}

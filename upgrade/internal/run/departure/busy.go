@@ -10,30 +10,71 @@ import (
 )
 
 const (
-	busyCallTimeout = 2 * time.Second // limit for one call of the Busy hook, which can block the loop
-	BusyInterval    = 5 * time.Second // time between calls while the application is busy
+	busyCallTimeout  = 2 * time.Second        // limit for one call of the Busy hook, which can block the loop
+	busyInterval     = 5 * time.Second        // time between calls while the application is busy
+	transferInterval = 250 * time.Millisecond // time between checks while a download or upload is in progress
 )
 
 // ErrStillBusy is wrapped by the error of Busy if the application's work will be cut.
 var ErrStillBusy = errors.New("it is still busy after BusyTimeout")
 
-// Busy returns why the application delays the run or restart with the given ID, and until when it may. The reason is ""
-// if the departure goes on. An error says why it goes on without the application's consent.
-func (d *Departure) Busy(ctx context.Context, id string) (reason string, until time.Time, err error) {
-	reason, err = d.app.CallBusy(ctx)
-	switch {
-	case reason == "":
-	case d.busyFor != id:
-		d.busyFor, d.busyEnd = id, time.Now().Add(d.app.BusyTimeout)
-	case time.Until(d.busyEnd) <= 0:
-		reason, err = "", fmt.Errorf("%w (%v): %s", ErrStillBusy, d.app.BusyTimeout, reason)
-	}
-	return reason, d.busyEnd, err
+// A Delay says why a departure has to wait: the application is busy, or a long request is in progress.
+type Delay struct {
+	Reason string    // one short printable line; "" if the departure goes on
+	Until  time.Time // the end of BusyTimeout
+
+	// Recheck returns the current reason of the same cause, or "". Call it once per Interval, from any goroutine.
+	Recheck  func(context.Context) string
+	Interval time.Duration
 }
 
-// CallBusy calls the application's Busy hook, and returns its reason as one short printable line, or "" if the
+// Busy returns what delays the run or restart with the given ID. An error says why it goes on although something
+// should delay it.
+func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
+	a := d.app
+	delay := Delay{Interval: busyInterval, Recheck: func(ctx context.Context) string {
+		reason, _ := a.callBusy(ctx)
+		return reason
+	}}
+	reason, err := a.callBusy(ctx)
+	byHook := reason != ""
+	if !byHook {
+		delay = Delay{Interval: transferInterval, Recheck: func(context.Context) string { return a.transfers(id) }}
+		reason = a.transfers(id)
+	}
+
+	if reason != "" && d.busyFor != id {
+		d.busyFor = id
+		d.busyEnd = time.Now().Add(a.BusyTimeout)
+	}
+	usedUp := d.busyFor == id && time.Until(d.busyEnd) <= 0
+	a.canWait = !usedUp
+
+	switch {
+	case reason == "":
+		return Delay{}, err
+	case usedUp && byHook:
+		return Delay{}, fmt.Errorf("%w (%v): %s", ErrStillBusy, a.BusyTimeout, reason)
+	case usedUp: // nothing is cut: the drain fails unless the request ends
+		return Delay{}, fmt.Errorf("BusyTimeout (%v) has passed, and %s", a.BusyTimeout, reason)
+	}
+	delay.Reason = reason
+	delay.Until = d.busyEnd
+	return delay, err
+}
+
+// transfers describes the long requests that would keep a drain, and with it all new clients, waiting.
+func (a *App) transfers(id string) string {
+	drains := a.Drain != nil || a.Restart.Overlaps
+	if !drains || a.Restart.Control == nil {
+		return ""
+	}
+	return printableLine(a.Restart.Control.Transfers(id))
+}
+
+// callBusy calls the application's Busy hook, and returns its reason as one short printable line, or "" if the
 // application is not busy. It returns "" and an error if the hook hangs or panics.
-func (a *App) CallBusy(ctx context.Context) (string, error) {
+func (a *App) callBusy(ctx context.Context) (string, error) {
 	if a.Busy == nil {
 		return "", nil
 	}
@@ -50,11 +91,16 @@ func (a *App) CallBusy(ctx context.Context) (string, error) {
 	}()
 	select {
 	case reason := <-answer:
-		words := strings.FieldsFunc(strings.ToValidUTF8(reason, "\n"), func(c rune) bool { return !unicode.IsPrint(c) })
-		return fmt.Sprintf("%.200s", strings.TrimSpace(strings.Join(words, " "))), nil
+		return printableLine(reason), nil
 	case err := <-failure:
 		return "", err
 	case <-ctx.Done():
 		return "", fmt.Errorf("its Busy hook did not answer within %v", busyCallTimeout)
 	}
+}
+
+// printableLine replaces the unprintable characters of text, and shortens it for the status.
+func printableLine(text string) string {
+	words := strings.FieldsFunc(strings.ToValidUTF8(text, "\n"), func(c rune) bool { return !unicode.IsPrint(c) })
+	return fmt.Sprintf("%.200s", strings.TrimSpace(strings.Join(words, " ")))
 }

@@ -5,12 +5,14 @@ package departure
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -48,6 +50,8 @@ const (
 	undoTimeout   = 5 * time.Second
 	installMargin = 3 * time.Second // part of the lease that is reserved for the steps after Stop
 	quickStop     = 2 * time.Second // a Stop that returns within this time is not announced
+
+	drainAfterHang = 3 * time.Second // limits the Drain hook after a verdict that requests hang
 )
 
 // An App holds the application's hooks, which may be nil, and their limits. See upgrade.Config.
@@ -61,7 +65,9 @@ type App struct {
 
 	BusyTimeout, DrainTimeout, StopTimeout, GraceTime time.Duration
 
+	// Only the control loop uses these fields.
 	cutTaken bool
+	canWait  bool // Busy was called since the last drain, and would delay the departure for a long request
 }
 
 // Grace returns the fixed wait that replaces the drain of an application without a Drain hook, and otherwise 0.
@@ -75,17 +81,27 @@ func (a *App) Grace() time.Duration {
 // StopsFirst reports whether a Stop hook has to be called before the restart method.
 func (a *App) StopsFirst() bool { return a.Stop != nil && !a.Restart.Overlaps }
 
-// TakeCut describes the connections that were forcibly closed by the restart that started this process. It returns ""
-// if there were none, and on every later call. Only the control loop calls it.
-func (a *App) TakeCut() (text string) {
-	if !a.cutTaken && a.Restart.Last != nil {
-		if c := a.Restart.Last(); c.Cut+c.Hijacked > 0 {
-			text = fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
-				humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut)
-		}
+// TakeCut describes the connections and child processes that were cut off by the restart that started this process. It
+// returns "" if there were none, and on every later call. Only the control loop calls it.
+func (a *App) TakeCut() string {
+	if a.cutTaken {
+		return ""
 	}
 	a.cutTaken = true
-	return text
+
+	var parts []string
+	if a.Restart.Last != nil {
+		if c := a.Restart.Last(); c.Cut+c.Hijacked > 0 {
+			parts = append(parts, fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
+				humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut))
+		}
+	}
+	if a.Restart.Control != nil {
+		if children := a.Restart.Control.CutChildren(); children != "" {
+			parts = append(parts, printableLine(children))
+		}
+	}
+	return strings.Join(parts, "; ")
 }
 
 // A Departure tracks the steps toward one restart. Lease is safe for concurrent use, unlike the other methods.
@@ -104,7 +120,8 @@ type Departure struct {
 func New(app *App) *Departure { return &Departure{app: app} }
 
 // Drain lets open requests finish, and keeps new clients waiting until Undo. cut describes the requests that the
-// restart will abort. After an error, clients are not drained.
+// restart will abort. After an error, clients are not drained. If it wraps socketcontrol.ErrWaitFirst, call Busy and
+// try again: a long request has begun since its last call.
 func (d *Departure) Drain(ctx context.Context, k Kind) (cut string, err error) {
 	var undo func()
 	switch a, p := d.app, k.policy(); {
@@ -115,7 +132,7 @@ func (d *Departure) Drain(ctx context.Context, k Kind) (cut string, err error) {
 		late := fmt.Errorf("requests did not finish within %v", a.DrainTimeout)
 		ctx, cancel := context.WithTimeoutCause(ctx, a.DrainTimeout, late)
 		defer cancel()
-		if undo, err = a.Drain(ctx); err != nil {
+		if undo, err = a.Drain(socketcontrol.WithPatience(ctx, a.takePatience())); err != nil {
 			return "", err
 		}
 	}
@@ -126,10 +143,23 @@ func (d *Departure) Drain(ctx context.Context, k Kind) (cut string, err error) {
 	return cut, nil
 }
 
+// takePatience returns whether the departure could still wait for a long request that the next drain finds.
+func (a *App) takePatience() socketcontrol.Patience {
+	if !a.canWait {
+		return socketcontrol.CannotWait
+	}
+	a.canWait = false
+	return socketcontrol.CanWait
+}
+
 // forceDrain calls the Drain hook, and abandons it if it hangs. undo also undoes a call that succeeds after that.
 func (a *App) forceDrain(ctx context.Context) (undo func(), cut string) {
 	ctx, undos := cutoff.Rollback(ctx), make(chan func(), 1)
-	err := cutoff.Call(ctx, a.DrainTimeout, func(ctx context.Context) error {
+	limit := a.DrainTimeout
+	if cutoff.AfterHang(ctx) {
+		limit = min(limit, drainAfterHang)
+	}
+	err := cutoff.Call(ctx, limit, func(ctx context.Context) error {
 		defer close(undos)
 		undo, err := a.Drain(ctx)
 		if err == nil {

@@ -76,6 +76,16 @@ func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err 
 	return found, err
 }
 
+// Resume makes the restart in progress stop waiting for busy members. It reports whether it was waiting for one.
+func (r *Restarter) Resume(ctx context.Context) (waited bool, err error) {
+	err = r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		next := v.OverruleBusyInRestart()
+		waited = next != nil
+		return next, nil
+	})
+	return waited, err
+}
+
 // Preempt cancels the rolling restart to make way for a rollback that by has requested, and waits until no member is
 // restarting. On success it returns record.ErrRetry, which makes the caller reread the record and try the rollback
 // again.

@@ -67,6 +67,7 @@ type attempt struct {
 	id                string
 	checkedAt, busyAt time.Time
 	busy, failure     *tracking.Waiting
+	delay             departure.Delay      // the cause of busy
 	overruled         string               // describes the work that has outlasted BusyTimeout
 	file              decide.InstalledFile // zero unless the restart has Installed
 	wasReady          bool                 // before the drain
@@ -187,24 +188,28 @@ func (r *Restarter) fail(ctx context.Context, current *tracking.Restart, err err
 	r.failure = r.waiting(no.Reason, "was not restarted, and keeps running: "+no.Message, remedy)
 }
 
-// askBusy calls the application's Busy hook, and returns why the restart must wait. It returns nil if the application
-// is not busy, or has used up BusyTimeout.
+// askBusy returns why the restart must wait for the application or for a long request. It returns nil if nothing delays
+// the restart, the operator has overruled that, or BusyTimeout is used up.
 func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
-	if r.busy != nil && time.Since(r.busyAt) < departure.BusyInterval {
+	overruled := slices.Contains(current.Overrides, api.CheckBusy)
+	if r.busy != nil && !overruled && time.Since(r.busyAt) < r.delay.Interval {
 		return r.busy
 	}
 	r.busy, r.busyAt, r.overruled = nil, time.Now(), ""
-	if slices.Contains(current.Overrides, api.CheckBusy) {
+	if overruled {
 		return nil
 	}
-	switch reason, until, err := r.departure.Busy(ctx, current.ID); {
-	case reason != "":
-		r.busy = r.waiting(reasons.MemberBusy, "is busy: "+reason, "wait; or cancel, and restart with --skip-check busy")
-		r.busy.Until, r.busy.Owner = until.UTC(), "BusyTimeout"
+
+	var err error
+	r.delay, err = r.departure.Busy(ctx, current.ID)
+	switch {
+	case r.delay.Reason != "":
+		r.busy = r.waiting(reasons.MemberBusy, "is busy: "+r.delay.Reason, "nothing; resume overrules it")
+		r.busy.Until, r.busy.Owner = r.delay.Until.UTC(), "BusyTimeout"
 	case errors.Is(err, departure.ErrStillBusy):
 		r.overruled = err.Error()
 	case err != nil:
-		r.c.Log.Warn("the restart does not wait for the Busy hook", "error", err)
+		r.c.Log.Warn("the restart does not wait any longer", "because", err)
 	}
 	return r.busy
 }

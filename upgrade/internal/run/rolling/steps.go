@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -71,7 +72,11 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 		return nil
 	}
 	r.wasReady = !r.c.Health.Failing(ctx)
-	if err := r.drain(ctx); err != nil {
+	err := r.drain(ctx)
+	if errors.Is(err, socketcontrol.ErrWaitFirst) {
+		return nil // askBusy reports the request
+	}
+	if err != nil {
 		r.failedDrains++
 		if r.failedDrains >= decide.MaxAttempts {
 			r.failure = r.waiting(reasons.DrainFailed,

@@ -30,40 +30,44 @@ func (t *Turn) ObserveBusy(v *decide.View) {
 	}
 }
 
-// AskBusy calls the application's Busy hook, and reports whether the restart must wait. If so, it sets v.Local.Busy and
-// polls the hook in the background. After BusyTimeout, or if the hook fails, it records a warning and returns false.
+// AskBusy reports whether the restart must wait, for the application's Busy hook or for a long request. If so, it sets
+// v.Local.Busy and polls the cause in the background. After BusyTimeout, or if the hook fails, it records a warning.
 // ObserveBusy must be called first.
 func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	p := &t.postponed
 	if p.run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
 		return false
 	}
-	reason, end, err := t.departure.Busy(ctx, p.run)
+
+	delay, err := t.departure.Busy(ctx, p.run)
 	if err != nil && ctx.Err() == nil && !p.warned {
 		p.warned = t.addLine(ctx, *v, decide.LineWarning, "its upgrade goes on, although "+err.Error())
 	}
-	if reason == "" {
+	if delay.Reason == "" {
 		return false
 	}
-	b := tracking.Busy{Run: p.run, Boot: v.Boot, Reason: reason, Limit: t.c.App.BusyTimeout, Until: end.UTC()}
+
+	b := tracking.Busy{Run: p.run, Boot: v.Boot, Reason: delay.Reason, Limit: t.c.App.BusyTimeout, Until: delay.Until.UTC()}
 	v.Local.Busy = b
 	t.busy.Store(&b)
-	go t.pollBusy(ctx, &b, end)
+	go t.pollBusy(ctx, &b, delay)
 	return true
 }
 
-// pollBusy calls the Busy hook periodically, and clears the busy state b when the application is no longer busy, or at
-// end. It updates the reason at most once a minute, since each change is a write to the record.
-func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
-	for written := time.Now(); wait.For(ctx, min(departure.BusyInterval, time.Until(end))) == nil && t.busy.Load() == b; {
+// pollBusy rechecks delay periodically, and clears the busy state b when its cause has ended, or its time is up. It
+// updates the reason at most once a minute, since each change is a write to the record.
+func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, delay departure.Delay) {
+	written := time.Now()
+	for wait.For(ctx, min(delay.Interval, time.Until(delay.Until))) == nil && t.busy.Load() == b {
 		copied := *b
 		next := &copied
-		next.Reason, _ = t.c.App.CallBusy(ctx)
-		if next.Reason == "" || time.Until(end) <= 0 {
+		next.Reason = delay.Recheck(ctx)
+		if next.Reason == "" || time.Until(delay.Until) <= 0 {
 			next = nil
 		} else if next.Reason == b.Reason || time.Since(written) < time.Minute {
 			continue
 		}
+
 		swapped := t.busy.CompareAndSwap(b, next)
 		t.Record.Wake()
 		if !swapped || next == nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
@@ -108,7 +109,7 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 // another attempt in the turn, or fails the turn after decide.MaxAttempts. In a rollback, a failure of the hook does
 // not stop the turn.
 func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
-	overdue, err := t.departure.Drain(ctx, kindOf(ctx))
+	overdue, err := t.departure.Drain(t.markHang(ctx), kindOf(ctx))
 	if err == nil && ctx.Err() == nil {
 		t.editRequest(func(q *restartRequest) { q.drained, q.overdue = true, overdue })
 		return true, nil
@@ -117,16 +118,33 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	if v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
+
+	waitsFirst := errors.Is(err, socketcontrol.ErrWaitFirst)
+	if !waitsFirst && v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
 		return false, t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+err.Error())
 	}
+
 	text := "clients did not finish, retrying: " + err.Error()
+	if waitsFirst {
+		text = "keeps serving until a long request has finished"
+	}
 	return false, t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
 		return v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) {
-			own.Attempt++
+			if !waitsFirst {
+				own.Attempt++
+			}
 			own.Asked, own.Answer = "", ""
 		})
 	})
+}
+
+// markHang returns the context for a drain, which is short in the rollback of a binary whose requests hang. The Stop
+// hook keeps its time, because a requested rollback may have to restore the data.
+func (t *Turn) markHang(ctx context.Context) context.Context {
+	if cutoff.InRollback(ctx) && t.Canary.RequestsHang() {
+		return cutoff.Hang(ctx)
+	}
+	return ctx
 }
 
 // Undrain lets clients in again, and withdraws the request for the restart.

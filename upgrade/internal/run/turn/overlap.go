@@ -121,7 +121,7 @@ func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 // resort after a failed hand-over, and returns only on shutdown or with a *FatalError.
 func (t *Turn) restartByExec(ctx context.Context, cause error) error {
 	if !errors.Is(cause, restart.ErrNotReacquired) { // otherwise the restart method has already drained
-		t.c.Shutdown.drain(ctx)
+		t.c.Shutdown.drain(t.markHang(ctx))
 	}
 	if ctx.Err() == nil {
 		t.c.Shutdown.stop(ctx)

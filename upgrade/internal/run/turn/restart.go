@@ -227,6 +227,7 @@ func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool, 
 func (t *Turn) startNext(ctx context.Context) error {
 	if t.c.App.Restart.Overlaps {
 		defer t.announceWait()()
+		ctx = t.markHang(ctx)
 	}
 	t.trace().Leave()
 	if err := t.exec(ctx); err != nil {

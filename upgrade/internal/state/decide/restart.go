@@ -154,6 +154,17 @@ func (v View) CancelRestart(by string) Step {
 	return v.endRestart(reasons.Cancelled, "", "")
 }
 
+// OverruleBusyInRestart returns the run with a rolling restart that no longer waits for busy members. It returns nil
+// unless the restart is waiting for one.
+func (v *View) OverruleBusyInRestart() *tracking.Run {
+	r := v.Run.Restart
+	if !r.InProgress() || r.Turn == nil || r.Turn.Waiting == nil || r.Turn.Waiting.Reason != reasons.MemberBusy {
+		return nil
+	}
+	s := v.editRestart(func(r *tracking.Restart) { r.Overrides = Union(r.Overrides, []string{api.CheckBusy}) })
+	return &s.Run
+}
+
 // Permitted reports whether the leader has permitted the member of t to restart in a rolling restart, so that the turn
 // can no longer simply be revoked. t may be nil.
 func Permitted(t *tracking.Turn) bool {

@@ -77,6 +77,9 @@ func (m *moment) steps() []Step {
 		down := p.with(Unresponsive, OutOfService)
 		p.add(len(down) > 0, "check the log of "+names(down)+"; if it has exited, fix the cause and start it")
 		p.add(true, "watch the progress", "status", "--watch")
+		if w := s.RollingRestart.Waiting; w != nil && w.Reason == reasons.MemberBusy {
+			p.add(true, "stop waiting; may cut work", "resume")
+		}
 		p.add(s.RollingRestart.Wish != tracking.Cancel, "stop the restart", "cancel")
 	case DownAfterRestart(&s):
 		p.add(true, cmp.Or(s.RollingRestart.Do, "check the log of "+s.RollingRestart.Turn.Member))
