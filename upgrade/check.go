@@ -41,7 +41,7 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
 	}
-	c, err := o.checker.ForRequest(ctx, v, opt)
+	c, err := o.checker.ForRequest(o.asOld.Describe(ctx), v, opt)
 	if err == nil && o.fleet != nil && opt.Rollback == "" {
 		c.Checks = append(c.Checks, o.fleet.CheckGate()...)
 		precheck.Skip(c.Checks, o.checker.Skipped(&v, opt))

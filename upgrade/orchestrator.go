@@ -193,7 +193,7 @@ func New(c Config) (*Orchestrator, error) {
 		BusyTimeout: c.BusyTimeout, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout, GraceTime: c.GraceTime,
 	}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{
-		Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable, InFleet: member != nil,
+		Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable, InFleet: member != nil, Limits: c.limits(),
 	})
 	o.successor = successor.New(successor.Config{
 		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
@@ -204,6 +204,7 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
 		Limits: c.limits(), Checker: o.checker, Watched: machine.Watched, Confirm: c.Restart.Confirm, Lend: c.Restart.Lend,
+		Sockets: c.Restart.Control,
 	})
 	o.shutdown = turn.NewShutdown(app, o.life, log)
 	o.turn = turn.New(parts, turn.Config{
@@ -225,6 +226,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.feed = o.newFollower(o.notices)
 	o.shutdown.Register(started, o.binaries.ForGuard())
 	o.snapshot.Store(o.localSnapshot())
+	asOld.Unfit = o.unfitToServe
 	if member != nil {
 		member.Parts, asOld.Fleet = o.fleetParts(o.notices), o.record
 	}
@@ -236,16 +238,29 @@ func New(c Config) (*Orchestrator, error) {
 // is such a method, wraps it to update that object.
 func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	self := oldproc.NewSelf(started)
-	if !c.Restart.Overlaps {
-		return self
-	}
 	self.StopTimeout, self.Packaged = c.StopTimeout, c.packaged
 	self.File, _ = c.Tracking.(*tracking.File)
 	if files := c.Started.data; files != nil && !files.NoCopy {
 		self.Data = files.Path
 	}
-	c.Restart = self.Attach(c.Restart)
+	if c.Restart.Overlaps {
+		c.Restart = self.Attach(c.Restart)
+	}
 	return self
+}
+
+// unfitToServe reports whether this process, the old one of a hand-over, should pass its clients on before the new one
+// is ready. An operator who skips the check of readiness asks for that too.
+func (o *Orchestrator) unfitToServe(ctx context.Context) bool {
+	run := o.snapshot.Load().Run
+	skipped := run.Overrides
+	if run.Restart.InProgress() {
+		skipped = run.Restart.Overrides
+	}
+	if slices.Contains(skipped, precheck.ServerReady) {
+		return true
+	}
+	return o.canary.FailsMostRequests() || o.health.Ready(ctx) != nil
 }
 
 // alternateNames returns the names that the binary may have in an archive, other than its file name.

@@ -97,7 +97,7 @@ type Check struct {
 	Seen string `json:"seen,omitempty"`
 	// Why explains why the prerequisite matters.
 	Why string `json:"why,omitempty"`
-	// Fix describes how to resolve a failure. It is never empty for a failed check.
+	// Fix describes how to resolve a failure. It is never empty for a failed check. A passed check with a Fix is a note.
 	Fix Fix `json:"fix,omitzero"`
 	// Skippable reports whether to suggest --skip-check. It is false if the upgrade would fail anyway.
 	Skippable bool `json:"skippable"`

@@ -116,7 +116,7 @@ func (s *Server) AwaitDrain() {
 	if s.shuttingDown() {
 		select {
 		case <-s.shutdown.Load().over.Done():
-		case <-s.Sockets.Draining(): // closed before the first stop function runs
+		case <-s.Sockets.Exec().Control.Draining(): // closed before the first stop function runs
 		}
 	}
 }

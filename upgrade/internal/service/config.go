@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -59,13 +60,15 @@ func (c *Config) APIConfig(o *upgrade.Orchestrator) httpapi.Config {
 	api := c.API
 	api.Upgrader = o
 	if api.Draining == nil {
-		api.Draining = c.Sockets.Draining
+		api.Draining = c.control().Draining
 	}
 	if api.Logger == nil {
 		api.Logger = c.Upgrade.Logger
 	}
 	return api
 }
+
+func (c *Config) control() socketcontrol.Control { return c.Sockets.Exec().Control }
 
 func (c *Config) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %w", c.Package, fmt.Errorf(format, args...))
@@ -159,8 +162,12 @@ func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, er
 	}
 	u.Restart.Traffic = cmp.Or(u.Restart.Traffic, c.Sockets.Exec().Traffic)
 	s.meter.Store(u.Restart.Traffic) // the application may have set Sockets without Boot
+	if u.Restart.Control == nil && !u.Restart.Overlaps {
+		u.Restart.Control = c.control()
+	}
 	if u.Drain == nil {
 		u.Drain = c.Sockets.Drain
+		c.control().DeclarePlainDrain()
 	}
 	if s.data != nil {
 		s.data.Attach(&u)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -64,6 +65,9 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	u.DrainTimeout = cmp.Or(u.DrainTimeout, 30*time.Second) + delay
 	u.Drain = func(ctx context.Context) (func(), error) {
 		until, end := s.warning.begin(delay)
+		if cutoff.AfterHang(ctx) { // clients are not served meanwhile, so the delay would only prolong the outage
+			until = time.Now()
+		}
 		warned, cancel := context.WithDeadline(context.Background(), until)
 		defer cancel()
 		if own {

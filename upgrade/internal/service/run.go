@@ -50,6 +50,7 @@ type running struct {
 	dir      string
 	o        *upgrade.Orchestrator
 	commands *commandSocket // nil with NoSocket
+	warmUp   warmUp
 }
 
 // Run runs the engine and the servers of app until ctx is done, which counts as a requested shutdown, or until one of
@@ -104,6 +105,9 @@ func (r *running) prepare(ctx context.Context) error {
 			confirm()
 		}
 	}
+	r.warmUp.sockets = c.control()
+	r.warmUp.accept = sync.OnceFunc(r.accept)
+	r.warmUp.attach(&u)
 	r.o, err = upgrade.New(u)
 	if err != nil {
 		return err
@@ -169,7 +173,7 @@ func (r *running) serve(asked context.Context) error {
 	if r.commands != nil {
 		keeper.Go(func() { r.commands.serve(ctx) })
 	}
-	if err := r.begin(); err != nil {
+	if err := r.begin(ctx); err != nil {
 		cancel(err)
 	}
 	warned := r.warnAtShutdown(asked)
@@ -206,8 +210,18 @@ func (r *running) awaitOldProcesses() {
 	}
 }
 
-// begin starts accepting clients, logs that the server is serving, and calls the Serving hook.
-func (r *running) begin() error {
+// begin starts accepting clients, unless the old process of a hand-over serves them while this one warms up. It calls
+// the Serving hook in either case, because the warm-up may depend on it.
+func (r *running) begin(ctx context.Context) error {
+	r.warmUp.begin(ctx, r.c.Upgrade.Ready != nil, r.o.Healthy)
+	if r.c.Serving == nil {
+		return nil
+	}
+	return r.c.Serving()
+}
+
+// accept starts accepting clients, and logs that the server is serving.
+func (r *running) accept() {
 	c := r.c
 	if err := c.Sockets.Ready(); err != nil {
 		c.Upgrade.Logger.Warn("cannot notify the service manager that the server is ready", "error", err)
@@ -217,10 +231,6 @@ func (r *running) begin() error {
 		facts = append([]any{"url", r.app.URL}, facts...)
 	}
 	c.Upgrade.Logger.Info("serving", facts...)
-	if c.Serving == nil {
-		return nil
-	}
-	return c.Serving()
 }
 
 // afterServer converts err, the result of one of the application's servers, into the cause with which Run stops. During

@@ -49,7 +49,7 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 		Upgrader:  o,
 		Authorize: func(*http.Request, httpapi.Right) error { return nil },
 		Principal: func(r *http.Request) string { return cmp.Or(r.Header.Get(operatorHeader), "local") },
-		Draining:  config.Sockets.Draining,
+		Draining:  config.control().Draining,
 		Logger:    config.Upgrade.Logger,
 	})
 	if err != nil {
@@ -140,6 +140,9 @@ func (c *commandSocket) listen(ctx context.Context) {
 	var err error
 	c.listener, err = c.bind(ctx)
 	if err == nil {
+		if l, ok := c.listener.(interface{ MarkForCommands() }); ok {
+			l.MarkForCommands()
+		}
 		c.file, _ = os.Stat(c.path())
 		c.failure = ""
 	} else if err.Error() != c.failure && ctx.Err() == nil && !c.quiet {

@@ -35,6 +35,7 @@ const (
 // IDs of checks that other packages ask about.
 const (
 	Container   = "container"
+	FailedStart = "failed-start"
 	Enabled     = "upgrades-enabled"
 	NextUpgrade = "next-upgrade"
 	InPackage   = "binary-in-package"
@@ -77,6 +78,8 @@ type Machine struct {
 	StartLimit int         // as in upgrade.Config
 	Watched    func() bool // reports whether a watchdog will monitor the new binary; nil means no
 	NoHook     bool        // the application has no readiness check, so Ready only shows that it runs
+
+	Start *StartLimits // nil omits the note on a failed start
 
 	Ready func(context.Context) error // checks that the server is healthy; nil omits that check
 	Probe func(context.Context) error // briefly starts the new binary; nil if nothing may be started
@@ -200,6 +203,9 @@ func (p Machine) list() []prereq {
 			overdue: p.nextStartOverdue},
 		{id: "restart-policy", severity: api.Blocker, skippable: true, title: "The server is restarted if it exits.",
 			why: "a new binary that crashes is rolled back at its next start", run: p.restartPolicy},
+		{id: FailedStart, severity: api.Warning, title: "The cost of a failed start is known.",
+			why: "a release that hangs at its start, or never becomes ready, looks like a slow one", run: p.failedStart,
+			overdue: func(string) finding { return finding{Result: omitted} }},
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",
 			why: "an existing problem would be mistaken for a failure of the new binary", run: p.serverReady},
 		{id: Starts, severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
@@ -215,7 +221,7 @@ func (p Machine) Run(ctx context.Context) []api.Check {
 	var checks []api.Check
 	for _, q := range p.list() {
 		if q.id == DataCopy && p.Data == nil || q.id == Withdrawn && p.Withdrawn == nil ||
-			q.id == Enabled && p.Disabled == nil {
+			q.id == Enabled && p.Disabled == nil || q.id == FailedStart && p.Start == nil {
 			continue
 		}
 		began := time.Now()
@@ -253,8 +259,8 @@ func (p Machine) check(ctx context.Context, q prereq) api.Check {
 	if f.Result == api.NotRun {
 		c.Title = "It is not known whether " + strings.ToLower(q.title[:1]) + q.title[1:]
 	}
+	c.Fix = f.Fix
 	if f.Result == api.Fail {
-		c.Fix = f.Fix
 		c.Fix.Where = p.Member
 		if q.skippable && slices.Contains(p.Skip, q.id) {
 			c.Result = api.Skipped

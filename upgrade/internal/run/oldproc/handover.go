@@ -40,6 +40,8 @@ type Self struct {
 	File        *tracking.File // the record, if it is a file that only one process can open
 	Fleet       *record.Record // nil outside fleets
 
+	Unfit func(context.Context) bool // linger.Hooks.Unfit
+
 	fenced  atomic.Bool // a successor now writes the record and the journal
 	last    atomic.Pointer[snapshot]
 	retired chan struct{}
@@ -54,27 +56,31 @@ func NewSelf(started *guard.Started) *Self {
 // background work.
 func (s *Self) Retired() <-chan struct{} { return s.retired }
 
-// Attach wraps the restart method m so that it reports the stages of a hand-over to s, through the hooks of package
-// linger. Only restart.Sockets.HandOver calls these hooks.
-func (s *Self) Attach(m restart.Method) restart.Method {
-	check, warnings, start := m.Check, m.Warnings, m.Restart
-	settings := func(h *linger.Hooks) {
+// Describe adds to ctx what the checks of a hand-over need to know about this server.
+func (s *Self) Describe(ctx context.Context) context.Context {
+	return linger.With(ctx, func(h *linger.Hooks) {
 		h.StopTimeout, h.Data = s.StopTimeout, s.Data
 		if s.File != nil {
 			h.OwnLock = filepath.Base(s.File.Path()) + ".lock"
 		}
-	}
+	})
+}
+
+// Attach wraps the restart method m so that it reports the stages of a hand-over to s, through the hooks of package
+// linger. Only restart.Sockets.HandOver calls these hooks.
+func (s *Self) Attach(m restart.Method) restart.Method {
+	check, warnings, start := m.Check, m.Warnings, m.Restart
 	if warnings != nil {
-		m.Warnings = func(ctx context.Context) []error { return warnings(linger.With(ctx, settings)) }
+		m.Warnings = func(ctx context.Context) []error { return warnings(s.Describe(ctx)) }
 	}
 	if check != nil {
-		m.Check = func(ctx context.Context, path string) error { return check(linger.With(ctx, settings), path) }
+		m.Check = func(ctx context.Context, path string) error { return check(s.Describe(ctx), path) }
 	}
 	m.Restart = func(ctx context.Context, path string) error {
 		h := &handOver{Self: s, engine: ctx}
-		err := start(linger.With(ctx, func(hooks *linger.Hooks) {
-			settings(hooks)
+		err := start(linger.With(s.Describe(ctx), func(hooks *linger.Hooks) {
 			hooks.Begin, hooks.EndStandby, hooks.End = h.begin, h.retire, h.end
+			hooks.Unfit = s.Unfit
 		}), path)
 		if failed := h.resume(); failed != nil {
 			return errors.Join(err, fmt.Errorf("%w: %w", restart.ErrNotReacquired, failed))

@@ -24,6 +24,7 @@ import (
 // A CheckConfig has the settings of a Checker: see upgrade.Config.
 type CheckConfig struct {
 	Machine      precheck.Machine // only the fields that never change are set
+	Limits       Limits
 	ProbeTimeout time.Duration
 	InFleet      bool
 	Readable     func(ctx context.Context, version string) error // may be nil

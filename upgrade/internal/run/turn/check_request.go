@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -47,6 +48,7 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	skip := waiveIfOutdated(&v, c.Skipped(&v, opt)) // a binary that is too old for its fleet need not be ready
 	m := c.machine(skip)
 	m.Release, m.Staged, m.Ready = rel, rel != nil && opt.Head == nil, c.Health.Ready
+	m.Start = c.startLimits()
 	if opt.Probe && m.Staged && v.Run.Status == tracking.Staged {
 		c.addProbe(&m, new(atomic.Pointer[guard.Answer]), func(ctx context.Context) (archive.Verified, error) {
 			return c.Staging.Release(ctx, &v.Run)
@@ -55,6 +57,15 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	report.Checks = slices.Concat(trust, c.runChecks(ctx, m), portChecks(&v))
 	report.Ready = precheck.Conclude(report.Checks, skip)
 	return report, nil
+}
+
+// startLimits returns the time limit that the next binary would get for its start.
+func (c *Checker) startLimits() *precheck.StartLimits {
+	limits := &precheck.StartLimits{Took: c.Health.StartTook()}
+	if c.c.Limits.StartLimit >= 0 {
+		limits.Confirm = c.c.Limits.confirmTimeout(limits.Took).Round(time.Second)
+	}
+	return limits
 }
 
 // emptyReport returns a check report that identifies this server's binary, and has no results yet.

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
@@ -26,6 +27,8 @@ type TrialConfig struct {
 	Checker *Checker
 	Watched func() bool // reports whether a watchdog is to watch the next process
 	Confirm func()      // restart.Method.Confirm; may be nil
+
+	Sockets socketcontrol.Control // restart.Method.Control; may be nil
 
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error // restart.Method.Lend
 }

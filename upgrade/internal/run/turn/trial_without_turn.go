@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
@@ -75,6 +76,10 @@ func (t *Trial) evaluateRemoved(ctx context.Context, last *tracking.Run) {
 // stays installed, and the trial's automatic rollback is disarmed. The machine's downgrade protection is raised only if
 // accepted is set. v is zero if the record is unknown.
 func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
+	if !accepted && t.yieldToOldProcess(ctx) {
+		return context.Cause(ctx)
+	}
+
 	var bake journal.Bake
 	if accepted {
 		bake = t.detachedBake(ctx, v)
@@ -100,6 +105,20 @@ func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 	t.WatchBake(ctx)
 	t.finish(true)
 	return nil
+}
+
+// yieldToOldProcess makes this process exit if the old one of a hand-over still has all clients, and reports whether the
+// exit has begun. Ending the trial instead would pass the clients to a process that is not ready.
+func (t *Trial) yieldToOldProcess(ctx context.Context) bool {
+	warmingUp := t.c.Sockets != nil && t.c.Sockets.Deferred()
+	if !warmingUp || !t.Started.MayReject() {
+		return false
+	}
+
+	why := journal.CauseOther.Failure("was not ready yet when a rollback was requested")
+	why.Unexplained = true
+	t.Started.Reject(why)
+	return wait.For(ctx, parkTimeout) != nil // the guard ends ctx, unless it fails
 }
 
 // trialBlocks reports whether a trial prevents this member from running its checks for the rollback r. That happens if

@@ -181,6 +181,23 @@ func ProblemLines(v term.View, checks []api.Check) []string {
 	return lines
 }
 
+// isNote reports whether c has passed, but has advice.
+func isNote(c api.Check) bool { return c.Result == api.Pass && c.Fix.Text != "" }
+
+// noteLines formats the notes of r, each after a blank line. It shows like notes of several members only once.
+func noteLines(v term.View, r api.CheckReport) (lines []string) {
+	notes := slices.DeleteFunc(slices.Clone(r.Checks), func(c api.Check) bool { return !isNote(c) })
+	for _, f := range findings(notes) {
+		label := "Note: "
+		if len(r.Members) > 1 {
+			label = "Note on " + member(f.Check) + ": "
+		}
+		lines = append(lines, "")
+		lines = append(lines, term.Wrap("", "  ", label+term.Clean(f.Title+" "+f.Fix.Text), v.Width)...)
+	}
+	return lines
+}
+
 // checkVerdict returns the symbol and the consequence to display for a check that did not pass.
 func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
 	sign, verdict = v.Yellow("!"), "does not block"

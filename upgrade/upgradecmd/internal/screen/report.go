@@ -51,6 +51,7 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 		}
 	}
 	lines = append(lines, ProblemLines(v, Problems(r.Checks))...)
+	lines = append(lines, noteLines(v, r)...)
 	if all {
 		lines = append(lines, "")
 		for _, c := range r.Checks {
@@ -196,6 +197,8 @@ func CheckPlain(v term.View, r api.CheckReport) []string {
 		}
 		if c.Result == api.Fail {
 			text += "  fix=" + term.Quote(cmp.Or(c.Fix.Command, c.Fix.Text))
+		} else if isNote(c) {
+			text += "  note=" + term.Quote(c.Fix.Text)
 		}
 		t.Add(member(c), term.Clean(word), term.Clean(c.ID), text)
 	}

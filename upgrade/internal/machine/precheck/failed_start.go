@@ -1,0 +1,51 @@
+package precheck
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// StartLimits describe how long a new binary may take to become ready.
+type StartLimits struct {
+	Confirm time.Duration // the time until it is rolled back; 0 if there is no automatic rollback
+	Took    time.Duration // the time that the running binary needed; 0 if unknown
+}
+
+// failedStart states what a release costs the clients if it hangs at its start or never becomes ready, and how to lower
+// that. It always passes, because the cost follows from the application's settings.
+func (p Machine) failedStart(ctx context.Context) finding {
+	control := p.Method.Control
+	if p.Method.Overlaps && (control == nil || !control.Drains()) {
+		return passes("hand-over").titled("A failed start costs no outage: the old process keeps serving.")
+	}
+
+	cost := fmt.Sprintf("A failed start costs an outage of up to %v.", p.Start.Confirm)
+	advice := "To lower that, set ConfirmTimeout above the longest start plus MinHealthy"
+	if p.Start.Confirm == 0 {
+		cost = "A failed start costs an outage until an operator rolls back."
+		advice = "To lower that, leave StartLimit unset"
+	} else if p.Start.Took > 0 {
+		advice += fmt.Sprintf(" (the last start took %v)", p.Start.Took.Round(min(p.Start.Took, 10*time.Millisecond)))
+	}
+
+	f := passes("%s", p.Method.Name).titled(cost)
+	f.Fix = api.Fix{Text: advice + "."}
+	if p.Method.Overlaps || control == nil {
+		return f
+	}
+
+	var obstacles []string
+	for _, err := range control.HandOverObstacles(ctx) {
+		obstacles = append(obstacles, err.Error())
+	}
+	if len(obstacles) > 0 {
+		f.Seen += "; obstacles to a hand-over: " + strings.Join(obstacles, "; ")
+		return f
+	}
+	f.Fix.Text += " Or set HandOver, if two processes of the server may run at once: no obstacle was detected."
+	return f
+}
