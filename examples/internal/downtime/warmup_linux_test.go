@@ -1,0 +1,166 @@
+package downtime
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+)
+
+const (
+	handOver = "HAND_OVER=1"
+
+	// The status has this text while the new process leaves the clients to the old one.
+	warmingUp = "the old process keeps serving"
+)
+
+func TestOldProcessServesDuringTheWarmUp(t *testing.T) {
+	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "upgrade", "restart", "rollback")
+	for name, c := range map[string]struct {
+		first, command string
+		next           string // the version of the new process
+		env, until     string
+	}{
+		"upgrade":  {command: upgradeCommand, next: release},
+		"restart":  {command: "restart --yes --watch", next: previous},
+		"rollback": {first: upgradeCommand, command: "rollback --yes --watch", next: previous},
+		"longer than ReadyTimeout": {
+			command: upgradeCommand, next: release, env: "READY_TIMEOUT=10s", until: "cold after 20s",
+		},
+	} {
+		matrix.Run(name, func(t *testing.T) {
+			s := start(t, handOver, c.env)
+			if c.first != "" {
+				s.run(c.first)
+			}
+			warm := s.set(c.next + " starts cold")
+			wantNoFailure := s.keepRequesting("/page")
+
+			ends := s.begin(c.command)
+			s.awaitStatus(warmingUp)
+			s.awaitStatus(c.until)
+			warm()
+			ends(0)
+			s.serves(c.next)
+			wantNoFailure()
+		})
+	}
+}
+
+func TestReleaseThatIsNeverReadyGetsNoClient(t *testing.T) {
+	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "deadline", "rollback")
+	for name, c := range map[string]struct{ env, command string }{
+		"deadline": {env: "CONFIRM=15s"},
+		"rollback": {command: "rollback --now --yes --watch"},
+	} {
+		matrix.Run(name, func(t *testing.T) {
+			s := start(t, handOver, c.env)
+			s.set(release + " is cold")
+			wantNoFailure := s.keepRequesting("/page")
+
+			ends := s.Begin(s.Upgrade("--yes", filepath.Join(made, release+".zip")))
+			if c.command != "" {
+				s.awaitStatus(warmingUp)
+				s.run(c.command)
+			}
+			if out, code := ends(); code == 0 {
+				t.Errorf("the upgrade has succeeded: %s", out)
+			}
+			s.serves(previous)
+			wantNoFailure()
+			s.run("status") // the commands reach a process again
+		})
+	}
+}
+
+// The release never becomes ready, so only the condition of the old process can give it the clients.
+func TestUnfitOldProcessPassesItsClientsOn(t *testing.T) {
+	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "unready", "failing", "killed")
+	for name, disturb := range map[string]func(s app, old int){
+		"unready": func(s app, _ int) { s.set(previous + " is cold") },
+		"failing": func(s app, _ int) {
+			s.set(previous + " fails")
+			s.keepRequesting("/page")
+		},
+		"killed": func(s app, old int) { s.Must(syscall.Kill(old, syscall.SIGKILL)) },
+	} {
+		matrix.Run(name, func(t *testing.T) {
+			s := start(t, handOver, "CONFIRM=1h")
+			old := s.serves(previous)
+			s.set(release + " is cold")
+			s.run("stage --yes RELEASE")
+			s.run("start --yes")
+			s.awaitStatus(warmingUp)
+
+			disturb(s, old)
+			s.serves(release)
+		})
+	}
+}
+
+func TestNewProcessAcceptsAtOnce(t *testing.T) {
+	t.Parallel()
+	matrix := tiertest.NewMatrix(t, "with Release")
+	for name, c := range map[string]struct{ env, flags string }{
+		"with Release":         {env: "HAND_OVER=release"},
+		"without server-ready": {env: handOver, flags: "--skip-check server-ready"},
+	} {
+		matrix.Run(name, func(t *testing.T) {
+			s := start(t, c.env, "CONFIRM=1h")
+			s.set(release + " is cold")
+			s.run("stage --yes RELEASE")
+			s.run("start --yes " + c.flags)
+			s.serves(release)
+		})
+	}
+}
+
+// These Ready hooks pass only in a process that has got as far as serving.
+var dependentHooks = []string{"asks its port", "waits for Serving"}
+
+func TestReadyMayDependOnServing(t *testing.T) {
+	t.Parallel()
+	for _, state := range dependentHooks {
+		t.Run(state, func(t *testing.T) {
+			s := start(t, handOver)
+			s.set(release + " " + state)
+			s.run(upgradeCommand)
+			s.serves(release)
+		})
+	}
+}
+
+// A released old process knows nothing of the warm-up, and stops a successor that has not accepted by ReadyTimeout. As
+// the new process of the rollback, it accepts at once.
+func TestWarmUpWithReleasedLibraries(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	committest.Since(t, committest.Fifth, func(t *testing.T, commit string) {
+		s := install(t, handOver, "READY_TIMEOUT=10s")
+		released, err := os.ReadFile(committest.BuildWith(t, made, commit, "testdata/app/main.go"))
+		s.Must(err)
+		s.WriteFile("app", released, 0o755)
+		s.launch()
+
+		for _, state := range dependentHooks {
+			s.set(release + " " + state)
+		}
+		warm := s.set(release + " is cold")
+		ends := s.begin(upgradeCommand)
+		s.awaitStatus("cold after 10s")
+		warm()
+		if out := ends(0); strings.Contains(out, warmingUp) {
+			t.Errorf("the new process has not accepted: %s", out)
+		}
+
+		s.run("rollback --yes --watch")
+		s.serves(previous)
+	})
+}
