@@ -77,8 +77,8 @@ const (
 	CheckSnapshotTrial = "snapshot-trial"
 )
 
-// CheckBusy is the ID to list among the skipped checks to ignore the Busy hook, with which a server postpones its
-// upgrade. No [Check] has this ID.
+// CheckBusy is the ID to list among the skipped checks to ignore the Busy hook and long requests, for which a server
+// postpones its upgrade. No [Check] has this ID.
 const CheckBusy = "busy"
 
 // A Check is the outcome of testing one prerequisite of an upgrade, such as free disk space or a valid signature.
@@ -97,7 +97,7 @@ type Check struct {
 	Seen string `json:"seen,omitempty"`
 	// Why explains why the prerequisite matters.
 	Why string `json:"why,omitempty"`
-	// Fix describes how to resolve a failure. It is never empty for a failed check. A passed check with a Fix is a note.
+	// Fix describes how to resolve a failure. It is never empty for a failed check.
 	Fix Fix `json:"fix,omitzero"`
 	// Skippable reports whether to suggest --skip-check. It is false if the upgrade would fail anyway.
 	Skippable bool `json:"skippable"`

@@ -16,11 +16,11 @@ func TestCheckStatesTheCostOfAFailedStart(t *testing.T) {
 		cost          string
 		suggestsOther bool
 	}{
-		"defaults":       {env: "MIN_HEALTHY=", cost: "an outage of up to 2m10s", suggestsOther: true},
-		"ConfirmTimeout": {env: "CONFIRM=20s", cost: "an outage of up to 20s", suggestsOther: true},
+		"defaults":       {env: "MIN_HEALTHY=", cost: "out of service for up to 2m10s", suggestsOther: true},
+		"ConfirmTimeout": {env: "CONFIRM=20s", cost: "out of service for up to 20s", suggestsOther: true},
 		"a lock":         {env: "LOCKS=1", cost: "set ConfirmTimeout"},
 		"hand-over":      {env: handOver, cost: "costs no outage"},
-		"with Release":   {env: "HAND_OVER=release", cost: "an outage of up to 2m0s"},
+		"with Release":   {env: "HAND_OVER=release", cost: "out of service for up to 2m0s"},
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, c.env)

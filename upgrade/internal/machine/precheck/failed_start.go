@@ -23,10 +23,10 @@ func (p Machine) failedStart(ctx context.Context) finding {
 		return passes("hand-over").titled("A failed start costs no outage: the old process keeps serving.")
 	}
 
-	cost := fmt.Sprintf("A failed start costs an outage of up to %v.", p.Start.Confirm)
+	cost := fmt.Sprintf("A failed start takes this server out of service for up to %v.", p.Start.Confirm)
 	advice := "To lower that, set ConfirmTimeout above the longest start plus MinHealthy"
 	if p.Start.Confirm == 0 {
-		cost = "A failed start costs an outage until an operator rolls back."
+		cost = "A failed start takes this server out of service until an operator rolls back."
 		advice = "To lower that, leave StartLimit unset"
 	} else if p.Start.Took > 0 {
 		advice += fmt.Sprintf(" (the last start took %v)", p.Start.Took.Round(min(p.Start.Took, 10*time.Millisecond)))

@@ -244,6 +244,9 @@ func withCaps(t *testing.T) Machine {
 func TestEveryPrereqFails(t *testing.T) {
 	all := failingPrereqs()
 	for _, q := range (Machine{}).list() {
+		if q.id == FailedStart { // a note, which always passes
+			continue
+		}
 		t.Run(q.id, func(t *testing.T) {
 			test, ok := all[q.id]
 			if !ok {

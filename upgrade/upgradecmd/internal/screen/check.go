@@ -181,8 +181,8 @@ func ProblemLines(v term.View, checks []api.Check) []string {
 	return lines
 }
 
-// isNote reports whether c has passed, but has advice.
-func isNote(c api.Check) bool { return c.Result == api.Pass && c.Fix.Text != "" }
+// isNote reports whether c is shown with its advice although it has passed.
+func isNote(c api.Check) bool { return c.ID == "failed-start" && c.Result == api.Pass }
 
 // noteLines formats the notes of r, each after a blank line. It shows like notes of several members only once.
 func noteLines(v term.View, r api.CheckReport) (lines []string) {
@@ -193,7 +193,7 @@ func noteLines(v term.View, r api.CheckReport) (lines []string) {
 			label = "Note on " + member(f.Check) + ": "
 		}
 		lines = append(lines, "")
-		lines = append(lines, term.Wrap("", "  ", label+term.Clean(f.Title+" "+f.Fix.Text), v.Width)...)
+		lines = append(lines, term.Wrap("", "  ", label+term.Clean(strings.TrimSpace(f.Title+" "+f.Fix.Text)), v.Width)...)
 	}
 	return lines
 }

@@ -197,7 +197,7 @@ func CheckPlain(v term.View, r api.CheckReport) []string {
 		}
 		if c.Result == api.Fail {
 			text += "  fix=" + term.Quote(cmp.Or(c.Fix.Command, c.Fix.Text))
-		} else if isNote(c) {
+		} else if isNote(c) && c.Fix.Text != "" {
 			text += "  note=" + term.Quote(c.Fix.Text)
 		}
 		t.Add(member(c), term.Clean(word), term.Clean(c.ID), text)
