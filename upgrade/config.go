@@ -268,14 +268,17 @@ type Config struct {
 
 	// # Time and size limits
 	//
-	// DrainTimeout limits each call of Drain. The default is 30 seconds.
+	// DrainTimeout limits each call of Drain. The default is 30 seconds. In the rollback of a binary whose requests
+	// hang, the limit is at most three seconds.
 	DrainTimeout time.Duration
 
 	// StopTimeout limits Stop. The default is 30 seconds, or five in the automatic rollback of a binary whose requests
 	// hang. A value above 30 seconds also raises the defaults of RestartLease and MemberTimeout.
 	StopTimeout time.Duration
 
-	// BusyTimeout is how long Busy can postpone an upgrade, from its first reason. The default is one hour.
+	// BusyTimeout is how long Busy and long requests can postpone an upgrade, from the first reason. The default is one
+	// hour. A drain would keep all new clients waiting for a long download or upload, so the server waits for those
+	// that make progress while it still accepts: see docs/reference/lifecycle.md.
 	BusyTimeout time.Duration
 
 	// StageTimeout limits the distribution of an archive to all members. The default is 10 minutes.

@@ -13,7 +13,7 @@ const (
 	NoSpace = "NoSpace"
 	// Open requests did not finish before the restart, despite repeated attempts.
 	// Ending their requests also works. To prevent this, the application can
-	// [close long-lived connections](lifecycle.md#long-lived-connections),
+	// [close long-lived connections](lifecycle.md#long-lived-connections), use a [hand-over](hand-over.md),
 	DrainFailed = "DrainFailed" // or raise both `restart.Config.DrainBound` and `DrainTimeout`.
 	// The server could not be restarted, or its upgrade was interrupted too many times.
 	RestartFailed = "RestartFailed"

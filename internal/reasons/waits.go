@@ -23,8 +23,8 @@ const (
 	NotBackYet = "NotBackYet" // run [`put-back`](../guides/runbook.md#the-new-version-hangs) on that machine.
 	// The member fails its readiness check, so its upgrade cannot begin.
 	ServerNotReady = "ServerNotReady" // The run then continues.
-	// The application has put off the member's turn, for up to `BusyTimeout`. Other members go first. [wait, member]
-	MemberBusy = "MemberBusy" // To overrule the application, run `resume`.
+	// The application or a long request delays the turn, for up to `BusyTimeout`. Other members go first. [wait, member]
+	MemberBusy = "MemberBusy" // To stop waiting, run `resume`.
 	// A member has not yet accepted the binary from an earlier run, and may still roll back and restart.
 	OnTrial = "OnTrial"
 	// The member is the leader. It restarts last, after a leadership transfer. [wait, member]

@@ -62,7 +62,8 @@ type Config struct {
 	// If SyncTimeout is set, the route stops waiting when clients do.
 	SyncTimeout time.Duration
 
-	// Serving, if set, is called once the server accepts clients. If it returns an error, the server shuts down.
+	// Serving, if set, is called once the server accepts clients. If it returns an error, the server shuts down. In a
+	// hand-over, the old process may still be the one that accepts them, until Upgrade.Ready passes in this one.
 	Serving func() error
 
 	// ShutdownTimeout limits the total time of the stop functions at shutdown. The default is 10 seconds. Before a

@@ -82,7 +82,8 @@ type Config struct {
 	// If SyncTimeout is set, the route stops waiting when clients do.
 	SyncTimeout time.Duration
 
-	// Serving, if set, is called once the server accepts clients. If it returns an error, the server shuts down.
+	// Serving, if set, is called once the server accepts clients. If it returns an error, the server shuts down. In a
+	// hand-over, the old process may still be the one that accepts them, until Upgrade.Ready passes in this one.
 	Serving func() error
 
 	// NoSocket disables the command socket in Dir. Local operators must then log in through the server's port, and Dir

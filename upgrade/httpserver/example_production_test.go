@@ -7,7 +7,6 @@ import (
 	"log"
 	"net/http"
 	"os"
-	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
@@ -15,7 +14,6 @@ import (
 // A server with a configuration file and a database sets three hooks. docs/guides/server.md explains them.
 func Example_production() {
 	self := httpserver.New(httpserver.Config{Product: "notes", Version: version, Keys: []string{"release.pub"}})
-	self.Restart.CloseAfter = time.Second // lets a restart close event streams
 	if err := self.Boot(); err != nil {
 		log.Fatal(err)
 	}

@@ -76,9 +76,10 @@
 // with [Sockets.Request]. [Method.Traffic] passes the counts to the upgrade engine. Health checks and the library's own
 // API are not counted.
 //
-// Handlers get a wrapper with the methods of the real ResponseWriter, and Unwrap. It costs one allocation per request.
-// sendfile, hijacking, streams, trailers, panics and http.MaxBytesReader work as without it. The log line of net/http
-// about a superfluous WriteHeader call names the wrapper instead of the handler.
+// Handlers get a wrapper with the methods of the real ResponseWriter, and Unwrap. It costs one allocation per request,
+// and a GET also gets a context that a drain can cancel. sendfile, hijacking, streams, trailers, panics and
+// http.MaxBytesReader work as without it. The log line of net/http about a superfluous WriteHeader call names the
+// wrapper instead of the handler.
 //
 // # Effects on clients
 //
@@ -117,7 +118,7 @@
 //     a request.
 //   - Leave IdleTimeout at 0, or set it longer than clients stay idle. Otherwise connections are closed with the same
 //     race as at an exec, without any restart.
-//   - End streams and long polls when Draining is closed, or set CloseAfter.
+//   - End long polls and endless streams when Draining is closed, or set CloseAfter. A drain ends event streams itself.
 //   - Never call Shutdown or SetKeepAlivesEnabled(false) of an http.Server in place of a drain. Both lose requests that
 //     have been read or are still in the socket.
 //   - Open files with close-on-exec, as package os does, and start children through packages os or syscall. Such
@@ -127,13 +128,17 @@
 //
 //   - Draining: sockets.go has Config and its defaults, and drain.go lets clients finish. longlived.go has the policy
 //     for clients that never do, and streams.go distinguishes streams from downloads. stop.go runs a server's own stop
-//     functions, and keep.go preserves the sockets that they close.
+//     functions, and keep.go preserves the sockets that they close. transfers.go selects the long requests for which
+//     the upgrade engine waits before it drains, and progress.go measures them.
 //   - Passing sockets: pass_unix.go lists the files for the next binary. exec_unix.go, child_unix.go (for a hand-over)
 //     and lend_unix.go (for the watchdog) transfer them. inherit.go receives them, and match.go finds the one that the
 //     application requests.
 //   - Supervisors: policy.go checks whether systemd restarts the server; supervisor.go, openrc.go and supervisord.go
 //     check the others. Package internal/supervisor recognizes their processes.
 //   - Hand-overs: retire_unix.go lets the old process finish its work, oom.go protects it from the OOM killer, and
-//     exclusive_linux.go finds the sockets and locks that its successor would lack.
+//     exclusive_linux.go finds the sockets and locks that its successor would lack. warmup.go keeps the clients with
+//     the old process while the new one warms up.
+//   - Child processes: children.go finds those that a restart cuts off.
+//   - The engine's access to all this: control.go.
 //   - Counting: attach.go and dropped.go feed the request counts, which package internal/traffic keeps.
 package restart

@@ -27,7 +27,7 @@ var systemCalls = map[string]string{
 	"GetsockoptInt": "getsockopt", "IoctlFileClone": "ioctl", "Lstat": "stat", "MemfdCreate": "memfd_create",
 	"PidfdOpen": "pidfd_open", "PidfdSendSignal": "pidfd_send_signal", "Poll": "ppoll", "PrctlRetInt": "prctl",
 	"PthreadSigmask": "rt_sigprocmask", "Rmdir": "unlinkat", "SendmsgN": "sendmsg", "Seteuid": "setresuid",
-	"SetNonblock": "fcntl", "Setrlimit": "prlimit64",
+	"SetNonblock": "fcntl", "Setrlimit": "prlimit64", "GetsockoptTCPInfo": "getsockopt",
 
 	"BytePtrFromString": "", "ByteSliceToString": "", "Errno": "", "ParseSocketControlMessage": "",
 	"ParseUnixRights": "", "RawSyscall": "", "RawSyscall6": "", "Signal": "", "Syscall": "", "Syscall6": "",

@@ -80,7 +80,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.CatchingUp:        wait(Bounded, "not in sync with the cluster", ""),
 		reasons.ReadyHookNotReady: wait(Bounded, "the new binary is not ready", ""),
 		reasons.PuttingBack:       wait(Bounded, "rolling back", ""),
-		reasons.MemberBusy:        wait(Bounded, "the application is busy", ""),
+		reasons.MemberBusy:        wait(Bounded, "the application is busy, or a long request is in progress", ""),
 		reasons.OnTrial:           wait(Bounded, "still on trial from an earlier run", ""),
 
 		reasons.MemberUnhealthy:    wait(Manual, "not responding", bringBack),
