@@ -177,8 +177,8 @@ func TestClusterPlan(t *testing.T) {
 				if got := strings.Join(steps, " | "); got != c.steps {
 					t.Errorf("got  %s\nwant %s", got, c.steps)
 				}
-				// The last entries describe the leader's trial, and the length of a trial.
-				if got := strings.Join(plan.Cost[:len(plan.Cost)-2], " | "); got != c.cost {
+				// The last entries describe the leader's trial, and the lengths of any trial and of the canary's.
+				if got := strings.Join(plan.Cost[:len(plan.Cost)-3], " | "); got != c.cost {
 					t.Errorf("got  %s\nwant %s", got, c.cost)
 				}
 				if plan.WayBack != "1.0.0 is kept next to the binary on every member" {

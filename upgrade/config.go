@@ -158,9 +158,11 @@ type Config struct {
 	//
 	// MinHealthy is how long a new binary must stay healthy to be accepted. The default is 10 seconds.
 	//
-	// Canary analysis, which compares the binary's traffic with that of the previous one, may prolong this trial. If
-	// MinHealthy is set and an operator started the run, it does so only while requests are failing, or for at most a
-	// minute while they are missing.
+	// Canary analysis, which compares the binary's traffic with that of the previous one, may prolong this trial. Under
+	// traffic, the trials of the canary and of the new leader take a minute, or MinHealthy if that is longer.
+	//
+	// A value below the default also shortens those two trials, which suits tests. They are then prolonged only while
+	// requests are failing, for at most a minute while they are missing, and for the canary of an automatic update.
 	MinHealthy time.Duration
 
 	// ConfirmTimeout is how long a new binary has, from its start, to complete MinHealthy before it is rolled back.
@@ -284,7 +286,7 @@ type Config struct {
 	// StageTimeout limits the distribution of an archive to all members. The default is 10 minutes.
 	StageTimeout time.Duration
 
-	// MemberTimeout limits the upgrade of one member. The default is one hour.
+	// MemberTimeout limits the upgrade of one member. The default is one hour, and at least three times MinHealthy.
 	MemberTimeout time.Duration
 
 	// RestartLease is how long the leader's permission to restart stays valid. The default is 30 seconds, and the
@@ -357,7 +359,6 @@ type Config struct {
 	feedBuiltIn     bool   // the application has set Feed
 	feedFromEnv     bool   // the environment overrides Feed, or upgrades are disabled
 	adaptiveConfirm bool   // ConfirmTimeout depends on the running binary's startup time
-	minHealthySet   bool   // the application has set MinHealthy
 	inCatchUp       bool   // the engine runs before the application, and cannot measure its startup
 	packaged        bool   // PRODUCT_NO_UPGRADE is set
 	disabledBy      error  // Disabled, or the error for PRODUCT_NO_UPGRADE
@@ -441,20 +442,20 @@ func (c Config) withDefaults() (Config, error) {
 	if c.StopTimeout == 0 && c.Stop != nil {
 		c.Stop = cutoff.ShortAfterHang(c.Stop)
 	}
-	c.minHealthySet = c.MinHealthy != 0
 	c.adaptiveConfirm = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.inCatchUp
 	const forever = 10 * 365 * 24 * time.Hour // sums of these limits must not overflow
 	c.StopTimeout, c.BusyTimeout = min(c.StopTimeout, forever), min(c.BusyTimeout, forever)
+	memberTimeout := max(limits.DefaultMemberTimeout, limits.MemberHealthyFactor*min(c.MinHealthy, forever))
 	if c.StopTimeout > defaultStopTimeout { // no other default may cut Stop short
 		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
-		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(limits.DefaultMemberTimeout, 3*c.StopTimeout))
+		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(memberTimeout, 3*c.StopTimeout))
 		if limit := min(c.RestartLease, c.MemberTimeout); limit <= c.StopTimeout {
 			c.Logger.Warn("StopTimeout exceeds RestartLease or MemberTimeout, so a long Stop installs nothing",
 				"stop_timeout", c.StopTimeout, "limit", limit)
 		}
 	}
 	for d, v := range map[*time.Duration]time.Duration{
-		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: limits.DefaultMemberTimeout, &c.MinHealthy: limits.DefaultMinHealthy,
+		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: memberTimeout, &c.MinHealthy: limits.DefaultMinHealthy,
 		&c.RestartLease: 30 * time.Second, &c.DrainTimeout: 30 * time.Second, &c.StopTimeout: defaultStopTimeout,
 		&c.ProbeTimeout: 10 * time.Second, &c.GraceTime: 2 * time.Second, &c.StartTime: limits.DefaultStartTime,
 		&c.BusyTimeout: time.Hour,

@@ -197,7 +197,7 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.successor = successor.New(successor.Config{
 		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
-		Rejections: o.integrity.Rejections, WhyNoRollback: o.checker.WhyNoRollback, KeepsTiming: c.minHealthySet,
+		Rejections: o.integrity.Rejections, WhyNoRollback: o.checker.WhyNoRollback, MinHealthy: c.MinHealthy,
 		Damaged: o.integrity.Damaged, DamagedAsLeader: o.integrity.DamagedAsLeader,
 		LastRun: func() tracking.Run { return o.snapshot.Load().Run },
 		Unready: o.health.Failing, InFleet: member != nil, Wake: o.record.Wake, Log: log,
@@ -327,6 +327,6 @@ func (c Config) withMeasurements(a canary.Config) canary.Config {
 func (c Config) limits() turn.Limits {
 	return turn.Limits{
 		StartLimit: c.StartLimit, StartTime: c.StartTime, MinHealthy: c.MinHealthy, MemberTimeout: c.MemberTimeout,
-		ConfirmTimeout: c.ConfirmTimeout, Adaptive: c.adaptiveConfirm, KeepsTiming: c.minHealthySet,
+		ConfirmTimeout: c.ConfirmTimeout, Adaptive: c.adaptiveConfirm,
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -97,6 +98,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 				Snapshots: o.integrity.SeesRaft(), NoChecksum: (self.Replicated || o.integrity.SeesRaft()) && !o.integrity.Checksums(),
 				EarlierSnapshot: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.SnapshotMark),
 				To:              cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
+				Rules:   rules,
 				Skip:    o.checker.Skipped(&v, opt),
 				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.WatchMark),
 			}.Describe(&v)...)
@@ -112,7 +114,13 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.Data = o.data.Describe(&p, peerReports)
 	analyzed := len(pending) > 0 && !slices.Contains(o.checker.Skipped(&v, opt), api.CheckCanary)
 	if analyzed {
-		p.Cost = append(p.Cost, o.canary.DescribeTrial(o.c.MinHealthy, v.Standalone()))
+		trials := o.canary.DescribeTrials(canary.TrialPlan{
+			MinHealthy: rules.MinHealthy,
+			Limit:      o.turn.AnalysisLimit(&rules),
+			Standalone: v.Standalone(),
+			HasCanary:  len(pending) > 1,
+		})
+		p.Cost = append(p.Cost, trials...)
 	}
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 || analyzed {
 		earlier := opt.Head == nil && o.checker.StagedHasOlderLibrary(ctx, &v.Run)

@@ -10,6 +10,14 @@ const (
 	DefaultStartLimit    = 3                // failed starts in a trial, or crashes in the observation, that cause a rollback
 )
 
+// MemberHealthyFactor is how many times MinHealthy the default MemberTimeout is at least, so that a long trial fits
+// into a turn.
+const MemberHealthyFactor = 3
+
+// ShortensTrials reports whether minHealthy also limits the trials of canary and leader, as tests and demos need. Only
+// a value below the default does, so asking for a longer trial never gives a shorter one.
+func ShortensTrials(minHealthy time.Duration) bool { return minHealthy < DefaultMinHealthy }
+
 // The deadline of a trial, at which an unhealthy binary is rolled back.
 const (
 	// ConfirmTimeout defaults to MemberTimeout/ConfirmDivisor, and to at least ConfirmHealthyFactor times MinHealthy.
@@ -43,6 +51,10 @@ const (
 	ServedRoutes   = 3                // routes with a success that end that wait; fewer do if they have BusyShare
 	ReserveDivisor = 5                // one part in this many of a timeout is reserved for accepting the binary
 )
+
+// WithoutReserve returns how much of timeout a trial may spend on collecting evidence. The rest is reserved for
+// accepting the binary before the timeout expires.
+func WithoutReserve(timeout time.Duration) time.Duration { return timeout - timeout/ReserveDivisor }
 
 // The trial of the first leader with the new binary. It lasts from MinHealthy to MaxTrial.
 const (

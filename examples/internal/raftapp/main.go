@@ -38,6 +38,7 @@ func main() {
 		return nil
 	})
 	flag.DurationVar(&up.MinHealthy, "min-healthy", 2*time.Second, "length of a trial")
+	flag.DurationVar(&up.ConfirmTimeout, "confirm-timeout", 0, "limit of a trial; 0 is the library's default")
 	flag.DurationVar(&self.SyncTimeout, "sync-timeout", 0, "how long clients wait at the start; 0 is the library's default")
 	flag.DurationVar(&self.HealthDelay, "health-delay", -1, "how long the health route fails before a restart")
 	flag.Parse()

@@ -28,6 +28,9 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 		return time.Time{}, ""
 	}
 	began, working := cmp.Or(c.began, now), r.Status == tracking.Working
+	// The run's rules count too, because a previous binary with an older library version leaves no Limit whenever
+	// MinHealthy is set.
+	fullLength := c.Limit > 0 || !limits.ShortensTrials(r.Rules.MinHealthy)
 	var length time.Duration
 	switch inRun, waits := working && r.Chain() == c.Run, c.judge.AwaitsTraffic(); {
 	case c.verdict() == tracking.VerdictFailed: // the rollback has begun
@@ -38,7 +41,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	case !inRun:
 	case canary && c.Limit > 0 && c.hasTraffic && c.Automatic:
 		length = limits.MaxTrial
-	case canary && c.Limit > 0 && c.hasTraffic && c.judge.Served():
+	case canary && fullLength && c.hasTraffic && c.judge.Served():
 		length = limits.MaxTrafficWait
 	case waits > 0:
 		length = waits
@@ -63,18 +66,39 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 
 const waitsForClients = "is waiting for client requests"
 
-// DescribeTrial returns the sentence for a plan that says how long a good binary stays on trial. Only a standalone
+// A TrialPlan holds the settings that decide how long a good binary stays on trial in a planned upgrade.
+type TrialPlan struct {
+	MinHealthy time.Duration
+	Limit      time.Duration // how long the timeouts let the analysis prolong a trial
+	Standalone bool
+	HasCanary  bool // other members wait for the first one
+}
+
+// DescribeTrials returns the sentences for a plan that say how long a good binary stays on trial. Only a standalone
 // server knows all the traffic that decides this.
-func (a *Analyzer) DescribeTrial(minHealthy time.Duration, standalone bool) string {
+func (a *Analyzer) DescribeTrials(p TrialPlan) []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	longest, why := a.history.Baseline().Patience(), " while it waits for client requests"
-	if !standalone {
-		longest, why = limits.MaxTrafficWait, " on a member with recent client requests"
+
+	longest := min(limits.MaxTrafficWait, p.Limit).Round(time.Second)
+	why := " on a member that waits for client requests"
+	if p.Standalone {
+		longest = min(longest, a.history.Baseline().Patience())
+		why = " while it waits for client requests"
 	}
-	text := "a trial takes " + minHealthy.String()
-	if longest > minHealthy {
-		text += ", or up to " + longest.String() + why
+	everyTrial := "a trial takes " + p.MinHealthy.String()
+	if longest > p.MinHealthy {
+		everyTrial += ", or up to " + longest.String() + why
 	}
-	return text + "; failing requests prolong it"
+	everyTrial += "; failing requests prolong it"
+
+	if !p.HasCanary || longest <= p.MinHealthy {
+		return []string{everyTrial}
+	}
+	canary := "a canary that serves clients stays on trial for " + longest.String()
+	if limits.ShortensTrials(p.MinHealthy) {
+		canary = "a MinHealthy below " + limits.DefaultMinHealthy.String() + " also shortens the canary's trial, to " +
+			p.MinHealthy.String()
+	}
+	return []string{everyTrial, canary}
 }

@@ -64,6 +64,28 @@ func TestLengthOfTrials(t *testing.T) {
 	}
 }
 
+func TestMinHealthyOfALoadBalancerKeepsTheCanary(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	for name, waves := range map[string]string{"one at a time": "", "in waves": "1,100%"} {
+		inBubble(t, name, func(t *testing.T) {
+			failsLate := func(p *process) bool { return p.isNew() && p.age() > 40*time.Second }
+			c := newClients(t, failsLate)
+			f := enginetest.NewServers(t, func(id string, config *upgrade.Config) {
+				c.attach(id, config)
+				config.MinHealthy = 15 * time.Second
+				config.Rollout.Waves = waves
+			}, "a", "b", "c")
+			rest(time.Minute)
+
+			f.Begin("a", newVersion)
+			rest(2 * time.Minute)
+			if restarts := f.Restarts(); restarts != "b" {
+				t.Errorf("restarts: %s, want only the canary", restarts)
+			}
+		})
+	}
+}
+
 // The canary of an automatic run is on trial for longer than the time that it had to become ready.
 func TestProlongedTrial(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)

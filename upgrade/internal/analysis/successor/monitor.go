@@ -49,10 +49,10 @@ type Config struct {
 
 	LastRun func() tracking.Run // the run that the control loop last saw
 
-	InFleet     bool
-	KeepsTiming bool   // the application has set MinHealthy
-	Wake        func() // wakes the control loop
-	Log         record.Logger
+	InFleet    bool
+	MinHealthy time.Duration // as configured on this member
+	Wake       func()        // wakes the control loop
+	Log        record.Logger
 }
 
 // A Monitor implements the leader's trial in one process, as either the old or the new leader. It is safe for
@@ -186,9 +186,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	case r.ID == t.run && r.Status == tracking.Working:
 		t.skipped = !decide.HasLeaderTrial(&r)
 		t.alarmOnly = t.alarmOnly || t.skipped
-		t.length = cmp.Or(t.length, r.Rules.MinHealthy)
-		t.limit = min(limits.MaxTrial, r.Rules.MemberTimeout-r.Rules.MemberTimeout/limits.ReserveDivisor)
-		t.length = max(min(t.length, t.limit), r.Rules.MinHealthy)
+		t.applyRules(&r.Rules)
 	case decide.Continues(r, t.chain): // it may still be elected before its rollback
 		if r.ID == decide.LeaderRollback(t.run) && !v.HadUnknownExits(t.run) {
 			m.blame()
@@ -325,7 +323,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 		}
 		m.sentAt, m.final = time.Now(), transfer
 		base, _ := rule.Decode(baseline)
-		if !m.c.KeepsTiming {
+		if !limits.ShortensTrials(m.c.MinHealthy) {
 			m.sent.Length = max(m.sent.Length, base.Patience())
 		}
 		// This member may lead again with its next binary. Under an alarm, the stored baseline is the last good one.

@@ -66,6 +66,17 @@ func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
 	}
 }
 
+// applyRules fits the length that the old leader has asked for to the rules of the run.
+func (t *trial) applyRules(rules *tracking.Rules) {
+	// A leader with an older library version asks for a short trial whenever MinHealthy is set.
+	if !limits.ShortensTrials(rules.MinHealthy) {
+		t.length = max(t.length, t.base.Patience())
+	}
+
+	t.limit = min(limits.MaxTrial, limits.WithoutReserve(rules.MemberTimeout))
+	t.length = max(min(t.length, t.limit), rules.MinHealthy)
+}
+
 // takesBaseline reports whether the old leader's traffic may still arrive.
 func (t *trial) takesBaseline() bool { return t.ended.IsZero() || t.restored }
 

@@ -18,8 +18,9 @@ type Analysis struct {
 	Version    string         `json:"version"` // version of New
 	OldVersion string         `json:"old_version,omitempty"`
 
-	// Limit is how long after its start the trial of New may be prolonged; 0 forbids that. Wait is the corresponding
-	// limit for missing or inconclusive traffic, which prolongs a trial even if the application has set MinHealthy.
+	// Limit is how long after its start New may stay on trial as a canary. It is 0 if the MinHealthy of Old shortens
+	// trials, as any explicit value does in older library versions. Wait is the corresponding limit for missing or
+	// inconclusive traffic, which prolongs every trial.
 	Limit     time.Duration `json:"limit,omitempty"`
 	Wait      time.Duration `json:"wait,omitempty"`
 	Automatic bool          `json:"automatic,omitempty"` // no operator is waiting for the run

@@ -15,9 +15,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
-// withMargin returns how much of timeout a new binary's trial may spend on collecting evidence. The rest is
-// reserved for accepting the binary before the timeout expires.
-func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/limits.ReserveDivisor }
+// AnalysisLimit returns how long after its start canary analysis may keep the next binary on trial, in a run with the
+// given rules. It leaves time to accept the binary before any timeout expires.
+func (t *Turn) AnalysisLimit(rules *tracking.Rules) time.Duration {
+	timeout := min(t.c.Trial.c.Limits.ConfirmTimeout, rules.MemberTimeout)
+	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
+		timeout = min(timeout, handOver)
+	}
+	return limits.WithoutReserve(timeout)
+}
 
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
 // current traffic as the baseline. It is zero for catching up, and if the analysis is skipped.
@@ -35,12 +41,8 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 		return t.Canary.Baseline(next)
 	}
 
-	next.Wait = withMargin(min(configured.ConfirmTimeout, r.Rules.MemberTimeout))
-	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
-		next.Wait = min(next.Wait, withMargin(handOver))
-	}
-	// KeepsTiming means that the application has chosen the length of the trial by setting MinHealthy.
-	if next.Automatic || !configured.KeepsTiming {
+	next.Wait = t.AnalysisLimit(&r.Rules)
+	if next.Automatic || !limits.ShortensTrials(configured.MinHealthy) {
 		next.Limit = next.Wait
 	}
 	return t.Canary.Baseline(next)
@@ -100,7 +102,7 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *trac
 	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
 		limit = t.Started.At
 	case own != nil:
-		limit = own.Began.Add(withMargin(v.Run.Rules.MemberTimeout))
+		limit = own.Began.Add(limits.WithoutReserve(v.Run.Rules.MemberTimeout))
 	}
 	canary := own != nil && own.Canary
 	until, awaits := t.Canary.Hold(canary, limit)

@@ -16,9 +16,6 @@ type Limits struct {
 	ConfirmTimeout time.Duration
 	MemberTimeout  time.Duration
 	Adaptive       bool // ConfirmTimeout is only the upper limit
-	// KeepsTiming means that the application has set MinHealthy. Only missing traffic, a doubtful result or an
-	// automatic run then extends a trial.
-	KeepsTiming bool
 }
 
 // confirmTimeout returns how long the next binary has to become healthy. took is the time that the running binary

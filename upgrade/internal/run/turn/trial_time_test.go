@@ -13,6 +13,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 )
 
+// A good release passes a trial that is longer than the usual limit of a turn.
+func TestLongMinHealthyFitsIntoATurn(t *testing.T) {
+	InBubble(t, "without a MemberTimeout", func(t *testing.T) {
+		f := NewClusterWith(t, func(c *Config) {
+			c.MinHealthy = 61 * time.Minute
+			c.MemberTimeout = 0
+		}, "m1")
+		f.MustUpgrade("1.1.0")
+	})
+}
+
 // The next binary's time limit is derived from this binary's startup time, unless an operator has set it.
 func TestConfirmTimeout(t *testing.T) {
 	const never = 24 * time.Hour

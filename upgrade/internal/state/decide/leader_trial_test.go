@@ -123,6 +123,24 @@ func TestLeaderPlanDescribe(t *testing.T) {
 	}
 }
 
+func TestPlanStatesTheLengthOfTheLeadersTrial(t *testing.T) {
+	for _, c := range []struct {
+		minHealthy, memberTimeout time.Duration
+		want                      string
+	}{
+		{3 * time.Second, time.Hour, "takes 3s, or longer while it waits for client requests"},
+		{10 * time.Second, time.Hour, "takes 10s, or up to 1m0s if the old leader serves clients"},
+		{10 * time.Second, 40 * time.Second, "takes 10s, or up to 32s if the old leader serves clients"},
+		{160 * time.Second, time.Hour, "takes 2m40s"},
+	} {
+		v := watching()
+		plan := LeaderPlan{Rules: tracking.Rules{MinHealthy: c.minHealthy, MemberTimeout: c.memberTimeout}}
+		if got := plan.Describe(&v); !slices.Contains(got, "the leader's trial "+c.want) {
+			t.Errorf("%q lacks %q", got, c.want)
+		}
+	}
+}
+
 // After an election, the last voter may have an older library version, which would not wait for a trial.
 func TestOlderLastVoterIsReported(t *testing.T) {
 	for _, released := range []bool{false, true} {

@@ -2,12 +2,17 @@ package decide
 
 import (
 	"slices"
+	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // A LeaderPlan holds the facts, other than the membership, that determine which trials the last voter waits for.
 type LeaderPlan struct {
+	Rules tracking.Rules
+
 	To         string   // the new version
 	Skip       []string // the IDs of the skipped checks
 	Fixed      bool     // leadership cannot be transferred
@@ -32,7 +37,7 @@ func (p LeaderPlan) Describe(v *View) []string {
 	case v.leader() == "":
 		all = append(all, "no leader is known, so it is not known whether "+p.To+" has a trial as the leader")
 	default:
-		all = append(all, "the last voter is upgraded only after "+p.To+" has passed a trial as the leader")
+		all = append(all, "the last voter is upgraded only after "+p.To+" has passed a trial as the leader", p.length())
 	}
 	if p.Snapshots {
 		voters, _ := v.Voters()
@@ -46,6 +51,19 @@ func (p LeaderPlan) Describe(v *View) []string {
 		all = append(all, "the application offers no checksum, so a replica that computes a wrong state goes unnoticed")
 	}
 	return all
+}
+
+// length returns the sentence that states how long a good release is on trial as the leader.
+func (p LeaderPlan) length() string {
+	text := "the leader's trial takes " + p.Rules.MinHealthy.String()
+	longest := min(limits.MaxTrafficWait, limits.WithoutReserve(p.Rules.MemberTimeout)).Round(time.Second)
+	switch {
+	case longest <= p.Rules.MinHealthy:
+		return text
+	case limits.ShortensTrials(p.Rules.MinHealthy):
+		return text + ", or longer while it waits for client requests"
+	}
+	return text + ", or up to " + longest.String() + " if the old leader serves clients"
 }
 
 // whyNoWait returns why the last voter waits for no trial at all, or "".
