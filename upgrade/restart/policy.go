@@ -1,13 +1,11 @@
 package restart
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,32 +112,11 @@ func isMain(props map[string]string) bool {
 	return main == strconv.Itoa(os.Getpid()) || main == strconv.Itoa(os.Getppid())
 }
 
-// unitProperties runs systemctl show, and returns the properties of e.unit that concern restarts.
+// unitProperties returns the properties of e.unit that concern restarts.
 func unitProperties(ctx context.Context, e evidence) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	args := []string{"show", "--property=MainPID,Restart,RestartForceExitStatus,RestartPreventExitStatus,SuccessExitStatus," +
-		"RestartUSec,StartLimitBurst,StartLimitIntervalUSec,ExitType", "--", e.unit}
-	if e.user {
-		args = append([]string{"--user"}, args...)
-	}
-	cmd := exec.CommandContext(ctx, "systemctl", args...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		if s := strings.TrimSpace(stderr.String()); s != "" {
-			err = fmt.Errorf("%w: %s", err, s)
-		}
-		return nil, err
-	}
-	props := make(map[string]string)
-	for line := range strings.Lines(string(out)) {
-		if k, v, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
-			props[k] = v
-		}
-	}
-	return props, nil
+	const names = "MainPID,Restart,RestartForceExitStatus,RestartPreventExitStatus,SuccessExitStatus," +
+		"RestartUSec,StartLimitBurst,StartLimitIntervalUSec,ExitType"
+	return supervisor.Unit{Name: e.unit, User: e.user}.Properties(ctx, names)
 }
 
 // listsExitCode reports whether the unit property name, a list of exit statuses, contains code.

@@ -59,7 +59,9 @@ func evidenceOf(interactive, orphan bool) evidence {
 	if supervisor.Restarts(e.parent) || interactive {
 		e.invocation, e.notify = false, false // these describe the unit in which the supervisor or terminal runs
 	} else if b, err := os.ReadFile("/proc/self/cgroup"); err == nil {
-		e.unit, e.user = unitOf(string(b))
+		unit := supervisor.UnitOf(string(b))
+		e.unit = unit.Name
+		e.user = unit.User
 	}
 	if interactive || orphan {
 		return e
@@ -124,32 +126,4 @@ func isUnsupervised() bool {
 // isUnsupervised reports whether e shows no sign of a supervisor for process pid.
 func (e evidence) isUnsupervised(pid int) bool {
 	return pid != 1 && !(e.unit != "" && e.invocation) && !isSupervisor(e.parent) && len(e.hints) == 0
-}
-
-// unitOf returns the innermost systemd service in cgroup, the contents of /proc/self/cgroup, and whether it belongs to
-// a user's service manager. The service need not end the path, because it may have its own control groups.
-func unitOf(cgroup string) (unit string, user bool) {
-	for line := range strings.Lines(cgroup) {
-		// hierarchy:controllers:path; systemd's is 0 or called name=systemd.
-		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) != 3 || f[0] != "0" && f[1] != "name=systemd" {
-			continue
-		}
-		inUser := false
-		for part := range strings.SplitSeq(f[2], "/") {
-			if !strings.HasSuffix(part, ".service") {
-				continue
-			}
-			if strings.HasPrefix(part, "user@") {
-				inUser = true
-				unit = ""
-				continue
-			}
-			unit, user = part, inUser
-		}
-		if unit != "" {
-			return unit, user
-		}
-	}
-	return "", false
 }

@@ -1,0 +1,90 @@
+package supervisor
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+	"time"
+)
+
+// A Unit is a service of systemd.
+type Unit struct {
+	Name string
+	User bool // it belongs to a user's service manager
+}
+
+// UnitOf returns the innermost service in cgroup, the contents of /proc/PID/cgroup, or the zero Unit. The service need
+// not end the path, because it may have its own control groups.
+func UnitOf(cgroup string) Unit {
+	for line := range strings.Lines(cgroup) {
+		// hierarchy:controllers:path; systemd's is 0 or called name=systemd.
+		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(f) != 3 || f[0] != "0" && f[1] != "name=systemd" {
+			continue
+		}
+
+		var unit Unit
+		inUser := false
+		for part := range strings.SplitSeq(f[2], "/") {
+			switch {
+			case !strings.HasSuffix(part, ".service"):
+			case strings.HasPrefix(part, "user@"):
+				inUser = true
+				unit = Unit{}
+			default:
+				unit = Unit{Name: part, User: inUser}
+			}
+		}
+		if unit.Name != "" {
+			return unit
+		}
+	}
+	return Unit{}
+}
+
+// Properties runs systemctl show, and returns the properties of u with the given comma-separated names.
+func (u Unit) Properties(ctx context.Context, names string) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+
+	args := []string{"show", "--property=" + names, "--", u.Name}
+	if u.User {
+		args = append([]string{"--user"}, args...)
+	}
+	cmd := exec.CommandContext(ctx, "systemctl", args...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		if s := strings.TrimSpace(stderr.String()); s != "" {
+			err = fmt.Errorf("%w: %s", err, s)
+		}
+		return nil, err
+	}
+
+	props := make(map[string]string)
+	for line := range strings.Lines(string(out)) {
+		if k, v, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
+			props[k] = v
+		}
+	}
+	return props, nil
+}
+
+// atRest reports whether systemd has certainly finished with u: it runs nothing there, and has no start ahead. A unit
+// that waits for RestartSec is "activating".
+func (u Unit) atRest(ctx context.Context) bool {
+	props, err := u.Properties(ctx, "ActiveState,SubState,Job")
+	if err != nil || props["Job"] != "" {
+		return false
+	}
+	switch props["ActiveState"] {
+	case "inactive", "failed":
+		return true
+	case "active":
+		return props["SubState"] == "exited" // RemainAfterExit
+	}
+	return false
+}
