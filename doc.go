@@ -88,6 +88,7 @@
 //	machine/binfile               the running binary's file and digest; the names of the files next to it
 //	machine/datafiles             making and restoring copies of the application's data
 //	machine/crashlog              capturing the output of a failed binary, and how it has exited
+//	machine/liveness              whether a local server still has a process, or will get one
 //	machine/barrier               the files that keep older packages from migrated data
 //	machine/oldfile               the file in which an old process describes itself
 //	machine/sysinfo               operating system information on disks, mounts and processes
@@ -119,7 +120,7 @@
 //	steady                        the age of stored timestamps, despite steps of the clock
 //	sched                         leaving processor time to the application; spare threads
 //	startup                       arguments, environment and directory of the next binary
-//	supervisor                    recognizing a supervisor by its process
+//	supervisor                    recognizing a supervisor, and whether it may still restart a server
 //	plaintext, certfile           reading files that people edit
 //	secret                        recognizing secrets, so that no message repeats them
 //	version                       comparing versions, and deriving release counters from them

@@ -43,6 +43,9 @@ const (
 	StillStartingFor  = time.Minute      // how long one call of StillStarting counts; the application repeats it
 )
 
+// ServerDownAfter is how long a local command waits for a server that has neither a process nor a restart ahead.
+const ServerDownAfter = 30 * time.Second
+
 // How far the analysis can prolong a trial, including the leader's.
 const (
 	MaxTrial       = 10 * time.Minute // with doubts, and for the canary of an automatic run

@@ -19,7 +19,21 @@ type Stat struct {
 	StartTime string // in clock ticks since boot; tells apart processes that had the same PID
 	ExitCode  int    // the wait status of a zombie; -1 on old kernels, and 0 if the reader may not trace it
 
+	ChildFaults int // the minor page faults of all children that it has reaped
+
 	EnvStart, EnvEnd uint64 // the addresses of the initial environment, or 0
+}
+
+// All returns the PIDs of all visible processes.
+func All() []int {
+	entries, _ := os.ReadDir("/proc")
+	var pids []int
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
 }
 
 // Of returns the status of the process with the given PID.
@@ -45,7 +59,8 @@ func Read(dir string) Stat {
 	envStart, _ := strconv.ParseUint(fields[50], 10, 64)
 	envEnd, _ := strconv.ParseUint(fields[51], 10, 64)
 	return Stat{Name: text[:end], State: fields[3], Parent: number(4), Group: number(5), Session: number(6),
-		Terminal: number(7), Flags: number(9), StartTime: fields[22], ExitCode: number(52), EnvStart: envStart, EnvEnd: envEnd}
+		Terminal: number(7), Flags: number(9), StartTime: fields[22], ExitCode: number(52), ChildFaults: number(11),
+		EnvStart: envStart, EnvEnd: envEnd}
 }
 
 // Exited reports whether the process has exited, or is not visible.

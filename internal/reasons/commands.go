@@ -10,6 +10,8 @@ const (
 	NoLogin = "NoLogin" // Run it as the server's user, or pass `--token-file`.
 	// No server uses this upgrade directory.
 	NoServer = "NoServer" // Start the server, or specify its directory as the message describes.
+	// The server on this machine has [no process left](supervisors.md#a-server-that-stays-down).
+	ServerDown = "ServerDown" // Fix the cause that its output shows, and start it.
 	// The confirmation prompt was not answered with yes.
 	NotConfirmed = "NotConfirmed" // Confirm, or pass `--yes`.
 	// A check that the command ran beforehand blocks the upgrade.

@@ -1,5 +1,7 @@
-// Package supervisor detects process supervisors other than systemd, by their process names. All of them track the
-// server by its PID, and cannot follow it to another process.
+// Package supervisor detects process supervisors, and whether they may still restart a server that has exited.
+//
+// systemd is detected by its control groups, and the others by their process names. Those track the server by its PID,
+// and cannot follow it to another process.
 package supervisor
 
 import (

@@ -53,7 +53,8 @@ type Config struct {
 	// bearer token.
 	Connect func(ctx context.Context, t Target) (httpapi.ClientConfig, error)
 
-	machine *term.Machine // replaces the real one in tests
+	machine     *term.Machine // replaces the real one in tests
+	localServer localServer   // likewise
 }
 
 // A Target holds the connection settings from a command's flags and environment. It is passed to [Config.Connect].

@@ -42,6 +42,10 @@
 // given. It prints each line of the upgrade's event log once and in order. Above 20 members, it prints only the waves
 // and the first failures.
 //
+// A command that reaches its server through a Unix socket also looks for that server's processes. It ends with
+// [CodeNeedsHands] and the server's last output once there has been none for 30 seconds, unless a supervisor may still
+// restart the server.
+//
 // # Exit codes
 //
 // All commands use the same exit codes; see [CodeOK] and the constants after it. An upgrade that failed or was rolled
@@ -53,5 +57,6 @@
 // commands are in internal/release. group.go has "upgrade FILE", options.go the common flags, exit.go the exit codes,
 // and brief.go the rule for large clusters. Package situation decides what a status means, and internal/screen renders
 // it and the progress of a watch. run_flags.go derives the run options from rollout.Options.Table. repeated.go and
-// unused.go report flags that are repeated or have no effect.
+// unused.go report flags that are repeated or have no effect. local_server.go detects that a local server is down, and
+// server_down.go reports it.
 package upgradecmd

@@ -37,6 +37,7 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 	var (
 		usage   *usageError
 		unknown *unknownError
+		down    *serverDownError
 		start   *notStarted
 		advice  *advised
 		refusal *api.Refusal
@@ -53,6 +54,8 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 	case errors.As(err, &unknown):
 		lines := term.Wrap(v.Sign(false, ""), "  ", unknown.lines[0], v.Width)
 		return append(lines, unknown.lines[1:]...)
+	case errors.As(err, &down):
+		return down.lines(v)
 	case errors.As(err, &start):
 		lines := refusalLines(v, code, start.Refusal, "Nothing was changed on any member; the archive stays staged.")
 		lines = append(lines, screen.Row(v, "then", start.next(v.Hint))...)

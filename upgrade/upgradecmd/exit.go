@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -180,6 +181,8 @@ func codeOfRefusal(no *api.Refusal) int {
 	switch no.Reason {
 	case httpapi.ReasonScheme, archive.BadPolicy:
 		return CodeUsage
+	case reasons.ServerDown:
+		return CodeNeedsHands
 	}
 	return codeOfKind(no.Kind)
 }

@@ -53,16 +53,23 @@ func (s *session) localPutBack(ctx context.Context) string {
 		if err != nil || candidate == "" {
 			continue
 		}
-		p, err := putback.Look(ctx, path, "", false)
-		if err == nil {
-			p.Close()
-		} else if !errors.Is(err, fs.ErrPermission) {
-			continue
+		if line := s.putBackOf(ctx, path); line != "" {
+			return line
 		}
-		words := screen.PutBackWords(path)
-		return s.withOwnPath(s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...))
 	}
 	return ""
+}
+
+// putBackOf returns the command line for a local rollback of the binary at path, or "" if that is not possible.
+func (s *session) putBackOf(ctx context.Context, path string) string {
+	p, err := putback.Look(ctx, path, "", false)
+	if err == nil {
+		p.Close()
+	} else if !errors.Is(err, fs.ErrPermission) {
+		return ""
+	}
+	words := screen.PutBackWords(path)
+	return s.withOwnPath(s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...))
 }
 
 // withOwnPath replaces the first word of a command line with the path of this executable. A suggested recovery command

@@ -37,6 +37,8 @@ type session struct {
 	warned     []string     // flags already reported as having no effect
 	size       atomic.Int64 // number of members in the last response
 
+	liveness *livenessCheck // nil unless the command watches
+
 	mu             sync.Mutex
 	failed         error // the first error from writing to stdout
 	wroteDocument  bool
@@ -91,7 +93,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		result := make(chan error, 1)
 		go func() {
 			s.warnOfFlags()
-			err := b(ctx, s, args)
+			err := s.runBody(ctx, b, args)
 			s.reporter.Close()
 			result <- err
 		}()
@@ -107,6 +109,24 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 			}
 		}
 	}
+}
+
+// runBody runs b. If the command watches, it ends b early when its local server is down for good.
+func (s *session) runBody(ctx context.Context, b body, args []string) error {
+	if !s.watches {
+		return b(ctx, s, args)
+	}
+
+	check, checked := newLivenessCheck(ctx, s)
+	s.liveness = check
+	err := b(checked, s, args)
+
+	isDown := check.stop()
+	hasResult := err == nil || errors.As(err, new(*ExitError))
+	if isDown && !hasResult {
+		return s.serverDown(ctx, &check.status, check.output)
+	}
+	return err
 }
 
 // releaseVerb returns a cobra RunE function that runs the release command b in a new session.
@@ -162,6 +182,7 @@ type jsonError struct {
 	Gate    string      `json:"gate,omitempty"`
 	Until   *time.Time  `json:"until,omitempty"`
 	Checks  []api.Check `json:"checks,omitempty"`
+	Output  []string    `json:"output,omitempty"` // the last lines of a server that is down
 }
 
 // result writes the final JSON object with the exit code and error, if the output is JSON and needs one.
@@ -180,14 +201,18 @@ func (s *session) result(ctx context.Context, code int, err error) {
 		no := s.toRefusal(ctx, err)
 		message := secret.HideUsers(messageOf(no))
 		remedy := secret.HideUsers(no.Remedy)
-		r.Error = &jsonError{message, string(no.Kind), no.Reason, remedy, "", no.Member, no.Gate, nil, no.Checks}
+		r.Error = &jsonError{message, string(no.Kind), no.Reason, remedy, "", no.Member, no.Gate, nil, no.Checks, nil}
 		if !no.Until.IsZero() {
 			r.Error.Until = &no.Until
 		}
 		var led *advised
 		var start *notStarted
+		var down *serverDownError
 		switch {
 		case ctx.Err() != nil:
+		case errors.As(err, &down):
+			r.Error.Next = down.next
+			r.Error.Output = down.output
 		case errors.As(err, &led):
 			r.Error.Next, r.Error.Remedy = led.next, cmp.Or(no.Remedy, led.next)
 		case errors.As(err, &start) && no.Remedy == "":

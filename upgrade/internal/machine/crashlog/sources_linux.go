@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/subprocess"
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
@@ -89,7 +90,9 @@ func linesBetween(ctx context.Context, from, to mark) []string {
 	for i, fd := range streams() {
 		text := fileBetween(fd, from.Files[i], to.Files[i])
 		if !journal && isJournal(fd) {
-			text, journal = journalBetween(ctx, from.At, to.At), true
+			unit := supervisor.Unit{Name: sysinfo.SystemdUnit("")}
+			text = journalBetween(ctx, unit, from.At, to.At)
+			journal = true
 		}
 		if lines := Lines(text); lines != nil {
 			return lines
@@ -126,18 +129,22 @@ func isJournal(fd int) bool {
 // journalTimeout limits journalctl, which delays the report of the failure.
 const journalTimeout = 2 * time.Second
 
-// journalBetween returns the tail of the output that this process's unit sent to the systemd journal between from and
-// to. The result is empty if the user may not read that journal.
-func journalBetween(ctx context.Context, from, to time.Time) []byte {
-	unit := sysinfo.SystemdUnit("")
-	if unit == "" {
+// journalBetween returns the tail of the output that unit sent to the systemd journal between from and to. The result
+// is empty if the user may not read that journal.
+func journalBetween(ctx context.Context, unit supervisor.Unit, from, to time.Time) []byte {
+	if unit.Name == "" {
 		return nil
 	}
+	field := "_SYSTEMD_UNIT="
+	if unit.User {
+		field = "_SYSTEMD_USER_UNIT="
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	at := func(t time.Time) string { return fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000) }
 	cmd := exec.CommandContext(ctx, "journalctl", "--no-pager", "--quiet", "--all", "--output=cat",
-		"--since="+at(from), "--until="+at(to), "_SYSTEMD_UNIT="+unit, "_TRANSPORT=stdout")
+		"--since="+at(from), "--until="+at(to), field+unit.Name, "_TRANSPORT=stdout")
 	text := &subprocess.Tail{Max: MaxText}
 	cmd.Env, cmd.Stdout, cmd.WaitDelay = []string{}, text, time.Second
 	if _ = cmd.Run(); ctx.Err() != nil { // partial output would lack the last lines

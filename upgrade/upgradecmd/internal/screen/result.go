@@ -191,7 +191,12 @@ func outputLines(s api.Status) (lines []string) {
 		return nil
 	}
 	lines = []string{"  output of the failed binary on " + term.Clean(shown.ID) + ":"}
-	for _, line := range shown.Output {
+	return append(lines, QuotedOutput(shown.Output)...)
+}
+
+// QuotedOutput formats the output of a binary, to follow a heading.
+func QuotedOutput(output []string) (lines []string) {
+	for _, line := range output {
 		lines = append(lines, "    | "+term.Clean(line))
 	}
 	return lines

@@ -1,0 +1,149 @@
+package upgradecmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http/httptrace"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/liveness"
+)
+
+// A localServer is a server on this machine. [liveness.Server] implements it.
+type localServer interface {
+	HasProcess() bool
+	Restarter(context.Context) string
+	Output(context.Context) []string
+	Close()
+}
+
+// livenessPoll is how often a command looks for the processes of a local server.
+const livenessPoll = time.Second
+
+// errServerDown is the cause with which a livenessCheck cancels a command.
+var errServerDown = errors.New("the server is down")
+
+// A livenessCheck ends a command whose local server is down for good, wherever that command is waiting. It does so by
+// cancelling the command's context.
+type livenessCheck struct {
+	s      *session
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	overSocket atomic.Bool // the command has connected to a Unix socket, so its server is on this machine
+	responded  atomic.Bool // a server has responded since the last poll
+
+	once    sync.Once
+	polling sync.WaitGroup
+
+	// These fields may be read after stop.
+	status api.Status // the server's first status
+	output []string   // its last output, if it is down
+}
+
+// newLivenessCheck returns a check for the session s, and the context with which the command must send its requests.
+// The caller must stop the check.
+func newLivenessCheck(ctx context.Context, s *session) (*livenessCheck, context.Context) {
+	c := &livenessCheck{s: s}
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	return c, httptrace.WithClientTrace(c.ctx, &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) {
+			if addr := info.Conn.RemoteAddr(); addr != nil && addr.Network() == "unix" {
+				c.overSocket.Store(true)
+			}
+		},
+		GotFirstResponseByte: func() { c.responded.Store(true) },
+	})
+}
+
+// begin starts to poll the server that has just reported status, if it is local. Only the first call counts.
+func (c *livenessCheck) begin(status *api.Status) {
+	c.once.Do(func() {
+		server := c.find(status)
+		if server == nil {
+			return
+		}
+
+		c.status = *status
+		c.polling.Go(func() {
+			defer server.Close()
+			if c.awaitDown(server) {
+				c.output = server.Output(c.ctx)
+				c.cancel(errServerDown)
+			}
+		})
+	})
+}
+
+// find returns the server that has reported status, or nil if it is remote or its processes are not visible.
+func (c *livenessCheck) find(status *api.Status) localServer {
+	if c.s.localServer != nil {
+		return c.s.localServer
+	}
+	if !c.overSocket.Load() || status.ProgramPath == "" {
+		return nil
+	}
+	if server := liveness.Find(c.ctx, status.ProgramPath, c.s.Name); server != nil {
+		return server
+	}
+	return nil
+}
+
+// awaitDown returns true once server has had neither a process nor a restart ahead for limits.ServerDownAfter. It
+// returns false if the command ends first.
+//
+// It counts polls rather than elapsed time, because a suspended command has seen nothing.
+func (c *livenessCheck) awaitDown(server localServer) bool {
+	var withoutProcess, withoutRestarter time.Duration
+	explained := false
+	for wait.For(c.ctx, livenessPoll) == nil {
+		// A response proves that there is a process, even if it cannot be found.
+		responded := c.responded.Swap(false)
+		if responded {
+			explained = false
+		}
+		if responded || server.HasProcess() {
+			withoutProcess = 0
+			withoutRestarter = 0
+			continue
+		}
+		withoutProcess += livenessPoll
+
+		// The polls miss short-lived processes, so the time starts again while anything may still restart the server.
+		restarter := server.Restarter(c.ctx)
+		if restarter == "" {
+			withoutRestarter += livenessPoll
+		} else {
+			withoutRestarter = 0
+		}
+		if withoutRestarter > limits.ServerDownAfter {
+			return true
+		}
+
+		if restarter != "" && withoutProcess > limits.ServerDownAfter && !explained {
+			c.explainWait(restarter, server.Output(c.ctx))
+			explained = true
+		}
+	}
+	return false
+}
+
+// explainWait prints why the command still waits for a server without a process, and that server's last output.
+func (c *livenessCheck) explainWait(restarter string, output []string) {
+	lines := restartAwaitedLines(c.s.errView(0), restarter, output)
+	c.s.reporter.Aside(func() { _, _ = io.WriteString(c.s.err, strings.Join(lines, "\n")+"\n") })
+}
+
+// stop ends the check. It reports whether the check has cancelled the command.
+func (c *livenessCheck) stop() (serverDown bool) {
+	c.cancel(nil)
+	c.polling.Wait()
+	return errors.Is(context.Cause(c.ctx), errServerDown)
+}
