@@ -53,21 +53,19 @@ func (s *session) localPutBack(ctx context.Context) string {
 		if err != nil || candidate == "" {
 			continue
 		}
-		if line := s.putBackOf(ctx, path); line != "" {
-			return line
+		p, err := putback.Look(ctx, path, "", false)
+		if err == nil {
+			p.Close()
+		} else if !errors.Is(err, fs.ErrPermission) {
+			continue
 		}
+		return s.putBackOf(path)
 	}
 	return ""
 }
 
-// putBackOf returns the command line for a local rollback of the binary at path, or "" if that is not possible.
-func (s *session) putBackOf(ctx context.Context, path string) string {
-	p, err := putback.Look(ctx, path, "", false)
-	if err == nil {
-		p.Close()
-	} else if !errors.Is(err, fs.ErrPermission) {
-		return ""
-	}
+// putBackOf returns the command line for a local rollback of the binary at path.
+func (s *session) putBackOf(path string) string {
 	words := screen.PutBackWords(path)
 	return s.withOwnPath(s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...))
 }

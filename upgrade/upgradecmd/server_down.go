@@ -6,6 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -36,7 +37,22 @@ func (s *session) serverDown(ctx context.Context, status *api.Status, output []s
 		Message: who + " is down: " + noProcessText() + ", and no supervisor is known to be restarting it",
 		Remedy:  "fix the cause, and start the server",
 	}
-	return &serverDownError{Refusal: no, output: output, next: next, putBack: s.putBackOf(ctx, status.ProgramPath)}
+
+	down := &serverDownError{Refusal: no, output: output, next: next}
+	if canPutBack(ctx, status.ProgramPath) {
+		down.putBack = s.putBackOf(status.ProgramPath)
+	}
+	return down
+}
+
+// canPutBack reports whether a local rollback would replace the binary at path.
+func canPutBack(ctx context.Context, path string) bool {
+	plan, err := putback.Look(ctx, path, "", false)
+	if err != nil {
+		return false
+	}
+	defer plan.Close()
+	return !plan.RolledBack
 }
 
 // lines formats the error for stderr.
@@ -45,7 +61,7 @@ func (e *serverDownError) lines(v term.View) []string {
 	lines = append(lines, lastOutputLines(v, e.output)...)
 	lines = append(lines, screen.Row(v, "do", e.Remedy)...)
 	if e.putBack != "" {
-		lines = append(lines, screen.Row(v, "or", "if the release is at fault, first roll it back:  "+e.putBack)...)
+		lines = append(lines, screen.Row(v, "or", "if its version is at fault, first roll back:  "+e.putBack)...)
 	}
 	return append(lines, screen.Row(v, "then", e.next)...)
 }

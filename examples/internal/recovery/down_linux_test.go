@@ -41,7 +41,10 @@ func TestCommandEndsWhenTheServerStaysDown(t *testing.T) {
 		s := start(t)
 		s.breakStarts()
 		s.Tool = s.Path("app") // the command itself is then a process of the server's binary
-		s.prints("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown, previous+lastWords)
+		out := s.prints("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown, previous+lastWords)
+		if _, advice, _ := strings.Cut(out, reasons.ServerDown); strings.Contains(advice, "put-back") {
+			t.Errorf("the watchdog has already rolled back, but the advice is: %s", advice)
+		}
 	})
 	matrix.Run("restart", func(t *testing.T) {
 		s := start(t)

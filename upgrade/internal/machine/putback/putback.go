@@ -42,6 +42,8 @@ type Plan struct {
 	Name     string // name of the supervisor, if known
 	By       int    // PID of the watchdog or the old process
 
+	RolledBack bool // a rollback has already installed To, which has not started
+
 	Copy     *api.DataFile // the copy that replaces the data; nil if there is none
 	DataOnly bool          // only the data is restored; From equals To
 

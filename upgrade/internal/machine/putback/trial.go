@@ -27,6 +27,7 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 	}
 	p.From, p.To = j.NewVersion, j.OldVersion
 	if f.Recovery() == journal.StartRolledBack {
+		p.RolledBack = true
 		p.file = j.NewFile
 		if st, err := readInventory(ctx, s, f); err == nil {
 			p.Others = st.versions()
