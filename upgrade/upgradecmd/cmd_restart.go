@@ -118,7 +118,8 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 				no.Remedy = "check the logs of both, and ask another member for the status"
 			}
 			say("waiting", no.Message+"; "+no.Remedy)
-			if time.Since(lost) >= cmp.Or(turn.Confirm, 2*time.Minute) {
+			overdue := time.Since(lost) >= cmp.Or(turn.Confirm, 2*time.Minute)
+			if overdue && !s.liveness.sawExit() {
 				return &advised{no, s.tree.hint(s.cmd, "status"), false}
 			}
 		case e.Type == httpapi.EventStatus:

@@ -39,6 +39,7 @@ type livenessCheck struct {
 
 	overSocket atomic.Bool // the command has connected to a Unix socket, so its server is on this machine
 	responded  atomic.Bool // a server has responded since the last poll
+	exited     atomic.Bool // a poll since the server's last response has found no process
 
 	once    sync.Once
 	polling sync.WaitGroup
@@ -107,6 +108,7 @@ func (c *livenessCheck) awaitDown(server localServer) bool {
 		// A response proves that there is a process, even if it cannot be found.
 		responded := c.responded.Swap(false)
 		if responded {
+			c.exited.Store(false)
 			explained = false
 		}
 		if responded || server.HasProcess() {
@@ -114,6 +116,7 @@ func (c *livenessCheck) awaitDown(server localServer) bool {
 			withoutRestarter = 0
 			continue
 		}
+		c.exited.Store(true)
 		withoutProcess += livenessPoll
 
 		// The polls miss short-lived processes, so the time starts again while anything may still restart the server.
@@ -140,6 +143,10 @@ func (c *livenessCheck) explainWait(restarter string, output []string) {
 	lines := restartAwaitedLines(c.s.errView(0), restarter, output)
 	c.s.reporter.Aside(func() { _, _ = io.WriteString(c.s.err, strings.Join(lines, "\n")+"\n") })
 }
+
+// sawExit reports whether the server has lost its last process, and has not responded since. The command should then
+// wait for the server or for this check, whose verdict is more exact than a time limit. c may be nil.
+func (c *livenessCheck) sawExit() bool { return c != nil && c.exited.Load() }
 
 // stop ends the check. It reports whether the check has cancelled the command.
 func (c *livenessCheck) stop() (serverDown bool) {

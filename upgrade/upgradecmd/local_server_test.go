@@ -118,6 +118,32 @@ func TestWhenALocalCommandGivesUp(t *testing.T) {
 	}
 }
 
+// The time limit of a restart applies to a process that does not answer, and not to a server without one.
+func TestLocalRestartOutlastsItsTimeLimit(t *testing.T) {
+	const limit = 20 * time.Second
+	restarts := func(s *script) {
+		turn := map[string]any{"member": "m1", "state": "restarting", "since": "@0s", "confirm": limit}
+		restart := map[string]any{"id": "s1", "status": "working", "total": 1, "turn": turn}
+		s.Before = []change{{Status: map[string]any{"rolling_restart": restart}}}
+		s.AtOnce = []change{{After: "1s", Down: []string{"m1"}}}
+	}
+	for name, c := range map[string]struct {
+		server scriptedServer
+		code   int
+		took   time.Duration
+	}{
+		"a process that hangs": {scriptedServer{process: forever}, CodeUnknown, limit},
+		"no process":           {scriptedServer{}, CodeNeedsHands, 30 * time.Second},
+		"a pending restart":    {scriptedServer{restarter: 5 * time.Minute}, CodeNeedsHands, 330 * time.Second},
+	} {
+		args := strings.Fields("upgrade status --watch")
+		r, took := runLocally(t, setup{script: "alone", change: restarts, args: args}, c.server)
+		if r.code != c.code || took < c.took || took > c.took+10*time.Second {
+			t.Errorf("%s: exit code %d after %v, want %d after %v", name, r.code, took, c.code, c.took)
+		}
+	}
+}
+
 func TestServerDownInJSON(t *testing.T) {
 	args := strings.Fields("upgrade start --yes --watch -o json")
 	r, _ := runLocally(t, setup{script: "alone-staged", change: staysAway(forever), args: args},
