@@ -42,8 +42,8 @@ func TestShortFiles(t *testing.T) {
 		"1 (name":   {},
 		"1 (name) ": {},
 		"1 (name) S 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23\n": {
-			Name: "name", State: "S", Parent: 4, Group: 5, Session: 6, Terminal: 7, Flags: 9, StartTime: "22", ExitCode: -1,
-			ChildFaults: 11},
+			Name: "name", State: "S", Parent: 4, Group: 5, Session: 6, Terminal: 7, Flags: 9, StartTime: "22",
+			ExitCode: -1, ChildFaults: 11},
 	} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "stat"), []byte(text), 0o600); err != nil {

@@ -21,7 +21,11 @@ func UnitOf(cgroup string) Unit {
 	for line := range strings.Lines(cgroup) {
 		// hierarchy:controllers:path; systemd's is 0 or called name=systemd.
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) != 3 || f[0] != "0" && f[1] != "name=systemd" {
+		if len(f) != 3 {
+			continue
+		}
+		ofSystemd := f[0] == "0" || f[1] == "name=systemd"
+		if !ofSystemd {
 			continue
 		}
 

@@ -19,13 +19,13 @@ func TestStories(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	// During the leader's trial, the old voter must use up its starts, or the followers must fail totally. The
 	// ConfirmTimeout keeps the canary's trial from taking a minute.
-	outlastsCrashes := []string{"-min-healthy=12s", "-confirm-timeout=25s"}
-	outlastsFailure := []string{"-min-healthy=25s", "-confirm-timeout=38s"}
+	forCrashes := []string{"-min-healthy=12s", "-confirm-timeout=25s"}
+	forFailure := []string{"-min-healthy=25s", "-confirm-timeout=38s"}
 	skips := join(earlyKind, unknownSkips, snapshots)
 	cases{
-		"old-voter-panics":            with(oldVoterCrashes, join(earlyKind, supervised), outlastsCrashes...),
-		"old-voter-exits":             with(oldVoterCrashes, join(earlyKind, supervised, unknownExits), outlastsCrashes...),
-		"old-voter-panics-watchdog":   with(oldVoterCrashes, earlyKind, outlastsCrashes...),
+		"old-voter-panics":            with(oldVoterCrashes, join(earlyKind, supervised), forCrashes...),
+		"old-voter-exits":             with(oldVoterCrashes, join(earlyKind, supervised, unknownExits), forCrashes...),
+		"old-voter-panics-watchdog":   with(oldVoterCrashes, earlyKind, forCrashes...),
 		"old-voter-skips":             with(oldVoterSkips, skips),
 		"old-voter-skips-no-checksum": with(oldVoterSkips, join(skips, noChecksum)),
 		"old-voter-skips-on-disk":     with(oldVoterIsDamaged, join(skips, onDisk, replaySkipped)),
@@ -35,7 +35,7 @@ func TestStories(t *testing.T) {
 		"persist-panics-supervised":   with(snapshotCrashes, join(persistPanics, supervised)),
 		"persist-fails":               with(persistHoldsTheRun, persistFails),
 		"snapshot-fails":              with(snapshotIsRefused, snapshotFails),
-		"forwarded-writes-fail":       with(followersFail, join(forwards, failsForwarded), outlastsFailure...),
+		"forwarded-writes-fail":       with(followersFail, join(forwards, failsForwarded), forFailure...),
 		"leadership-moves-back":       with(leadershipMovesBack, movesBack, "-min-healthy=8s"),
 		"cold-start":                  with(coldStart, plain),
 		"cold-start-sync-timeout":     with(coldStartWithSyncTimeout, plain, "-sync-timeout=1s"),

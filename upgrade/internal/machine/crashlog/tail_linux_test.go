@@ -22,7 +22,8 @@ func TestTailFallsBackToTheTracedPanic(t *testing.T) {
 		"only an exit":     {string(rune(ExitCrash)), -time.Minute, nil},
 	} {
 		p := binfile.Program{Path: filepath.Join(t.TempDir(), "app")}
-		if err := os.WriteFile(binfile.OutputPath(p), []byte(strings.Repeat(" ", headerSize)+c.traced), 0o600); err != nil {
+		trace := strings.Repeat(" ", headerSize) + c.traced
+		if err := os.WriteFile(binfile.OutputPath(p), []byte(trace), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		tail := Tail{program: p, since: time.Now().Add(c.since)}
