@@ -97,9 +97,9 @@ func TestWhenALocalCommandGivesUp(t *testing.T) {
 		took   time.Duration
 		warns  bool
 	}{
-		"a slow start":            {scriptedServer{process: forever}, slow, CodeOK, slow, false},
-		"a slow supervisor":       {scriptedServer{restarter: forever}, slow, CodeOK, slow, true},
-		"a start by hand in time": {scriptedServer{}, 20 * time.Second, CodeOK, 20 * time.Second, false},
+		"a slow start":           {scriptedServer{process: forever}, slow, CodeOK, slow, false},
+		"a slow supervisor":      {scriptedServer{restarter: forever}, slow, CodeOK, slow, true},
+		"a manual start in time": {scriptedServer{}, 20 * time.Second, CodeOK, 20 * time.Second, false},
 		"a supervisor that gives up": {
 			scriptedServer{restarter: slow}, forever, CodeNeedsHands, slow + 30*time.Second, true,
 		},

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -125,6 +126,34 @@ func TestCommandWaitsForASlowServer(t *testing.T) {
 		s.breakStarts()
 		s.prints("--yes RELEASE"+outlasts, upgradecmd.CodeTimeout, "runsv "+stillWaits)
 	})
+}
+
+// A command may not inspect a server that has more capabilities, so it recognizes the processes by their names.
+func TestCommandWithoutAccessToTheServer(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
+	hosttest.Needs(t, os.Geteuid() == 0, "root")
+	t.Parallel()
+	for name, c := range map[string]struct {
+		previousStart string // the content of its stage file
+		code          int
+	}{
+		"down": {"exit", upgradecmd.CodeNeedsHands},
+		"slow": {"", upgradecmd.CodeTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := install(t)
+			// The servers of other tests must not have the same name.
+			s.Must(os.Rename(s.Path("app"), s.Path(name)))
+			s.Start(s.Command("./" + name))
+			s.serves(previous)
+			s.breakStarts()
+			s.WriteFile(previous+lastWords, []byte(c.previousStart), 0o644)
+
+			archive := filepath.Join(made, release+".zip")
+			args := []string{"--bounding-set=-sys_ptrace", tool, "upgrade", "--yes", archive}
+			s.Expect(s.Command("setpriv", append(args, strings.Fields(outlasts)...)...))(c.code)
+		})
+	}
 }
 
 // outlastWait returns once a command has given up on another server, which is killed now. So the commands of s have had
