@@ -117,6 +117,7 @@
 //	sigaction                     signal handling below the Go runtime; the mark of a stop signal
 //	cutoff                        time limits on the application's hooks and logger
 //	linger                        the hooks between a hand-over and the engine
+//	socketcontrol                 the engine's access to long requests, warm-ups and cut children
 //	steady                        the age of stored timestamps, despite steps of the clock
 //	sched                         leaving processor time to the application; spare threads
 //	startup                       arguments, environment and directory of the next binary
