@@ -221,6 +221,7 @@ func (t *tracker) addRequest(q *request, major int) {
 		q.next.prev = q
 	}
 	t.reqs = q
+	t.tail = downloadTail{} // the connection's traffic no longer shows its progress
 	t.mu.Unlock()
 	if p := t.proto.Load(); p != http1Proto && p != http2Proto {
 		p = http1Proto
@@ -243,6 +244,7 @@ func (t *tracker) removeRequest(q *request) {
 	if q.next != nil {
 		q.next.prev = q.prev
 	}
+	t.noteTail(q)
 	t.mu.Unlock()
 	if q.kind != eventStream && t.s.paused.Load() {
 		t.answeredAt.Store(t.s.now())

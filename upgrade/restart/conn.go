@@ -34,6 +34,7 @@ type tracker struct {
 	state          atomic.Int32 // http.ConnState or noState
 	proto          atomic.Int32
 	silentSince    atomic.Int64 // when the client fell silent, as a value of Sockets.now
+	activeSince    atomic.Int64 // when the client last sent data after a silence of Config.Quiet
 	dirty          atomic.Bool  // bytes were read since the connection was last new or idle
 	reading        atomic.Bool  // the server is in Read
 	askedToClose   atomic.Bool  // a response asks the client to disconnect
@@ -50,7 +51,8 @@ type tracker struct {
 	mu           sync.Mutex
 	readDeadline time.Time // the deadline that the server set, restored after a hold
 	hold         *hold
-	reqs         *request // the requests being served, newest first
+	reqs         *request     // the requests being served, newest first
+	tail         downloadTail // of the last response, unless another request has begun since
 
 	onClose func() // may be nil
 }
@@ -179,7 +181,12 @@ func (t *tracker) noteRead(p []byte) {
 		t.proto.Store(sniffProto(p))
 	}
 	t.dirty.Store(true)
+
+	silentSince := t.silentSince.Load()
 	t.resetSilence()
+	if now := t.silentSince.Load(); now-silentSince >= int64(t.s.c.Quiet) {
+		t.activeSince.Store(now)
+	}
 }
 
 // resetSilence restarts the connection's idle time. Incrementing seq invalidates a drain's earlier finding that the

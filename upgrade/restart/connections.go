@@ -38,17 +38,20 @@ type BusyError struct {
 	Unattached int
 	peers      string // the addresses of those connections
 
-	foreseen bool // the drain has not waited for Requests, because they would need far longer than Bound
+	clients string        // the addresses of the connections with Requests
+	needed  time.Duration // if not 0, the drain has given up early, because Requests would need about this long
 }
 
 // Error lists the requests and connections that blocked the drain, with a remedy for each kind.
 func (e *BusyError) Error() string {
-	const requestAdvice = "; let them finish, or disconnect their clients; " +
-		"the application can end them when Draining is closed, cut them with CloseAfter, or keep them with HandOver"
-	if e.foreseen {
-		return fmt.Sprintf("restart: drain: %s need far longer than %v: %s%s",
-			humanize.Count(len(e.Requests), "request would", "requests would"), e.Bound,
-			describeRequests(e.Requests), requestAdvice)
+	inFlight := "still in flight: " + describeRequests(e.Requests) + "; let them finish, or disconnect their clients"
+	if e.clients != "" {
+		inFlight += " (" + e.clients + ")"
+	}
+	inFlight += "; the application can end them when Draining is closed, cut them with CloseAfter, or keep them with HandOver"
+	if e.needed > 0 {
+		return fmt.Sprintf("restart: drain: it would take about %v, and may take only %v: %s %s", e.needed.Round(time.Second),
+			e.Bound, humanize.Count(len(e.Requests), "request is", "requests are"), inFlight)
 	}
 
 	var parts []string
@@ -57,7 +60,7 @@ func (e *BusyError) Error() string {
 			parts = append(parts, humanize.Count(n, one, many)+" "+rest)
 		}
 	}
-	add(len(e.Requests), "request is", "requests are", "still in flight: "+describeRequests(e.Requests)+requestAdvice)
+	add(len(e.Requests), "request is", "requests are", inFlight)
 	add(e.Half, "connection is", "connections are", "half-way through a request or a response; "+
 		"try again; the application can set its ReadHeaderTimeout and WriteTimeout below DrainBound")
 	add(e.Restless, "connection is", "connections are", "never idle for long enough; try again; the application can lower Quiet")
@@ -294,6 +297,7 @@ func (s *Sockets) busyError() *BusyError {
 	e := &BusyError{Bound: s.c.DrainBound}
 	now := s.now()
 	var opaque []*tracker // connections whose requests are invisible: hijacked, or of a server not passed to Attach
+	var withRequests []*tracker
 	for _, t := range s.connections() {
 		// With leftToStop, the application's stop functions will close the opaque connections after the drain.
 		switch v, _, _ := s.assess(t, now, s.long.leftToStop.Load()); {
@@ -303,6 +307,7 @@ func (s *Sockets) busyError() *BusyError {
 			}
 		case v == serving, v == inGrace, v == expired:
 			e.Requests = t.appendRequests(e.Requests, func(*request) bool { return true })
+			withRequests = append(withRequests, t)
 		case v == partial:
 			e.Half++ // part-way through a request or a response
 		case v.blocks() && !t.h2c.Load():
@@ -310,6 +315,7 @@ func (s *Sockets) busyError() *BusyError {
 		}
 	}
 	e.Unattached, e.peers = len(opaque), describePeers(opaque)
+	e.clients = describePeers(withRequests)
 	sortByAge(e.Requests)
 	return e
 }

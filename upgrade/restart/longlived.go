@@ -137,7 +137,7 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	if open := s.lastingRequests(stopFollows); len(open) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
-				"new clients would wait %v, and then the upgrade fails",
+				"new clients would wait %v in each attempt, and then the upgrade fails",
 				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open), s.c.DrainBound),
 			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
 		})
@@ -199,8 +199,10 @@ func (s *Sockets) lastingTransfers() (list []Request) {
 	return list
 }
 
-// describePeers formats the remote and local addresses of the oldest connections in list. It sorts list.
+// describePeers formats the remote and local addresses of the oldest connections in list, as far as they are known.
+// It changes list.
 func describePeers(list []*tracker) string {
+	list = slices.DeleteFunc(list, func(t *tracker) bool { return t.raw == nil })
 	stable.Sort(list, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
 	return joinFirst(list, func(t *tracker) string {
 		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {

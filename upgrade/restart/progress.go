@@ -23,7 +23,8 @@ type progress struct {
 	written  atomic.Int64
 
 	uploadSize int64 // the request's Content-Length, or -1
-	unobserved bool  // the handler's calls are not visible, so the remaining fields stay zero
+	unobserved bool  // the handler's calls are not visible, so only its connection shows progress
+	completed  bool  // the handler has returned, and its client is still there
 
 	// The tracker's mutex guards the remaining fields.
 	respondedAt  int64 // 0 until the response begins
@@ -67,6 +68,9 @@ func (t *tracker) advances(q *request, now int64) bool {
 	if now-began < int64(minTransferAge) {
 		return false
 	}
+	if q.respondedAt != 0 && now-q.respondedAt < int64(minTransferAge/2) { // such as a long poll that is ending
+		return false
+	}
 
 	movedAt := t.lastMove(q)
 	if movedAt == 0 || now-movedAt > int64(stallTime) {
@@ -75,8 +79,46 @@ func (t *tracker) advances(q *request, now int64) bool {
 
 	// A long poll or a hung handler may have read its request and sent a header, but only at its beginning.
 	movedLater := movedAt-began >= int64(minTransferAge/2)
-	isBulk := q.downloadSize > 0 || q.written.Load() >= bulkSize
-	return movedLater || isBulk
+	return movedLater || q.isBulk()
+}
+
+func (p *progress) isBulk() bool { return p.downloadSize > 0 || p.written.Load() >= bulkSize }
+
+// A downloadTail is the end of a large HTTP/2 response, which buffers hold after its handler has returned. That can be
+// several megabytes. The client acknowledges them as it reads, so the connection is never silent enough for a drain,
+// and closing it would answer the next acknowledgement with a reset.
+type downloadTail struct {
+	method, path string
+	respondedAt  int64
+	returnedAt   int64 // 0 if there is no tail
+}
+
+// noteTail records the tail of q, whose handler has returned. t.mu must be held.
+func (t *tracker) noteTail(q *request) {
+	if q.http1 || !q.completed || !q.isBulk() || q.kind == eventStream {
+		return
+	}
+	endedByDrain := t.s.paused.Load() && (q.poll || t.s.transfers.mayEnd(q))
+	if !endedByDrain {
+		t.tail = downloadTail{method: q.method, path: q.path, respondedAt: q.respondedAt, returnedAt: t.s.now()}
+	}
+}
+
+// tailAdvances reports whether the client is still reading the tail of a long download. t.mu must be held.
+func (t *tracker) tailAdvances(now int64) bool {
+	if t.tail.returnedAt == 0 || now-t.tail.respondedAt < int64(minTransferAge) {
+		return false
+	}
+
+	// What a client sends after a silence is a ping, and no acknowledgement.
+	quiet := int64(t.s.c.Quiet)
+	neverSilent := t.activeSince.Load()-t.tail.returnedAt < quiet && now-max(t.tail.returnedAt, t.silentSince.Load()) < quiet
+	if neverSilent {
+		return true
+	}
+
+	state, _ := sendStateOf(t.raw)
+	return state.hasBacklog && state.idleFor < stallTime
 }
 
 // lastMove returns when a body of q last advanced, or 0 if none has. t.mu must be held.
@@ -123,10 +165,17 @@ func extrapolate(elapsed time.Duration, done, size int64) time.Duration {
 	return time.Duration(min(left, float64(longest)))
 }
 
-// sent returns how many bytes the connection has delivered, and when it last sent any. Both are 0 if they are unknown.
+// A sendState is what the kernel knows about the data that was written to a connection.
+type sendState struct {
+	acknowledged int64         // bytes
+	idleFor      time.Duration // since data was last sent
+	hasBacklog   bool          // some data has not been sent yet
+}
+
+// sent returns how many bytes the connection has completed, and when it last sent any. Both are 0 if they are unknown.
 func (t *tracker) sent() (bytes, at int64) {
-	if bytes, ago, ok := sentByKernel(t.raw); ok {
-		return bytes, t.s.now() - int64(ago)
+	if state, ok := sendStateOf(t.raw); ok {
+		return state.acknowledged, t.s.now() - int64(state.idleFor)
 	}
 	return t.sentBytes.Load(), t.sentAt.Load()
 }

@@ -2,9 +2,7 @@
 
 package restart
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
-func sentByKernel(net.Conn) (bytes int64, ago time.Duration, ok bool) { return 0, 0, false }
+// sendStateOf returns false, because only Linux is asked about its connections.
+func sendStateOf(net.Conn) (state sendState, ok bool) { return sendState{}, false }

@@ -100,6 +100,8 @@ func (q *request) askToReconnect(h http.Header) {
 // to be something else, it aborts the response, so that the client does not mistake a part for the whole.
 func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.handler.ServeHTTP(w, r)
+	c.completed = r.Context().Err() == nil
+
 	cancelled := c.cancelled.Load()
 	if cancelled && c.status < 300 && !c.events && mediaType(w.Header()) != eventStreamType {
 		c.t.resetOnClose()

@@ -30,6 +30,7 @@ const (
 // A transfer describes such a request at one moment.
 type transfer struct {
 	Request
+	conn   *tracker
 	left   time.Duration // the estimate of timeLeft
 	mayEnd bool          // the application may end it when a drain begins
 }
@@ -85,16 +86,28 @@ func (s *Sockets) listTransfers() (list []transfer) {
 
 	now := s.now()
 	for _, t := range s.connections() {
-		t.mu.Lock()
-		for q := t.reqs; q != nil; q = q.next {
-			if t.isTransfer(q, now) {
-				list = append(list, transfer{q.describe(), t.timeLeft(q, now), s.transfers.mayEnd(q)})
-			}
-		}
-		t.mu.Unlock()
+		list = t.appendTransfers(list, now)
 	}
 
 	stable.Sort(list, func(a, b transfer) int { return cmp.Compare(b.Age, a.Age) })
+	return list
+}
+
+// appendTransfers appends the transfers on t to list.
+func (t *tracker) appendTransfers(list []transfer, now int64) []transfer {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for q := t.reqs; q != nil; q = q.next {
+		if t.isTransfer(q, now) {
+			mayEnd := t.s.transfers.mayEnd(q)
+			list = append(list, transfer{Request: q.describe(), conn: t, left: t.timeLeft(q, now), mayEnd: mayEnd})
+		}
+	}
+	if t.tailAdvances(now) {
+		download := Request{Method: t.tail.method, Path: t.tail.path, Age: time.Duration(now - t.tail.respondedAt)}
+		list = append(list, transfer{Request: download, conn: t})
+	}
 	return list
 }
 
@@ -156,17 +169,28 @@ func (s *Sockets) checkTransfers(ctx context.Context) error {
 		}
 
 	case socketcontrol.CannotWait:
-		hopeless := &BusyError{Bound: s.c.DrainBound, foreseen: true}
-		for _, t := range s.listTransfers() {
-			if !t.mayEnd && t.left/hopelessFactor > s.c.DrainBound {
-				hopeless.Requests = append(hopeless.Requests, t.Request)
-			}
-		}
-		if len(hopeless.Requests) > 0 {
-			return hopeless
-		}
+		return s.hopelessTransfers()
 	}
 	return nil
+}
+
+// hopelessTransfers returns a *BusyError for the transfers that no drain could finish, or nil if there are none.
+func (s *Sockets) hopelessTransfers() error {
+	e := &BusyError{Bound: s.c.DrainBound}
+	var conns []*tracker
+	for _, t := range s.listTransfers() {
+		if !t.mayEnd && t.left/hopelessFactor > s.c.DrainBound {
+			e.Requests = append(e.Requests, t.Request)
+			e.needed = max(e.needed, t.left)
+			conns = append(conns, t.conn)
+		}
+	}
+	if len(conns) == 0 {
+		return nil
+	}
+
+	e.clients = describePeers(conns)
+	return e
 }
 
 // noteReactions marks the requests that the application has not ended although Draining is closed. overdue means that

@@ -107,6 +107,7 @@ func (s *transferServer) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/file/", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, file) })
 	mux.HandleFunc("/one-write", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 128<<20)) })
+	mux.HandleFunc("/small", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 2<<20)) })
 	mux.HandleFunc("/upload", func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
 	mux.Handle("/lines/", repeat("application/x-ndjson", never))
 	mux.Handle("/events", repeat(eventStreamType, never))
@@ -279,6 +280,55 @@ func TestOtherRequestsAreNotAwaited(t *testing.T) {
 	}
 }
 
+// The whole response fits into the client's flow-control window, so its handler returns at once.
+func TestTailOfADownloadIsAwaited(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(s *transferServer, body io.Reader){
+		"until it is read":      func(_ *transferServer, body io.Reader) { io.Copy(io.Discard, body) },
+		"until another request": func(s *transferServer, _ io.Reader) { s.request("/hang") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newTransferServer(t, overHTTP2, Config{})
+			resp, err := s.client.Get(s.url + "/small")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			s.until("the handler has returned", func() bool { return !s.serves("/small") })
+
+			awaited := func() bool {
+				time.Sleep(100 * time.Millisecond)
+				io.CopyN(io.Discard, resp.Body, 8<<10)
+				return s.control.Transfers("run") != ""
+			}
+			for range 15 { // the download has then lasted longer than Quiet
+				awaited()
+			}
+			s.until("the download is awaited", awaited)
+
+			end(s, resp.Body)
+			s.until("the wait has ended", func() bool { return s.control.Transfers("run") == "" })
+		})
+	}
+}
+
+// With many such clients, one of them would always have sent something in the last second.
+func TestPingIsNoProgress(t *testing.T) {
+	s := newTransferServer(t, overHTTP2, Config{})
+	s.client.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{SendPingTimeout: 2 * DefaultQuiet}
+	resp, err := s.client.Get(s.url + "/small")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	io.Copy(io.Discard, resp.Body)
+
+	conn := s.connections()[0]
+	finished := s.now()
+	s.until("a ping has arrived", func() bool { return conn.silentSince.Load()-finished > int64(3*DefaultQuiet) })
+	s.wantAwaited("")
+}
+
 func TestStalledDownloadIsNotAwaited(t *testing.T) {
 	s := newTransferServer(t, overHTTP1, Config{})
 	resp, err := s.client.Get(s.url + "/file/a")
@@ -424,7 +474,7 @@ func TestDrainThatCannotWait(t *testing.T) {
 			if !errors.As(err, new(*BusyError)) {
 				t.Fatal(err)
 			}
-			for _, want := range []string{c.path, "CloseAfter", "HandOver"} {
+			for _, want := range []string{c.path, "from 127.", "CloseAfter", "HandOver"} {
 				if !strings.Contains(err.Error(), want) {
 					t.Errorf("the error does not name %s: %v", want, err)
 				}

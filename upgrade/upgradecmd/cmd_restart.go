@@ -109,7 +109,7 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 			turn := cmp.Or(now.RollingRestart.Turn, &tracking.Turn{Member: now.ObservedBy})
 			no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Err: e.Err,
 				Message: turn.Member + " is down or unreachable, and no member reports the result of the restart",
-				Remedy:  "check the log of " + turn.Member + "; if it has exited, fix the setting and start it"}
+				Remedy:  "check the log of " + turn.Member + "; if it has exited, fix the cause and start it"}
 			if now.RollingRestart.Installed {
 				no.Remedy = packageAdvice(now)
 			}

@@ -19,6 +19,7 @@ func TestCheckStatesTheCostOfAFailedStart(t *testing.T) {
 		"defaults":       {env: "MIN_HEALTHY=", cost: "out of service for up to 2m10s", suggestsOther: true},
 		"ConfirmTimeout": {env: "CONFIRM=20s", cost: "out of service for up to 20s", suggestsOther: true},
 		"a lock":         {env: "LOCKS=1", cost: "set ConfirmTimeout"},
+		"no Startable":   {cost: "a broken configuration keeps it down", suggestsOther: true},
 		"hand-over":      {env: handOver, cost: "costs no outage"},
 		"with Release":   {env: "HAND_OVER=release", cost: "out of service for up to 2m0s"},
 	} {

@@ -167,7 +167,10 @@ func TestWaitForATransferEnds(t *testing.T) {
 				s.awaitStatus("GET /download")
 				s.run("resume")
 			}
-			ends(upgradecmd.CodeFailed, "GET /download", "CloseAfter", "HandOver")
+			out := ends(upgradecmd.CodeFailed, "GET /download", "CloseAfter", "HandOver")
+			if c.resumes && strings.Contains(out[strings.Index(out, "resumed")+1:], "keeps serving until") {
+				t.Errorf("the wait is announced again: %s", out)
+			}
 			wantNoFailure()
 			s.Must(finish())
 		})

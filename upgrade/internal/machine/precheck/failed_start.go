@@ -23,13 +23,17 @@ func (p Machine) failedStart(ctx context.Context) finding {
 		return passes("hand-over").titled("A failed start costs no outage: the old process keeps serving.")
 	}
 
-	cost := fmt.Sprintf("A failed start takes this server out of service for up to %v.", p.Start.Confirm)
-	advice := "To lower that, set ConfirmTimeout above the longest start plus MinHealthy"
+	cost := fmt.Sprintf("A release that fails to start takes this server out of service for up to %v.", p.Start.Confirm)
+	advice := "To lower that time, set ConfirmTimeout above the longest start plus MinHealthy"
 	if p.Start.Confirm == 0 {
-		cost = "A failed start takes this server out of service until an operator rolls back."
-		advice = "To lower that, leave StartLimit unset"
+		cost = "A release that fails to start takes this server out of service until an operator rolls back."
+		advice = "To lower that time, leave StartLimit unset"
 	} else if p.Start.Took > 0 {
 		advice += fmt.Sprintf(" (the last start took %v)", p.Start.Took.Round(min(p.Start.Took, 10*time.Millisecond)))
+	}
+
+	if p.Startable == nil && !p.Method.Overlaps {
+		cost += " Without a Startable hook, a broken configuration keeps it down until that is fixed."
 	}
 
 	f := passes("%s", p.Method.Name).titled(cost)

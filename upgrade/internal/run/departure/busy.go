@@ -63,6 +63,9 @@ func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
 	return delay, err
 }
 
+// SkipBusy takes the place of Busy if nothing may delay the departure, for example because an operator has said so.
+func (d *Departure) SkipBusy() { d.app.canWait = false }
+
 // transfers describes the long requests that would keep a drain, and with it all new clients, waiting.
 func (a *App) transfers(id string) string {
 	drains := a.Drain != nil || a.Restart.Overlaps

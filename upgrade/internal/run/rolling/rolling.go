@@ -197,6 +197,7 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 	}
 	r.busy, r.busyAt, r.overruled = nil, time.Now(), ""
 	if overruled {
+		r.departure.SkipBusy()
 		return nil
 	}
 

@@ -81,7 +81,7 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 		if r.failedDrains >= decide.MaxAttempts {
 			r.failure = r.waiting(reasons.DrainFailed,
 				"keeps running, because it could not drain its clients: "+err.Error(),
-				"let the long requests finish, or raise DrainTimeout; then run restart again")
+				"let the long requests finish, or disconnect their clients; then run restart again")
 		}
 		return fmt.Errorf("upgrade: drain for the restart: %w", err)
 	}

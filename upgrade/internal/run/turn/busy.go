@@ -36,6 +36,7 @@ func (t *Turn) ObserveBusy(v *decide.View) {
 func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	p := &t.postponed
 	if p.run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
+		t.departure.SkipBusy()
 		return false
 	}
 
