@@ -18,6 +18,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 )
 
+// stopServerAfterHang limits a server's stop function after a verdict that requests hang. A graceful stop would wait for
+// those requests, and leave no time for the stop functions that close the data.
+const stopServerAfterHang = time.Second
+
 // Add registers a server. [Server.Run] calls serve in a goroutine once the process is ready, and serve must block until
 // it is stopped. stop is the server's graceful stop function, such as its Shutdown method: it must stop accepting or
 // reading, and make serve return.
@@ -45,6 +49,11 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 				return
 			}
 			stopped.Store(true)
+			if cutoff.AfterHang(ctx) && s.Upgrade.StopTimeout == 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, stopServerAfterHang)
+				defer cancel()
+			}
 			err = stop(ctx)
 			select {
 			case <-returned:
