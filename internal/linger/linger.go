@@ -35,6 +35,9 @@ type Hooks struct {
 	// serving again. dataOpen is false if the application has released its data.
 	Resumable func(dataOpen bool) error
 
+	// Resume is called right before this process accepts again after a failed hand-over.
+	Resume func()
+
 	// EndStandby is called when this process stops standing by, and so can no longer replace a failed successor.
 	EndStandby func(Terms)
 

@@ -309,6 +309,9 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 			return fmt.Errorf("%w; %w: %w; the server stays drained, restart it", err, ErrNotReacquired, e)
 		}
 	}
+	if h.hooks.Resume != nil {
+		h.hooks.Resume()
+	}
 	if h.undo != nil {
 		h.undo()
 	}

@@ -78,11 +78,15 @@ func (s *Self) Attach(m restart.Method) restart.Method {
 	}
 	m.Restart = func(ctx context.Context, path string) error {
 		h := &handOver{Self: s, engine: ctx}
+		resume := sync.OnceValue(h.resume)
 		err := start(linger.With(s.Describe(ctx), func(hooks *linger.Hooks) {
 			hooks.Begin, hooks.EndStandby, hooks.End = h.begin, h.retire, h.end
 			hooks.Unfit = s.Unfit
+
+			// A waiting command must not get the status from before the hand-over.
+			hooks.Resume = func() { _ = resume() } // the later call reports the error
 		}), path)
-		if failed := h.resume(); failed != nil {
+		if failed := resume(); failed != nil {
 			return errors.Join(err, fmt.Errorf("%w: %w", restart.ErrNotReacquired, failed))
 		}
 		return err
