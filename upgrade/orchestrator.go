@@ -135,6 +135,7 @@ func New(c Config) (*Orchestrator, error) {
 		asOld: asOld, old: oldproc.Find(started.Program, started.Barrier().Dir),
 		starting: make(chan struct{}, 1), clusterChecks: newCheckQueue(), machineChecks: newCheckQueue(),
 	}
+	o.old.Sockets = c.Restart.Control
 	log, machine := c.Logger, c.machine(started, asBuiltin(c.Replacer) == nil)
 	if c.Feed != "" {
 		machine.Withdrawn = func(version string) string { return o.feed.Withdrawn(version) }

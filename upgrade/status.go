@@ -94,6 +94,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			sm.Data, sm.Bake, sm.Observation = o.data.Status(), o.bake.Status(), o.bake.Observation()
 		}
 		sm.Old = o.old.On(sm.ID, &v, peerReports)
+		if slices.ContainsFunc(sm.Old, func(p api.OldProcess) bool { return p.Accepting }) {
+			sm.NotServing = ""
+		}
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
 			s.Versions[sm.Version]++

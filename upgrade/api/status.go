@@ -452,6 +452,9 @@ type OldProcess struct {
 	Jobs int `json:"jobs"`
 	// InStop reports that the process is waiting for the application's stop functions.
 	InStop bool `json:"in_stop"`
+
+	// Accepting reports that a process in OldStandby still has all clients, because the new one is not ready yet.
+	Accepting bool `json:"accepting,omitempty"`
 }
 
 // These are the values of [OldProcess.State].

@@ -1138,6 +1138,7 @@ components:
           connections: { type: integer }
           jobs: { type: integer }
           in_stop: { type: boolean, description: It waits for the stop functions of the application }
+          accepting: { type: boolean, description: "It still has all clients, because the new process is not ready yet" }
     Policy:
       type: object
       required: [mode]

@@ -17,8 +17,11 @@ const (
 	msgConfirmed = 'C'
 )
 
-// msgAccept is the old process's request that a successor that is warming up accepts clients now.
-const msgAccept = 'A'
+// The one-byte messages that the old process sends to a successor that is warming up.
+const (
+	msgServing = 'S' // repeated, so that the successor notices if the old process is stopped or hangs
+	msgAccept  = 'A' // the successor must accept clients now
+)
 
 // msgReleased is the old process's reply that it will not take over again. Its Report follows as JSON when it exits.
 // Older library versions parse both together, so the byte is white space.
@@ -30,7 +33,8 @@ type parentProcess struct {
 	child bool     // this process is its child
 	link  *os.File // reaches EOF when the old process exits for any reason
 
-	unfit chan struct{} // closed when it has sent msgAccept, or no longer stands by
+	serving chan struct{} // signalled by msgServing
+	unfit   chan struct{} // closed when it has sent msgAccept, or no longer stands by
 }
 
 // send writes msg to the old process. It ignores errors, which occur only if that process has exited.
@@ -41,13 +45,8 @@ func (e *parentProcess) send(msg byte) { e.link.Write([]byte{msg}) }
 func (s *Sockets) awaitParent(e *parentProcess) {
 	defer e.link.Close()
 	link := bufio.NewReader(e.link)
-	first, _ := link.Peek(1)
-	close(e.unfit) // whatever it has sent, and also if it has exited
-	if len(first) == 1 && first[0] == msgAccept {
-		link.Discard(1)
-		first, _ = link.Peek(1)
-	}
-	if len(first) == 1 && first[0] == msgReleased {
+	e.readWarmUpMessages(link)
+	if first, _ := link.Peek(1); len(first) == 1 && first[0] == msgReleased {
 		s.forgetParent()
 	}
 	msg, _ := io.ReadAll(link) // an error also means that the process has exited

@@ -39,6 +39,11 @@ func (h *handOver) serveDuringWarmUp(ctx context.Context) error {
 
 	helpers.Go(func() { h.yieldCommands(warmUp) })
 	helpers.Go(func() {
+		for sleepContext(warmUp, parentSilence/10) == nil {
+			h.child.send([]byte{msgServing})
+		}
+	})
+	helpers.Go(func() {
 		if h.awaitUnfit(warmUp) {
 			h.child.send([]byte{msgAccept})
 		}

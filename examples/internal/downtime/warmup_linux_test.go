@@ -44,11 +44,25 @@ func TestOldProcessServesDuringTheWarmUp(t *testing.T) {
 			ends := s.begin(c.command)
 			s.awaitStatus(warmingUp)
 			s.awaitStatus(c.until)
+			s.run("status", "serving=1", "serves from its old process")
 			warm()
 			ends(0)
 			s.serves(c.next)
 			wantNoFailure()
 		})
+	}
+}
+
+func TestCancelledWarmUpIsNoOutage(t *testing.T) {
+	s := start(t, handOver, "CONFIRM=1h")
+	s.set(release + " is cold")
+	s.run("stage --yes RELEASE")
+	s.run("start --yes")
+	s.awaitStatus(warmingUp)
+
+	s.run("cancel --yes")
+	if out := s.run("status", "serving=1", "still on trial"); strings.Contains(out, "critical") {
+		t.Errorf("the status reports an outage: %s", out)
 	}
 }
 
@@ -82,13 +96,14 @@ func TestReleaseThatIsNeverReadyGetsNoClient(t *testing.T) {
 // The release never becomes ready, so only the condition of the old process can give it the clients.
 func TestUnfitOldProcessPassesItsClientsOn(t *testing.T) {
 	t.Parallel()
-	matrix := tiertest.NewMatrix(t, "unready", "failing", "killed")
+	matrix := tiertest.NewMatrix(t, "unready", "failing", "frozen")
 	for name, disturb := range map[string]func(s app, old int){
 		"unready": func(s app, _ int) { s.set(previous + " is cold") },
 		"failing": func(s app, _ int) {
 			s.set(previous + " fails")
 			s.keepRequesting("/page")
 		},
+		"frozen": func(s app, old int) { s.Must(syscall.Kill(old, syscall.SIGSTOP)) },
 		"killed": func(s app, old int) { s.Must(syscall.Kill(old, syscall.SIGKILL)) },
 	} {
 		matrix.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -23,6 +24,9 @@ import (
 
 // Others tracks the old processes that existed when this process started. No more can appear while it serves.
 type Others struct {
+	// Sockets tells whether the process that stands by still accepts the clients. It may be nil.
+	Sockets socketcontrol.Control
+
 	mu    sync.Mutex
 	found []oldfile.Entry // the processes whose exit has not been reported
 }
@@ -47,8 +51,10 @@ func (o *Others) entries() (all []oldfile.Entry) {
 
 // Running returns the old processes that are still running, oldest first.
 func (o *Others) Running() (all []api.OldProcess) {
+	warmingUp := o.Sockets != nil && o.Sockets.Deferred()
 	for _, e := range o.entries() {
 		if e.Alive && e.PID != os.Getpid() {
+			e.Accepting = warmingUp && e.State == api.OldStandby
 			all = append(all, e.OldProcess)
 		}
 	}

@@ -64,6 +64,12 @@ func (m *moment) findTroubles() {
 		if text := describeOld(member); text != "" {
 			add(Lingering, Info, "still runs "+text, "An old process takes no new work, and blocks a commit")
 		}
+		for _, p := range member.Old {
+			if p.Accepting {
+				add(Lingering, Info, "serves from its old process "+strconv.Itoa(p.PID)+", with "+p.Version,
+					"The new process gets the clients once it is ready")
+			}
+		}
 		if Working(&m.Status) && InFlight(member.State) && m.Run != nil {
 			m.judgeTurn(member, add)
 		} else if !Excluded(&m.Status, member) &&
@@ -190,7 +196,7 @@ func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 }
 
 // describeOld describes the old processes that m still runs after hand-overs, with their connections and jobs. It omits
-// one that only stands by during a trial.
+// one that only stands by during a trial, or still accepts the clients.
 func describeOld(m *api.StatusMember) string {
 	var texts []string
 	for _, p := range m.Old {
@@ -205,7 +211,8 @@ func describeOld(m *api.StatusMember) string {
 		add(p.InStop && p.Connections+p.Jobs == 0, "in its stop function")
 		add(p.State == api.OldStopping, "being stopped")
 		add(!p.Until.IsZero(), "until "+p.Until.UTC().Format("2006-01-02 15:04 UTC"))
-		if p.State != api.OldStandby || !m.OnTrial && !InFlight(m.State) {
+		standsByInTrial := p.State == api.OldStandby && (m.OnTrial || InFlight(m.State))
+		if !standsByInTrial && !p.Accepting {
 			texts = append(texts, p.Version+" ("+strings.Join(facts, ", ")+")")
 		}
 	}
