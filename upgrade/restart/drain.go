@@ -129,9 +129,11 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	close(s.lameDuckBegun)
 	s.mu.Unlock()
 
-	lameDuck, drainBound := max(0, s.c.LameDuck), s.c.DrainBound
+	lameDuck := max(0, s.c.LameDuck)
+	drainBound := s.c.DrainBound
 	if cutoff.AfterHang(ctx) {
-		lameDuck, drainBound = 0, min(drainBound, boundAfterHang)
+		lameDuck = 0
+		drainBound = min(drainBound, boundAfterHang)
 	}
 
 	err := s.await(ctx, time.Now().Add(lameDuck), func() (bool, int64) {

@@ -239,10 +239,13 @@ type phase struct {
 func (h *handOver) await(ctx context.Context, p phase) error {
 	timer := time.NewTimer(p.limit)
 	defer timer.Stop()
-	c, stopEarly := h.child, h.stopEarly.Done()
+
+	c := h.child
+	stopEarly := h.stopEarly.Done()
 	if h.retirement != nil {
 		stopEarly = nil
 	}
+
 	select {
 	case <-stopEarly: // stop serving, but stay to restart the server if the successor fails
 		h.stopServing(ctx)
@@ -263,15 +266,18 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 	case <-ctx.Done():
 		return fmt.Errorf("%s the successor (process %d) was stopped: %w", p.before, c.process.Pid, context.Cause(ctx))
 	}
+
 	switch {
 	case isClosed(p.done) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
 		return nil
 	case isClosed(c.exited):
 		return linger.ExitError{
-			Message: fmt.Sprintf("the successor (process %d) %s, %s; check its output", c.process.Pid, c.describeExit(), p.before),
+			Message: fmt.Sprintf("the successor (process %d) %s, %s; check its output",
+				c.process.Pid, c.describeExit(), p.before),
 		}
 	}
-	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped", c.process.Pid, p.before)
+	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped",
+		c.process.Pid, p.before)
 }
 
 // stopServing makes this process finish its work while it stands by. It keeps the sockets for the next binary.

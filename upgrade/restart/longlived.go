@@ -73,10 +73,11 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 	end = s.long.notifiedAt.Load() + int64(grace)
 	// Allow time for the first request, because a graceful stop would mistake a new connection for an idle one.
 	first := t.accepted + int64(s.c.Quiet)
+	closable := t.raw != nil && v == serving && !t.opaque()
 	switch {
 	case t.opaque() && grace >= 0 && leftToStop:
 		return first, false
-	case grace == 0 && t.raw != nil && v == serving && !t.opaque() && t.onlyEventStreams():
+	case grace == 0 && closable && t.onlyEventStreams():
 		// The handlers have ignored their contexts. The last other response on the connection may still be on its way.
 		return max(end, t.answeredAt.Load()) + int64(s.c.Quiet), true
 	case grace <= 0 || t.raw == nil:

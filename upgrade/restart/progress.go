@@ -112,8 +112,9 @@ func (t *tracker) tailAdvances(now int64) bool {
 
 	// What a client sends after a silence is a ping, and no acknowledgement.
 	quiet := int64(t.s.c.Quiet)
-	neverSilent := t.activeSince.Load()-t.tail.returnedAt < quiet && now-max(t.tail.returnedAt, t.silentSince.Load()) < quiet
-	if neverSilent {
+	wasSilent := t.activeSince.Load()-t.tail.returnedAt >= quiet
+	isSilent := now-max(t.tail.returnedAt, t.silentSince.Load()) >= quiet
+	if !wasSilent && !isSilent {
 		return true
 	}
 
@@ -172,7 +173,7 @@ type sendState struct {
 	hasBacklog   bool          // some data has not been sent yet
 }
 
-// sent returns how many bytes the connection has completed, and when it last sent any. Both are 0 if they are unknown.
+// sent returns how many bytes the connection has delivered, and when it last sent any. Both are 0 if they are unknown.
 func (t *tracker) sent() (bytes, at int64) {
 	if state, ok := sendStateOf(t.raw); ok {
 		return state.acknowledged, t.s.now() - int64(state.idleFor)

@@ -210,7 +210,10 @@ func (s *Sockets) noteReactions(overdue bool) {
 			}
 			keepsMoving := movedAt-q.firstMoveInDrain >= int64(reactionTime)
 
-			if overdue || keepsMoving || q.finite() && hadTime {
+			// A download may be one long write, and waiting for it by mistake ends by itself.
+			downloadContinues := q.finite() && hadTime
+
+			if overdue || keepsMoving || downloadContinues {
 				q.ignoresDrain = true
 			}
 		}

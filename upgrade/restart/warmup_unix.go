@@ -74,7 +74,9 @@ func (h *handOver) yieldCommands(ctx context.Context) {
 			if t.gate == nil || isForClients(t.gate) {
 				continue
 			}
-			if v, _, _ := t.judge(h.s.now()); v == quiet || v == serving && t.onlyPolls() {
+			v, _, _ := t.judge(h.s.now())
+			watches := v == serving && t.onlyPolls()
+			if watches || v == quiet {
 				t.raw.Close()
 			}
 		}
@@ -92,7 +94,8 @@ func (s *Sockets) awaitSelfConnection(ctx context.Context) bool {
 	}
 
 	for began := time.Now(); ctx.Err() == nil; {
-		for fd, last := firstFD, highestDescriptor()+spareDescriptors; fd <= last; fd++ {
+		last := highestDescriptor() + spareDescriptors
+		for fd := firstFD; fd <= last; fd++ {
 			if connectsTo(fd, listeners) {
 				return true
 			}

@@ -59,7 +59,8 @@ func (s *Self) Retired() <-chan struct{} { return s.retired }
 // Describe adds to ctx what the checks of a hand-over need to know about this server.
 func (s *Self) Describe(ctx context.Context) context.Context {
 	return linger.With(ctx, func(h *linger.Hooks) {
-		h.StopTimeout, h.Data = s.StopTimeout, s.Data
+		h.StopTimeout = s.StopTimeout
+		h.Data = s.Data
 		if s.File != nil {
 			h.OwnLock = filepath.Base(s.File.Path()) + ".lock"
 		}

@@ -206,7 +206,8 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 	switch {
 	case r.delay.Reason != "":
 		r.busy = r.waiting(reasons.MemberBusy, "is busy: "+r.delay.Reason, "nothing; resume overrules it")
-		r.busy.Until, r.busy.Owner = r.delay.Until.UTC(), "BusyTimeout"
+		r.busy.Until = r.delay.Until.UTC()
+		r.busy.Owner = "BusyTimeout"
 	case errors.Is(err, departure.ErrStillBusy):
 		r.overruled = err.Error()
 	case err != nil:
