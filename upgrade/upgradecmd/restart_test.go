@@ -60,7 +60,7 @@ func TestRollingRestart(t *testing.T) {
 		{name: "lost reply", args: watch, code: CodeUnknown, wantText: "may have succeeded", sends: "POST restart",
 			refuse: httpapi.Error{Code: 503, Type: "Unavailable", Reason: "Unreachable", Messages: []string{"lost"}}},
 		{name: "dies", script: "alone", args: watch, then: changes{gone}, code: CodeUnknown,
-			wantText: "m1 is down|fix the setting", sends: "POST restart"},
+			wantText: "m1 is down|fix the cause", sends: "POST restart"},
 		{name: "the observer dies", script: "alone", args: "status --watch", code: CodeUnknown, then: changes{gone},
 			before: changes{record("", object{"turn": object{"member": "m2"}})}, wantText: "m1 stopped", not: "m2 is down"},
 		{name: "stale", args: "status --watch", before: changes{working}, then: changes{stale, finished},
