@@ -78,7 +78,7 @@ func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err 
 
 // Resume makes the restart in progress stop waiting for busy members. It reports whether it was waiting for one.
 func (r *Restarter) Resume(ctx context.Context) (waited bool, err error) {
-	err = r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
+	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		next := v.OverruleBusyInRestart()
 		waited = next != nil
 		return next, nil
