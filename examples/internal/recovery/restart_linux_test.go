@@ -119,7 +119,7 @@ func TestRestartByHandOverWithABadSetting(t *testing.T) {
 			s.WriteFile(file, []byte("exits"), 0o644)
 			if name == "cancelled" {
 				s.prints("restart --yes", 0)
-				s.servesInPlaceOf(previous, old)
+				s.awaitStatus("a bad setting")
 				t.Log(s.prints("cancel --yes", 0))
 			} else {
 				t.Log(s.prints(restart, upgradecmd.CodeFailed))
