@@ -157,7 +157,8 @@ func (t *tracker) timeLeft(q *request, now int64) time.Duration {
 
 // extrapolate returns how long the rest of size bytes takes if done of them took elapsed, or 0 if that is unknown.
 func extrapolate(elapsed time.Duration, done, size int64) time.Duration {
-	if done <= 0 || done >= size {
+	// A header or a first few bytes say nothing about the rate: a proxy may be waiting for the rest.
+	if done < bulkSize || done >= size {
 		return 0
 	}
 

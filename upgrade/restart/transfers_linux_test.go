@@ -121,6 +121,11 @@ func (s *transferServer) routes() http.Handler {
 		http.NewResponseController(w).Flush()
 		hang(w, r)
 	})
+	mux.HandleFunc("/late-body", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", fmt.Sprint(largeSize))
+		http.NewResponseController(w).Flush()
+		hang(w, r)
+	})
 	mux.HandleFunc("/deaf-events", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", eventStreamType)
 		http.NewResponseController(w).Flush()
@@ -401,6 +406,15 @@ func TestLaterTransferThatIsTooLongIsAwaited(t *testing.T) {
 	s.transfer("/file/second")
 	stopFirst()
 	s.wantAwaited("GET /file/second")
+}
+
+// Overlapping requests of this kind would otherwise prolong the wait for ever.
+func TestHeaderGivesNoEstimate(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{})
+	s.transfer("/late-body")
+	if left := s.listTransfers()[0].left; left != 0 {
+		t.Errorf("it is expected to need %v", left)
+	}
 }
 
 // With this DrainBound, only giving up can end the drain.
