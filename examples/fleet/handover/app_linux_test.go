@@ -121,10 +121,10 @@ func (s app) install(code int, version string) string {
 }
 
 // beginTrial returns once the run that installs version has started.
-func (s app) beginTrial(version string) {
+func (s app) beginTrial(version string, flags ...string) {
 	s.Helper()
 	s.run(0, "stage", filepath.Join(made, version+".zip"))
-	s.Begin(s.Upgrade("start"))
+	s.Begin(s.Upgrade(append([]string{"start"}, flags...)...))
 }
 
 func (s app) status() (status api.Status) {

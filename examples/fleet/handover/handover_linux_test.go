@@ -165,10 +165,13 @@ func TestRollback(t *testing.T) {
 	}
 }
 
+// skipWarmUp gives the clients to a release that is not ready. It still has to become ready to end its trial.
+const skipWarmUp = "--skip-check=server-ready"
+
 func TestRollbackDoesNotWaitForATrial(t *testing.T) {
 	s := begin(t, "unready-"+v1)
 	first := s.open(v0)
-	s.beginTrial(v1)
+	s.beginTrial(v1, skipWarmUp)
 	s.awaitServing(v1)
 	s.awaitOld(v0 + " standby 1 0")
 	s.run(0, "rollback", "--now", "--yes", "--watch")
@@ -266,7 +269,7 @@ func TestOneWriter(t *testing.T) {
 func TestFrozenOldProcess(t *testing.T) {
 	s := begin(t, "unready-"+v1)
 	old := s.open(v0)
-	s.beginTrial(v1)
+	s.beginTrial(v1, skipWarmUp)
 	s.awaitServing(v1)
 	s.Must(syscall.Kill(old.pid, syscall.SIGSTOP))
 	s.remove("unready-" + v1)
