@@ -92,10 +92,8 @@ func open(pid int, g *journal.Guard) (*process, error) {
 // its binary or, since it may hang before Boot, has the server's arguments. Subcommands and the old processes of
 // hand-overs are excluded.
 func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool) (pids []int) {
-	all, _ := os.ReadDir("/proc")
-	for _, e := range all {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == os.Getpid() {
+	for _, pid := range procstat.All() {
+		if pid == os.Getpid() {
 			continue
 		}
 		exe, err := os.Stat(proc(pid, "exe"))
@@ -112,9 +110,7 @@ func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool
 // deniedServer reports whether a process that this user may signal has the server's arguments, but does not reveal its
 // executable. It may be a server that hangs before it has locked the binary at path.
 func deniedServer(path string, g *journal.Guard) bool {
-	all, _ := os.ReadDir("/proc")
-	return slices.ContainsFunc(all, func(e fs.DirEntry) bool {
-		pid, _ := strconv.Atoi(e.Name())
+	return slices.ContainsFunc(procstat.All(), func(pid int) bool {
 		_, err := os.Stat(proc(pid, "exe"))
 		return os.IsPermission(err) && g.OfServer(procStrings(pid, "cmdline")) && unix.Kill(pid, 0) == nil &&
 			!oldfile.Finishing(binfile.Program{Path: path}, pid)
