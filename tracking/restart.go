@@ -2,8 +2,9 @@ package tracking
 
 import "time"
 
-// A Restart is a rolling restart: the members start the binary at their path, one at a time. It is stored beside the
-// last run, and changes no other field of it but Superseded. Its size does not depend on the number of members.
+// A Restart is a rolling restart: the members start the binary at their path, one at a time. A drain is a Restart of one
+// member that someone else stops. It is stored beside the last run, and changes no other field of it but Superseded. Its
+// size does not depend on the number of members.
 type Restart struct {
 	// ID uniquely identifies the rolling restart.
 	ID string `json:"id"`
@@ -85,6 +86,19 @@ type Restart struct {
 
 	// Skipped is how many of Done already ran their file, and were not restarted.
 	Skipped int `json:"skipped,omitempty"`
+
+	// Stagger is the time between the end of one member's restart and the next member's turn.
+	Stagger time.Duration `json:"stagger_ns,omitempty"`
+
+	// Drain means that the one member in Named does not restart itself. It leaves service, and someone else stops it.
+	Drain bool `json:"drain,omitempty"`
+
+	// Reserved is when that member was permitted to stop, or zero before. From then on, the drain ends only with a
+	// healthy new process or a cancellation.
+	Reserved time.Time `json:"reserved_at,omitzero"`
+
+	// RollbackWaits means that this drain was in the way of a rollback, which goes before the next drain.
+	RollbackWaits bool `json:"rollback_waits,omitempty"`
 
 	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`

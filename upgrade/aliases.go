@@ -21,6 +21,8 @@ type (
 	CommitOptions = api.CommitOptions
 	// RestartOptions are the options of [Orchestrator.Restart], which begins a rolling restart.
 	RestartOptions = api.RestartOptions
+	// DrainOptions are the options of [Orchestrator.Drain], which lets someone else stop a member safely.
+	DrainOptions = api.DrainOptions
 	// CheckOptions describe the upgrade that [Orchestrator.Check] tests or [Orchestrator.Plan] previews.
 	CheckOptions = api.CheckOptions
 

@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Check tests the prerequisites of an upgrade on every member and for the cluster as a whole. It uses the archive that
@@ -148,7 +149,7 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		return k
 	}
 	if v.Run.Restart.InProgress() {
-		k.Result, k.Title = Fail, "A rolling restart is in progress."
+		k.Result, k.Title = Fail, "A "+situation.RestartName(v.Run.Restart)+" is in progress."
 		k.Fix = Fix{Text: "wait until it has ended, or cancel it"}
 		return k
 	}

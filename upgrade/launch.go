@@ -45,6 +45,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 	var nudge []cluster.Member // members that may not be watching the record
 	deadline := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		l := l // each attempt starts from the request, since a drain may end in between
 		id, begun, nudge, v.NamedTarget = "", "", nil, l.To
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
 			no := refuseCancelling(&v.Run)
@@ -64,18 +65,27 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 			id = v.Run.ID
 			return nil, err
 		}
-		if back && v.Run.Restart.InProgress() {
+		if back && v.Run.Restart.InProgress() && v.Holder() == "" {
 			err := o.rolling.Preempt(ctx, l.By)
 			deadline = time.Now().Add(peer.UnseenFor)
 			return nil, err
 		}
-		if err := cmp.Or(v.Restarting(), versionErr); err != nil {
+		if err := v.Restarting(); err != nil && !back {
 			return nil, err
 		}
+		if versionErr != nil {
+			return nil, versionErr
+		}
+
 		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 		if back && len(unseen) > 0 {
 			o.progress.CountStalled(ctx, &v, unseen)
 		}
+		v, l, blocked := v.LeaveOutHolder(l)
+		if blocked != nil {
+			return nil, cmp.Or(o.rolling.MakeWay(ctx, l.By), blocked)
+		}
+
 		if v.Run.Status == tracking.Staged && !back { // members excluded at the upload stay excluded
 			l.Forget = decide.Union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
 		}
@@ -173,7 +183,7 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, l *decide.Laun
 	}
 	r.SetNote(tracking.RunNote{Of: r.ID, By: l.By, Note: note})
 	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
-	r.Plan, r.Forgotten, r.Restart, r.Superseded = plan.ID, plan.Forgotten, nil, ""
+	r.Plan, r.Forgotten, r.Restart, r.Superseded = plan.ID, plan.Forgotten, v.Reservation(), ""
 	if r.Archive.Version == "" || version.Same(r.Archive.Version, checked.Version) {
 		r.Archive.Version = checked.Version
 	}

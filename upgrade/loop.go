@@ -23,6 +23,9 @@ import (
 // Run performs this member's part in upgrades until ctx is done, and then returns nil. No upgrade makes progress
 // without it. Call it once, and wait for it before main returns.
 //
+// Once ctx is done, the other members count this one as down, and a leader transfers its leadership. That takes at most
+// two seconds. Keep the cluster backend and the routes for members open until Run has returned.
+//
 // Run returns an error only if the server cannot continue: [Config.Stop] was called, but neither the new nor the old
 // binary could be started. The process must then exit. If the restart is left to another process, such as a supervisor,
 // Run waits for ctx.
@@ -40,6 +43,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		leaveFleet = sync.OnceFunc(o.fleet.Join(ctx))
 	}
 	defer leaveFleet()
+	defer o.leaveWhenDone(ctx)()
 
 	looping, cancel := context.WithCancel(record.ForLoop(ctx))
 	background, retire := context.WithCancel(looping)
@@ -258,6 +262,9 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	}
 	if witnesses, transfer := v.Witnesses(s); len(witnesses) > 0 {
 		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))
+		s = decide.Next(*v)
+	} else if voters := v.ReliedOn(s); len(voters) > 0 {
+		o.progress.CountStopping(ctx, v, voters)
 		s = decide.Next(*v)
 	}
 	if witnesses := v.RestartWitnesses(s); len(witnesses) > 0 {

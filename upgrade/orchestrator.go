@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -36,6 +37,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/rolling"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // An Orchestrator performs one server's part in upgrades, and handles operator requests such as [Orchestrator.Stage],
@@ -217,6 +219,9 @@ func New(c Config) (*Orchestrator, error) {
 	o.rolling = rolling.New(rolling.Config{
 		Parts: parts, App: app, Turn: o.turn, Checker: o.checker, ProbeTimeout: c.ProbeTimeout, Old: o.old, Retired: asOld.Retired(),
 		Observe: o.observe, Report: o.machineReport, Rules: rules, Skip: c.SkipChecks, BeforeStart: c.inCatchUp,
+		Confirm: func(ctx context.Context, v *decide.View, witnesses []cluster.Member) {
+			o.progress.Confirm(ctx, v, witnesses, peer.Question{})
+		},
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
@@ -255,7 +260,7 @@ func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 func (o *Orchestrator) unfitToServe(ctx context.Context) bool {
 	run := o.snapshot.Load().Run
 	skipped := run.Overrides
-	if run.Restart.InProgress() {
+	if run.Restart.InProgress() && !run.Restart.Drain {
 		skipped = run.Restart.Overrides
 	}
 	if slices.Contains(skipped, precheck.ServerReady) {

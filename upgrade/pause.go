@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Pause suspends the upgrade or rollback in progress. Members that have begun their turn complete it, but no others
@@ -119,9 +120,9 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 		r := v.Draft()
 		r.Waiting = v.Run.Waiting
 		switch {
-		case r.Restart.InProgress():
+		case r.Restart.InProgress() && (r.Status != tracking.Working || v.Holder() == ""):
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.RestartInProgress,
-				Message: "a rolling restart is in progress, and cannot be paused or resumed", Remedy: "wait, or cancel it"}
+				Message: "a " + situation.RestartName(r.Restart) + " is in progress, and cannot be paused or resumed", Remedy: "wait, or cancel it"}
 		case r.Status == tracking.None:
 			return nil, nothingStaged("stage an archive and start it")
 		case r.Status != tracking.Working:

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,6 +39,11 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 		r.Trouble, r.Ready, r.ReadyTimedOut = err.Error(), o.health.Waived(), errors.Is(err, health.ErrTimedOut)
 	default:
 		r.Ready = true
+	}
+	if o.life.ShuttingDown() != nil {
+		r.Stopping = true
+		r.Ready = false
+		r.Trouble = "it is shutting down"
 	}
 	r.OutputOf, r.Output = o.output.Get()
 	if o.fleet == nil {
@@ -95,10 +101,18 @@ func (o *Orchestrator) isPackaged() bool { return o.c.packaged && o.fleet == nil
 // Healthy returns nil if this member should receive clients. Use it for a load balancer's health check; frequent calls
 // share one call of [Config.Ready].
 //
-// It returns an error before [Orchestrator.Run] has begun, and while the Ready hook fails. If the binary is too old for
-// the shared data of its fleet, the error is a [*Refusal] with the reason Outdated. In any other cluster, it is one with
-// the reason CatchingUp until this process has first reached the state of a leader.
+// It returns an error before [Orchestrator.Run] has begun, once its context is done, and while the Ready hook fails. The
+// error is a [*Refusal] with the reason Drained during this member's [Orchestrator.Drain], and Outdated if the binary is
+// too old for the shared data of its fleet. In any other cluster, the reason is CatchingUp until this process has first
+// reached the state of a leader.
 func (o *Orchestrator) Healthy(ctx context.Context) error {
+	if err := o.life.ShuttingDown(); err != nil {
+		return err
+	}
+	if o.rolling.Drained() {
+		return &Refusal{Kind: Unavailable, Reason: reasons.Drained, Member: o.self, Message: o.self + " is drained",
+			Remedy: "restart it, or return it to service with cancel"}
+	}
 	if o.fleet != nil {
 		o.started.Gate.Used.Store(true)
 		if err := o.fleet.InService(); err != nil {
@@ -131,18 +145,26 @@ func (o *Orchestrator) PeerLook(context.Context) error {
 // PeerQuestion handles another member's query about this member's replication progress, checksum and leadership. Query
 // and response are JSON objects that only members interpret. If you wrap the Orchestrator for package httpapi, forward
 // this method, or other members can neither check this member's progress nor compare replicas with it.
+//
+// A member that is shutting down refuses with the reason ServerEnds, so that the others stop relying on it.
 func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error) {
 	var q peer.Question
 	if err := json.Unmarshal(question, &q); err != nil {
 		return nil, &Refusal{Kind: Invalid, Reason: reasons.BadRequest, Err: err,
 			Message: "the body is not a question of a member", Remedy: "leave this route to the members"}
 	}
+	if err := o.life.ShuttingDown(); err != nil {
+		return nil, err
+	}
+
 	o.successor.Answer(q)
 	if q.Progress {
-		if err := o.progress.Check(ctx); err != nil {
+		err := o.progress.Check(ctx)
+		if err := cmp.Or(o.life.ShuttingDown(), err); err != nil { // the check takes time
 			return nil, record.Unavailable(err)
 		}
 	}
+
 	r := peer.Reply{Boot: o.started.BootID, Version: o.started.Identity.Version, Standing: o.standing()}
 	r.Traffic, r.Outage = o.successor.Baseline(q.Baseline), int(o.canary.Outage())
 	r.Failed = o.successor.FailedVersions()

@@ -35,7 +35,9 @@ import (
 // then refuses.
 //
 // If there is a target, a rolling restart is cancelled before the members are checked. Rollback waits up to 40 seconds
-// for a member that is restarting.
+// for a member that is restarting. A member whose absence [Orchestrator.Drain] has reserved counts as down, and is left
+// out. If the others cannot roll back without it, the refusal is Drained, and the next drain leaves a minute in which to
+// repeat the rollback.
 //
 // # Refusals
 //

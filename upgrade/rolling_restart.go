@@ -24,8 +24,31 @@ import "context"
 //	WrongDigest         the file on a member's disk is not its running binary, and opt.Installed is not set
 //	NotPackaged         with opt.Installed: this is a fleet, or a member lacks PRODUCT_NO_UPGRADE
 //	Downgrade           with opt.Installed: this member's file is older; DataNotReadable if it cannot use the data
-//	EarlierVersion      a member does not support rolling restarts
+//	EarlierVersion      a member does not support rolling restarts, or an option
 //	PrerequisiteFailed  this member could not start again; the others check that in their turn
 func (o *Orchestrator) Restart(ctx context.Context, opt RestartOptions) (string, error) {
 	return o.rolling.Begin(ctx, runID(), opt)
+}
+
+// Drain asks for permission to stop a member, for example to reboot its machine. It returns nil once the other members
+// can spare that one, it is drained, and the record reserves its absence. Until then it returns a [*Refusal] with the
+// reason DrainPending, which says what it waits for: call Drain again, about once a second. Any other refusal is final.
+//
+// A drained member has waited for [Config.Busy], fails [Orchestrator.Healthy], and does not lead. It keeps serving until
+// it is stopped, and neither its Drain nor its Stop hook is called.
+//
+// Only a call of Drain makes the reservation. If the caller stops asking, the member returns to service after 30
+// seconds, or at once with opt.Withdraw. The reservation ends when a new process of the member has been ready for
+// MinHealthy, or with [Orchestrator.Unstage], and never by time. Status.RollingRestart shows it. Meanwhile other drains
+// wait, upgrades and restarts are refused, and [Orchestrator.Rollback] counts the member as down.
+//
+// The final refusals include:
+//
+//	TwoVoters, QuorumAtRisk   the member cannot be spared, and opt.AllowOutage is not set
+//	EarlierVersion            a member does not support drains
+//	PrerequisiteFailed        the member could not start again
+//	RestartFailed, Cancelled  a drain or restart has ended so while the caller waited; see opt.Follows
+//	DrainLost                 another drained member was evicted before it returned
+func (o *Orchestrator) Drain(ctx context.Context, opt DrainOptions) error {
+	return o.rolling.Drain(ctx, runID(), opt)
 }

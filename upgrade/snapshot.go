@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -70,6 +71,9 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&own)...)
 	if o.fleet != nil {
 		s.NotServing, s.MinAvailable = o.fleet.NotServing()
+		if o.rolling.Drained() {
+			s.NotServing = reasons.Drained
+		}
 	}
 	if !s.PutBack.After(time.Now()) {
 		s.PutBack = time.Time{}

@@ -82,6 +82,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			sm.ProgramPath, sm.Packaged = s.ProgramPath, o.isPackaged()
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhyUnreachable(m)
+		if peerReports[sm.ID].Stopping {
+			sm.Silent = "it is shutting down"
+		}
 		if !decide.UnderWay(&r) {
 			sm.AtPath, sm.Damaged, sm.Restore = peerReports[sm.ID].AtPath, peerReports[sm.ID].Damaged, peerReports[sm.ID].Restore
 			if sm.ID == o.self {
@@ -137,7 +140,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // an expired archive would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}
-	if r.Restart.InProgress() {
+	if situation.Restarts(&s) {
 		s.Actions = append(slices.DeleteFunc(s.Actions, func(verb string) bool { return verb != "rollback" }), "cancel")
 	}
 	if o.isPackaged() {

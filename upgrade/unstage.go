@@ -15,7 +15,8 @@ import (
 //
 // During a rolling restart, Unstage only cancels the restart and returns immediately. A member that is already
 // restarting completes its turn. Set opt.Restart to the ID of the restart, so that a late or repeated call removes
-// nothing; otherwise such a call also removes the result of an ended restart.
+// nothing; otherwise such a call also removes the result of an ended restart. A drain is cancelled in the same way, and
+// its member returns to service. A rollback that makes progress beside a drain is cancelled first.
 //
 // If opt.SchemaUnchanged names a version, Unstage retracts that version's call of [Started.NoWayBack], so that older
 // fleet members may serve again. This is refused (NotRetractable) after [Orchestrator.Commit] has finalized the

@@ -3,10 +3,14 @@
 //
 // The lame-duck phase is the first step of a drain. It waits until each connection has received a response with
 // "Connection: close". A pending long poll would delay that for restart.Config.Quiet, so package restart notifies the
-// long polls of package httpapi. A server that warns its load balancer can also prolong the phase.
+// long polls of package httpapi. A server that warns its load balancer can also prolong the phase, and lets the engine
+// begin that warning for a member that someone else is going to stop.
 package lameduck
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 type key struct{}
 
@@ -46,4 +50,21 @@ func AwaitEnd(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+type warningKey struct{}
+
+// WithWarning returns a context in which [Warn] calls begin.
+func WithWarning(ctx context.Context, begin func() (noticedAt time.Time, end func())) context.Context {
+	return context.WithValue(ctx, warningKey{}, begin)
+}
+
+// Warn makes the server's health route fail until end is called. noticedAt is when the load balancer will have reacted.
+// It is zero if the server has set no warning in ctx.
+func Warn(ctx context.Context) (noticedAt time.Time, end func()) {
+	begin, ok := ctx.Value(warningKey{}).(func() (time.Time, func()))
+	if !ok {
+		return time.Time{}, func() {}
+	}
+	return begin()
 }

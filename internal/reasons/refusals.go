@@ -10,8 +10,10 @@ const (
 	AlreadyStaged = "AlreadyStaged" // Install it with `start`, or remove it with `unstage`.
 	// Another run is in progress.
 	RunInProgress = "RunInProgress" // Wait, or stop it with `cancel` or `rollback --now`.
-	// A rolling restart is in progress.
+	// A rolling restart or a drain is in progress.
 	RestartInProgress = "RestartInProgress" // Wait, or stop it with `cancel`.
+	// The member may not be stopped yet. The message says what its [drain](drain.md) waits for.
+	DrainPending = "DrainPending" // Repeat the request; the command `drain` does that itself.
 	// `restart --installed` was requested in a fleet, or for a member without `PRODUCT_NO_UPGRADE`.
 	NotPackaged = "NotPackaged" // Install a signed archive, or see [packages](packages.md).
 	// `restart --installed` has found an older version at the server's path.

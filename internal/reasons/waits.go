@@ -45,6 +45,14 @@ const (
 	OutOfResources = "OutOfResources" // The member keeps trying.
 	// A newer release wrote an upgrade state that this member does not recognize.
 	UnknownState = "UnknownState" // If the run is stuck, install that release on this member manually.
+	// The rolling restart leaves the time of `--stagger` before the next member.
+	Staggering = "Staggering"
+	// The member is [drained](drain.md), and counts as down until it has restarted. [wait, member, refusal]
+	Drained = "Drained" // Reboot its machine, or return it to service with `cancel`.
+	// A drained member has not returned within `MemberTimeout`, and blocks other drains, restarts and upgrades.
+	DrainOverdue = "DrainOverdue" // If it is not going to stop or return, run `cancel`.
+	// A drained member was evicted or removed before it returned, so no other member is drained. [wait, refusal]
+	DrainLost = "DrainLost" // If it is permanently lost, run `cancel`.
 	// The run is paused. [member]
 	Paused = "Paused" // Run `resume`.
 	// Another member is being upgraded. [wait, member]

@@ -95,6 +95,9 @@ type PeerReport struct {
 	// ReadyTimedOut is true if the Ready hook has not returned in time, as opposed to having returned an error.
 	ReadyTimedOut bool `json:"ready_timed_out,omitempty"`
 
+	// Stopping is true once the member is shutting down. It then counts as down, although it still responds.
+	Stopping bool `json:"stopping,omitempty"`
+
 	// Packaged is as in [StatusMember].
 	Packaged bool `json:"packaged,omitempty"`
 	// Installed is the digest of the file at ProgramPath, if Packaged is set and the file is readable.

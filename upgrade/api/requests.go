@@ -186,4 +186,30 @@ type RestartOptions struct {
 	// Follows, if set, is the ID of the last restart that the caller has seen, or "none". If the record has another,
 	// the request is refused with RestartInProgress, so a caller that has waited cannot overlook a failure.
 	Follows string
+
+	// Stagger is the time to leave between one member and the next, for example to let caches warm. It counts against
+	// no time limit, and delays neither a cancellation nor a rollback.
+	Stagger time.Duration
+}
+
+// DrainOptions are the options for a drain, which takes one member out of service so that someone else can stop it.
+type DrainOptions struct {
+	// By names the operator who makes the request, for the status.
+	By string
+	// Note holds details about the request, such as the operator's reason.
+	Note tracking.Note
+
+	// Member is the ID of the member to drain. The default is the member that handles the request.
+	Member string
+	// Skip lists the IDs of checks to skip, such as "busy" or "next-start".
+	Skip []string
+	// AllowOutage drains a member that the others cannot spare, such as a standalone server or one of two voters.
+	AllowOutage bool
+
+	// Follows is the ID of the restart or drain that had already ended when the caller began to wait, or "none". The
+	// failure or cancellation of any other one refuses the request. If Follows is empty, any from the last minute does.
+	Follows string
+
+	// Withdraw gives up the member's drain, unless its absence is already reserved. It does nothing if there is none.
+	Withdraw bool
 }

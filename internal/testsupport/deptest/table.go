@@ -87,7 +87,7 @@ var table = []row{
 		Ours: []string{"archive", "tracking", "upgrade/api", "upgrade/restart", "internal/..."}},
 	{Package: "upgrade/internal/run/rolling", Engine: []string{"machine/barrier", "machine/binfile",
 		"machine/guard", "machine/precheck", "member/events",
-		"member/health", "member/record", "run/departure", "run/oldproc", "run/turn", "state/decide"},
+		"member/health", "member/record", "run/departure", "run/oldproc", "run/turn", "state/decide", "state/situation"},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "internal/..."}},
 	{Package: "upgrade/internal/run/staging", Engine: []string{"machine/binfile", "machine/journal",
 		"machine/precheck", "member/lifecycle", "member/peer", "member/record", "state/decide"},

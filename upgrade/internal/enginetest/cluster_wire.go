@@ -26,7 +26,7 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.f.mu.Lock()
 	p := w.f.alive[r.URL.Host]
 	w.f.mu.Unlock()
-	if p == nil || p.Ctx.Err() != nil {
+	if p == nil || p.isDead() {
 		return nil, ErrUnreachable
 	}
 	reply := func(status int, body io.ReadCloser, header http.Header) (*http.Response, error) {

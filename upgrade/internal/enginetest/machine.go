@@ -185,7 +185,12 @@ func (m *Machine) Boot() *Proc {
 		},
 	}
 	if m.peers != nil {
-		c.PeerClient = &http.Client{Transport: m.peers}
+		c.PeerClient = &http.Client{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+			if p.isDead() {
+				return nil, ErrKilled
+			}
+			return m.peers.RoundTrip(r)
+		})}
 	}
 	if m.Edit != nil {
 		m.Edit(&c)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -27,6 +28,8 @@ type Proc struct {
 	Guard    *guard.Started
 	Binaries *binaries.Set
 	Trust    staging.Trust
+
+	lingers atomic.Bool // see Terminate
 
 	mu     sync.Mutex
 	Config upgrade.Config // as passed to New; see Reconfigure
@@ -102,9 +105,25 @@ func (p *Proc) Dies() {
 
 // End stops the process if it is still running, and waits for its exit.
 func (p *Proc) End() {
+	p.lingers.Store(false)
 	p.Kill(ErrKilled)
 	<-p.Ended
 }
+
+// errTerminated is the cause with which a simulated process shuts down in an orderly way.
+var errTerminated = errors.New("terminated")
+
+// Terminate simulates SIGTERM, and waits until Run has returned. As during the shutdown of a real server, the process
+// keeps answering other members until it is replaced or End is called.
+func (p *Proc) Terminate() {
+	p.Guard.AskedToEnd()
+	p.lingers.Store(true)
+	p.Kill(errTerminated)
+	<-p.Ended
+}
+
+// isDead reports whether the process can neither send nor answer requests any more.
+func (p *Proc) isDead() bool { return p.Ctx.Err() != nil && !p.lingers.Load() }
 
 // Wake makes the loop observe again.
 func (p *Proc) Wake() { p.record().Wake() }

@@ -80,6 +80,15 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	}
 }
 
+// withWarning returns a context for the engine, through which a drain makes the health route fail ahead of the shutdown.
+// HealthDelay then has passed before the member may be stopped, and the shutdown does not wait for it again.
+func (r *running) withWarning(ctx context.Context) context.Context {
+	if !r.hasHealthRoute.Load() {
+		return ctx
+	}
+	return lameduck.WithWarning(ctx, func() (time.Time, func()) { return r.warning.begin(r.c.healthDelay()) })
+}
+
 // Health returns the health route for a load balancer. Call it before Run. It responds only with fixed words, because
 // it is unauthenticated.
 func (s *Service) Health() http.Handler {

@@ -178,7 +178,7 @@ func (r *running) serve(asked context.Context) error {
 	}
 	warned := r.warnAtShutdown(asked)
 	defer r.awaitOldProcesses()
-	if err := r.o.Run(ctx); err != nil {
+	if err := r.o.Run(r.withWarning(ctx)); err != nil {
 		return err
 	}
 	warned()

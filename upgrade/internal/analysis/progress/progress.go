@@ -108,22 +108,38 @@ func (p *Checker) Observe(ctx context.Context, v *decide.View) {
 }
 
 // Confirm sends q to witnesses, the members on which the next step relies. It lists in v.Local.Unconfirmed those that
-// do not respond, have stalled, or have an outdated report. For an older library version, it checks only that the
-// report is current.
+// do not respond, have stalled, or have an outdated report, and marks those as down that are shutting down. For an
+// older library version, it checks only that the report is current.
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
 	v.Local.Unconfirmed, v.Local.Restart.Replies = map[string]string{}, map[string]tracking.Report{}
 	for _, r := range p.ask(ctx, witnesses, q) {
 		id := string(r.Member.ID)
 		switch report := v.Reports[id]; {
+		case r.Stopping():
+			*v = v.WithDown(id)
+			v.Local.Unconfirmed[id] = "is shutting down"
 		case r.Err != nil:
 			p.c.Log.Debug("a member has not confirmed its progress", "member", id, "error", r.Err)
 			v.Local.Unconfirmed[id] = "does not confirm that it applies the log"
 		case r.Standing.Stalled:
 			v.Local.Unconfirmed[id] = decide.HasStalled
-		case v.Run.Restart.InProgress(): // members do not keep their reports current
+		case v.Run.Status != tracking.Working: // in a rolling restart, members do not keep their reports current
 			v.Local.Restart.Replies[id] = tracking.Report{Boot: r.Boot, Standing: r.Standing}
 		case r.Boot != report.Boot, !r.Unknown && r.Standing != decide.StandingIn(report):
 			v.Local.Unconfirmed[id] = "has yet to update its report"
+		}
+	}
+}
+
+// CountStopping marks those of members as down in v that are shutting down. Unlike Confirm, it accepts a member that has
+// stalled or does not respond, because a rollback may be the fix.
+func (p *Checker) CountStopping(ctx context.Context, v *decide.View, members []cluster.Member) {
+	ctx, cancel := wait.Within(ctx, time.Second)
+	defer cancel()
+
+	for _, r := range p.c.Peers.Question(ctx, members, peer.Question{}) {
+		if r.Stopping() {
+			*v = v.WithDown(string(r.Member.ID))
 		}
 	}
 }

@@ -52,19 +52,7 @@ func (m *Monitor) yieldToUndamaged(ctx context.Context, members []cluster.Member
 	asking, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 	replies := m.c.Peers.Question(asking, peer.Voters(members), peer.Question{Progress: true})
-	failed := m.FailedVersions()
-	for _, r := range replies {
-		failed = append(failed, r.Failed...)
-	}
-
-	var fit []cluster.MemberID
-	for _, r := range replies {
-		intact := r.Err == nil && r.Standing.Damaged == "" && !r.Standing.Stalled
-		badLeader := slices.Contains(failed, r.Version) || decide.FailedAsLeader(&run, r.Version)
-		if intact && !badLeader {
-			fit = append(fit, r.Member.ID)
-		}
-	}
+	fit := m.fitSuccessors(replies)
 	if len(fit) == 0 {
 		return false
 	}

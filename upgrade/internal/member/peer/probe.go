@@ -49,7 +49,7 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 	all.Wait()
 	v.Members, v.Reports = slices.Clone(v.Members), maps.Clone(v.Reports)
 	for i, a := range reports {
-		if a.Member == "" {
+		if a.Member == "" || a.Stopping {
 			continue
 		}
 		r := v.Reports[a.Member]
@@ -103,7 +103,7 @@ func DescribeUnseen(v *decide.View, unseen []string) (text, remedy string) {
 // Versions asks the healthy members which binaries they run, updates v.Reports, and returns their answers by ID. It
 // returns nil if members cannot be queried. During a run it asks only members without a report in the record. Between
 // runs it asks all, because no reports are written then, and a binary may have been replaced manually. A member that
-// does not respond within a second keeps its old report.
+// does not respond within a second keeps its old report. One that is shutting down is marked as down in v.
 func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.PeerReport {
 	if !o.HasClient() && !o.Relayed() {
 		return nil
@@ -121,6 +121,9 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 		a := got.report
 		if a.Member == "" {
 			continue
+		}
+		if a.Stopping {
+			*v = v.WithDown(a.Member)
 		}
 		r := v.Reports[a.Member]
 		if r.Boot != a.Boot {

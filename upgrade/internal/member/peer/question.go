@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -59,6 +61,12 @@ type Reply struct {
 	Member  cluster.Member `json:"-"`
 	Unknown bool           `json:"-"` // the member does not support questions; only Boot and Version are set
 	Err     error          `json:"-"` // why there is no answer
+}
+
+// Stopping reports whether the member has refused the question because it is shutting down.
+func (r *Reply) Stopping() bool {
+	var no *api.Refusal
+	return errors.As(r.Err, &no) && no.Reason == reasons.ServerEnds
 }
 
 // Question sends q, a request about replication or leadership, to the other members concurrently, and returns a Reply

@@ -23,6 +23,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A Backend is the storage that a fleet shares. It mirrors upgrade.Fleet, which documents the contract.
@@ -136,6 +137,11 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 		if m.lastJoin.Load().membership == nil || ctx.Err() == nil || m.Turn.Restarting() || !m.exitIsDeliberate() {
 			return
 		}
+		// A drained member is expected back. It stays listed, so that its eviction shows that it has not returned.
+		if v := m.lastView(); situation.OutOfRotation(v.Run.Restart, m.id) {
+			return
+		}
+
 		leaveCtx, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		err := m.leaveRun(leaveCtx)

@@ -75,6 +75,11 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 	if err := r.checkReport(&own, restarts, want); err != nil || !restarts {
 		return err
 	}
+	if want.Drain && !slices.Contains(want.Overrides, api.CheckNextStart) {
+		if err := r.checkFile(ctx, &own); err != nil {
+			return err
+		}
+	}
 	if want.Installed {
 		*file, err = r.inspect(ctx, want.AllowDowngrade, *file)
 		if err != nil {
@@ -88,11 +93,15 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 		return nil
 	}
 
-	err = r.c.Turn.Startable(ctx, want.Overrides)
+	skip := want.Overrides
+	if want.Drain { // the server does not restart itself
+		skip = decide.Union(skip, []string{precheck.Restarts})
+	}
+	err = r.c.Turn.Startable(ctx, skip)
 	// That check's text is about upgrades.
 	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart {
 		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then repeat the command"
-		if want.Installed {
+		if want.Installed || own.Packaged && own.AtPath == api.AtPathOther {
 			no.Remedy += ", with --skip-check next-start if only the new version accepts these settings"
 		}
 	}
@@ -112,6 +121,12 @@ func (r *Restarter) checkReport(p *api.PeerReport, restarts bool, want *tracking
 	}
 	variable := binfile.Variable(r.c.Started.Identity.Product, binfile.NoUpgrade)
 	switch bakes := p.Bake != nil && !p.Bake.Until.IsZero(); {
+	case want.Drain && !slices.Contains(p.Features, decide.FeatureDrain):
+		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support drain",
+			"upgrade it first; or stop one member at a time, and check the status in between")
+	case want.Stagger > 0 && !slices.Contains(p.Features, decide.FeatureDrain):
+		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support --stagger",
+			"upgrade it first, or restart the members by name, one at a time")
 	case !slices.Contains(p.Features, decide.FeatureRestart):
 		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support rolling restarts",
 			"upgrade it first, or "+bySupervisor)
@@ -120,6 +135,8 @@ func (r *Restarter) checkReport(p *api.PeerReport, restarts bool, want *tracking
 	case p.OnTrial:
 		return no(api.Conflict, reasons.OnTrial, "has a binary on trial, and may still roll back",
 			"wait until the trial has ended")
+	case want.Drain: // the member checks its file in its turn, and a bake time only causes a warning
+		return nil
 	case restarts && want.Installed && !p.Packaged:
 		return no(api.Unsupported, reasons.NotPackaged, "starts no unverified binary, because "+variable+" is not set in its environment",
 			"upgrade with a signed archive; or set "+variable+"=1 for the server, and "+bySupervisor)

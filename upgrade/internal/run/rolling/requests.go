@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // maxLease limits RestartLease, which grows with StopTimeout. In a restart the lease only has to last until Stop
@@ -25,13 +26,8 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), r.c.Life.AwaitRunning()); err != nil {
 		return "", err
 	}
-	// A scratch run sanitizes the operator's note.
-	clean := tracking.Run{}
-	clean.SetNote(tracking.RunNote{Note: opt.Note})
-	want := tracking.Restart{ID: id, By: opt.By, Note: clean.Note(), Rules: r.c.Rules,
-		Installed: opt.Installed, AllowDowngrade: opt.AllowDowngrade,
-		Overrides: decide.Union(r.c.Skip, opt.Skip), Named: slices.Compact(slices.Sorted(slices.Values(opt.Members)))}
-	want.Rules.AllowOutage, want.Rules.RestartLease = opt.AllowOutage, min(want.Rules.RestartLease, maxLease)
+
+	want := r.newRestart(id, opt)
 	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		if last := cmp.Or(v.Run.Restart, &tracking.Restart{ID: "none"}); opt.Follows != "" && opt.Follows != last.ID {
 			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
@@ -54,19 +50,41 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 	return id, nil
 }
 
+// newRestart returns the rolling restart that opt requests, with this member's rules.
+func (r *Restarter) newRestart(id string, opt api.RestartOptions) tracking.Restart {
+	// A scratch run sanitizes the operator's note.
+	clean := tracking.Run{}
+	clean.SetNote(tracking.RunNote{Note: opt.Note})
+
+	rules := r.c.Rules
+	rules.AllowOutage = opt.AllowOutage
+	rules.RestartLease = min(rules.RestartLease, maxLease)
+
+	return tracking.Restart{
+		ID: id, By: opt.By, Note: clean.Note(), Rules: rules,
+		Installed: opt.Installed, AllowDowngrade: opt.AllowDowngrade, Stagger: opt.Stagger,
+		Overrides: decide.Union(r.c.Skip, opt.Skip), Named: slices.Compact(slices.Sorted(slices.Values(opt.Members))),
+	}
+}
+
 // isRepeatedRequest reports whether the current rolling restart already fulfils the request want. It does not once a
 // member has restarted, because the settings may have changed again since.
 func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
 	return current.InProgress() && current.Wish == tracking.Go && current.Done == 0 && !decide.Permitted(current.Turn) &&
+		!current.Drain && current.Stagger == want.Stagger &&
 		current.Installed == want.Installed && current.AllowDowngrade == want.AllowDowngrade &&
 		current.Rules == want.Rules && slices.Equal(current.Named, want.Named) && slices.Equal(current.Overrides, want.Overrides)
 }
 
-// Cancel cancels the restart with the given ID, or any if that is "". It reports whether that was in progress.
+// Cancel cancels the restart or drain with the given ID, or any if that is "" and no rollback takes precedence. It
+// reports whether that was in progress.
 func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err error) {
 	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		current := v.Run.Restart
-		found = current.InProgress() && (id == "" || id == current.ID)
+		found = current.InProgress() && id == current.ID
+		if id == "" {
+			found = situation.CancelsRestart(current, v.Run.Status == tracking.Working, v.Waiting())
+		}
 		if !found || current.Wish == tracking.Cancel {
 			return nil, nil
 		}
@@ -86,17 +104,26 @@ func (r *Restarter) Resume(ctx context.Context) (waited bool, err error) {
 	return waited, err
 }
 
-// Preempt cancels the rolling restart to make way for a rollback that by has requested, and waits until no member is
-// restarting. On success it returns record.ErrRetry, which makes the caller reread the record and try the rollback
-// again.
+// MakeWay cancels the rolling restart or withdraws the drain for a rollback that by has requested. A drain with a
+// reservation goes on, but no other follows it before the rollback.
+func (r *Restarter) MakeWay(ctx context.Context, by string) error {
+	return r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		return v.MakeWayForRollback(by), nil
+	})
+}
+
+// Preempt calls MakeWay, and waits until no member is restarting itself. On success it returns record.ErrRetry, which
+// makes the caller reread the record and try the rollback again.
 func (r *Restarter) Preempt(ctx context.Context, by string) error {
-	if _, err := r.Cancel(ctx, "", by); err != nil {
+	if err := r.MakeWay(ctx, by); err != nil {
 		return err
 	}
+	outOfTheWay := func(run tracking.Run) bool { return ended(run) || run.Restart.Drain }
+
 	ctx, cancel := context.WithTimeout(ctx, maxLease+decide.CancelGrace)
 	defer cancel()
 	defer context.AfterFunc(r.withdrawn, cancel)() // this request would hold up the drain
-	switch err := r.c.Record.Until(ctx, ended); {
+	switch err := r.c.Record.Until(ctx, outOfTheWay); {
 	case r.withdrawn.Err() != nil:
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Member: r.c.Self,
 			Message: "the rolling restart was cancelled, and the old process is taking over", Remedy: "repeat the rollback"}

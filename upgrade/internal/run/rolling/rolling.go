@@ -1,6 +1,6 @@
-// Package rolling implements one member's part in a rolling restart, which installs nothing. Package decide chooses the
-// steps. All shared state is in tracking.Run.Restart, and none is in the journal: a new process learns from the
-// record that it has a turn, and from the status files of package oldfile that its predecessor stands by.
+// Package rolling implements one member's part in a rolling restart or a drain, which install nothing. Package decide
+// chooses the steps. All shared state is in tracking.Run.Restart, and none is in the journal: a new process learns from
+// the record that it has a turn, and from the status files of package oldfile that its predecessor stands by.
 package rolling
 
 import (
@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -22,6 +24,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A Config has the parts and settings that a Restarter uses. upgrade.Config explains the settings.
@@ -36,14 +39,17 @@ type Config struct {
 	Observe func(context.Context) (decide.View, error)
 	Report  func(context.Context) (api.PeerReport, error) // returns this member's report
 
+	// Confirm asks witnesses whether they apply the log, and adds their answers to v.
+	Confirm func(ctx context.Context, v *decide.View, witnesses []cluster.Member)
+
 	Rules        tracking.Rules
 	Skip         []string
 	ProbeTimeout time.Duration
 	BeforeStart  bool
 }
 
-// A Restarter has the state of this process in a rolling restart. Begin, Cancel and Preempt are safe for concurrent
-// use; only the loop calls the other methods.
+// A Restarter has the state of this process in a rolling restart. Drained and the methods for requests are safe for
+// concurrent use; only the loop calls the others.
 type Restarter struct {
 	c    Config
 	link string // see startLink
@@ -53,8 +59,10 @@ type Restarter struct {
 
 	stage      string // changes whenever the restart makes progress
 	stageSince time.Time
+	stagger    stagger
 
 	departure *departure.Departure
+	drained   atomic.Pointer[outOfRotation] // nil unless a drain has made the health route fail
 	attempt
 
 	readySince time.Time // zero while the new process is not ready
@@ -93,10 +101,20 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 		r.attempt = attempt{id: current.ID}
 	}
 	busy := t.Waiting != nil && t.Waiting.Reason == reasons.MemberBusy
-	if stage := fmt.Sprint(current.ID, current.Done, decide.Permitted(t), busy); stage != r.stage {
+	l.StaggerLeft = r.stagger.left(current)
+	stage := fmt.Sprint(current.ID, current.Done, decide.Permitted(t), busy)
+	if current.Drain { // each of its states has a limit of its own
+		stage += string(t.State)
+	}
+	if stage != r.stage || l.StaggerLeft > 0 {
 		r.stage, r.stageSince = stage, time.Now()
 	}
 	l.Elapsed, l.Standby, l.BeforeStart = time.Since(r.stageSince), r.c.Old.StandsBy(), r.c.BeforeStart
+	if d := r.drained.Load(); d != nil {
+		l.DrainedFor = d.id
+		l.WarningLeft = max(0, time.Until(d.noticedAt))
+	}
+
 	own := t.Member == v.Self && current.InProgress() && !r.c.BeforeStart
 	isNew := t.Member == v.Self && decide.Permitted(t) && t.OldBoot != v.Boot
 	if isNew {
@@ -180,12 +198,17 @@ func (r *Restarter) fail(ctx context.Context, current *tracking.Restart, err err
 	if !errors.As(err, &no) || ctx.Err() != nil {
 		return
 	}
-	remedy := "fix that on " + r.c.Self + "; then run restart again"
+	remedy := "fix that on " + r.c.Self + "; then run " + situation.RestartKind(current) + " again"
 	hasCommand := len(no.Checks) > 0 && no.Checks[0].Fix.Command != ""
 	if current.Installed || hasCommand {
 		remedy = cmp.Or(no.Remedy, remedy)
 	}
-	r.failure = r.waiting(no.Reason, "was not restarted, and keeps running: "+no.Message, remedy)
+
+	outcome := "was not restarted"
+	if current.Drain {
+		outcome = "was not drained"
+	}
+	r.failure = r.waiting(no.Reason, outcome+", and keeps running: "+no.Message, remedy)
 }
 
 // askBusy returns why the restart must wait for the application or for a long request. It returns nil if nothing delays

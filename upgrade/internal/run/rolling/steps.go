@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Do performs the step s of a restart, which was decided from v.
@@ -33,6 +34,7 @@ func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error
 		return r.restart(cutoff.Restart(ctx, r.id), v)
 	case decide.ActRestartUndrain:
 		r.Undrain()
+		r.returnToRotation()
 		return nil
 	}
 	if end := s.Run.Restart; end.Installed && end.Status == tracking.Failed && end.Turn != nil {
@@ -48,7 +50,12 @@ func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error
 	switch current := s.Run.Restart; {
 	case current.Status == tracking.Failed && current.Do != "":
 		go r.c.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(current.ID), Type: "restart.failed", Version: v.Local.Version,
-			Reason: current.Reason, Text: "the rolling restart has stopped: " + current.Result + ". Next: " + current.Do})
+			Reason: current.Reason, Text: "the " + situation.RestartName(current) + " has stopped: " + current.Result +
+				". Next: " + current.Do})
+	case becameOverdue(v.Run.Restart, current):
+		w := current.Waiting
+		go r.c.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(current.ID, w.Reason), Type: "drain.overdue",
+			Version: v.Local.Version, Reason: w.Reason, Text: w.Message + ". Next: " + w.Do})
 	case !current.InProgress():
 		r.c.Log.Info("restart.ended", "restart", current.ID, "text", current.Result)
 	case current.Turn != nil && v.Run.Restart.Turn == nil && !v.Fleet: // a stalled replica notices no change
@@ -72,6 +79,10 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 		return nil
 	}
 	r.wasReady = !r.c.Health.Failing(ctx)
+	if v.Run.Restart.Drain {
+		return r.leaveRotation(ctx, v)
+	}
+
 	err := r.drain(ctx)
 	if errors.Is(err, socketcontrol.ErrWaitFirst) {
 		return nil // askBusy reports the request

@@ -31,6 +31,10 @@ func (v View) Coordinate() Step {
 	if !v.Leads() {
 		return Step{}
 	}
+	if v.rollsBackBesideHolder() {
+		v = v.WithDown(v.Holder())
+	}
+
 	switch v.Run.Status {
 	case tracking.Staging, tracking.Working:
 	case tracking.Failed:
@@ -89,7 +93,7 @@ func (v View) Coordinate() Step {
 	if s := v.admitFetches(); s.Do != ActNothing {
 		return s
 	}
-	if v.Run.Restart.InProgress() { // an older library version started this run during a rolling restart
+	if v.Run.Restart.InProgress() && v.Holder() == "" { // an older library version started this run during a restart
 		return Step{}
 	}
 	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.waveCapacity() > 0) {

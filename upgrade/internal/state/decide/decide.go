@@ -27,6 +27,10 @@ func Next(v View) Step {
 // nextInRun returns the next step, ignoring any rolling restart. It wraps nextByRole with the additional duties of a
 // fleet member, and with the end of a trial that has outlived its turn.
 func (v View) nextInRun() Step {
+	if v.rollsBackBesideHolder() {
+		v = v.WithDown(v.Holder())
+	}
+
 	next := v.nextByRole
 	if v.Fleet {
 		next = func() Step { return v.nextInFleet(v.nextByRole) }

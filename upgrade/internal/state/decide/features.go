@@ -24,6 +24,7 @@ const (
 	FeatureRestart       = "restart"        // it obeys Run.Restart
 	FeatureSnapshot      = "snapshot"       // it obeys Turn.Snapshot
 	FeatureInstalled     = "installed"      // it obeys Restart.Installed, and can restart in a bake time
+	FeatureDrain         = "drain"          // it obeys Restart.Drain and Restart.Stagger
 )
 
 // WavesMark is a string contained in every binary that has FeatureWaves. It identifies such a binary without running
@@ -47,6 +48,7 @@ func Features() []string {
 	return []string{
 		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
 		FeatureRetry, FeatureFetchByWave, FeatureWatch, FeatureRestart, FeatureSnapshot, FeatureInstalled,
+		FeatureDrain,
 	}
 }
 

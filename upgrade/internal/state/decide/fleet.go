@@ -30,10 +30,13 @@ const SkipTimeout = 30 * time.Second
 const sharedStoreTimeout = 2 * time.Minute
 
 // serves reports whether a fleet member can be relied on to serve clients: it sends heartbeats, is ready, can read the
-// shared data, and is neither on trial nor catching up. It needs the reports.
+// shared data, and is neither drained, on trial nor catching up. It needs the reports.
 func (v *View) serves(m cluster.Member) bool {
 	id := string(m.ID)
 	r := v.Reports[id]
+	if id == v.Holder() {
+		return false
+	}
 	if id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working &&
 		v.runningVersion(id) != v.Run.Archive.Version {
 		return false // its heartbeats may return before the report of its new process
@@ -53,6 +56,8 @@ func (v *View) skipReason(m cluster.Member) string {
 	id := string(m.ID)
 	r, c := v.Reports[id], v.checkResult(id)
 	switch {
+	case id == v.Holder():
+		return "is drained"
 	case !v.isHealthy(m):
 		return "does not answer"
 	case r.Presence.Hung:

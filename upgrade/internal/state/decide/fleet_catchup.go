@@ -89,13 +89,21 @@ func (v *View) MayCatchUp() bool {
 // estimate from heartbeats, because followers do not read the other reports. PermitCatchUp makes the exact check.
 func (v *View) CatchUpDelayReason() string {
 	slots := v.slots()
-	others := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })
+	others := memberIDsWhere(v.Members, func(id string) bool {
+		return id != v.Self && id != v.Holder() && v.Healthy(id) && !slices.Contains(slots, id)
+	})
 	rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
+
+	// A reservation may last for hours, so only its holder waits for it.
+	waitsForRestart := v.Run.Restart.InProgress() && (v.Holder() == "" || v.Holder() == v.Self)
+
 	switch {
+	case v.Holder() == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot: // a new process would pass for its return
+		return "it is drained"
 	case v.Outdated() != "", v.Local.Presence.Unready && (rollsBack || v.TargetWaivesReadiness()):
 	case v.Local.Presence.Unready:
 		return "it waits until it is ready"
-	case v.Run.Restart.InProgress():
+	case waitsForRestart:
 		return "it waits for the rolling restart"
 	case len(slots) >= MaxCatchingUp && !slices.Contains(slots, v.Self):
 		return "it waits for the members that are catching up"

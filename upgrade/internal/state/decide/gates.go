@@ -42,12 +42,15 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 	return v.checkLimits(GateAdmission, member)
 }
 
-// gatedVerb returns the verb for messages about a gate: "restarted" in a rolling restart, and otherwise "upgraded".
+// gatedVerb returns the verb for messages about a gate: "upgraded", "restarted" or "drained".
 func (v *View) gatedVerb() string {
-	if v.Run.Restart.InProgress() {
-		return "restarted"
+	switch r := v.Run.Restart; {
+	case !r.InProgress(), v.Run.Status == tracking.Working:
+		return "upgraded"
+	case r.Drain:
+		return "drained"
 	}
-	return "upgraded"
+	return "restarted"
 }
 
 // unhealthyExcept returns the IDs of the unhealthy participants other than member.
@@ -181,15 +184,17 @@ func (v *View) healthGate(t tracking.Turn) Step {
 	return s
 }
 
-// Healthy reports whether the membership lists id as healthy. The local member always counts as healthy if it is
-// listed.
+// Healthy reports whether the membership lists id as healthy. The local member counts as healthy if it is listed, unless
+// it was marked as down for its drain.
 func (v View) Healthy(id string) bool {
 	m, found := v.MemberOf(id)
 	return found && v.isHealthy(m)
 }
 
-// isHealthy reports whether m is healthy or is the local member. Unlike Healthy, it needs no lookup.
-func (v *View) isHealthy(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
+// isHealthy is like Healthy, but needs no lookup.
+func (v *View) isHealthy(m cluster.Member) bool {
+	return m.Healthy || string(m.ID) == v.Self && v.Self != v.Holder()
+}
 
 // hasRejoinReport reports whether the new process of the member of t has reported its health for this attempt. The
 // comparisons rule out a report left from an earlier run, attempt or process.

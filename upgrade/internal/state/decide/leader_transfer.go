@@ -105,3 +105,10 @@ func (v *View) successors(from string) []string {
 	}
 	return others
 }
+
+// HasTurn reports whether member has a turn in the run r, or in its rolling restart or drain. Such a member is about to
+// stop or has only just started, so it should not become the leader.
+func HasTurn(r *tracking.Run, member string) bool {
+	inRestart := r.Restart.InProgress() && r.Restart.Turn != nil && r.Restart.Turn.Member == member
+	return inRestart || r.Turn(member) != nil
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // The last voter with the old binary stays on it until a leader with the new one has passed a trial. That leader judges
@@ -329,5 +330,6 @@ func FailedAsLeader(r *tracking.Run, version string) bool {
 // MovesLeadership reports whether a run or a rolling restart is restarting members, and so decides who leads.
 func MovesLeadership(r *tracking.Run) bool {
 	advances := r.Status == tracking.Working && r.Wish != tracking.Pause && r.Waiting == nil
-	return advances || len(r.Turns) > 0 || r.Restart.InProgress()
+	restarts := r.Restart.InProgress() && situation.Holder(r.Restart) == ""
+	return advances || len(r.Turns) > 0 || restarts
 }

@@ -99,7 +99,7 @@ func (v *View) checkLimits(gate, member string) *tracking.Waiting {
 		v.quorumWithout, v.quorumWithOtherTurns, v.tooManyDown, v.otherZone, v.laggingVoterWait,
 	} {
 		if w := limit(gate, member); w != nil {
-			return w
+			return v.blameHolder(w)
 		}
 	}
 	return nil

@@ -76,6 +76,32 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 	return members, transfer
 }
 
+// ReliedOn returns the other voters that must stay up for the step s, if that grants a turn or permits a restart. Where
+// Witnesses names nobody, as in a rollback, the loop still asks these whether they are shutting down.
+func (v *View) ReliedOn(s Step) (members []cluster.Member) {
+	if v.Fleet || s.Do != ActSwap || s.Run.ID != v.Run.ID {
+		return nil
+	}
+
+	takesVoterDown := slices.ContainsFunc(s.Run.Turns, func(t tracking.Turn) bool {
+		was := cmp.Or(v.Run.Turn(t.Member), &tracking.Turn{})
+		passesGate := t.State != was.State && (t.State == tracking.Granted || t.State == tracking.Restarting)
+		// Without a quorum there may be hundreds of voters, which are too many to ask at every step.
+		return passesGate && (v.holdsQuorum(t.Member) || len(v.Members) <= LargeCluster)
+	})
+	if !takesVoterDown {
+		return nil
+	}
+
+	// Excluded members are not asked, so that an operator can get past one whose engine has ended for good.
+	for _, m := range v.Participants() {
+		if id := string(m.ID); m.Voter && m.Healthy && id != v.Self && s.Run.Turn(id) == nil {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
 // lagReason returns why a member that looks healthy cannot be relied on, as a phrase to follow its ID, or "" if it can.
 func (v *View) lagReason(id string) string {
 	if v.stalled(id) {

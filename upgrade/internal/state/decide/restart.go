@@ -20,6 +20,8 @@ import (
 //	Restarting  by the leader, at the pre-restart gate; a refusal revokes the turn
 //	Rejoining   by the new process
 //	Accepted    by that process, after MinHealthy; the leader then counts the member if it is healthy
+//
+// A drain is such a turn in which someone else stops the process. drain.go has its differences.
 
 // nextInRestart returns the local member's next step in the rolling restart: first for its own turn, then as the
 // coordinator.
@@ -28,10 +30,16 @@ func (v *View) nextInRestart() Step {
 	if _, member := v.MemberOf(v.Self); !member {
 		return Step{Wait: slotPoll}
 	}
-	// An older library version may start a run despite the restart.
-	if r.Wish != tracking.Cancel && (v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound) {
+
+	// An older library version may start a run despite the restart. A reservation outlasts that, and a rollback.
+	overtaken := v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound
+	if overtaken && r.Wish != tracking.Cancel && v.Holder() == "" {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
+	if r.Drain && r.Wish == tracking.Cancel { // an older library version only marks a drain as cancelled
+		return v.CancelRestart(r.CancelledBy)
+	}
+
 	var s Step
 	if r.Turn != nil && r.Turn.Member == v.Self && !v.Local.Restart.BeforeStart {
 		s = v.ownRestart(*r.Turn)
@@ -40,18 +48,23 @@ func (v *View) nextInRestart() Step {
 		wait := s.Wait
 		s = v.coordinateRestart()
 		s.Wait = Soonest(wait, v.healthPollInterval())
-		if v.Fleet && v.Leads() {
+		if v.Fleet && v.Leads() && v.Holder() == "" {
 			s.Wait = min(s.Wait, 200*time.Millisecond) // a drained member may be waiting
 		}
 	}
 	return s
 }
 
-// Restarting returns a refusal while a rolling restart is in progress, and nil otherwise.
+// Restarting returns a refusal while a rolling restart or a drain is in progress, and nil otherwise.
 func (v *View) Restarting() error {
 	r := v.Run.Restart
 	if !r.InProgress() {
 		return nil
+	}
+	if r.Drain {
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress, Member: situation.DrainedMember(r),
+			Message: fmt.Sprintf("a drain of %s%s is in progress", situation.DrainedMember(r), By(r.By)),
+			Remedy:  "wait until that member has restarted, or end the drain with cancel"}
 	}
 	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
 		Message: fmt.Sprintf("a rolling restart%s is in progress (%d of %d done)", By(r.By), r.Done, r.Total),
@@ -65,6 +78,9 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	case r.AllowDowngrade && !r.Installed:
 		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
 			Message: "a plain restart cannot downgrade", Remedy: "use --allow-downgrade only with --installed"}
+	case r.Stagger < 0:
+		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
+			Message: "the stagger is negative", Remedy: "give a duration such as 5m, or none"}
 	case r.Installed && v.Fleet:
 		return nil, &api.Refusal{Kind: api.Unsupported, Reason: reasons.NotPackaged,
 			Message: "a fleet takes its version from its record, and cannot restart into installed files",
@@ -142,11 +158,14 @@ func (v View) editRestart(edit func(*tracking.Restart)) Step {
 	return Step{Do: ActRestartSwap, Run: v.Run}
 }
 
-// CancelRestart returns the step that cancels the rolling restart. If a member already has permission to restart, the
-// step only prevents further turns.
+// CancelRestart returns the step that cancels the rolling restart or drain. If a member already has permission to
+// restart itself, the step only prevents further turns.
 func (v View) CancelRestart(by string) Step {
 	s := v.editRestart(func(r *tracking.Restart) { r.Wish, r.CancelledBy = tracking.Cancel, by })
 	v.Run = s.Run
+	if v.Run.Restart.Drain {
+		return v.cancelDrain()
+	}
 	if Permitted(v.Run.Restart.Turn) {
 		return s
 	}
@@ -173,6 +192,9 @@ func Permitted(t *tracking.Turn) bool {
 
 // endRestart returns the step that ends the rolling restart and records its result. An empty reason means success.
 func (v *View) endRestart(reason, cause, remedy string) Step {
+	if v.Run.Restart.Drain {
+		return v.endDrain(reason, cause, remedy)
+	}
 	return v.editRestart(func(r *tracking.Restart) {
 		r.Status, r.Ended, r.Waiting, r.Reason, r.Do = tracking.Finished, v.Now, nil, reason, remedy
 		r.Result = fmt.Sprintf("restarted %d of %s", r.Done-r.Skipped, humanize.Count(r.Total, "member", "members"))

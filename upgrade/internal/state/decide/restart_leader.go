@@ -8,14 +8,21 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // coordinateRestart returns the leader's next step in a rolling restart. Followers only enforce the timeouts, doubled,
 // in case the leader has an older library version that ignores the restart.
 func (v *View) coordinateRestart() Step {
+	if v.Holder() != "" {
+		return v.awaitHolder()
+	}
+
 	r := v.Run.Restart
 	t, limit := r.Turn, r.Rules.MemberTimeout
 	switch {
+	case r.Drain && (t == nil || t.State != tracking.Granted):
+		limit = drainPatience
 	case Permitted(t) && r.Wish == tracking.Cancel && !v.Healthy(t.Member):
 		limit = r.Rules.RestartLease
 	case Permitted(t):
@@ -28,6 +35,8 @@ func (v *View) coordinateRestart() Step {
 		return v.restartTimedOut()
 	case !v.Leads():
 		return Step{}
+	case r.Drain && !v.anyMember(func(id string) bool { return id == situation.DrainedMember(r) }):
+		return v.WithdrawDrain("the member has left")
 	case t == nil:
 		return v.grantRestart()
 	}
@@ -39,7 +48,7 @@ func (v *View) coordinateRestart() Step {
 		return v.revokeRestart()
 	case t.State == tracking.Prepared && v.viewForRestartGates(t.Member).checkLimits(GatePreRestart, t.Member) != nil:
 		return v.revokeRestart() // the admission gate then reports the cause
-	case t.State == tracking.Prepared:
+	case t.State == tracking.Prepared && !r.Drain: // in a drain, the caller's request passes this gate
 		return v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Answer = t.Asked })
 	}
 	return v.restartWaits(v.turnWait(*t))
@@ -113,6 +122,10 @@ func (v *View) grantRestart() Step {
 		return v.endRestart("", "", "")
 	case r.Wish == tracking.Cancel:
 		return v.endRestart(reasons.Cancelled, "", "")
+	case v.Local.Restart.StaggerLeft > 0:
+		return v.restartWaits(&tracking.Waiting{Reason: reasons.Staggering,
+			Message: "it leaves " + formatDuration(r.Stagger) + " between members", Do: "nothing",
+			Until: v.Now.Add(v.Local.Restart.StaggerLeft), Owner: "--stagger"})
 	case w != nil:
 		w.Do = "fix the members that are down or not ready, and the restart continues; or cancel it"
 		return v.restartWaits(w)
@@ -178,6 +191,9 @@ func reportsObstacle(t *tracking.Turn) bool {
 // for.
 func (v *View) restartTimedOut() Step {
 	r, elapsed := v.Run.Restart, formatDuration(v.Local.Restart.Elapsed)
+	if r.Drain { // a caller that is still waiting asks again
+		return v.WithdrawDrain("it made no progress for " + elapsed + waitSuffix(r.Waiting))
+	}
 	if !Permitted(r.Turn) {
 		return v.endRestart(reasons.MemberTimeout, "the restart made no progress for "+elapsed+waitSuffix(r.Waiting),
 			"check the status and the logs of the members, fix the cause, and run restart again")
@@ -208,7 +224,8 @@ func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
 	}
 	was, is := v.Run.Restart.Turn, cmp.Or(s.Run.Restart, v.Run.Restart).Turn
 	grants, permits := was == nil && is != nil, !Permitted(was) && Permitted(is)
-	if !grants && !permits && s.Do != ActTransferLeadership {
+	transfers := s.Do == ActTransferLeadership && v.Run.Turn(v.Self) == nil // a rollback's turn has its own witnesses
+	if !grants && !permits && !transfers {
 		return nil
 	}
 	for _, m := range v.Members {

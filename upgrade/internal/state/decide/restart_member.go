@@ -13,8 +13,12 @@ import (
 
 // LocalRestart is what only this process knows about a rolling restart.
 type LocalRestart struct {
-	Elapsed time.Duration              // Elapsed is the time since the restart last made progress.
-	Replies map[string]tracking.Report // Replies holds the condition of the voters that were just queried.
+	Elapsed     time.Duration              // Elapsed is the time since the restart last made progress, less any stagger.
+	StaggerLeft time.Duration              // StaggerLeft is the time until the next turn may be granted.
+	Replies     map[string]tracking.Report // Replies holds the condition of the voters that were just queried.
+
+	DrainedFor  string        // DrainedFor is the ID of the drain for which this process fails its health route, or "".
+	WarningLeft time.Duration // WarningLeft is the time until load balancers have noticed that.
 
 	Nonce      string        // Nonce identifies this process's restart request. It is "" unless clients are drained.
 	RequestAge time.Duration // RequestAge is the time since that request.
@@ -42,9 +46,12 @@ const CancelGrace = 10 * time.Second
 
 // mustUndrain reports whether the local member should accept clients again, because the rolling restart for which it
 // has drained them will not follow soon: its request (Nonce) was cancelled, revoked or not answered in time, or it has
-// to transfer leadership first.
+// to transfer leadership first. A member in a drain keeps no client waiting, so it stays drained while it has the turn.
 func (v *View) mustUndrain() bool {
 	r, l := v.Run.Restart, v.Local.Restart
+	if l.DrainedFor != "" {
+		return !r.InProgress() || r.ID != l.DrainedFor || r.Turn == nil
+	}
 	if l.Nonce == "" {
 		return false
 	}
@@ -66,6 +73,8 @@ func (v *View) ownRestart(t tracking.Turn) Step {
 		return v.endRestart(l.Failure.Reason, l.Failure.Message, l.Failure.Do)
 	case t.State == tracking.Granted:
 		return v.beforeDrain(t)
+	case v.Run.Restart.Drain:
+		return v.ownDrain(t)
 	case t.State == tracking.Prepared:
 		return Step{Wait: 100 * time.Millisecond}
 	case t.OldBoot != v.Boot:
@@ -96,11 +105,20 @@ func (v *View) beforeDrain(t tracking.Turn) Step {
 		return v.editRestart(func(r *tracking.Restart) { finishTurn(r); r.Skipped++ })
 	case v.leader() == "":
 		return Step{Wait: 50 * time.Millisecond}
-	case !v.mustTransfer(v.Self):
-		return Step{Do: ActRestartAsk}
-	case l.TransferRetryIn > 0 && l.TransferError == "":
-		return Step{Wait: l.TransferRetryIn}
+	case v.mustTransfer(v.Self):
+		return v.transferInRestart(t)
+	case l.Restart.WarningLeft > 0:
+		return Step{Wait: l.Restart.WarningLeft}
 	}
+	return Step{Do: ActRestartAsk}
+}
+
+// transferInRestart returns the local member's next step in giving up leadership during its turn t of a rolling restart.
+func (v *View) transferInRestart(t tracking.Turn) Step {
+	if v.Local.TransferRetryIn > 0 && v.Local.TransferError == "" {
+		return Step{Wait: v.Local.TransferRetryIn}
+	}
+
 	to := v.restartSuccessors()
 	if len(to) > 0 && v.Local.TransferRetryIn == 0 {
 		return Step{Do: ActTransferLeadership, To: to[v.Local.TransferAttempts%len(to)]}
@@ -152,15 +170,19 @@ func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run 
 }
 
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn t, and marks
-// the turn as accepted once it has stayed ready. A wrong binary or repeated exits fail the restart.
+// the turn as accepted once it has stayed ready. A wrong binary or repeated exits fail a restart, but not a drain: a
+// patch may have installed a package, and a failure would free the reservation.
 func (v *View) afterRestart(t tracking.Turn) Step {
+	mayFail := !v.Run.Restart.Drain
+	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
+
 	switch l := v.Local.Restart; {
-	case t.Digest != v.Local.Digest && (!v.Fleet || v.Local.Version != v.Run.Fleet.Target.Version):
+	case mayFail && t.Digest != v.Local.Digest && !runsFleetTarget:
 		return v.endRestart(reasons.WrongDigest, v.Self+" started another binary, of version "+v.Local.Version,
 			"find out who has replaced the file on "+v.Self+", and check the status")
 	case t.NewBoot == "":
 		return v.moveRestart(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot, t.Attempt = v.Boot, 1 })
-	case t.NewBoot != v.Boot && t.Attempt >= MaxAttempts:
+	case mayFail && t.NewBoot != v.Boot && t.Attempt >= MaxAttempts:
 		return v.endRestart(reasons.RestartFailed,
 			fmt.Sprintf("%s exited %d times after its restart", v.Self, t.Attempt), fixSettings(v.Self))
 	case t.NewBoot != v.Boot:

@@ -68,7 +68,7 @@ func (v *View) startQueuedRollback() Step {
 		ID: b.Run, Kind: tracking.KindRollback, Status: tracking.Working, RollbackOf: old.Chain(), From: old.Archive.Version,
 		Archive: tracking.Archive{Product: old.Archive.Product, Version: b.To},
 		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now, Notes: old.Notes,
-		Rejected: v.Rejected(),
+		Rejected: v.Rejected(), Restart: v.Reservation(),
 	}
 	v.NoteTrouble(&r, v.Alarms(nil))
 	if !v.cancelledBeforeAnyChange() {

@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"fmt"
+
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -18,6 +20,8 @@ func (v *View) notServing(m cluster.Member) string {
 		return reasons.NoProgress
 	case !m.Healthy:
 		return reasons.MemberUnhealthy
+	case situation.OutOfRotation(v.Run.Restart, id):
+		return reasons.Drained
 	case v.tooOld(v.runningVersion(id)):
 		return reasons.Outdated
 	case r.Presence.Hung:
@@ -44,4 +48,39 @@ func (v *View) MembersServing() api.Check {
 		k.Result, k.Fix.Text = api.Fail, "run status for the next steps"
 	}
 	return k
+}
+
+// CostOfStop describes the outage that begins if the local member stops now, or returns "" if the others can spare it.
+// It needs only the members.
+func (v *View) CostOfStop() string {
+	if self, _ := v.MemberOf(v.Self); !self.Voter {
+		return ""
+	}
+
+	var down []string
+	left := 0
+	for _, m := range v.Members {
+		switch id := string(m.ID); {
+		case !m.Voter, id == v.Self:
+		case m.Healthy && id != v.Holder():
+			left++
+		default:
+			down = append(down, id)
+		}
+	}
+
+	voters, needed := v.Voters()
+	if left >= needed {
+		return ""
+	}
+
+	cost := "this stop costs the quorum"
+	if v.quorumless() {
+		cost = "this stop leaves too few servers"
+	}
+	cost += fmt.Sprintf(": %d of %d are left, and %d are needed", left, voters, needed)
+	if len(down) > 0 {
+		cost += "; down, stopping or drained: " + nameMembers(down)
+	}
+	return cost
 }

@@ -297,7 +297,7 @@ func (v *View) CheckExcludable(forget []string) error {
 	for _, id := range forget {
 		m, found := v.MemberOf(id)
 		switch {
-		case found && (m.Healthy || id == v.Self):
+		case found && v.isHealthy(m):
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotGone, Member: id,
 				Message: id + " answers; only a member that is permanently removed, or cannot join a rollback, can be excluded",
 				Remedy:  "retry without excluding it"}

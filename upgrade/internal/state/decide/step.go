@@ -56,7 +56,7 @@ const (
 
 	// The actions of a rolling restart, which also uses ActTransferLeadership.
 	ActRestartSwap    action = "restart-swap"    // write Step.Run
-	ActRestartAsk     action = "restart-ask"     // drain clients, and request permission to restart
+	ActRestartAsk     action = "restart-ask"     // drain clients, and request permission to restart or to be stopped
 	ActRestartUndrain action = "restart-undrain" // serve clients again
 	ActRestart        action = "restart"         // stop the application, and restart
 )

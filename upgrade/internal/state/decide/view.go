@@ -72,6 +72,17 @@ func (v *View) MemberOf(id string) (cluster.Member, bool) {
 	return v.Members[i], true
 }
 
+// WithDown returns a copy of v in which the member id is unhealthy, because it may stop although it still responds.
+func (v View) WithDown(id string) View {
+	v.Members = slices.Clone(v.Members)
+	for i, m := range v.Members {
+		if string(m.ID) == id {
+			v.Members[i].Healthy = false
+		}
+	}
+	return v
+}
+
 // anyMember reports whether ok is true for the ID of any member.
 func (v *View) anyMember(ok func(id string) bool) bool {
 	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return ok(string(m.ID)) })

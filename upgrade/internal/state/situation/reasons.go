@@ -75,6 +75,8 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.OtherInFlight:  wait(Routine, "another member is being upgraded", ""),
 		reasons.Stopping:       wait(Routine, "waits for its stop", ""),
 		reasons.OtherZone:      wait(Routine, "another zone is being upgraded", ""),
+		reasons.Staggering:     wait(Routine, "leaves time before the next member", ""),
+		reasons.Drained:        wait(Routine, "drained", ""),
 
 		reasons.NotBackYet:        wait(Bounded, "restarting", ""),
 		reasons.CatchingUp:        wait(Bounded, "not in sync with the cluster", ""),
@@ -93,6 +95,8 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.OutOfResources:     wait(Manual, "out of resources", "free disk space or file descriptors on the member"),
 		reasons.NotRunning:         wait(Manual, "the upgrade engine has stalled", "restart the member"),
 		reasons.UnknownState:       wait(Manual, "a newer release wrote the record", "ask a member with the newer release"),
+		reasons.DrainOverdue:       wait(Manual, "a drained member has not returned", "reboot or repair its machine"),
+		reasons.DrainLost:          wait(Manual, "a drained member was evicted", "repair its machine, and start it"),
 		reasons.CommitsLost:        wait(Manual, "the database has lost commits", "verify the run and the versions"),
 
 		reasons.RequiredFirst: {Wait: ManualFeed, Summary: "a required release has failed here",

@@ -77,6 +77,9 @@ func awaitsRestart(m api.StatusMember) bool { return m.Packaged && m.AtPath == a
 
 // RestartProgress describes the progress of the running rolling restart r.
 func RestartProgress(r *tracking.Restart) string {
+	if r.Drain {
+		return drainProgress(r)
+	}
 	state := "in progress"
 	if r.Wish == tracking.Cancel {
 		state = "being cancelled"
@@ -87,7 +90,7 @@ func RestartProgress(r *tracking.Restart) string {
 // RestartFinding describes s.RollingRestart, which must not be nil.
 func RestartFinding(s *api.Status) Finding {
 	r := s.RollingRestart
-	f, name := Finding{Topic: TopicRestart, Severity: Info, Detail: r.Result}, "rolling restart"
+	f, name := Finding{Topic: TopicRestart, Severity: Info, Detail: r.Result}, RestartName(r)
 	if r.Note.Reason != "" {
 		name += " (" + r.Note.Reason + ")"
 	}
@@ -101,11 +104,16 @@ func RestartFinding(s *api.Status) Finding {
 		} else if t := r.Turn; t != nil {
 			f.Detail = t.Member + " has its turn (" + string(t.State) + ")"
 		}
+		if Holder(r) != "" {
+			addDrainDetail(s, &f)
+		}
 		return f
 	}
 	outcome := string(r.Status)
 	if r.Reason == reasons.Cancelled {
 		outcome = "was cancelled"
+	} else if r.Drain && r.Status == tracking.Finished && r.Done == 0 {
+		outcome = "ended"
 	}
 	f.Headline = "The last " + name + " " + outcome + " at " + r.Ended.UTC().Format("2006-01-02 15:04 UTC")
 	if r.Cut != nil {

@@ -152,11 +152,15 @@ func (m *moment) state() State {
 	switch s := m.Status; {
 	case Halted(&s), Working(&s) && s.Paused != nil:
 		return StatePaused
-	case s.RollingRestart.InProgress() && s.RollingRestart.Waiting == nil:
+	case Restarts(&s) && holderLost(s.RollingRestart):
+		return StateMemberDown
+	case Restarts(&s) && s.RollingRestart.Waiting == nil:
 		return StateWorking
-	case s.RollingRestart.InProgress() && len(m.with(Unresponsive)) > 0:
+	case Restarts(&s) && len(m.with(Unresponsive)) > 0:
 		return StateStalled
-	case s.RollingRestart.InProgress():
+	case Restarts(&s) && Holder(s.RollingRestart) != "" && len(Alarms(&s)) > 0: // a reservation may last for hours
+		return StateAlarm
+	case Restarts(&s):
 		return StateWaiting
 	case DownAfterRestart(&s):
 		return StateMemberDown

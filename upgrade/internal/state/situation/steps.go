@@ -67,20 +67,23 @@ func (m *moment) steps() []Step {
 	}
 	if RestartFailed(&s) && !DownAfterRestart(&s) {
 		p.add(true, s.RollingRestart.Do)
-		p.add(!is(&s, tracking.Failed), "dismiss the failure of the restart", "unstage") // a retry needs the archive
+		// A retry of a failed run needs the archive.
+		p.add(!is(&s, tracking.Failed), "dismiss the failure of the "+RestartKind(s.RollingRestart), "unstage")
 	}
 	switch version := Migration(&s); {
 	case Halted(&s):
 		p.add(true, "let the fleet continue", "resume")
 	case EngineStalled(&s), waitsFor(&s, reasons.UnknownState):
-	case s.RollingRestart.InProgress():
+	case Restarts(&s) && Holder(s.RollingRestart) != "":
+		p.whileReserved()
+	case Restarts(&s):
 		down := p.with(Unresponsive, OutOfService)
 		p.add(len(down) > 0, "check the log of "+names(down)+"; if it has exited, fix the cause and start it")
 		p.add(true, "watch the progress", "status", "--watch")
 		if w := s.RollingRestart.Waiting; w != nil && w.Reason == reasons.MemberBusy {
 			p.add(true, "stop waiting; may cut work", "resume")
 		}
-		p.add(s.RollingRestart.Wish != tracking.Cancel, "stop the restart", "cancel")
+		p.add(s.RollingRestart.Wish != tracking.Cancel, "stop the "+RestartKind(s.RollingRestart), "cancel")
 	case DownAfterRestart(&s):
 		p.add(true, cmp.Or(s.RollingRestart.Do, "check the log of "+s.RollingRestart.Turn.Member))
 	case migrationFailed(&s) && !Staged(&s) && !(Working(&s) && s.Run.To != version):

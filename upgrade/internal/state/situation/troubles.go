@@ -72,8 +72,7 @@ func (m *moment) findTroubles() {
 		}
 		if Working(&m.Status) && InFlight(member.State) && m.Run != nil {
 			m.judgeTurn(member, add)
-		} else if !Excluded(&m.Status, member) &&
-			(!inRestart(&m.Status, member.ID) || m.now.Sub(m.RollingRestart.Turn.Since) >= m.startTime+m.StopTimeout) {
+		} else if !Excluded(&m.Status, member) && !m.justRestarted(member.ID) {
 			m.judgeService(member, add)
 			m.judgeFiles(member, add)
 		}
@@ -83,6 +82,12 @@ func (m *moment) findTroubles() {
 	stable.Sort(m.troubles, func(a, b Trouble) int {
 		return slices.Index(order, a.Topic) - slices.Index(order, b.Topic)
 	})
+}
+
+// justRestarted reports whether a rolling restart has taken the member id out of service too recently to judge it.
+func (m *moment) justRestarted(id string) bool {
+	r := m.RollingRestart
+	return inRestart(&m.Status, id) && !r.Drain && m.now.Sub(r.Turn.Since) < m.startTime+m.StopTimeout
 }
 
 type addTrouble func(kind string, severity Severity, headline, detail string) *Trouble
@@ -130,6 +135,9 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		add(Failed, Warning, "failed its "+Kind(s.Run), cmp.Or(message, value(member.Reason)))
 	}
 	switch reason := NotServing(&s, member); {
+	case m.expectedAway(member.ID):
+	case reason == reasons.Drained:
+		add(OutOfService, Warning, "is still drained, and has not been stopped", "")
 	case !member.Healthy:
 		add(Unresponsive, severity, "is not responding", member.Silent)
 	case reason != "":

@@ -1,0 +1,174 @@
+package rolling
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/lameduck"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// This file has the parts of a drain: a turn in which someone else stops the process.
+
+// Drain handles one request to drain a member. It begins the drain with the given ID, or reserves the member's absence,
+// or says what it waits for. It returns nil only if the member may be stopped, or after a withdrawal.
+func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) error {
+	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), r.c.Life.AwaitRunning()); err != nil {
+		return err
+	}
+
+	member := cmp.Or(opt.Member, r.c.Self)
+	if opt.Withdraw {
+		return r.withdrawDrain(ctx, member)
+	}
+
+	want := r.newRestart(id, api.RestartOptions{
+		By: opt.By, Note: opt.Note, Members: []string{member}, Skip: opt.Skip, AllowOutage: opt.AllowOutage,
+	})
+	want.Drain = true
+
+	var begins bool
+	err := r.c.Record.Request(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		begins = !v.Drains(member)
+		if begins {
+			return r.beginDrain(ctx, v, want, opt.Follows)
+		}
+
+		if witnesses := v.DrainWitnesses(member); len(witnesses) > 0 {
+			r.c.Confirm(ctx, &v, witnesses)
+		}
+		if err := r.c.Life.ShuttingDown(); err != nil { // the gate counts this member as up
+			return nil, err
+		}
+		return v.ReserveDrain(member)
+	})
+	if err != nil {
+		return err
+	}
+
+	r.c.Record.Wake()
+	if begins {
+		return decide.DrainBegun(member)
+	}
+	return nil
+}
+
+// beginDrain checks the members, and returns the run with the drain want in progress.
+func (r *Restarter) beginDrain(ctx context.Context, v decide.View, want tracking.Restart, follows string) (*tracking.Run, error) {
+	next, err := v.BeginDrain(want, follows)
+	if err != nil {
+		return nil, err
+	}
+
+	err = r.checkMembers(cutoff.Restart(ctx, want.ID), &v, next.Restart)
+	return next, v.AsDrainRefusal(err)
+}
+
+// withdrawDrain ends the drain of member, unless there is none or its absence is reserved.
+func (r *Restarter) withdrawDrain(ctx context.Context, member string) error {
+	defer r.c.Record.Wake()
+	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		if !v.Drains(member) || v.Holder() != "" {
+			return nil, nil
+		}
+
+		v.Now = time.Now().UTC()
+		s := v.WithdrawDrain("its caller has stopped waiting")
+		return &s.Run, nil
+	})
+}
+
+// checkFile returns a refusal if the file of this member, whose report is own, would not start after a reboot. The file
+// need not be the running binary, since a patch may have installed a package.
+func (r *Restarter) checkFile(ctx context.Context, own *api.PeerReport) error {
+	fault := r.fileFault(ctx, own)
+	if fault == "" {
+		return nil
+	}
+	return &api.Refusal{Kind: api.NotReady, Reason: reasons.WrongDigest, Member: r.c.Self,
+		Message: own.ProgramPath + " on " + r.c.Self + " " + fault,
+		Remedy:  "install a binary that works; or, if the machine starts another one, add --skip-check " + api.CheckNextStart}
+}
+
+// fileFault returns why the file at this member's path would not start, as a phrase to follow that path, or "".
+func (r *Restarter) fileFault(ctx context.Context, own *api.PeerReport) string {
+	if own.AtPath == api.AtPathNone {
+		return "is missing"
+	}
+	if own.AtPath != api.AtPathOther || !own.Packaged { // only a packaged server runs a file that it has not verified
+		return ""
+	}
+
+	a, err := guard.AskInstalled(ctx, r.c.Started, r.c.ProbeTimeout)
+	if err != nil {
+		return "cannot be used: " + err.Error()
+	}
+
+	file := decide.InstalledFile{Digest: own.Installed, Version: a.Version}
+	order, _ := version.Compare(a.Version, own.Version)
+	if err := r.checkData(ctx, file, order < 0); err != nil {
+		return "has version " + a.Version + ", but " + err.Error()
+	}
+	return ""
+}
+
+// An outOfRotation is the state of a member that fails its health route for a drain.
+type outOfRotation struct {
+	id        string    // of the drain
+	noticedAt time.Time // when load balancers will have reacted
+	undo      func()
+}
+
+// Drained reports whether this member must fail its health route because of a drain.
+func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
+
+// leaveRotation makes the health route fail. Once load balancers have noticed, it records that this member is drained.
+// The loop asks Busy again in between, since work may begin until then.
+func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
+	if r.Drained() {
+		r.noteCut(ctx, r.overruled)
+		r.overruled = ""
+		return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {
+			now.Now = time.Now().UTC()
+			now.Local = v.Local
+			return now.AskRestart(r.id, "", 0), nil
+		})
+	}
+
+	countAgain := func() {}
+	if r.wasReady { // otherwise a drain would shield a release that is already failing
+		countAgain = r.c.Started.ExcuseNextStart()
+	}
+
+	noticedAt, endWarning := lameduck.Warn(ctx)
+	r.drained.Store(&outOfRotation{id: r.id, noticedAt: noticedAt, undo: func() {
+		endWarning()
+		countAgain()
+	}})
+	r.c.Log.Info("drain.member", "restart", r.id, "member", v.Self)
+	return nil
+}
+
+// returnToRotation lets the health route pass again after a drain.
+func (r *Restarter) returnToRotation() {
+	if d := r.drained.Swap(nil); d != nil {
+		d.undo()
+		r.c.Log.Info("drain.undone", "restart", d.id, "member", r.c.Self)
+	}
+}
+
+// becameOverdue reports whether the change from was to is records that a drained member is overdue or lost.
+func becameOverdue(was, is *tracking.Restart) bool {
+	if is.Waiting == nil || was.Waiting != nil && was.Waiting.Reason == is.Waiting.Reason {
+		return false
+	}
+	return is.Waiting.Reason == reasons.DrainOverdue || is.Waiting.Reason == reasons.DrainLost
+}

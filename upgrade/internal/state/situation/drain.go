@@ -1,0 +1,132 @@
+package situation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// DrainedMember returns the member that the drain r is about, or "" if r is nil or an ordinary rolling restart.
+func DrainedMember(r *tracking.Restart) string {
+	if r == nil || !r.Drain || len(r.Named) == 0 {
+		return ""
+	}
+	return r.Named[0]
+}
+
+// Holder returns the member whose absence the drain r reserves, or "" if there is none. r may be nil.
+func Holder(r *tracking.Restart) string {
+	if !r.InProgress() || r.Reserved.IsZero() || r.Turn == nil {
+		return ""
+	}
+	return r.Turn.Member
+}
+
+// OutOfRotation reports whether the drain r has made member fail its health route, and no new process has followed.
+func OutOfRotation(r *tracking.Restart, member string) bool {
+	if !r.InProgress() || DrainedMember(r) != member || r.Turn == nil {
+		return false
+	}
+	return r.Turn.State == tracking.Prepared || r.Turn.State == tracking.Restarting
+}
+
+// DrainOverdue reports whether r has reserved an absence for longer than MemberTimeout. That only raises the severity.
+func DrainOverdue(r *tracking.Restart, now time.Time) bool {
+	return Holder(r) != "" && now.Sub(r.Reserved) >= r.Rules.MemberTimeout
+}
+
+// RestartName returns "rolling restart", or "drain of" and the member.
+func RestartName(r *tracking.Restart) string {
+	if r.Drain {
+		return "drain of " + DrainedMember(r)
+	}
+	return "rolling restart"
+}
+
+// RestartKind returns "restart" or "drain".
+func RestartKind(r *tracking.Restart) string {
+	if r.Drain {
+		return "drain"
+	}
+	return "restart"
+}
+
+// CancelsRestart reports whether cancel applies to the restart or drain r, rather than to the run. If a rollback is in
+// progress beside a reservation (working), cancel applies to the drain only while the rollback's wait w is due to it.
+func CancelsRestart(r *tracking.Restart, working bool, w *tracking.Waiting) bool {
+	if !working || Holder(r) == "" {
+		return r.InProgress()
+	}
+	return w != nil && slices.Contains(w.Because, Holder(r))
+}
+
+// Restarts reports whether s is about a rolling restart or a drain, rather than about a rollback beside a reservation.
+func Restarts(s *api.Status) bool {
+	return s.RollingRestart.InProgress() && !(Working(s) && Holder(s.RollingRestart) != "")
+}
+
+// expectedAway reports whether the member id may be out of service because of its drain, without that being a problem.
+func (m *moment) expectedAway(id string) bool {
+	r := m.RollingRestart
+	drained := Holder(r) == id || OutOfRotation(r, id)
+	return drained && !DrainOverdue(r, m.now)
+}
+
+// holderLost reports whether the member whose absence is reserved has been evicted or removed.
+func holderLost(r *tracking.Restart) bool {
+	return Holder(r) != "" && r.Waiting != nil && r.Waiting.Reason == reasons.DrainLost
+}
+
+// drainProgress describes the drain r, which is in progress.
+func drainProgress(r *tracking.Restart) string {
+	switch {
+	case Holder(r) == "":
+		return "in progress; the member may not be stopped yet"
+	case r.Turn.State == tracking.Restarting:
+		return "waiting for the member to restart"
+	}
+	return "waiting for the member's new process to stay healthy"
+}
+
+// addDrainDetail adds to f, the finding about the drain in s, what its reservation waits for and how urgent that is.
+func addDrainDetail(s *api.Status, f *Finding) {
+	r := s.RollingRestart
+	f.Severity = Info
+	f.Members = []string{Holder(r)}
+	if w := r.Turn.Waiting; w != nil {
+		f.Detail += "; " + w.Message
+	}
+
+	switch {
+	case holderLost(r):
+		f.Severity = Critical
+	case DrainOverdue(r, s.ObservedAt):
+		f.Severity = Warning
+	default:
+		f.Then = "Unless it returns, the drain is overdue"
+		f.Deadline = r.Reserved.Add(r.Rules.MemberTimeout)
+	}
+}
+
+// whileReserved adds the next steps while an absence is reserved.
+func (p *plan) whileReserved() {
+	r := p.RollingRestart
+	holder := Holder(r)
+	waitsForReboot := slices.ContainsFunc(p.Members, func(m api.StatusMember) bool {
+		return m.ID == holder && m.NotServing == reasons.Drained
+	})
+
+	switch {
+	case waitsForReboot:
+		p.add(true, "reboot the machine of "+holder+", or restart its server")
+		p.add(true, "or return "+holder+" to service, if it is not going to stop", "cancel")
+	case holderLost(r), DrainOverdue(r, p.now):
+		p.add(true, "check the machine of "+holder+"; fix the cause, and start its server")
+		p.add(true, "or end the reservation, if "+holder+" is permanently lost", "cancel")
+	default:
+		p.add(true, "wait for "+holder+" to return", "status", "--watch")
+	}
+}

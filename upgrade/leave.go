@@ -1,0 +1,87 @@
+package upgrade
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	// leaveTimeout limits how long a shutdown waits for the cluster, including the leadership transfer.
+	leaveTimeout = 2 * time.Second
+
+	// leaveAskTimeout is the part of it in which the other voters must answer. Before that, the membership may wait a
+	// second for a frozen member.
+	leaveAskTimeout = 600 * time.Millisecond
+)
+
+// leaveWhenDone calls leave as soon as ctx is done, even if the control loop is still busy. await returns when that call
+// has ended, or at once if ctx is not done.
+func (o *Orchestrator) leaveWhenDone(ctx context.Context) (await func()) {
+	left := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(left)
+		o.leave(context.WithoutCancel(ctx))
+	})
+
+	return func() {
+		if stop() {
+			return
+		}
+		select {
+		case <-left:
+		case <-time.After(leaveTimeout): // a backend may ignore its context
+		}
+	}
+}
+
+// leave prepares the cluster for the shutdown of this member. It warns if the others cannot spare the member, and
+// transfers its leadership. Nothing can prevent the shutdown, so leave reports problems only in the log.
+func (o *Orchestrator) leave(ctx context.Context) {
+	if !o.leavesCluster() {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	members, err := o.c.Cluster.Members(ctx)
+	if err != nil || len(members) < 2 {
+		return
+	}
+
+	v := decide.View{Self: o.self, Members: members, Run: o.snapshot.Load().Run, Fleet: o.fleet != nil}
+	if v.Fleet {
+		_, v.MinAvailable = o.fleet.NotServing()
+	}
+
+	asking, stopAsking := context.WithTimeout(ctx, leaveAskTimeout)
+	defer stopAsking()
+	replies := o.peers.Question(asking, peer.Voters(members), peer.Question{Progress: v.Leads()})
+	for _, r := range replies {
+		if r.Stopping() {
+			v = v.WithDown(string(r.Member.ID))
+		}
+	}
+
+	if cost := v.CostOfStop(); cost != "" {
+		o.c.Logger.Warn("stop.unsafe", "member", o.self, "text", cost+"; to stop members safely, run drain first")
+	}
+	if v.Leads() && !v.Fleet { // a fleet's backend passes leadership on when the member leaves
+		o.successor.Resign(ctx, members, replies)
+	}
+}
+
+// leavesCluster reports whether the end of this process takes the member out of its cluster. It does not if the library
+// itself replaces the process, or if a simulated process has died.
+func (o *Orchestrator) leavesCluster() bool {
+	select {
+	case <-o.asOld.Retired():
+		return false
+	case <-o.started.Process.Gone:
+		return false
+	default:
+		return !o.turn.Restarting() && !o.c.inCatchUp
+	}
+}
