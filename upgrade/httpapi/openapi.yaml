@@ -259,16 +259,41 @@ paths:
                 allow_outage: { type: boolean }
                 installed: { type: boolean, description: Start the file at each member's path; needs PRODUCT_NO_UPGRADE }
                 allow_downgrade: { type: boolean, description: That file may have an older version }
+                stagger_ns: { type: integer, minimum: 0, description: The time to leave between two members }
       responses:
         "202": { $ref: "#/components/responses/Begun" }
         default: { $ref: "#/components/responses/Refused" }
     delete:
-      summary: Cancel a rolling restart
+      summary: Cancel a rolling restart or a drain
       description: Needs the right abort. Returns at once, removes nothing, and has no effect if the restart has ended.
       parameters:
         - { name: id, in: query, required: true, description: Of the restart, schema: { type: string } }
         - $ref: "#/components/parameters/Reason"
         - $ref: "#/components/parameters/LocalUser"
+      responses:
+        "204": { $ref: "#/components/responses/Done" }
+        default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/drain:
+    post:
+      summary: Ask whether a member may be stopped, and reserve its absence
+      description: >-
+        Needs the right run. The answer is 204 once the member is drained and may be stopped. Until then it is 429 with
+        the reason DrainPending; repeat the request then, and after a 503. Any other refusal is final.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                member: { type: string, description: The default is the member that answers }
+                skip: { type: array, items: { type: string }, description: IDs of checks }
+                allow_outage: { type: boolean }
+                follows: { type: string, description: "ID of a failed restart or drain that the caller has seen, or none" }
+                withdraw: { type: boolean, description: Give up the drain unless it is reserved; 204 then permits nothing }
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
@@ -1070,6 +1095,7 @@ components:
         ready: { type: boolean }
         trouble: { type: string }
         ready_timed_out: { type: boolean }
+        stopping: { type: boolean }
         journal: { type: string }
         leader: { type: string }
         at: { $ref: "#/components/schemas/Time" }
@@ -1432,7 +1458,7 @@ components:
         do: { type: string }
     Restart:
       type: object
-      description: The rolling restart in progress, or else the last one since the last run
+      description: The rolling restart or drain in progress, or else the last one since the last run
       required: [id, status, done, total]
       properties:
         id: { type: string }
@@ -1461,6 +1487,10 @@ components:
         allow_downgrade: { type: boolean }
         no_way_back: { type: string, description: Digest of an installed file whose data older versions cannot use }
         skipped: { type: integer, description: How many of done already ran their file }
+        stagger_ns: { type: integer }
+        drain: { type: boolean, description: Someone else stops the one named member }
+        reserved_at: { type: string, format: date-time, description: When that member was permitted to stop }
+        rollback_waits: { type: boolean, description: A rollback goes before the next drain }
     CutWork:
       type: object
       description: The transcript lines about requests, connections and jobs that restarts have aborted

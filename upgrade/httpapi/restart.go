@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -27,6 +28,8 @@ type restartBody struct {
 
 	Installed      bool `json:"installed,omitempty"`
 	AllowDowngrade bool `json:"allow_downgrade,omitempty"`
+
+	Stagger time.Duration `json:"stagger_ns,omitempty"`
 }
 
 func restartUnsupported() error {
@@ -46,10 +49,11 @@ func (h *Handler) restart(c *call) (reply, error) {
 	}
 	id, err := u.Restart(c.r.Context(),
 		api.RestartOptions{By: c.by, Note: c.note, Members: b.Members, Skip: b.Skip, AllowOutage: b.AllowOutage,
-			Installed: b.Installed, AllowDowngrade: b.AllowDowngrade, Follows: c.r.Header.Get(headerFollows)})
+			Installed: b.Installed, AllowDowngrade: b.AllowDowngrade, Stagger: b.Stagger,
+			Follows: c.r.Header.Get(headerFollows)})
 	if err == nil {
 		h.logChange(c, "began a restart", "id", id, "members", b.Members, "skip", b.Skip, "allow_outage", b.AllowOutage,
-			"installed", b.Installed, "allow_downgrade", b.AllowDowngrade)
+			"installed", b.Installed, "allow_downgrade", b.AllowDowngrade, "stagger", b.Stagger)
 	}
 	return runReply(id), err
 }
@@ -75,7 +79,7 @@ func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, err
 	if err := c.findLiveServer(ctx); err != nil {
 		return "", err
 	}
-	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage, o.Installed, o.AllowDowngrade})
+	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage, o.Installed, o.AllowDowngrade, o.Stagger})
 	q := request{method: "POST", path: restartPath, body: body, changes: true}
 	if o.Follows != "" {
 		q.header = map[string]string{headerFollows: o.Follows}
@@ -89,7 +93,7 @@ func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, err
 	return a.header.Get(headerRun), err
 }
 
-// CancelRestart cancels the rolling restart with that ID, unless it has ended. It does not wait for the end.
+// CancelRestart cancels the rolling restart or drain with that ID, unless it has ended. It does not wait for the end.
 func (c *Client) CancelRestart(ctx context.Context, id string) error {
 	_, err := c.ask(ctx, request{method: "DELETE", path: restartPath, query: url.Values{"id": {id}}, changes: true})
 	return err

@@ -49,6 +49,7 @@ func (h *Handler) table() map[string]resource {
 			http.MethodPost: {rights: []Right{RightRun}, serve: h.restart, inputs: with(0), changes: true},
 			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.cancelRestart, changes: true,
 				inputs: &inputs{query: []string{"id"}}}}),
+		drainPath:               action(h.drain, with(0), RightRun),
 		"system/upgrade/commit": action(h.commit, bare, RightRun),
 		"system/upgrade/schema-unchanged": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightAbort, RightRun}, serve: h.schemaUnchanged, changes: true,

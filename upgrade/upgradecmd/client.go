@@ -22,6 +22,7 @@ type client interface {
 	Retry(ctx context.Context, o api.RetryOptions) (string, error)
 	Rollback(ctx context.Context, o api.RollbackOptions) (string, error)
 	Restart(ctx context.Context, o api.RestartOptions) (string, error)
+	Drain(ctx context.Context, o api.DrainOptions) error
 	CancelRestart(ctx context.Context, id string) error
 	Commit(ctx context.Context) error
 	Pause(ctx context.Context) error

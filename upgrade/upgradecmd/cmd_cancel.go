@@ -18,7 +18,7 @@ func (t *tree) cancel() *cobra.Command {
 		`Cancel the upgrade or rollback in progress, after confirmation. A member that
 has restarted finishes its trial, and rolls back if it is unhealthy. No other
 member starts. The archive is removed everywhere, even if only staged or failed.
-During a rolling restart, it cancels only that restart, without confirmation.
+During a rolling restart or a drain, it cancels only that, without confirmation.
 
 Upgraded members keep the new version; use "rollback --now" to revert them.
 Cancellation waits for a hung member; run "put-back" on that member's machine.
@@ -52,13 +52,8 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	if s.cmd.Flags().Changed(unchangedFlag) {
 		return s.declareUnchanged(ctx, c, &before)
 	}
-	if r := before.RollingRestart; r.InProgress() {
-		if err := c.CancelRestart(ctx, r.ID); err != nil {
-			return err
-		} else if err := s.watchRestart(ctx, c, before); ExitCode(err) != CodeCancelled {
-			return err
-		}
-		return nil
+	if situation.CancelsRestart(before.RollingRestart, situation.Working(&before), before.Waiting) {
+		return s.cancelRestart(ctx, c, before)
 	}
 	if s.cmd.Name() == "cancel" && before.Status == string(tracking.Finished) && before.Run != nil {
 		return s.tooLateToCancel(&before)
@@ -92,6 +87,24 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return c.Unstage(ctx)
 	}
 	return w.toCancelled(ctx)
+}
+
+// cancelRestart cancels the rolling restart or drain in before, and waits for its end.
+func (s *session) cancelRestart(ctx context.Context, c client, before api.Status) error {
+	r := before.RollingRestart
+	if err := c.CancelRestart(ctx, r.ID); err != nil {
+		return err
+	}
+	if holder := situation.Holder(r); holder != "" && situation.OutOfRotation(r, holder) {
+		s.warn(term.Clean(holder) + " was told that it may stop, and its absence is no longer reserved; " +
+			"make sure that no reboot is pending there before another member stops")
+	}
+
+	err := s.watchRestart(ctx, c, before)
+	if code := ExitCode(err); code == CodeCancelled || r.Drain && code == CodeNeedsHands {
+		return nil
+	}
+	return err
 }
 
 // tooLateToCancel returns the error for cancelling a finished run. Cancelling would only remove the archive, which the

@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -32,6 +33,8 @@ have PRODUCT_NO_UPGRADE set.`+"\n\n"+outageHelp)
 	cmd.Flags().Bool("watch", false, "wait until the restart finishes or fails")
 	cmd.Flags().Bool("installed", false, "start the binary that a package has installed")
 	cmd.Flags().Bool("allow-downgrade", false, "with --installed, accept an older version")
+	cmd.Flags().String("stagger", "", "leave this `DURATION` between one member and the next, such as 5m")
+	_ = cmd.RegisterFlagCompletionFunc("stagger", cobra.NoFileCompletions)
 	cmd.ValidArgsFunction = t.completeMembers(func(m api.StatusMember) bool { return m.Healthy })
 	cmd.RunE = t.verb(true, runRestart)
 	return cmd
@@ -44,6 +47,17 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 	if opt.AllowDowngrade && !opt.Installed {
 		return usagef("--allow-downgrade needs --installed")
 	}
+	if s.cmd.Flags().Changed("stagger") {
+		stagger, err := cli.FlagSpan(s.cmd, "stagger")
+		if err != nil {
+			return err
+		}
+		if stagger == 0 { // typically an unset variable
+			return usagef("--stagger is empty; expected a duration such as 5m")
+		}
+		opt.Stagger = max(stagger, 0) // FlagSpan returns an explicit zero as -1
+	}
+
 	c, now, err := s.begin(ctx, nil, "")
 	if err != nil {
 		return err
@@ -79,13 +93,15 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 // watchRestart prints the progress of the rolling restart in the status from until it ends, or until no member has
 // responded for too long. It returns nil only if the restart succeeded.
 func (s *session) watchRestart(ctx context.Context, c client, from api.Status) error {
-	s.onInterrupt("That does not affect the restart.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
+	s.onInterrupt("That does not affect the "+situation.RestartKind(from.RollingRestart)+".",
+		"Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
 	return s.followRestart(ctx, c, &from)
 }
 
 // followRestart does the work of watchRestart, and keeps *now up to date. On success that may describe a later restart.
 func (s *session) followRestart(ctx context.Context, c client, now *api.Status) error {
-	s.reporter.Doing("watching the restart")
+	kind := situation.RestartKind(now.RollingRestart)
+	s.reporter.Doing("watching the " + kind)
 	from, shown, lost := *now, "", time.Now()
 	say := func(word, text string) {
 		if text != shown {
@@ -127,7 +143,7 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 			if detail := situation.RestartFinding(now).Detail; detail != "" {
 				text += ": " + detail
 			}
-			say("restart", text)
+			say(kind, text)
 		}
 	}
 	s.setFinalStatus(*now)

@@ -101,7 +101,7 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	switch {
-	case status.RollingRestart.InProgress(), situation.DownAfterRestart(&status), situation.RestartFailed(&status):
+	case situation.Restarts(&status), situation.DownAfterRestart(&status), situation.RestartFailed(&status):
 		return s.watchRestart(ctx, c, status)
 	case status.Status == string(tracking.Working), status.Status == string(tracking.Staging), status.Status == string(tracking.Staged):
 		return (&watch{s: s, c: c, last: status}).toEnd(ctx)

@@ -86,7 +86,7 @@ func New(c Config) *cobra.Command {
 	t.root = group
 	group.SetHelpFunc(t.help)
 	addGroup(group, "Upgrade Commands:", t.status(), t.check(), t.plan(), t.stage(), t.start(), t.commit(), t.history(),
-		t.available(), t.latest(), t.auto(), t.restart())
+		t.available(), t.latest(), t.auto(), t.restart(), t.drain())
 	addGroup(group, "Recovery Commands:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(),
 		t.putBack(), t.repaired(), t.unstage())
 	addGroup(group, "Release Commands:", release.Commands(release.Config{Product: c.Product, Run: t.releaseVerb})...)

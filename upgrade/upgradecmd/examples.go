@@ -19,6 +19,7 @@ func examples(command string) []string {
 		"status":        {"status", "status --watch", "status --exit-code -o json"},
 		"retry":         {"retry --watch", "retry --forget m3"},
 		"rollback":      {"rollback --watch", "rollback --now"},
+		"drain":         {"drain --yes --timeout 1h && reboot", "drain m2 --reason 'new kernel'"},
 		"restart":       {"restart --watch", "restart --installed --watch", "restart m2 m3 --reason 'new certificate'"},
 		"cancel":        {"cancel", "cancel --reason 'wrong release'"},
 		"latest":        {"latest", "latest --bake-time 1h"},

@@ -181,8 +181,12 @@ func codeOfRefusal(no *api.Refusal) int {
 	switch no.Reason {
 	case httpapi.ReasonScheme, archive.BadPolicy:
 		return CodeUsage
-	case reasons.ServerDown:
+	case reasons.ServerDown, reasons.DrainLost:
 		return CodeNeedsHands
+	case reasons.RestartFailed:
+		return CodeFailed
+	case reasons.Cancelled:
+		return CodeCancelled
 	}
 	return codeOfKind(no.Kind)
 }

@@ -77,13 +77,14 @@ func lastRestart(s *api.Status) string {
 // isNew means that r began after the request.
 func fulfills(r *tracking.Restart, opt *api.RestartOptions, isNew bool) bool {
 	untouched := r.Done == 0 && (r.Turn == nil || r.Turn.State == tracking.Granted && !r.Installed)
-	return slices.Equal(r.Named, opt.Members) && r.Installed == opt.Installed && r.Wish == tracking.Go && (isNew || untouched)
+	same := !r.Drain && slices.Equal(r.Named, opt.Members) && r.Installed == opt.Installed && r.Stagger == opt.Stagger
+	return same && r.Wish == tracking.Go && (isNew || untouched)
 }
 
 // waitForRestart waits for the end of another caller's restart in *now, which it updates. It returns an error unless
 // that restart has succeeded.
 func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status) error {
-	s.done("waiting", "for the rolling restart; this command continues only if that finishes", nil)
+	s.done("waiting", "for the "+term.Clean(situation.RestartName(now.RollingRestart))+"; this command continues only if that finishes", nil)
 	s.onInterrupt("This command has changed nothing. Repeat it after the other restart.")
 	err := s.followRestart(ctx, c, now)
 	if r := now.RollingRestart; err == nil && r.Wish == tracking.Cancel { // during its last turn

@@ -25,7 +25,8 @@ func scopeOf(word string) rollout.Scope {
 	}
 	return map[string]rollout.Scope{"stage": rollout.Stage, "check": rollout.Check, "plan": rollout.Plan,
 		"start": rollout.Start, "latest": rollout.Latest, "retry": rollout.Retry, "rollback": rollout.Rollback,
-		"auto": rollout.Auto, "cancel": rollout.Cancel, "unstage": rollout.Cancel, "restart": rollout.Restart}[word]
+		"auto": rollout.Auto, "cancel": rollout.Cancel, "unstage": rollout.Cancel, "restart": rollout.Restart,
+		"drain": rollout.Restart}[word]
 }
 
 // runFlags returns the definitions of the upgrade flags, such as --skip-check or --waves, that cmd accepts. Each points

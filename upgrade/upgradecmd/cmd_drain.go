@@ -1,0 +1,188 @@
+package upgradecmd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// withdrawTimeout is how long a drain that has timed out or was interrupted tries to undo its request.
+const withdrawTimeout = 5 * time.Second
+
+func (t *tree) drain() *cobra.Command {
+	cmd := leaf("drain [MEMBER]", "Wait until a member may be stopped, for example for a reboot",
+		`Take a member out of service, after confirmation, and reserve its absence. The
+default is the member that this command reaches. It exits with 0 once the others
+can spare that member, so "drain --yes && reboot" is safe on all machines at
+once. Until then it waits, within --timeout, and says for whom.
+
+A drained member fails its health route and does not lead, but serves until it
+is stopped. Other drains, restarts and upgrades wait until it has restarted and
+is healthy, or until "cancel" returns it to service.
+
+A standalone server, or one of two voters, requires --allow-outage.`)
+	cmd.ValidArgsFunction = t.completeMembers(func(m api.StatusMember) bool { return m.Healthy })
+	cmd.RunE = t.verb(true, runDrain)
+	return cmd
+}
+
+func runDrain(ctx context.Context, s *session, args []string) error {
+	switch {
+	case len(args) > 1:
+		return usagef("drain takes one member at a time")
+	case len(args) == 1 && args[0] == "": // typically an unset variable
+		return usagef("the member's name is empty")
+	case len(args) == 0 && len(s.endpoints) > 1:
+		return usagef("name the member to drain: with several endpoints, the one that answers may be another machine")
+	}
+
+	c, before, err := s.begin(ctx, nil, "")
+	if err != nil {
+		return err
+	}
+
+	opt := api.DrainOptions{
+		Member: before.ObservedBy, Skip: s.runOptions.Skip, AllowOutage: s.runOptions.AllowOutage, Follows: "none",
+	}
+	if len(args) == 1 {
+		opt.Member = args[0]
+	}
+	if last := before.RollingRestart; last != nil && !last.InProgress() {
+		opt.Follows = last.ID
+	}
+
+	d := &drain{s: s, c: c, opt: opt, before: before}
+	d.warn(&before)
+
+	name := term.Clean(opt.Member)
+	err = s.confirm(ctx, confirmation{required: "confirmation is required to drain " + name,
+		to: "To confirm without a terminal", question: "Drain " + name + "? [y/N] "})
+	if err != nil {
+		return err
+	}
+
+	s.reporter.Doing("draining " + name)
+	if err := s.repeatWhile(ctx, reasons.DrainPending, d.request); err != nil {
+		d.abandon(ctx)
+		return err
+	}
+
+	// Nothing may fail or take long from here on, because the reservation stands.
+	s.done("drained", name+" may be stopped now; its absence is reserved until it has restarted and is healthy",
+		map[string]any{"member": opt.Member})
+	return nil
+}
+
+// A drain is the state of one drain command.
+type drain struct {
+	s      *session
+	c      client
+	opt    api.DrainOptions
+	before api.Status // from the start of the command
+
+	warned  []string
+	begun   bool   // the member itself has been the cause of the wait
+	waitFor string // the last cause of the wait
+	unsure  bool   // a request got no answer, and so may have made the reservation
+}
+
+// request asks once whether the member may be stopped.
+func (d *drain) request(ctx context.Context) error {
+	err := d.c.Drain(ctx, d.opt)
+	if err != nil && (isConnection(err) || ctx.Err() != nil) {
+		d.unsure = true
+	}
+
+	no := asRefusal(err)
+	if no == nil || no.Reason != reasons.DrainPending {
+		return err
+	}
+	d.waitFor = no.Message
+
+	// A run may have ended while the command waited, and its release is then observed.
+	if no.Member == d.opt.Member && !d.begun {
+		d.begun = true
+		if now, err := d.c.Status(ctx); err == nil {
+			d.warn(&now)
+		}
+	}
+	return err
+}
+
+// warn prints what the operator should know before the member is stopped in the state now, unless it has done so before.
+func (d *drain) warn(now *api.Status) {
+	for _, text := range drainWarnings(now, d.opt.Member) {
+		if !slices.Contains(d.warned, text) {
+			d.warned = append(d.warned, text)
+			d.s.warn(term.Clean(text))
+		}
+	}
+}
+
+// drainWarnings returns the reasons to think twice before member is stopped in the state s.
+func drainWarnings(s *api.Status, member string) (texts []string) {
+	if situation.RestartFailed(s) {
+		texts = append(texts, "the last "+situation.RestartName(s.RollingRestart)+" has failed, and its cause may also "+
+			"break the next start of "+member+": "+s.RollingRestart.Result)
+	}
+
+	observed := false
+	for _, m := range s.Members {
+		if m.ID == member && m.AtPath == api.AtPathOther {
+			texts = append(texts, "the file on "+member+" is not the running binary; its next start runs that file")
+		}
+		inBakeTime := m.Bake != nil && !m.Bake.Until.IsZero()
+		observed = observed || inBakeTime || m.Observation != nil
+	}
+
+	if observed && !situation.Working(s) {
+		texts = append(texts, "the running release is still under observation: a reboot may hide its faults or be "+
+			"taken for one, and a rollback may have to wait for "+member)
+	}
+	return texts
+}
+
+// abandon undoes the drain of a command that has not succeeded, and sets the message about that.
+func (d *drain) abandon(ctx context.Context) {
+	if ctx.Err() == nil && !d.unsure { // the server has refused, so it has no drain of this command
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
+	defer cancel()
+
+	lines := []string{"Do not stop " + term.Clean(d.opt.Member) + "."}
+	if d.waitFor != "" {
+		lines = append(lines, "It was waiting: "+term.Clean(d.waitFor)+".")
+	}
+	if d.withdraw(ctx) == nil {
+		lines = append(lines, "This command has left no reservation.")
+	} else {
+		lines = append(lines, "The drain could not be withdrawn. It ends automatically, unless it was already reserved.",
+			"Check:  "+d.s.tree.hint(d.s.cmd, "status"))
+	}
+	d.s.onInterrupt(lines...)
+}
+
+// withdraw ends the member's drain, including a reservation that this command has made without learning of it. One from
+// before the command stays, since the machine may be about to reboot.
+func (d *drain) withdraw(ctx context.Context) error {
+	member := d.opt.Member
+	err := d.c.Drain(ctx, api.DrainOptions{Member: member, Withdraw: true})
+	if err != nil || !d.unsure || situation.Holder(d.before.RollingRestart) == member {
+		return err
+	}
+
+	now, err := d.c.Status(ctx)
+	if err != nil || situation.Holder(now.RollingRestart) != member {
+		return err
+	}
+	return d.c.CancelRestart(ctx, now.RollingRestart.ID)
+}

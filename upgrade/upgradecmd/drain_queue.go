@@ -1,0 +1,73 @@
+package upgradecmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// Drains, and rollbacks that a drain blocks, wait here by repeating their request. The server decides which goes first.
+
+// unreachableLimit is how long a waiting command keeps trying while no server is available. It covers a restart of the
+// member that the command talks to.
+const unreachableLimit = 5 * time.Minute
+
+// repeatWhile calls request until it is no longer refused with reason, and prints each new cause of the wait.
+func (s *session) repeatWhile(ctx context.Context, reason string, request func(context.Context) error) error {
+	// Every member may be waiting, so the pause grows with their number.
+	pause := time.Duration(s.size.Load()) * 20 * time.Millisecond
+	pause = min(max(pause, 250*time.Millisecond), 10*time.Second)
+
+	shown := ""
+	answered := time.Now()
+	for {
+		err := request(ctx)
+		no := asRefusal(err)
+		switch {
+		case no == nil, ctx.Err() != nil:
+			return err
+		case no.Reason == reason, no.Kind == api.Busy:
+			answered = time.Now()
+		case !isConnection(err), time.Since(answered) >= unreachableLimit:
+			return err
+		}
+
+		if text := describeWait(no); text != shown {
+			shown = text
+			s.reporter.Line(tracking.Line{At: time.Now().UTC(), Type: "waiting", Text: text})
+		}
+		if err := wait.For(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// describeWait returns the line for the refusal no, which makes a command wait. A rollback is urgent, so it gets the
+// remedy too.
+func describeWait(no *api.Refusal) string {
+	if no.Reason == reasons.Drained {
+		return no.Message + "; " + no.Remedy
+	}
+	return no.Message
+}
+
+// requestRollback starts the rollback opt, and returns its ID. It waits while a drained member blocks that.
+func (s *session) requestRollback(ctx context.Context, c client, opt api.RollbackOptions) (string, error) {
+	run, err := c.Rollback(ctx, opt)
+	blocked := asRefusal(err)
+	if blocked == nil || blocked.Reason != reasons.Drained {
+		return run, err
+	}
+
+	s.onInterrupt("The rollback was waiting: "+term.Clean(describeWait(blocked))+".", "Check:  "+s.tree.hint(s.cmd, "status"))
+	err = s.repeatWhile(ctx, reasons.Drained, func(ctx context.Context) (err error) {
+		run, err = c.Rollback(ctx, opt)
+		return err
+	})
+	return run, err
+}
