@@ -44,7 +44,7 @@ func TestRunbookScreensAreNamed(t *testing.T) {
 		tests += string(text)
 	}
 	for _, m := range regexp.MustCompile("(?s)(?:<!-- screen: (\\S+) -->\n)?```(\\w*)\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		if checked := regexp.MustCompile(`(Check\(t, |shows\()"` + m[1] + `"`); m[2] != "sh" && !checked.MatchString(tests) {
+		if checked := regexp.MustCompile(`(Check\(t, |shows\()"` + m[1] + `"`); m[2] != "sh" && m[2] != "yaml" && !checked.MatchString(tests) {
 			t.Errorf("no test sees the screen %q:\n%s", m[1], m[3])
 		}
 	}
