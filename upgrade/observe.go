@@ -55,6 +55,7 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 		}
 		v.Local.Digest = string(digest)
 	}
+	o.remember(&v)
 	v.Now = time.Now().UTC()
 	o.staging.Observe(&v)
 	o.turn.Observe(&v)

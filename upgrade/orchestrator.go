@@ -88,6 +88,8 @@ type Orchestrator struct {
 	snapshot atomic.Pointer[Snapshot]         // written by New, and then only by the loop
 	shortage atomic.Pointer[tracking.Waiting] // set if the last step lacked disk space or descriptors
 
+	seen atomic.Pointer[sighting] // the last read of the record, by the loop or for a request
+
 	// The state of operator requests. Machine checks have their own queue because other members request them: with one
 	// queue, two members that check the cluster at the same time would wait for each other.
 	starting                     chan struct{} // held while a run is being started

@@ -24,7 +24,15 @@ import (
 //   - the reasons why other members do not respond, and their certificates;
 //   - Waiting, if this member lacks resources or its control loop is stalled;
 //   - Until, which is not stored in the record and may differ by a few seconds.
+//
+// If the cluster has no quorum, or a fleet's database is unreachable, Status returns within three seconds with a
+// [*Refusal] of kind [Unavailable]. With that error it returns what this member knows, marked as Stale.
 func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
+	return o.statusOrStale(ctx, o.currentStatus)
+}
+
+// currentStatus builds the status from the record. It waits for as long as the store does.
+func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	v, err := o.observe(ctx)
 	if err != nil {
 		return Status{}, record.Unavailable(err)

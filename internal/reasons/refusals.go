@@ -57,6 +57,8 @@ const (
 	CheckUnfinished = "CheckUnfinished" // Try again. If this persists, check the member's log.
 	// The shared upgrade state (the record) cannot be read or written.
 	RecordUnavailable = "RecordUnavailable" // Check the member's log. In a cluster, check that there is a quorum.
+	// The member reaches fewer than a majority of the voters, so its status may be outdated.
+	NoQuorum = "NoQuorum" // [Start the stopped members](../guides/runbook.md#most-members-are-down), or fix the network.
 	// The application is using every connection of the database pool that it shares with the fleet. [notice]
 	PoolExhausted = "PoolExhausted" // Give the fleet [its own pool](fleet-database.md#a-shared-connection-pool).
 	// The server's upgrade engine has not started yet, has stopped, or hangs. [wait, refusal]

@@ -20,8 +20,9 @@ type Status struct {
 	ObservedAt time.Time `json:"observed_at"`
 	// ObservedBy is the ID of the responding member.
 	ObservedBy string `json:"observed_by"`
-	// Stale reports that the cluster did not respond, so that the status comes from this member's own copy. Only a
-	// custom backend of the HTTP API sets it. An Orchestrator returns an error instead of a stale status.
+	// Stale reports that the cluster did not respond, so that the status comes from this member's own copy. Display
+	// such a status, but never act on it. An Orchestrator and a client return it together with an error, and Waiting
+	// then has the cause: NoQuorum or RecordUnavailable.
 	Stale bool `json:"stale"`
 	// Revision is the revision of the shared upgrade state.
 	Revision uint64 `json:"revision"`

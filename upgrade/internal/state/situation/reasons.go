@@ -146,7 +146,7 @@ func QuotesNoError(reason string) bool {
 		reasons.UpToDate, reasons.PolicyTells, reasons.Withdrawn, reasons.ReleasePaused, reasons.TriedBefore,
 		reasons.VersionUnknown, reasons.BeyondPolicy, reasons.NotInPhase, reasons.TooYoung, reasons.OutsideWindow,
 		reasons.DailyLimit, reasons.Downloading, reasons.Baking, reasons.FeedNotRead, reasons.RunInProgress,
-		reasons.AlreadyStaged, reasons.StillStaging, reasons.NoProgress}, reason)
+		reasons.AlreadyStaged, reasons.StillStaging, reasons.NoProgress, reasons.NoQuorum}, reason)
 }
 
 // failureReason returns the meaning and advice for a failed run's reason code, adjusted for the failed check and for

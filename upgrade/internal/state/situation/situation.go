@@ -121,6 +121,9 @@ func Of(s *api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 // suggested next steps. It ignores the problems of members other than id, unless id is empty.
 func OfMember(s *api.Status, now time.Time, id string) Situation {
 	m := at(s, now)
+	if CutOff(s) {
+		return m.whileCutOff()
+	}
 	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime + StopTime(s), Next: m.steps()}
 	outage := m.unavailable(sit.Serving)
 	m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return id != "" && t.Member.ID != id })

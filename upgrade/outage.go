@@ -1,0 +1,212 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+// A store may block until there is a leader, so a read alone cannot tell an outage from an election or a slow machine.
+// This file finds that out while the read is waiting.
+
+const (
+	// surveyAfter is how long a read may take before the first survey begins.
+	surveyAfter = 250 * time.Millisecond
+	// surveyPause is the time between two surveys.
+	surveyPause = 500 * time.Millisecond
+	// surveyTime is how long the store and the other members have to answer a survey.
+	surveyTime = 2 * time.Second
+	// surveyRetry is the time between two attempts within a survey.
+	surveyRetry = 200 * time.Millisecond
+)
+
+// An outage explains why this member cannot read the record.
+type outage struct {
+	noQuorum bool
+	cause    error // the error of the store or the membership, unless noQuorum is set
+	roll     rollCall
+}
+
+// awaitOutage surveys the cluster until it finds an outage. It returns nil once ctx is done, or if a survey finds
+// nothing after readFailed was closed.
+func (o *Orchestrator) awaitOutage(ctx context.Context, readFailed <-chan struct{}) *outage {
+	for pause := surveyAfter; ; pause = surveyPause {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-readFailed:
+		case <-time.After(pause):
+		}
+
+		found := o.survey(ctx)
+		if ctx.Err() != nil { // an interrupted survey proves nothing
+			return nil
+		}
+		if found != nil {
+			return found
+		}
+
+		// The cluster works, so a read that has failed is reported with its own error.
+		select {
+		case <-readFailed:
+			return nil
+		default:
+		}
+	}
+}
+
+// survey returns the outage that keeps this member from reading the record, or nil if there is no evidence of one. An
+// outage has to last for all of surveyTime.
+func (o *Orchestrator) survey(ctx context.Context) *outage {
+	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+
+	// The members of a fleet need no quorum, and reach each other only through the database.
+	if o.fleet != nil {
+		if err := o.probeStore(ctx); err != nil {
+			return &outage{cause: err}
+		}
+		return nil
+	}
+
+	storeResult := make(chan error, 1)
+	go func() { storeResult <- o.probeStore(ctx) }()
+
+	roll := o.callRoll(ctx)
+	if roll.needsQuorum() && roll.hasQuorum() {
+		return nil
+	}
+
+	storeErr := <-storeResult
+	switch {
+	case storeErr == nil && roll.listErr == nil: // the store does not depend on the missing members
+		return nil
+	case len(roll.members) == 0:
+		return &outage{cause: roll.listErr, roll: roll}
+	case !roll.needsQuorum():
+		return &outage{cause: errors.Join(storeErr, roll.listErr), roll: roll}
+	}
+	return &outage{noQuorum: true, roll: roll}
+}
+
+// probeStore reads one key until that succeeds. Once ctx is done, it returns the first error.
+func (o *Orchestrator) probeStore(ctx context.Context) error {
+	var first error
+	for {
+		_, err := o.record.Revision(ctx)
+		if err == nil {
+			return nil
+		}
+		if first == nil {
+			first = err
+		}
+		if wait.For(ctx, surveyRetry) != nil {
+			return first
+		}
+	}
+}
+
+// A rollCall records which members have answered at any time during a survey.
+type rollCall struct {
+	members []cluster.Member // from the membership, or else from the last read of the record
+	listErr error            // why the membership has not listed them; nil if it has
+
+	answered map[cluster.MemberID]bool
+	reports  map[cluster.MemberID]PeerReport
+
+	// undecided is set if a voter can be judged neither by the membership nor by a direct request.
+	undecided bool
+}
+
+// callRoll asks the membership and the members themselves, until a quorum has answered or ctx is done.
+//
+// The membership alone is not enough: it may fail on a member that is cut off, and may report all members as unhealthy
+// during an election.
+func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
+	roll := rollCall{
+		members:  o.lastSeen().members,
+		answered: map[cluster.MemberID]bool{cluster.MemberID(o.self): true},
+		reports:  map[cluster.MemberID]PeerReport{},
+	}
+
+	for listed := false; ; {
+		var reports map[cluster.MemberID]PeerReport
+		var asking sync.WaitGroup
+		asking.Go(func() { reports = o.peers.Answering(ctx, roll.members) })
+		members, err := o.c.Cluster.Members(ctx)
+		asking.Wait()
+
+		maps.Copy(roll.reports, reports)
+		for id := range reports {
+			roll.answered[id] = true
+		}
+
+		if err == nil {
+			listed = true
+			roll.setMembers(members)
+			roll.undecided = o.cannotJudge(members)
+		} else if !listed && roll.listErr == nil {
+			roll.listErr = err
+		}
+
+		if roll.hasQuorum() || wait.For(ctx, surveyRetry) != nil {
+			return roll
+		}
+	}
+}
+
+// cannotJudge reports whether nothing can be known about one of the voters in members. A membership that reports even
+// the local member as unhealthy has not probed the others.
+func (o *Orchestrator) cannotJudge(members []cluster.Member) bool {
+	if slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Healthy }) {
+		return false
+	}
+	return slices.ContainsFunc(members, func(m cluster.Member) bool {
+		return m.Voter && string(m.ID) != o.self && !o.peers.CanAsk(m)
+	})
+}
+
+// setMembers records a successful answer of the membership.
+func (r *rollCall) setMembers(members []cluster.Member) {
+	r.members = members
+	r.listErr = nil
+	for _, m := range members {
+		if m.Healthy {
+			r.answered[m.ID] = true
+		}
+	}
+}
+
+// needsQuorum reports whether the members are known to depend on a majority of their voters.
+func (r *rollCall) needsQuorum() bool {
+	return len(r.members) > 0 && r.members[0].MinAvailable == 0
+}
+
+// hasQuorum reports whether a majority of the voters has answered, or may have.
+func (r *rollCall) hasQuorum() bool {
+	if len(r.members) == 0 {
+		return false
+	}
+	answering, voters := r.countVoters()
+	return r.undecided || voters == 0 || answering >= cluster.Quorum(voters)
+}
+
+// countVoters returns the number of voters that have answered, and of all voters.
+func (r *rollCall) countVoters() (answering, voters int) {
+	for _, m := range r.members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if r.answered[m.ID] {
+			answering++
+		}
+	}
+	return answering, voters
+}
