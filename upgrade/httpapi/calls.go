@@ -172,9 +172,15 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 }
 
 // Status returns the state of the members and the progress of the current or last upgrade.
+//
+// If the server lacks a quorum or its database, and no other server has a current status, Status does not retry. It
+// returns that server's refusal together with what the server knows, marked as Stale.
 func (c *Client) Status(ctx context.Context) (api.Status, error) {
 	var s api.Status
-	a, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath, query: statusQuery()})
+	a, err := c.askStatus(ctx)
+	if stale, ok := a.staleStatus(); ok {
+		return stale, err
+	}
 	if err != nil {
 		return s, err
 	}

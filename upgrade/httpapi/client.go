@@ -177,9 +177,10 @@ type request struct {
 	body         []byte // JSON
 	timeout      time.Duration
 	changes      bool // the request changes state on the server
+	acceptsStale bool // an error response with a stale status is final
 }
 
-// A response is an HTTP response with a status below 400.
+// A response is an HTTP response. One with a status of 400 or above comes with an error.
 type response struct {
 	status int
 	header http.Header
@@ -254,7 +255,7 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 	isJSON := kind == "application/json"
 	switch {
 	case a.status >= 400:
-		return response{}, decodeError(a.status, a.header, a.body, isJSON, from)
+		return a, decodeError(a.status, a.header, a.body, isJSON, from)
 	case a.status >= 300 && a.status != http.StatusNotModified:
 		return response{}, redirectError(from, resp.Header.Get("Location"))
 	case isJSON && len(a.body) > maxResponse:

@@ -153,6 +153,10 @@ func (a *failover) await(enough func() bool, limit time.Duration) (r outcome, ok
 			a.c.markLive(r.server)
 			return r, true
 		}
+		if _, stale := r.answer.staleStatus(); stale && a.q.acceptsStale {
+			a.c.markLive(r.server)
+			return r, true
+		}
 		a.c.moveOnFrom(r.server)
 		// An error response is more informative than a connection failure.
 		if a.last == nil || unreachable(a.last) {

@@ -331,6 +331,18 @@ paths:
                   - $ref: "#/components/schemas/Profile"
         "304": { $ref: "#/components/responses/Unchanged" }
         "307": { $ref: "#/components/responses/Elsewhere" }
+        "503":
+          description: |
+            The record cannot be reached. With view 2, a member without a quorum or its database responds within
+            three seconds, and adds all keys of a Status to those of the Error.
+          content:
+            application/json:
+              schema:
+                anyOf:
+                  - $ref: "#/components/schemas/Error"
+                  - type: object
+                    additionalProperties: true
+                    required: [Reason, Messages, stale, members, situation]
         default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/history:
     get:
@@ -1522,7 +1534,7 @@ components:
         digest: { type: string, description: Of the program that runs }
         state:
           type: string
-          description: "pending, granted, claimed, prepared, restarting, rejoining, done, skipped or failed"
+          description: "pending, granted, claimed, prepared, restarting, rejoining, done, skipped or failed; in a stale status also unknown"
         since: { $ref: "#/components/schemas/TimeOrNull" }
         until: { $ref: "#/components/schemas/TimeOrNull" }
         took_seconds: { type: number }

@@ -37,6 +37,9 @@ func (h *Handler) status(c *call) (reply, error) {
 		return reply{}, badRequest("there is no view %q; the views are 1, the profile, and 2, the status", asked)
 	}
 	rep, err := h.read(c, show)
+	if stale := asStale(err); stale != nil {
+		return h.staleReply(c.r, stale), nil
+	}
 	if err == nil {
 		rep.header["Vary"] = "Accept"
 	}
@@ -58,6 +61,10 @@ func (h *Handler) statusView(r *http.Request) view {
 			}
 			return s, err
 		})
+		if err != nil && s.Stale {
+			doc := situation.Document{Status: s, Situation: situation.Of(&s, s.ObservedAt)}
+			return reply{}, "", &staleError{err, statusResponse{doc, verbs}}
+		}
 		if err != nil {
 			return reply{}, "", err
 		}
@@ -215,7 +222,7 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 		defer g.waiting.release()
 		// Get the revision before reading, so that a change in between ends the wait immediately.
 		var err error
-		if revision, err = h.c.Upgrader.Wait(ctx, ""); err != nil {
+		if revision, err = h.pollPosition(ctx, c); err != nil {
 			return reply{}, err
 		}
 		var cancel context.CancelFunc

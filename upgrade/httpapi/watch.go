@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -29,8 +30,7 @@ type WatchOptions struct {
 	// after that.
 	Wait time.Duration
 
-	// Restart, if not nil, makes the watch follow the rolling restart in this status instead of a run. Stale responses
-	// are then ignored.
+	// Restart, if not nil, makes the watch follow the rolling restart in this status instead of a run.
 	Restart *api.Status
 }
 
@@ -69,7 +69,7 @@ type Event struct {
 // can be stopped and restarted at any time.
 //
 // Watch continues across server restarts, and yields each line of the run's event log once and in order. It ignores
-// responses that are older than one it has seen, such as those of a server that is cut off from its cluster. While none
+// responses that are stale, or older than one it has seen, and reports them as an outage of that server. While none
 // of [ClientConfig.Servers] responds, it tries the other members at the addresses in the status. If a server has too
 // many long polls (see [MaxWaiting]), Watch polls about once a second instead.
 //
@@ -108,6 +108,8 @@ type watch struct {
 	since   time.Time // start of the outage; zero if there is none
 	attempt int       // failed requests in this outage
 	quick   int       // consecutive responses that came immediately and had no change
+
+	noQuorum error // the refusal of a server that has reported no quorum in this round of an outage
 }
 
 // emit yields e with the current run and status. It returns errStop if the caller has stopped iterating.
@@ -134,7 +136,7 @@ func (w *watch) follow(ctx context.Context) error {
 			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind,
 				Message: fmt.Sprintf("%s is at revision %d of the record, behind the %d that was seen", server, s.Revision, w.status.Revision),
 				Remedy:  "Ask again: it catches up automatically."}
-		} else if err == nil && s != nil && s.Stale && w.restart != nil {
+		} else if err == nil && s != nil && s.Stale {
 			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind, Message: server + " is cut off",
 				Remedy: "Ask another member."}
 		}
@@ -202,9 +204,14 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 		}
 	}
 	w.attempt++
+	if r != nil && r.Reason == reasons.NoQuorum {
+		w.noQuorum = err
+	}
 	if w.servers.next() {
 		return nil // try the next server immediately
 	}
+	err = cmp.Or(w.noQuorum, err) // it explains the errors of the other servers
+	w.noQuorum = nil
 	round := w.servers.round
 	away := time.Since(w.since)
 	if !seen && round >= w.c.retries {
@@ -237,6 +244,7 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 		w.status, w.etag = s, w.tag
 	}
 	w.servers.answered(s)
+	w.noQuorum = nil
 	if back {
 		e := Event{Type: EventBack, Server: server, Away: time.Since(w.since)}
 		if s != nil && s.Transcript.Total >= w.next {

@@ -6,13 +6,14 @@ let lostSince = 0    // when the outage began; 0 while a server responds
 let whyLost = ''
 let refusing = false // the server did respond, but with an error
 let olderSince = 0   // since when responses have been older than the displayed status
+let staleFrom = ''   // the server that sent the last stale status
 let polling = new AbortController()
 
 const secondsLost = () => lostSince ? Math.round((Date.now() - lostSince) / 1000) : 0
 
 const refusal = (answer, e) => Object.assign(Error(e?.Messages?.[0] || 'the server answered ' + answer.status + ' ' + answer.statusText
   + (answer.status === 413 ? '; check the upload size limit of the proxy in front of it' : '')),
-  { checks: e?.Checks || [], remedy: e?.Remedy, reason: e?.Reason, status: answer.status })
+  { checks: e?.Checks || [], remedy: e?.Remedy, reason: e?.Reason, status: answer.status, stale: e?.stale && e })
 
 // request calls the API, and throws an error if it refuses. body is sent as JSON.
 async function request(path, { at = server, headers = {}, body, ...options } = {}) {
@@ -105,6 +106,25 @@ function take(s) {
   return newer
 }
 
+// noteFailure records the failed poll e. A member without a quorum sends what it knows with its refusal. The page shows
+// that while it tries the others, which may still have a quorum.
+function noteFailure(e) {
+  if (e.stale && (!server || e.stale.product === status?.product)) {
+    olderSince = 1 // the cause of the outage matters more than the newest revision
+    take(e.stale)
+    staleFrom = server
+    lostSince = 0
+    wantsLogin = null
+    return
+  }
+  if (status?.stale && !lostSince && server !== staleFrom) return
+  if (!lostSince || !server) { // keep the original cause, not other members' errors
+    refusing = !!e.status
+    whyLost = e.status ? e.message : e.name === 'TimeoutError' ? 'the request timed out' : 'there is no connection'
+  }
+  lostSince ||= Date.now()
+}
+
 // returnHome switches back to the member that this page came from, once it responds again.
 async function returnHome() {
   if (!server || document.hidden || !status.members.some(m => m.id === home && m.healthy && !away(m))) return
@@ -138,11 +158,7 @@ async function follow() {
         continue
       }
       if (e.status === 403 && !server) wantsLogin = null
-      if (!lostSince || !server) { // keep the original cause, not other members' errors
-        refusing = !!e.status
-        whyLost = e.status ? e.message : e.name === 'TimeoutError' ? 'the request timed out' : 'there is no connection'
-      }
-      lostSince ||= Date.now()
+      noteFailure(e)
       const all = ['', ...others().map(o => o.page)]
       server = all[(all.indexOf(server) + 1) % all.length]
       draw()

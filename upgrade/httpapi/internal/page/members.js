@@ -16,6 +16,7 @@ function stateOf(m) {
       : soaks ? 'healthy, on trial for ' + until(s.waiting.until) + ' more' : 'on trial', 'calm']
   }
   if (m.not_serving && !excluded(m)) return ['✕ not serving (' + m.not_serving + ')', 'bad']
+  if (s.stale) return [s.fleet && m !== self() ? 'unknown' : 'responding', 'dim']
   if (m.on_trial) return ['still on trial', 'calm']
   if (s.status.startsWith('stag')) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'fetching the release', 'dim']
   if (s.status === 'none') return [m.previous ? 'healthy, keeps ' + m.previous : 'healthy', 'dim']

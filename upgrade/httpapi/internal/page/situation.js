@@ -63,6 +63,7 @@ function situation() {
   if (upload) return uploading()
   if (lostSince && self() && late(self())) return hanging(self())
   const top = present(sent().findings[0]), count = sent().serving
+  if (status.stale) return { ...top, leads: true, advice: advice() }
   const serving = lostSince && self() && leaves(self()) ? who(self()) + ' is restarting, as planned.'
     : count && !single() && count.count + ' of ' + count.total + ' members are serving'
     + (count.why ? ' (' + count.why + ').' : '.')
