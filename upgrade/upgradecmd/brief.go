@@ -33,7 +33,7 @@ type sizedClient struct {
 // Status returns the server's status, and records the cluster's size, which decides whether output is abridged. It
 // warns if the server is too old to store --reason, and begins the liveness check.
 func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
-	status, err := c.client.Status(ctx)
+	status, err := c.currentStatus(ctx)
 	c.recordSize(len(status.Members))
 	if err == nil {
 		c.s.warnNoteLost(&status)

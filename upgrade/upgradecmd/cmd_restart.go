@@ -121,6 +121,9 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 		switch {
 		case e.Type == httpapi.EventLost:
 			lost = time.Now()
+			if no := noQuorum(e.Err); no != nil {
+				say("waiting", no.Message+"; "+no.Remedy)
+			}
 		case e.Type == httpapi.EventRetry && time.Since(lost) >= situation.MinStartTime+now.StopTimeout:
 			turn := cmp.Or(now.RollingRestart.Turn, &tracking.Turn{Member: now.ObservedBy})
 			no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Err: e.Err,
@@ -133,6 +136,7 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 				no.Message = now.ObservedBy + " stopped reporting the restart during the turn of " + turn.Member
 				no.Remedy = "check the logs of both, and ask another member for the status"
 			}
+			no = cmp.Or(noQuorum(e.Err), no)
 			say("waiting", no.Message+"; "+no.Remedy)
 			overdue := time.Since(lost) >= cmp.Or(turn.Confirm, 2*time.Minute)
 			if overdue && !s.liveness.sawExit() {

@@ -19,7 +19,8 @@ func (t *tree) status() *cobra.Command {
 	cmd := leaf("status", "Show upgrade progress and member versions",
 		`Show the progress of the upgrade, each member's version, and the next steps.
 With --watch, wait until the run ends; the exit code reports its outcome.
-Otherwise the exit code is 0 if the status could be read.
+Otherwise the exit code is 0 if the status could be read. Without a quorum or
+a fleet's database, the member shows what it knows, marked as stale.
 
 With --exit-code:
    0  ok           idle or finished, and nothing is critical
@@ -31,7 +32,7 @@ With --exit-code:
   23  paused       the run is paused, or the fleet is halted
   24  stalled      the run is waiting for an unreachable member
   25  drift        a member is not on the expected version, or IDs are shared
-  26  unavailable  no member serves, or fewer than MinAvailable in a fleet
+  26  unavailable  no quorum or database, or too few members serve
   27  alarm        no run is in progress, and there is an alarm or a withdrawal`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
@@ -84,7 +85,7 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 	s.reporter.Doing("")
 	if status.Stale && flagBool(s.cmd, "fresh") {
 		return status, nil, &unknownError{lines: []string{
-			"the cluster did not respond; " + term.Clean(status.ObservedBy) + " has only its copy from " + term.Stamp(status.ObservedAt),
+			whyStale(&status),
 			"  without --fresh:  " + s.tree.hint(s.cmd, "status"),
 		}}
 	}

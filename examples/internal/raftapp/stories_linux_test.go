@@ -38,12 +38,15 @@ func TestStories(t *testing.T) {
 		"forwarded-writes-fail":       with(followersFail, join(forwards, failsForwarded), forFailure...),
 		"leadership-moves-back":       with(leadershipMovesBack, movesBack, "-min-healthy=8s"),
 		"cold-start":                  with(coldStart, plain),
+		"quorum-killed":               with(quorumKilled, plain),
+		"quorum-frozen":               with(quorumFrozen, plain),
 		"cold-start-sync-timeout":     with(coldStartWithSyncTimeout, plain, "-sync-timeout=1s"),
 		"restart-with-slow-replay":    with(rollingRestart, slowReplay),
 		"new-kind-after-commit":       with(newKindAfterCommit, gatedKind),
 		"rollback-rejects-writes":     with(replayLosesWrites, join(earlyKind, unknownFails, duplicates, noChecksum)),
 		"rollback-loses-writes":       with(rollbackLosesWrites, join(earlyKind, unknownSkips)),
-	}.run(t, "rollback-loses-writes", "old-voter-panics", "snapshot-panics", "forwarded-writes-fail", "cold-start", "new-kind-after-commit")
+	}.run(t, "rollback-loses-writes", "old-voter-panics", "snapshot-panics", "forwarded-writes-fail",
+		"cold-start", "new-kind-after-commit", "quorum-frozen")
 }
 
 func TestManualQuotesTheRecipe(t *testing.T) {
@@ -184,7 +187,10 @@ func coldStart(c *cluster) {
 		return late && code == http.StatusServiceUnavailable
 	})
 	results := map[string]func() (string, int){}
-	for _, name := range []string{"status", "history", "check", "plan", "pause", "resume"} {
+	if out := c.command("status"); !strings.Contains(out, "There is no quorum: 1 of 3 voters") {
+		c.Errorf("status does not report the lost quorum:\n%s", out)
+	}
+	for _, name := range []string{"history", "check", "plan", "pause", "resume"} {
 		results[name] = lone.Begin(lone.Upgrade(name, "-o", "json"))
 	}
 	for name, result := range results {

@@ -38,6 +38,9 @@ func outageLines(v term.View, o Outage) []string {
 		where = "server"
 	}
 	lines = append(lines, "The "+o.Run+" does not need this command; it continues in the "+where+".")
+	if text := noQuorumText(o); text != "" {
+		lines = append([]string{""}, term.Wrap("Since "+v.Clock(o.Since)+", ", "  ", text+".", v.Width)...)
+	}
 	line := "Trying " + o.Targets + " again"
 	if o.Tries > 0 {
 		line += fmt.Sprintf(", %s so far, next in %s", times(o.Tries), term.SpanText(max(o.Next, time.Second)))

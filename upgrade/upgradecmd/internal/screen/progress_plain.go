@@ -33,8 +33,9 @@ type plainReporter struct {
 	started      bool   // this command has already reported the start of the run
 	canary       string // the last canaryNews
 
-	view    func(server time.Duration) term.View
-	silence time.Time // start of the outage for which the put-back command was shown
+	view     func(server time.Duration) term.View
+	silence  time.Time // start of the outage for which the put-back command was shown
+	noQuorum time.Time // the start of the outage whose lost quorum was reported
 
 	stop    chan struct{}
 	stopped sync.WaitGroup
@@ -215,6 +216,9 @@ func (r *plainReporter) Lost(o Outage) {
 		r.say(strings.Join(lines, ""))
 	}
 	switch {
+	case noQuorumText(o) != "" && r.noQuorum != o.Since:
+		r.noQuorum = o.Since
+		r.say("connection lost: " + noQuorumText(o))
 	case o.Tries > 0:
 		r.what = "trying " + o.Targets
 	case o.Planned && o.Single:

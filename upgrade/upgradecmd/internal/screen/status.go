@@ -21,6 +21,9 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 	if v.Plain {
 		return statusPlain(v, s, sit)
 	}
+	if situation.CutOff(s) {
+		return cutOffText(v, s, sit)
+	}
 	head, body, tail := FindingLines(v, sit), []string(nil), waitingLines(v, *s)
 	if len(head) > 0 && !v.Brief {
 		head = append(head, "")

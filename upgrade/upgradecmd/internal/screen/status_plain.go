@@ -19,7 +19,7 @@ func statusPlain(v term.View, s *api.Status, sit situation.Situation) []string {
 		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + VersionText(run.To)
 		if result := deref(run.Result); situation.Idle(*s) && result != "" {
 			head += "  result=" + term.Clean(result)
-		} else if !situation.Idle(*s) {
+		} else if !situation.Idle(*s) && !situation.CutOff(s) {
 			head += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, skippedCount(s), s.Progress.Total)
 		}
 		if situation.IsRollback(run) {

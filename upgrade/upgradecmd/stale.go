@@ -1,0 +1,72 @@
+package upgradecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+const (
+	// stalePatience is how long a command waits for a current status. A planned restart of one of two voters, or a
+	// failover of the database, makes it stale for a while.
+	stalePatience = 30 * time.Second
+	// staleRetry is the pause after a stale status.
+	staleRetry = 500 * time.Millisecond
+)
+
+// showsStale reports whether the command only displays one status. All others act on it, and need a current one.
+func (s *session) showsStale() bool {
+	return s.cmd.Name() == "status" && !flagBool(s.cmd, "watch")
+}
+
+// currentStatus returns the server's status. It returns a stale one only to the status command, and then without an
+// error. Other commands report the outage, wait for its end for a while, and otherwise fail.
+func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
+	began := time.Now()
+	for reported := false; ; reported = true {
+		status, err := c.client.Status(ctx)
+		refusal := asRefusal(err)
+		if !status.Stale || refusal == nil {
+			return status, err
+		}
+		if c.s.showsStale() {
+			return status, nil
+		}
+
+		if flagBool(c.s.cmd, "fresh") || time.Since(began) >= stalePatience {
+			return api.Status{}, err
+		}
+
+		if !reported {
+			text := term.Clean(refusal.Message) + "; waiting up to " + term.LimitText(stalePatience) + "\n"
+			c.s.reporter.Aside(func() { _, _ = io.WriteString(c.s.err, text) })
+		}
+		if cause := wait.For(ctx, staleRetry); cause != nil {
+			return api.Status{}, fmt.Errorf("%w; given up: %w", err, cause)
+		}
+	}
+}
+
+// whyStale explains in one line why status is stale.
+func whyStale(status *api.Status) string {
+	if situation.CutOff(status) {
+		return term.Clean(status.Waiting.Message)
+	}
+	return "the cluster did not respond; " + term.Clean(status.ObservedBy) + " has only its copy from " +
+		term.Stamp(status.ObservedAt)
+}
+
+// noQuorum returns the refusal in err if it reports a lost quorum, and otherwise nil.
+func noQuorum(err error) *api.Refusal {
+	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.NoQuorum {
+		return refusal
+	}
+	return nil
+}
