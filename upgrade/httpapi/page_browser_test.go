@@ -312,4 +312,14 @@ func TestPageShowsARestart(t *testing.T) {
 	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Finished, Result: "restarted <b>3</b>"}
 	f.show(status)
 	b.AwaitText("The last rolling restart finished", "Restarted <b>3</b>")
+
+	holder := status.Members[1].ID
+	status.Members = slices.Clone(status.Members)
+	status.Members[1].Healthy = false
+	status.RollingRestart = &tracking.Restart{
+		ID: "s2", Status: tracking.Working, Drain: true, Named: []string{holder}, Reserved: time.Now(),
+		Rules: tracking.Rules{MemberTimeout: time.Hour}, Turn: &tracking.Turn{Member: holder, State: tracking.Restarting},
+	}
+	f.show(status)
+	b.AwaitText("A drain of "+holder+" is waiting for the member to restart", "stopped after its drain")
 }

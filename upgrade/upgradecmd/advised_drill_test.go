@@ -210,6 +210,9 @@ func (d *drill) reach(reason string) {
 func showsReason(s api.Status, reason string) bool {
 	is := func(text *string) bool { return text != nil && *text == reason }
 	waits := func(w *tracking.Waiting) bool { return w != nil && w.Reason == reason }
+	if s.RollingRestart != nil && waits(s.RollingRestart.Waiting) {
+		return true
+	}
 	return waits(s.Waiting) || s.Feed != nil && waits(s.Feed.Waiting) || s.Run != nil && is(s.Run.Reason) ||
 		slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 			return is(m.Reason) || m.NotServing == reason && !situation.Working(&s)

@@ -33,7 +33,7 @@ const manualStep = "manual"
 
 func adviceScenes(t *testing.T) []adviceScene {
 	return slices.Concat(waitScenes(), failureScenes(), trustScenes(t), irreversibleScenes(), rollbackScenes(),
-		refusalScenes(), dataScenes(), restScenes(), fleetScenes(), feedScenes(), leaderScenes())
+		refusalScenes(), dataScenes(), restScenes(), fleetScenes(), feedScenes(), leaderScenes(), drainScenes())
 }
 
 func TestEveryReasonHasAnAdviceScene(t *testing.T) {
@@ -145,12 +145,17 @@ func (d *drill) follow(s adviceScene, command string, manual bool) {
 		}
 		d.finishesOn(target)
 	case "status":
-		if d.exits(s.watched, command); s.watched == CodeOK && len(flags) > 0 {
+		d.exits(s.watched, command)
+		if before.RollingRestart.InProgress() {
+			d.until("the end of the restart", func(now api.Status) bool { return situation.RestartSucceeded(now.RollingRestart) })
+		} else if s.watched == CodeOK && len(flags) > 0 {
 			d.finishesOn(before.Run.To)
 		}
 	case "cancel", "unstage":
 		d.exits(CodeOK, command)
-		if situation.Migration(&before) == "" {
+		if before.RollingRestart.InProgress() {
+			d.until("the end of the restart", func(now api.Status) bool { return !now.RollingRestart.InProgress() })
+		} else if situation.Migration(&before) == "" {
 			d.until("no run", situation.Idle)
 		} else {
 			d.until("a member serves", func(now api.Status) bool { return situation.CountServing(&now).Count > 0 })

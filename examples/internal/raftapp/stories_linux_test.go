@@ -179,6 +179,14 @@ func coldStart(c *cluster) {
 	c.start(lone)
 	c.await("the lone member has opened raft", func() bool { return lone.replica().Version != "" })
 	begun := time.Now()
+	c.await("status reports the lost quorum", func() bool {
+		out, _ := lone.Begin(lone.Upgrade("status"))()
+		return strings.Contains(out, "There is no quorum: 1 of 3 voters")
+	})
+	if strings.Contains(lone.ServerLog(), "serving with local state") {
+		c.Error("status has waited for the end of SyncTimeout")
+	}
+
 	c.await("the lone member answers 503 after the default SyncTimeout", func() bool {
 		late, code := time.Since(begun) > 12*time.Second, lone.health()
 		if code == http.StatusOK {

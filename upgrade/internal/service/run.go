@@ -67,10 +67,14 @@ func (s *Service) Run(ctx context.Context, c *Config, app App) error {
 	}
 	r := &running{Service: s, c: c, app: app, dir: Absolute(c.dir())}
 	err := r.prepare(ctx)
-	switch {
-	case err == nil:
+	if err == nil {
 		return r.serve(ctx)
-	case app.Abort == nil:
+	}
+
+	if r.commands != nil {
+		r.commands.Close() // ends the requests that it holds
+	}
+	if app.Abort == nil {
 		return err
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.ShutdownLimit())
@@ -118,7 +122,11 @@ func (r *running) prepare(ctx context.Context) error {
 			return err
 		}
 		r.commands.quiet = u.Disabled != nil
+		r.commands.early = c.Upgrade.Cluster != nil && !u.Restart.Overlaps // an old process may still take the commands
 		r.commands.listen(ctx)
+		if r.commands.early {
+			r.commands.accept()
+		}
 	}
 	if u.Fleet == nil { // fleet members have no replica
 		c.sync(ctx, u.Cluster) // before serving other members, which would take this one for ready

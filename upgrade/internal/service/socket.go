@@ -37,6 +37,9 @@ type commandSocket struct {
 	dir      string
 	quiet    bool // upgrades are disabled, and the reason is already logged
 
+	early   bool          // it accepts before the server serves: see starting.go
+	serving chan struct{} // closed by serve; until then, requests are held
+
 	listener net.Listener // nil while there is none
 	file     fs.FileInfo
 	ended    chan struct{} // closed when listener accepts no more
@@ -45,8 +48,9 @@ type commandSocket struct {
 
 // commandSocket creates the HTTP server for local commands, which grants every permission. It does not listen yet.
 func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir string) (*commandSocket, error) {
+	serving := make(chan struct{})
 	api, err := httpapi.New(httpapi.Config{
-		Upgrader:  o,
+		Upgrader:  startingUpgrader{o, serving},
 		Authorize: func(*http.Request, httpapi.Right) error { return nil },
 		Principal: func(r *http.Request) string { return cmp.Or(r.Header.Get(operatorHeader), "local") },
 		Draining:  config.control().Draining,
@@ -55,8 +59,8 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 	if err != nil {
 		return nil, err
 	}
-	srv := &http.Server{Handler: api, ReadHeaderTimeout: 5 * time.Second}
-	c := &commandSocket{Server: srv, config: config, restarts: &s.restarts, dir: dir}
+	srv := &http.Server{Handler: holdUntil(serving, api), ReadHeaderTimeout: 5 * time.Second}
+	c := &commandSocket{Server: srv, config: config, restarts: &s.restarts, dir: dir, serving: serving}
 	return c, config.Sockets.Attach(c.Server)
 }
 
@@ -94,7 +98,11 @@ func (r *running) answerDuringStop(u *upgrade.Config) {
 // serve accepts commands until ctx is done. It recreates the socket whenever that disappears, because cleaners of old
 // files also remove sockets.
 func (c *commandSocket) serve(ctx context.Context) {
-	c.accept()
+	close(c.serving)
+	if !c.early {
+		c.accept()
+	}
+
 	for wait.For(ctx, socketCheck) == nil {
 		if c.restarts.inProgress() || c.works() {
 			continue
@@ -157,7 +165,12 @@ func (c *commandSocket) bind(ctx context.Context) (net.Listener, error) {
 	if err := c.config.makeDir(c.dir); err != nil {
 		return nil, err
 	}
-	l, err := viaShortPath(c.path(), func(addr string) (net.Listener, error) { return c.config.Sockets.Listen(ctx, "unix", addr) })
+
+	listen := c.config.Sockets.Listen
+	if c.early {
+		listen = c.config.Sockets.ListenPeers // it does not wait until the server is ready
+	}
+	l, err := viaShortPath(c.path(), func(addr string) (net.Listener, error) { return listen(ctx, "unix", addr) })
 	var op *net.OpError
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):

@@ -2,12 +2,17 @@
 
 let picked = '' // the member whose cell was clicked last
 
+// reserved reports whether a drain has reserved the absence of m.
+const reserved = (m, r = status.rolling_restart) => r?.status === 'working' && r.reserved_at && r.turn?.member === m.id
+
 // stateOf returns the text and tone for a member's state.
 function stateOf(m) {
   const s = status
   if (late(m)) return ['no response for ' + span(silentFor(m)), 'waits']
   if (m.reason === 'Stopping') return ['waits for its stop', 'calm']
   if (away(m)) return ['restarting', 'calm']
+  if (m.not_serving === 'Drained') return ['drained', 'calm']
+  if (!answers(m) && reserved(m)) return ['stopped after its drain', 'waits']
   if (!answers(m) && !excluded(m) && !leaves(m)) return ['✕ no response' + (silentFor(m) ? ' for ' + span(silentFor(m)) : ''), 'bad']
   if (unready(m)) return ['on trial, and not healthy', 'waits']
   if (inTurn(m)) {

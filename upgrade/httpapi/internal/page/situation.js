@@ -97,7 +97,8 @@ const noAnswer = who => refusing ? (who || 'The server') + ' cannot report its s
 
 const unreachable = () => ({
   tone: 'bad', head: noAnswer(status.observed_by),
-  detail: (status.rolling_restart?.status === 'working' ? 'A rolling restart was in progress. ' : '')
+  detail: (status.rolling_restart?.status === 'working'
+    ? (status.rolling_restart.drain ? 'A drain of ' + status.rolling_restart.named[0] : 'A rolling restart') + ' was in progress. ' : '')
     + sentence(whyLost) + ' What you see is from ' + clock(status.observed_at) + '. This page keeps trying.',
   advice: { links: others().filter(o => o.id !== status.observed_by) },
 })
