@@ -110,7 +110,7 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 		return err
 	}
 	if o.rolling.Drained() {
-		return &Refusal{Kind: Unavailable, Reason: reasons.Drained, Member: o.self, Message: o.self + " is drained",
+		return &Refusal{Kind: Conflict, Reason: reasons.Drained, Member: o.self, Message: o.self + " is drained",
 			Remedy: "restart it, or return it to service with cancel"}
 	}
 	if o.fleet != nil {

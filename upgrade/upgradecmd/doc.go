@@ -6,7 +6,7 @@
 // "kvd upgrade FILE" then checks, uploads, starts and watches an upgrade. The subcommands are:
 //
 //	check, plan, stage, start, status, history,
-//	available, latest, auto, restart, cancel,
+//	available, latest, auto, restart, drain, cancel,
 //	pause, resume, retry, rollback, commit, unstage    call a server through package httpapi
 //	put-back                                           rolls back a hung or crashing server on this machine
 //	repaired                                           declares this machine's damaged replica repaired

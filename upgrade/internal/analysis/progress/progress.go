@@ -114,6 +114,10 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 	v.Local.Unconfirmed, v.Local.Restart.Replies = map[string]string{}, map[string]tracking.Report{}
 	for _, r := range p.ask(ctx, witnesses, q) {
 		id := string(r.Member.ID)
+		if r.Err == nil {
+			v.Local.Restart.Replies[id] = tracking.Report{Boot: r.Boot, Standing: r.Standing}
+		}
+
 		switch report := v.Reports[id]; {
 		case r.Stopping():
 			*v = v.WithDown(id)
@@ -124,7 +128,6 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 		case r.Standing.Stalled:
 			v.Local.Unconfirmed[id] = decide.HasStalled
 		case v.Run.Status != tracking.Working: // in a rolling restart, members do not keep their reports current
-			v.Local.Restart.Replies[id] = tracking.Report{Boot: r.Boot, Standing: r.Standing}
 		case r.Boot != report.Boot, !r.Unknown && r.Standing != decide.StandingIn(report):
 			v.Local.Unconfirmed[id] = "has yet to update its report"
 		}

@@ -36,7 +36,7 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 	want.Drain = true
 
 	var begins bool
-	err := r.c.Record.Request(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		begins = !v.Drains(member)
 		if begins {
 			return r.beginDrain(ctx, v, want, opt.Follows)
@@ -93,7 +93,7 @@ func (r *Restarter) checkFile(ctx context.Context, own *api.PeerReport) error {
 	if fault == "" {
 		return nil
 	}
-	return &api.Refusal{Kind: api.NotReady, Reason: reasons.WrongDigest, Member: r.c.Self,
+	return &api.Refusal{Kind: api.NotReady, Reason: reasons.PrerequisiteFailed, Member: r.c.Self,
 		Message: own.ProgramPath + " on " + r.c.Self + " " + fault,
 		Remedy:  "install a binary that works; or, if the machine starts another one, add --skip-check " + api.CheckNextStart}
 }

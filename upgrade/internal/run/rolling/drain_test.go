@@ -172,8 +172,27 @@ func TestDrain(t *testing.T) {
 		ends(t, run, "", "back in service")
 	})
 
+	InBubble(t, "a membership that takes health from the health route", func(t *testing.T) {
+		f, run := three(t, nil)
+		f.Once(inState("m2", tracking.Prepared), func() { f.Sim.SetHealthy("m2", false) })
+
+		f.Must(askToDrain(f.At("m1"), DrainOptions{Member: "m2"}, 20*time.Second))
+		reboot(f, "m2", 20*time.Second)
+		ends(t, run, "", "back in service")
+	})
+
+	InBubble(t, "a member that has stopped applying the log", func(t *testing.T) {
+		c := NewReplicated(t, App{}, "m1", "m2", "m3")
+		c.With("m2", func(r *Replica) { r.Stalled = true })
+		c.After(time.Second)
+
+		wantRefusal(t, askToDrain(c.At("m3"), DrainOptions{}, 20*time.Second), reasons.DrainPending, "m2 has stopped applying")
+		c.Must(askToDrain(c.At("m1"), DrainOptions{Member: "m2"}, time.Minute))
+	})
+
 	InBubble(t, "a member that the record does not know", func(t *testing.T) {
 		f, _ := three(t, nil)
+		mustDrain(t, f.At("m2"))
 		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{Member: "m9"}), reasons.NoSuchMember, "m1 m2 m3")
 	})
 
@@ -226,7 +245,7 @@ func TestDrainWaitsForOthers(t *testing.T) {
 				do(f)
 				synctest.Wait()
 
-				wantRefusal(t, askToDrain(f.At("m2"), DrainOptions{}, 10*time.Minute), reasons.DrainPending, "m3")
+				wantRefusal(t, askToDrain(f.At("m2"), DrainOptions{}, 2*time.Minute), reasons.DrainPending, "m3")
 			})
 		}
 	}
@@ -316,16 +335,16 @@ func TestReservation(t *testing.T) {
 			}
 		})
 		mustDrain(t, f.At("m2"))
-		reboot(f, "m2", time.Hour)
+		reboot(f, "m2", 15*time.Minute)
 
 		time.Sleep(50 * time.Second)
 		if sit := situationAt(t, f.At("m1")); sit.Severity != situation.Info {
 			t.Errorf("within MemberTimeout: %+v", sit)
 		}
 
-		time.Sleep(10 * time.Minute)
+		time.Sleep(5 * time.Minute)
 		f.Sim.Lead("m3")
-		time.Sleep(10 * time.Minute)
+		time.Sleep(5 * time.Minute)
 		wantHolder(t, run, "m2")
 		if sit := situationAt(t, f.At("m1")); sit.Severity != situation.Critical || notices.Load() != 1 {
 			t.Errorf("after MemberTimeout, %d notices: %+v", notices.Load(), sit)
@@ -501,7 +520,7 @@ func TestDrainInFleet(t *testing.T) {
 
 		wantRefusal(t, askToDrain(f.At("m3"), DrainOptions{}, time.Minute), reasons.DrainPending, "drain of m2")
 		wantRefusal(t, askToDrain(f.At("m3"), DrainOptions{}, time.Hour), reasons.DrainLost, "m2", "cancel")
-		time.Sleep(time.Hour)
+		time.Sleep(5 * time.Minute)
 		wantHolder(t, f.Run, "m2")
 		if sit := situationAt(t, f.At("m1")); sit.Severity != situation.Critical {
 			t.Errorf("%+v", sit)

@@ -12,7 +12,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-const stagger = 20 * time.Minute
+const stagger = 6 * time.Minute
 
 // beginStaggered begins a rolling restart with a stagger, and returns once that has made it wait.
 func beginStaggered(f *Cluster) {

@@ -63,7 +63,7 @@
 //	accepted.go, last_good.go          findings that an operator has accepted; the release before an alarm
 //	trial_detached.go                  trials that outlive their run
 //	rollback*.go, history.go           rollback targets, observed rollbacks, commits
-//	fleet*.go, restart*.go             fleets, rolling restarts
+//	fleet*.go, restart*.go, drain*.go  fleets, rolling restarts, drains
 //	features.go, legacy.go             compatibility with older library versions
 //	status.go, plan.go, forecast.go    the information shown to operators
 package decide

@@ -31,9 +31,12 @@ func (v View) BeginDrain(r tracking.Restart, follows string) (*tracking.Run, err
 	if err := v.failedPredecessor(follows); err != nil {
 		return nil, err
 	}
+	if err := v.requireMembers(r.Named); err != nil { // before any wait
+		return nil, err
+	}
 
 	member := situation.DrainedMember(&r)
-	if v.Standalone() && !v.Fleet && member == v.Self && !r.Rules.AllowOutage {
+	if v.Standalone() && !v.Fleet && !r.Rules.AllowOutage {
 		return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: member,
 			Message: "this is a standalone server, so nothing serves its clients while it is stopped",
 			Remedy:  "allow the outage (--allow-outage) if your clients can wait"}
@@ -105,10 +108,11 @@ func drainPending(cause, message string) error {
 		Remedy: "do not stop the member yet; repeat the request"}
 }
 
-// drainGate returns a refusal unless member responds, and the others can spare it.
+// drainGate returns a refusal unless the others can spare member. Outside fleets, that member is asked directly, because
+// a membership may take its health from the route that the drain fails.
 func (v *View) drainGate(member string) error {
 	switch {
-	case !v.Healthy(member):
+	case v.Fleet && !v.Healthy(member):
 		return drainPending(member, member+" does not answer")
 	case v.leader() == "":
 		return drainPending("", "no leader is known")
@@ -129,7 +133,8 @@ func (v *View) DrainWitnesses(member string) []cluster.Member {
 	}
 	return slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
 		id := string(m.ID)
-		return id == v.Self || !m.Healthy || !m.Voter && id != member
+		isWitness := id == member || m.Voter && m.Healthy
+		return id == v.Self || !isWitness
 	})
 }
 

@@ -104,11 +104,8 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(r.Named), maxListed),
 			Remedy:  "name fewer, or none to restart all"}
 	}
-	for _, id := range r.Named {
-		if _, found := v.MemberOf(id); !found {
-			return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember,
-				Message: fmt.Sprintf("there is no member %.300q", id), Remedy: "the members are: " + nameMembers(memberIDs(v.Members))}
-		}
+	if err := v.requireMembers(r.Named); err != nil {
+		return nil, err
 	}
 	r.Status, r.Started, r.Pending, r.Total = tracking.Working, v.Now, r.Named, len(r.Named)
 	if len(r.Named) == 0 {
@@ -126,6 +123,17 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	}
 	v.Run.Restart = &r
 	return &v.Run, nil
+}
+
+// requireMembers returns a refusal if one of ids is not a member.
+func (v *View) requireMembers(ids []string) error {
+	for _, id := range ids {
+		if _, found := v.MemberOf(id); !found {
+			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember,
+				Message: fmt.Sprintf("there is no member %.300q", id), Remedy: "the members are: " + nameMembers(memberIDs(v.Members))}
+		}
+	}
+	return nil
 }
 
 // fillPending refills r.Pending, which is bounded, with the members whose IDs sort after the cursor r.After, and

@@ -98,6 +98,9 @@ func RestartFinding(s *api.Status) Finding {
 		f.Headline = "A " + name + " is " + RestartProgress(r)
 		if w := r.Waiting; w != nil {
 			f.Detail = w.Message
+			if w.Reason == reasons.Staggering {
+				f.Then, f.Deadline = "The next member gets its turn", w.Until
+			}
 			if ReasonOf(w.Reason).Wait != Routine && s.ObservedAt.Sub(w.Since) >= LongWait {
 				f.Severity, f.Then, f.Deadline = Warning, "The wait ends", w.Until
 			}
