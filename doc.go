@@ -58,7 +58,7 @@
 //
 //	run/turn                      the steps of this member's own turn, its report, and judging a binary on trial
 //	run/staging                   which releases are accepted; receiving, serving and removing archives; free space
-//	run/rolling                   rolling restarts, also into a packaged binary
+//	run/rolling                   rolling restarts, also into a packaged binary, and drains
 //	run/departure                 draining and stopping the application
 //	run/fleet                     joining and leaving a fleet, requests through the record, shared archives, catching up
 //	run/autoupdate                following the feed: polling, the policy, which release is next, one download
