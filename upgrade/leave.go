@@ -12,9 +12,8 @@ const (
 	// leaveTimeout limits how long a shutdown waits for the cluster, including the leadership transfer.
 	leaveTimeout = 2 * time.Second
 
-	// leaveAskTimeout is the part of it in which the other voters must answer. Before that, the membership may wait a
-	// second for a frozen member.
-	leaveAskTimeout = 600 * time.Millisecond
+	// leaveAskTimeout is the part of it in which the other voters must answer. The rest is kept for the transfer.
+	leaveAskTimeout = 1500 * time.Millisecond
 )
 
 // leaveWhenDone calls leave as soon as ctx is done, even if the control loop is still busy. await returns when that call
@@ -46,7 +45,10 @@ func (o *Orchestrator) leave(ctx context.Context) {
 
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	members, err := o.c.Cluster.Members(ctx)
+	asking, stopAsking := context.WithTimeout(ctx, leaveAskTimeout)
+	defer stopAsking()
+
+	members, err := o.c.Cluster.Members(asking)
 	if err != nil || len(members) < 2 {
 		return
 	}
@@ -56,8 +58,6 @@ func (o *Orchestrator) leave(ctx context.Context) {
 		_, v.MinAvailable = o.fleet.NotServing()
 	}
 
-	asking, stopAsking := context.WithTimeout(ctx, leaveAskTimeout)
-	defer stopAsking()
 	replies := o.peers.Question(asking, peer.Voters(members), peer.Question{Progress: v.Leads()})
 	for _, r := range replies {
 		if r.Stopping() {

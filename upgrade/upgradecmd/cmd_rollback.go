@@ -87,7 +87,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	return s.startFollowUp(ctx, c, before, followUp{
 		moves: way.moves,
 		begin: func(ctx context.Context, c client) (string, error) {
-			return s.requestRollback(ctx, c, s.runOptions.ForRollback(to))
+			return s.requestRollback(ctx, c, &before, s.runOptions.ForRollback(to))
 		},
 		describe: func(run *api.StatusRun, of *string) {
 			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(&before) {

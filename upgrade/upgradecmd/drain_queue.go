@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -56,9 +57,14 @@ func describeWait(no *api.Refusal) string {
 	return no.Message
 }
 
-// requestRollback starts the rollback opt, and returns its ID. It waits while a drained member blocks that.
-func (s *session) requestRollback(ctx context.Context, c client, opt api.RollbackOptions) (string, error) {
+// requestRollback starts the rollback opt, and returns its ID. It waits while a drained member blocks that. before is the
+// status from before the request.
+func (s *session) requestRollback(ctx context.Context, c client, before *api.Status, opt api.RollbackOptions) (string, error) {
 	run, err := c.Rollback(ctx, opt)
+	if holder := situation.Holder(before.RollingRestart); err == nil && holder != "" && before.Fleet == nil {
+		s.warn(term.Clean(holder) + " is drained, and keeps its version; repeat the rollback once it is back")
+	}
+
 	blocked := asRefusal(err)
 	if blocked == nil || blocked.Reason != reasons.Drained {
 		return run, err

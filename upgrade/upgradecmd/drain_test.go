@@ -197,6 +197,22 @@ func TestDrainCommand(t *testing.T) {
 		}
 	})
 
+	enginetest.InBubble(t, "a rollback that leaves the holder out says so, and status advises the repeat", func(t *testing.T) {
+		d := newDrill(t, adviceScene{on: clusterOfFive})
+		d.install("1.1.0")
+		d.exits(CodeOK, "drain m2")
+		d.shows(d.exits(CodeOK, "rollback --watch"), "repeat the rollback once it is back")
+
+		d.restart("m2")
+		d.sleep(time.Minute)
+		d.shows(d.exits(CodeDrift, "status --exit-code"), "m2 runs 1.1.0, but should run 1.0.0", "upgrade rollback")
+		d.exits(CodeOK, "rollback --watch")
+		d.finishesOn("1.0.0")
+		if got := d.machine("m2").Installed(); got != "1.0.0" {
+			t.Errorf("m2 has %s", got)
+		}
+	})
+
 	for line, want := range map[string]string{
 		"drain m1 m2":           "one member at a time",
 		"restart --stagger=":    "--stagger is empty",

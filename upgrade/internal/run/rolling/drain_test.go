@@ -261,6 +261,14 @@ func TestDrainWaitsForOthers(t *testing.T) {
 		mustDrain(t, f.At("m3"))
 	})
 
+	InBubble(t, "a drain that can get no turn does not block that of the member for which it waits", func(t *testing.T) {
+		f, _ := three(t, nil)
+		f.Sim.SetHealthy("m3", false)
+
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending, "m3")
+		f.Must(askToDrain(f.At("m1"), DrainOptions{Member: "m3"}, 5*time.Second))
+	})
+
 	InBubble(t, "a run", func(t *testing.T) {
 		f, run := three(t, nil)
 		f.Start("m1", StartOptions{})
@@ -287,6 +295,10 @@ func TestDrainWithoutCaller(t *testing.T) {
 	InBubble(t, "a caller that has gone away leaves no reservation", func(t *testing.T) {
 		f, run := three(t, nil)
 		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending)
+		f.Rest()
+		if state := run().Restart.Turn.State; state != tracking.Prepared {
+			t.Errorf("the turn is %s", state)
+		}
 
 		r := ends(t, run, "", "withdrawn")
 		if !r.Reserved.IsZero() || r.Ended.Sub(r.Started) > time.Minute {
@@ -317,7 +329,7 @@ func TestDrainWithoutCaller(t *testing.T) {
 		f.SetDowntime(0)
 		f.At("m2").Dies()
 		synctest.Wait()
-		f.Must(askToDrain(f.At("m1"), opt, time.Minute))
+		f.Must(askToDrain(f.At("m1"), opt, 5*time.Second))
 		wantRefusal(t, f.At("m2").Healthy(f.Ctx), reasons.Drained)
 	})
 }
