@@ -18,7 +18,7 @@ import (
 
 // A cluster consists of three real members and their clients.
 type cluster struct {
-	*testing.T
+	testing.TB
 	switches, flags []string
 	members         []*member
 	first           *member // the first leader, which also runs the operator's commands
@@ -33,8 +33,8 @@ type member struct {
 }
 
 // newCluster starts oldVersion with switches, which "+" separates, and returns once the clients have built a baseline.
-func newCluster(t *testing.T, switches string, flags ...string) *cluster {
-	c, files := &cluster{T: t, switches: strings.Split(switches, "+"), flags: flags}, buildOnce()
+func newCluster(t testing.TB, switches string, flags ...string) *cluster {
+	c, files := &cluster{TB: t, switches: strings.Split(switches, "+"), flags: flags}, buildOnce()
 	if c.has(failOver) {
 		c.flags = append(c.flags, "-health-delay=1s") // without it, clients would not notice a restart
 	}
@@ -42,6 +42,9 @@ func newCluster(t *testing.T, switches string, flags ...string) *cluster {
 	for _, id := range memberIDs {
 		m := &member{servertest.New(t), freeAddress(t)}
 		m.Label, m.Env, m.Timeout = string(id), []string{"RAFTAPP_SWITCHES=" + strings.Join(c.switches, " ")}, time.Minute
+		if c.has(packaged) {
+			m.Env = append(m.Env, "RAFTAPP_NO_UPGRADE=1")
+		}
 		m.Tool = m.Path("raftapp")
 		m.WriteFile(m.Tool, files.binary, 0o755)
 		m.WriteFile("release.pub", files.key, 0o644)
@@ -66,7 +69,7 @@ func newCluster(t *testing.T, switches string, flags ...string) *cluster {
 	return c
 }
 
-func freeAddress(t *testing.T) string {
+func freeAddress(t testing.TB) string {
 	l := proctest.Listen(t)
 	freeport.Release(l)
 	return l.Addr().String()

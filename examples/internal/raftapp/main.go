@@ -3,7 +3,7 @@
 // server communicates with the test through its internal port, and through files in its directory:
 //
 //	armed    names the first leader; until it exists, an election has no side effects
-//	events   gets a line for each start, won election and deliberate crash
+//	events   gets a line for each start, won election, election after a timeout and deliberate crash
 package main
 
 import (
@@ -72,7 +72,11 @@ func main() {
 func (s *server) open() {
 	config := raft.DefaultConfig()
 	config.LocalID, config.LogLevel, config.NoSnapshotRestoreOnStart = s.id, "error", has(onDisk)
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 2*time.Second, 2*time.Second, 2*time.Second
+	if !has(defaultTimeouts) {
+		config.HeartbeatTimeout = 2 * time.Second
+		config.ElectionTimeout = 2 * time.Second
+		config.LeaderLeaseTimeout = 2 * time.Second
+	}
 	if has(slowMachine) {
 		config.HeartbeatTimeout = 6 * time.Second
 		config.ElectionTimeout = 6 * time.Second
@@ -99,6 +103,7 @@ func (s *server) open() {
 	s.store = openStore(must(logs.LastIndex()))
 	fsm := s.store.wrap()
 	s.raft = must(raft.NewRaft(config, fsm, logs, logs, files, transport))
+	s.raft.RegisterObserver(raft.NewObserver(nil, false, noteTimeout))
 	node := must(raftcluster.Join(raftcluster.JoinConfig{
 		Raft: s.raft, Local: s.id, FSM: fsm, Logs: logs, Members: toMembers, Upgrades: s.self.Peers(),
 	}))
@@ -114,6 +119,16 @@ func (s *server) open() {
 		}
 		return errors.Join(err, s.raft.Shutdown().Error(), logs.Close())
 	}
+}
+
+// noteTimeout records a request for this member's vote, unless a leadership transfer has caused it. As the filter of an
+// observer, it passes nothing on.
+func noteTimeout(o *raft.Observation) bool {
+	request, isVote := o.Data.(raft.RequestVoteRequest)
+	if isVote && !request.LeadershipTransfer {
+		note(timedOut)
+	}
+	return false
 }
 
 func check(err error) {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -18,8 +19,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A build holds the files that all cases share: the binary of oldVersion, the archive of newVersion, and its key.
-type build struct{ binary, archive, key []byte }
+// A build holds the files that all cases share: the binaries of oldVersion and newVersion, the archive of newVersion,
+// and its key.
+type build struct{ binary, newBinary, archive, key []byte }
 
 var buildOnce = sync.OnceValue(func() build {
 	dir := must(os.MkdirTemp("", "raftapp-"))
@@ -27,7 +29,8 @@ var buildOnce = sync.OnceValue(func() build {
 	binary := must(must(linktest.Link(".", nil, "main.version")).Releases(dir, "raftapp",
 		map[string]string{"main.version": oldVersion}, map[string]string{"main.version": newVersion}))
 	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(dir, name))) }
-	return build{must(os.ReadFile(binary)), read(newVersion + ".zip"), read("release.pub")}
+	newBinary := read(filepath.Join(newVersion, "bin", runtime.GOOS, runtime.GOARCH, "raftapp"))
+	return build{must(os.ReadFile(binary)), newBinary, read(newVersion + ".zip"), read("release.pub")}
 })
 
 // slots limits the clusters that run at once. They mostly wait, so the limit is independent of the number of cores.

@@ -71,6 +71,11 @@ func (s *server) internalRoutes() http.Handler {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	})
+	mux.HandleFunc("POST /transfer", func(w http.ResponseWriter, _ *http.Request) {
+		if err := s.raft.LeadershipTransfer().Error(); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	})
 	return mux
 }
 

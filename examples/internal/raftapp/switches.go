@@ -33,6 +33,9 @@ const (
 	unknownExits = "unknown-exits" // an unknown kind of entry causes exit status 1 instead of a panic
 	unknownSkips = "unknown-skips" // an unknown kind of entry is skipped silently
 	unknownFails = "unknown-fails" // an unknown kind of entry is answered with an error
+
+	defaultTimeouts = "default-timeouts" // raft keeps its default timeouts, which are too short for a busy test machine
+	packaged        = "packaged"         // a package manager installs the binary, so the server does not upgrade itself
 )
 
 // Flaws and changes, which apply only to newVersion.
@@ -61,7 +64,12 @@ func has(name string) bool        { return slices.Contains(switches, name) }
 func releaseHas(name string) bool { return version == newVersion && has(name) }
 
 // The lines of the file events.
-const started, elected, crashed = "started", "elected", "crashed"
+const (
+	started  = "started"
+	elected  = "elected"
+	timedOut = "timed out" // another member has begun an election, because it missed the leader
+	crashed  = "crashed"
+)
 
 func note(event string) {
 	f := must(os.OpenFile("events", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600))
