@@ -129,7 +129,7 @@ func (c restartSearch) apply(w restartWorld, i int, v View, s Step) (restartWorl
 }
 
 // successors calls next for each event that is possible in w.
-func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next func(string, class, restartWorld, string)) {
+func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next visitor[restartWorld]) {
 	faulty := w
 	faulty.faults++
 	for i, p := range w.peers[:c.members] {
@@ -183,58 +183,41 @@ func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next fun
 	}
 }
 
+// restart returns the rolling restart in the record.
+func (w restartWorld) restart() *tracking.Restart {
+	var r tracking.Restart
+	if err := json.Unmarshal([]byte(w.record), &r); err != nil {
+		panic(err)
+	}
+	return &r
+}
+
+// ended reports whether the restart has ended, and no member is drained or about to be.
+func (w restartWorld) ended() bool {
+	active := w.count(func(p restartPeer) bool { return p.nonce != "" || p.pending != "" })
+	return active == 0 && !w.restart().InProgress()
+}
+
 // explore returns the number of states, and the first invariant that is broken, with the events that lead there.
 func (c restartSearch) explore() (states int, broken string) {
-	type edge struct {
-		from  int
-		by    class
-		event string
-	}
 	rules := tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}
 	run, err := c.view(restartWorld{}, nil, 0).BeginRestart(tracking.Restart{ID: "S", Rules: rules})
 	if err != nil {
 		return 0, err.Error()
 	}
-	worlds, into := []restartWorld{restartWorld{}.with(run.Restart)}, [][]edge{nil}
-	index, ends := map[restartWorld]int{worlds[0]: 0}, []int{}
-	trace := func(i int) (events string) {
-		for ; i > 0; i = into[i][0].from {
-			events = "\n" + into[i][0].event + events
+
+	g := exploreFrom(restartWorld{}.with(run.Restart), func(w restartWorld, next visitor[restartWorld]) {
+		if !w.ended() {
+			c.successors(w, w.restart(), next)
 		}
-		return events
+	})
+
+	last := byProtocol
+	if c.bad {
+		last = byTimeout
 	}
-	for i := 0; i < len(worlds) && broken == ""; i++ {
-		var on tracking.Restart
-		if err := json.Unmarshal([]byte(worlds[i].record), &on); err != nil {
-			return 0, err.Error()
-		}
-		if !on.InProgress() && worlds[i].count(func(p restartPeer) bool { return p.nonce != "" || p.pending != "" }) == 0 {
-			ends = append(ends, i)
-			continue
-		}
-		c.successors(worlds[i], &on, func(event string, by class, w restartWorld, bad string) {
-			if bad != "" {
-				broken = bad + trace(i) + "\n" + event
-			}
-			if _, known := index[w]; !known {
-				index[w], worlds, into = len(worlds), append(worlds, w), append(into, nil)
-			}
-			into[index[w]] = append(into[index[w]], edge{i, by, event})
-		})
-	}
-	canEnd := make([]bool, len(worlds))
-	for ; len(ends) > 0; ends = ends[1:] {
-		canEnd[ends[0]] = true
-		for _, e := range into[ends[0]] {
-			if !canEnd[e.from] && (e.by == byProtocol || e.by == byTimeout && c.bad) {
-				canEnd[e.from], ends = true, append(ends, e.from)
-			}
-		}
-	}
-	if i := slices.Index(canEnd, false); broken == "" && i >= 0 {
-		broken = "R7" + trace(i)
-	}
-	return len(worlds), broken
+	g.requireReachable("R7", restartWorld.ended, last)
+	return len(g.worlds), g.broken
 }
 
 func TestModelRestart(t *testing.T) {
