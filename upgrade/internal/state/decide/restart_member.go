@@ -136,9 +136,19 @@ func (v *View) mustTransfer(member string) bool {
 	return !v.HasNoSecondVoter() && (!v.Fleet || len(v.restartSuccessors()) > 0)
 }
 
-// restartSuccessors returns the members that can take over leadership in a rolling restart.
+// restartSuccessors returns the members that can take over leadership in a rolling restart. Beside a reservation,
+// others may restart too: one that is catching up is left out, and one with a turn in a rollback is the last resort
+// until it has its permission.
 func (v *View) restartSuccessors() []string {
-	return slices.DeleteFunc(v.viewForRestartGates(v.Self).successors(v.Self), v.unableToRestart)
+	all := slices.DeleteFunc(v.viewForRestartGates(v.Self).successors(v.Self), func(id string) bool {
+		return v.unableToRestart(id) || slices.Contains(v.Run.Fleet.CatchingUp, id)
+	})
+
+	withoutTurn := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return v.Run.Turn(id) != nil })
+	if len(withoutTurn) > 0 {
+		return withoutTurn
+	}
+	return slices.DeleteFunc(all, func(id string) bool { return isRestarting(*v.Run.Turn(id)) })
 }
 
 // AskRestart returns the run with the drained local member's request for permission to restart. It returns nil if the
