@@ -61,6 +61,7 @@ import (
 //
 // model_roles_test.go has the releases that fail in one role, the watch and the leader's trial.
 // model_wait_test.go has the snapshot trial, a leader that yields, and the escape from a fatal log entry.
+// model_drain_test.go has the search of drains, also beside upgrades and rollbacks.
 //
 // The larger searches run with -upgrade.model=large. Fleets have a search of their own: see model_fleet_test.go.
 
