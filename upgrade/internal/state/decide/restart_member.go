@@ -69,7 +69,7 @@ func (v *View) ownRestart(t tracking.Turn) Step {
 	switch {
 	case l.NoWayBack != "" && l.NoWayBack != v.Run.Restart.NoWayBack:
 		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = l.NoWayBack })
-	case l.Failure != nil:
+	case l.Failure != nil && v.Holder() == "":
 		return v.endRestart(l.Failure.Reason, l.Failure.Message, l.Failure.Do)
 	case t.State == tracking.Granted:
 		return v.beforeDrain(t)
