@@ -122,7 +122,8 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 		switch {
 		case r.Restart.InProgress() && (r.Status != tracking.Working || v.Holder() == ""):
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.RestartInProgress,
-				Message: "a " + situation.RestartName(r.Restart) + " is in progress, and cannot be paused or resumed", Remedy: "wait, or cancel it"}
+				Message: "a " + situation.RestartName(r.Restart) + " is in progress, and cannot be paused or resumed",
+				Remedy:  "wait, or cancel it"}
 		case r.Status == tracking.None:
 			return nil, nothingStaged("stage an archive and start it")
 		case r.Status != tracking.Working:

@@ -135,7 +135,7 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 		rep = h.refuse(res, h.errorFor(r, err))
 		if rep.status >= http.StatusInternalServerError {
 			h.log.Error("upgrade API: failed", "method", r.Method, "path", r.URL.Path, "status", rep.status, "error", err)
-		} else if method != http.MethodGet {
+		} else if method != http.MethodGet && !awaitsDrain(err) {
 			h.log.Info("upgrade API: refused", "method", r.Method, "path", r.URL.Path, "status", rep.status, "error", err)
 		}
 	}

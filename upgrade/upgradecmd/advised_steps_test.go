@@ -147,7 +147,9 @@ func (d *drill) follow(s adviceScene, command string, manual bool) {
 	case "status":
 		d.exits(s.watched, command)
 		if before.RollingRestart.InProgress() {
-			d.until("the end of the restart", func(now api.Status) bool { return situation.RestartSucceeded(now.RollingRestart) })
+			d.until("the end of the restart", func(now api.Status) bool {
+				return situation.RestartSucceeded(now.RollingRestart)
+			})
 		} else if s.watched == CodeOK && len(flags) > 0 {
 			d.finishesOn(before.Run.To)
 		}

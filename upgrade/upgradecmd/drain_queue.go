@@ -59,7 +59,8 @@ func describeWait(no *api.Refusal) string {
 
 // requestRollback starts the rollback opt, and returns its ID. It waits while a drained member blocks that. before is the
 // status from before the request.
-func (s *session) requestRollback(ctx context.Context, c client, before *api.Status, opt api.RollbackOptions) (string, error) {
+func (s *session) requestRollback(ctx context.Context, c client, before *api.Status,
+	opt api.RollbackOptions) (string, error) {
 	run, err := c.Rollback(ctx, opt)
 	if holder := situation.Holder(before.RollingRestart); err == nil && holder != "" && before.Fleet == nil {
 		s.warn(term.Clean(holder) + " is drained, and keeps its version; repeat the rollback once it is back")
@@ -70,7 +71,8 @@ func (s *session) requestRollback(ctx context.Context, c client, before *api.Sta
 		return run, err
 	}
 
-	s.onInterrupt("The rollback was waiting: "+term.Clean(describeWait(blocked))+".", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("The rollback was waiting: "+term.Clean(describeWait(blocked))+".",
+		"Check:  "+s.tree.hint(s.cmd, "status"))
 	err = s.repeatWhile(ctx, reasons.Drained, func(ctx context.Context) (err error) {
 		run, err = c.Rollback(ctx, opt)
 		return err

@@ -84,7 +84,8 @@ func fulfills(r *tracking.Restart, opt *api.RestartOptions, isNew bool) bool {
 // waitForRestart waits for the end of another caller's restart in *now, which it updates. It returns an error unless
 // that restart has succeeded.
 func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status) error {
-	s.done("waiting", "for the "+term.Clean(situation.RestartName(now.RollingRestart))+"; this command continues only if that finishes", nil)
+	name := term.Clean(situation.RestartName(now.RollingRestart))
+	s.done("waiting", "for the "+name+"; this command continues only if that finishes", nil)
 	s.onInterrupt("This command has changed nothing. Repeat it after the other restart.")
 	err := s.followRestart(ctx, c, now)
 	if r := now.RollingRestart; err == nil && r.Wish == tracking.Cancel { // during its last turn

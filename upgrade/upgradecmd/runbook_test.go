@@ -44,7 +44,8 @@ func TestRunbookScreensAreNamed(t *testing.T) {
 		tests += string(text)
 	}
 	for _, m := range regexp.MustCompile("(?s)(?:<!-- screen: (\\S+) -->\n)?```(\\w*)\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		if checked := regexp.MustCompile(`(Check\(t, |shows\()"` + m[1] + `"`); m[2] != "sh" && m[2] != "yaml" && !checked.MatchString(tests) {
+		isRecipe := m[2] == "sh" || m[2] == "yaml"
+		if checked := regexp.MustCompile(`(Check\(t, |shows\()"` + m[1] + `"`); !isRecipe && !checked.MatchString(tests) {
 			t.Errorf("no test sees the screen %q:\n%s", m[1], m[3])
 		}
 	}

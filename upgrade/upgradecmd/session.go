@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,6 +91,9 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		}
 		signals, quiet := t.Signals()
 		defer quiet()
+		hangUps, ignoreHangUps := s.hangUps()
+		defer ignoreHangUps()
+
 		result := make(chan error, 1)
 		go func() {
 			s.warnOfFlags()
@@ -101,6 +105,8 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 			select {
 			case err := <-result:
 				return s.finish(ctx, err)
+			case sig := <-hangUps: // it may arrive twice, from the kernel and from the shell
+				cancel(&signalCause{sig})
 			case sig := <-signals:
 				cancel(&signalCause{sig})
 				if !first {
@@ -109,6 +115,15 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 			}
 		}
 	}
+}
+
+// hangUps subscribes to the loss of the terminal if the command is a drain, which has to withdraw its request then. Any
+// other command simply dies.
+func (s *session) hangUps() (c <-chan os.Signal, stop func()) {
+	if s.cmd.Name() != "drain" || s.HungUp == nil {
+		return nil, func() {}
+	}
+	return s.HungUp()
 }
 
 // runBody runs b. If the command watches, it ends b early when its local server is down for good.

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -66,7 +68,7 @@ func packagedDrain(c *cluster) {
 	others := c.except(patched)
 	interrupted := c.beginDrain(others[0])
 	interrupted.AwaitOutput(patched.Label)
-	interrupted.Interrupt()
+	interrupted.Signal(os.Interrupt)
 	interrupted.Expect(upgradecmd.CodeInterrupt, noReservation)
 	c.beginDrain(others[1], "--timeout=2s").Expect(upgradecmd.CodeTimeout)
 
@@ -94,11 +96,20 @@ func abandonedDrain(c *cluster) {
 		c.awaitHealthy()
 	}
 
-	interrupted := c.beginDrain(m)
-	c.await(m.Label+" fails its health route", func() bool { return m.health() == http.StatusServiceUnavailable })
-	interrupted.Interrupt()
-	interrupted.Expect(upgradecmd.CodeInterrupt, noReservation)
-	expectWithdrawn()
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		interrupted := c.beginDrain(m)
+		c.await(m.Label+" fails its health route", func() bool { return m.health() == http.StatusServiceUnavailable })
+		c.await("the status shows that", func() bool {
+			return strings.Contains(c.command("status"), "not_serving=Drained")
+		})
+
+		interrupted.Signal(signal)
+		interrupted.Expect(upgradecmd.CodeInterrupt, noReservation)
+		expectWithdrawn()
+	}
+	if strings.Contains(m.ServerLog(), "DrainPending") {
+		c.Error("the server has logged the repeated requests")
+	}
 
 	c.beginDrain(m, "--timeout=3s").Expect(upgradecmd.CodeTimeout)
 	expectWithdrawn()

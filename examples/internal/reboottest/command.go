@@ -107,11 +107,11 @@ func (c *Command) AwaitOutput(text string) {
 	})
 }
 
-// Interrupt sends SIGINT to the command.
-func (c *Command) Interrupt() {
+// Signal sends signal to the command.
+func (c *Command) Signal(signal os.Signal) {
 	c.t.Helper()
 
-	if err := c.cmd.Process.Signal(os.Interrupt); err != nil {
+	if err := c.cmd.Process.Signal(signal); err != nil {
 		c.t.Fatal(err)
 	}
 }

@@ -62,7 +62,8 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 }
 
 // beginDrain checks the members, and returns the run with the drain want in progress.
-func (r *Restarter) beginDrain(ctx context.Context, v decide.View, want tracking.Restart, follows string) (*tracking.Run, error) {
+func (r *Restarter) beginDrain(ctx context.Context, v decide.View, want tracking.Restart,
+	follows string) (*tracking.Run, error) {
 	next, err := v.BeginDrain(want, follows)
 	if err != nil {
 		return nil, err
@@ -95,7 +96,8 @@ func (r *Restarter) checkFile(ctx context.Context, own *api.PeerReport) error {
 	}
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.PrerequisiteFailed, Member: r.c.Self,
 		Message: own.ProgramPath + " on " + r.c.Self + " " + fault,
-		Remedy:  "install a binary that works; or, if the machine starts another one, add --skip-check " + api.CheckNextStart}
+		Remedy: "install a binary that works; or, if the machine starts another one, add --skip-check " +
+			api.CheckNextStart}
 }
 
 // fileFault returns why the file at this member's path would not start, as a phrase to follow that path, or "".

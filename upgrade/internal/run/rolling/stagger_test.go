@@ -27,8 +27,8 @@ func beginStaggered(f *Cluster) {
 
 func TestStagger(t *testing.T) {
 	for name, halfway := range map[string]func(*Cluster){
-		"it leaves time between members, beyond MemberTimeout": func(*Cluster) {},
-		"a new leader continues the wait":                      func(f *Cluster) { f.Sim.Lead("m2") },
+		"it leaves time between members, beyond MemberTimeout":  func(*Cluster) {},
+		"a new leader continues the wait":                       func(f *Cluster) { f.Sim.Lead("m2") },
 		"a crash of the leader neither shortens nor repeats it": func(f *Cluster) { f.At("m1").Dies() },
 	} {
 		InBubble(t, name, func(t *testing.T) {

@@ -42,6 +42,26 @@ func (v *View) ownDrain(t tracking.Turn) Step {
 	return v.reportWait(t, nil)
 }
 
+// awaitLoadBalancers returns the local member's step in its turn t of a drain, between the first failure of its health
+// route and the end of HealthDelay.
+func (v *View) awaitLoadBalancers(t tracking.Turn) Step {
+	s := v.reportWait(t, &tracking.Waiting{Reason: reasons.Drained, Member: v.Self, Do: "nothing",
+		Message: v.Self + " fails its health route, and waits for load balancers to notice (HealthDelay)"})
+	s.Wait = v.Local.Restart.WarningLeft
+	return s
+}
+
+// failsHealthRoute reports whether the record shows that a drain has made member fail its health route.
+func (v *View) failsHealthRoute(member string) bool {
+	r := v.Run.Restart
+	if !v.Drains(member) || r.Turn == nil {
+		return false
+	}
+
+	inHealthDelay := r.Turn.Waiting != nil && r.Turn.Waiting.Reason == reasons.Drained
+	return inHealthDelay || situation.OutOfRotation(r, member)
+}
+
 // awaitHolder returns the leader's step while an absence is reserved. It ends the drain once the member is back, and
 // until then records what the drain waits for.
 func (v *View) awaitHolder() Step {

@@ -244,7 +244,8 @@ func (v View) LeaveOutHolder(l Launch) (View, Launch, error) {
 	if tooFew || tooManyDown || noLeader {
 		return v, l, &api.Refusal{Kind: api.Conflict, Reason: reasons.Drained, Member: holder,
 			Message: holder + " is drained and counts as down, so no other member can restart for the rollback",
-			Remedy:  "wait until " + holder + " has restarted; or, if it is not going to stop, return it to service with cancel"}
+			Remedy: "wait until " + holder + " has restarted; " +
+				"or, if it is not going to stop, return it to service with cancel"}
 	}
 	return v, l, nil
 }

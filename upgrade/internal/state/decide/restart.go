@@ -130,7 +130,8 @@ func (v *View) requireMembers(ids []string) error {
 	for _, id := range ids {
 		if _, found := v.MemberOf(id); !found {
 			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember,
-				Message: fmt.Sprintf("there is no member %.300q", id), Remedy: "the members are: " + nameMembers(memberIDs(v.Members))}
+				Message: fmt.Sprintf("there is no member %.300q", id),
+				Remedy:  "the members are: " + nameMembers(memberIDs(v.Members))}
 		}
 	}
 	return nil

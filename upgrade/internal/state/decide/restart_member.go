@@ -108,7 +108,7 @@ func (v *View) beforeDrain(t tracking.Turn) Step {
 	case v.mustTransfer(v.Self):
 		return v.transferInRestart(t)
 	case l.Restart.WarningLeft > 0:
-		return Step{Wait: l.Restart.WarningLeft}
+		return v.awaitLoadBalancers(t)
 	}
 	return Step{Do: ActRestartAsk}
 }

@@ -20,7 +20,7 @@ func (v *View) notServing(m cluster.Member) string {
 		return reasons.NoProgress
 	case !m.Healthy:
 		return reasons.MemberUnhealthy
-	case situation.OutOfRotation(v.Run.Restart, id):
+	case v.failsHealthRoute(id):
 		return reasons.Drained
 	case v.tooOld(v.runningVersion(id)):
 		return reasons.Outdated

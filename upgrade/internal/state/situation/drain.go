@@ -68,11 +68,10 @@ func Restarts(s *api.Status) bool {
 	return s.RollingRestart.InProgress() && !(Working(s) && Holder(s.RollingRestart) != "")
 }
 
-// expectedAway reports whether the member id may be out of service because of its drain, without that being a problem.
-func (m *moment) expectedAway(id string) bool {
-	r := m.RollingRestart
-	drained := Holder(r) == id || OutOfRotation(r, id)
-	return drained && !DrainOverdue(r, m.now)
+// expectedAway reports whether member may be out of service because of its drain, without that being a problem.
+func (m *moment) expectedAway(member *api.StatusMember) bool {
+	drained := Holder(m.RollingRestart) == member.ID || member.NotServing == reasons.Drained
+	return drained && !DrainOverdue(m.RollingRestart, m.now)
 }
 
 // holderLost reports whether the member whose absence is reserved has been evicted or removed.
@@ -89,6 +88,17 @@ func drainProgress(r *tracking.Restart) string {
 		return "waiting for the member to restart"
 	}
 	return "waiting for the member's new process to stay healthy"
+}
+
+// describeTurn describes the turn t of the rolling restart or drain r, which waits for nothing in particular.
+func describeTurn(r *tracking.Restart, t *tracking.Turn) string {
+	switch {
+	case r.Drain && t.State == tracking.Granted:
+		return t.Member + " is leaving service"
+	case r.Drain && t.State == tracking.Prepared:
+		return t.Member + " is drained; it returns to service within 30 s unless its drain command confirms"
+	}
+	return t.Member + " has its turn (" + string(t.State) + ")"
 }
 
 // addDrainDetail adds to f, the finding about the drain in s, what its reservation waits for and how urgent that is.

@@ -105,7 +105,7 @@ func RestartFinding(s *api.Status) Finding {
 				f.Severity, f.Then, f.Deadline = Warning, "The wait ends", w.Until
 			}
 		} else if t := r.Turn; t != nil {
-			f.Detail = t.Member + " has its turn (" + string(t.State) + ")"
+			f.Detail = describeTurn(r, t)
 		}
 		if Holder(r) != "" {
 			addDrainDetail(s, &f)

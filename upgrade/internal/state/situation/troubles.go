@@ -135,7 +135,7 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		add(Failed, Warning, "failed its "+Kind(s.Run), cmp.Or(message, value(member.Reason)))
 	}
 	switch reason := NotServing(&s, member); {
-	case m.expectedAway(member.ID):
+	case m.expectedAway(member):
 	case reason == reasons.Drained:
 		add(OutOfService, Warning, "is still drained, and has not been stopped", "")
 	case !member.Healthy:

@@ -18,6 +18,7 @@ type Machine struct {
 	Getenv   func(string) string
 	Terminal func(stream any) (width, height int, ok bool) // returns the size of a stream that is a terminal
 	Signals  func() (c <-chan os.Signal, stop func())      // subscribes to the signals that stop a command
+	HungUp   func() (c <-chan os.Signal, stop func())      // likewise to the loss of the terminal; may be nil
 	Resized  func() (c <-chan os.Signal, stop func())
 	Loc      *time.Location
 }
@@ -28,6 +29,7 @@ func ThisMachine() Machine {
 		Getenv:   os.Getenv,
 		Terminal: terminalSize,
 		Signals:  func() (<-chan os.Signal, func()) { return notify(os.Interrupt, syscall.SIGTERM) },
+		HungUp:   notifyHangUp,
 		Resized:  func() (<-chan os.Signal, func()) { return notify(resizeSignals...) },
 		Loc:      time.Local,
 	}
@@ -40,6 +42,14 @@ func notify(sigs ...os.Signal) (<-chan os.Signal, func()) {
 		signal.Notify(c, sigs...)
 	}
 	return c, func() { signal.Stop(c) }
+}
+
+// notifyHangUp subscribes to SIGHUP, unless that is ignored, as under nohup.
+func notifyHangUp() (<-chan os.Signal, func()) {
+	if signal.Ignored(syscall.SIGHUP) {
+		return notify()
+	}
+	return notify(syscall.SIGHUP)
 }
 
 // terminalSize reports whether stream is a terminal, and returns its size. It never opens /dev/tty.
