@@ -65,7 +65,7 @@ groups:
   - alert: UpgradeWaits # excludes pauses, and the waits that are a normal part of a run
     expr: |
       time() - max by (job, reason) (
-        leaderlast_run_waiting_timestamp_seconds{reason!~"Paused|LeaderGoesLast|LeaderOnTrial|OtherInFlight|OtherZone|Soaking|Stopping"}
+        leaderlast_run_waiting_timestamp_seconds{reason!~"Paused|Drained|LeaderGoesLast|LeaderOnTrial|OtherInFlight|OtherZone|Soaking|Staggering|Stopping"}
       ) > 900
     labels: {severity: warning}
     annotations:

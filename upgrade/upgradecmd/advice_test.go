@@ -191,6 +191,7 @@ func TestCommandsInDocs(t *testing.T) {
 		for _, m := range documented.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", ""), -1) {
 			line, _, _ := strings.Cut(m[1]+m[2], " #")
 			line, _, _ = strings.Cut(line, " < ")
+			line, _, _ = strings.Cut(line, " && ")
 			found++
 			if err := paste(line); err != nil {
 				t.Errorf("%s: %s: %v", page, line, err)

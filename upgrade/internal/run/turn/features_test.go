@@ -22,7 +22,7 @@ func TestReportsNameFeatures(t *testing.T) {
 			f.Must(err)
 			want := []string{
 				"pause-after", "rollback-check", "feed", "bake", "waves", "fleet-rollback", "retry", "fetch-by-wave", "watch",
-				"restart", "snapshot", "installed",
+				"restart", "snapshot", "installed", "drain",
 			}
 			if !slices.Equal(stored.Features, want) || stored.FeaturesOf != asked.Boot || !slices.Equal(asked.Features, want) {
 				t.Errorf("%s runs as %s with %q; on record: %q of %s", id, asked.Boot, asked.Features, stored.Features, stored.FeaturesOf)
