@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -22,7 +23,7 @@ func drainScenes() []adviceScene {
 	return []adviceScene{
 		{reason: reasons.Staggering, code: CodeWaiting, advice: "status --watch; cancel",
 			enter: func(d *drill) { d.exits(CodeOK, "restart --stagger 1m") }},
-		{reason: reasons.Drained, code: CodeWaiting, advice: "manual; cancel",
+		{reason: reasons.Drained, code: CodeWaiting, advice: "manual; status --watch",
 			enter: drainUntilReboot, verify: (*drill).fix},
 		{reason: reasons.Drained, name: "rebooting", code: CodeWaiting, advice: "status --watch",
 			enter: func(d *drill) {
@@ -30,12 +31,23 @@ func drainScenes() []adviceScene {
 				d.cluster.SetDowntime(time.Minute)
 				d.restart("m2")
 			}},
-		{reason: reasons.DrainOverdue, name: "not stopped", code: CodeWaiting, advice: "manual; cancel",
+		{reason: reasons.Drained, name: "beside a member that is down", code: CodeStalled, advice: "manual; status --watch",
+			enter: func(d *drill) {
+				drainUntilReboot(d)
+				d.kill("m3")
+			},
+			verify: func(d *drill) {
+				if out := d.exits(CodeOK, "status"); strings.Contains(out.text(), "reboot the machine") {
+					d.Errorf("the status advises a reboot that would cost the quorum:\n%s", out.text())
+				}
+				d.fix()
+			}},
+		{reason: reasons.DrainOverdue, name: "not stopped", code: CodeWaiting, advice: "manual; status --watch",
 			enter: drainUntilReboot},
-		{reason: reasons.DrainOverdue, name: "down", code: CodeStalled, advice: "manual; cancel",
+		{reason: reasons.DrainOverdue, name: "down", code: CodeStalled, advice: "manual; status --watch",
 			enter:  drainAndStop,
 			verify: func(d *drill) { d.notified("drain.overdue", reasons.DrainOverdue) }},
-		{reason: reasons.DrainLost, on: fleetOfThree, code: CodeNeedsHands, advice: "manual; cancel",
+		{reason: reasons.DrainLost, on: fleetOfThree, code: CodeNeedsHands, advice: "manual; status --watch",
 			enter: drainAndStop,
 			verify: func(d *drill) {
 				d.notified("drain.overdue", reasons.DrainLost)

@@ -162,13 +162,22 @@ func (d *drain) abandon(ctx context.Context) {
 	if d.waitFor != "" {
 		lines = append(lines, "It was waiting: "+term.Clean(d.waitFor)+".")
 	}
-	if d.withdraw(ctx) == nil {
+
+	check := "Check:  " + d.s.tree.hint(d.s.cmd, "status")
+	switch err := d.withdraw(ctx); {
+	case err != nil:
+		lines = append(lines, "The drain could not be withdrawn. It ends automatically, unless it was already reserved.", check)
+	case d.reservedBefore():
+		lines = append(lines, "This command has not ended the reservation of the earlier drain.", check)
+	default:
 		lines = append(lines, "This command has left no reservation.")
-	} else {
-		lines = append(lines, "The drain could not be withdrawn. It ends automatically, unless it was already reserved.",
-			"Check:  "+d.s.tree.hint(d.s.cmd, "status"))
 	}
 	d.s.onInterrupt(lines...)
+}
+
+// reservedBefore reports whether the member's absence was already reserved when the command began.
+func (d *drain) reservedBefore() bool {
+	return situation.Holder(d.before.RollingRestart) == d.opt.Member
 }
 
 // withdraw ends the member's drain, including a reservation that this command has made without learning of it. One from
@@ -176,7 +185,7 @@ func (d *drain) abandon(ctx context.Context) {
 func (d *drain) withdraw(ctx context.Context) error {
 	member := d.opt.Member
 	err := d.c.Drain(ctx, api.DrainOptions{Member: member, Withdraw: true})
-	if err != nil || !d.unsure || situation.Holder(d.before.RollingRestart) == member {
+	if err != nil || !d.unsure || d.reservedBefore() {
 		return err
 	}
 

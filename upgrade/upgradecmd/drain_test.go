@@ -133,7 +133,7 @@ func TestDrainCommand(t *testing.T) {
 		d := newDrill(t, adviceScene{})
 		d.exits(CodeOK, "drain m2")
 
-		d.ends(d.launch(&losesReservation{drill: d}, "drain m2 --timeout 20s"), CodeTimeout)
+		d.ends(d.launch(&losesReservation{drill: d}, "drain m2 --timeout 20s"), CodeTimeout, "has not ended the reservation")
 		if r := d.lastRestart(); situation.Holder(r) != "m2" {
 			t.Errorf("%+v", r)
 		}
@@ -168,6 +168,13 @@ func TestDrainCommand(t *testing.T) {
 		d.sleep(time.Minute)
 		d.restart("m2")
 		d.ends(deploy, CodeOK, "for the drain of m2")
+	})
+
+	enginetest.InBubble(t, "check answers at once", func(t *testing.T) {
+		d := newDrill(t, adviceScene{})
+		d.exits(CodeOK, "drain m2")
+
+		d.shows(d.exits(CodeRefused, "check", d.release("1.1.0")), "A drain of m2 is in progress")
 	})
 
 	enginetest.InBubble(t, "a restart of the same member does not take the drain for its own", func(t *testing.T) {

@@ -86,15 +86,17 @@ func fulfills(r *tracking.Restart, opt *api.RestartOptions, isNew bool) bool {
 func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status) error {
 	name := term.Clean(situation.RestartName(now.RollingRestart))
 	s.done("waiting", "for the "+name+"; this command continues only if that finishes", nil)
-	s.onInterrupt("This command has changed nothing. Repeat it after the other restart.")
+	kind := situation.RestartKind(now.RollingRestart)
+	s.onInterrupt("This command has changed nothing. Repeat it after the other " + kind + ".")
+
 	err := s.followRestart(ctx, c, now)
 	if r := now.RollingRestart; err == nil && r.Wish == tracking.Cancel { // during its last turn
 		err = &ExitError{CodeCancelled, &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelled,
 			Message: "the other restart was cancelled", Remedy: "repeat this command if it is still wanted"}}
 	}
 	if err != nil && ctx.Err() == nil {
-		s.warn("this command has changed nothing, because the other restart has failed, or met a cancellation or rollback; " +
-			"repeat it if it is still wanted")
+		s.warn("this command has changed nothing, because the other " + kind + " has failed, or met a cancellation or " +
+			"rollback; repeat it if it is still wanted")
 	}
 	return err
 }
@@ -102,6 +104,11 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 // awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
 // every upgrade.
 func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_ api.Status, err error) {
+	// A reservation may last for hours, and these commands only report what would happen now.
+	if name := s.cmd.Name(); (name == "check" || name == "plan") && situation.DrainedMember(now.RollingRestart) != "" {
+		return now, nil
+	}
+
 	for waits := now.RollingRestart.InProgress(); waits && err == nil; {
 		if err := s.waitForRestart(ctx, c, &now); err != nil {
 			return now, err

@@ -43,7 +43,8 @@ func (v View) BeginDrain(r tracking.Restart, follows string) (*tracking.Run, err
 	}
 
 	last := v.Run.Restart
-	if last != nil && !last.InProgress() && last.RollbackWaits && v.Now.Sub(last.Ended).Abs() < afterDrain {
+	justEnded := last != nil && !last.InProgress() && v.Now.Sub(last.Ended).Abs() < afterDrain
+	if justEnded && last.RollbackWaits && !v.Committed() {
 		return nil, drainPending("", "a rollback was requested, and goes first")
 	}
 
@@ -79,6 +80,9 @@ func (v *View) failedPredecessor(follows string) error {
 	if last.Wish == tracking.Cancel {
 		no.Reason = reasons.Cancelled
 		no.Remedy = "repeat the drain if it is still wanted"
+	}
+	if follows == "" {
+		no.Message += "; drains are refused for a minute, unless follows is " + last.ID
 	}
 	return no
 }

@@ -42,13 +42,13 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 	return v.checkLimits(GateAdmission, member)
 }
 
-// gatedVerb returns the verb for messages about a gate: "upgraded", "restarted" or "drained".
+// gatedVerb returns the verb for messages about a gate: "upgraded", "restarted" or "allowed to stop".
 func (v *View) gatedVerb() string {
 	switch r := v.Run.Restart; {
 	case !r.InProgress(), v.Run.Status == tracking.Working:
 		return "upgraded"
 	case r.Drain:
-		return "drained"
+		return "allowed to stop"
 	}
 	return "restarted"
 }

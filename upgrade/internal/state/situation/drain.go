@@ -109,6 +109,9 @@ func addDrainDetail(s *api.Status, f *Finding) {
 	if w := r.Turn.Waiting; w != nil {
 		f.Detail += "; " + w.Message
 	}
+	if r.RollbackWaits {
+		f.Detail += "; it has blocked a rollback"
+	}
 
 	switch {
 	case holderLost(r):
@@ -121,7 +124,8 @@ func addDrainDetail(s *api.Status, f *Finding) {
 	}
 }
 
-// whileReserved adds the next steps while an absence is reserved.
+// whileReserved adds the next steps while an absence is reserved. They mention cancel only in words, because a command
+// is meant to follow the manual steps, and a cancellation after a reboot would let a second member stop.
 func (p *plan) whileReserved() {
 	r := p.RollingRestart
 	holder := Holder(r)
@@ -129,14 +133,17 @@ func (p *plan) whileReserved() {
 		return m.ID == holder && m.NotServing == reasons.Drained
 	})
 
+	othersDown := slices.DeleteFunc(p.with(Unresponsive, OutOfService), func(id string) bool { return id == holder })
+	p.add(len(othersDown) > 0, "check the log of "+names(othersDown)+"; if it has exited, fix the cause and start it")
+
 	switch {
+	case waitsForReboot && len(othersDown) > 0:
+		p.add(true, "do not stop "+holder+" meanwhile; if its reboot is called off, return it to service with cancel")
 	case waitsForReboot:
-		p.add(true, "reboot the machine of "+holder+", or restart its server")
-		p.add(true, "or return "+holder+" to service, if it is not going to stop", "cancel")
+		p.add(true, "reboot the machine of "+holder+"; or, if it is not going to stop, return it to service with cancel")
 	case holderLost(r), DrainOverdue(r, p.now):
-		p.add(true, "check the machine of "+holder+"; fix the cause, and start its server")
-		p.add(true, "or end the reservation, if "+holder+" is permanently lost", "cancel")
-	default:
-		p.add(true, "wait for "+holder+" to return", "status", "--watch")
+		p.add(true, "repair the machine of "+holder+", and start its server; "+
+			"or, if it is permanently lost, end the reservation with cancel")
 	}
+	p.add(true, "wait for "+holder+" to return", "status", "--watch")
 }
