@@ -2,6 +2,8 @@ package upgrade
 
 import (
 	"context"
+	"errors"
+	"syscall"
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -60,7 +62,7 @@ func (o *Orchestrator) leave(ctx context.Context) {
 
 	replies := o.peers.Question(asking, peer.Voters(members), peer.Question{Progress: v.Leads()})
 	for _, r := range replies {
-		if r.Stopping() {
+		if r.Stopping() || errors.Is(r.Err, syscall.ECONNREFUSED) { // the membership may not have noticed an exit yet
 			v = v.WithDown(string(r.Member.ID))
 		}
 	}

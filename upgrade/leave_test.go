@@ -188,6 +188,12 @@ func TestUnsafeStopIsLogged(t *testing.T) {
 		{name: "beside one that is down", members: []string{"m1", "m2", "m3"},
 			prepare: func(f *Cluster) { f.Sim.SetHealthy("m3", false) },
 			want:    "costs the quorum: 1 of 3 are left, and 2 are needed; down, stopping or drained: m3"},
+		{name: "beside one that has only just exited", members: []string{"m1", "m2", "m3"},
+			prepare: func(f *Cluster) {
+				beginShutdown(f, "m2")
+				f.At("m2").End()
+			},
+			want: "down, stopping or drained: m2"},
 		{name: "beside one that is shutting down", members: []string{"m1", "m2", "m3"},
 			prepare: func(f *Cluster) { beginShutdown(f, "m2") },
 			want:    "down, stopping or drained: m2"},

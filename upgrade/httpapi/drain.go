@@ -59,13 +59,6 @@ func (h *Handler) drain(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// awaitsDrain reports whether err refuses a request that its caller repeats until a drain allows it. Logging those would
-// take several lines a second, for hours.
-func awaitsDrain(err error) bool {
-	no := refusalOf(err)
-	return no != nil && (no.Reason == reasons.DrainPending || no.Reason == reasons.Drained)
-}
-
 // Drain asks once for permission to stop a member, and returns nil if it is given. Repeat the call after a refusal with
 // the reason DrainPending, or of kind Unavailable. It ignores o.By and o.Note.
 //

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -133,14 +134,26 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 	rep, err := h.serve(c, e)
 	if err != nil {
 		rep = h.refuse(res, h.errorFor(r, err))
-		if rep.status >= http.StatusInternalServerError {
+		switch {
+		case isRoutine(err):
+		case rep.status >= http.StatusInternalServerError:
 			h.log.Error("upgrade API: failed", "method", r.Method, "path", r.URL.Path, "status", rep.status, "error", err)
-		} else if method != http.MethodGet && !awaitsDrain(err) {
+		case method != http.MethodGet:
 			h.log.Info("upgrade API: refused", "method", r.Method, "path", r.URL.Path, "status", rep.status, "error", err)
 		}
 	}
 	rep.read = c.body
 	return rep
+}
+
+// isRoutine reports whether the refusal err is not worth a line in the log. A caller that waits for a drain gets several
+// a second, for hours, and other members get them at every orderly shutdown.
+func isRoutine(err error) bool {
+	no := refusalOf(err)
+	if no == nil {
+		return false
+	}
+	return no.Reason == reasons.DrainPending || no.Reason == reasons.Drained || no.Reason == reasons.ServerEnds
 }
 
 // permit returns a refusal unless the caller of r has the permissions that e requires. It rejects cross-origin requests

@@ -75,6 +75,7 @@ func paste(line string) error {
 	machine := term.ThisMachine()
 	machine.Getenv = func(string) string { return "" }
 	machine.Signals = func() (<-chan os.Signal, func()) { return nil, func() {} }
+	machine.HungUp = nil
 	group := func() *cobra.Command {
 		return New(Config{Product: "provd", Endpoints: []string{"https://provd.invalid"}, machine: &machine,
 			Connect: func(context.Context, Target) (httpapi.ClientConfig, error) {

@@ -18,6 +18,15 @@ import (
 // member that the command talks to.
 const unreachableLimit = 5 * time.Minute
 
+// patience returns how long the command waits for an outage to end, which is usually limit. A drain often runs
+// unattended, so it uses all of its --timeout.
+func (s *session) patience(limit time.Duration) time.Duration {
+	if s.cmd.Name() == "drain" {
+		return max(limit, s.timeout)
+	}
+	return limit
+}
+
 // repeatWhile calls request until it is no longer refused with reason, and prints each new cause of the wait.
 func (s *session) repeatWhile(ctx context.Context, reason string, request func(context.Context) error) error {
 	// Every member may be waiting, so the pause grows with their number.
@@ -34,7 +43,7 @@ func (s *session) repeatWhile(ctx context.Context, reason string, request func(c
 			return err
 		case no.Reason == reason, no.Kind == api.Busy:
 			answered = time.Now()
-		case !isConnection(err), time.Since(answered) >= unreachableLimit:
+		case !isConnection(err), time.Since(answered) >= s.patience(unreachableLimit):
 			return err
 		}
 

@@ -170,6 +170,19 @@ func TestDrainCommand(t *testing.T) {
 		d.ends(deploy, CodeOK, "for the drain of m2")
 	})
 
+	enginetest.InBubble(t, "it outlasts an outage within its timeout", func(t *testing.T) {
+		d := newDrill(t, adviceScene{config: busyM2})
+		waiting := d.launch(d, "drain m2 --timeout 1h")
+		d.sleep(time.Second)
+
+		d.cluster.SetDowntime(10 * time.Minute)
+		d.process("m1").Dies()
+		d.sleep(11 * time.Minute)
+
+		d.exits(CodeOK, "resume")
+		d.ends(waiting, CodeOK)
+	})
+
 	enginetest.InBubble(t, "check answers at once", func(t *testing.T) {
 		d := newDrill(t, adviceScene{})
 		d.exits(CodeOK, "drain m2")

@@ -30,6 +30,7 @@ func (s *session) showsStale() bool {
 // error. Other commands report the outage, wait for its end for a while, and otherwise fail.
 func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 	began := time.Now()
+	patience := c.s.patience(stalePatience)
 	for reported := false; ; reported = true {
 		status, err := c.client.Status(ctx)
 		refusal := asRefusal(err)
@@ -40,12 +41,12 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 			return status, nil
 		}
 
-		if flagBool(c.s.cmd, "fresh") || time.Since(began) >= stalePatience {
+		if flagBool(c.s.cmd, "fresh") || time.Since(began) >= patience {
 			return api.Status{}, err
 		}
 
 		if !reported {
-			text := term.Clean(refusal.Message) + "; waiting up to " + term.LimitText(stalePatience) + "\n"
+			text := term.Clean(refusal.Message) + "; waiting up to " + term.LimitText(patience) + "\n"
 			c.s.reporter.Aside(func() { _, _ = io.WriteString(c.s.err, text) })
 		}
 		if cause := wait.For(ctx, staleRetry); cause != nil {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -20,7 +21,7 @@ import (
 type clusterWire struct{ f *Cluster }
 
 // ErrUnreachable is the error of a request to a member that is down.
-var ErrUnreachable = errors.New("connection refused")
+var ErrUnreachable error = syscall.ECONNREFUSED
 
 func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.f.mu.Lock()

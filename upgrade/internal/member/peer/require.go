@@ -82,7 +82,7 @@ func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []
 		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
 		default:
 			return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id, Err: a.err,
-				Message: id + " does not answer; a restart begins only when all members do",
+				Message: id + " does not answer; a restart or drain begins only when all members do",
 				Remedy:  "start or restart it manually, or remove it from the cluster"}
 		}
 	}
