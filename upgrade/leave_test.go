@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -82,6 +84,14 @@ func TestLeaderTransfersAtShutdown(t *testing.T) {
 		}
 	})
 
+	InBubble(t, "not to one that is damaged", func(t *testing.T) {
+		f := NewClusterWith(t, func(c *Config) { c.PeerClient.Transport = damagedM2{c.PeerClient.Transport} }, "m1", "m2", "m3")
+
+		if got := successorAtStop(f); got != "m3" {
+			t.Errorf("transferred to %q", got)
+		}
+	})
+
 	InBubble(t, "for at most two seconds, even if the backend ignores its context", func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) { c.Cluster = hangsInTransfer{c.Cluster, t.Context()} }, "m1", "m2", "m3")
 
@@ -91,6 +101,17 @@ func TestLeaderTransfersAtShutdown(t *testing.T) {
 			t.Errorf("the shutdown took %v", took)
 		}
 	})
+}
+
+// damagedM2 is a transport on which m2 answers every question as a member with a damaged replica does.
+type damagedM2 struct{ http.RoundTripper }
+
+func (d damagedM2) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := d.RoundTripper.RoundTrip(r)
+	if err == nil && r.URL.Host == "m2" && strings.HasSuffix(r.URL.Path, "/question") {
+		resp.Body = io.NopCloser(strings.NewReader(`{"version":"1.0.0","standing":{"damaged":"it lacks writes"}}`))
+	}
+	return resp, err
 }
 
 // hangsInTransfer is a membership whose leadership transfer lasts until the test ends.

@@ -47,7 +47,7 @@ func (s *Service) serveCommands(ctx context.Context, c *Config, o *upgrade.Orche
 		return conn.Close()
 	}
 	_ = os.Remove(path) // if this fails, Listen reports the problem
-	commands, err := s.commandSocket(c, o, dir)
+	commands, err := s.commandSocket(c, o, dir, false)
 	if err != nil {
 		return err
 	}

@@ -117,14 +117,14 @@ func (r *running) prepare(ctx context.Context) error {
 		return err
 	}
 	if !c.NoSocket {
-		r.commands, err = r.commandSocket(c, r.o, r.dir)
+		early := c.Upgrade.Cluster != nil && !u.Restart.Overlaps // in a hand-over, the old process takes the commands
+		r.commands, err = r.commandSocket(c, r.o, r.dir, early)
 		if err != nil {
 			return err
 		}
 		r.commands.quiet = u.Disabled != nil
-		r.commands.early = c.Upgrade.Cluster != nil && !u.Restart.Overlaps // an old process may still take the commands
 		r.commands.listen(ctx)
-		if r.commands.early {
+		if early {
 			r.commands.accept()
 		}
 	}

@@ -38,7 +38,7 @@ type commandSocket struct {
 	quiet    bool // upgrades are disabled, and the reason is already logged
 
 	early   bool          // it accepts before the server serves: see starting.go
-	serving chan struct{} // closed by serve; until then, requests are held
+	serving chan struct{} // requests are held until it is closed
 
 	listener net.Listener // nil while there is none
 	file     fs.FileInfo
@@ -47,8 +47,13 @@ type commandSocket struct {
 }
 
 // commandSocket creates the HTTP server for local commands, which grants every permission. It does not listen yet.
-func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir string) (*commandSocket, error) {
+// If early is set, it holds requests until serve is called.
+func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir string, early bool) (*commandSocket, error) {
 	serving := make(chan struct{})
+	if !early {
+		close(serving)
+	}
+
 	api, err := httpapi.New(httpapi.Config{
 		Upgrader:  startingUpgrader{o, serving},
 		Authorize: func(*http.Request, httpapi.Right) error { return nil },
@@ -60,7 +65,7 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 		return nil, err
 	}
 	srv := &http.Server{Handler: holdUntil(serving, api), ReadHeaderTimeout: 5 * time.Second}
-	c := &commandSocket{Server: srv, config: config, restarts: &s.restarts, dir: dir, serving: serving}
+	c := &commandSocket{Server: srv, config: config, restarts: &s.restarts, dir: dir, early: early, serving: serving}
 	return c, config.Sockets.Attach(c.Server)
 }
 
@@ -98,8 +103,9 @@ func (r *running) answerDuringStop(u *upgrade.Config) {
 // serve accepts commands until ctx is done. It recreates the socket whenever that disappears, because cleaners of old
 // files also remove sockets.
 func (c *commandSocket) serve(ctx context.Context) {
-	close(c.serving)
-	if !c.early {
+	if c.early {
+		close(c.serving)
+	} else {
 		c.accept()
 	}
 

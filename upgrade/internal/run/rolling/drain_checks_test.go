@@ -1,0 +1,92 @@
+package rolling_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+func TestDrainBesideOlderLibrary(t *testing.T) {
+	InBubble(t, "a drain and a stagger are refused, and a plain restart is not", func(t *testing.T) {
+		f, run := three(t, func(c *Config) {
+			c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, decide.FeatureDrain}
+		})
+
+		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{}), reasons.EarlierVersion, "does not support drain")
+		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Stagger: time.Minute})
+		wantRefusal(t, err, reasons.EarlierVersion, "does not support --stagger")
+
+		begin(t, f.At("m1"))
+		ends(t, run, "", "3 of 3")
+	})
+}
+
+func TestDrainChecksTheFile(t *testing.T) {
+	withPackages(t, "a package that crashes", nil, func(t *testing.T, f packages) {
+		f.Machines["m2"].ReplaceFile("kvd", strings.Replace(Script("1.1.0"), "exit 0", "exit 2", 1))
+
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.PrerequisiteFailed, "exit status 2")
+		f.Must(askToDrain(f.At("m2"), DrainOptions{Skip: []string{api.CheckNextStart}}, time.Minute))
+	})
+
+	withPackages(t, "a package that works", nil, func(t *testing.T, f packages) {
+		f.install("1.1.0")
+
+		mustDrain(t, f.At("m2"))
+		reboot(f.Cluster, "m2", 20*time.Second)
+		ends(t, f.run, "", "back in service")
+	})
+
+	InBubble(t, "a file that was deleted", func(t *testing.T) {
+		f, _ := three(t, nil)
+		f.Must(os.Remove(f.Machines["m2"].Path))
+
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.PrerequisiteFailed, "is missing")
+	})
+}
+
+func TestDrainInABakeTime(t *testing.T) {
+	// drainedInBakeTime returns a standalone server whose absence is reserved during the bake time of 1.1.0.
+	drainedInBakeTime := func(t *testing.T) *Cluster {
+		f := NewClusterWith(t, func(c *Config) { c.BakeTime = 20 * time.Minute }, "m1")
+		f.MustUpgrade("1.1.0")
+		time.Sleep(time.Minute)
+		f.Must(askToDrain(f.At("m1"), DrainOptions{AllowOutage: true}, time.Minute))
+		return f
+	}
+
+	// versionAfterCrashes crashes the server often enough for a rollback, and returns what it then runs.
+	versionAfterCrashes := func(f *Cluster) string {
+		for range 4 {
+			time.Sleep(5 * time.Second)
+			f.At("m1").Dies()
+		}
+		time.Sleep(time.Minute)
+		return f.Machines["m1"].Installed()
+	}
+
+	InBubble(t, "failed starts after the reboot do not count against the release", func(t *testing.T) {
+		f := drainedInBakeTime(t)
+		reboot(f, "m1", time.Second)
+
+		if got := versionAfterCrashes(f); got != "1.1.0" {
+			t.Errorf("rolled back to %s", got)
+		}
+	})
+
+	InBubble(t, "after a cancellation they count again", func(t *testing.T) {
+		f := drainedInBakeTime(t)
+		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+
+		if got := versionAfterCrashes(f); got != "1.0.0" {
+			t.Errorf("still runs %s", got)
+		}
+	})
+}
