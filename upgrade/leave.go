@@ -28,7 +28,7 @@ func (o *Orchestrator) leaveWhenDone(ctx context.Context) (await func()) {
 	})
 
 	return func() {
-		if stop() {
+		if ctx.Err() == nil && stop() { // the loop may notice the end of ctx before the call has begun
 			return
 		}
 		select {

@@ -101,7 +101,8 @@ func (s *session) cancelRestart(ctx context.Context, c client, before api.Status
 	}
 
 	err := s.watchRestart(ctx, c, before)
-	if code := ExitCode(err); code == CodeCancelled || r.Drain && code == CodeNeedsHands {
+	holderIsDown := r.Drain && ExitCode(err) == CodeNeedsHands // the cancellation has succeeded nevertheless
+	if ExitCode(err) == CodeCancelled || holderIsDown {
 		return nil
 	}
 	return err

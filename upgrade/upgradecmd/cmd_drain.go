@@ -88,7 +88,6 @@ type drain struct {
 	before api.Status // from the start of the command
 
 	warned  []string
-	begun   bool   // the member itself has been the cause of the wait
 	waitFor string // the last cause of the wait
 	unsure  bool   // a request got no answer, and so may have made the reservation
 }
@@ -101,14 +100,13 @@ func (d *drain) request(ctx context.Context) error {
 	}
 
 	no := asRefusal(err)
-	if no == nil || no.Reason != reasons.DrainPending {
+	if no == nil || no.Reason != reasons.DrainPending || no.Message == d.waitFor {
 		return err
 	}
 	d.waitFor = no.Message
 
 	// A run may have ended while the command waited, and its release is then observed.
-	if no.Member == d.opt.Member && !d.begun {
-		d.begun = true
+	if no.Member == d.opt.Member {
 		if now, err := d.c.Status(ctx); err == nil {
 			d.warn(&now)
 		}

@@ -101,7 +101,8 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 	// That check's text is about upgrades.
 	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart {
 		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then repeat the command"
-		if want.Installed || own.Packaged && own.AtPath == api.AtPathOther {
+		newPackage := own.Packaged && own.AtPath == api.AtPathOther
+		if want.Installed || newPackage {
 			no.Remedy += ", with --skip-check next-start if only the new version accepts these settings"
 		}
 	}

@@ -169,8 +169,7 @@ func (r *Restarter) returnToRotation() {
 
 // becameOverdue reports whether the change from was to is records that a drained member is overdue or lost.
 func becameOverdue(was, is *tracking.Restart) bool {
-	if is.Waiting == nil || was.Waiting != nil && was.Waiting.Reason == is.Waiting.Reason {
-		return false
-	}
-	return is.Waiting.Reason == reasons.DrainOverdue || is.Waiting.Reason == reasons.DrainLost
+	before := cmp.Or(was.Waiting, &tracking.Waiting{}).Reason
+	after := cmp.Or(is.Waiting, &tracking.Waiting{}).Reason
+	return after != before && (after == reasons.DrainOverdue || after == reasons.DrainLost)
 }

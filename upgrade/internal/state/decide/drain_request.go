@@ -126,7 +126,15 @@ func (v *View) drainGate(member string) error {
 	if w == nil {
 		return nil
 	}
-	return drainPending(append(w.Because, "")[0], w.Message)
+	return pendingOn(w)
+}
+
+// pendingOn returns the refusal of a drain that is held up by w.
+func pendingOn(w *tracking.Waiting) error {
+	if len(w.Because) > 0 {
+		return drainPending(w.Because[0], w.Message)
+	}
+	return drainPending(w.Member, w.Message)
 }
 
 // DrainWitnesses returns the members that must confirm their progress before the absence of member is reserved: the
@@ -137,7 +145,8 @@ func (v *View) DrainWitnesses(member string) []cluster.Member {
 	}
 	return slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
 		id := string(m.ID)
-		isWitness := id == member || m.Voter && m.Healthy
+		countsForQuorum := m.Voter && m.Healthy
+		isWitness := id == member || countsForQuorum
 		return id == v.Self || !isWitness
 	})
 }
@@ -186,7 +195,7 @@ func (v *View) drainProgress(member string) error {
 	case v.Holder() != "":
 		return drainPending(member, member+" has restarted since its last drain, and has yet to stay healthy")
 	case r.Waiting != nil:
-		return drainPending(append(slices.Clone(r.Waiting.Because), r.Waiting.Member)[0], r.Waiting.Message)
+		return pendingOn(r.Waiting)
 	}
 	return DrainBegun(member)
 }
@@ -243,7 +252,8 @@ func (v View) LeaveOutHolder(l Launch) (View, Launch, error) {
 	tooManyDown := v.WithinMaxDown(l.Rollout, l.By) != nil
 
 	others := v.Without([]string{holder})
-	noLeader := v.Standalone() || v.isLeader(holder) || !v.Fleet && others.HasNoSecondVoter()
+	noSuccessor := !v.Fleet && others.HasNoSecondVoter()
+	noLeader := v.Standalone() || v.isLeader(holder) || noSuccessor
 
 	if tooFew || tooManyDown || noLeader {
 		return v, l, &api.Refusal{Kind: api.Conflict, Reason: reasons.Drained, Member: holder,

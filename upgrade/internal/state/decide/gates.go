@@ -193,7 +193,8 @@ func (v View) Healthy(id string) bool {
 
 // isHealthy is like Healthy, but needs no lookup.
 func (v *View) isHealthy(m cluster.Member) bool {
-	return m.Healthy || string(m.ID) == v.Self && v.Self != v.Holder()
+	isSelfInService := string(m.ID) == v.Self && v.Self != v.Holder()
+	return m.Healthy || isSelfInService
 }
 
 // hasRejoinReport reports whether the new process of the member of t has reported its health for this attempt. The
