@@ -127,7 +127,8 @@ func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 //go:noinline
 func (v Verified) Release() Release {
 	r := v.release
-	r.Files, r.SignedBy = slices.Clone(r.Files), slices.Clone(r.SignedBy)
+	r.Files = slices.Clone(r.Files)
+	r.SignedBy = slices.Clone(r.SignedBy)
 	return r
 }
 

@@ -260,7 +260,8 @@ func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) 
 	for i := 0; ; i = (i + 1) % copyBuffers {
 		c := &ring[i]
 		if c.free == nil {
-			c.b, c.free = make([]byte, copyBuffer), make(chan struct{}, 1)
+			c.b = make([]byte, copyBuffer)
+			c.free = make(chan struct{}, 1)
 		} else {
 			<-c.free
 		}

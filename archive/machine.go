@@ -73,7 +73,8 @@ func inspectELF(b []byte, arch string) (isExecutable, archMatches bool) {
 	if len(b) < 20 || string(b[:4]) != "\x7fELF" {
 		return false, false
 	}
-	class, data := b[4], b[5]
+	class := b[4]
+	data := b[5]
 	var order binary.ByteOrder = binary.LittleEndian
 	if data == big {
 		order = binary.BigEndian
@@ -112,7 +113,8 @@ func inspectELF(b []byte, arch string) (isExecutable, archMatches bool) {
 func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
 	const executable = 2
 	want, known := map[string]uint32{"amd64": 0x01000007, "arm64": 0x0100000c, "386": 7, "arm": 12}[arch]
-	le, be := binary.LittleEndian, binary.BigEndian
+	le := binary.LittleEndian
+	be := binary.BigEndian
 	switch {
 	case len(b) < 16:
 		return false, false

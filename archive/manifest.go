@@ -97,7 +97,8 @@ func checkSyntax(b []byte) error {
 	if !errors.As(err, &syntax) {
 		return err
 	}
-	before, at := b[:syntax.Offset], byte(0)
+	before := b[:syntax.Offset]
+	at := byte(0)
 	if len(before) > 0 {
 		at = before[len(before)-1]
 		before = bytes.TrimSpace(before[:len(before)-1])

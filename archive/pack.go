@@ -105,7 +105,8 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 		}
 		return Release{}, fmt.Errorf("archive: pack: %w", err)
 	}
-	r.Archive, r.Size = digestOfSum(out.hash.Sum(nil)), out.n
+	r.Archive = digestOfSum(out.hash.Sum(nil))
+	r.Size = out.n
 	return r, nil
 }
 
@@ -194,7 +195,8 @@ func (f PackFile) member() (packMember, error) {
 		return m, fmt.Errorf("archive: pack %s: %w", f.Name, err)
 	}
 	defer r.Close()
-	sum, crc := sha256.New(), crc32.NewIEEE()
+	sum := sha256.New()
+	crc := crc32.NewIEEE()
 	m.size, err = io.CopyBuffer(io.MultiWriter(sum, crc), onlyReader{r}, make([]byte, copyBuffer))
 	if err != nil {
 		return m, fmt.Errorf("archive: pack %s: %w", f.Name, err)

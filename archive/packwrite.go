@@ -27,9 +27,12 @@ func packZip(w io.Writer, members []packMember, stored bool) error {
 		var err error
 		if stored || m.size == 0 {
 			// Sizes are known, so no data descriptor follows.
-			h.Method, h.ReaderVersion, h.CRC32 = zip.Store, 10, m.crc
+			h.Method = zip.Store
+			h.ReaderVersion = 10
+			h.CRC32 = m.crc
 			h.CreatorVersion |= 20
-			h.CompressedSize64, h.UncompressedSize64 = uint64(m.size), uint64(m.size)
+			h.CompressedSize64 = uint64(m.size)
+			h.UncompressedSize64 = uint64(m.size)
 			content, err = z.CreateRaw(h)
 		} else {
 			content, err = z.CreateHeader(h)

@@ -71,7 +71,8 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 // verifySignatures returns the sorted IDs of the keys in keys that have signed sums, and of the other keys that the
 // signatures name. An invalid signature for a trusted key is an error, however many others are valid.
 func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKey) (signed, unknown []string, err error) {
-	by, untrusted := make(map[string]bool), make(map[string]bool)
+	by := make(map[string]bool)
+	untrusted := make(map[string]bool)
 	for _, name := range slices.Sorted(maps.Keys(signatures)) {
 		if !isSignatureName(name) {
 			return nil, nil, refuse(BadSignature, name, "is not the name of a signature")

@@ -201,7 +201,8 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 				if h.size != 0 {
 					return e, false, refuse(SpecialFile, ".", "is a directory with content")
 				}
-				extended, long = false, ""
+				extended = false
+				long = ""
 				continue
 			}
 			e = entry{name: name, size: h.size, exec: h.mode&modeExec != 0, ignored: elsewhere || isDesktopArtifact(name)}

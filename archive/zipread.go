@@ -49,7 +49,8 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	if err := readFull(r, h[:], e.local); err != nil {
 		return err
 	}
-	nameLen, extraLen := int64(le.Uint16(h[26:])), int64(le.Uint16(h[28:]))
+	nameLen := int64(le.Uint16(h[26:]))
+	extraLen := int64(le.Uint16(h[28:]))
 	e.data = e.local + zipLocalLen + nameLen + extraLen
 	e.end = e.data + e.packed
 	if e.flags&zipFlagDescriptor != 0 {
@@ -75,7 +76,9 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	if err := checkZipExtra(e.name, b[nameLen:]); err != nil {
 		return err
 	}
-	crc, packed, size := le.Uint32(h[14:]), int64(le.Uint32(h[18:])), int64(le.Uint32(h[22:]))
+	crc := le.Uint32(h[14:])
+	packed := int64(le.Uint32(h[18:]))
+	size := int64(le.Uint32(h[22:]))
 	follows := e.flags&zipFlagDescriptor != 0
 	// If a descriptor follows, 0 means unknown. Info-ZIP and libarchive still write the size, even to a pipe.
 	same := func(local, central int64) bool { return local == central || follows && local == 0 }

@@ -81,7 +81,8 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 		return nil, err
 	}
 	z := &zipContainer{in: in, heads: make(map[string][]byte)}
-	names, sum := nameSet{}, total{limit: unpacked}
+	names := nameSet{}
+	sum := total{limit: unpacked}
 	for range count {
 		e, rest, err := parseZipCentral(directory, in)
 		if err != nil {
@@ -127,8 +128,10 @@ func zipDirectory(r io.ReaderAt, size int64) (at int64, directory []byte, count 
 	if le.Uint16(end[4:]) != 0 || le.Uint16(end[6:]) != 0 {
 		return 0, nil, 0, refuse(Unsupported, "", "the zip archive is split over several files")
 	}
-	here, all := int(le.Uint16(end[8:])), int(le.Uint16(end[10:]))
-	length, offset := int64(le.Uint32(end[12:])), int64(le.Uint32(end[16:]))
+	here := int(le.Uint16(end[8:]))
+	all := int(le.Uint16(end[10:]))
+	length := int64(le.Uint32(end[12:]))
+	offset := int64(le.Uint32(end[16:]))
 	switch {
 	case all == 0xffff || length == 0xffffffff || offset == 0xffffffff:
 		return 0, nil, 0, refuse(Unsupported, "", "the zip archive uses zip64")
@@ -193,7 +196,9 @@ func parseZipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	if len(b) < zipCentralLen || le.Uint32(b) != zipCentralSig {
 		return e, nil, refuse(Malformed, "", "its directory has fewer entries than it declares, or is damaged")
 	}
-	nameLen, extraLen, commentLen := int(le.Uint16(b[28:])), int(le.Uint16(b[30:])), int(le.Uint16(b[32:]))
+	nameLen := int(le.Uint16(b[28:]))
+	extraLen := int(le.Uint16(b[30:]))
+	commentLen := int(le.Uint16(b[32:]))
 	length := zipCentralLen + nameLen + extraLen + commentLen
 	if len(b) < length {
 		return e, nil, refuse(Malformed, "", "an entry of its directory is cut off")
@@ -271,7 +276,8 @@ func checkZipExtra(name string, extra []byte) error {
 		if len(extra) < 4 {
 			return refuse(Malformed, name, "has an extra field that is cut off")
 		}
-		id, n := binary.LittleEndian.Uint16(extra), int(binary.LittleEndian.Uint16(extra[2:]))
+		id := binary.LittleEndian.Uint16(extra)
+		n := int(binary.LittleEndian.Uint16(extra[2:]))
 		if len(extra)-4 < n {
 			return refuse(Malformed, name, "has an extra field that is cut off")
 		}

@@ -53,7 +53,8 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	output := subprocess.Tail{Max: 2 << 10}
 	cmd := exec.CommandContext(ctx, path, append(words[1:], text, dst)...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C") // the output is matched against English messages below
-	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	// A new session has no terminal, so the command cannot prompt, and its process group can be killed as a whole.
 	subprocess.OwnSession(cmd)
 	cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }

@@ -14,11 +14,14 @@ func Quorum(voters int) int { return max(voters, 0)/2 + 1 }
 // Needed returns how many of the voters among members must stay up. That is a [Quorum], or the largest
 // [Member.MinAvailable] if every voter sets one and it is lower.
 func Needed(members []Member) int {
-	voters, enough, allSet := 0, 0, true
+	voters := 0
+	enough := 0
+	allSet := true
 	for _, m := range members {
 		if m.Voter {
 			voters++
-			enough, allSet = max(enough, m.MinAvailable), allSet && m.MinAvailable > 0
+			enough = max(enough, m.MinAvailable)
+			allSet = allSet && m.MinAvailable > 0
 		}
 	}
 	if voters == 0 || !allSet {

@@ -84,7 +84,9 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 func (s *Static) configured() ([]Member, error) {
 	members := append([]Member{s.Local}, s.Peers...)
 	stable.Sort(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	lead, first, voters := -1, -1, 0
+	lead := -1
+	first := -1
+	voters := 0
 	for i, m := range members {
 		members[i].Healthy, members[i].MinAvailable = false, s.MinAvailable
 		if m.Voter {

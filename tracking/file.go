@@ -101,7 +101,8 @@ func (f *File) Swap(ctx context.Context, key string, old Revision, value []byte)
 // swap performs the compare-and-swap and writes the file. The caller holds f.writing.
 func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	f.mu.Lock()
-	doc, err := f.doc, f.broken
+	doc := f.doc
+	err := f.broken
 	f.mu.Unlock()
 	if err != nil {
 		return "", err
@@ -159,7 +160,9 @@ func (f *File) Wait(ctx context.Context, since Revision) ([]string, Revision, er
 			return nil, "", fmt.Errorf("tracking: wait: %w", context.Cause(ctx))
 		}
 		f.mu.Lock()
-		doc, changed, broken := f.doc, f.changed, f.broken
+		doc := f.doc
+		changed := f.changed
+		broken := f.broken
 		f.mu.Unlock()
 		if broken != nil {
 			return nil, "", fmt.Errorf("tracking: wait for %s: %w", f.path, broken)

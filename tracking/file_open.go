@@ -126,7 +126,9 @@ func (f *File) Reopen() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.lock, f.doc, f.broken = lock, doc, nil
+	f.lock = lock
+	f.doc = doc
+	f.broken = nil
 	f.wake()
 	return nil
 }

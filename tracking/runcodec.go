@@ -91,7 +91,8 @@ func (c *RunCodec) add(raw []byte, at int) bool {
 			if raw[n] != ',' { // perhaps white space, which the encoder never writes
 				return false
 			}
-			raw, at = raw[n+1:], at+n+1
+			raw = raw[n+1:]
+			at = at + n + 1
 		}
 	}
 	return true

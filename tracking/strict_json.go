@@ -49,7 +49,8 @@ func objectEnd(data []byte) int {
 // key and the text after that key. It returns -1 if the value is incomplete, a key contains an escape, or name returns
 // false.
 func walk(data []byte, name func(name, rest []byte) bool) int {
-	depth, key := 0, false
+	depth := 0
+	key := false
 	for i := 0; i < len(data); i++ {
 		switch data[i] {
 		case '{', '[':
@@ -75,7 +76,8 @@ func walk(data []byte, name func(name, rest []byte) bool) int {
 			if end >= len(data) || key && !name(data[i+1:end], data[end+1:]) {
 				return -1
 			}
-			i, key = end, false
+			i = end
+			key = false
 		}
 	}
 	return -1

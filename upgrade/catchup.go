@@ -26,7 +26,12 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 	if c.Fleet == nil {
 		return nil
 	}
-	c.Ready, c.Readable, c.Drain, c.Stop, c.Committed, c.inCatchUp = nil, nil, nil, nil, nil, true
+	c.Ready = nil
+	c.Readable = nil
+	c.Drain = nil
+	c.Stop = nil
+	c.Committed = nil
+	c.inCatchUp = true
 	o, err := New(c)
 	if err != nil {
 		return err

@@ -145,7 +145,10 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no other run is in progress", At: v.Now}
 	w := v.Waiting()
 	if v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
-		k.Severity, k.Result, k.Title, k.Fix = Warning, Fail, "The fleet is halted: "+w.Message+".", Fix{Text: w.Do}
+		k.Severity = Warning
+		k.Result = Fail
+		k.Title = "The fleet is halted: " + w.Message + "."
+		k.Fix = Fix{Text: w.Do}
 		return k
 	}
 	if v.Run.Restart.InProgress() {
@@ -177,7 +180,8 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		}
 		if v.Run.Wish == tracking.Cancel {
 			no := refuseCancelling(&v.Run)
-			k.Title, k.Fix.Text = no.Message+".", no.Remedy
+			k.Title = no.Message + "."
+			k.Fix.Text = no.Remedy
 		}
 	}
 	return k
@@ -201,16 +205,20 @@ func describeBlockingRun(r *tracking.Run) string {
 // checkOlder returns a warning if version next is older than a running version, or than the fleet's data requires. The
 // release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
 func checkOlder(v *decide.View, c CheckReport, next string) []Check {
-	runs, who := "", ""
+	runs := ""
+	who := ""
 	for _, m := range append([]MemberBrief{{ID: v.Self, Version: c.Version}}, c.Members...) {
 		order, ok := version.Compare(next, m.Version)
 		if newest, _ := version.Compare(m.Version, runs); ok && order < 0 && (runs == "" || newest > 0) {
-			runs, who = m.Version, m.ID
+			runs = m.Version
+			who = m.ID
 		}
 	}
 	which := "which is running"
 	if order, ok := version.Compare(next, v.Run.Fleet.Oldest); runs == "" && ok && order < 0 {
-		runs, who, which = v.Run.Fleet.Oldest, v.Self, "which the shared data need"
+		runs = v.Run.Fleet.Oldest
+		who = v.Self
+		which = "which the shared data need"
 	}
 	if runs == "" {
 		return nil

@@ -71,7 +71,8 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 	var ids, why []string
 	for _, m := range v.Members {
 		if text := unchecked[string(m.ID)]; text != "" {
-			ids, why = append(ids, string(m.ID)), append(why, string(m.ID)+" "+text)
+			ids = append(ids, string(m.ID))
+			why = append(why, string(m.ID)+" "+text)
 		}
 	}
 	if len(ids) == 1 {
@@ -80,7 +81,8 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 		k.Title = strings.Join(ids, " ") + " run their checks when the upgrade starts, before any member is changed."
 	}
 	if len(ids) > 0 {
-		k.Result, k.Seen = NotRun, strings.Join(why, "; ")
+		k.Result = NotRun
+		k.Seen = strings.Join(why, "; ")
 	}
 	return k
 }
@@ -109,7 +111,9 @@ func checkQuorum(v *decide.View, opt CheckOptions) []Check {
 		if opt.AllowOutage {
 			k.Title += "; that outage is allowed."
 		} else {
-			k.Result, k.Title, k.Fix.Text = Fail, k.Title+".", no.Remedy
+			k.Result = Fail
+			k.Title = k.Title + "."
+			k.Fix.Text = no.Remedy
 		}
 	}
 	return checks
@@ -122,7 +126,8 @@ func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v *decide.Vi
 	switch err := o.probeLeadershipTransfer(ctx, v); {
 	case err == nil:
 	case errors.Is(err, errors.ErrUnsupported):
-		k.Result, k.Title = Fail, "Leadership cannot be transferred here: the leader restarts last, without stepping down."
+		k.Result = Fail
+		k.Title = "Leadership cannot be transferred here: the leader restarts last, without stepping down."
 		k.Seen = err.Error()
 		k.Fix = Fix{Text: "expect writes to fail from the leader's exit until a new leader is elected or it is back"}
 	default:

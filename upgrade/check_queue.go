@@ -64,7 +64,8 @@ func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFun
 	select {
 	case <-c.done:
 		r := c.report
-		r.Members, r.Checks = slices.Clone(r.Members), slices.Clone(r.Checks)
+		r.Members = slices.Clone(r.Members)
+		r.Checks = slices.Clone(r.Checks)
 		return r, c.err
 	case <-ctx.Done():
 		return CheckReport{}, refuseUnfinished(context.Cause(ctx))

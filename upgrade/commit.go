@@ -53,7 +53,9 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 			return nil, record.ErrRetry
 		}
 		r := v.Draft()
-		r.Committed, r.CommittedBy, r.Ran = v.Now, opt.By, []string{v.Local.Version}
+		r.Committed = v.Now
+		r.CommittedBy = opt.By
+		r.Ran = []string{v.Local.Version}
 		v.NoteCommit(&r, v.Local.Version)
 		r.Add(v.Now, "", "run.committed", fmt.Sprintf("committed%s: %s stays, %s is removed from all members; rollback is no longer possible",
 			decide.By(opt.By), v.Local.Version, kept))

@@ -444,7 +444,8 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.adaptiveConfirm = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.inCatchUp
 	const forever = 10 * 365 * 24 * time.Hour // sums of these limits must not overflow
-	c.StopTimeout, c.BusyTimeout = min(c.StopTimeout, forever), min(c.BusyTimeout, forever)
+	c.StopTimeout = min(c.StopTimeout, forever)
+	c.BusyTimeout = min(c.BusyTimeout, forever)
 	memberTimeout := max(limits.DefaultMemberTimeout, limits.MemberHealthyFactor*min(c.MinHealthy, forever))
 	if c.StopTimeout > defaultStopTimeout { // no other default may cut Stop short
 		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)

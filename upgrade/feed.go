@@ -52,7 +52,8 @@ func (o *Orchestrator) Feed() api.Feed { return o.feed }
 // withFeed returns c with the environment variables and defaults applied to its settings for automatic updates (Feed
 // and FeedOptions). It clears both if there is no release feed, or if the feed or upgrades are turned off.
 func (c Config) withFeed() Config {
-	variable, o := binfile.Variable(c.Started.Identity.Product, "FEED"), &c.FeedOptions
+	variable := binfile.Variable(c.Started.Identity.Product, "FEED")
+	o := &c.FeedOptions
 	switch p := c.Started.Program; {
 	case o.Dir != "":
 	case c.StoreDir != "":
@@ -67,14 +68,16 @@ func (c Config) withFeed() Config {
 	c.feedDir, c.feedBuiltIn, c.feedFromEnv = o.Dir, c.Feed != "", os.Getenv(variable) != "" || c.disabledBy != nil
 	c.Feed = plaintext.Value(cmp.Or(os.Getenv(variable), c.Feed))
 	if strings.EqualFold(c.Feed, "off") || c.Feed == "" || c.disabledBy != nil {
-		c.Feed, c.FeedOptions = "", FeedOptions{}
+		c.Feed = ""
+		c.FeedOptions = FeedOptions{}
 	}
 	return c
 }
 
 // newFollower creates the component for automatic updates. Call it after the other components of o are set.
 func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower {
-	c, product := o.c, o.started.Identity.Product
+	c := o.c
+	product := o.started.Identity.Product
 	host, _ := os.Hostname()
 	return autoupdate.New(autoupdate.Config{
 		Self: o.self, Product: product, Location: c.Feed, Variable: binfile.Variable(product, "FEED"),

@@ -17,7 +17,9 @@ func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 			return nil, nil
 		}
 		r := v.Draft()
-		r.Status, r.Staged, r.Fetch = tracking.Staging, time.Time{}, tracking.Fetch{}
+		r.Status = tracking.Staging
+		r.Staged = time.Time{}
+		r.Fetch = tracking.Fetch{}
 		return &r, nil
 	})
 }

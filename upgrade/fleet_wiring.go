@@ -45,7 +45,8 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil
 	}
-	started, backend := c.Started.ensureGuard(), c.Fleet
+	started := c.Started.ensureGuard()
+	backend := c.Fleet
 	id, err := fleet.Identify(started, backend, string(c.MemberID))
 	if err != nil {
 		c.Logger.Warn("cannot save the identity of this member, its next start counts as a new machine",

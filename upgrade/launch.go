@@ -46,7 +46,10 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 	deadline := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		l := l // each attempt starts from the request, since a drain may end in between
-		id, begun, nudge, v.NamedTarget = "", "", nil, l.To
+		id = ""
+		begun = ""
+		nudge = nil
+		v.NamedTarget = l.To
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
 			no := refuseCancelling(&v.Run)
 			if !l.Rollback && !v.Run.GoesBack() {
@@ -182,7 +185,10 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, l *decide.Laun
 		note.Reason = cmp.Or(note.Reason, staged.Reason)
 	}
 	r.SetNote(tracking.RunNote{Of: r.ID, By: l.By, Note: note})
-	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
+	r.Status = tracking.Working
+	r.Started = v.Now
+	r.By = l.By
+	r.Overrides = l.Skip
 	r.Plan, r.Forgotten, r.Restart, r.Superseded = plan.ID, plan.Forgotten, v.Reservation(), ""
 	if r.Archive.Version == "" || version.Same(r.Archive.Version, checked.Version) {
 		r.Archive.Version = checked.Version
@@ -215,7 +221,12 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View, l decide.Laun
 		err = o.peers.RequireAnswer(ctx, v.Without(l.Forget), 0) // as for an upload: see package record
 	}
 	if r.ID == "" {
-		r.ID, r.Takeover, r.Leader, r.Boot, r.Rev, r.Extra = runID(), old.Takeover, old.Leader, old.Boot, old.Rev, old.Extra
+		r.ID = runID()
+		r.Takeover = old.Takeover
+		r.Leader = old.Leader
+		r.Boot = old.Boot
+		r.Rev = old.Rev
+		r.Extra = old.Extra
 		r.Ran, r.Rejected, r.Fleet = old.Ran, v.Rejected(), old.Fleet
 	}
 	if err == nil && r.Kind != tracking.KindRollback {

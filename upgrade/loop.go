@@ -109,7 +109,8 @@ func runInBackground(ctx context.Context, run func(context.Context)) (await func
 // announce logs how this process started. It also records in the journal that the application has been notified of any
 // automatic rollback, so that later starts do not report it again.
 func (o *Orchestrator) announce() {
-	s, log := o.started, o.c.Logger
+	s := o.started
+	log := o.c.Logger
 	log.Info("started", "product", s.Identity.Product, "version", s.Identity.Version,
 		"program", s.Program.Path, "boot", s.BootID, "upgraded_from", s.UpgradedFrom)
 	if s.PutBackFrom != "" {

@@ -132,7 +132,8 @@ func New(c Config) (*Orchestrator, error) {
 	var relay peer.Relay
 	var shared func(context.Context, archive.Digest) (io.ReadCloser, error)
 	if member != nil {
-		relay, shared = member, member.Open
+		relay = member
+		shared = member.Open
 	}
 	o := &Orchestrator{
 		c: c, fleet: member, self: string(c.Cluster.Self()), started: started, timers: new(timers),
@@ -236,7 +237,8 @@ func New(c Config) (*Orchestrator, error) {
 	o.snapshot.Store(o.localSnapshot())
 	asOld.Unfit = o.unfitToServe
 	if member != nil {
-		member.Parts, asOld.Fleet = o.fleetParts(o.notices), o.record
+		member.Parts = o.fleetParts(o.notices)
+		asOld.Fleet = o.record
 	}
 	return o, nil
 }
@@ -246,7 +248,8 @@ func New(c Config) (*Orchestrator, error) {
 // is such a method, wraps it to update that object.
 func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	self := oldproc.NewSelf(started)
-	self.StopTimeout, self.Packaged = c.StopTimeout, c.packaged
+	self.StopTimeout = c.StopTimeout
+	self.Packaged = c.packaged
 	self.File, _ = c.Tracking.(*tracking.File)
 	if files := c.Started.data; files != nil && !files.NoCopy {
 		self.Data = files.Path

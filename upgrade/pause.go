@@ -26,7 +26,9 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 				r.Analysis.Held = false // this pause outlasts the alarm, and resuming does not override it
 			}
 		}
-		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, opt.By, v.Now
+		r.Wish = tracking.Pause
+		r.PausedBy = opt.By
+		r.PausedAt = v.Now
 		if r.Waiting != nil && r.Waiting.Reason == reasons.MemberBusy {
 			r.Waiting = nil // it would go stale during the pause
 		}
@@ -80,13 +82,16 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	}
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
 		if w := r.WaitsFor(); r.Wish != tracking.Pause && w != nil && w.Reason == reasons.MemberBusy {
-			r.Overrides, r.Waiting = decide.Union(r.Overrides, []string{api.CheckBusy}), nil
+			r.Overrides = decide.Union(r.Overrides, []string{api.CheckBusy})
+			r.Waiting = nil
 			r.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By)+"; busy members are no longer waited for")
 			return true
 		} else if r.Wish != tracking.Pause {
 			return false
 		}
-		r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
+		r.Wish = tracking.Go
+		r.PausedBy = ""
+		r.PausedAt = time.Time{}
 		if r.Waiting != nil && r.Waiting.Gate == decide.GateAdmission {
 			r.Waiting = nil // the time of a pause does not count
 		}
@@ -106,7 +111,8 @@ func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halte
 			return nil, nil
 		}
 		r := v.Draft()
-		r.Fleet.Halted, r.Fleet.HaltedAt = "", time.Time{}
+		r.Fleet.Halted = ""
+		r.Fleet.HaltedAt = time.Time{}
 		r.Add(v.Now, "", "fleet.resumed", "resumed after lost commits"+decide.By(opt.By))
 		return &r, nil
 	})

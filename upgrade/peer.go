@@ -47,7 +47,8 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	}
 	r.OutputOf, r.Output = o.output.Get()
 	if o.fleet == nil {
-		r.Route, r.Uptime = o.successor.Route(), time.Since(o.started.At)
+		r.Route = o.successor.Route()
+		r.Uptime = time.Since(o.started.At)
 	}
 	r.Leader, r.Members = o.peers.Leader()
 	r.Room, r.At, r.OnTrial = o.staging.FreeSpace(ctx), time.Now().UTC(), o.started.OnTrial()

@@ -84,9 +84,11 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	}
 	switch {
 	case len(pending) == 0 && len(skipped) > 0:
-		p.Cost, p.WayBack = []string{"none: every member already runs this version, or is skipped"}, "as it is now"
+		p.Cost = []string{"none: every member already runs this version, or is skipped"}
+		p.WayBack = "as it is now"
 	case len(pending) == 0:
-		p.Cost, p.WayBack = []string{"none: every member already runs this version"}, "as it is now"
+		p.Cost = []string{"none: every member already runs this version"}
+		p.WayBack = "as it is now"
 	case v.Standalone():
 		p.Cost = o.standaloneCost()
 	default:

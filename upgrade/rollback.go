@@ -83,7 +83,8 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		}
 	}
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
-		r, target := v.Run, v.RollbackPlan()
+		r := v.Run
+		target := v.RollbackPlan()
 		back := r.Kind == tracking.KindRollback
 		repeated := r.Status == tracking.Working || r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version)
 		switch {
@@ -131,7 +132,8 @@ func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions)
 			return nil, nil
 		}
 		r := v.Draft()
-		r.Wish, r.CancelledBy = tracking.Go, opt.By
+		r.Wish = tracking.Go
+		r.CancelledBy = opt.By
 		s := v.FailRun(r, "", reasons.Cancelled, "cancelled"+decide.By(opt.By))
 		return &s.Run, nil
 	})
@@ -165,7 +167,8 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 	r := tracking.Run{Kind: tracking.KindRollback, From: v.VersionUndoneBy(to)}
 	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
 	// w is the journal's entry for the installation that a rollback of this machine would undo.
-	last, w := v.Run, o.started.Journal.Now().Target()
+	last := v.Run
+	w := o.started.Journal.Now().Target()
 	switch {
 	case !last.Started.IsZero() && v.RunVersion() == r.From && (r.From != to || last.Reason == ""):
 		r.RollbackOf = last.Chain()

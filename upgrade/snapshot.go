@@ -110,8 +110,12 @@ func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 	if o.fleet != nil {
 		o.fleet.Unreachable()
 	}
-	was, s := o.snapshot.Load(), o.localSnapshot()
-	s.Run, s.Last, s.Expected, s.Failing = was.Run, was.Last, was.Expected, was.Failing
+	was := o.snapshot.Load()
+	s := o.localSnapshot()
+	s.Run = was.Run
+	s.Last = was.Last
+	s.Expected = was.Expected
+	s.Failing = was.Failing
 	if s.Failing.IsZero() {
 		s.Failing = time.Now()
 	}

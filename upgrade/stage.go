@@ -215,7 +215,8 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	if err := o.checker.ForUpload(ctx, got, opt.Skip); err != nil {
 		return Staged{}, err
 	}
-	run, byWave := runID(), false
+	run := runID()
+	byWave := false
 	err = o.update(ctx, func(now decide.View) (*tracking.Run, error) {
 		v = now
 		switch s := v.Run.Status; {

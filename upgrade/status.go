@@ -37,11 +37,13 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, record.Unavailable(err)
 	}
-	members, inContact := v.Members, slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy })
+	members := v.Members
+	inContact := slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy })
 	unready := o.probeUnhealthy(ctx, &v, peer.IsReady)
 	due := o.peers.DueCertificates(ctx, v.Members)
 	peerReports := o.askVersions(ctx, &v)
-	r, duplicated := v.Run, v.Duplicates()
+	r := v.Run
+	duplicated := v.Duplicates()
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
 		Product: o.started.Identity.Product, Status: cmp.Or(string(r.Status), "none"),

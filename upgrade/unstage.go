@@ -30,10 +30,12 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	if found, err := o.rolling.Cancel(ctx, opt.Restart, opt.By); found || err != nil || opt.Restart != "" {
 		return err
 	}
-	cancelled, removed := "", false
+	cancelled := ""
+	removed := false
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Draft()
-		cancelled, removed = "", false
+		cancelled = ""
+		removed = false
 		switch {
 		// A pending rollback already implies the cancellation, and can itself be cancelled once it has started.
 		case r.GoesBack(), r.Status == tracking.Working && r.Wish == tracking.Cancel:
@@ -41,14 +43,17 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 			return nil, nil
 		case r.Status == tracking.Working:
 			cancelled = r.ID
-			r.Wish, r.CancelledBy, r.Waiting = tracking.Cancel, opt.By, v.Run.Waiting
+			r.Wish = tracking.Cancel
+			r.CancelledBy = opt.By
+			r.Waiting = v.Run.Waiting
 			r.SetNote(tracking.RunNote{Of: r.ID, By: opt.By, Cancel: true, Note: opt.Note})
 			r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no further member is started")
 			return &r, nil
 		case r.Restart.InProgress(): // the restart began after the check above
 			return nil, v.Restarting()
 		case r.Status != tracking.None:
-			r, removed = v.Tombstone(opt.By).Run, true
+			r = v.Tombstone(opt.By).Run
+			removed = true
 			fallthrough
 		case r.Restart != nil:
 			r.Restart = nil

@@ -73,7 +73,8 @@ func (c Config) validateWatch() error {
 // server with a custom Process.Start, as in a simulation, never gets one.
 func (c Config) needsWatchdog(s *guard.Started) func() bool {
 	possible := watchdog.CanWatch && (c.Restart.InPlace || c.Restart.Overlaps) && c.StartLimit >= 0
-	when, unsupervised := c.Watch, c.Restart.Alone
+	when := c.Watch
+	unsupervised := c.Restart.Alone
 	return func() bool {
 		return possible && s.Process.Start == nil && (when == WatchAlways || when == WatchAuto && unsupervised != nil && unsupervised())
 	}

@@ -51,10 +51,13 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 			due = append(due, s.Member)
 		}
 	}
-	v, rules.AllowOutage = v.Without(opt.Forget), opt.AllowOutage
-	serial, unknown := "", false
+	v = v.Without(opt.Forget)
+	rules.AllowOutage = opt.AllowOutage
+	serial := ""
+	unknown := false
 	if rules.Rollout.Waves != "" && !v.Standalone() {
-		serial, unknown = v.RunsWithoutWaves(), opt.Head != nil
+		serial = v.RunsWithoutWaves()
+		unknown = opt.Head != nil
 		if serial == "" && !unknown && o.checker.StagedLacks(ctx, &v.Run, decide.WavesMark) {
 			serial = p.To + " does not support waves"
 		}

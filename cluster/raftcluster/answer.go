@@ -38,7 +38,8 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) < 2 || request[0] != wireVersion {
 		return nil, fmt.Errorf("%s does not know this request: %w", m.c.Local, tracking.ErrFormat)
 	}
-	what, rest := request[1], request[2:]
+	what := request[1]
+	rest := request[2:]
 	switch what {
 	case askPing:
 		if index, n := binary.Uvarint(rest); n > 0 { // older library versions send no index

@@ -66,6 +66,7 @@ func decodeCommand(data []byte) (command, error) {
 	if size > uint64(len(rest)) {
 		return c, fmt.Errorf("a key of %d bytes in %d: %w", size, len(data), errNotCommand)
 	}
-	c.key, c.value = string(rest[:size]), rest[size:]
+	c.key = string(rest[:size])
+	c.value = rest[size:]
 	return c, nil
 }

@@ -72,14 +72,16 @@ func (c *configurations) observe(latest []raft.Server, leads bool, last, commit 
 	if n == 0 || !slices.Equal(latest, c.unconfirmed[n-1]) {
 		// A return to the committed configuration is unconfirmed too, since the one in between may have been committed.
 		c.unconfirmed = append(c.unconfirmed[max(0, n-maxUnconfirmed+1):], latest)
-		c.since, c.last = now, unknown
+		c.since = now
+		c.last = unknown
 	}
 	if leads || now.Sub(c.since) >= storeDelay {
 		// If the log was truncated and this configuration survived, its entry is at or before the new end.
 		c.last = min(last, c.last)
 	}
 	if commit >= c.last {
-		c.committed, c.unconfirmed = latest, nil
+		c.committed = latest
+		c.unconfirmed = nil
 	}
 }
 

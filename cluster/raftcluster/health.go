@@ -52,7 +52,8 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 			a = &probeResult{from: s.Server, done: make(chan struct{})}
 			go m.runProbe(a)
 		}
-		answers[i], kept[s.ID] = a, a
+		answers[i] = a
+		kept[s.ID] = a
 	}
 	m.health.answers = kept
 	m.health.mu.Unlock()

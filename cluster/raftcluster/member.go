@@ -142,7 +142,8 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 		member.Leader = s.ID == leader
 		member.Healthy = healthy[i]
 		if s.ID == m.c.Local {
-			member.OpenPort, member.Replicated = m.c.exposure.openPort(), true
+			member.OpenPort = m.c.exposure.openPort()
+			member.Replicated = true
 		}
 		members = append(members, member)
 	}

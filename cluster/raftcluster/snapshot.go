@@ -87,7 +87,10 @@ func (m *Machine) Restore(data []byte) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.counter, m.values, m.recent, m.formatErr = s.Counter, values, recent, nil
+	m.counter = s.Counter
+	m.values = values
+	m.recent = recent
+	m.formatErr = nil
 	m.origin = origin{known: true}
 	m.wake()
 	return nil

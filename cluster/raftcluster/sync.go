@@ -137,7 +137,8 @@ func (b *barrier) advance(term, index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if term > b.term || term == b.term && index > b.index {
-		b.term, b.index = term, index
+		b.term = term
+		b.index = index
 	}
 }
 

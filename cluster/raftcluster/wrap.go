@@ -114,7 +114,8 @@ func (f batching) ApplyBatch(logs []*raft.Log) []any {
 				f.replica.Applied(own[i].Index, result)
 			}
 		}
-		own, at = nil, nil
+		own = nil
+		at = nil
 	}
 	for i, l := range logs {
 		if !isRecord(l) {

@@ -63,7 +63,9 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 		SELECT true FROM here`); err != nil {
 		return "", err
 	}
-	hash, buffer, size := sha256.New(), make([]byte, maxBatch*chunkSize), int64(0)
+	hash := sha256.New()
+	buffer := make([]byte, maxBatch*chunkSize)
+	size := int64(0)
 	for batch, more := int64(1), true; more; {
 		data, err := fill(ctx, r, buffer[:batch*chunkSize])
 		if err != nil {
@@ -71,7 +73,8 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 		}
 		hash.Write(data)
 		for more = int64(len(data)) == batch*chunkSize; len(data) > 0; {
-			part, began := data[:min(int64(len(data)), batch*chunkSize)], time.Now()
+			part := data[:min(int64(len(data)), batch*chunkSize)]
+			began := time.Now()
 			err := step(`,
 				upload AS (UPDATE @archives SET expires = `+uploadExpires+` WHERE id = $2 RETURNING id),
 				added AS (INSERT INTO @chunks (archive, n, data)
@@ -80,7 +83,9 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 				SELECT EXISTS (TABLE upload) FROM here`, size/chunkSize, part, int64(chunkSize))
 			switch {
 			case err == nil:
-				data, size, batch = data[len(part):], size+int64(len(part)), nextBatch(batch, time.Since(began))
+				data = data[len(part):]
+				size = size + int64(len(part))
+				batch = nextBatch(batch, time.Since(began))
 			case len(part) > chunkSize: // the link may have become too slow for a batch
 				batch = 1
 			default:

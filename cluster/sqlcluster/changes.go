@@ -68,7 +68,8 @@ func (h *history) restart(at point) { *h = history{epoch: newTag(), at: at, floo
 // changes beyond keptChanges; h.floor is the revision after which the list is still complete.
 func (h *history) advance(at point, keys []string) {
 	if extra := len(h.changes) - keptChanges; extra > 0 {
-		h.floor, h.changes = h.changes[extra-1].rev, h.changes[extra:]
+		h.floor = h.changes[extra-1].rev
+		h.changes = h.changes[extra:]
 	}
 	h.at = at
 	for _, key := range keys {

@@ -130,7 +130,8 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	// Each connection that was idle or kept while the server restarted or failed over fails once.
 	spare := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
 	// suspect is set once an error suggests that tables or rows are missing.
-	suspect, schemaChecks := false, 0
+	suspect := false
+	schemaChecks := 0
 	for try := 0; ; try++ {
 		conn, err := d.pool.get(ctx)
 		if err != nil {
@@ -180,7 +181,8 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 // query runs s once on conn, and scans its result. It prepends the WITH clause that all statements share, and passes
 // the fleet's name as $1.
 func (d *database) query(ctx context.Context, conn *sql.Conn, s *statement) error {
-	text, args := d.expand(withHere+s.text), append([]any{d.fleet}, s.args...)
+	text := d.expand(withHere + s.text)
+	args := append([]any{d.fleet}, s.args...)
 	if s.rows == nil {
 		return conn.QueryRowContext(ctx, text, args...).Scan(s.into...)
 	}

@@ -71,7 +71,8 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 		id = m.id
 	}
 	// Only this goroutine writes these fields, so it reads them without the lock.
-	record, members := p.history.at, p.view.at
+	record := p.history.at
+	members := p.view.at
 	promise := interval(p.config.Heartbeat, len(p.view.healthy))
 	var answer []byte
 	err := p.db.run(ctx, p.db.beats, &statement{
@@ -131,7 +132,8 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 
 // update applies the membership changes from a poll to v.
 func (v *view) update(n pollResult) {
-	v.at, v.leader = n.Members, n.Leader
+	v.at = n.Members
+	v.leader = n.Leader
 	if n.All || v.healthy == nil {
 		v.healthy = make(map[cluster.MemberID]bool, len(n.Changed))
 	}

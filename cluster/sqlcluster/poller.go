@@ -99,12 +99,14 @@ func (p *poller) loop() {
 			continue
 		}
 		p.begun++
-		p.urgent, p.last = false, time.Now()
+		p.urgent = false
+		p.last = time.Now()
 		m := p.member
 		p.mu.Unlock()
 		err := p.round(m)
 		p.mu.Lock()
-		p.ended, p.err = p.begun, err
+		p.ended = p.begun
+		p.err = err
 		close(p.roundEnd)
 		p.roundEnd = make(chan struct{})
 	}
@@ -118,7 +120,9 @@ func (p *poller) join(m *membership) error {
 	if p.member != nil {
 		return errors.New("this Fleet has joined before: make a new one for each member")
 	}
-	p.member, m.firstRound, p.urgent = m, p.begun+1, true
+	p.member = m
+	m.firstRound = p.begun + 1
+	p.urgent = true
 	p.db.pool.keepUntil(m.ctx)
 	p.startOrWake()
 	context.AfterFunc(m.ctx, func() {
@@ -134,7 +138,8 @@ func (p *poller) join(m *membership) error {
 func (p *poller) swapped() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.active, p.urgent = time.Now(), true
+	p.active = time.Now()
+	p.urgent = true
 	if p.running {
 		p.startOrWake()
 	}

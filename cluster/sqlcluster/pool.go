@@ -54,7 +54,8 @@ func (p *pool) keepUntil(ctx context.Context) {
 // any connection that is reserved now to the *sql.DB.
 func (p *pool) setMember(member bool) {
 	p.mu.Lock()
-	p.member, p.renewed = member, time.Now()
+	p.member = member
+	p.renewed = time.Now()
 	p.mu.Unlock()
 	select {
 	case conn := <-p.kept:

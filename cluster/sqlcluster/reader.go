@@ -80,7 +80,8 @@ func (r *reader) acquire() error {
 		case id == "":
 			return fs.ErrNotExist
 		case got:
-			r.id, r.size = id, size
+			r.id = id
+			r.size = size
 			return nil
 		}
 		// Back off to about the heartbeat interval.
@@ -95,7 +96,10 @@ func (r *reader) acquire() error {
 func (r *reader) fetch() error {
 	n := r.offset / chunkSize
 	for {
-		began, batch, held, data := time.Now(), r.batch, false, r.data
+		began := time.Now()
+		batch := r.batch
+		held := false
+		data := r.data
 		r.data = nil // the statement reuses that buffer, and may outlive an error
 		// One row for each chunk: to concatenate them would cost the database more than to read and send them.
 		err := r.db.run(r.ctx, r.db.work, &statement{
@@ -178,7 +182,8 @@ func (r *reader) Seek(offset int64, whence int) (int64, error) {
 		return 0, fmt.Errorf("sqlcluster: seek to %d in archive %s: %w", offset, r.digest, fs.ErrInvalid)
 	}
 	if offset != r.offset {
-		r.offset, r.verified = offset, nil
+		r.offset = offset
+		r.verified = nil
 	}
 	return offset, nil
 }

@@ -140,7 +140,8 @@ func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
 // create creates the missing tables, and the schema if necessary. A script without arguments runs as one transaction.
 // If two processes race, one gets errRaced and checks the tables again.
 func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, missing []table) error {
-	script, grant := "", "GRANT USAGE, CREATE ON SCHEMA "+quote(d.schema)+" TO <role>"
+	script := ""
+	grant := "GRANT USAGE, CREATE ON SCHEMA " + quote(d.schema) + " TO <role>"
 	if !hasSchema {
 		script, grant = "CREATE SCHEMA "+quote(d.schema)+";\n", "GRANT CREATE ON DATABASE <database> TO <role>, or CREATE SCHEMA "+
 			quote(d.schema)+" AUTHORIZATION <role>"

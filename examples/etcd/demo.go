@@ -189,9 +189,11 @@ func (d *demo) verify(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read the replica of %s: %w", n.id, err)
 		}
-		m, mark := d.status.Members[i], "✓"
+		m := d.status.Members[i]
+		mark := "✓"
 		if l.wrong(values) > 0 {
-			wrong, mark = append(wrong, n.id), "!"
+			wrong = append(wrong, n.id)
+			mark = "!"
 		}
 		if m.Damaged != "" {
 			named = append(named, m.ID)

@@ -39,9 +39,12 @@ func planNodes(dir string, free func() string) (nodes []*node, err error) {
 	for _, id := range ids {
 		members = append(members, id+"="+addr())
 	}
-	ca, cert, key := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "member.pem"), filepath.Join(dir, "member.key")
+	ca := filepath.Join(dir, "ca.pem")
+	cert := filepath.Join(dir, "member.pem")
+	key := filepath.Join(dir, "member.key")
 	for _, id := range ids {
-		home, clients := filepath.Join(dir, id), addr()
+		home := filepath.Join(dir, id)
+		clients := addr()
 		nodes = append(nodes, &node{id: id, dir: home, api: show.Caller{URL: "http://" + clients}, args: []string{
 			"-id", id, "-dir", home, "-members", strings.Join(members, ","), "-http", clients, "-upgrade-addr", addr(),
 			"-admin-addr", addr(), "-ca", ca, "-cert", cert, "-key", key,

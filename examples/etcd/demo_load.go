@@ -29,11 +29,14 @@ func startLoad(ctx context.Context, nodes []*node, pause time.Duration) *load {
 	for _, n := range nodes {
 		clients.Go(func() {
 			for i := 0; running.Err() == nil; i++ {
-				key, value, begin := fmt.Sprint(n.id, "-", i), fmt.Sprint("value ", i), time.Now()
+				key := fmt.Sprint(n.id, "-", i)
+				value := fmt.Sprint("value ", i)
+				begin := time.Now()
 				err := n.api.Call(ctx, client, http.MethodPut, "/"+key, value, nil)
 				l.mu.Lock()
 				if err != nil {
-					l.failed, l.lastErr = l.failed+1, err
+					l.failed = l.failed + 1
+					l.lastErr = err
 				} else {
 					l.written[key], l.slowest = value, max(l.slowest, time.Since(begin))
 				}

@@ -24,7 +24,8 @@ func main() {
 	exitAfterDemo(os.Args[1:])
 	o, err := parseFlags(os.Args[1:])
 	must(err)
-	self.Dir, self.Keys = filepath.Join(o.dir, "upgrades"), []string{o.releaseKey}
+	self.Dir = filepath.Join(o.dir, "upgrades")
+	self.Keys = []string{o.releaseKey}
 	must(self.Boot()) // may roll back, so it comes before etcd opens its files
 
 	mutualTLS, err := o.tls.ClientConfig()
@@ -38,7 +39,9 @@ func main() {
 	up := &self.Upgrade
 	up.Cluster = newMembership(etcd.Server, up.PeerClient)
 	up.Tracking = store{etcd.Server, "upgrade/"}
-	up.Checksum, up.Readable, up.MinHealthy = local.checksum, local.readable, o.minHealthy
+	up.Checksum = local.checksum
+	up.Readable = local.readable
+	up.MinHealthy = o.minHealthy
 	up.Stop = func(context.Context) error { etcd.Close(); return nil }
 	up.Startable = func(context.Context) error { return o.verifyCertificate() }
 	must(self.ListenAndServe(&http.Server{Addr: o.httpAddr, Handler: withDemoFault(etcd.Server, routes(etcd.Server))}))

@@ -70,7 +70,8 @@ func (m *membership) Members(ctx context.Context) (all []cluster.Member, err err
 			Voter: !peer.IsLearner, Leader: peer.ID == leader, Healthy: answered == true, Replicated: true,
 		}
 		if peer.ID == m.etcd.MemberID() {
-			member.ID, member.Healthy = m.Self(), true
+			member.ID = m.Self()
+			member.Healthy = true
 		}
 		if !member.Healthy { // it may have restarted since the last probe
 			member.Healthy = m.probe(peer.PeerURLs[0], recheckTimeout)

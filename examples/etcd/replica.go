@@ -30,7 +30,8 @@ func (r replica) checksum(ctx context.Context, at tracking.Revision) (scheme str
 	if err != nil {
 		return "", nil, err
 	}
-	page, hash := withPrefix(dataPrefix), sha256.New()
+	page := withPrefix(dataPrefix)
+	hash := sha256.New()
 	for {
 		// EtcdServer.Range would count all remaining keys for each page, which takes quadratic time.
 		got, err := call(ctx, r.etcd, func(ctx context.Context) (*mvcc.RangeResult, error) {

@@ -97,13 +97,17 @@ func (o options) verifyCertificate() error {
 func startEtcd(o options) (*embed.Etcd, error) {
 	https := func(addr string) []url.URL { return []url.URL{{Scheme: "https", Host: addr}} }
 	c := embed.NewConfig()
-	c.Name, c.Dir, c.LogLevel = o.id, filepath.Join(o.dir, "etcd"), o.logLevel
+	c.Name = o.id
+	c.Dir = filepath.Join(o.dir, "etcd")
+	c.LogLevel = o.logLevel
 	c.InitialCluster = strings.ReplaceAll(o.members, "=", "=https://")
 	c.ListenPeerUrls, c.AdvertisePeerUrls, c.PeerTLSInfo = https(o.etcdAddr), https(o.etcdAddr), o.tls
 	c.ListenClientUrls, c.AdvertiseClientUrls = nil, https(o.upgradeAddr) // etcd publishes that to all members
-	c.ElectionMs, c.AutoCompactionRetention = uint(o.election.Milliseconds()), "1h"
+	c.ElectionMs = uint(o.election.Milliseconds())
+	c.AutoCompactionRetention = "1h"
 	if o.adminAddr != "" {
-		c.ListenClientUrls, c.ClientTLSInfo = https(o.adminAddr), o.tls
+		c.ListenClientUrls = https(o.adminAddr)
+		c.ClientTLSInfo = o.tls
 	}
 	if o.join {
 		c.ClusterState = embed.ClusterStateFlagExisting

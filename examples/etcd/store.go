@@ -78,7 +78,9 @@ func (s store) Swap(ctx context.Context, key string, old tracking.Revision, valu
 func (s store) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
 	after, _ := strconv.ParseInt(string(since), 10, 64) // 0 if it is not a revision
 	r := withPrefix(s.prefix)
-	r.MinModRevision, r.KeysOnly, r.Serializable = after+1, true, true
+	r.MinModRevision = after + 1
+	r.KeysOnly = true
+	r.Serializable = true
 	changed, err := call(ctx, s.etcd, func(ctx context.Context) (*pb.RangeResponse, error) {
 		watch := s.etcd.Watchable().NewWatchStream()
 		defer watch.Close()

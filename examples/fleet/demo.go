@@ -92,9 +92,11 @@ func (d *demo) build(ctx context.Context) error {
 	}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "shop")
 	values := []string{"main.version=" + demoNew}
-	kind, fault := faults.Start, "ends as soon as it serves"
+	kind := faults.Start
+	fault := "ends as soon as it serves"
 	if d.broken == breakErrors {
-		kind, fault = faults.Errors, "answers every order with 500"
+		kind = faults.Errors
+		fault = "answers every order with 500"
 	}
 	if d.broken != "" {
 		values = append(values, "main.spoilt="+string(kind))
@@ -212,7 +214,8 @@ func (d *demo) disturb(ctx context.Context) error {
 		return err
 	}
 	d.Say("✓", "added     %s  shop %s, http://%s", added.ID, demoOld, added.addr)
-	d.sum.Killed, d.sum.Added = d.killed.ID, added.ID
+	d.sum.Killed = d.killed.ID
+	d.sum.Added = added.ID
 	return nil
 }
 

@@ -39,7 +39,8 @@ func (b *database) open(ctx context.Context, given string) (err error) {
 	if err != nil || u.Scheme != "postgres" && u.Scheme != "postgresql" {
 		return errors.New("--database is no URL such as postgres://USER:PASSWORD@HOST/DATABASE")
 	}
-	b.schema, b.where = "shop_demo_"+strings.ToLower(rand.Text()[:8]), u.Host
+	b.schema = "shop_demo_" + strings.ToLower(rand.Text()[:8])
+	b.where = u.Host
 	query := u.Query()
 	query.Set("search_path", b.schema)
 	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")

@@ -54,7 +54,9 @@ func (d *demo) verify(ctx context.Context) (err error) {
 	failed = slices.DeleteFunc(failed, func(err error) bool { return errors.Is(err, errKilled) })
 	s.FailedAtKilled = sent - answered - len(failed)
 	failed = slices.DeleteFunc(failed, func(err error) bool { f, is := err.(failure); return is && d.broken != "" && f.at == s.Canary })
-	s.Requests, s.Failed, s.FailedAtCanary = sent, len(failed), sent-answered-s.FailedAtKilled-len(failed)
+	s.Requests = sent
+	s.Failed = len(failed)
+	s.FailedAtCanary = sent - answered - s.FailedAtKilled - len(failed)
 	if s.Failed > 0 {
 		s.FirstFailure = failed[0].Error()
 		s.problem("%d of %d requests failed, first: %s", s.Failed, sent, s.FirstFailure)

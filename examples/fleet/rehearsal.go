@@ -58,8 +58,12 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	}
 	self.HealthDelay, self.Restart.LameDuck = r.HealthDelay, r.HealthDelay
 	u := &self.Upgrade
-	u.MemberID, u.MinAvailable, u.MinHealthy, u.ConfirmTimeout = cluster.MemberID(r.ID), r.MinAvailable, r.MinHealthy, r.ConfirmTimeout
-	self.Feed, u.FeedOptions.Interval = r.Feed, r.Heartbeat
+	u.MemberID = cluster.MemberID(r.ID)
+	u.MinAvailable = r.MinAvailable
+	u.MinHealthy = r.MinHealthy
+	u.ConfirmTimeout = r.ConfirmTimeout
+	self.Feed = r.Feed
+	u.FeedOptions.Interval = r.Heartbeat
 	if r.Keys[version] != nil {
 		self.Keys = r.Keys[version]
 	}
@@ -96,7 +100,8 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 // serveAsDaemon serves the same routes with package daemon, as an application without package httpserver would.
 func serveAsDaemon(c httpserver.Config) error {
 	self := daemon.New(daemon.Config{Product: c.Product, Version: c.Version, Keys: c.Keys, Upgrade: c.Upgrade})
-	self.Fleet, self.HealthDelay = c.Fleet, c.HealthDelay
+	self.Fleet = c.Fleet
+	self.HealthDelay = c.HealthDelay
 	l, err := self.Listen("tcp", os.Getenv("SHOP_ADDR"))
 	if err != nil {
 		return err

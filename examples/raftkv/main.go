@@ -105,7 +105,9 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 	if err != nil {
 		return err
 	}
-	self.Upgrade.Cluster, self.Upgrade.Tracking, self.Upgrade.PeerClient = node.Cluster, node.Tracking, node.PeerClient
+	self.Upgrade.Cluster = node.Cluster
+	self.Upgrade.Tracking = node.Tracking
+	self.Upgrade.PeerClient = node.PeerClient
 	self.Upgrade.Stop = func(context.Context) error { return errors.Join(s.raft.Shutdown().Error(), logs.Close()) }
 	if certs != "" {
 		self.Upgrade.Startable = func(context.Context) error { // refuses a restart with a half-replaced or invalid certificate

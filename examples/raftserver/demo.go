@@ -248,8 +248,11 @@ func (d *demo) startLoad(ctx context.Context) error {
 // endLoad stops the clients, records their results, and checks that the members have every acknowledged write.
 func (d *demo) endLoad(ctx context.Context) error {
 	d.load.end()
-	d.sum.Writes, d.sum.Reads = d.load.writes, d.load.reads
-	d.sum.Gap, d.sum.GapAt, d.sum.ReadsMissing = ms(d.load.gap), d.load.gapAt, d.load.missing
+	d.sum.Writes = d.load.writes
+	d.sum.Reads = d.load.reads
+	d.sum.Gap = ms(d.load.gap)
+	d.sum.GapAt = d.load.gapAt
+	d.sum.ReadsMissing = d.load.missing
 	var err error
 	d.sum.Lost, d.sum.FirstLost, err = d.load.lost(ctx, d.reachable(ctx))
 	return err

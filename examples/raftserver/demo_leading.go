@@ -43,9 +43,13 @@ func (d *demo) followRollback(ctx context.Context, client *httpapi.Client, ended
 // judgeLeading checks the outcome of a release that fails only as the leader: the old leader takes over again, and all
 // members end on the old version.
 func (d *demo) judgeLeading() {
-	s, e := &d.sum, d.watch.failed
+	s := &d.sum
+	e := d.watch.failed
 	s.Rollback = s.Status // the last run is the rollback
-	s.Status, s.FinalState, s.FailedMember, s.FailedReason = e.Result, e.Text, e.FailedMember, e.Reason
+	s.Status = e.Result
+	s.FinalState = e.Text
+	s.FailedMember = e.FailedMember
+	s.FailedReason = e.Reason
 	if e.Analysis != nil {
 		s.Analysis = &upgradeapi.StatusAnalysis{Evidence: *e.Analysis}
 	}

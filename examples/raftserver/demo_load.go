@@ -137,7 +137,8 @@ func (l *load) read(ctx context.Context, h *loadClient) {
 // send sends a request to the client's home member, and counts the result in t. After a network or server error it
 // retries on the other members in turn, until the time limit.
 func (h *loadClient) send(ctx context.Context, t *tally, method, path, body string) error {
-	l, began := h.load, time.Now()
+	l := h.load
+	began := time.Now()
 	for try := 0; ; try++ {
 		n := l.target(method, h.home+try)
 		err := n.caller.Call(ctx, h.http, method, path, body, nil)
@@ -184,7 +185,8 @@ func (l *load) end() {
 // gapUntil records the time from the last acknowledged write until now, if it is the longest gap so far.
 func (l *load) gapUntil(progress time.Time) {
 	if d := progress.Sub(l.lastAck); d > l.gap {
-		l.gap, l.gapAt = d, l.lastAck
+		l.gap = d
+		l.gapAt = l.lastAck
 	}
 }
 

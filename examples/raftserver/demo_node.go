@@ -89,7 +89,8 @@ func (n *node) supervise(p *show.Process) {
 	n.mu.Lock()
 	pause := supervisorPause
 	if n.killed {
-		pause, n.killed = killedPause, false
+		pause = killedPause
+		n.killed = false
 	}
 	n.mu.Unlock()
 	time.Sleep(pause)

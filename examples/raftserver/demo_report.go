@@ -43,7 +43,9 @@ func (d *demo) recordMember(ctx context.Context, n *node, m *memberSummary) (err
 	}
 	// A member that cannot start does not respond.
 	if i, err := n.info(ctx, n.fresh); err == nil {
-		m.VersionAfter, m.PIDAfter, m.NewBoot = i.Version, i.PID, i.Boot != m.bootBefore
+		m.VersionAfter = i.Version
+		m.PIDAfter = i.PID
+		m.NewBoot = i.Boot != m.bootBefore
 	}
 	return ctx.Err()
 }

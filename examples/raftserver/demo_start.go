@@ -51,7 +51,8 @@ func (d *demo) start(ctx context.Context) error {
 		d.nodes = append(d.nodes, n)
 	}
 	for _, n := range d.nodes {
-		n.args, n.env = slices.Concat(n.args, all, d.memberArgs), d.memberEnv
+		n.args = slices.Concat(n.args, all, d.memberArgs)
+		n.env = d.memberEnv
 		n.onRestart = func(restarts int) { d.printRestart(n, restarts) }
 		if err := n.start(); err != nil {
 			return err
@@ -90,7 +91,10 @@ func (d *demo) recordInitialState(ctx context.Context) error {
 			return err
 		}
 		m := d.sum.member(n.id)
-		m.VersionBefore, m.PIDBefore, m.bootBefore, m.DigestBefore = i.Version, i.PID, i.Boot, digest
+		m.VersionBefore = i.Version
+		m.PIDBefore = i.PID
+		m.bootBefore = i.Boot
+		m.DigestBefore = digest
 		d.sum.LeaderBefore = i.Leader
 	}
 	return d.awaitHealthy(ctx)

@@ -31,7 +31,8 @@ func (d *demo) printRestart(n *node, restarts int) {
 // story returns a step-by-step account of the observed rollback. It returns nil if there was none, or if a check
 // failed.
 func (d *demo) story() (steps []string) {
-	s, b := &d.sum, breaks[d.broken]
+	s := &d.sum
+	b := breaks[d.broken]
 	m := s.member(s.FailedMember)
 	if m == nil || b.fails == "" || slices.ContainsFunc(s.Findings, func(f finding) bool { return !f.Seen }) {
 		return nil

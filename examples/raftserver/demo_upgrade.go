@@ -98,7 +98,8 @@ func (d *demo) recordFinalState(ctx context.Context) error {
 	if err != nil {
 		return nil // nothing was staged
 	}
-	d.sum.Status, d.sum.Analysis = s.Status, s.Analysis
+	d.sum.Status = s.Status
+	d.sum.Analysis = s.Analysis
 	if s.FinalState != nil {
 		d.sum.FinalState = *s.FinalState
 	}

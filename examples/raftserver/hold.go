@@ -30,7 +30,10 @@ func withTestHolds(c upgrade.Config) upgrade.Config {
 	record := c.Tracking
 	c.Tracking = &heldStore{record, h}
 	c.Cluster = &heldCluster{c.Cluster.(*raftcluster.Member), h}
-	drain, stop, ready, restart := c.Drain, c.Stop, c.Ready, c.Restart.Restart
+	drain := c.Drain
+	stop := c.Stop
+	ready := c.Ready
+	restart := c.Restart.Restart
 	c.Drain = func(ctx context.Context) (func(), error) {
 		h.awaitPermission(ctx, "drain", h.member)
 		return drain(ctx)

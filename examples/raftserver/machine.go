@@ -150,7 +150,8 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.data, m.sum = data, sum
+	m.data = data
+	m.sum = sum
 	return nil
 }
 

@@ -141,7 +141,9 @@ func (ms members) peer(id string) string {
 func (ms members) raft() *raft.Config {
 	c := raft.DefaultConfig()
 	if len(ms) == 1 {
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 20*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
+		c.HeartbeatTimeout = 20 * time.Millisecond
+		c.ElectionTimeout = 20 * time.Millisecond
+		c.LeaderLeaseTimeout = 20 * time.Millisecond
 	}
 	return c
 }

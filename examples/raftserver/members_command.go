@@ -105,7 +105,8 @@ func printMembers(cmd *cobra.Command, now clusterView) error {
 		switch {
 		case m.Healthy:
 		case slices.Contains(now.Apart, m.ID):
-			state, late = "not in touch", append(late, m.ID)
+			state = "not in touch"
+			late = append(late, m.ID)
 		default:
 			state = "no answer"
 		}

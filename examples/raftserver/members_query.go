@@ -49,7 +49,8 @@ func queryMembers(ctx context.Context, c httpapi.ClientConfig) (clusterView, htt
 		if asked == len(c.Servers) {
 			return
 		}
-		a, one := membersReply{from: asked}, c
+		a := membersReply{from: asked}
+		one := c
 		one.Servers = c.Servers[asked : asked+1]
 		asked++
 		go func() {

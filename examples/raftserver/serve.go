@@ -169,7 +169,8 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err := s.faults.Opened(ctx, filepath.Join(s.dir, "raft", "raft.db")); err != nil {
 		return err
 	}
-	mux, peers := http.NewServeMux(), http.NewServeMux()
+	mux := http.NewServeMux()
+	peers := http.NewServeMux()
 	if err := s.join(ctx, sockets, peers); err != nil {
 		return err
 	}

@@ -177,7 +177,9 @@ func (d *demo) start(ctx context.Context, flags ...string) error {
 			return err
 		}
 		info, err := askInfo(ctx, c)
-		d.sum.URL, d.sum.VersionBefore, d.sum.PIDBefore = c.URL, info.Version, info.PID
+		d.sum.URL = c.URL
+		d.sum.VersionBefore = info.Version
+		d.sum.PIDBefore = info.PID
 		return err
 	})
 	if err != nil {

@@ -55,9 +55,12 @@ func (d *demo) startLoad(ctx context.Context) (*load, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &load{cancel: cancel, last: time.Now()}
 	for i := range 4 {
-		method, body, fresh := http.MethodGet, "", i%2 == 0
+		method := http.MethodGet
+		body := ""
+		fresh := i%2 == 0
 		if i < 2 {
-			method, body = http.MethodPost, "value"
+			method = http.MethodPost
+			body = "value"
 		}
 		path := fmt.Sprintf("/api/v3/kv/demo-%d", i%2)
 		if err := c.Call(ctx, show.Client(true, nil), http.MethodPost, path, "value", nil); err != nil {

@@ -23,7 +23,8 @@ func (d *demo) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.sum.VersionAfter, d.sum.PIDAfter = info.Version, info.PID
+	d.sum.VersionAfter = info.Version
+	d.sum.PIDAfter = info.PID
 	d.sum.DigestAfter, err = show.FileDigest(d.Binary)
 	if err != nil {
 		return err
@@ -41,7 +42,9 @@ func (d *demo) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.sum.Status, d.sum.FinalState, d.sum.Transcript = profile.Status, profile.FinalState, profile.Transcript
+	d.sum.Status = profile.Status
+	d.sum.FinalState = profile.FinalState
+	d.sum.Transcript = profile.Transcript
 
 	expect := func(ok bool, format string, args ...any) {
 		if !ok {

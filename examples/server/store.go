@@ -145,7 +145,8 @@ func (s *store) compact() error {
 		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
 	s.file.Close() // f has all current data
-	s.file, s.lines = f, len(s.data)
+	s.file = f
+	s.lines = len(s.data)
 	return dir.Sync() // otherwise a power loss could restore the old file, without later changes
 }
 
@@ -203,7 +204,9 @@ func (s *store) reopen() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.data, s.file, s.lines = now.data, now.file, now.lines
+	s.data = now.data
+	s.file = now.file
+	s.lines = now.lines
 	return nil
 }
 

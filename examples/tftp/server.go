@@ -144,7 +144,8 @@ func send(conn net.Conn, r io.Reader) error {
 // sendBlock sends a block and waits for its acknowledgement. It resends only after a timeout: resending after a
 // duplicate acknowledgement would double every later block (RFC 1123, 4.2.3.1).
 func sendBlock(conn net.Conn, number uint16, block []byte) (err error) {
-	ack, reply := packet(opAck, number, nil), make([]byte, blockSize)
+	ack := packet(opAck, number, nil)
+	reply := make([]byte, blockSize)
 	for range maxSends {
 		if _, err := conn.Write(packet(opData, number, block)); err != nil {
 			return err

@@ -85,7 +85,8 @@ func (t *Transport) reload() (*http.Transport, error) {
 	if t.current != nil {
 		t.current.CloseIdleConnections()
 	}
-	t.current, t.loadedPEM = next, text
+	t.current = next
+	t.loadedPEM = text
 	return next, nil
 }
 

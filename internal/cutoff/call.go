@@ -22,7 +22,9 @@ var ErrAbandoned = errors.New("the call was abandoned")
 func Call(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
 	ctx, cancel := wait.Within(ctx, limit)
 	defer cancel()
-	done, panicked, err := make(chan struct{}), "", errors.New("the call exited its goroutine")
+	done := make(chan struct{})
+	panicked := ""
+	err := errors.New("the call exited its goroutine")
 	go func() {
 		defer close(done)
 		defer func() {

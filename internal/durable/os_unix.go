@@ -21,8 +21,10 @@ const (
 func InfoOf(i fs.FileInfo) Info {
 	info := Info{Mode: i.Mode(), Size: i.Size(), UID: -1, GID: -1, Written: i.ModTime()}
 	if st, ok := i.Sys().(*syscall.Stat_t); ok {
-		info.UID, info.GID = int(st.Uid), int(st.Gid)
-		info.Inode, info.Device = uint64(st.Ino), uint64(st.Dev)
+		info.UID = int(st.Uid)
+		info.GID = int(st.Gid)
+		info.Inode = uint64(st.Ino)
+		info.Device = uint64(st.Dev)
 		info.Changed = changeTime(st)
 	}
 	return info

@@ -65,7 +65,8 @@ func (b *WriteBehind) Write(p []byte) (int, error) {
 // beginSync starts a sync in the background. Wait collects its result.
 func (b *WriteBehind) beginSync() {
 	done := make(chan synced, 1)
-	b.syncing, b.pending = done, 0
+	b.syncing = done
+	b.pending = 0
 	go func() {
 		begun := time.Now()
 		err := b.f.Sync()
@@ -78,7 +79,9 @@ func (b *WriteBehind) beginSync() {
 func (b *WriteBehind) Wait() error {
 	if b.syncing != nil {
 		s := <-b.syncing
-		b.syncing, b.err, b.latency = nil, s.err, min(b.latency, s.took)
+		b.syncing = nil
+		b.err = s.err
+		b.latency = min(b.latency, s.took)
 		// The step at most doubles, so that one slow sync is not mistaken for a slow disk.
 		fitting := int(b.latency.Milliseconds()) * stepPerMillisecond
 		b.step = min(2*b.step, max(minStep, fitting), maxStep)

@@ -10,7 +10,8 @@ import (
 // ParseSpan parses a duration of at most a year, such as 90m, 3d, 1d12h, 2w or 1y. A year has 365 days.
 func ParseSpan(text string) (time.Duration, bool) {
 	const day, maxDays = 24 * time.Hour, 365
-	rest, days := text, uint64(0)
+	rest := text
+	days := uint64(0)
 	for i, unit := range []string{"y", "w", "d"} {
 		if count, after, found := strings.Cut(rest, unit); found {
 			n, err := strconv.ParseUint(count, 10, 16)

@@ -29,7 +29,8 @@ func New() (*Authority, error) {
 		return nil, err
 	}
 	t := template("leaderlast demo authority")
-	t.IsCA, t.BasicConstraintsValid = true, true
+	t.IsCA = true
+	t.BasicConstraintsValid = true
 	t.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
@@ -56,7 +57,8 @@ func template(name string) *x509.Certificate {
 // Issue returns a certificate and its key as PEM, for a server and client on localhost and on the given addresses.
 func (a *Authority) Issue(name string, uris []*url.URL, addresses []net.IP) (cert, key []byte, err error) {
 	t := template(name)
-	t.URIs, t.DNSNames = uris, []string{"localhost"}
+	t.URIs = uris
+	t.DNSNames = []string{"localhost"}
 	t.IPAddresses = append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, addresses...)
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}

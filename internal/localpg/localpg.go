@@ -132,8 +132,10 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 		"fsync=off", "full_page_writes=off", "shared_buffers=32MB", "max_connections=400") {
 		cmd.Args = append(cmd.Args, "-c", setting)
 	}
-	cmd.Stdout, cmd.Stderr = log, log
-	started, exited := make(chan error), make(chan struct{})
+	cmd.Stdout = log
+	cmd.Stderr = log
+	started := make(chan error)
+	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
 		// Linux sends the parent-death signal when the starting thread exits, so keep that thread alive.

@@ -24,7 +24,8 @@ func Config(c *tls.Config) (*tls.Config, error) {
 	enforce := func(c *tls.Config) *tls.Config {
 		c = c.Clone()
 		if c != nil {
-			c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, cmp.Or(c.ClientCAs, members)
+			c.ClientAuth = tls.RequireAndVerifyClientCert
+			c.ClientCAs = cmp.Or(c.ClientCAs, members)
 		}
 		return c
 	}

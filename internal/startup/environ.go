@@ -47,7 +47,8 @@ func Environ() []string {
 // merge returns the environment initial, extended and overridden by present unless clean is set. An empty value never
 // overrides.
 func merge(initial, present []string, clean bool) []string {
-	env, at := []string{}, map[string]int{}
+	env := []string{}
+	at := map[string]int{}
 	add := func(entries []string, override bool) {
 		for _, entry := range entries {
 			name, value, _ := strings.Cut(entry, "=")

@@ -13,9 +13,11 @@ func parseKinfo(b []byte, arch string) process {
 	pid, comm := 72, 447 // offsets of ki_pid and ki_comm
 	switch arch {
 	case "386":
-		pid, comm = 40, 367
+		pid = 40
+		comm = 367
 	case "arm":
-		pid, comm = 40, 383
+		pid = 40
+		comm = 383
 	}
 	const commLen, noDevice = 20, -1
 	if len(b) < comm+commLen {

@@ -78,7 +78,8 @@ func (t table) of(pid int, label string) (name string, waits int, first bool) {
 		return "", 0, true
 	}
 	self := t(pid)
-	name, waits = t(self.parent).name, self.parent
+	name = t(self.parent).name
+	waits = self.parent
 	for child := pid; ; {
 		up := t(child).parent
 		above := t(up).name

@@ -34,7 +34,8 @@ func callWithBody(r *http.Request) (*call, *http.Request) {
 	})
 	b := &both.b
 	b.ReadCloser, b.original, b.request = r.Body, r, *r
-	both.c.body, b.request.Body = b, b
+	both.c.body = b
+	b.request.Body = b
 	return &both.c, &b.request
 }
 
@@ -82,5 +83,6 @@ func (b *body) enforceLimit(real http.ResponseWriter, status int) {
 // finish copies two fields from the handler's request back to the original: net/http needs the form to remove its
 // files, and middleware may log the pattern.
 func (b *body) finish() {
-	b.original.MultipartForm, b.original.Pattern = b.request.MultipartForm, b.request.Pattern
+	b.original.MultipartForm = b.request.MultipartForm
+	b.original.Pattern = b.request.Pattern
 }

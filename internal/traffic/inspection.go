@@ -103,7 +103,9 @@ func (c *call) endInspection(unfinished bool) {
 	if i == nil {
 		return
 	}
-	c.inspection, i.hasBody, i.unfinished = nil, c.written > 0, unfinished
+	c.inspection = nil
+	i.hasBody = c.written > 0
+	i.unfinished = unfinished
 	for _, r := range c.routes {
 		if r != nil {
 			r.inspected.Store(i)

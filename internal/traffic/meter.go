@@ -37,7 +37,9 @@ type Meter struct {
 // New returns a Meter without routes.
 func New() *Meter {
 	m := &Meter{epoch: time.Now(), unjudged: newRoute(), misses: &misses{seed: maphash.MakeSeed()}}
-	m.connections, m.jobs, m.active = new(atomic.Int64), new(atomic.Int64), make(chan struct{}, 1)
+	m.connections = new(atomic.Int64)
+	m.jobs = new(atomic.Int64)
+	m.active = make(chan struct{}, 1)
 	m.tables[0].Store(newTable(map[string]*route{}, newRoute()))
 	m.tickets.New = func() any { return new(atomic.Uint64) }
 	return m
@@ -160,7 +162,9 @@ func (m *Meter) Watch(v View, watched Routes) {
 		m.tables[1+v].Store(nil)
 		return
 	}
-	routes, other, old := map[string]*route{}, newRoute(), m.tables[1+v].Load()
+	routes := map[string]*route{}
+	other := newRoute()
+	old := m.tables[1+v].Load()
 	for _, name := range watched.Names {
 		addRoute(routes, name)
 	}
@@ -254,7 +258,8 @@ func (m *Meter) Request(name string) (done func(error)) {
 		}
 		m.tickets.Put(ticket)
 		m.jobs.Add(-1)
-		r, p := failed, begun
+		r := failed
+		p := begun
 		if err == nil {
 			r = good
 		} else if errors.Is(err, fs.ErrInvalid) {

@@ -130,7 +130,8 @@ func appendShape(name []byte, known *node, path string, rpc bool) []byte {
 		if i == maxSegments || len(name)+len(segment) > maxName-len("/:id/...") {
 			return append(name, "/"+restSegment...)
 		}
-		name, known = append(append(name, '/'), segment...), known.child(segment)
+		name = append(append(name, '/'), segment...)
+		known = known.child(segment)
 	}
 	return name
 }
@@ -153,9 +154,11 @@ func isWord(segment string) bool {
 	for i := range len(segment) {
 		switch c := rune(segment[i]); {
 		case isLetter(c):
-			letters, word = letters+1, word+1
+			letters = letters + 1
+			word = word + 1
 		case isDigit(c):
-			digits, word = digits+1, word+1
+			digits = digits + 1
+			word = word + 1
 		case c == '-', c == '_', c == '.', c == ':':
 			word = 0
 		default:

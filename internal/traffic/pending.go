@@ -62,15 +62,18 @@ func (p *pending) withdraw() {
 // necessary. This is how the Meter discovers the application's endpoints. pattern is the router's pattern, or "".
 // framed means that the response has the media type of an RPC.
 func (p *pending) learn(r result, pattern string, framed bool) {
-	m, from := p.meter, p.routes[0]
+	m := p.meter
+	from := p.routes[0]
 	if known := from.pattern.Load(); known != nil && *known == pattern {
 		return
 	}
-	t, endpoint := m.tables[0].Load(), ""
+	t := m.tables[0].Load()
+	endpoint := ""
 	if pattern != "" {
 		endpoint = endpointOf(pattern, p.path)
 	}
-	unknown, rpc := from == t.other, false
+	unknown := from == t.other
+	rpc := false
 	switch {
 	case framed && (unknown || endpoint != ""):
 		rpc = true
@@ -89,7 +92,8 @@ func (p *pending) learn(r result, pattern string, framed bool) {
 // if the table is not full. An unsuccessful request creates no route, since any client can invent paths. Only its name
 // is remembered, to show later that the route failed before its first success.
 func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
-	m, from := p.meter, p.routes[0]
+	m := p.meter
+	from := p.routes[0]
 	var buf [maxName]byte
 	name := p.appendName(buf[:0], t, endpoint, rpc)
 	if !r.succeeded() {

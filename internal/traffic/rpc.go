@@ -49,7 +49,8 @@ func beginsWithMessage(body []byte) bool {
 	if len(body) < frameHeader || body[0]&finalFrame != 0 {
 		return false
 	}
-	length, rest := binary.BigEndian.Uint32(body[1:]), body[frameHeader:]
+	length := binary.BigEndian.Uint32(body[1:])
+	rest := body[frameHeader:]
 	if body[0]&compressedFrame != 0 && length <= uint32(len(rest)) {
 		message, ok := gunzip(rest[:length], 1)
 		return !ok || len(message) > 0
@@ -75,7 +76,8 @@ func timeoutOf(r *http.Request) time.Duration {
 	if r.Method != http.MethodPost {
 		return 0
 	}
-	number, unit := firstValue(r.Header, "Connect-Timeout-Ms"), time.Millisecond
+	number := firstValue(r.Header, "Connect-Timeout-Ms")
+	unit := time.Millisecond
 	if t := firstValue(r.Header, "Grpc-Timeout"); t != "" {
 		units := [...]time.Duration{0, time.Hour, time.Minute, time.Second, time.Millisecond, time.Microsecond, time.Nanosecond}
 		number, unit = t[:len(t)-1], units[1+strings.IndexByte("HMSmun", t[len(t)-1])]

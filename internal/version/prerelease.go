@@ -48,7 +48,8 @@ func comparePre(a, b string) (order int, ok bool) {
 	case a == "":
 		return 1, isPrereleaseSuffix(b)
 	}
-	x, y := tokens(a), tokens(b)
+	x := tokens(a)
+	y := tokens(b)
 	for i := range min(len(x), len(y)) {
 		m, notM := strconv.ParseUint(x[i], 10, 64)
 		n, notN := strconv.ParseUint(y[i], 10, 64)

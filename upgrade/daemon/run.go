@@ -71,7 +71,8 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 			return nil
 		}
 		defer close(returned)
-		began, err := time.Now(), serve()
+		began := time.Now()
+		err := serve()
 		if err == nil && time.Since(began) < 5*time.Second && !stopped.Load() && !s.shuttingDown() {
 			s.Upgrade.Logger.Warn("shutting down: a serve function passed to Add returned right after its start; " +
 				"if it starts work in the background, make it block until its stop function has ended that work")

@@ -81,7 +81,9 @@ func (s *Server) Boot() error {
 	}
 	c := s.settings()
 	err := s.service.Boot(c)
-	s.Started, s.Sockets, s.Upgrade.Logger = c.Started, c.Sockets, c.Upgrade.Logger
+	s.Started = c.Started
+	s.Sockets = c.Sockets
+	s.Upgrade.Logger = c.Upgrade.Logger
 	return err
 }
 

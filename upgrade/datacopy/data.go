@@ -111,7 +111,11 @@ func (d *Data) Prepare(started *upgrade.Started) error {
 // already has are still called. Call Attach after the data is open and c.Restart is set, and before [upgrade.New].
 func (d *Data) Attach(c *upgrade.Config) {
 	files := d.files()
-	drain, stop, confirm, readable, committed := c.Drain, c.Stop, c.Restart.Confirm, c.Readable, c.Committed
+	drain := c.Drain
+	stop := c.Stop
+	confirm := c.Restart.Confirm
+	readable := c.Readable
+	committed := c.Committed
 	if drain != nil && stop != nil {
 		c.Drain = func(ctx context.Context) (func(), error) {
 			if cutoff.RestartID(ctx) == "" {

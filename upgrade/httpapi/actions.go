@@ -213,7 +213,8 @@ func (h *Handler) plan(c *call) (reply, error) {
 // tolerated only from other members, which may run a newer version.
 func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 	sent, err := h.runOptions(c, rollout.Check|rollout.Plan)
-	o, q := sent.ForCheck(), c.r.URL.Query()
+	o := sent.ForCheck()
+	q := c.r.URL.Query()
 	if err != nil {
 		return o, err
 	}

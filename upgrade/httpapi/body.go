@@ -225,7 +225,8 @@ func maxArchive(u Upgrader) int64 {
 // archiveTooLarge returns the refusal for an upload that exceeds Config.MaxUpload. The remedy mentions that field only
 // if raising MaxArchive would not be enough.
 func (h *Handler) archiveTooLarge() *api.Refusal {
-	limit, remedy := h.c.MaxUpload, "Pack less, or raise Config.MaxArchive of the server"
+	limit := h.c.MaxUpload
+	remedy := "Pack less, or raise Config.MaxArchive of the server"
 	if own := maxArchive(h.c.Upgrader); own > 0 && own <= limit {
 		limit = own
 	}

@@ -238,7 +238,8 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 		case source.wasRead():
 			return api.Staged{}, source.explain(err, size)
 		case errors.Is(err, ErrUnauthenticated) && c.refresh != nil && !refreshed:
-			refreshed, asked = true, asked-1
+			refreshed = true
+			asked = asked - 1
 			if err := c.refresh(ctx); err != nil {
 				return api.Staged{}, fmt.Errorf("httpapi: get fresh credentials for %s: %w", server, err)
 			}

@@ -48,7 +48,8 @@ func (p *pump) read(into []byte, deadline time.Time, aborted <-chan struct{}) (i
 		p.ask <- struct{}{}
 		select {
 		case got := <-p.got:
-			p.rest, p.err = got.data, got.err
+			p.rest = got.data
+			p.err = got.err
 		case <-timer.C:
 			return 0, os.ErrDeadlineExceeded
 		case <-aborted:

@@ -199,7 +199,8 @@ func encodeError(model, key string, err error) Error {
 // markUnauthenticated returns r, after making it wrap ErrUnauthenticated if status is 401.
 func markUnauthenticated(status int, r *api.Refusal) error {
 	if status == http.StatusUnauthorized {
-		r.Reason, r.Err = ReasonUnauthenticated, ErrUnauthenticated
+		r.Reason = ReasonUnauthenticated
+		r.Err = ErrUnauthenticated
 	}
 	return r
 }

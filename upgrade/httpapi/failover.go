@@ -112,7 +112,8 @@ func (a *failover) run() outcome {
 		if r, ok := a.await(func() bool { return false }, retryDelay(round)); ok {
 			return r
 		}
-		a.before, a.last = cmp.Or(a.last, a.before), nil
+		a.before = cmp.Or(a.last, a.before)
+		a.last = nil
 	}
 }
 

@@ -28,13 +28,15 @@ func (h *Handler) rejectUnknownInputs(c *call, t inputs) error {
 	if err != nil {
 		return badRequest("the query cannot be read: %v; write %% as %%25, and ; as %%3B", err)
 	}
-	repeatable, keys := map[string]bool{"sha256": true}, map[string]string{}
+	repeatable := map[string]bool{"sha256": true}
+	keys := map[string]string{}
 	if t.scope == rollout.Latest {
 		keys["version"] = "version"
 	}
 	for _, o := range new(rollout.Options).Table() {
 		if o.Query&t.scope != 0 {
-			t.query, repeatable[o.Param] = append(slices.Clip(t.query), o.Param), o.List != nil
+			t.query = append(slices.Clip(t.query), o.Param)
+			repeatable[o.Param] = o.List != nil
 		} else if o.Body&t.scope != 0 {
 			keys[cmp.Or(o.Param, o.Flag)], keys[o.Key] = o.Key, o.Key
 		}
@@ -63,7 +65,8 @@ func (h *Handler) rejectUnknownInputs(c *call, t inputs) error {
 // start, retry or rollback, from its JSON body. route is the requested operation, which determines the options that
 // apply.
 func (h *Handler) runOptions(c *call, route rollout.Scope) (all rollout.Options, err error) {
-	all.By, all.Note = c.by, c.note
+	all.By = c.by
+	all.Note = c.note
 	if route&(rollout.Start|rollout.Retry|rollout.Rollback) != 0 {
 		err = h.options(c, &all)
 	}

@@ -38,7 +38,8 @@ func (h *Handler) withPage(routes map[string]resource) map[string]resource {
 // A browser keeps idle connections open, while the page keeps using only the one that polls the status. A restart would
 // wait for the others until LameDuck expires, so they are closed after each response.
 func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered bool) {
-	origin, header := r.Header.Get("Origin"), w.Header()
+	origin := r.Header.Get("Origin")
+	header := w.Header()
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	polls := reads && r.URL.Path == h.prefix+statusPath
 	if !polls && r.ProtoMajor < 2 && (origin != "" || r.Header.Get("Sec-Fetch-Site") != "") {

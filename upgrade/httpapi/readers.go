@@ -78,7 +78,8 @@ func tooMany(limit int, what string) error {
 // runCheck calls check, which is Upgrader.Check or Upgrader.Plan, with the request's options. It limits the concurrency
 // of read-only callers.
 func runCheck[T any](h *Handler, c *call, check func(context.Context, api.CheckOptions) (T, error)) (report T, err error) {
-	ctx, limited := c.r.Context(), !h.mayRun(c.r)
+	ctx := c.r.Context()
+	limited := !h.mayRun(c.r)
 	if limited {
 		if !h.checks.take() { // before the body takes up memory
 			return report, tooMany(maxChecks, "checks and plans of read-only callers")
@@ -126,7 +127,9 @@ type reading[T any] struct {
 func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, error)) (none T, _ error) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
-		r, last, first := s.next, s.last, s.next == nil
+		r := s.next
+		last := s.last
+		first := s.next == nil
 		if first {
 			r = &reading[T]{done: make(chan struct{})}
 			s.next = r
@@ -168,7 +171,8 @@ func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(
 	s.next = nil
 	r.err = ctx.Err()
 	if r.err == nil {
-		s.last, r.began = r, time.Now()
+		s.last = r
+		r.began = time.Now()
 	}
 	s.mu.Unlock()
 	if r.err == nil {

@@ -44,7 +44,8 @@ func edited[T any](all []T, edit func(*T)) []T {
 // redactCheck prepares the check result c for a read-only caller. It removes paths and commands, and the findings too
 // if they could describe the machine.
 func redactCheck(c *api.Check) {
-	c.Title, c.Fix.Command = situation.WithoutPaths(c.Title), ""
+	c.Title = situation.WithoutPaths(c.Title)
+	c.Fix.Command = ""
 	switch c.ID {
 	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents, api.CheckOlder, api.CheckServing,
 		api.CheckDistinct, api.CheckSkipped, api.CheckGate, "archive-platform":
@@ -77,7 +78,8 @@ func (h *Handler) errorFor(r *http.Request, err error) error {
 	if len(refusal.Checks) > 0 {
 		brief.Message, brief.Remedy = summary(refusal.Member, reasons.PrerequisiteFailed), brief.Checks[0].Fix.Text
 	} else if refusal.Kind == api.NoSpace {
-		brief.Message, brief.Remedy = summary(refusal.Member, reasons.NoSpace), redactedNotice
+		brief.Message = summary(refusal.Member, reasons.NoSpace)
+		brief.Remedy = redactedNotice
 	}
 	return &brief
 }
@@ -107,7 +109,8 @@ func redactWaiting(w *tracking.Waiting) *tracking.Waiting {
 		return w
 	}
 	brief := *w
-	brief.Message, brief.Do = summary(w.Member, w.Reason), redactedNotice
+	brief.Message = summary(w.Member, w.Reason)
+	brief.Do = redactedNotice
 	return &brief
 }
 
@@ -130,7 +133,8 @@ func redactStatus(s api.Status) api.Status {
 	s.Transcript.Lines = edited(s.Transcript.Lines, redactLine)
 	if s.Analysis != nil {
 		a := *s.Analysis
-		s.Analysis, a.Route = &a, ""
+		s.Analysis = &a
+		a.Route = ""
 	}
 	if s.Run != nil {
 		run := *s.Run
@@ -159,7 +163,9 @@ func redactStatus(s api.Status) api.Status {
 		}
 	})
 	s.Members = edited(s.Members, func(m *api.StatusMember) {
-		m.ProgramPath, m.Output, m.Silent = "", nil, ""
+		m.ProgramPath = ""
+		m.Output = nil
+		m.Silent = ""
 		message := summary("", text(m.Reason))
 		if m.Message != nil && !situation.QuotesNoError(text(m.Reason)) {
 			m.Message = &message

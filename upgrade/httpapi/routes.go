@@ -23,16 +23,22 @@ func (h *Handler) table() map[string]resource {
 	bare := &inputs{}
 	with := func(scope rollout.Scope, query ...string) *inputs { return &inputs{scope, query, true} }
 	upload := with(rollout.Stage, "sha256", "replace")
-	run, retry, rollback := with(rollout.Start), with(rollout.Retry), with(rollout.Rollback)
+	run := with(rollout.Start)
+	retry := with(rollout.Retry)
+	rollback := with(rollout.Rollback)
 	checkMethods := func(serve func(*call) (reply, error)) map[string]endpoint {
-		scope, query := rollout.Check|rollout.Plan, []string{"probe", "replace"}
+		scope := rollout.Check | rollout.Plan
+		query := []string{"probe", "replace"}
 		return map[string]endpoint{
 			http.MethodGet:  {rights: read, serve: serve, inputs: &inputs{scope: scope, query: query}},
 			http.MethodPost: {rights: read, serve: serve, inputs: with(scope, query...)}}
 	}
-	latest, auto := h.subscribed(h.latest, RightStage, RightRun), h.subscribed(h.auto, RightStage, RightRun)
-	latest.inputs, latest.changes = with(rollout.Latest), true
-	auto.inputs, auto.changes = with(rollout.Auto), true
+	latest := h.subscribed(h.latest, RightStage, RightRun)
+	auto := h.subscribed(h.auto, RightStage, RightRun)
+	latest.inputs = with(rollout.Latest)
+	latest.changes = true
+	auto.inputs = with(rollout.Auto)
+	auto.changes = true
 	return map[string]resource{
 		"system/upgrade": action(h.legacy, upload, RightStage, RightRun),
 		"system/upgrade/stage": at("system", "upgrade", map[string]endpoint{

@@ -32,7 +32,8 @@ func (h *Handler) status(c *call) (reply, error) {
 	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
 	switch asked := c.r.URL.Query().Get("view"); {
 	case asked == "2", asked == "" && accepts(c.r, StatusMediaType):
-		show, c.statusView = h.statusView(c.r), true
+		show = h.statusView(c.r)
+		c.statusView = true
 	case asked != "" && asked != "1":
 		return reply{}, badRequest("there is no view %q; the views are 1, the profile, and 2, the status", asked)
 	}
@@ -212,7 +213,8 @@ func withETag(v any) (reply, string, error) {
 // read serves a conditional GET: it returns the response from show, or 304 if the client's ETag matches. With "Prefer:
 // wait" it first waits for a change, or refuses if too many requests are already waiting.
 func (h *Handler) read(c *call, show view) (reply, error) {
-	ctx, g := c.r.Context(), h.readersOf(c.r)
+	ctx := c.r.Context()
+	g := h.readersOf(c.r)
 	have := c.r.Header.Values("If-None-Match")
 	wait := preferWait(c.r.Header)
 	var revision tracking.Revision
@@ -274,7 +276,8 @@ func (h *Handler) untilDraining(ctx context.Context, wait time.Duration) (contex
 	if h.c.Draining == nil {
 		return ctx, cancel
 	}
-	draining, awaited := h.c.Draining(), lameduck.Awaited(ctx)
+	draining := h.c.Draining()
+	awaited := lameduck.Awaited(ctx)
 	ctx, drained := context.WithCancelCause(ctx)
 	go func() {
 		select {

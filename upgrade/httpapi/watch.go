@@ -80,7 +80,9 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 		w := &watch{c: c, servers: c.newServers(), yield: yield, run: o.Run, next: o.After + 1,
 			patience: cmp.Or(o.Patience, 61*time.Minute), wait: max(cmp.Or(o.Wait, 5*time.Second), time.Second)}
 		if s := o.Restart; s != nil {
-			w.restart, w.status, w.servers.known = cmp.Or(s.RollingRestart, &tracking.Restart{}), s, s
+			w.restart = cmp.Or(s.RollingRestart, &tracking.Restart{})
+			w.status = s
+			w.servers.known = s
 		}
 		if err := w.follow(ctx); !errors.Is(err, errStop) {
 			yield(Event{}, err)
@@ -114,7 +116,8 @@ type watch struct {
 
 // emit yields e with the current run and status. It returns errStop if the caller has stopped iterating.
 func (w *watch) emit(e Event) error {
-	e.Run, e.Status = w.run, w.status
+	e.Run = w.run
+	e.Status = w.status
 	if !w.yield(e, nil) {
 		return errStop
 	}
@@ -124,7 +127,8 @@ func (w *watch) emit(e Event) error {
 // follow polls the status and yields events until the watch ends. It returns errStop for a normal end.
 func (w *watch) follow(ctx context.Context) error {
 	for {
-		server, asked := w.servers.current, time.Now()
+		server := w.servers.current
+		asked := time.Now()
 		s, err := w.poll(ctx, server)
 		if ctx.Err() != nil {
 			return fmt.Errorf("httpapi: watch: %w", context.Cause(ctx))
@@ -239,9 +243,11 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 	if w.run == "" && s != nil && s.Run != nil {
 		w.run = s.Run.ID
 	}
-	back, seen := !w.since.IsZero(), w.status != nil
+	back := !w.since.IsZero()
+	seen := w.status != nil
 	if s != nil {
-		w.status, w.etag = s, w.tag
+		w.status = s
+		w.etag = w.tag
 	}
 	w.servers.answered(s)
 	w.noQuorum = nil
@@ -250,7 +256,8 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 		if s != nil && s.Transcript.Total >= w.next {
 			e.Missed = s.Transcript.Total - w.next + 1
 		}
-		w.since, w.attempt = time.Time{}, 0
+		w.since = time.Time{}
+		w.attempt = 0
 		if seen {
 			if err := w.emit(e); err != nil {
 				return err

@@ -38,7 +38,8 @@ func (s *servers) learned(server string) bool { return !slices.Contains(s.c.serv
 
 // answered records that the current server has responded with status, which may be nil, and ends the failover.
 func (s *servers) answered(status *api.Status) {
-	s.queue, s.round = nil, 0
+	s.queue = nil
+	s.round = 0
 	s.heard[s.current] = true
 	s.c.markLive(s.current)
 	if status == nil {
@@ -79,7 +80,8 @@ func (s *servers) next() bool {
 	if len(s.queue) == 0 {
 		return false
 	}
-	s.current, s.queue = s.queue[0], s.queue[1:]
+	s.current = s.queue[0]
+	s.queue = s.queue[1:]
 	return true
 }
 
@@ -87,7 +89,8 @@ func (s *servers) next() bool {
 func (s *servers) nextRound() {
 	s.round++
 	all := s.order()
-	s.current, s.queue = all[0], all[1:]
+	s.current = all[0]
+	s.queue = all[1:]
 }
 
 // order returns the servers to try in this round: the configured ones, followed by member addresses from the status.

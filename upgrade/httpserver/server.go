@@ -107,7 +107,9 @@ func (s *Server) Command() *cobra.Command { return s.settings().Command() }
 func (s *Server) Boot() error {
 	c := s.settings()
 	err := s.service.Boot(c)
-	s.Started, s.Sockets, s.Upgrade.Logger = c.Started, c.Sockets, c.Upgrade.Logger
+	s.Started = c.Started
+	s.Sockets = c.Sockets
+	s.Upgrade.Logger = c.Upgrade.Logger
 	return err
 }
 
@@ -179,7 +181,8 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 		}
 		c.Certificates = []tls.Certificate{pair}
 		srv.TLSConfig = c
-		cert, key := service.Absolute(certFile), service.Absolute(keyFile)
+		cert := service.Absolute(certFile)
+		key := service.Absolute(keyFile)
 		reads = append(reads, func() error { _, err := certfile.Pair(cert, key); return err })
 	}
 	return s.serve(ctx, srv, func() error { return srv.ServeTLS(l, "", "") }, "https://"+hostOf(l), reads...)

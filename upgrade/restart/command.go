@@ -96,7 +96,8 @@ func runDetached(ctx context.Context, args []string) error {
 	out, _ := anonymousFile() // without a file, run it anyway and discard its output
 	if out != nil {
 		defer out.Close()
-		cmd.Stdout, cmd.Stderr = out, out
+		cmd.Stdout = out
+		cmd.Stderr = out
 	}
 	err := cmd.Start()
 	if err != nil {

@@ -202,7 +202,8 @@ func (s *Sockets) drainConnections(d *drain) (done bool, next int64) {
 	}
 	if done || s.now()-d.frozenChecked >= int64(frozenScanInterval) {
 		resumed := s.resumeLateRequests()
-		done, d.frozenChecked = done && !resumed, s.now()
+		done = done && !resumed
+		d.frozenChecked = s.now()
 	}
 	if due := d.frozenChecked + int64(frozenScanInterval); next == 0 || due < next {
 		next = due

@@ -71,7 +71,9 @@ func Exit(c ExitConfig) Method {
 		Last: func() Report { return Report{} },
 	}
 	if s := c.Sockets; s != nil {
-		m.Become, m.KeepSockets, m.Traffic = s.restartExec, s.keepSockets, s.meter
+		m.Become = s.restartExec
+		m.KeepSockets = s.keepSockets
+		m.Traffic = s.meter
 		m.Control = control{s, beforeRestart}
 		m.Warnings = func(ctx context.Context) []error { return s.drainWarnings(ctx, s.stops.attached()) }
 	}

@@ -126,7 +126,8 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 // set, starts the new process, stops accepting, and, if so configured, waits until the new binary is accepted. abort
 // undoes these steps.
 func (h *handOver) attempt(ctx context.Context, path string) (err error) {
-	s, c := h.s, h.c
+	s := h.s
+	c := h.c
 	var p predecessor
 	if c.Release != nil {
 		h.undo, err = s.runDrain(ctx, false)
@@ -203,7 +204,8 @@ func (h *handOver) stopAccepting(ctx context.Context) error {
 	if d == nil {
 		return nil
 	}
-	h.drain, h.begun = nil, time.Now()
+	h.drain = nil
+	h.begun = time.Now()
 	h.s.retired.Store(0)
 	h.s.lameDuck.Store(true)
 	return h.s.stopAccepting(ctx, d, h.gates)

@@ -152,7 +152,9 @@ func (s *Sockets) inherit() {
 		s.activate(len(l.Manager), l.Manager)
 	}
 
-	pid, fds, names := startup.Getenv(listenPID), startup.Getenv(listenFDs), startup.Getenv(listenNames)
+	pid := startup.Getenv(listenPID)
+	fds := startup.Getenv(listenFDs)
+	names := startup.Getenv(listenNames)
 	removed := os.Getenv(listenFDs) == "" // by the application
 	for _, v := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
 		startup.Unsetenv(v)

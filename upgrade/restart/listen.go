@@ -102,7 +102,8 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 		u.SetUnlinkOnClose(false) // package net would remove the path even if it belonged to another socket by then
 		g.file = h.file
 	}
-	h.conn, h.gate = a, g
+	h.conn = a
+	h.gate = g
 	s.register(h)
 	return g, nil
 }

@@ -86,7 +86,8 @@ func (g *gate) enter() error {
 			g.mu.Unlock()
 			return nil
 		}
-		change, deadline := g.change, g.deadline
+		change := g.change
+		deadline := g.deadline
 		g.mu.Unlock()
 		var expired <-chan time.Time
 		if !deadline.IsZero() {
@@ -146,7 +147,8 @@ func (g *gate) pause(ctx context.Context) error {
 	}
 	for err == nil {
 		g.mu.Lock()
-		accepting, change := g.accepting, g.change
+		accepting := g.accepting
+		change := g.change
 		g.mu.Unlock()
 		if accepting == 0 {
 			return nil

@@ -95,7 +95,8 @@ func (h *inheritedFile) blocks(network string, want netip.AddrPort) bool {
 	if err != nil || strings.TrimRight(network, "46") != h.network || have.Port() != want.Port() {
 		return false
 	}
-	a, b := have.Addr().Unmap(), want.Addr().Unmap().WithZone("")
+	a := have.Addr().Unmap()
+	b := want.Addr().Unmap().WithZone("")
 	if !b.IsValid() || b.IsUnspecified() {
 		if b = netip.IPv6Unspecified(); strings.HasSuffix(network, "4") {
 			b = netip.IPv4Unspecified()

@@ -61,7 +61,10 @@ func (s *Sockets) awaitParent(e *parentProcess) {
 	defer s.mu.Unlock()
 	if reported {
 		c := &s.last.Counts
-		c.Waited, c.Retired, c.Cut, c.Hijacked = r.Waited, r.Retired, r.Cut, r.Hijacked
+		c.Waited = r.Waited
+		c.Retired = r.Retired
+		c.Cut = r.Cut
+		c.Hijacked = r.Hijacked
 	}
 }
 

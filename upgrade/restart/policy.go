@@ -73,7 +73,8 @@ func checkPolicy(ctx context.Context) error {
 // late spreads its starts over more than the interval.
 func judgeStartLimit(e evidence, props map[string]string, starts int) error {
 	burst, _ := strconv.Atoi(props["StartLimitBurst"])
-	interval, pause := props["StartLimitIntervalUSec"], props["RestartUSec"]
+	interval := props["StartLimitIntervalUSec"]
+	pause := props["RestartUSec"]
 	if burst <= 0 || burst > starts || parseTimeSpan(pause) >= parseTimeSpan(interval)/time.Duration(burst) {
 		return nil
 	}

@@ -77,7 +77,8 @@ func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra ti
 // finishWork waits for the old process's connections to close, and runs its stop functions. The contexts clients and
 // stops limit those two waits. It stores the counts and a description of unfinished work in h.retirement.
 func (h *handOver) finishWork(clients, stops context.Context) {
-	s, r := h.s, h.retirement
+	s := h.s
+	r := h.retirement
 	if !h.released {
 		if h.hooks.StopServers != nil {
 			// The Shutdown of an http.Server would drop the next request of a busy connection.
@@ -94,7 +95,9 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	}
 	r.report.Waited = time.Since(h.begun)
 	idle, cut, owned := s.countConns()
-	r.report.Retired, r.report.Cut, r.report.Hijacked = int(s.retired.Load())+idle, cut, owned
+	r.report.Retired = int(s.retired.Load()) + idle
+	r.report.Cut = cut
+	r.report.Hijacked = owned
 	if h.c.Stop != nil {
 		last, cancel := h.retirementContext(stops, time.Now().Add(h.stopTimeout()), 0)
 		err = errors.Join(err, s.runStop(last, h.c.Stop))

@@ -215,8 +215,10 @@ func (s *Sockets) Ready() error {
 	unclaimed := s.inherited
 	s.inherited = nil
 	s.last.endPause()
-	ignored, cut := s.last.Ignored, s.last.Counts.Cut
-	gates, parent := s.gatesLocked(), s.parent
+	ignored := s.last.Ignored
+	cut := s.last.Counts.Cut
+	gates := s.gatesLocked()
+	parent := s.parent
 	s.mu.Unlock()
 
 	for _, h := range unclaimed {

@@ -74,7 +74,8 @@ func (s *Sockets) runStops(ctx context.Context) error {
 			_ = s.pause(ctx, s.gates()) // if this fails, accepting ends when the stop functions close the listeners
 			s.announcePause()
 		}
-		begun, closed := s.now(), s.long.closed.Load()
+		begun := s.now()
+		closed := s.long.closed.Load()
 		for _, stop := range s.stops.all() {
 			s.stops.err = errors.Join(s.stops.err, s.runStop(ctx, stop))
 		}
@@ -97,7 +98,8 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 	// A connection is orphaned if it is opaque (hijacked or non-HTTP) and its listener has been closed.
 	orphaned := func(t *tracker) bool { return t.opaque() && isClosed(t.gate.closed) }
 	var err error
-	begun, returned := s.now(), make(chan struct{})
+	begun := s.now()
+	returned := make(chan struct{})
 	go func() {
 		defer s.notify()
 		defer close(returned)

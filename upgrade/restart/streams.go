@@ -117,7 +117,8 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 		return
 	}
 
-	kind, name := ordinary, mediaType(h)
+	kind := ordinary
+	name := mediaType(h)
 	if name == "" && c.asked && flushed {
 		name = eventStreamType
 	}
@@ -133,7 +134,8 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 	case flushed && (c.asked || isStreamingType(name)):
 		kind = stream
 	}
-	c.status, c.events = status, kind == eventStream
+	c.status = status
+	c.events = kind == eventStream
 	c.t.mu.Lock()
 	c.kind = kind
 	c.noteResponse(c.t, h, flushed)

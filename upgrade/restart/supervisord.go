@@ -144,7 +144,8 @@ func (all iniSections) read(path string) error {
 		return err
 	}
 	settings := map[string]string{}
-	last, lastIndent := "", 0
+	last := ""
+	lastIndent := 0
 	for line := range strings.Lines(string(text)) {
 		line = withoutComment(line)
 		trimmed := strings.TrimSpace(line)
@@ -164,7 +165,8 @@ func (all iniSections) read(path string) error {
 			all[name] = supervisordConfig{section: name, file: path, settings: settings}
 		default:
 			if i := strings.IndexAny(trimmed, "=:"); i > 0 {
-				last, lastIndent = strings.ToLower(strings.TrimSpace(trimmed[:i])), indent
+				last = strings.ToLower(strings.TrimSpace(trimmed[:i]))
+				lastIndent = indent
 				settings[last] = strings.TrimSpace(trimmed[i+1:])
 			}
 		}

@@ -121,7 +121,8 @@ func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err
 		}
 	}
 	p.RetryRolledBack, _ = cmd.Flags().GetBool(retryFlag)
-	p.BakeTime, p.Rollout = run.BakeTime, run.Rollout
+	p.BakeTime = run.BakeTime
+	p.Rollout = run.Rollout
 	p.MinAge, err = cli.FlagSpan(cmd, "min-age")
 	return p, err
 }
@@ -140,7 +141,8 @@ func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPoli
 		return nil
 	}
 	var changes []string
-	from, to := restrictionsOf(now.Feed.Policy), restrictionsOf(next)
+	from := restrictionsOf(now.Feed.Policy)
+	to := restrictionsOf(next)
 	for _, flag := range slices.Sorted(maps.Keys(from)) {
 		old := term.Quote(from[flag])
 		switch {

@@ -83,7 +83,9 @@ func refusalOf(checks []api.Check) *api.Refusal {
 			continue
 		}
 		if reason := situation.ArchiveReason(c); reason != "" {
-			no.Kind, no.Reason, no.Remedy = api.RefuseArchive(&archive.Error{Reason: reason}).Kind, reason, c.Fix.Text
+			no.Kind = api.RefuseArchive(&archive.Error{Reason: reason}).Kind
+			no.Reason = reason
+			no.Remedy = c.Fix.Text
 			break
 		}
 		if no.Remedy == "" {

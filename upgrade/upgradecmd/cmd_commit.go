@@ -72,7 +72,8 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 // confirmCommit asks the operator to confirm making an upgrade permanent, and lists the consequences. kept holds the
 // previous versions whose binaries would be deleted.
 func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []screen.Keep) error {
-	to, means := "", "This deletes all previous binaries, although no member reports one."
+	to := ""
+	means := "This deletes all previous binaries, although no member reports one."
 	if len(kept) > 0 {
 		to = " to " + kept[0].Version
 		means = "This deletes " + screen.KeptList(&before, kept, ", kept", "; ", " beside the binary") +
@@ -86,10 +87,12 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 		to += "\n" + text
 	}
 	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
-		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
+		all = append(all, "It ends the bake time.")
+		to = to + "\nIt ends the bake time."
 	}
 	for _, file := range screen.DataFiles(s.outView(0), &before) {
-		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
+		all = append(all, "It removes "+file+".")
+		to = to + "\nIt removes " + file + "."
 	}
 	return s.confirm(ctx, confirmation{
 		required:     "confirmation is required to commit, which rules out a rollback" + to,

@@ -42,7 +42,8 @@ func runPause(ctx context.Context, s *session, args []string) error {
 	if err := c.Pause(ctx); err != nil {
 		return err
 	}
-	text, fields := "no further member will start", map[string]any{}
+	text := "no further member will start"
+	fields := map[string]any{}
 	if now, err := c.Status(ctx); err == nil && now.Run != nil { // the pause holds even if this fails
 		fields["run"] = now.Run.ID
 		if busy := situation.InFlightIDs(&now); len(busy) > 0 {
@@ -67,7 +68,8 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	if err := c.Resume(ctx); err != nil {
 		return err
 	}
-	text, fields := "the upgrade continues", map[string]any{}
+	text := "the upgrade continues"
+	fields := map[string]any{}
 	accepted := ""
 	if now, err := c.Status(ctx); err == nil && now.RollingRestart.InProgress() {
 		text = "the rolling restart continues"

@@ -99,7 +99,8 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	if p.DataOnly {
 		word = "restarted"
 	}
-	text, silent := startedText(p, out), out.Server != 0 && out.Refused == "" && !answers
+	text := startedText(p, out)
+	silent := out.Server != 0 && out.Refused == "" && !answers
 	fields["answers"] = answers
 	if silent {
 		text = fmt.Sprintf("%s, but its %s does not answer; check its log, and restart it if it hangs",
@@ -184,7 +185,8 @@ func (s *session) inCluster(p *putback.Plan) bool { return p.InCluster() || len(
 
 // afterPutBack returns the lines to print after a local rollback: where the replaced binary is, and what to do next.
 func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome) (lines []string) {
-	from, to := term.Clean(p.From), term.Clean(p.To)
+	from := term.Clean(p.From)
+	to := term.Clean(p.To)
 	if len(p.Others) > 0 {
 		lines = screen.Row(v, "or",
 			"if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
@@ -230,7 +232,8 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	whether := "roll back from " + term.Clean(p.From) + " to " + term.Clean(p.To)
 	if p.DataOnly {
-		means, whether = term.Clean(p.To)+" stays at "+term.Clean(p.Program)+".", "restore the copy of the data"
+		means = term.Clean(p.To) + " stays at " + term.Clean(p.Program) + "."
+		whether = "restore the copy of the data"
 		if p.Server != 0 {
 			means += fmt.Sprintf(" Its process (%d) is killed, aborting its requests.", p.Server)
 		}
@@ -238,7 +241,8 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 	paragraphs := []string{means + " " + starterText(p)}
 	if p.Copy != nil {
 		text := screen.RestoreText("", *p.Copy)
-		paragraphs, whether = append(paragraphs, text), whether+"\n"+text
+		paragraphs = append(paragraphs, text)
+		whether = whether + "\n" + text
 		s.printIfUnprompted(text)
 	}
 	if (p.Accepted || p.DataOnly) && s.inCluster(p) {

@@ -102,7 +102,9 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 func (s *session) followRestart(ctx context.Context, c client, now *api.Status) error {
 	kind := situation.RestartKind(now.RollingRestart)
 	s.reporter.Doing("watching the " + kind)
-	from, shown, lost := *now, "", time.Now()
+	from := *now
+	shown := ""
+	lost := time.Now()
 	say := func(word, text string) {
 		if text != shown {
 			shown = text
@@ -151,7 +153,8 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 		}
 	}
 	s.setFinalStatus(*now)
-	r, code := now.RollingRestart, CodeFailed
+	r := now.RollingRestart
+	code := CodeFailed
 	result := "Result: " + situation.RestartFinding(now).Detail
 	if r.Installed && r.Status == tracking.Finished {
 		result += ". Now running: " + strings.Join(slices.Sorted(maps.Keys(now.Versions)), " and ")
@@ -174,7 +177,8 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 // file. On that member's machine, its upgrade directory shows whether the previous version is barred.
 func packageAdvice(s *api.Status) string {
 	turn := cmp.Or(s.RollingRestart.Turn, &tracking.Turn{})
-	from, reported := turn.From, turn.Digest != "" && s.RollingRestart.NoWayBack == turn.Digest
+	from := turn.From
+	reported := turn.Digest != "" && s.RollingRestart.NoWayBack == turn.Digest
 	for i := range s.Members {
 		if s.Members[i].ID == s.ObservedBy {
 			from = cmp.Or(from, s.Members[i].Version)

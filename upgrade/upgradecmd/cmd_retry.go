@@ -59,7 +59,9 @@ func (s *session) confirmReplaced(ctx context.Context, before *api.Status) error
 		if m.ID != deref(run.FailedMember) {
 			continue
 		}
-		id, now, to := term.Clean(m.ID), screen.VersionOf(&m), term.Clean(run.To)
+		id := term.Clean(m.ID)
+		now := screen.VersionOf(&m)
+		to := term.Clean(run.To)
 		return s.confirm(ctx, confirmation{
 			required:     fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, id, now),
 			to:           "To confirm without a terminal",

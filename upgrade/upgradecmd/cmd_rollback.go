@@ -64,7 +64,8 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err := s.checkTarget(&before); err != nil {
 		return err
 	}
-	now, restore := s.runOptions.Now, s.runOptions.RestoreData
+	now := s.runOptions.Now
+	restore := s.runOptions.RestoreData
 	if now && restore {
 		return usagef("--now and --%s cannot be combined: the data copy is not known during an upgrade", restoreFlag)
 	}
@@ -74,7 +75,8 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err := s.checkRunning(&before); err != nil && situation.IsRollback(before.Run) {
 		return err
 	}
-	to, way := s.runOptions.To, previewRollback(&before)
+	to := s.runOptions.To
+	way := previewRollback(&before)
 	if !s.nothingToAsk(&before) {
 		if err := cmp.Or(s.advise(rollbackConflict(&before), &before), s.requireNamedTarget(before.Rollback)); err != nil {
 			return err
@@ -95,7 +97,8 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 			}
 			*run = api.StatusRun{ID: run.ID, Kind: tracking.KindRollback, From: run.To, To: run.From, RollbackOf: of}
 			if before.Rollback != nil && len(way.moves) > 0 {
-				run.From, run.To = way.moves[0].from, way.to
+				run.From = way.moves[0].from
+				run.To = way.to
 			}
 		},
 		defaultRemedy: "after the fix:  " + s.rollbackHint(),
@@ -207,7 +210,9 @@ func previewRollback(s *api.Status) rollbackPreview {
 		if situation.Excluded(s, &m) {
 			continue
 		}
-		id, now, kept := term.Clean(m.ID), screen.VersionOf(&m), term.Clean(deref(m.Previous))
+		id := term.Clean(m.ID)
+		now := screen.VersionOf(&m)
+		kept := term.Clean(deref(m.Previous))
 		onTarget := now == kept
 		// Older library versions do not report who would roll back, so infer it from the last run, if that has started.
 		// A rollback whose record was removed is undone like any other run.
@@ -236,7 +241,8 @@ func previewRollback(s *api.Status) rollbackPreview {
 				last = slices.IndexFunc(b.moves, func(l move) bool { return l.from == now && l.to == kept })
 			}
 			if last < 0 || b.moves[last].from != now || b.moves[last].to != kept {
-				last, b.moves = len(b.moves), append(b.moves, move{from: now, to: kept})
+				last = len(b.moves)
+				b.moves = append(b.moves, move{from: now, to: kept})
 			}
 			b.moves[last].members = append(b.moves[last].members, id)
 		}

@@ -274,7 +274,8 @@ func (s *session) explainAlreadyStaged(ctx context.Context, c client, err error)
 	if seen != nil || now.Run == nil || situation.Idle(now) {
 		return err
 	}
-	amended, by := *no, ""
+	amended := *no
+	by := ""
 	if now.Run.StartedBy != "" {
 		by = ", by " + term.Clean(now.Run.StartedBy)
 	}

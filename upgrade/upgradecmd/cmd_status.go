@@ -40,7 +40,8 @@ With --exit-code:
 	cmd.Flags().String("member", "", "show this member only")
 	addAll(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("member", t.completeMembers(func(api.StatusMember) bool { return true }))
-	once, watch := t.verb(false, runStatus), t.verb(true, watchStatus)
+	once := t.verb(false, runStatus)
+	watch := t.verb(true, watchStatus)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if flagBool(cmd, "watch") {
 			return watch(cmd, args)

@@ -72,9 +72,11 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 			return s.reportNothingToRollBack(before)
 		}
 	}
-	run, of := api.StatusRun{}, (*string)(nil)
+	run := api.StatusRun{}
+	of := (*string)(nil)
 	if before.Run != nil {
-		run, of = *before.Run, &before.Run.ID
+		run = *before.Run
+		of = &before.Run.ID
 	}
 	run.ID = id
 	next.describe(&run, of)
@@ -85,7 +87,8 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		return nil
 	}
 	// The record holds the new run by now. Nothing of it has been shown yet.
-	before.Run, before.Status = &run, string(tracking.Working)
+	before.Run = &run
+	before.Status = string(tracking.Working)
 	w := &watch{s: s, c: c, last: before}
 	w.acted = func(now api.Status) {
 		if now.Run == nil || now.Run.ID != id {
@@ -113,9 +116,11 @@ func (s *session) reportExcluded(ctx context.Context, c client, excluded []strin
 // reportRun prints that run has started, with the details that are known. For a rollback, moves lists the members'
 // version changes.
 func (s *session) reportRun(run *api.StatusRun, moves []move, status *api.Status) {
-	text, fields := "the upgrade", map[string]any{}
+	text := "the upgrade"
+	fields := map[string]any{}
 	if run.ID != "" {
-		text, fields["run"] = "run "+term.ShortRun(run.ID), run.ID
+		text = "run " + term.ShortRun(run.ID)
+		fields["run"] = run.ID
 	}
 	text += screen.ByWhom(run.StartedBy)
 	if plan := cmp.Or(s.runOptions.Plan, run.Plan); plan != "" {

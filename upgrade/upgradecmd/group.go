@@ -155,7 +155,8 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	o := s.runOptions.ForCheck() // a server that does not support the rollout refuses it before the upload
 	o.Probe = file == nil
 	if !o.Probe {
-		o.Head, o.Replace = &file.Head, file.replaces
+		o.Head = &file.Head
+		o.Replace = file.replaces
 	}
 	report, err := c.Check(ctx, o)
 	if err != nil {

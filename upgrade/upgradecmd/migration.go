@@ -18,7 +18,8 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before *api.St
 	if version == "" {
 		return usagef("--%s needs the version whose migration has failed", unchangedFlag)
 	}
-	shown, who := term.Clean(version), "A member that does not respond"
+	shown := term.Clean(version)
+	who := "A member that does not respond"
 	if silent := situation.Down(before); len(silent) > 0 {
 		who += " (" + screen.Abridged(screen.Cleaned(silent)) + ")"
 	}

@@ -51,7 +51,8 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 		return err
 	}
 	if len(c.accepted) == 0 {
-		c.accepted, c.mismatch = []string{"y", "yes"}, "is not y"
+		c.accepted = []string{"y", "yes"}
+		c.mismatch = "is not y"
 		answer = strings.ToLower(answer)
 	}
 	if slices.Contains(c.accepted, answer) {

@@ -126,7 +126,10 @@ func (s *session) askEndpoints(ctx context.Context) []endpointReply {
 	var all sync.WaitGroup
 	for i, server := range config.Servers {
 		one := config
-		one.Servers, one.OnlyServers, one.Retries, one.Silent = []string{server}, true, -1, nil
+		one.Servers = []string{server}
+		one.OnlyServers = true
+		one.Retries = -1
+		one.Silent = nil
 		all.Go(func() { replies[i] = askEndpoint(ctx, one) })
 	}
 	all.Wait()
@@ -147,7 +150,8 @@ func askEndpoint(ctx context.Context, config httpapi.ClientConfig) (r endpointRe
 			local.Store(onThisMachine(got.Conn.RemoteAddr().Network(), got.Conn.RemoteAddr().String()))
 		},
 	}))
-	r.local, r.silent = local.Load(), r.err != nil && time.Since(began) > answerTime/5
+	r.local = local.Load()
+	r.silent = r.err != nil && time.Since(began) > answerTime/5
 	return r
 }
 

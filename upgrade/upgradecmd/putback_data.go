@@ -27,7 +27,8 @@ func (s *session) dataAfterPutBack(v term.View, p *putback.Plan, out putback.Out
 	lines := screen.Row(v, "data", term.Clean(d.Text))
 	when := "if " + term.Clean(p.To) + " cannot read the data"
 	if out.Refused != "" {
-		lines, when = screen.Row(v, "but", term.Clean(p.To)+" does not start: "+term.Clean(out.Refused)), "to serve again"
+		lines = screen.Row(v, "but", term.Clean(p.To)+" does not start: "+term.Clean(out.Refused))
+		when = "to serve again"
 	}
 	if d.Outcome == tracking.DataUnchecked && !d.Replicated && d.CopyFor(p.To) != nil {
 		lines = append(lines, screen.Row(v, "", when+", restore the copy:  "+s.putBackAgain("--"+restoreFlag))...)

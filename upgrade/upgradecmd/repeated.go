@@ -65,7 +65,8 @@ func (s *session) checkRepeated() (err error) {
 		if !ok {
 			return
 		}
-		last, twice := v.String(), "--"+f.Name+" is given more than once"
+		last := v.String()
+		twice := "--" + f.Name + " is given more than once"
 		dropped := slices.DeleteFunc(v.given, func(text string) bool { return text == last })
 		switch {
 		case len(dropped) == 0:
@@ -93,7 +94,8 @@ func (s *session) loosens(flag, from, to string) bool {
 			kind = o.Restricts
 		}
 	}
-	a, b := magnitude(from), magnitude(to)
+	a := magnitude(from)
+	b := magnitude(to)
 	tightens := kind == rollout.Ceiling && b <= a || kind == rollout.Floor && (b >= a || a == 0)
 	sameUnit := strings.HasSuffix(from, "%") == strings.HasSuffix(to, "%")
 	return kind != 0 && from != "" && from != to && !(tightens && sameUnit)

@@ -23,7 +23,8 @@ const queueGrace = 3 * time.Second
 // requestRestart begins the restart opt as soon as no other is in progress, or joins one that does the same. *now is
 // the status from before the request. On success, it has the restart to watch.
 func (s *session) requestRestart(ctx context.Context, c client, now *api.Status, opt api.RestartOptions) error {
-	first, stale := lastRestart(now), now.Stale
+	first := lastRestart(now)
+	stale := now.Stale
 	for {
 		r := now.RollingRestart
 		isNew := lastRestart(now) != first

@@ -41,7 +41,8 @@ func furtherLines(v term.View, s *api.Status) []string {
 // nothingToAsk reports whether the rollback command would change nothing, and so needs no confirmation: the requested
 // rollback is already in progress or finished, or --now finds no upgrade to undo.
 func (s *session) nothingToAsk(before *api.Status) bool {
-	run, to := before.Run, s.runOptions.To
+	run := before.Run
+	to := s.runOptions.To
 	switch {
 	case run == nil, undoesHeldRollback(before):
 		return false
@@ -63,7 +64,8 @@ func (s *session) nothingToAsk(before *api.Status) bool {
 // checkTarget returns a refusal if --to differs from the server's rollback target. It runs before the prompt, and also
 // covers older library versions, which do not know that option.
 func (s *session) checkTarget(before *api.Status) error {
-	wanted, to := s.runOptions.To, situation.Target(before)
+	wanted := s.runOptions.To
+	to := situation.Target(before)
 	if wanted == "" || wanted == to || before.Rollback != nil && (to == "" || s.nothingToAsk(before)) {
 		return nil
 	}
@@ -105,7 +107,8 @@ func (s *session) foreseenRefusal(before *api.Status) error {
 	if way.To == "" {
 		no.Message = "there is no rollback target: no member keeps a version that ran on all members"
 		if len(way.Cannot) > 0 {
-			no.Reason, no.Message = reasons.DataNotReadable, "the data was migrated, so the previous version cannot read it"
+			no.Reason = reasons.DataNotReadable
+			no.Message = "the data was migrated, so the previous version cannot read it"
 		}
 		return s.advise(no, before)
 	}
@@ -124,7 +127,8 @@ func (s *session) foreseenRefusal(before *api.Status) error {
 			cause := ", and does not keep "
 			no.Member = m.ID
 			if m.NoWayBack {
-				no.Reason, cause = reasons.DataNotReadable, ", which has migrated its data and cannot roll back to "
+				no.Reason = reasons.DataNotReadable
+				cause = ", which has migrated its data and cannot roll back to "
 			}
 			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(&m)+cause+term.Clean(way.To))
 		}

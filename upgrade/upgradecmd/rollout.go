@@ -12,7 +12,8 @@ import (
 // checkRunning returns a refusal if a run is in progress with other waves or limits than the flags request, since these
 // are fixed at its start. Repeating the same flags is allowed.
 func (s *session) checkRunning(now *api.Status) error {
-	asked, has := s.runOptions.Rollout, situation.Rollout(now)
+	asked := s.runOptions.Rollout
+	has := situation.Rollout(now)
 	if now.Run == nil || now.Status != string(tracking.Working) || rollout.Resolve(asked, has) == rollout.Resolve(has, has) {
 		return nil
 	}

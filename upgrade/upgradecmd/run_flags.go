@@ -105,7 +105,8 @@ func (s *session) readRunFlags(args []string) (err error) {
 // example, the start command that "plan --waves 1,5" suggests keeps those waves.
 func (t *tree) echoRunFlags(cmd *cobra.Command, words []string) []string {
 	const upgrades = rollout.Start | rollout.Latest
-	from, to := scopeOf(cmd.Name()), scopeOf(words[0])
+	from := scopeOf(cmd.Name())
+	to := scopeOf(words[0])
 	sameRun := words[0] == cmd.Name() || to&upgrades != 0 && (cmd == t.root || from&upgrades != 0)
 	for _, o := range t.runFlags(cmd, new(rollout.Options)) {
 		// The placeholder FILE stands for another release, which does not inherit the overrides of checks.

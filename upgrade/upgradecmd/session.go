@@ -206,7 +206,8 @@ func (s *session) result(ctx context.Context, code int, err error) {
 		return
 	}
 	s.mu.Lock()
-	wrote, final := s.wroteDocument, s.final
+	wrote := s.wroteDocument
+	final := s.final
 	s.mu.Unlock()
 	if wrote {
 		return
@@ -229,7 +230,8 @@ func (s *session) result(ctx context.Context, code int, err error) {
 			r.Error.Next = down.next
 			r.Error.Output = down.output
 		case errors.As(err, &led):
-			r.Error.Next, r.Error.Remedy = led.next, cmp.Or(no.Remedy, led.next)
+			r.Error.Next = led.next
+			r.Error.Remedy = cmp.Or(no.Remedy, led.next)
 		case errors.As(err, &start) && no.Remedy == "":
 			r.Error.Remedy = "the archive stays staged; " + start.next(func(words ...string) string { return s.tree.hint(s.cmd, words...) })
 		}

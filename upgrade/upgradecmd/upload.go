@@ -33,7 +33,8 @@ type archiveFile struct {
 func (s *session) openArchive(ctx context.Context, name string,
 	admit func(size int64) error) (_ *release.Archive, err error) {
 	s.onInterrupt("Nothing was changed.")
-	path, shown := name, name
+	path := name
+	shown := name
 	if cli.IsStream(name) {
 		if path, err = s.spool(ctx, name, admit); err != nil {
 			return nil, err

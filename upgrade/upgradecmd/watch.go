@@ -152,15 +152,19 @@ func (w *watch) show(e httpapi.Event, s *api.Status, heard time.Time) {
 		r.Lost(*w.outage)
 	case httpapi.EventRetry:
 		if w.outage != nil {
-			w.outage.Tries, w.outage.Next, w.outage.Err = e.Attempt, e.Next, e.Err
+			w.outage.Tries = e.Attempt
+			w.outage.Next = e.Next
+			w.outage.Err = e.Err
 			r.Lost(*w.outage)
 		}
 	case httpapi.EventBack:
 		o := screen.Outage{}
 		if w.outage != nil {
-			o, w.outage = *w.outage, nil
+			o = *w.outage
+			w.outage = nil
 		}
-		o.Through, o.Took = s.ObservedBy, e.Away
+		o.Through = s.ObservedBy
+		o.Took = e.Away
 		if !brief {
 			o.Missed = max(0, s.Transcript.Total-len(s.Transcript.Lines)-w.seq)
 			o.Follow = e.Missed - o.Missed
@@ -225,7 +229,8 @@ func (w *watch) unknown(err error) error {
 // stalled returns the error for a rollback that cannot finish, because the observed member's upgrade engine has
 // stalled.
 func (w *watch) stalled(s *api.Status) error {
-	why, putBack := term.Clean(s.Waiting.Message), screen.PutBackOn(w.s.errView(0), s, s.ObservedBy)
+	why := term.Clean(s.Waiting.Message)
+	putBack := screen.PutBackOn(w.s.errView(0), s, s.ObservedBy)
 	return &unknownError{
 		err:   &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotRunning, Message: why, Remedy: s.Waiting.Do},
 		lines: []string{why + ", so the rollback cannot finish there.", "  roll back on its machine:  " + putBack},

@@ -101,14 +101,16 @@ func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.S
 	case s.Run == nil || situation.IsRollback(w.last.Run):
 		return nil, nil
 	case b != nil && deref(s.Run.Reason) == reasons.LeaderFailed:
-		rollback, text = b, deref(s.FinalState)
+		rollback = b
+		text = deref(s.FinalState)
 	case situation.IsRollback(s.Run):
 		history, _ := w.c.History(ctx) // without it, the watch reports only the rollback
 		i := slices.IndexFunc(history, func(e tracking.Ending) bool { return e.ID == w.runID() })
 		if i < 0 || history[i].Reason != reasons.LeaderFailed {
 			return nil, nil
 		}
-		rollback, text = &api.StatusBack{Run: s.Run.ID, To: s.Run.To}, history[i].Text
+		rollback = &api.StatusBack{Run: s.Run.ID, To: s.Run.To}
+		text = history[i].Text
 	default:
 		return nil, nil
 	}
@@ -152,7 +154,8 @@ func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
 	if !situation.Cancelling(&s) || s.Run == nil {
 		return s
 	}
-	run, result := s.Run.ID, "cancelled"
+	run := s.Run.ID
+	result := "cancelled"
 	for limit := time.Now().Add(settleTime); !situation.Idle(s) && time.Now().Before(limit); {
 		now, err := w.c.Status(ctx)
 		if err != nil || now.Run == nil || now.Run.ID != run {

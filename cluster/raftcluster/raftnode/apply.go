@@ -110,7 +110,8 @@ func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer r
 		case r.status == replyDone, r.status == replyFailed:
 			return r, unsure, nil
 		case r.status == replyUnknown:
-			unsure, last = true, errors.New(string(r.body))
+			unsure = true
+			last = errors.New(string(r.body))
 		default:
 			last = errors.New("there is no leader")
 		}

@@ -135,7 +135,9 @@ func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error)
 // keep returns l to the pool, and watches for the peer closing it. Otherwise a member's restart would fail the next
 // call, with an unknown outcome.
 func (c *caller) keep(l *callConn) {
-	l.watchDone, l.taken, l.alive = make(chan struct{}), false, false
+	l.watchDone = make(chan struct{})
+	l.taken = false
+	l.alive = false
 	l.SetReadDeadline(time.Now().Add(idleTime))
 	c.mu.Lock()
 	keep := !c.closed && len(c.idle[l.id]) < idleCalls

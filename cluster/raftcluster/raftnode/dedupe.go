@@ -87,7 +87,8 @@ func decodeOutcomeCache(b []byte) (*outcomeCache, error) {
 		if len(b) < fixed {
 			return nil, damaged
 		}
-		id, rest := commandID(b), b[len(commandID{}):]
+		id := commandID(b)
+		rest := b[len(commandID{}):]
 		index, status, size := binary.BigEndian.Uint64(rest), rest[8], int(binary.BigEndian.Uint32(rest[9:]))
 		b = b[fixed:]
 		if size > len(b) {

@@ -301,7 +301,8 @@ const refusalBurst = 20
 // allow reports whether a warning may be logged at t and, if so, how many were suppressed since the last one. It
 // permits a burst of refusalBurst warnings, and then one per second.
 func (r *refusals) allow(t time.Time) (log bool, suppressed int) {
-	r.used, r.last = max(0, r.used-t.Sub(r.last).Seconds()), t
+	r.used = max(0, r.used-t.Sub(r.last).Seconds())
+	r.last = t
 	if r.used+1 > refusalBurst {
 		r.suppressed++
 		return false, 0

@@ -61,7 +61,8 @@ var habits = map[string]func(h *application){
 	},
 	"hides its arguments": func(*application) { os.Args[1] = "--password=***" },
 	"changes its directory": func(h *application) {
-		h.Dir, h.Keys = absolute("app-upgrades"), []string{"../release.pub"}
+		h.Dir = absolute("app-upgrades")
+		h.Keys = []string{"../release.pub"}
 		must(os.Chdir("data"))
 		syscall.Umask(0o077)
 	},

@@ -90,7 +90,8 @@ func main() {
 		self.HandOver = &restart.HandOverConfig{}
 	}
 	if os.Getenv("LONG_TRIAL") != "" {
-		self.Upgrade.MinHealthy, self.Upgrade.ConfirmTimeout = 10*time.Minute, 0
+		self.Upgrade.MinHealthy = 10 * time.Minute
+		self.Upgrade.ConfirmTimeout = 0
 	}
 	switch flaw {
 	case "crashes":

@@ -72,8 +72,10 @@ func migrate(path string, to int) {
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "notes", Version: version, Keys: []string{os.Getenv("KEY")}})
 	schema, flaw := release()
-	path, hooks := os.Getenv("DATA"), os.Getenv("HOOKS")
-	self.Data.Path, self.Upgrade.MinHealthy = path, 100*time.Millisecond
+	path := os.Getenv("DATA")
+	hooks := os.Getenv("HOOKS")
+	self.Data.Path = path
+	self.Upgrade.MinHealthy = 100 * time.Millisecond
 	if strings.Contains(hooks, "check") {
 		self.Data.Check = func(path string) error {
 			there, err := schemaOf(path)

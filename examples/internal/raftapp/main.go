@@ -29,8 +29,10 @@ var version = oldVersion
 
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "raftapp", Version: version, Keys: []string{"release.pub"}, Health: "/healthz"})
-	s, up := &server{self: self, members: map[raft.ServerID]addresses{}}, &self.Upgrade
-	id, addr := flag.String("id", "", "ID of this member"), flag.String("http", "", "address for clients")
+	s := &server{self: self, members: map[raft.ServerID]addresses{}}
+	up := &self.Upgrade
+	id := flag.String("id", "", "ID of this member")
+	addr := flag.String("http", "", "address for clients")
 	flag.Func("member", "ID,RAFT-ADDRESS,INTERNAL-ADDRESS of a member; repeatable", func(value string) error {
 		id, rest, _ := strings.Cut(value, ",")
 		toRaft, internal, _ := strings.Cut(rest, ",")
@@ -84,7 +86,8 @@ func (s *server) open() {
 		config.CommitTimeout = 500 * time.Millisecond // an idle leader sends to each follower this often
 	}
 	if has(snapshots) {
-		config.SnapshotInterval, config.SnapshotThreshold = 2*time.Second, 8
+		config.SnapshotInterval = 2 * time.Second
+		config.SnapshotThreshold = 8
 	}
 	toRaft, toMembers, err := raftcluster.ListenTCP(string(s.members[s.id].raft), nil)
 	check(err)
@@ -112,7 +115,9 @@ func (s *server) open() {
 		log.Print("snapshot at the start: ", s.raft.Snapshot().Error())
 	}
 	up := &s.self.Upgrade
-	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, node.Tracking, node.PeerClient
+	up.Cluster = node.Cluster
+	up.Tracking = node.Tracking
+	up.PeerClient = node.PeerClient
 	up.Stop = func(context.Context) (err error) {
 		if has(snapshots) {
 			err = s.raft.Snapshot().Error()

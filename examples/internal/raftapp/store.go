@@ -109,7 +109,8 @@ func (s *store) apply(key string, it item) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.save()
-	replayed, unknown := it.Index <= s.state.Applied, it.Kind == newKind && version == oldVersion
+	replayed := it.Index <= s.state.Applied
+	unknown := it.Kind == newKind && version == oldVersion
 	if unknown && has(unknownFails) {
 		return errFlaw
 	}

@@ -36,7 +36,8 @@ func deadlocking(addr, fault string) error {
 		handOver := self.Sockets.HandOver(restart.HandOverConfig{Release: fails, Reacquire: fails, Trust: true})
 		record, err := tracking.NewFile("app-upgrades/record.json")
 		must(err)
-		self.Upgrade.Restart, self.Upgrade.Tracking = handOver, record
+		self.Upgrade.Restart = handOver
+		self.Upgrade.Tracking = record
 	}
 	http.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) {
 		if fault == "full log pipe" {

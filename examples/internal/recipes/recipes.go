@@ -152,7 +152,8 @@ func underFramework(self *daemon.Server, addr string) error {
 		return srv.Serve(l)
 	}})
 	return self.Main(func() error {
-		signals, done := make(chan os.Signal, 1), make(chan error, 1)
+		signals := make(chan os.Signal, 1)
+		done := make(chan error, 1)
 		signal.Notify(signals, syscall.SIGTERM)
 		go func() { done <- root.Execute() }()
 		select {

@@ -46,9 +46,13 @@ func main() {
 	must(err)
 	logs, err := raftboltdb.New(raftboltdb.Options{Path: "raft.db", NoSync: true})
 	must(err)
-	config, fsm := raft.DefaultConfig(), raftcluster.Wrap(emptyFSM{})
-	config.LocalID, config.LogLevel = raft.ServerID(*id), "warn"
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 3*time.Second
+	config := raft.DefaultConfig()
+	fsm := raftcluster.Wrap(emptyFSM{})
+	config.LocalID = raft.ServerID(*id)
+	config.LogLevel = "warn"
+	config.HeartbeatTimeout = 3 * time.Second
+	config.ElectionTimeout = 3 * time.Second
+	config.LeaderLeaseTimeout = 3 * time.Second
 	r, err := raft.NewRaft(config, fsm, logs, logs, raft.NewDiscardSnapshotStore(),
 		raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1,
@@ -63,11 +67,15 @@ func main() {
 	must(err)
 
 	up := &self.Upgrade
-	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, loggingStore{node.Tracking}, node.PeerClient
-	up.AllowUnsigned, up.Watch = true, upgrade.WatchNever
+	up.Cluster = node.Cluster
+	up.Tracking = loggingStore{node.Tracking}
+	up.PeerClient = node.PeerClient
+	up.AllowUnsigned = true
+	up.Watch = upgrade.WatchNever
 	up.MinHealthy, up.ConfirmTimeout, up.DrainTimeout = 300*time.Millisecond, *confirm, 5*time.Minute
 	up.Stop = func(context.Context) error { return errors.Join(r.Shutdown().Error(), logs.Close()) }
-	up.Drain, up.Ready = drain, ready
+	up.Drain = drain
+	up.Ready = ready
 	self.SyncTimeout = -1
 	must(self.ListenAndServe(&http.Server{Addr: *addr, Handler: control(r)}))
 }
@@ -95,7 +103,8 @@ func ready(context.Context) error {
 // control changes the cluster, if this member leads, and answers with the version.
 func control(r *raft.Raft) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		id, at := raft.ServerID(req.FormValue("id")), raft.ServerAddress(req.FormValue("at"))
+		id := raft.ServerID(req.FormValue("id"))
+		at := raft.ServerAddress(req.FormValue("at"))
 		var err error
 		switch strings.TrimPrefix(req.URL.Path, "/") {
 		case "voter":

@@ -67,7 +67,10 @@ func (s *Scene) Check(ctx context.Context, archive string) error {
 		s.Out.Write(out) // an error, not a report
 		return err
 	}
-	passed, warned, failed, verdict := 0, 0, 0, "✓"
+	passed := 0
+	warned := 0
+	failed := 0
+	verdict := "✓"
 	for _, c := range report.Checks {
 		text := fmt.Sprintf("%s %s: %s", c.Member, c.ID, c.Title)
 		if c.Seen != "" {
@@ -78,7 +81,8 @@ func (s *Scene) Check(ctx context.Context, archive string) error {
 		case c.Result == api.Pass:
 			passed++
 		case c.Result == api.Fail && c.Severity == api.Blocker:
-			failed, verdict = failed+1, "✗"
+			failed = failed + 1
+			verdict = "✗"
 			s.Wrap("✗ ", text+" "+c.Fix.Text+" "+c.Fix.Command)
 		default:
 			warned++

@@ -30,7 +30,8 @@ func (s *Scene) Evidence(analysis *api.StatusAnalysis) {
 	e := analysis.Evidence
 	fmt.Fprintf(s.Out, "\nCanary analysis on %s: %s\n", e.Member, e.Verdict)
 	for i, name := range []string{"before the restart", "after the restart"} {
-		t, latency := e.Before, ""
+		t := e.Before
+		latency := ""
 		if i > 0 {
 			t = e.After
 		}

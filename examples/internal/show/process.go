@@ -28,14 +28,16 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 		return nil, err
 	}
 	defer f.Close()
-	cmd.Stdout, cmd.Stderr = f, f
+	cmd.Stdout = f
+	cmd.Stderr = f
 	detach(cmd)
 	p := &Process{cmd: cmd, log: log, Began: time.Now()}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	ended := make(chan struct{})
-	p.PID, p.Ended = cmd.Process.Pid, ended
+	p.PID = cmd.Process.Pid
+	p.Ended = ended
 	go func() { defer close(ended); cmd.Wait() }()
 	return p, nil
 }

@@ -67,7 +67,8 @@ func (s *Scene) Command(ctx context.Context, args ...string) error {
 	name := filepath.Base(s.Binary) + " " + strings.Join(args, " ")
 	fmt.Fprintf(s.Out, "\n$ %s\n", name)
 	cmd := s.Prepare(ctx, args...)
-	cmd.Stdout, cmd.Stderr = s.Out, s.Out
+	cmd.Stdout = s.Out
+	cmd.Stderr = s.Out
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

@@ -23,6 +23,8 @@ func (r *Releases) Flags(f *pflag.FlagSet) {
 
 // With returns c with the feed and the bake time set from the flags.
 func (r *Releases) With(c upgrade.Config) upgrade.Config {
-	c.Feed, c.FeedOptions.Interval, c.BakeTime = r.feed, r.interval, r.bakeTime
+	c.Feed = r.feed
+	c.FeedOptions.Interval = r.interval
+	c.BakeTime = r.bakeTime
 	return c
 }

@@ -12,7 +12,8 @@ import (
 func Serve(ctx context.Context, srv *http.Server, accept func() error, upgrades func(context.Context) error, begun func() error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	served, ran := make(chan error, 1), make(chan error, 1)
+	served := make(chan error, 1)
+	ran := make(chan error, 1)
 	go func() { served <- accept() }()
 	go func() { ran <- upgrades(ctx) }()
 	if err := begun(); err != nil {

@@ -15,7 +15,8 @@ const maxTTL = 30 * 24 * time.Hour
 // TokenCommand returns the "token" command, which prints a token for use on another machine. It reads the server's data
 // directory dir. variable is the environment variable that sets dir, for help and error messages.
 func TokenCommand(dir, variable string) *cobra.Command {
-	ttl, name := 24*time.Hour, DefaultUser
+	ttl := 24 * time.Hour
+	name := DefaultUser
 	cmd := &cobra.Command{
 		Use:   "token",
 		Short: "Print a token with which commands on another machine log in",

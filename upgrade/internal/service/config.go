@@ -141,7 +141,8 @@ func (c *Config) meetsThreshold(keys []archive.PublicKey) bool {
 // stores in dir.
 func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, err error) {
 	u = c.Upgrade
-	u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed)
+	u.Started = c.Started
+	u.Feed = cmp.Or(c.Feed, u.Feed)
 	if c.Fleet != nil {
 		u.Fleet = c.Fleet()
 	}

@@ -55,7 +55,8 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 	}
 	if u.Archives == nil && hasDir {
 		if archives, err := archive.OpenDir(filepath.Join(dir, archivesName)); succeeds(err) {
-			u.Archives, u.StoreDir = archives, dir
+			u.Archives = archives
+			u.StoreDir = dir
 		}
 	}
 	if u.Tracking == nil && u.Fleet == nil && hasDir && fatal == nil {

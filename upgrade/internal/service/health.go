@@ -60,7 +60,8 @@ func (c *Config) healthDelay() time.Duration {
 // library's own drain starts immediately instead, and spends that time asking clients to disconnect while it still
 // serves.
 func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
-	delay, drain := c.healthDelay(), u.Drain
+	delay := c.healthDelay()
+	drain := u.Drain
 	own := c.Upgrade.Drain == nil && s.data == nil
 	u.DrainTimeout = cmp.Or(u.DrainTimeout, 30*time.Second) + delay
 	u.Drain = func(ctx context.Context) (func(), error) {
@@ -95,7 +96,8 @@ func (s *Service) Health() http.Handler {
 	s.hasHealthRoute.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		traffic.HealthCheck(r.Context())
-		status, word := http.StatusServiceUnavailable, ""
+		status := http.StatusServiceUnavailable
+		word := ""
 		switch o := s.engine.Load(); {
 		case o == nil:
 			word = "starting"

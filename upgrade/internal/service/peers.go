@@ -76,7 +76,8 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 	if err := c.Sockets.Attach(srv); err != nil {
 		return errors.Join(err, l.Close())
 	}
-	s.peerServer, s.peerListener = srv, l
+	s.peerServer = srv
+	s.peerListener = l
 	go func() {
 		if err := srv.Serve(tls.NewListener(l, config)); !isCleanShutdown(err) && !errors.Is(err, net.ErrClosed) {
 			log.Error("other members can no longer reach this one; restart it", "address", addr, "error", err)
@@ -99,7 +100,9 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 			(*f)()
 		}
 	}
-	drain, stop, start := u.Drain, u.Stop, u.Restart.Restart
+	drain := u.Drain
+	stop := u.Stop
+	start := u.Restart.Restart
 	u.Drain = func(ctx context.Context) (func(), error) {
 		undo, err := drain(ctx)
 		if err != nil {

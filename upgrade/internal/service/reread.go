@@ -23,7 +23,8 @@ import (
 // those that the functions in more read, such as a certificate. A problem with them would stop both the next binary and
 // a rollback.
 func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() error) {
-	standalone, sources := c.Upgrade.Cluster == nil && u.Fleet == nil, slices.Clone(c.Keys)
+	standalone := c.Upgrade.Cluster == nil && u.Fleet == nil
+	sources := slices.Clone(c.Keys)
 	for i, text := range sources {
 		if _, err := archive.ParsePublicKey(text); err != nil {
 			sources[i] = Absolute(text)
@@ -33,7 +34,8 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 	if c.Upgrade.Archives == nil {
 		reads = append(reads, func() error { _, err := archive.OpenDir(filepath.Join(dir, archivesName)); return err })
 	}
-	method, start := u.Restart, startup.Get()
+	method := u.Restart
+	start := startup.Get()
 	// A supervisor starts the next binary with any privileges that this process has dropped.
 	regains := func() bool {
 		return !method.InPlace && !method.Overlaps && start.Privileges != nil && start.Privileges.UID != startup.CurrentPrivileges().UID

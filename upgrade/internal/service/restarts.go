@@ -26,7 +26,10 @@ type restarts struct {
 // track wraps the Drain, Stop and Restart hooks of c, so that r knows when a restart begins and when it is aborted. Run
 // must not return in between, even if the application shuts down its servers.
 func (r *restarts) track(c *upgrade.Config) {
-	drain, stop, start, overlaps := c.Drain, c.Stop, c.Restart.Restart, c.Restart.Overlaps
+	drain := c.Drain
+	stop := c.Stop
+	start := c.Restart.Restart
+	overlaps := c.Restart.Overlaps
 	c.Drain = func(ctx context.Context) (func(), error) {
 		end := r.begin()
 		return drainWithCleanup(ctx, drain, end)

@@ -42,10 +42,12 @@ func (s *Shares) Put(id, subject string, value []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(id)
-	oldest, own := 0, 0
+	oldest := 0
+	own := 0
 	for i, e := range slices.Backward(s.all) {
 		if e.subject == subject {
-			oldest, own = i, own+1
+			oldest = i
+			own = own + 1
 		}
 	}
 	if own < maxPerSubject {

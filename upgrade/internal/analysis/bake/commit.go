@@ -37,13 +37,15 @@ func (m *Monitor) End() error {
 // EndAll returns a refusal if a member does not respond, and may still roll back.
 func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
 	// The observation of a member that is down expires by its own clock, which may differ from this one.
-	clock, length := m.c.Started.Clock, v.Run.Rules.BakeTime
+	clock := m.c.Started.Clock
+	length := v.Run.Rules.BakeTime
 	mayRollBack := decide.HasAnalysis(&v.Run) && m.c.Vouches()
 	mayReturn := decide.Judges(&v.Run) && decide.OperatorLeaves(&v.Run, v.Run.From) && !v.Fleet
 	if (mayRollBack || mayReturn) && !m.c.Disabled {
 		length = max(length, limits.ObservationTime)
 	}
-	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(length+2*limits.MaxDowntime)
+	now := clock.Now()
+	lapses := clock.Correct(v.Run.Ended).Add(length + 2*limits.MaxDowntime)
 	var baking []cluster.Member
 	var unconfirmed []string
 	for _, member := range v.Members {
@@ -78,7 +80,8 @@ func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Al
 		if a.Source == situation.AlarmBake && a.Member != m.c.Self {
 			others = append(others, member)
 		} else if a.Source == situation.AlarmBake {
-			ended, err = true, m.End()
+			ended = true
+			err = m.End()
 		}
 	}
 	if len(others) > 0 {

@@ -43,7 +43,8 @@ func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 // counted at its next start.
 func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	s := m.c.Started
-	b, same := s.Journal.Now().Setback, false
+	b := s.Journal.Now().Setback
+	same := false
 	switch version := s.Identity.Version; {
 	case b.Monitors(version, journal.Unready):
 		same = m.staysUnready(ctx, b)
@@ -80,7 +81,8 @@ func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
 		changed = b.At
 	}
 	for end := time.Now().Add(limits.ExcuseTimeout); time.Now().Before(end); wait.For(ctx, time.Second) {
-		err, limit := m.c.Health.Ready(ctx), b.Within
+		err := m.c.Health.Ready(ctx)
+		limit := b.Within
 		if err != nil && b.Took > 0 && b.HadReadyError(err) {
 			limit = min(max(limits.ExcuseStartFactor*b.Took, limits.ExcuseStableTime), limit)
 		}
@@ -88,11 +90,13 @@ func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
 		case ctx.Err() != nil, !unready && err == nil && lasted >= limits.ExcuseStableTime:
 			return false
 		case unready && s.Progressing(b.Within):
-			changed, unready = time.Now(), err != nil
+			changed = time.Now()
+			unready = err != nil
 		case unready && lasted >= limit:
 			return true
 		case unready != (err != nil):
-			changed, unready = time.Now(), err != nil
+			changed = time.Now()
+			unready = err != nil
 		}
 	}
 	return false

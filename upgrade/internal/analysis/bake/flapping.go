@@ -22,7 +22,8 @@ type sample struct {
 func (t *unreadyWindow) add(cause error, elapsed time.Duration) (total time.Duration) {
 	now := time.Now()
 	if cause != nil {
-		t.samples, t.cause = append(t.samples, sample{now, elapsed}), cause
+		t.samples = append(t.samples, sample{now, elapsed})
+		t.cause = cause
 	}
 	t.samples = slices.DeleteFunc(t.samples, func(s sample) bool { return now.Sub(s.at) >= t.window })
 	for _, s := range t.samples {

@@ -161,21 +161,25 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	tick := min(max(first.Time/20, 50*time.Millisecond), maxTick)
 	unreadyLimit := min(first.Time/limits.UnreadyDivisor, limits.MaxUnready)
 	if first.IsWatch() {
-		tick, unreadyLimit = time.Second, limits.MaxUnready
+		tick = time.Second
+		unreadyLimit = limits.MaxUnready
 	}
 	m.mu.Lock()
 	m.spent = 0
 	m.mu.Unlock()
 	var streak unreadyStreak
 	recent := unreadyWindow{window: 2 * unreadyLimit}
-	last, faulty, flapped := time.Now(), false, false
+	last := time.Now()
+	faulty := false
+	flapped := false
 	stepped := m.c.Started.Clock.Stepped()
 	for n := 0; ctx.Err() == nil; n++ {
 		stepped = m.adjustForClockStep(stepped)
 		m.c.Started.OutliveStopSignal()
 		j, elapsed := m.c.Started.Journal.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
 		last = time.Now()
-		b, r := j.Bake, m.c.LastRun()
+		b := j.Bake
+		r := m.c.LastRun()
 		switch {
 		case !b.Active() || b.Run != first.Run:
 			return
@@ -213,7 +217,9 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 					b.Version, m.c.Self, recent.window, recent.cause)
 			}
 			if faulty != (fault != "") || flapped != (flapping != "") {
-				faulty, flapped, n = fault != "", flapping != "", 0
+				faulty = fault != ""
+				flapped = flapping != ""
+				n = 0
 			}
 			if b.Failed == "" {
 				m.recordUnready(streak, unreadyLimit)
@@ -249,9 +255,11 @@ func (m *Monitor) adjustForClockStep(before time.Duration) (stepped time.Duratio
 // upgrade is still in progress, it keeps the observation at its full length.
 func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	r := m.c.LastRun()
-	rolling, saveAfter := r.Chain() == b.Run && r.Status == tracking.Working, min(b.Time/10, time.Minute)
+	rolling := r.Chain() == b.Run && r.Status == tracking.Working
+	saveAfter := min(b.Time/10, time.Minute)
 	if b.IsWatch() { // the control loop notes the end of its run
-		rolling, saveAfter = !b.Observation().Late, time.Minute
+		rolling = !b.Observation().Late
+		saveAfter = time.Minute
 	}
 	m.mu.Lock()
 	m.spent += elapsed
@@ -263,7 +271,8 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 		m.spent = 0
 	}
 	m.mu.Unlock()
-	lapses, serving := time.Now().Add(b.Time+limits.MaxDowntime).UTC(), m.c.Started.Observed() && !m.leaving()
+	lapses := time.Now().Add(b.Time + limits.MaxDowntime).UTC()
+	serving := m.c.Started.Observed() && !m.leaving()
 	m.edit(b, func(b *journal.Bake) {
 		// If the next start finds Running still set, it counts a crash.
 		b.Running = b.Running || serving && b.CountsEveryExit() && !m.c.Started.Ending()
@@ -295,7 +304,9 @@ func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unread
 	}
 	limited, cancel := wait.Within(ctx, limits.ReadyTimeout)
 	defer cancel()
-	streak.cause, streak.total, streak.blamable = err, streak.total+elapsed, streak.blamable+elapsed
+	streak.cause = err
+	streak.total = streak.total + elapsed
+	streak.blamable = streak.blamable + elapsed
 	if _, err := m.c.Record.Revision(limited); err != nil {
 		streak.blamable = 0
 	}

@@ -32,7 +32,8 @@ func observed(t *testing.T, name string, app enginetest.App, story func(t *testi
 // none.
 func wantState(c *enginetest.Replicated, version string, crashes int, alarm bool) {
 	c.T.Helper()
-	s, n := c.Status(), 0
+	s := c.Status()
+	n := 0
 	for _, m := range s.Members {
 		if m.Observation != nil {
 			n += m.Observation.Crashes
@@ -186,7 +187,8 @@ func TestRestartInTheObservation(t *testing.T) {
 		enginetest.InBubble(t, "with a bad setting/"+name, func(t *testing.T) {
 			var bad atomic.Bool
 			var failedStarts atomic.Int32
-			app, last := withReadable(nil), ids[len(ids)-1]
+			app := withReadable(nil)
+			last := ids[len(ids)-1]
 			app.Tick = func(r *enginetest.Replica) {
 				if age := time.Since(r.Born); bad.Load() && r.Member == last && age > time.Second && age < 2*time.Second {
 					r.Crash = true

@@ -30,7 +30,8 @@ func TestPlanListsLimitations(t *testing.T) {
 		"an earlier member":            {bake.Plan{}, released, []string{rolledBack, earlier}},
 		"an earlier member and copies": {bake.Plan{Copies: true}, released, []string{rolledBack, earlier, alarm}},
 	} {
-		c.plan.Length, c.plan.To = time.Hour, "1.1.0"
+		c.plan.Length = time.Hour
+		c.plan.To = "1.1.0"
 		got := c.plan.Describe(&decide.View{Self: "m1", Members: []cluster.Member{{ID: "m1"}, {ID: "m2"}},
 			Reports: map[string]tracking.Report{"m1": current, "m2": c.m2}})
 		ok := len(got) == len(c.want)

@@ -127,7 +127,8 @@ func (a *app) path(name string) string { return filepath.Join(a.dir, name) }
 
 func (a *app) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(a.path("app"), args...)
-	cmd.Dir, cmd.Env = a.dir, a.env
+	cmd.Dir = a.dir
+	cmd.Env = a.env
 	return cmd
 }
 

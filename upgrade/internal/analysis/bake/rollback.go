@@ -42,7 +42,8 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 	outcome := ""
 	switch obstacle := cmp.Or(b.NoRollback, b.Barred); {
 	case fault == "" && flapping != "":
-		fault, outcome = flapping, "it is not rolled back, because it is ready in between"
+		fault = flapping
+		outcome = "it is not rolled back, because it is ready in between"
 	case fault == "" || !b.Active():
 	case obstacle != "" && b.Failed == "" && !m.needsArchive(b):
 		outcome = "it is not rolled back: " + obstacle
@@ -121,7 +122,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	if err != nil {
 		return "no rollback can begin while the record cannot be read"
 	}
-	answers, r := m.c.Peers.Versions(ctx, &v), v.Run
+	answers := m.c.Peers.Versions(ctx, &v)
+	r := v.Run
 	ours := r.Chain() == b.Run
 	unanswered := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
 	switch target := v.RollbackPlan(); {

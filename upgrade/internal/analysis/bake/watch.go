@@ -87,11 +87,15 @@ func (m *Monitor) mightHoldRollback(b journal.Bake, r *tracking.Run) bool {
 // limits.ObservationTime.
 func (m *Monitor) noteHealthy(b journal.Bake, confirmed bool) {
 	s := m.c.Started
-	up, took := time.Since(s.At), m.c.Health.StartTook()
+	up := time.Since(s.At)
+	took := m.c.Health.StartTook()
 	healthy := (confirmed || took > 0 && up >= took+m.c.MinHealthy) && !m.leaving()
 	m.edit(b, func(b *journal.Bake) {
 		if healthy && b.Restarted != s.BootID {
-			b.Running, b.Recovering, b.Restarted, b.Process = true, false, "", s.ProcessID
+			b.Running = true
+			b.Recovering = false
+			b.Restarted = ""
+			b.Process = s.ProcessID
 		}
 		b.Crashing = b.Crashing && up < limits.ObservationTime
 	})
@@ -122,7 +126,8 @@ func (m *Monitor) awaitSettings(ctx context.Context, b journal.Bake) {
 // totalFailure describes how a binary that was accepted unjudged fails on routes that it has never served. It returns
 // "" if that is no reason for a rollback: it is too late, or the alarm is not raised because most members do well.
 func (m *Monitor) totalFailure(b journal.Bake) string {
-	why, r := m.c.Unserved(), m.c.LastRun()
+	why := m.c.Unserved()
+	r := m.c.LastRun()
 	if why == "" || b.Observation().Late || !decide.Alarmed(&r, b.Version) {
 		return ""
 	}

@@ -123,7 +123,8 @@ func TestEndOfAnAlarm(t *testing.T) {
 			if strings.Contains(name, "replaced") {
 				asked = f.At("a2")
 			}
-			s, stands := status(t, asked), c.want == ""
+			s := status(t, asked)
+			stands := c.want == ""
 			if state := situation.Of(&s, s.ObservedAt).State; (state == situation.StateAlarm) != stands {
 				t.Errorf("state %s, analysis %+v", state, s.Analysis)
 			}

@@ -23,11 +23,14 @@ const noticeSilence = 3 * time.Second
 func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	c, now, r := a.current, time.Now(), &a.facts.Run
+	c := a.current
+	now := time.Now()
+	r := &a.facts.Run
 	if c == nil || c.judge == nil || c.restored || c.rollback {
 		return time.Time{}, ""
 	}
-	began, working := cmp.Or(c.began, now), r.Status == tracking.Working
+	began := cmp.Or(c.began, now)
+	working := r.Status == tracking.Working
 	// The run's rules count too, because a previous binary with an older library version leaves no Limit whenever
 	// MinHealthy is set.
 	fullLength := c.Limit > 0 || !limits.ShortensTrials(r.Rules.MinHealthy)
@@ -37,7 +40,8 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 		return began.Add(limits.MaxTrial), ""
 	case c.verdict() == tracking.VerdictDegraded:
 	case c.finding.Verdict == rule.Doubt && (inRun || !working || now.Sub(c.lastRequest) < 2*noticeSilence):
-		length, awaits = limits.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
+		length = limits.MaxTrial
+		awaits = "has seen failures or worse service, and is waiting for more evidence"
 	case !inRun:
 	case canary && c.Limit > 0 && c.hasTraffic && c.Automatic:
 		length = limits.MaxTrial

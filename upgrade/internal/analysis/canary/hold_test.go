@@ -39,14 +39,17 @@ func TestLengthOfTrials(t *testing.T) {
 		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			clients, ids, first := newClients(t, never), []string{"m1", "m2", "m3"}, "m2"
+			clients := newClients(t, never)
+			ids := []string{"m1", "m2", "m3"}
+			first := "m2"
 			verdict := tracking.VerdictPassed
 			if c.noTraffic {
 				clients.set(nil)
 				verdict = tracking.VerdictNotJudged
 			}
 			if c.standalone {
-				ids, first = ids[:1], "m1"
+				ids = ids[:1]
+				first = "m1"
 			}
 			f := clients.cluster(c.edit, ids...)
 			f.Start("m1", upgrade.StartOptions{By: c.by})

@@ -97,7 +97,8 @@ func (a *Analyzer) inheritLastGood() journal.LastGood {
 // holds a.mu.
 func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resources, starting bool) {
 	c := a.current
-	good, second := &c.LastGood, &c.second
+	good := &c.LastGood
+	second := &c.second
 	if good.Version == "" {
 		return
 	}

@@ -50,7 +50,8 @@ func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Tr
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if base := a.baselineForRun(); base.HasTraffic() {
-		baseline, before = base.Encode(maxLeaderBaseline), a.recent.Summary(pointsBefore, false)
+		baseline = base.Encode(maxLeaderBaseline)
+		before = a.recent.Summary(pointsBefore, false)
 	}
 	return baseline, before
 }

@@ -45,7 +45,8 @@ func TestSilenceIsNotAPass(t *testing.T) {
 				t.Errorf("while it waits: %+v", e)
 			}
 			clients.set(c.returns)
-			r, end := f.Ends(), "member.accepted"
+			r := f.Ends()
+			end := "member.accepted"
 			if c.want == tracking.VerdictFailed {
 				end = "member.put-back"
 			}

@@ -51,7 +51,8 @@ func (t Timeline) sum(hangs bool) tracking.TrafficPoint {
 	}
 	p := tracking.TrafficPoint{Requests: c.Ended(), Failed: c.Failed, Rejected: c.Rejected}
 	if waiting := c.Begun - c.Ended(); hangs && waiting > 0 {
-		p.Requests, p.Failed = c.Begun, p.Failed+waiting
+		p.Requests = c.Begun
+		p.Failed = p.Failed + waiting
 	}
 	if c.Good > 0 {
 		p.Latency = max(traffic.Exp(c.LogLatency/float64(c.Good)).Round(time.Microsecond), time.Microsecond)

@@ -22,7 +22,8 @@ func (u *usageSampler) next(read func() traffic.Usage, s traffic.Sample) *rule.R
 		return nil
 	}
 	if u.at.IsZero() {
-		u.cpu, u.at = read().CPU, time.Now()
+		u.cpu = read().CPU
+		u.at = time.Now()
 		return nil
 	}
 	for _, c := range s.Routes {
@@ -32,7 +33,8 @@ func (u *usageSampler) next(read func() traffic.Usage, s traffic.Sample) *rule.R
 	if u.seconds < rule.ResourceInterval {
 		return nil
 	}
-	now, elapsed := read(), time.Since(u.at)
+	now := read()
+	elapsed := time.Since(u.at)
 	r := &rule.Resources{
 		Heap:        float32(now.Heap) / (1 << 20),
 		Goroutines:  float32(max(0, now.Goroutines-2*s.Connections)), // net/http has up to two for each

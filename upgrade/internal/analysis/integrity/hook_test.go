@@ -34,7 +34,9 @@ func TestHookAcceptsRelease(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	// The witnesses must not answer for the position of another comparison.
 	overtaken := func(c *upgrade.Config) {
-		correct, store, first := c.Checksum, c.Tracking, c.Started.UpgradedFrom != ""
+		correct := c.Checksum
+		store := c.Tracking
+		first := c.Started.UpgradedFrom != ""
 		c.Checksum = func(ctx context.Context, at tracking.Revision) (string, []byte, error) {
 			if first {
 				first = false

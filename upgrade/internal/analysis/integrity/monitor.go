@@ -202,7 +202,9 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	if !known { // the role of this process is not known yet
 		return 0
 	}
-	own, witnesses, caughtUp := m.observer.Rejections(), []replica.Rejections(nil), false
+	own := m.observer.Rejections()
+	witnesses := []replica.Rejections(nil)
+	caughtUp := false
 	if len(own.Indexes) > 0 {
 		for _, r := range m.witnessesOfRejections(ctx) {
 			if r.Rejections != nil && !r.Disputed {
@@ -234,8 +236,10 @@ func rejectedEntry(index uint64, witnesses string) string {
 // witnessesOfRejections asks the voters against which this member's rejections are checked in its present role.
 func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	m.mu.Lock()
-	following, working := m.following, m.working
-	restored, mixed := m.restored, m.mixed != ""
+	following := m.following
+	working := m.working
+	restored := m.restored
+	mixed := m.mixed != ""
 	m.mu.Unlock()
 
 	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()

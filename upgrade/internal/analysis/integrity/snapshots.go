@@ -155,7 +155,8 @@ func (m *Monitor) observeSnapshotTrial(ctx context.Context, v *decide.View) {
 	case m.trialOf == v.Run.ID:
 		v.Local.Snapshot = m.outcome
 	case v.SnapshotDue():
-		m.trialOf, m.outcome = v.Run.ID, ""
+		m.trialOf = v.Run.ID
+		m.outcome = ""
 		go m.trySnapshot(ctx, v.Run.ID)
 	case noted.Taking: // the last process was stopped meanwhile
 		_ = m.noteTaking(noted.Run, false)

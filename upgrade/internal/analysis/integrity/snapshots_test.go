@@ -285,7 +285,8 @@ func TestOldVoterCrashesOnNewEntries(t *testing.T) {
 			}
 		}
 		s := c.Status()
-		advice, warnings := fmt.Sprint(situation.Of(&s, s.ObservedAt).Next), fmt.Sprint(situation.RollbackWarnings(&s))
+		advice := fmt.Sprint(situation.Of(&s, s.ObservedAt).Next)
+		warnings := fmt.Sprint(situation.RollbackWarnings(&s))
 		if strings.Contains(advice, "roll back") || !strings.Contains(warnings, "m1 crashes on a log entry") {
 			t.Errorf("the status advises %s, and a rollback warns %s", advice, warnings)
 		}

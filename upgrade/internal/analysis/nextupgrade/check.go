@@ -62,7 +62,8 @@ func New(c Config) *Check {
 	if !c.Started.OnTrial() || j.IsRollback() || c.BeforeStart {
 		return k
 	}
-	k.due, k.before = []string{aspectCompanions, aspectFeed, aspectKeys, aspectRestart}, j.Predecessor
+	k.due = []string{aspectCompanions, aspectFeed, aspectKeys, aspectRestart}
+	k.before = j.Predecessor
 	if k.before.Passed == nil { // the previous binary has an older library version
 		k.before.FeedDir = c.FeedDir
 	}
@@ -133,7 +134,8 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 	if why := k.companionsFault(next.Companions); why != "" && k.companionsFault(k.c.Machine.Companions) == "" {
 		return why
 	}
-	verified, keys := k.currentCopy(), parseKeys(next.Keys)
+	verified := k.currentCopy()
+	keys := parseKeys(next.Keys)
 	if verified == nil || len(keys) == 0 {
 		return ""
 	}

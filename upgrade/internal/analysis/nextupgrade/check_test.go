@@ -140,8 +140,10 @@ func TestDeadEndIsRolledBack(t *testing.T) {
 		if p.End(); err != nil {
 			s.T.Fatal(err)
 		}
-		reworded, older := *status.Run, *status.Run
-		reworded.Message, older.FailedNextUpgrade = "another wording", false
+		reworded := *status.Run
+		older := *status.Run
+		reworded.Message = "another wording"
+		older.FailedNextUpgrade = false
 		for _, status.Run = range []*upgrade.StatusRun{&reworded, &older} {
 			advice := fmt.Sprint(situation.Of(&status, time.Now()).Next)
 			if !strings.Contains(advice, "retry --skip-check failed-before --skip-check next-upgrade") {
@@ -352,7 +354,8 @@ func TestKeyRotationPasses(t *testing.T) {
 		"a lost feed-only key is no rotation":   {runs: "1.1.0", feedOnly: true, want: "1.1.0"},
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			s, next := newScene(t), newKey(t)
+			s := newScene(t)
+			next := newKey(t)
 			s.restart()
 			s.wantAccepted("")
 			s.Put(c.runs)

@@ -96,7 +96,8 @@ func (p *Checker) Observe(ctx context.Context, v *decide.View) {
 	active := decide.UnderWay(&v.Run) || v.Run.GoesBack()
 	p.mu.Lock()
 	if !active || v.Fleet || v.Standalone() || v.Leads() {
-		p.stalled, p.checked = false, time.Time{}
+		p.stalled = false
+		p.checked = time.Time{}
 	} else if p.checked.IsZero() {
 		p.checked = time.Now()
 	}
@@ -111,7 +112,8 @@ func (p *Checker) Observe(ctx context.Context, v *decide.View) {
 // do not respond, have stalled, or have an outdated report, and marks those as down that are shutting down. For an
 // older library version, it checks only that the report is current.
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
-	v.Local.Unconfirmed, v.Local.Restart.Replies = map[string]string{}, map[string]tracking.Report{}
+	v.Local.Unconfirmed = map[string]string{}
+	v.Local.Restart.Replies = map[string]tracking.Report{}
 	for _, r := range p.ask(ctx, witnesses, q) {
 		id := string(r.Member.ID)
 		if r.Err == nil {

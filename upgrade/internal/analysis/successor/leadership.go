@@ -111,7 +111,8 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		why = t.finding.Text
 	}
 	changed := m.publish()
-	degraded, route := t.result.Verdict == tracking.VerdictDegraded, t.finding.Route
+	degraded := t.result.Verdict == tracking.VerdictDegraded
+	route := t.finding.Route
 	alarmed := leads && degraded && !t.overruled
 	yields := alarmed && !changed && t.mustYield(p.hangs) // the loop has had time to report the verdict
 	if !running && !t.watch && !m.c.Started.Observed() && !alarmed {
@@ -153,7 +154,8 @@ func pollPeriod(members []cluster.Member) time.Duration {
 // running in the background, and sets p.hangs if that call times out.
 func (p *poller) sync(ctx context.Context, c cluster.Membership, leads bool) (applies bool) {
 	if !leads {
-		p.syncing, p.hangs = nil, false
+		p.syncing = nil
+		p.hangs = false
 		return false
 	}
 	if p.syncing == nil {
@@ -212,7 +214,8 @@ func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []clus
 		t.failure = why
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Failure = why })
 	}
-	failed, route := t.failure != "", t.finding.Route
+	failed := t.failure != ""
+	route := t.finding.Route
 	m.mu.Unlock()
 	if first {
 		m.c.Log.Error("this binary has failed as the leader", "which", why, "route", route, "steps_down", failed)

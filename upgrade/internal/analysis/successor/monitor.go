@@ -196,7 +196,9 @@ func (m *Monitor) Observe(v *decide.View) {
 			t.finding = rule.Finding{Verdict: rule.Failed, Text: t.failure}
 			m.blame()
 		}
-		t.ended, t.alarmOnly, t.failure = time.Now(), true, ""
+		t.ended = time.Now()
+		t.alarmOnly = true
+		t.failure = ""
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{} })
 	}
 	t.finished = t.finished || !t.ended.IsZero() && r.Status == tracking.Finished
@@ -215,7 +217,8 @@ func (m *Monitor) Observe(v *decide.View) {
 		v.Local.LostLeadership = t.run
 	}
 	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
-	asLeader, asMember := decide.Significance(&r, t.result), decide.Significance(&r, v.Local.Analysis)
+	asLeader := decide.Significance(&r, t.result)
+	asMember := decide.Significance(&r, v.Local.Analysis)
 	t.reported = asLeader > asMember || asLeader == asMember && (decide.Alarmed(&r, v.Local.Version) || t.overruled)
 	if t.restored {
 		t.reported = reportsAsLeader(t.result, v.Local.Analysis, t.reported)
@@ -275,10 +278,13 @@ func (m *Monitor) Route() string {
 func (m *Monitor) Report(s *tracking.Standing) {
 	j := m.c.Started.Journal.Now()
 	if l := j.Bake.Leader; l.Crashes > 0 || l.Failure != "" { // also after its rollback
-		s.Run, s.LeaderCrashes, s.LeaderFailure = l.Run, l.Crashes, l.Failure
+		s.Run = l.Run
+		s.LeaderCrashes = l.Crashes
+		s.LeaderFailure = l.Failure
 	}
 	if trial := j.Bake.Snapshot; trial.Crashed { // leaders of every library version then roll back
-		s.Run, s.LeaderFailure = trial.Run, "crashed while it took a snapshot"
+		s.Run = trial.Run
+		s.LeaderFailure = "crashed while it took a snapshot"
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -303,7 +309,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	if v.Run.Status != tracking.Working || !decide.Judges(&v.Run) || v.Finished(v.Self) {
 		return q
 	}
-	run, rollback := v.Run.ID, v.Run.Kind == tracking.KindRollback
+	run := v.Run.ID
+	rollback := v.Run.Kind == tracking.KindRollback
 	if rollback { // its watch outlasts a retry
 		run = v.Run.Chain()
 	}
@@ -312,7 +319,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if unproven := m.trial != nil && !m.trial.finished; unproven && m.unfinished.Baseline != nil {
-		baseline, before = m.unfinished.Baseline, m.unfinished.Before
+		baseline = m.unfinished.Baseline
+		before = m.unfinished.Before
 	}
 	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
 	// with nil.
@@ -321,7 +329,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 		m.sent = journal.LeaderBaseline{
 			Run: run, Version: v.Local.Version, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before,
 		}
-		m.sentAt, m.final = time.Now(), transfer
+		m.sentAt = time.Now()
+		m.final = transfer
 		base, _ := rule.Decode(baseline)
 		if !limits.ShortensTrials(m.c.MinHealthy) {
 			m.sent.Length = max(m.sent.Length, base.Patience())
@@ -351,7 +360,8 @@ func (m *Monitor) Answer(q peer.Question) {
 		m.received = *q.Traffic
 	}
 	if q.Transfer != "" {
-		m.transferFrom, m.transferAt = q.Transfer, time.Now()
+		m.transferFrom = q.Transfer
+		m.transferAt = time.Now()
 	}
 	if t := m.trial; t != nil && t.takesBaseline() {
 		m.applyReceived()

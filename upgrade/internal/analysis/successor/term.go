@@ -33,14 +33,17 @@ type term struct {
 // member does not apply the log.
 func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.Member, hangs bool) {
 	m.mu.Lock()
-	next, limit := t.term, t.limit/limits.LeaderWarmUpDivisor
-	finished, judged := t.finished, t.finding.Verdict >= rule.Degraded || t.failure != ""
+	next := t.term
+	limit := t.limit / limits.LeaderWarmUpDivisor
+	finished := t.finished
+	judged := t.finding.Verdict >= rule.Degraded || t.failure != ""
 	m.mu.Unlock()
 	wasWarming := next.warming
 	next.warming = !judged && m.warmsUp(ctx, &next, limit)
 	switch due := time.Since(next.asked) >= askInterval; {
 	case next.warming && due: // for longer than it takes until the next poll
-		next.asked, next.followers = time.Now(), rule.Fine
+		next.asked = time.Now()
+		next.followers = rule.Fine
 		m.excuseAll(ctx, members, pollPeriod(members)+pollAfterRun+askTimeout)
 	case wasWarming && !next.warming:
 		m.excuseAll(ctx, members, time.Nanosecond)
@@ -54,7 +57,9 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if t.warming && !next.warming { // the trial begins now
-		t.led, t.seconds, t.finding = 0, 0, rule.Finding{}
+		t.led = 0
+		t.seconds = 0
+		t.finding = rule.Finding{}
 		if t.judge != nil {
 			t.judge = rule.New(t.base)
 		}
@@ -64,11 +69,13 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 	switch {
 	case t.warming:
 	case hangs && t.alarmOnly && !t.finished:
-		t.outage, t.led = whyHangs, 0
+		t.outage = whyHangs
+		t.led = 0
 	case t.ownOutage() == rule.Degraded && t.finding.Verdict == rule.Degraded && !t.finished:
 		t.outage, t.led = t.finding.Text, 0 // the first success under the next leader may still reach the finding
 	case t.followers == rule.Degraded && !awaitsOwn:
-		t.outage, t.led = "leaves its followers without a successful request", 0
+		t.outage = "leaves its followers without a successful request"
+		t.led = 0
 	case t.followers == rule.Fine && t.led >= limits.LeaderRecoveryTime:
 		t.outage = ""
 	}
@@ -78,7 +85,8 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 // after the election. Calls of StillStarting do so for ConfirmTimeout, or until a failing hook has passed. Neither
 // counts for longer than limit.
 func (m *Monitor) warmsUp(ctx context.Context, t *term, limit time.Duration) bool {
-	j, age := m.c.Started.Journal.Now(), time.Since(t.began)
+	j := m.c.Started.Journal.Now()
+	age := time.Since(t.began)
 	if age >= min(max(j.ConfirmTimeout(), limits.MaxTrafficWait), limit) {
 		return false
 	}

@@ -43,7 +43,8 @@ func (f *forwarding) app() App {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if r.Leads && f.leader != r {
-				f.leader, f.elected = r, time.Now()
+				f.leader = r
+				f.elected = time.Now()
 			}
 			if r.Leads && f.fails(f.own) || !r.Leads && f.fails(f.forwarded) {
 				return true, errBroken
@@ -51,7 +52,8 @@ func (f *forwarding) app() App {
 			return true, nil
 		},
 		Edit: func(c *upgrade.Config) {
-			self, started := string(c.Cluster.Self()), c.Started
+			self := string(c.Cluster.Self())
+			started := c.Started
 			c.MinHealthy, c.Ready = 5*time.Second, func(context.Context) error {
 				f.mu.Lock()
 				defer f.mu.Unlock()

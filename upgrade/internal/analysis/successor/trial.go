@@ -58,7 +58,8 @@ type trial struct {
 
 // setBaseline makes the old leader's traffic b the baseline of the trial, and has meter count requests by its routes.
 func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
-	t.length, t.before = b.Length, b.Before
+	t.length = b.Length
+	t.before = b.Before
 	if base, _ := rule.Decode(b.Baseline); base.HasTraffic() {
 		t.base = base.WithoutStart()
 		t.judge = rule.New(t.base)
@@ -90,12 +91,15 @@ func (t *trial) setLeads(leads bool, elapsed time.Duration) {
 	case leads && t.leads:
 		t.led += elapsed
 	case leads:
-		t.skipSample, t.applies, t.term = true, false, term{began: time.Now()}
+		t.skipSample = true
+		t.applies = false
+		t.term = term{began: time.Now()}
 	case t.leads && t.finding.Verdict < rule.Degraded && t.judge != nil:
 		// A lost election is not its fault. The time of the excused failures must not count toward a pass.
 		t.judge.Skip()
 		if t.finding.Verdict == rule.Doubt {
-			t.led, t.seconds = 0, 0
+			t.led = 0
+			t.seconds = 0
 		}
 		t.finding = rule.Finding{}
 	}

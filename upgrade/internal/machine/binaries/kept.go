@@ -55,7 +55,8 @@ func (s *Set) OnDisk() []string {
 // because a replacement would keep only one of them for a rollback. Call it before this member's turn. A failure is
 // only logged, since it merely costs a rollback target.
 func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
-	j, p := s.started.Journal.Now(), s.started.Program
+	j := s.started.Journal.Now()
+	p := s.started.Program
 	if !j.Idle() || p.Path == "" {
 		return
 	}
@@ -186,7 +187,8 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 	if err != nil || i < 0 {
 		return err
 	}
-	kept, was := all[i], s.started.Journal.Now().Target()
+	kept := all[i]
+	was := s.started.Journal.Now().Target()
 	if was != nil && was.New != running {
 		was = nil
 	}
@@ -207,7 +209,8 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 		}
 		target := journal.RollbackTarget{Old: digest, OldVersion: version, New: running, NewVersion: s.started.Identity.Version}
 		if was != nil {
-			target.Run, target.Shut = was.Run, was.Shut
+			target.Run = was.Run
+			target.Shut = was.Shut
 			if err := swap.KeepVersion(s.files, ctx, binfile.VersionOf(was.OldVersion, was.Old), true); err != nil {
 				return err
 			}
@@ -235,7 +238,8 @@ func (s *Set) adoptManualInstall(version string, running archive.Digest) error {
 		return nil
 	}
 	target := *was
-	target.New, target.NewVersion = running, s.started.Identity.Version
+	target.New = running
+	target.NewVersion = s.started.Identity.Version
 	return s.whileIdle(func() error { return s.setTarget(target) })
 }
 

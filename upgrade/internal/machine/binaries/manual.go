@@ -125,7 +125,8 @@ func (s *Set) InstalledDigest(ctx context.Context) (archive.Digest, error) {
 	info := binfile.Info(now)
 	stamp := binfile.StampOf(info).Settled(time.Now())
 	s.mu.Lock()
-	known, digest := s.foreign, s.foreignDigest
+	known := s.foreign
+	digest := s.foreignDigest
 	s.mu.Unlock()
 	switch {
 	case stamp.File(binfile.Info(p)):
@@ -136,7 +137,8 @@ func (s *Set) InstalledDigest(ctx context.Context) (archive.Digest, error) {
 	digest, err = now.Digest(ctx)
 	if err == nil {
 		s.mu.Lock()
-		s.foreign, s.foreignDigest = stamp, digest
+		s.foreign = stamp
+		s.foreignDigest = digest
 		s.mu.Unlock()
 	}
 	return digest, err

@@ -15,7 +15,8 @@ func (l *Last) Set(run string, lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(lines) > 0 {
-		l.run, l.lines = run, lines
+		l.run = run
+		l.lines = lines
 	}
 }
 
@@ -32,6 +33,7 @@ func (l *Last) Retain(run string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.run != run {
-		l.run, l.lines = "", nil
+		l.run = ""
+		l.lines = nil
 	}
 }

@@ -146,7 +146,9 @@ func journalBetween(ctx context.Context, unit supervisor.Unit, from, to time.Tim
 	cmd := exec.CommandContext(ctx, "journalctl", "--no-pager", "--quiet", "--all", "--output=cat",
 		"--since="+at(from), "--until="+at(to), field+unit.Name, "_TRANSPORT=stdout")
 	text := &subprocess.Tail{Max: MaxText}
-	cmd.Env, cmd.Stdout, cmd.WaitDelay = []string{}, text, time.Second
+	cmd.Env = []string{}
+	cmd.Stdout = text
+	cmd.WaitDelay = time.Second
 	if _ = cmd.Run(); ctx.Err() != nil { // partial output would lack the last lines
 		return nil
 	}

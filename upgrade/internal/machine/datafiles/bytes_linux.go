@@ -20,7 +20,8 @@ func copyBytes(out, in *os.File, size int64, progress func()) error {
 			end, err = in.Seek(data, unix.SEEK_HOLE)
 		}
 		if err != nil || end <= data { // the file system cannot report holes
-			data, end = at, size
+			data = at
+			end = size
 		}
 		end = min(end, size)
 		if err := copyChunks(out, in, data, end-data, progress); err != nil {

@@ -83,7 +83,8 @@ func (l layout) keptCopies() (keptCopies []keptCopy) {
 			if err != nil {
 				return // not created by the library
 			}
-			k.version, k.at = strings.TrimSuffix(rest[:n], "."), at
+			k.version = strings.TrimSuffix(rest[:n], ".")
+			k.at = at
 		}
 		keptCopies = append(keptCopies, k)
 	})

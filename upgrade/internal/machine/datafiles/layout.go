@@ -32,7 +32,8 @@ type layout struct {
 // data directory or next to the binary.
 func (w location) layout() layout {
 	l := layout{location: w, path: resolve(w.Path), progress: func() {}}
-	within, spare := filepath.Join(l.path, innerDir, "data"), ""
+	within := filepath.Join(l.path, innerDir, "data")
+	spare := ""
 	if w.binary != "" {
 		spare = filepath.Join(binfile.DataPath(binfile.Program{Path: w.binary}), filepath.Base(l.path))
 	}

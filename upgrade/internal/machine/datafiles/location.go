@@ -108,7 +108,8 @@ func (s *Set) loadLocation(binaryPath string) bool {
 	if err != nil || stored.Path != s.where.Path {
 		return false
 	}
-	s.where.Replicated, s.where.inherited = stored.Replicated, slices.Clone(stored.Skip)
+	s.where.Replicated = stored.Replicated
+	s.where.inherited = slices.Clone(stored.Skip)
 	return true
 }
 
@@ -116,7 +117,8 @@ func (s *Set) loadLocation(binaryPath string) bool {
 // put-back command can find it. replicated is true if the server's cluster replicates its data.
 func (s *Set) Announce(replicated bool) error {
 	s.mu.Lock()
-	s.where.Replicated, s.where.inherited = replicated, nil
+	s.where.Replicated = replicated
+	s.where.inherited = nil
 	s.mu.Unlock()
 	return s.location().write()
 }

@@ -61,12 +61,14 @@ func (l layout) unchanged(version, root string, v verdict) outcome {
 	}
 	switch {
 	case v.bad != nil:
-		o.State, o.Unreadable = tracking.DataUnchecked, true
+		o.State = tracking.DataUnchecked
+		o.Unreadable = true
 		o.Text += "; the Check of " + version + " refuses the data: stop the server and restore a backup"
 	case v.checked:
 		o.Text += "; " + version + " found the data readable"
 	case len(l.outwardLinks(root)) > 0:
-		o.State, o.Text = tracking.DataUnchecked, o.Text+"; the data were not checked"
+		o.State = tracking.DataUnchecked
+		o.Text = o.Text + "; the data were not checked"
 	}
 	return o
 }

@@ -22,7 +22,8 @@ func (s *Set) Status(version string) api.StatusData {
 		d.Outcome, d.Text, d.Rest = n.Outcome.State, n.Outcome.Text, n.Outcome.Path
 	}
 	s.mu.Lock()
-	before, seen := s.seen, map[string]measure{}
+	before := s.seen
+	seen := map[string]measure{}
 	s.mu.Unlock()
 	for _, k := range slices.Backward(l.keptCopies()) {
 		m := before[k.path]
@@ -70,7 +71,8 @@ func (s *Set) Needs() Needs {
 		n.Dir = filepath.Dir(n.Dir)
 	}
 	if s.NoCopy || !exists(l.path) {
-		n.EarlierCopies, n.EarlierRestores = true, true
+		n.EarlierCopies = true
+		n.EarlierRestores = true
 		return n
 	}
 	n.Shares = func() bool { return canShareBlocks(n.Dir, l.path) }
@@ -81,7 +83,8 @@ func (s *Set) Needs() Needs {
 
 	owners := ownersOfNewFiles(n.Dir)
 	n.Obstacle = l.walk(l.path, func(rest string, info fs.FileInfo) error {
-		n.Bytes, n.Files = n.Bytes+sysinfo.Allocated(l.path+rest), n.Files+1
+		n.Bytes = n.Bytes + sysinfo.Allocated(l.path+rest)
+		n.Files = n.Files + 1
 		if info.Mode()&fs.ModeSymlink != 0 {
 			if l.leadsOut(l.path, rest) {
 				n.Links = append(n.Links, l.path+rest)

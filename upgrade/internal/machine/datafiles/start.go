@@ -76,7 +76,9 @@ func (s *Set) Prepare(start Start) error {
 	}
 	if err != nil && start.Optional {
 		s.Logger.Warn("continuing without a copy of the data, because that check was skipped", "error", err)
-		n.Trial, n.Uncopied, err = start.Run, true, nil
+		n.Trial = start.Run
+		n.Uncopied = true
+		err = nil
 	}
 	if err == nil && n != was {
 		err = l.writeNote(n)
@@ -156,7 +158,8 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 		s.Logger.Warn("the previous version cannot restore these data after a rollback: use put-back --restore-data of this version",
 			"version", version, "copy", path)
 	}
-	n.Trial, n.Copy = start.Run, path
+	n.Trial = start.Run
+	n.Copy = path
 	return n, nil
 }
 

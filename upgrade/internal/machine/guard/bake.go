@@ -41,7 +41,8 @@ func (s *Started) startServing() (bool, error) {
 	if s.duplicate {
 		return false, nil
 	}
-	counted, err := s.interceptStop(), error(nil)
+	counted := s.interceptStop()
+	err := error(nil)
 	// An exec by the application itself is no crash, but leaves its watchdog behind.
 	exec := s.continues(j.Bake.Process)
 	if !s.counted {
@@ -55,9 +56,11 @@ func (s *Started) startServing() (bool, error) {
 			}
 			j.Bake.Killed = false
 			// After a requested stop, a start may fail for a changed setting. A watch resumes once it is healthy.
-			j.Bake.Running, j.Bake.Process = j.Bake.Running || j.Bake.Recovering || j.Bake.CountsEveryExit(), s.ProcessID
+			j.Bake.Running = j.Bake.Running || j.Bake.Recovering || j.Bake.CountsEveryExit()
+			j.Bake.Process = s.ProcessID
 			if !s.Watchdog.Is(j.Bake.WatchdogPID) {
-				j.Bake.WatchdogPID, j.Bake.WitnessPID = 0, 0
+				j.Bake.WatchdogPID = 0
+				j.Bake.WitnessPID = 0
 			}
 		})
 	}
@@ -134,7 +137,8 @@ func (s *Started) BackFromBake() bool {
 // Clients have been writing that data for a long time, so only an operator may replace it with a copy. UndoBakeFailure
 // returns only on failure.
 func (s *Started) UndoBakeFailure(cause error) error {
-	ctx, b := context.Background(), s.Journal.Now().Bake
+	ctx := context.Background()
+	b := s.Journal.Now().Bake
 	own, err := s.Program.Digest(ctx)
 	if err == nil {
 		err = s.checkDigests(ctx, own, b.Program)
@@ -147,7 +151,9 @@ func (s *Started) UndoBakeFailure(cause error) error {
 		*j = j.Revoked(journal.RollbackTarget{Old: b.Program, OldVersion: b.Version, New: own, NewVersion: s.Identity.Version}, why)
 		j.Kept = &journal.RollbackTarget{Run: b.Run, Old: own, OldVersion: s.Identity.Version, New: b.Program, NewVersion: b.Version}
 		j.Excused, j.Tell = true, nil // do not blame this binary, or report a rollback to the application
-		j.Bake.Failed, j.Bake.Running, j.Bake.Barred = "", false, s.Identity.Version+" "+why.Why
+		j.Bake.Failed = ""
+		j.Bake.Running = false
+		j.Bake.Barred = s.Identity.Version + " " + why.Why
 	})
 	if err != nil {
 		return err

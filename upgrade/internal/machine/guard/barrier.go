@@ -36,7 +36,8 @@ func (s *Started) UseDir(ctx context.Context, dir string) error {
 // RaiseBarrier records NoWayBack in the upgrade directory, if this is a packaged server. One that was not started by
 // its predecessor need not have a usable directory.
 func (s *Started) RaiseBarrier(ctx context.Context) error {
-	b, own := s.Barrier(), s.Identity.Version
+	b := s.Barrier()
+	own := s.Identity.Version
 	required := b.From != ""
 	possible := b.Dir != "" && binfile.IsSet(s.Identity.Product, binfile.NoUpgrade) && durable.Writable(b.Dir) == nil
 	if !required && !possible {

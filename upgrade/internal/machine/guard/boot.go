@@ -171,7 +171,8 @@ func (s *Started) BootAs(p binfile.Program) error {
 		_, err = s.startServing()
 		s.WatchApply(s.Journal.Now().Escape.Armed)
 	case journal.StartOnTrial:
-		s.UpgradedFrom, s.unreached = j.OldVersion, j.Unreached
+		s.UpgradedFrom = j.OldVersion
+		s.unreached = j.Unreached
 		s.Program = p.WithDigest(j.New) // hashing would take CPU time from clients that have been waiting
 		if err := s.count(); err != nil {
 			return err
@@ -194,10 +195,12 @@ func (s *Started) BootAs(p binfile.Program) error {
 		s.countRelapse()
 		// This is saved only when Run is called, so that the next start reports the rollback if this one dies first.
 		s.Journal.Settle(s.Journal.Now().RolledBack(s.keepsTarget(j)))
-		s.PutBackFrom, s.PutBackWhy = j.NewVersion, j.Why
+		s.PutBackFrom = j.NewVersion
+		s.PutBackWhy = j.Why
 	}
 	if t := j.Tell; t != nil && t.To == s.Identity.Version {
-		s.PutBackFrom, s.PutBackWhy = t.From, t.Why
+		s.PutBackFrom = t.From
+		s.PutBackWhy = t.Why
 	}
 	return err
 }
@@ -230,7 +233,8 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	f.Unfit, f.Beside = unfit && f.Runs == swap.NewBinary, f.Runs == swap.NewBinary && s.Lock.Besides()
 	// The previous binary matters only if a rollback is due or unfinished.
 	begun := f.Phase == journal.PhaseReturning
-	due, unfinished := !begun && (f.Spent || f.Unfit), begun && f.Runs == swap.NewBinary
+	due := !begun && (f.Spent || f.Unfit)
+	unfinished := begun && f.Runs == swap.NewBinary
 	if !due && !unfinished {
 		return f, nil
 	}
@@ -349,7 +353,8 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	if err == nil && (d == j.New || j.Kept != nil && d == j.Kept.New) {
 		err = s.Journal.Edit(func(j *journal.Journal) {
 			if d == j.New {
-				j.NoWayBack, j.Unreadable = true, ""
+				j.NoWayBack = true
+				j.Unreadable = ""
 			}
 			if j.Kept != nil && d == j.Kept.New {
 				// The turn that installed this binary is over, so mark the stored rollback target as unusable.

@@ -42,7 +42,8 @@ func (s *Started) countRelapse() bool {
 	if b.Running && !s.continues(b.Process) {
 		b.CrashesLeft--
 	}
-	b.Running, b.Process = time.Since(b.At) < b.Within, s.ProcessID
+	b.Running = time.Since(b.At) < b.Within
+	b.Process = s.ProcessID
 	return nil == s.Journal.Note(func(j *journal.Journal) {
 		j.Setback = b
 		if b.CrashesLeft <= 0 {

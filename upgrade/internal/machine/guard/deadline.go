@@ -46,7 +46,8 @@ func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 		start = t.lastProgress
 	}
 	if t.prolonged.After(start) {
-		start, outages = t.prolonged, t.outagesAtProlonged
+		start = t.prolonged
+		outages = t.outagesAtProlonged
 	}
 	at := start.Add(g.Confirm + t.outages.total(now) - outages)
 	if replay := t.replayDeadline(g); replay.After(at) {

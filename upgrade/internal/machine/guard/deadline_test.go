@@ -12,7 +12,8 @@ func TestReplayExtendsTheDeadlineWithinALimit(t *testing.T) {
 	o := replica.New(nil, true)
 	o.Replays(1)
 	o.Applied(1, nil)
-	now, g := replica.LastAdvance(), journal.Guard{Confirm: time.Minute, Longest: 10 * time.Minute}
+	now := replica.LastAdvance()
+	g := journal.Guard{Confirm: time.Minute, Longest: 10 * time.Minute}
 	for age, want := range map[time.Duration]time.Duration{
 		5 * time.Minute:   time.Minute,
 		570 * time.Second: 30 * time.Second,

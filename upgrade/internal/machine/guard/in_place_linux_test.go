@@ -77,7 +77,10 @@ func replaceIn(t *testing.T, dir, version string, lost bool) error {
 		return err
 	}
 	if err := old.Journal.Edit(func(j *journal.Journal) {
-		j.Phase, j.Run, j.OldVersion, j.NewVersion = journal.PhaseReplacing, "R", "1", "2"
+		j.Phase = journal.PhaseReplacing
+		j.Run = "R"
+		j.OldVersion = "1"
+		j.NewVersion = "2"
 		j.Old, j.New = archive.DigestOf([]byte("old")), archive.DigestOf([]byte("new"))
 		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: time.Hour}
 	}); err != nil {

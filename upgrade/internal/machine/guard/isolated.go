@@ -66,6 +66,7 @@ func (s *Started) noteIsolation() {
 // journal.
 func (s *Started) excuseIsolation() {
 	_ = s.Journal.Note(func(j *journal.Journal) {
-		j.Excused, j.Fleet.Suspect = true, journal.FailedBinary{Program: j.New, Version: j.NewVersion, Why: whyIsolated}
+		j.Excused = true
+		j.Fleet.Suspect = journal.FailedBinary{Program: j.New, Version: j.NewVersion, Why: whyIsolated}
 	})
 }

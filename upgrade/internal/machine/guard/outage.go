@@ -30,5 +30,7 @@ func (o *outages) total(now time.Time) time.Duration {
 func (o *outages) note(now time.Time, failing, atFault bool) {
 	o.failing = o.failing || failing // count the outage from the last successful read
 	o.sum = o.total(now)
-	o.noted, o.failing, o.atFault = now, failing, atFault
+	o.noted = now
+	o.failing = failing
+	o.atFault = atFault
 }

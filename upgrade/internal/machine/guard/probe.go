@@ -190,9 +190,11 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 func startProbe(ctx context.Context, path, dir string, env []string, w *os.File, output io.Writer) (*exec.Cmd, error) {
 	for try := 0; ; try++ {
 		cmd := exec.CommandContext(ctx, path)
-		cmd.Dir, cmd.Env = dir, env
+		cmd.Dir = dir
+		cmd.Env = env
 		cmd.ExtraFiles = []*os.File{w}
-		cmd.Stdout, cmd.Stderr = output, output
+		cmd.Stdout = output
+		cmd.Stderr = output
 		cmd.WaitDelay = time.Second
 		subprocess.OwnSession(cmd)
 		cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }

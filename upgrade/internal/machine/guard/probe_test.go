@@ -60,7 +60,8 @@ func TestProbeEnvironment(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	dir := t.TempDir()
-	path, seen := filepath.Join(dir, "program"), filepath.Join(dir, "seen")
+	path := filepath.Join(dir, "program")
+	seen := filepath.Join(dir, "seen")
 	script := "#!/bin/sh\necho $(pwd -P) $LD_LIBRARY_PATH $SECRET $NOTIFY_SOCKET $WATCHDOG_USEC >>" + seen + "\nexit 3\n"
 	for _, knows := range []string{"", "# " + probeEnv} {
 		if err := os.WriteFile(path, []byte(script+knows), 0o755); err != nil {

@@ -9,7 +9,8 @@ import (
 // OnTrial reports whether this binary has yet to be confirmed or rolled back. A failed attempt to roll back also ends
 // the trial.
 func (s *Started) OnTrial() bool {
-	j, t := s.Journal.Now(), s.Trial
+	j := s.Journal.Now()
+	t := s.Trial
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return s.UpgradedFrom != "" && !t.settled && !j.Confirmed
@@ -33,7 +34,9 @@ func (t *trial) Settle() {
 // Standing evaluates the trial against the limits g. passed means that the binary has been healthy for MinHealthy.
 // stays means that it has not, and has missed its deadline, but cannot be rolled back.
 func (s *Started) Standing(g journal.Guard) (passed, stays bool) {
-	j, t, now := s.Journal.Now(), s.Trial, time.Now()
+	j := s.Journal.Now()
+	t := s.Trial
+	now := time.Now()
 	if j.Phase == journal.PhaseReturning {
 		return false, false
 	}

@@ -202,6 +202,9 @@ func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first
 	}
 	outages := t.outages.total(now)
 	unhealthy = max(0, min(unhealthy, now.Sub(t.noted)-(outages-t.outagesAtNoted)))
-	first, t.lasted, t.noted, t.outagesAtNoted = !t.lasted, true, now, outages
+	first = !t.lasted
+	t.lasted = true
+	t.noted = now
+	t.outagesAtNoted = outages
 	return first, unhealthy
 }

@@ -25,7 +25,8 @@ func overdueAfter(g journal.Guard) time.Duration {
 // healthy. It returns the zero Failure if the stop is early, the binary is healthy, or the cause may lie elsewhere.
 func (s *Started) overdue(now time.Time) journal.Failure {
 	j := s.Journal.Now()
-	g, age := j.Guard, now.Sub(s.At)
+	g := j.Guard
+	age := now.Sub(s.At)
 	if !j.TrialCanFail() {
 		return journal.Failure{}
 	}

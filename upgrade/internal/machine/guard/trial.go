@@ -78,7 +78,8 @@ func (t *trial) hasRun() bool {
 func (t *trial) Reached(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lastRead, t.shutOutSince = now, time.Time{}
+	t.lastRead = now
+	t.shutOutSince = time.Time{}
 	t.outages.note(now, false, false)
 }
 
@@ -89,7 +90,8 @@ func (t *trial) Judged(now time.Time, trouble journal.Failure) {
 	defer t.mu.Unlock()
 	switch {
 	case trouble.Why != "":
-		t.healthySince, t.problem = time.Time{}, trouble
+		t.healthySince = time.Time{}
+		t.problem = trouble
 	case t.healthySince.IsZero():
 		t.healthySince, t.outagesAtHealthy = now, t.outages.total(now)
 	}
@@ -135,7 +137,8 @@ func (t *trial) progressing(g journal.Guard, now time.Time) bool {
 func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	patience, since := contactTimeout(g), "its start"
+	patience := contactTimeout(g)
+	since := "its start"
 	if !t.lastProgress.IsZero() {
 		since = "it last reported that it was still starting"
 	}
@@ -167,7 +170,8 @@ const minRecheck = 100 * time.Millisecond
 // watch runs the trial's timers until the trial ends. It removes this start from the count of short-lived starts once
 // it has survived g.Lasts, and rolls back if the binary is rejected or is unhealthy at its deadline.
 func (s *Started) watch(g journal.Guard) {
-	lasts, confirm := time.NewTimer(g.Lasts), time.NewTimer(s.firstCheck(g))
+	lasts := time.NewTimer(g.Lasts)
+	confirm := time.NewTimer(s.firstCheck(g))
 	defer lasts.Stop()
 	defer confirm.Stop()
 	for {
@@ -193,14 +197,19 @@ func (s *Started) watch(g journal.Guard) {
 				confirm.Reset(max(left, minRecheck))
 				continue
 			}
-			why, j := s.Trial.verdict(g, time.Now()), s.Journal.Now()
+			why := s.Trial.verdict(g, time.Now())
+			j := s.Journal.Now()
 			// Isolated: the binary has never reached its fleet's database, although the application has called Run.
-			advice, isolated := MoreTime, s.Isolated() && s.Trial.hasRun()
+			advice := MoreTime
+			isolated := s.Isolated() && s.Trial.hasRun()
 			if isolated {
-				why, advice = journal.CauseOther.Failure(whyIsolated), ""
+				why = journal.CauseOther.Failure(whyIsolated)
+				advice = ""
 			}
 			if why.Why != "" && s.OutOfDescriptors() {
-				why, advice, isolated = journal.CauseOther.Failure(whyExhausted), "", false
+				why = journal.CauseOther.Failure(whyExhausted)
+				advice = ""
+				isolated = false
 			}
 			rollsBack := why.Why != "" && j.TrialReversible()
 			// After a hand-over, the old process may be standing by to take over again. It checks the files itself.
@@ -230,7 +239,8 @@ func (s *Started) watch(g journal.Guard) {
 func (t *trial) fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failed, t.settled = err, true
+	t.failed = err
+	t.settled = true
 }
 
 // Failure returns and clears the error of a failed rollback, so that it is logged once.

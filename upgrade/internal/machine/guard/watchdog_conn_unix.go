@@ -104,7 +104,8 @@ func parseInodes(line string) []uint64 {
 // reportClosed polls the sockets whose inodes are in all, until the watchdog exits, and reports each one that this
 // process closes. The watchdog's copy would otherwise keep the address in use.
 func (k *Link) reportClosed(all []uint64) {
-	open, v := slices.Clone(all), SocketView{Process: "self"}
+	open := slices.Clone(all)
+	v := SocketView{Process: "self"}
 	ticker := time.NewTicker(PollInterval)
 	defer ticker.Stop()
 	for len(open) > 0 {
@@ -253,7 +254,8 @@ func (k *Link) beat() {
 func (l *WatchdogConn) Over() {
 	l.mu.Lock()
 	if l.link != nil {
-		l.dismissed, l.link = l.link, nil
+		l.dismissed = l.link
+		l.link = nil
 	}
 	k := l.dismissed
 	l.mu.Unlock()
@@ -293,7 +295,8 @@ func (k *Link) lend(variable string, descriptors []int) error {
 	}
 	text := append([]byte{byte(MsgSockets)}, variable+"\n"...)
 	k.File.SetWriteDeadline(time.Now().Add(time.Second))
-	n, sent := 0, error(nil)
+	n := 0
+	sent := error(nil)
 	err = c.Write(func(fd uintptr) bool {
 		n, sent = unix.SendmsgN(int(fd), text, unix.UnixRights(descriptors...), nil, 0)
 		return !errors.Is(sent, unix.EAGAIN)

@@ -27,7 +27,8 @@ func endProbeSignals() {
 // intercept catches signals until end is called. handle calls before for the first of them, and then raises it again,
 // so that it has its usual effect. An application that has a handler already gets that signal twice.
 func intercept(before func(), signals ...os.Signal) (handle, end func()) {
-	c, ended := make(chan os.Signal, 1), make(chan struct{})
+	c := make(chan os.Signal, 1)
+	ended := make(chan struct{})
 	for _, sig := range signals {
 		if !signal.Ignored(sig) {
 			signal.Notify(c, sig)

@@ -138,7 +138,8 @@ func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 	cleanInWatch := exit == crashlog.ExitClean && b.IsWatch()
 	crashed = exit != crashlog.ExitRequested && !cleanInWatch
 	b.Snapshot.Taking, b.Snapshot.Crashed = false, b.Snapshot.Crashed || crashed && b.Snapshot.Taking
-	b.Running, b.Recovering = false, crashed
+	b.Running = false
+	b.Recovering = crashed
 	if !crashed {
 		return false
 	}
@@ -176,7 +177,8 @@ func (b *Bake) Fail(why string) {
 	if b.Restored { // the other members must not follow
 		b.Lapses = time.Time{}
 	} else if b.Observation().Late {
-		b.Time, b.Left = limits.ObservationTime, limits.ObservationTime
+		b.Time = limits.ObservationTime
+		b.Left = limits.ObservationTime
 	} else if b.IsWatch() {
 		b.Lapses = time.Time{}
 	}

@@ -56,7 +56,8 @@ func (s *Store) Precount() {
 func (s *Store) Count() error {
 	s.lockForChange()
 	defer s.mu.Unlock()
-	j, path := s.j.counted(), binfile.JournalPath(s.binary)
+	j := s.j.counted()
+	path := binfile.JournalPath(s.binary)
 	defer durable.FreeLater(path)()
 	precounted := !s.sealed && !s.renamed && s.j.Broken == nil && isPrecounted(s.binary, j)
 	if precounted {

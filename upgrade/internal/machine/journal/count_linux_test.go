@@ -34,7 +34,8 @@ func TestPrecountedStart(t *testing.T) {
 		}
 		return nil
 	})
-	states, last := 0, 0
+	states := 0
+	last := 0
 	for state := range log.Crashes() {
 		states++
 		dir := t.TempDir()

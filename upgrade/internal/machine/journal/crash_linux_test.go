@@ -24,7 +24,8 @@ func TestJournalCrashes(t *testing.T) {
 		}
 		return nil
 	})
-	states, last := 0, uint64(0)
+	states := 0
+	last := uint64(0)
 	for state := range log.Crashes() {
 		states++
 		dir := t.TempDir()

@@ -56,24 +56,36 @@ type Fleet struct {
 // seen binary and its copy of the record. Everything about the binaries on disk stays: a trial, failures, Ran, and the
 // limits on downgrades. So does Shared, or the copy would announce another member's NoWayBack as its own.
 func (j *Journal) Adopt(here Fleet) {
-	f, was := &j.Fleet, j.Fleet
+	f := &j.Fleet
+	was := j.Fleet
 	differs := func(noted, now string) bool { return noted != "" && noted != now }
 	otherFleet := differs(was.Name, here.Name)
-	f.Host, f.Name, f.Place = here.Host, here.Name, here.Place
+	f.Host = here.Host
+	f.Name = here.Name
+	f.Place = here.Place
 	if otherFleet || differs(was.Host, here.Host) || differs(was.Place, here.Place) {
-		f.Member, f.Program, f.Pinned, f.Waited = "", "", "", false
-		f.Rev, f.Seen, f.Mark, f.Outcomes = 0, "", "", nil
+		f.Member = ""
+		f.Program = ""
+		f.Pinned = ""
+		f.Waited = false
+		f.Rev = 0
+		f.Seen = ""
+		f.Mark = ""
+		f.Outcomes = nil
 		if j.Phase == PhaseNone && j.Planned != "" { // a run has noted the binary here, and has not replaced it
 			*j = j.Closed()
 		}
 		// The machine may get another host name at each start. A turn has to find its member again, so a later start
 		// renews the ID.
 		if !otherFleet && !j.Idle() && here.Member != "" && was.Member != "" {
-			f.Member, f.Host, f.Place = was.Member, was.Host, was.Place
+			f.Member = was.Member
+			f.Host = was.Host
+			f.Place = was.Place
 		}
 	}
 	if otherFleet { // The other fleet's runs and schema must not roll back or outdate this fleet.
-		j.Bake, j.Analysis = Bake{}, Analysis{}
+		j.Bake = Bake{}
+		j.Analysis = Analysis{}
 		if target := j.Target(); target != nil && target.Shut {
 			f.Shared = target.New
 		}
@@ -102,7 +114,8 @@ func (j *Journal) Reopen() {
 func (j *Journal) setShut(shut bool) {
 	switch {
 	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:
-		j.NoWayBack, j.Unreadable = shut, ""
+		j.NoWayBack = shut
+		j.Unreadable = ""
 	case j.Kept != nil:
 		kept := *j.Kept
 		kept.Shut = shut

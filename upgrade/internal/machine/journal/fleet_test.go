@@ -25,7 +25,8 @@ func TestAdopt(t *testing.T) {
 	otherHost := Fleet{Member: "b-2", Host: "b", Name: "staging", Place: "p"}
 	adopt(original, otherHost, func(j *Journal) { j.Fleet.Member, j.Fleet.Host = "a-1", "a" }) // it is on trial
 	adopt(original, Fleet{Member: "a-2", Host: "a", Name: "production", Place: "p"}, func(j *Journal) {
-		j.Bake, j.Analysis = Bake{}, Analysis{}
+		j.Bake = Bake{}
+		j.Analysis = Analysis{}
 	})
 	adopt(original.ForRun("next", "new"), otherHost, func(j *Journal) { j.Run, j.Planned, j.Trouble = "", "", "" })
 }

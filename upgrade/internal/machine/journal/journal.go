@@ -200,7 +200,8 @@ func (j Journal) Migrated() bool { return j.NoWayBack && j.Unreadable == "" }
 // hook's error, or "" if the previous binary can read the data. It never overrides a call of NoWayBack.
 func (j *Journal) NoteReadable(why string) {
 	if !j.Migrated() {
-		j.NoWayBack, j.Unreadable = why != "", why
+		j.NoWayBack = why != ""
+		j.Unreadable = why
 	}
 }
 
@@ -209,7 +210,9 @@ func (j *Journal) NoteReadable(why string) {
 // versions report in that case.
 func (j Journal) ForRun(run string, planned archive.Digest) Journal {
 	n := j.Closed()
-	n.Run, n.Planned, n.Trouble = run, planned, ManualInstall
+	n.Run = run
+	n.Planned = planned
+	n.Trouble = ManualInstall
 	return n
 }
 
@@ -242,7 +245,8 @@ func (j Journal) ReplacedManually(runs archive.Digest, renamePending func() bool
 // counter (Floor) and, if this one was signed, unsigned releases (Signed). Both values were verified on this machine,
 // and never come from the shared record.
 func (j *Journal) Accept() {
-	j.Floor, j.Bake = max(j.Floor, j.Counter), Bake{}
+	j.Floor = max(j.Floor, j.Counter)
+	j.Bake = Bake{}
 	j.Signed = j.Signed || j.NewSigned
 	// Acceptance clears an earlier failure of the same binary.
 	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == j.New })
@@ -302,7 +306,9 @@ func (j Journal) RolledBack(kept bool) Journal {
 	if w := j.Kept; kept && j.Back && w != nil && w.Old == j.New && w.New == j.Old {
 		n.Kept = w
 	}
-	n.Run, n.Attempt, n.PutBack = j.Run, j.Attempt, j.Why
+	n.Run = j.Run
+	n.Attempt = j.Attempt
+	n.PutBack = j.Why
 	n.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
 	if j.Back || j.HasEnded(j.Run) { // otherwise a trial has failed, which its run reports
 		n.Unlisted = LocalRollback{
@@ -336,7 +342,10 @@ func (j Journal) Revoked(w RollbackTarget, why Failure) Journal {
 	n.Back = true
 	n.Guard = n.LastGuard
 	n.Run, n.Attempt = j.Run, j.Attempt // if that run is still active, it fails here rather than replace w.Old
-	n.Old, n.OldVersion, n.New, n.NewVersion = w.Old, w.OldVersion, w.New, w.NewVersion
+	n.Old = w.Old
+	n.OldVersion = w.OldVersion
+	n.New = w.New
+	n.NewVersion = w.NewVersion
 	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == w.Old })
 
 	if j.Bake.Restored { // a rollback has failed indeed, and an operator may retry it

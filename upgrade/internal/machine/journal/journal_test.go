@@ -13,7 +13,9 @@ func TestFailedOnce(t *testing.T) {
 		{Program: "b", Version: "3", Why: "dies"},
 		{Program: "a", Version: "2", Why: "dies"},
 	} {
-		j.New, j.NewVersion, j.Why = was.Program, was.Version, was.Why
+		j.New = was.Program
+		j.NewVersion = was.Version
+		j.Why = was.Why
 		j = j.RolledBack(false)
 	}
 	if want := []FailedBinary{{Program: "b", Version: "3", Why: "dies"}, {Program: "a", Version: "2", Why: "dies"}}; !slices.Equal(j.Failed, want) {

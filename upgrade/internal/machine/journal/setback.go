@@ -35,7 +35,8 @@ type Setback struct {
 // again. It applies only to the last automatic rollback on this machine, so a rollback by an operator is never excused.
 func (j *Journal) Excuse(version string) {
 	if b := &j.Setback; version != "" && b.Version == version {
-		b.Excused, b.Symptom = true, ""
+		b.Excused = true
+		b.Symptom = ""
 	}
 }
 
@@ -51,7 +52,8 @@ func (j Journal) Blamed() []FailedBinary {
 // the previous binary is monitored. If that binary crashes or stays unready in the same way, the release is no longer
 // blamed. It does nothing if this rollback is already recorded.
 func (j *Journal) NoteSetback(version string, f Failure) {
-	last, g := j.Setback, cmp.Or(j.Guard, j.LastGuard, &Guard{})
+	last := j.Setback
+	g := cmp.Or(j.Guard, j.LastGuard, &Guard{})
 	if last.Version == version && last.Run == j.Run {
 		return
 	}
@@ -61,11 +63,16 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 	}
 	switch cause := f.cause(); {
 	case cause == CauseCrashes:
-		b.Symptom, b.CrashesLeft, b.Within = Crashes, j.Bake.Limit, j.Bake.Time
+		b.Symptom = Crashes
+		b.CrashesLeft = j.Bake.Limit
+		b.Within = j.Bake.Time
 	case cause == CauseStartLimit:
-		b.Symptom, b.CrashesLeft, b.Within = Crashes, g.Limit, time.Duration(g.Limit)*g.Confirm
+		b.Symptom = Crashes
+		b.CrashesLeft = g.Limit
+		b.Within = time.Duration(g.Limit) * g.Confirm
 	case cause == CauseDied: // a watchdog rolls back at the first crash
-		b.Symptom, b.CrashesLeft = Crashes, 1
+		b.Symptom = Crashes
+		b.CrashesLeft = 1
 	case cause == CauseUnready && g.Confirm > 0:
 		b.Symptom = Unready
 	}

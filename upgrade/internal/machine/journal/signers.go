@@ -55,7 +55,8 @@ func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head)
 	}
 	if i := slices.IndexFunc(j.Signers, func(s SignedBinary) bool { return s.Program == binary }); i >= 0 {
 		j.Signers = slices.Clone(j.Signers)
-		j.Signers[i].By, j.Signers[i].Head = by, head
+		j.Signers[i].By = by
+		j.Signers[i].Head = head
 	}
 }
 

@@ -22,7 +22,8 @@ func (j Journal) InFlight() bool {
 // after the swap, so write creates a spare file of the same size beforehand. On a full disk it writes into the spare
 // and exchanges the two files.
 func (j Journal) write(p binfile.Program, data []byte) (err error) {
-	path, spare := binfile.JournalPath(p), binfile.SparePath(p)
+	path := binfile.JournalPath(p)
+	spare := binfile.SparePath(p)
 	if j.InFlight() {
 		info, serr := os.Lstat(spare)
 		if errors.Is(serr, fs.ErrNotExist) || serr == nil && info.Mode().IsRegular() && info.Size() < int64(len(data)) {

@@ -104,7 +104,8 @@ func (s *Store) lockForChange() {
 func (s *Store) Settle(j Journal) {
 	s.lockForChange()
 	defer s.mu.Unlock()
-	s.j, s.renamed = j, true
+	s.j = j
+	s.renamed = true
 }
 
 // save writes j, after making a preceding rename of the binary durable.

@@ -75,7 +75,9 @@ func Read(name string, pid int) (e Entry, err error) {
 	defer f.Close()
 	alive := durable.Flocked(f) // check first, because the last update precedes the exit
 	_ = json.NewDecoder(io.LimitReader(f, 2*Size)).Decode(&e)
-	e.PID, e.Alive, e.File = pid, alive, name
+	e.PID = pid
+	e.Alive = alive
+	e.File = name
 	return e, nil
 }
 

@@ -53,7 +53,8 @@ func (p Machine) unusedFiles() (names []string) {
 	for _, f := range p.Release.Files {
 		all = append(all, f.Name)
 	}
-	own, nowhere := p.Release.For(p.Platform), filekind.Of(all, p.names()).Unused
+	own := p.Release.For(p.Platform)
+	nowhere := filekind.Of(all, p.names()).Unused
 	for _, f := range p.Release.Files {
 		base := path.Base(f.Name)
 		switch {

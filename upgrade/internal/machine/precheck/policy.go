@@ -27,10 +27,12 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	case !errors.As(err, &policy):
 		return notRun("%v", err)
 	}
-	title, todo := "The server is not restarted if it crashes.", "If the new binary crashes, the service stays down."
+	title := "The server is not restarted if it crashes."
+	todo := "If the new binary crashes, the service stays down."
 	switch {
 	case policy.CleanOnly:
-		title, todo = "The server is not restarted if it exits with status 0.", "A new binary that no longer recognizes its arguments may exit that way, and would stay down."
+		title = "The server is not restarted if it exits with status 0."
+		todo = "A new binary that no longer recognizes its arguments may exit that way, and would stay down."
 	case policy.Doubtful:
 		title = "The server might not be restarted if it crashes."
 	}

@@ -251,7 +251,9 @@ func (p Machine) check(ctx context.Context, q prereq) api.Check {
 		Why: q.why,
 	}
 	f := p.runWithTimeout(ctx, q)
-	c.Result, c.Seen, c.At = f.Result, f.Seen, time.Now()
+	c.Result = f.Result
+	c.Seen = f.Seen
+	c.At = time.Now()
 	if f.Warns {
 		c.Severity = api.Warning
 	}

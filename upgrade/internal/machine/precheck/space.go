@@ -40,7 +40,8 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 			next = f.Size
 		}
 	}
-	need, files = current+next, 1
+	need = current + next
+	files = 1
 	for _, c := range p.Companions {
 		old, err := os.Lstat(filepath.Join(p.Program.Dir(), c))
 		if err != nil {
@@ -54,7 +55,8 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 			}
 			size = f.Size
 		}
-		need, files = need+old.Size()+size, files+1
+		need = need + old.Size() + size
+		files = files + 1
 	}
 	// An already prepared file is either removed or reused.
 	return max(0, need-sysinfo.Allocated(p.Program.NextPath())), files

@@ -72,7 +72,8 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 	}
 	st.journal = j
 	if w := j.Target(); w != nil && w.New == st.digest {
-		st.target, st.version = w, w.NewVersion
+		st.target = w
+		st.version = w.NewVersion
 		if previous == w.Old {
 			st.add(keptBinary{version: w.OldVersion, digest: w.Old})
 		}
@@ -171,7 +172,8 @@ func (p *Plan) planAccepted(ctx context.Context, s *guard.Started, f journal.Fou
 		return err
 	}
 	k, err := st.choose(to)
-	p.From, p.To = st.version, k.version
+	p.From = st.version
+	p.To = k.version
 	return err
 }
 

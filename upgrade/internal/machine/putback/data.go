@@ -51,7 +51,8 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	}
 	version, outcome := p.data.Returned()
 	if st.version != "" && st.version != version {
-		version, outcome = st.version, ""
+		version = st.version
+		outcome = ""
 	}
 	_, noTarget := st.choose("")
 	switch {
@@ -59,7 +60,9 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	case to == "" && outcome == tracking.DataReplaced: // repeating the command must not roll back further
 		return &Obstacle{Reason: Restored, Why: "the data of " + version + " were already restored from the copy"}
 	case to == version, to == "" && (outcome == tracking.DataUnchecked || noTarget != nil && p.data.Source(version) != nil):
-		p.From, p.To, p.DataOnly = version, version, true
+		p.From = version
+		p.To = version
+		p.DataOnly = true
 	}
 	return nil
 }

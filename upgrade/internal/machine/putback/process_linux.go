@@ -76,7 +76,8 @@ func open(pid int, g *journal.Guard) (*process, error) {
 	p := &process{pid: pid, fd: fd, started: started, args: procStrings(pid, "cmdline"), env: procStrings(pid, "environ")}
 	p.dir, _ = os.Readlink(proc(pid, "cwd"))
 	if g != nil && g.Dir != nil {
-		p.dir, p.umask = string(g.Dir), g.Umask
+		p.dir = string(g.Dir)
+		p.umask = g.Umask
 	}
 	ours, _ := os.Readlink("/proc/self/ns/user")
 	if theirs, _ := os.Readlink(proc(pid, "ns", "user")); theirs == ours { // any user has capabilities in a new namespace
@@ -235,11 +236,14 @@ func switchUser(p *process, journal string) error {
 	var uid, gid int
 	var groups []int
 	if p != nil {
-		u, g := p.ids("Uid"), p.ids("Gid")
+		u := p.ids("Uid")
+		g := p.ids("Gid")
 		if len(u) < 2 || len(g) < 2 {
 			return fmt.Errorf("the user of process %d is not known: %w", p.pid, fs.ErrInvalid)
 		}
-		uid, gid, groups = u[1], g[1], p.ids("Groups")
+		uid = u[1]
+		gid = g[1]
+		groups = p.ids("Groups")
 	} else {
 		info, err := os.Stat(journal)
 		if err != nil {
@@ -426,7 +430,8 @@ func (p *process) startAgain(ctx context.Context, path string, args []string) (p
 		return 0, fmt.Errorf("its arguments are not known: %w", fs.ErrInvalid)
 	}
 	cmd := exec.Command(path)
-	cmd.Args, cmd.Dir = args, p.dir
+	cmd.Args = args
+	cmd.Dir = p.dir
 	cmd.Env = startup.Without(p.env, inheritedVars...)
 	if out := p.output[0]; out != nil {
 		cmd.Stdout = out

@@ -183,7 +183,8 @@ func inspect(path string) (*guard.Started, journal.Found, error) {
 	var f journal.Found
 	spent, err := s.Journal.Open(s.Program)
 	if err == nil {
-		spent.Guard, spent.Starts = &journal.Guard{Limit: 1}, 1
+		spent.Guard = &journal.Guard{Limit: 1}
+		spent.Starts = 1
 		spent.NoteReadable("") // the operator overrules the hook, which may be what is broken
 		f, err = s.Look(spent, false)
 	}

@@ -25,7 +25,8 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 		return &Obstacle{NoPrevious,
 			fmt.Sprintf("%s is on trial, and can only be rolled back to %s", j.NewVersion, j.OldVersion), []string{j.OldVersion}}
 	}
-	p.From, p.To = j.NewVersion, j.OldVersion
+	p.From = j.NewVersion
+	p.To = j.OldVersion
 	if f.Recovery() == journal.StartRolledBack {
 		p.RolledBack = true
 		p.file = j.NewFile
@@ -64,7 +65,8 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 		return err
 	}
 	defer s.Program.Close()
-	j, why := s.Journal.Now(), journal.CauseOperator.Failure("%s%s", journal.EndedBy, by)
+	j := s.Journal.Now()
+	why := journal.CauseOperator.Failure("%s%s", journal.EndedBy, by)
 	if err := trialRefusal(j, f); err != nil {
 		return err
 	}

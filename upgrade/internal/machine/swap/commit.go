@@ -61,7 +61,8 @@ func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 	}
 	p := pendingCommit{list: l}
 	if n := len(todo); n > 0 && todo[n-1].Name == s.binary.Base() {
-		p.server, todo = &todo[n-1], todo[:n-1]
+		p.server = &todo[n-1]
+		todo = todo[:n-1]
 	}
 	for _, f := range todo {
 		if err := s.install(f); err != nil {

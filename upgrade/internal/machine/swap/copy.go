@@ -175,7 +175,8 @@ func (s *swap) digest(ctx context.Context, path string) (archive.Digest, durable
 // two builds of one application.
 func sameBytes(ctx context.Context, a, b io.Reader) (bool, error) {
 	a = sched.Yielding(a)
-	pa, pb := make([]byte, 64<<10), make([]byte, 64<<10)
+	pa := make([]byte, 64<<10)
+	pb := make([]byte, 64<<10)
 	for {
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)

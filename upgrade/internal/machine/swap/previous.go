@@ -121,7 +121,8 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 		return target{}, fmt.Errorf("%s is not a regular file but %v: %w", p.PreviousPath(), previous.Mode.Type(), fs.ErrInvalid)
 	}
 	t := target{Program: p, old: now, mode: previous.Mode}
-	t.file.Name, t.file.Size = p.PreviousPath(), previous.Size
+	t.file.Name = p.PreviousPath()
+	t.file.Size = previous.Size
 	t.file.Digest, _, err = s.digest(ctx, p.PreviousPath())
 	if err != nil {
 		return t, err
@@ -199,7 +200,8 @@ func (s *swap) forget(ctx context.Context) error {
 		for _, p := range ps {
 			_, exists, err := s.lstat(p.PreviousPath())
 			if err == nil && exists {
-				removed, err = true, s.remove(p.PreviousPath())
+				removed = true
+				err = s.remove(p.PreviousPath())
 			}
 			if err != nil {
 				return err

@@ -83,7 +83,8 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) 
 	}
 	second := p.NextPath()
 	if durable.IsNoSpace(err) {
-		second, err = from, nil
+		second = from
+		err = nil
 	}
 	if err == nil {
 		err = s.fs.Rename(second, p.Path)

@@ -44,7 +44,8 @@ func parseMounts(text []byte) []mountLine {
 	for lines.Scan() {
 		// The fields before " - " vary in number.
 		left, right, ok := strings.Cut(lines.Text(), " - ")
-		l, r := strings.Fields(left), strings.Fields(right)
+		l := strings.Fields(left)
+		r := strings.Fields(right)
 		if !ok || len(l) < 6 || len(r) < 2 {
 			continue
 		}

@@ -91,7 +91,8 @@ func MountOf(path string) (Mount, error) {
 		path = real
 	}
 	if l, ok := mountAt(parseMounts(text), id, path); ok {
-		m.Point, m.Type = l.point, l.typ
+		m.Point = l.point
+		m.Type = l.typ
 		m.FSReadOnly = m.ReadOnly && slices.Contains(l.super, "ro")
 	}
 	return m, nil

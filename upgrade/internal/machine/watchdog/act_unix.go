@@ -30,9 +30,11 @@ func (w *watchdog) handleTimeout() int {
 	if f.Recovery() != journal.StartRollsBack {
 		return 0
 	}
-	why, advice := journal.CauseUnready.Failure("did not become ready within %v", w.Confirm), guard.MoreTime
+	why := journal.CauseUnready.Failure("did not become ready within %v", w.Confirm)
+	advice := guard.MoreTime
 	if w.booted {
-		why, advice = journal.CauseOther.Failure("was not confirmed within %v of its start, and hung", w.Confirm), ""
+		why = journal.CauseOther.Failure("was not confirmed within %v of its start, and hung", w.Confirm)
+		advice = ""
 	}
 	if err := w.kill(why.Why); err != nil {
 		return w.logError(err)

@@ -23,7 +23,8 @@ func (w *watchdog) run(messages <-chan message) int {
 		select {
 		case s, ok := <-messages:
 			if !ok { // the server has died, or another binary has closed the unknown descriptor
-				messages, w.beats = nil, false
+				messages = nil
+				w.beats = false
 			} else if w.handleMessage(s) {
 				return 0
 			}
@@ -103,7 +104,10 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		w.lent.release()
 		w.lent = m.lent
 	case guard.MsgExec: // no margin is needed, since the new binary does not guard itself before Boot
-		w.execed, w.booted, w.reportsClosed, w.beats = true, false, false, false
+		w.execed = true
+		w.booted = false
+		w.reportsClosed = false
+		w.beats = false
 		w.allow(w.Confirm)
 	case guard.MsgReportsClosed:
 		w.reportsClosed = true

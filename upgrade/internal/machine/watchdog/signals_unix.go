@@ -74,7 +74,8 @@ func (l *signalLog) hangUp() time.Time {
 // recent signals. The package documentation has the rules as a table.
 func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	const panicked = 2 // the exit status of the Go runtime
-	killed, hangUpAge := exitStatus.Signaled() && exitStatus.Signal() == unix.SIGKILL, died.Sub(l.hangUp())
+	killed := exitStatus.Signaled() && exitStatus.Signal() == unix.SIGKILL
+	hangUpAge := died.Sub(l.hangUp())
 	switch {
 	case exitStatus.Signaled() && (exitStatus.Signal() == unix.SIGHUP || isStopSignal(exitStatus.Signal())):
 		return true

@@ -91,7 +91,8 @@ func (i *Installation) name(ctx context.Context) string {
 // cluster stores it only after its first run, because until then it may have members without this library, which could
 // not read the write.
 func (i *Installation) loadSharedName(ctx context.Context) {
-	name, mayWrite := deriveName(i.Fleet, rand.Text()), i.Fleet != ""
+	name := deriveName(i.Fleet, rand.Text())
+	mayWrite := i.Fleet != ""
 	if i.Fleet == "" {
 		members, err := i.Cluster.Members(ctx)
 		if err != nil || len(members) < 2 {
@@ -105,7 +106,8 @@ func (i *Installation) loadSharedName(ctx context.Context) {
 		first, _, _ := strings.Cut(parts[0], " ")
 		name = deriveName(first, parts...)
 		run, _, _ := i.Store.Load(ctx, tracking.KeyRun)
-		i.last, mayWrite = name, len(run) > 0
+		i.last = name
+		mayWrite = len(run) > 0
 	}
 	data, rev, err := i.Store.Load(ctx, installationKey)
 	if err == nil && len(data) == 0 && mayWrite {

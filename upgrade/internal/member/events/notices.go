@@ -58,7 +58,8 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	}
 	var err error
 	if s.Hook != nil {
-		n.Product, n.At = s.Product, last.first
+		n.Product = s.Product
+		n.At = last.first
 		// Abandon a hook that hangs: the caller may still have to request a rollback.
 		err = cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return s.Hook(ctx, n) })
 	}

@@ -156,13 +156,18 @@ func (n *Notifier) Run(ctx context.Context) {
 		}
 		switch {
 		case err != nil:
-			refused, retry = newest, time.After(backoff.Delay(failures, minBackoff, maxBackoff))
+			refused = newest
+			retry = time.After(backoff.Delay(failures, minBackoff, maxBackoff))
 			failures++
 			wait.For(ctx, retryAfter(err))
 		case n.pending.Load(): // another member delivers them
-			refused, failures, retry = "", 0, time.After(seen.poll)
+			refused = ""
+			failures = 0
+			retry = time.After(seen.poll)
 		default:
-			refused, failures, retry = "", 0, nil
+			refused = ""
+			failures = 0
+			retry = nil
 		}
 	}
 }

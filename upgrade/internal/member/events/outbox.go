@@ -90,7 +90,8 @@ func (o *outbox) remove(id string) {
 func (o *outbox) sync(ctx context.Context) ([]message, error) {
 	for {
 		o.mu.Lock()
-		added, removed := slices.Clone(o.added), slices.Clone(o.removed)
+		added := slices.Clone(o.added)
+		removed := slices.Clone(o.removed)
 		o.mu.Unlock()
 		pending, err := o.write(ctx, added, removed)
 		if errors.Is(err, tracking.ErrConflict) {

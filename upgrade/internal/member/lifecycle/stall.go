@@ -36,7 +36,8 @@ func (s *State) Overdue() time.Duration {
 // No run can then roll this member back. since is the missed deadline. Stalled first waits a second for progress, in
 // case the whole process was suspended.
 func (s *State) Stalled() (no *api.Refusal, since time.Time) {
-	due, limit := s.due.Load(), stallLimit
+	due := s.due.Load()
+	limit := stallLimit
 	select {
 	case <-s.ended:
 		limit = exitLimit

@@ -91,7 +91,8 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 	direct.Wait()
 	// A resumed session shows the certificate of its first handshake, which may have been renewed since.
 	if !used.Until.IsZero() && (!resumed || fresh.Until.IsZero()) {
-		fresh.Certificate, fresh.err = slices.MinFunc([]Certificate{used, fresh.Certificate}, byUrgency), nil
+		fresh.Certificate = slices.MinFunc([]Certificate{used, fresh.Certificate}, byUrgency)
+		fresh.err = nil
 		fresh.rejected = used.rejected
 	}
 	if fresh.err != nil {

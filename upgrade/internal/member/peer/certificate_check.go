@@ -65,7 +65,8 @@ func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member
 
 // certificateCheck checks the certificate c of member for a run that may take as long as run.
 func (o *Others) certificateCheck(member string, c Certificate, run time.Duration, now time.Time) api.Check {
-	end, left := c.Until.UTC().Format("2006-01-02 15:04 UTC"), c.Until.Sub(now)
+	end := c.Until.UTC().Format("2006-01-02 15:04 UTC")
+	left := c.Until.Sub(now)
 	k := api.Check{ID: api.CheckCertificate, Member: member, Severity: api.Warning, Skippable: true, Result: api.Pass, At: now,
 		Title: "Its certificate is valid until " + end + ".",
 		Why:   "clients and other members reject a server whose certificate has expired"}
@@ -82,15 +83,18 @@ func (o *Others) certificateCheck(member string, c Certificate, run time.Duratio
 	if !overdue {
 		return k
 	}
-	k.Result, k.Title = api.Fail, "The certificate of "+member+" expires soon."
+	k.Result = api.Fail
+	k.Title = "The certificate of " + member + " expires soon."
 	k.Seen = "valid until " + end
 	k.Fix = api.Fix{Where: member,
 		Text: "renew " + cmp.Or(c.subject, "it") + ", and run restart if the server reads its certificate only at its start"}
 	switch {
 	case left <= 0:
-		k.Severity, k.Title = api.Blocker, "The certificate of "+member+" has expired."
+		k.Severity = api.Blocker
+		k.Title = "The certificate of " + member + " has expired."
 	case left < run:
-		k.Severity, k.Title = api.Blocker, "The certificate of "+member+" may expire before the upgrade is over."
+		k.Severity = api.Blocker
+		k.Title = "The certificate of " + member + " may expire before the upgrade is over."
 		k.Seen += "; the upgrade may take up to " + formatDuration(run)
 	}
 	return k

@@ -31,7 +31,8 @@ func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions
 	unseen []string) (checks []api.Check, unchecked map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	found, why := make([][]api.Check, len(v.Members)), make([]string, len(v.Members))
+	found := make([][]api.Check, len(v.Members))
+	why := make([]string, len(v.Members))
 	check := o.checker(ctx, v.Members, opt)
 	o.each(v.Members, func(i int, m cluster.Member) {
 		switch {

@@ -102,7 +102,8 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 		if err != nil {
 			return r, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
 		}
-		body, header = bytes.NewReader(text), http.Header{"Content-Type": {"application/json"}}
+		body = bytes.NewReader(text)
+		header = http.Header{"Content-Type": {"application/json"}}
 	}
 	resp, err := p.do(ctx, http.MethodPost, m, "check?"+query.Encode(), body, header)
 	if refusedAs(err, api.NotFound) {
@@ -274,7 +275,8 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 	case http.StatusNotFound:
 		no.Kind = api.NotFound
 	case http.StatusUnauthorized, http.StatusForbidden:
-		no.Kind, no.Remedy = api.Forbidden, "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members"
+		no.Kind = api.Forbidden
+		no.Remedy = "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members"
 	}
 	return no
 }

@@ -56,9 +56,11 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolic
 		}
 		return err
 	}
-	feature, ignored := decide.FeatureFeed, "the policy"
+	feature := decide.FeatureFeed
+	ignored := "the policy"
 	if p.RetryRolledBack {
-		feature, ignored = decide.FeatureRetry, "--retry-rolled-back"
+		feature = decide.FeatureRetry
+		ignored = "--retry-rolled-back"
 	}
 	for _, a := range o.reports(ctx, v.Members) {
 		if id := string(a.member.ID); !slices.Contains(a.report.Features, feature) {

@@ -128,7 +128,8 @@ func (p *archiveReader) rewind(corrupt bool) {
 			p.backOff(id, archive.ErrDigest)
 		}
 	}
-	p.off, p.contributors = 0, map[string]bool{}
+	p.off = 0
+	p.contributors = map[string]bool{}
 }
 
 // source returns the retry state of the member id, and creates it if necessary.
@@ -177,7 +178,8 @@ func (p *archiveReader) open() error {
 			}
 			body, err := p.Peers.openArchive(p.ctx, m, archive.Digest(p.run.Archive.Digest), p.off, p.run.Archive.Size)
 			if err == nil {
-				p.body, p.from = body, string(m.ID)
+				p.body = body
+				p.from = string(m.ID)
 				p.Log.Info("fetching the archive", "run", p.run.ID, "from", m.ID, "offset", p.off, "bytes", p.run.Archive.Size)
 				return nil
 			}

@@ -42,7 +42,11 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 		answers[i].report, answers[i].err = o.client.Report(ctx, m)
 	})
 	var answering, refusing []string
-	voters, ownVote, answeringVoters, leader, removed := 0, 0, 0, "", false
+	voters := 0
+	ownVote := 0
+	answeringVoters := 0
+	leader := ""
+	removed := false
 	if self.Voter {
 		ownVote = 1
 	}

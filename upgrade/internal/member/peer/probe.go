@@ -47,7 +47,8 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 		})
 	}
 	all.Wait()
-	v.Members, v.Reports = slices.Clone(v.Members), maps.Clone(v.Reports)
+	v.Members = slices.Clone(v.Members)
+	v.Reports = maps.Clone(v.Reports)
 	for i, a := range reports {
 		if a.Member == "" || a.Stopping {
 			continue
@@ -62,7 +63,10 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 			continue
 		}
 		v.Members[i].Healthy = true
-		r.Version, r.Program, r.Previous, r.Revoked = a.Version, a.Program, a.Previous, a.Revoked
+		r.Version = a.Version
+		r.Program = a.Program
+		r.Previous = a.Previous
+		r.Revoked = a.Revoked
 		v.Reports[a.Member] = r
 	}
 	return unseen
@@ -129,8 +133,15 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 		if r.Boot != a.Boot {
 			r.Keeps = nil // an earlier process reported that, perhaps on a machine that was replaced
 		}
-		r.Boot, r.Version, r.Program, r.Platform, r.Zone = a.Boot, a.Version, a.Program, a.Platform, a.Zone
-		r.Previous, r.Revoked, r.Features, r.FeaturesOf = a.Previous, a.Revoked, a.Features, a.Boot
+		r.Boot = a.Boot
+		r.Version = a.Version
+		r.Program = a.Program
+		r.Platform = a.Platform
+		r.Zone = a.Zone
+		r.Previous = a.Previous
+		r.Revoked = a.Revoked
+		r.Features = a.Features
+		r.FeaturesOf = a.Boot
 		r.ProgramPath = a.ProgramPath
 		if a.NoWayBack {
 			r.NoWayBack = a.Boot
@@ -147,7 +158,8 @@ func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]
 	own *health.Monitor) (ids []string) {
 	if v.Run.Status == tracking.Staged || decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0 {
 		// The run is idle. Hide it, so that Versions queries every healthy member.
-		v.Run.Status, v.Reports = tracking.None, maps.Clone(v.Reports)
+		v.Run.Status = tracking.None
+		v.Reports = maps.Clone(v.Reports)
 		answers = o.Versions(ctx, &v)
 	} else if decide.UnderWay(&v.Run) {
 		return nil

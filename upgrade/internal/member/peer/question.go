@@ -78,7 +78,8 @@ func (o *Others) Question(ctx context.Context, members []cluster.Member, q Quest
 	all := make([]Reply, len(members))
 	o.each(members, func(i int, m cluster.Member) {
 		r, err := o.client.question(ctx, m, q)
-		r.Member, r.Err = m, err
+		r.Member = m
+		r.Err = err
 		all[i] = r
 	})
 	return slices.DeleteFunc(all, func(r Reply) bool { return r.Member.ID == "" })

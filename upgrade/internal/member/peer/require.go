@@ -33,9 +33,11 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 		case refusedAs(a.err, api.NotFound):
 			tooOld, why = append(tooOld, id), fmt.Errorf("%w below %s", a.err, o.client.Path)
 		case refusedAs(a.err, api.Forbidden):
-			forbidding, why = append(forbidding, id), a.err
+			forbidding = append(forbidding, id)
+			why = a.err
 		case a.err != nil:
-			down, why = append(down, id), a.err
+			down = append(down, id)
+			why = a.err
 			if plain := o.client.LastFailure(a.member); plain != "" {
 				why = errors.New(plain)
 			}

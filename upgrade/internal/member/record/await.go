@@ -21,7 +21,8 @@ func (c *Reader) Subscribe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.position, c.allStale = now, true
+	c.position = now
+	c.allStale = true
 	return nil
 }
 
@@ -33,7 +34,9 @@ func (c *Reader) Cold() bool { return c.position == "" && c.run.Format == 0 }
 // watching the record, polls the run at that interval, and checks every pollInterval whether this member has become the
 // leader. debounce is the pause after a change that concerns only other members.
 func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
-	c.idleFor, c.pollInterval, c.debounce = idleFor, pollInterval, debounce
+	c.idleFor = idleFor
+	c.pollInterval = pollInterval
+	c.debounce = debounce
 }
 
 // Await waits for a change of the record that concerns this member, for Wake, or for timeout, where 0 means no timeout.

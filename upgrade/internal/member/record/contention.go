@@ -78,7 +78,9 @@ func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.
 		if now.Rewound || now.Run.ID != v.Run.ID || now.Run.Status != tracking.Working {
 			break
 		}
-		v.Run, v.Rev, v.Codec = now.Run, now.Rev, now.Codec
+		v.Run = now.Run
+		v.Rev = now.Rev
+		v.Codec = now.Codec
 		next, err := edit(v)
 		if err != nil || next == nil {
 			break

@@ -48,7 +48,8 @@ func (m mark) isAncestorOf(r tracking.Run) bool {
 	if r.Rev < m.rev {
 		return false
 	}
-	trail, since := r.Fleet.Trail, r.Rev-m.rev
+	trail := r.Fleet.Trail
+	since := r.Rev - m.rev
 	return m.random == "" || since >= uint64(len(trail)) || trail[uint64(len(trail))-1-since] == m.random
 }
 
@@ -79,7 +80,8 @@ func extendTrail(v *decide.View, next *tracking.Run) {
 			v.Halt(next)
 		}
 		// Skip far ahead, so that a member that was down meanwhile does not detect the same loss again.
-		next.Rev, trail = next.Rev+haltLeap, nil
+		next.Rev = next.Rev + haltLeap
+		trail = nil
 	}
 	next.Fleet.Trail = append(slices.Clone(trail[max(0, len(trail)-maxTrail+1):]), rand.Text()[:6])
 }
@@ -118,7 +120,8 @@ func (c *Reader) refresh(ctx context.Context) error {
 		limit, cancel := context.WithTimeout(ctx, time.Second) // positions may differ without a change
 		defer cancel()
 		if changed, later, err := store.Wait(limit, c.position); err == nil {
-			keys, now = changed, later
+			keys = changed
+			now = later
 		}
 	}
 	c.position = now

@@ -66,7 +66,8 @@ func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed b
 	if old.Result == tracking.EndFinished && e.Result == tracking.EndFailed { // a rollback can fail in its observation
 		*entry = e
 	}
-	entry.Note, entry.CancelNote = cmp.Or(old.Note, e.Note), cmp.Or(old.CancelNote, e.CancelNote)
+	entry.Note = cmp.Or(old.Note, e.Note)
+	entry.CancelNote = cmp.Or(old.CancelNote, e.CancelNote)
 	entry.CancelledBy = cmp.Or(old.CancelledBy, e.CancelledBy)
 	if cutLines(e) > cutLines(old) {
 		entry.Cut = e.Cut
@@ -87,7 +88,8 @@ func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run
 			return nil, errors.New("upgrade: the record has lost commits")
 		}
 		run := v.Draft()
-		run.Waiting, found = v.Run.Waiting, run.ID == id
+		run.Waiting = v.Run.Waiting
+		found = run.ID == id
 		if !found || !edit(&run) {
 			return nil, nil
 		}

@@ -126,7 +126,8 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 		clear(c.stale)
 		clear(c.reports)
 		c.members = nil
-		c.stale[tracking.KeyRun], c.stale[tracking.KeyPlan] = true, true
+		c.stale[tracking.KeyRun] = true
+		c.stale[tracking.KeyPlan] = true
 		c.allStale = false
 	}
 	if c.stale[tracking.KeyRun] {
@@ -152,7 +153,10 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 		}
 		delete(c.stale, tracking.KeyRun)
 	}
-	v.Run, v.Rev, v.Codec, v.Rewound = c.run, c.runRev, &c.codec, c.rewound
+	v.Run = c.run
+	v.Rev = c.runRev
+	v.Codec = &c.codec
+	v.Rewound = c.rewound
 	return v, nil
 }
 
@@ -170,7 +174,8 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 	maps.DeleteFunc(c.stale, func(key string, _ bool) bool { return strings.HasPrefix(key, tracking.KeyMember) })
 	v.Reports = c.reports
 	if !c.leads && !allReports {
-		c.plan, c.members = tracking.Plan{}, nil
+		c.plan = tracking.Plan{}
+		c.members = nil
 		if len(c.reports) > 1 {
 			clear(c.reports)
 		}
@@ -211,7 +216,8 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 			return err
 		}
 	}
-	c.members, c.matchingPlan = v.Members, ""
+	c.members = v.Members
+	c.matchingPlan = ""
 	return nil
 }
 

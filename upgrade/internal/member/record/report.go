@@ -41,7 +41,8 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 		return fmt.Errorf("upgrade: write our report: %w", err)
 	}
 	report.Format = tracking.Format
-	r.report, r.reportRev = report, rev
+	r.report = report
+	r.reportRev = rev
 	return nil
 }
 
@@ -78,9 +79,12 @@ func (r *Record) yieldsToRival(boot string, rev tracking.Revision) bool {
 		return false
 	}
 	r.forgetRivals()
-	other, now := r.rivals[boot], time.Now()
+	other := r.rivals[boot]
+	now := time.Now()
 	if rev != other.rev {
-		other.rev, other.times, other.seen = rev, other.times+1, now
+		other.rev = rev
+		other.times = other.times + 1
+		other.seen = now
 	}
 	yields := now.Before(other.yieldUntil)
 	if !yields && other.times >= rivalTimes {

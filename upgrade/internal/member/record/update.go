@@ -111,7 +111,8 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	}
 	next.Format = tracking.Format
 	r.mu.Lock()
-	r.run, r.runRev = next, rev
+	r.run = next
+	r.runRev = rev
 	r.mu.Unlock()
 	r.logChange(old, next)
 	if r.c.Fleet != nil {

@@ -101,7 +101,8 @@ func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) 
 			break
 		}
 		if stalls++; have > furthest {
-			furthest, stalls = have, 0
+			furthest = have
+			stalls = 0
 		}
 		pause := backoff.Delay(stalls, firstPause, maxPause)
 		var no *api.Refusal
@@ -145,7 +146,8 @@ func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64,
 	if err != nil {
 		return have, err
 	}
-	body, maxBytes := bufio.NewReaderSize(r, bufferSize), cmp.Or(t.size, t.limit)
+	body := bufio.NewReaderSize(r, bufferSize)
+	maxBytes := cmp.Or(t.size, t.limit)
 	if start, _ := body.Peek(512); r.offset == 0 && feed.IsWebPage(start) {
 		return have, feed.WebPage("the file at " + t.from)
 	}
@@ -216,7 +218,9 @@ func writeRefusal(err error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Message: "the download cannot be written: " + err.Error(),
 		Remedy: "check that directory"}
 	if durable.IsNoSpace(err) {
-		no.Kind, no.Reason, no.Remedy = api.NoSpace, reasons.StoreFull, "free space there"
+		no.Kind = api.NoSpace
+		no.Reason = reasons.StoreFull
+		no.Remedy = "free space there"
 	}
 	return no
 }

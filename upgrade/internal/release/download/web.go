@@ -56,7 +56,8 @@ func newWebClient(origin *url.URL, o Options) *webClient {
 	if next == nil {
 		next = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, ForceAttemptHTTP2: true}
 	}
-	w.client.Timeout, w.client.CheckRedirect = 0, checkRedirect
+	w.client.Timeout = 0
+	w.client.CheckRedirect = checkRedirect
 	w.client.Transport = w
 	w.next = authorizer{next: next, origin: origin, token: newTokenFile(o.TokenFile)}
 	return w
@@ -206,13 +207,16 @@ func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*respon
 		return nil, errRange
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
 		// A bucket returns 403 for a missing file.
-		f.remedy, f.missing = "check that it exists and that the token is right", true
+		f.remedy = "check that it exists and that the token is right"
+		f.missing = true
 	case code == http.StatusNotFound, code == http.StatusGone:
-		f.remedy, f.missing = "make sure that the address is right, and that the file was uploaded", true
+		f.remedy = "make sure that the address is right, and that the file was uploaded"
+		f.missing = true
 	}
 	f.retryAt = retryAt(resp.Header.Get("Retry-After"))
 	if !f.retryAt.IsZero() {
-		f.remedy, f.missing = "wait: the source has requested a delay", false
+		f.remedy = "wait: the source has requested a delay"
+		f.missing = false
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.busy[originOf(resp.Request.URL)] = f

@@ -86,7 +86,8 @@ func (a Archive) supports(platform string) bool {
 func (r Release) For(platforms []string) (best Archive, ok bool) {
 	for _, a := range r.Archives {
 		if !slices.ContainsFunc(platforms, func(p string) bool { return !a.supports(p) }) && (!ok || a.Size < best.Size) {
-			best, ok = a, true
+			best = a
+			ok = true
 		}
 	}
 	return best, ok

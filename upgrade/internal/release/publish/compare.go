@@ -87,7 +87,8 @@ func (f *Folder) compareNewer(r feed.Release) {
 				"their fix with a version and counter above %[1]s", newer.Version, r.Version)
 		case newer.Withdrawn != "", next != nil && next.In(widestChannel(r)):
 		case newer.In(widestChannel(r)):
-			next, report = &all[i], f.warn
+			next = &all[i]
+			report = f.warn
 		case next == nil:
 			next = &all[i]
 		}

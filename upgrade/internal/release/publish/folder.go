@@ -82,7 +82,8 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 	if err != nil {
 		return nil, err
 	}
-	f.Feed, f.signers = signed.Feed, signed.Signers
+	f.Feed = signed.Feed
+	f.signers = signed.Signers
 	return f, nil
 }
 
@@ -156,11 +157,13 @@ func (f *Folder) Release(version string) (*feed.Release, error) {
 
 // Save signs the feed with the next serial, and writes it.
 func (f *Folder) Save() error {
-	now, lifetime := time.Now().UTC().Truncate(time.Second), defaultLifetime
+	now := time.Now().UTC().Truncate(time.Second)
+	lifetime := defaultLifetime
 	if !f.Feed.Issued.IsZero() {
 		lifetime = f.Feed.Expires.Sub(f.Feed.Issued)
 	}
-	f.Feed.Issued, f.Feed.Expires = now, f.c.Expires
+	f.Feed.Issued = now
+	f.Feed.Expires = f.c.Expires
 	if f.c.Expires.IsZero() {
 		f.Feed.Expires = now.Add(lifetime)
 		if lifetime < 7*24*time.Hour {

@@ -57,7 +57,8 @@ func ReadDist(dir string, servers ...string) (d Dist, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return d, err
 	}
-	d.Project, d.Version = metadata.Project, metadata.Version
+	d.Project = metadata.Project
+	d.Version = metadata.Version
 	binaries := d.releasedBinaries(artifacts, append(servers, d.Project))
 	stable.Sort(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
 	plain, taken := map[string]string{}, map[string]string{} // variants by platform; paths by name in the archive

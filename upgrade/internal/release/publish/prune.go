@@ -43,7 +43,8 @@ func (f *Folder) prune() string {
 	all := f.Feed.Releases
 	for pass := notes; pass <= remainingNotes; pass++ {
 		for i := len(all) - 1; i >= keptReleases; i-- {
-			r, newer := &all[i], all[:i]
+			r := &all[i]
+			newer := all[:i]
 			current := r.Version == f.added || r.Withdrawn == "" && newestInChannel(*r, newer)
 			switch {
 			case r.Notes != "" && (!current || pass == remainingNotes):

@@ -101,7 +101,8 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	}
 	f.recordKeys(&r, d)
 	f.Compare(r, d)
-	f.Feed.Releases, f.added = append(f.Feed.Releases, r), r.Version
+	f.Feed.Releases = append(f.Feed.Releases, r)
+	f.added = r.Version
 	stable.Sort(f.Feed.Releases, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
 	return r, true, nil
 }
@@ -110,7 +111,8 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 func updateNotesAndURLs(old *feed.Release, r feed.Release) (changed bool) {
 	set := func(text *string, to string) {
 		if to != "" && to != *text {
-			*text, changed = to, true
+			*text = to
+			changed = true
 		}
 	}
 	set(&old.Notes, r.Notes)

@@ -45,7 +45,8 @@ func Parse(text string) (Window, error) {
 func parse(words []string) (w Window, err error) {
 	days := "daily"
 	if len(words) > 0 && !strings.Contains(words[0], ":") {
-		days, words = words[0], words[1:]
+		days = words[0]
+		words = words[1:]
 	}
 	if len(words) < 2 || len(words) > 3 {
 		return w, errors.New(example)
@@ -90,7 +91,8 @@ func parseDays(list string) (days [7]bool, err error) {
 		if !isRange {
 			last = first
 		}
-		from, to := weekday(first), weekday(last)
+		from := weekday(first)
+		to := weekday(last)
 		if from < 0 || to < 0 {
 			return days, fmt.Errorf("%q is not a day such as Sat, or a range such as Mon-Fri", part)
 		}

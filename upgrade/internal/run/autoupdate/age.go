@@ -18,7 +18,8 @@ func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 		if r.Paused || r.Withdrawn != "" || !r.In(x.shared.policy.Channel) {
 			continue
 		}
-		at, floor := stored[seenKey(r)], x.feed.Issued
+		at := stored[seenKey(r)]
+		floor := x.feed.Issued
 		if at.IsZero() {
 			at = x.now
 		} else if at.Before(floor) { // an earlier feed offered it

@@ -35,7 +35,8 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 		}
 		return err
 	}
-	step, own := s.nextStep(), s.answers[f.c.Self].Feed
+	step := s.nextStep()
+	own := s.answers[f.c.Self].Feed
 	var err error
 	switch {
 	case step.why != nil:
@@ -55,11 +56,13 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.own.Obstacle, f.own.ObstacleVersion = nil, ""
+	f.own.Obstacle = nil
+	f.own.ObstacleVersion = ""
 	if err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
 		obstacle := until(time.Now().Add(min(obstaclePause, f.c.Interval)), asWaiting(err))
 		obstacle.Message = step.release.Version + " is not installed automatically: " + obstacle.Message
-		f.own.Obstacle, f.own.ObstacleVersion = obstacle, step.release.Version
+		f.own.Obstacle = obstacle
+		f.own.ObstacleVersion = step.release.Version
 	}
 	return nil
 }

@@ -24,7 +24,8 @@ func (f *Follower) Detours(ctx context.Context, from, to, platform string) (arch
 		f.pollNow(ctx)
 	}
 	known, _ := f.currentFeed()
-	target, x := known.Find(to), facts{feed: known, versions: []string{from}}
+	target := known.Find(to)
+	x := facts{feed: known, versions: []string{from}}
 	if problem := f.Report().Problem; target == nil && problem != nil {
 		return nil, errors.New(problem.Message)
 	} else if target == nil {

@@ -182,7 +182,8 @@ func (x *facts) whyNotAutomatic(r feed.Release) *tracking.Waiting {
 	if why := x.lostVariant(r); why != nil {
 		return why
 	}
-	oldEnough, inPhase := x.now.Add(minAge(p)), x.rolloutTime(r)
+	oldEnough := x.now.Add(minAge(p))
+	inPhase := x.rolloutTime(r)
 	if seen, ok := x.seen[seenKey(r)]; ok {
 		oldEnough = x.clock.Correct(seen).Add(minAge(p))
 	}
@@ -292,7 +293,8 @@ type step struct {
 
 // nextStep returns the action that the update policy calls for now, or the reason why there is none.
 func (x *facts) nextStep() step {
-	p, job := x.shared.policy, x.shared.Download
+	p := x.shared.policy
+	job := x.shared.Download
 	latest, why := x.latest()
 	switch {
 	case x.shared.unreadable != nil:

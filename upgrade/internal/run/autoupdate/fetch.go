@@ -108,7 +108,8 @@ func (f *Follower) requestDownload(ctx context.Context, s *survey, r feed.Releas
 		j.Warning = lost.Message
 	}
 	if s.hasArchive(j.Digest) {
-		j.Run, j.Received = s.run.ID, j.Size
+		j.Run = s.run.ID
+		j.Received = j.Size
 		return j, nil
 	}
 	if err := cmp.Or(s.checkConflict(j), s.view.CheckExcludable(j.Forget)); err != nil {

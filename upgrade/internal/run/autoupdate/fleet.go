@@ -68,7 +68,8 @@ func (f *Follower) editFleetState(ctx context.Context, edit func(*fleetState) bo
 // A release's minimum age counts from that time. This copy of the feed may be outdated, so the latest maxUnlisted
 // releases that it does not list are kept too.
 func (m *fleetState) updateSeen(s *survey) (changed bool) {
-	seen, unlisted := s.firstSeen(m.Seen), maps.Clone(m.Seen)
+	seen := s.firstSeen(m.Seen)
+	unlisted := maps.Clone(m.Seen)
 	maps.DeleteFunc(unlisted, func(key string, _ time.Time) bool {
 		version, _, _ := strings.Cut(key, " ")
 		return s.feed.Find(version) != nil

@@ -108,7 +108,8 @@ func New(c Config) *Follower {
 	f.source, err = download.Open(c.Location, c.Product, c.Download)
 	if err != nil {
 		f.own.Problem = waiting(reasons.FeedUnreachable, "correct Feed, or "+c.Variable, "the feed cannot be read: %v", err)
-		f.own.Problem.Since, f.own.Failures = time.Now().UTC(), maxFailures
+		f.own.Problem.Since = time.Now().UTC()
+		f.own.Failures = maxFailures
 	}
 	return f
 }
@@ -138,7 +139,8 @@ func (f *Follower) Wake() { wait.Signal(f.wakeup) }
 // forgets why the last attempt was blocked, so that the attempt is repeated without delay.
 func (f *Follower) wakeAll(ctx context.Context, members []cluster.Member) {
 	f.mu.Lock()
-	f.own.Obstacle, f.own.ObstacleVersion = nil, ""
+	f.own.Obstacle = nil
+	f.own.ObstacleVersion = ""
 	f.mu.Unlock()
 	f.Wake()
 	f.c.Peers.Nudge(ctx, members)

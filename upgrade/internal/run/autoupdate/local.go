@@ -41,7 +41,10 @@ func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 // calls discard the cached feed if an operator has deleted the file. The caller holds f.mu.
 func (f *Follower) loadLocal() {
 	if _, err := os.Stat(statePath(f.c.Dir)); f.stored && errors.Is(err, fs.ErrNotExist) {
-		f.signed, f.local.File, f.stored, f.etag = nil, nil, false, ""
+		f.signed = nil
+		f.local.File = nil
+		f.stored = false
+		f.etag = ""
 	}
 	if f.loaded || f.c.Dir == "" {
 		return
@@ -58,7 +61,8 @@ func (f *Follower) loadLocal() {
 		f.c.Log.Warn("cannot use the last seen feed, discarding its serial", "file", statePath(f.c.Dir), "error", err)
 		f.local = localState{Notified: f.local.Notified}
 	}
-	f.own.CheckedAt, f.stored = f.local.CheckedAt, f.signed != nil
+	f.own.CheckedAt = f.local.CheckedAt
+	f.stored = f.signed != nil
 }
 
 // saveLocal writes this machine's state file, so that the newest feed and the list of sent notifications survive a
@@ -111,7 +115,9 @@ func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 		}
 	}
 	if changed := f.signed == nil || f.signed.Serial != s.Serial || !maps.Equal(first, f.local.Seen); changed || !f.stored {
-		f.signed, f.local.File, f.local.Seen = s, s.File, first
+		f.signed = s
+		f.local.File = s.File
+		f.local.Seen = first
 		f.stored = f.saveLocal() == nil
 	}
 	return nil

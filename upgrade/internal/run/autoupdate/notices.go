@@ -40,7 +40,8 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 			return all
 		}
 	}
-	w, failed := status.Waiting, s.shared.Download != nil && s.shared.Download.Failed != nil
+	w := status.Waiting
+	failed := s.shared.Download != nil && s.shared.Download.Failed != nil
 	if w != nil && w.Reason == reasons.RequiredFirst && len(s.newer()) > 0 { // also in place of release.available
 		add("auto.stopped", s.newer()[0].Version, w.Reason, "", w.Message+". Next: "+w.Do)
 	} else if w != nil && w.Reason == reasons.TriedBefore {

@@ -68,7 +68,8 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 			Remedy: "correct that, and set the policy again"}
 	}
 	if p.Mode == api.AutoInstall {
-		p.MinAge, p.BakeTime = cmp.Or(p.MinAge, defaultMinAge), cmp.Or(p.BakeTime, f.c.BakeTime, limits.DefaultAutoBakeTime)
+		p.MinAge = cmp.Or(p.MinAge, defaultMinAge)
+		p.BakeTime = cmp.Or(p.BakeTime, f.c.BakeTime, limits.DefaultAutoBakeTime)
 	}
 	if err := rollout.Validate(p.Rollout); err != nil {
 		return p, err
@@ -87,8 +88,10 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	err = f.updateShared(ctx, func(sh *sharedState) (bool, error) {
 		// Older library versions cannot read a policy with these two options, so each is stored beside it.
 		stored := p
-		stored.RetryRolledBack, sh.RetryPolicy = false, nil
-		stored.Rollout.FetchByWave, sh.FetchPolicy = false, nil
+		stored.RetryRolledBack = false
+		sh.RetryPolicy = nil
+		stored.Rollout.FetchByWave = false
+		sh.FetchPolicy = nil
 		sh.Policy, _ = json.Marshal(stored)
 		if p.RetryRolledBack {
 			sh.RetryPolicy = sh.Policy

@@ -50,7 +50,8 @@ func (f *Follower) poll(ctx context.Context) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	now, before := time.Now(), f.own.Problem
+	now := time.Now()
+	before := f.own.Problem
 	f.own.CheckedAt, f.nextPoll = now.UTC(), now.Add(jitter(f.c.Interval))
 	f.own.CacheAge = f.source.CacheAge()
 	if err == nil {
@@ -66,7 +67,9 @@ func (f *Follower) poll(ctx context.Context) {
 	if before != nil {
 		problem.Since = before.Since
 	}
-	f.own.Problem, f.own.Failures, f.etag = problem, f.own.Failures+1, ""
+	f.own.Problem = problem
+	f.own.Failures = f.own.Failures + 1
+	f.etag = ""
 	f.c.Log.Warn("cannot use the feed", "reason", problem.Reason, "error", problem.Message)
 }
 
@@ -75,7 +78,11 @@ func asWaiting(err error) *tracking.Waiting {
 	w := &tracking.Waiting{Reason: reasons.Internal, Message: err.Error(), Do: "look at the log of the server", Since: time.Now().UTC()}
 	var no *api.Refusal
 	if errors.As(err, &no) {
-		w.Reason, w.Member, w.Message, w.Do, w.Until = no.Reason, no.Member, no.Message, no.Remedy, no.Until
+		w.Reason = no.Reason
+		w.Member = no.Member
+		w.Message = no.Message
+		w.Do = no.Remedy
+		w.Until = no.Until
 		if no.Err != nil {
 			w.Message += ": " + no.Err.Error()
 		}

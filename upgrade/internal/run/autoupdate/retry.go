@@ -62,7 +62,8 @@ func (x *facts) addRun(e tracking.Ending) {
 		}
 		return
 	}
-	a, c := x.attempts[e.To], cause(0)
+	a := x.attempts[e.To]
+	c := cause(0)
 	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < limits.MaxTries && !slices.Contains(a.Runs, e.ID) {
 		a.Runs = append(slices.Clip(a.Runs), e.ID)
 		x.attempts[e.To] = a
@@ -154,9 +155,11 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 	if !x.mayRetry(version) || !due.After(x.now) {
 		return nil
 	}
-	because, do := "the previous binary failed in the same way", "to try it now: latest"
+	because := "the previous binary failed in the same way"
+	do := "to try it now: latest"
 	if a.Cause != excused {
-		because, do = "the policy retries rolled-back releases", do+" --skip-check "+precheck.FailedBefore
+		because = "the policy retries rolled-back releases"
+		do = do + " --skip-check " + precheck.FailedBefore
 	}
 	return until(due, waiting(reasons.DailyLimit, do, "%s %s, and waits a day for try %d of %d, because %s",
 		version, x.tried[version], len(a.Runs)+1, limits.MaxTries, because))

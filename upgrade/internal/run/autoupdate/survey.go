@@ -86,7 +86,9 @@ func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[
 	})))
 	s.answers[f.c.Self] = f.c.Report()
 	f.adoptNewestFeed(ctx, s)
-	s.now, s.clock, s.run = f.c.Clock.Now(), f.c.Clock, v.Run
+	s.now = f.c.Clock.Now()
+	s.clock = f.c.Clock
+	s.run = v.Run
 	s.feed, s.seen = f.currentFeed()
 	if v.Fleet {
 		s.fleet, err = f.loadFleetState(ctx)
@@ -174,13 +176,16 @@ func (s *survey) summarizeMembers() {
 		a, answered := s.answers[id]
 		if !answered && m.Healthy {
 			r := s.view.Reports[id]
-			a.Version, a.Platform, a.Previous = r.Version, r.Platform, r.Previous
+			a.Version = r.Version
+			a.Platform = r.Platform
+			a.Previous = r.Previous
 		}
 		// A member of a fleet that cannot catch up must not keep releases from all others.
 		if late := s.view.Fleet && s.view.Drift(id) != "" && s.view.AnyRuns(s.view.Drift(id)); a.Version != "" && !late {
 			s.versions, s.platforms = append(s.versions, s.feedSpelling(a.Version)), append(s.platforms, a.Platform)
 		}
-		s.floor, s.hasPrevious = max(s.floor, a.Floor), s.hasPrevious || a.Previous != ""
+		s.floor = max(s.floor, a.Floor)
+		s.hasPrevious = s.hasPrevious || a.Previous != ""
 		switch {
 		case s.view.Fleet && a.Version == "": // skipped, or has only just joined
 		case !m.Healthy && !answered || s.view.Reports != nil && a.Version == "":
@@ -246,7 +251,8 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 		s.addAttempt(r.Version, byOperator, time.Time{})
 	}
 	s.addFleetRollbacks()
-	job, r := s.shared.Download, s.run
+	job := s.shared.Download
+	r := s.run
 	if r.Status == tracking.None && r.Reason != "" && r.CancelledBy == "" && r.Kind != tracking.KindRollback {
 		s.addAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
 	}
@@ -291,7 +297,8 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 		status.Source = f.source.String()
 	}
 	if s.feed != nil {
-		status.Serial, status.Expires = s.feed.Serial, s.feed.Expires
+		status.Serial = s.feed.Serial
+		status.Expires = s.feed.Expires
 		status.WithdrawnReleases = map[string]string{}
 		for _, r := range s.feed.Releases {
 			if r.Withdrawn != "" {
@@ -307,7 +314,8 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 	}
 	for _, a := range s.answers {
 		if a.Feed != nil && a.Feed.CheckedAt.After(status.CheckedAt) {
-			status.CheckedAt, status.CacheAge = a.Feed.CheckedAt, a.Feed.CacheAge
+			status.CheckedAt = a.Feed.CheckedAt
+			status.CacheAge = a.Feed.CacheAge
 		}
 	}
 	if leader := s.leaderFeed(); status.Waiting == nil && leader != nil && step.blockedOn(leader) {

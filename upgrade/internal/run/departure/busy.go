@@ -83,7 +83,8 @@ func (a *App) callBusy(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, busyCallTimeout)
 	defer cancel()
-	answer, failure := make(chan string, 1), make(chan error, 1)
+	answer := make(chan string, 1)
+	failure := make(chan error, 1)
 	go func() {
 		defer func() {
 			if v := recover(); v != nil {

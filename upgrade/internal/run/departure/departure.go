@@ -199,17 +199,22 @@ func (d *Departure) Undo() {
 // Stop calls the Stop hook, if there is one, and returns its error and a description of any work that was cut. The
 // restart continues in either case. While a slow hook runs, announce is called periodically, unless it is nil.
 func (d *Departure) Stop(ctx context.Context, k Kind, announce func(context.Context, *tracking.Waiting)) (cut string, err error) {
-	a, p, began := d.app, k.policy(), time.Now()
+	a := d.app
+	p := k.policy()
+	began := time.Now()
 	if a.Stop == nil {
 		return "", nil
 	}
-	limit, l := a.StopTimeout, d.Lease()
+	limit := a.StopTimeout
+	l := d.Lease()
 	if p.leaseCoversStop && p.abandonsStop {
 		limit = min(limit, max(l.length-l.Age()-installMargin, l.length/4))
 	}
-	until, owner := began.Add(a.StopTimeout), "StopTimeout"
+	until := began.Add(a.StopTimeout)
+	owner := "StopTimeout"
 	if end := l.Sent.Add(l.length); p.leaseCoversStop && end.Before(until.Add(-time.Second)) {
-		until, owner = end, "RestartLease, which ends before StopTimeout"
+		until = end
+		owner = "RestartLease, which ends before StopTimeout"
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, a.StopTimeout, fmt.Errorf("not done within %v", a.StopTimeout))
 	defer cancel()

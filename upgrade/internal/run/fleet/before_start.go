@@ -52,7 +52,8 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	m.updateJournal(&v)
-	j, outdated := m.started.Journal.Now(), v.Outdated() != ""
+	j := m.started.Journal.Now()
+	outdated := v.Outdated() != ""
 	// The application has not started, so this member serves no clients.
 	v.Local.Withheld = true
 	wants, _ := m.shouldCatchUp(&v)
@@ -68,7 +69,8 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 // application starts anyway.
 func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 	onProbation := (m.started.OnTrial() || m.started.Observed()) && !m.Withheld()
-	limit, cancel := ctx, context.CancelFunc(func() {})
+	limit := ctx
+	cancel := context.CancelFunc(func() {})
 	if onProbation {
 		limit, cancel = wait.Within(ctx, firstReadTimeout)
 	}
@@ -104,13 +106,15 @@ func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 // may not. ctx limits the wait, and running is the engine's context.
 func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 	for wait.For(running, presenceInterval/10) == nil {
-		v, j := m.lastView(), m.started.Journal.Now()
+		v := m.lastView()
+		j := m.started.Journal.Now()
 		m.mu.Lock()
 		why := m.catchUp.why
 		m.mu.Unlock()
 		trying := v.MayCatchUp() && why == ""
 		v.Local.Withheld = m.runsIntermediate()
-		cancelled, outdated := errors.Is(ctx.Err(), context.Canceled), v.Outdated()
+		cancelled := errors.Is(ctx.Err(), context.Canceled)
+		outdated := v.Outdated()
 		switch {
 		case cancelled:
 			m.started.AskedToEnd()

@@ -45,8 +45,10 @@ func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.runsIntermed
 // being fetched or can be installed, and why the member is still behind. The control loop decides its next step from
 // these, and publishes the reason. The caller holds m.mu.
 func (m *Member) observeCatchUp(v *decide.View) {
-	l, current := &v.Local, m.catchUp.target == targetKey(*v)
-	l.CanCatchUp, l.CatchingUp = current && m.catchUp.ready, current && m.catchUp.stop != nil && m.catchUp.failures == 0
+	l := &v.Local
+	current := m.catchUp.target == targetKey(*v)
+	l.CanCatchUp = current && m.catchUp.ready
+	l.CatchingUp = current && m.catchUp.stop != nil && m.catchUp.failures == 0
 	l.BelowFloor = m.belowFloor(*v)
 	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
 	l.Presence.Behind = m.catchUp.why
@@ -76,13 +78,15 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 	wants, why := m.shouldCatchUp(v)
 	m.mu.Lock()
 	m.view, m.view.Reports, m.betterLeader = *v, nil, v.FitterLeader()
-	newTarget, begun := m.catchUp.target != targetKey(*v), m.catchUp.stop != nil
+	newTarget := m.catchUp.target != targetKey(*v)
+	begun := m.catchUp.stop != nil
 	m.mu.Unlock()
 	wait.Signal(m.viewChanged)
 	if newTarget || !wants {
 		m.stopFetching()
 		m.mu.Lock()
-		m.catchUp, begun = catchUpState{target: targetKey(*v), why: why}, false
+		m.catchUp = catchUpState{target: targetKey(*v), why: why}
+		begun = false
 		m.mu.Unlock()
 	}
 	if wants && !begun {
@@ -100,8 +104,11 @@ func (m *Member) hasPreviousBinary(version string) bool {
 // shouldCatchUp reports whether this member should install the fleet's target version. If the member is behind but
 // blocked, why gives the reason.
 func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
-	j, state, kind := m.started.Journal.Now(), v.Run.Fleet, v.CatchUpKind()
-	to, b := state.Target.Version, j.Setback
+	j := m.started.Journal.Now()
+	state := v.Run.Fleet
+	kind := v.CatchUpKind()
+	to := state.Target.Version
+	b := j.Setback
 	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
 	retries := b.Version == to && b.Excused && b.Repeats+1 < limits.MaxTries
 	failed := slices.IndexFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Version == to })
@@ -150,7 +157,8 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure, the previous binary may be damaged
 				next, err = m.obtain(ctx, &v)
 				if kept && err != nil {
-					next, err = catchUpStep{archive: state.Target}, nil
+					next = catchUpStep{archive: state.Target}
+					err = nil
 				}
 			}
 			if ctx.Err() != nil {
@@ -161,7 +169,8 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 				continue
 			}
 			m.mu.Lock()
-			m.catchUp.ready, m.catchUp.step = true, next
+			m.catchUp.ready = true
+			m.catchUp.step = next
 			m.mu.Unlock()
 			m.Record.Wake()
 			return

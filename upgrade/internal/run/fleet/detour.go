@@ -27,13 +27,15 @@ func (m *Member) obtain(ctx context.Context, v *decide.View) (catchUpStep, error
 	if !untrusted(err) && reasonOf(err) != archive.NoPlatform {
 		return catchUpStep{target, rel}, err
 	}
-	cause, detour := err, "the feed has no other archive or required release for this member, unless it is withdrawn"
+	cause := err
+	detour := "the feed has no other archive or required release for this member, unless it is withdrawn"
 	archives, err := m.Detours(ctx, v.Local.Version, target.Version, m.started.Platform().String())
 	if err != nil {
 		detour = "the feed cannot help: " + err.Error()
 	}
 	for _, a := range archives {
-		r, isTarget := m.soloRun(v, a), a.Version == target.Version
+		r := m.soloRun(v, a)
+		isTarget := a.Version == target.Version
 		if a.Digest == target.Digest || !isTarget && (!untrusted(cause) || r.Kind == tracking.KindRollback) {
 			continue
 		}

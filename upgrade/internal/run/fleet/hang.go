@@ -41,7 +41,8 @@ func (m *Member) detectHang(ctx context.Context) {
 func (m *Member) reportHung(ctx context.Context) error {
 	defer m.Record.Wake()
 	return m.Record.EditReport(ctx, func(r *tracking.Report) error {
-		r.Presence.Hung, r.Presence.Unready = true, true
+		r.Presence.Hung = true
+		r.Presence.Unready = true
 		r.Presence.Behind = "its upgrade engine hangs; restart the server"
 		return nil
 	})

@@ -58,8 +58,10 @@ const maxRan = 32
 // running binary, the revision of the record, the outcomes of releases, and the oldest allowed version. It writes only
 // if something has changed.
 func (m *Member) updateJournal(v *decide.View) {
-	j, state := m.started.Journal.Now(), v.Run.Fleet
-	next, running := j.Fleet, archive.Digest(v.Local.Digest)
+	j := m.started.Journal.Now()
+	state := v.Run.Fleet
+	next := j.Fleet
+	running := archive.Digest(v.Local.Digest)
 	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
 	if next.Program != "" && next.Program != running && !upgraded {
 		// An operator or a rollback installed this binary, so do not replace it with the current target.

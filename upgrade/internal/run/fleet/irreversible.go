@@ -18,7 +18,8 @@ import (
 // running one can use the shared data. It works without an engine, because applications migrate their data before they
 // start one.
 func MarkIrreversible(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
-	product, version := started.Identity.Product, started.Identity.Version
+	product := started.Identity.Product
+	version := started.Identity.Version
 	if err := claimForProduct(ctx, backend.Record(), product); err != nil {
 		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
 	}
@@ -27,7 +28,8 @@ func MarkIrreversible(ctx context.Context, backend Backend, started *guard.Start
 		Swapped: func(old, next tracking.Run) { toNudge.add(keysToNudge(old, next)...) },
 	}})
 	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
-		v.Now, v.Local.Version = time.Now().UTC(), version
+		v.Now = time.Now().UTC()
+		v.Local.Version = version
 		if no := v.MayMigrate(); no != nil {
 			// The application may exit before it runs the engine, and its next start must be able to roll back.
 			if previous := started.Journal.Now().Barred(); previous != "" && v.Unshared(previous) {
@@ -69,7 +71,8 @@ func (m *Member) AllowRollback() error { return m.started.Journal.Edit((*journal
 // be written to the fleet's record. It is written only once, because an operator may retract it, and versions that
 // cannot be ordered would overwrite each other forever. Only the control loop calls this method.
 func (m *Member) mustShareIrreversible(v decide.View) bool {
-	j, running := m.started.Journal.Now(), archive.Digest(v.Local.Digest)
+	j := m.started.Journal.Now()
+	running := archive.Digest(v.Local.Digest)
 	recorded := v.ShareIrreversible().Do == decide.ActNothing
 	pending := m.started.CalledNoWayBack() && !m.irreversibleShared
 	m.irreversibleShared = m.irreversibleShared || pending && recorded

@@ -36,7 +36,8 @@ func readinessInterval(v *decide.View) time.Duration {
 // that it could roll back to, whether rollback is forbidden, the status to publish, and its progress toward the fleet's
 // target version.
 func (m *Member) Observe(v *decide.View) {
-	l, j := &v.Local, m.started.Journal.Now()
+	l := &v.Local
+	j := m.started.Journal.Now()
 	switch target := j.Target(); {
 	case l.OnTrial && !j.NoWayBack:
 		l.Fallback = j.OldVersion
@@ -46,9 +47,11 @@ func (m *Member) Observe(v *decide.View) {
 	l.IrreversibleUnshared, l.BarredVersion, l.Outcomes = m.mustShareIrreversible(*v), j.Barred(), j.Fleet.Outcomes
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l.Presence, l.ArchiveUnshared = m.presence, m.shared != v.Run.ID
+	l.Presence = m.presence
+	l.ArchiveUnshared = m.shared != v.Run.ID
 	run, lines := m.Output.Get()
-	l.Presence.OutputOf, l.Presence.Output = run, strings.Join(lines, "\n")
+	l.Presence.OutputOf = run
+	l.Presence.Output = strings.Join(lines, "\n")
 	m.observeCatchUp(v)
 }
 
@@ -56,15 +59,18 @@ func (m *Member) Observe(v *decide.View) {
 // in the member's report. presenceLoop also notifies the application when the binary becomes outdated.
 func (m *Member) presenceLoop(ctx context.Context) {
 	var lastReadyCheck time.Time
-	notified, retryDue := "", false
+	notified := ""
+	retryDue := false
 	for began := time.Now(); ctx.Err() == nil; {
-		v, pause := m.lastView(), presenceInterval
+		v := m.lastView()
+		pause := presenceInterval
 		m.mu.Lock()
 		unready := m.presence.Unready
 		m.mu.Unlock()
 		if unready || time.Since(lastReadyCheck) >= readinessInterval(&v) {
 			err := m.Health.Ready(ctx)
-			unready, lastReadyCheck = err != nil, time.Now()
+			unready = err != nil
+			lastReadyCheck = time.Now()
 			m.setPresence(func(p *tracking.Presence) {
 				p.Unready = unready
 				if err == nil || m.notReady == nil {
@@ -200,7 +206,8 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 		return
 	}
 	r := m.Report(ctx)
-	m.reported, m.reportExpires = sources, time.Time{}
+	m.reported = sources
+	m.reportExpires = time.Time{}
 	// These parts change with time, or with files that others write, so a report that has one expires at once.
 	if r.Bake == nil && !r.Setback.Pending && len(r.Old) == 0 && r.Data == nil {
 		m.reportExpires = time.Now().Add(maxReportAge)
@@ -209,7 +216,8 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 	// Avoid needless writes: the end of an observation shifts slightly all the time, and by minutes while its run is
 	// working.
 	for _, pair := range [][2]*api.StatusBake{{m.peer.Bake, r.Bake}, {m.peer.Observation, r.Observation}} {
-		was, is := pair[0], pair[1]
+		was := pair[0]
+		is := pair[1]
 		bothHaveEnd := was != nil && is != nil && !was.Until.IsZero() && !is.Until.IsZero()
 		if bothHaveEnd && (m.view.Run.Status == tracking.Working || is.Until.Sub(was.Until).Abs() < time.Minute) {
 			is.Until = was.Until
@@ -236,7 +244,8 @@ func (m *Member) setPresence(edit func(*tracking.Presence)) {
 // Reports reads the reports of the other healthy members from the record, and returns them by ID. It implements
 // peer.Relay.
 func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
-	ids, found := m.healthyPeers(members), map[string]api.PeerReport{}
+	ids := m.healthyPeers(members)
+	found := map[string]api.PeerReport{}
 	var all decide.View
 	if len(ids) > 2 { // a follower that needs only the leader's report must not read them all
 		var err error
@@ -252,7 +261,8 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 		var peer api.PeerReport
 		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && peer.Member == id {
 			// A hung engine sets Unready too, which does not mean that the application has stopped serving.
-			peer.Ready, peer.At = !r.Presence.Unready || r.Presence.Hung, r.At
+			peer.Ready = !r.Presence.Unready || r.Presence.Hung
+			peer.At = r.At
 			found[id] = peer
 		}
 	}

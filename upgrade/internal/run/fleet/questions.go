@@ -53,7 +53,9 @@ func (m *Member) EndBake(ctx context.Context, members []cluster.Member) map[stri
 // ask writes q to the record, waits for the other healthy members to answer, and returns the answers by ID. It stops
 // waiting for a member that misses its heartbeats, and waits at most decide.SkipTimeout, as a run would.
 func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) map[string]peer.Answer {
-	open, answers, store := m.healthyPeers(members), map[string]peer.Answer{}, m.backend.Record()
+	open := m.healthyPeers(members)
+	answers := map[string]peer.Answer{}
+	store := m.backend.Record()
 	if len(open) == 0 {
 		return answers
 	}
@@ -133,7 +135,8 @@ func (a *answerer) answerNew(ctx context.Context) error {
 
 // answer carries out another member's request q, and writes the result to the record.
 func (m *Member) answer(ctx context.Context, q question) {
-	a, err := answer{ID: q.ID}, errors.New("it does not support that request")
+	a := answer{ID: q.ID}
+	err := errors.New("it does not support that request")
 	switch {
 	case q.Check != nil:
 		q.Check.Here = true

@@ -70,7 +70,9 @@ func (s *Self) Describe(ctx context.Context) context.Context {
 // Attach wraps the restart method m so that it reports the stages of a hand-over to s, through the hooks of package
 // linger. Only restart.Sockets.HandOver calls these hooks.
 func (s *Self) Attach(m restart.Method) restart.Method {
-	check, warnings, start := m.Check, m.Warnings, m.Restart
+	check := m.Check
+	warnings := m.Warnings
+	start := m.Restart
 	if warnings != nil {
 		m.Warnings = func(ctx context.Context) []error { return warnings(s.Describe(ctx)) }
 	}
@@ -81,7 +83,9 @@ func (s *Self) Attach(m restart.Method) restart.Method {
 		h := &handOver{Self: s, engine: ctx}
 		resume := sync.OnceValue(h.resume)
 		err := start(linger.With(s.Describe(ctx), func(hooks *linger.Hooks) {
-			hooks.Begin, hooks.EndStandby, hooks.End = h.begin, h.retire, h.end
+			hooks.Begin = h.begin
+			hooks.EndStandby = h.retire
+			hooks.End = h.end
 			hooks.Unfit = s.Unfit
 
 			// A waiting command must not get the status from before the hand-over.
@@ -138,7 +142,8 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 	h.fenced.Store(true)
 	h.Started.Journal.Lend()
 	h.Started.PauseMarks()
-	h.standby, h.resumed = holds, make(chan struct{})
+	h.standby = holds
+	h.resumed = make(chan struct{})
 	h.update(func() {})
 	h.watching.Go(h.trackWork)
 	h.watching.Go(func() { h.watch(running) })
@@ -206,13 +211,17 @@ func (h *handOver) update(edit func()) {
 	e := &h.entry
 	if h.terms.Holds == nil {
 		work := h.standby()
-		e.Connections, e.Jobs = work.Connections, work.Jobs
+		e.Connections = work.Connections
+		e.Jobs = work.Jobs
 	} else {
 		work := h.terms.Holds()
-		e.Connections, e.Jobs, e.InStop = work.Connections, work.Jobs, work.InStop
+		e.Connections = work.Connections
+		e.Jobs = work.Jobs
+		e.InStop = work.InStop
 		e.State, e.Until = api.OldFinishing, work.Until.UTC()
 		if work.Hurried {
-			e.State, e.Until = api.OldStopping, time.Time{}
+			e.State = api.OldStopping
+			e.Until = time.Time{}
 		}
 	}
 	if h.file != nil && *e != was {
@@ -234,7 +243,8 @@ func (h *handOver) watch(running archive.Digest) {
 			h.requestStop(why)
 		}
 		// Require two polls in a row, since a process without work is briefly listed as an old one.
-		was, limit := tooMany, h.limit()
+		was := tooMany
+		limit := h.limit()
 		tooMany = limit > 0 && h.countNewer() >= limit
 		if tooMany && was {
 			h.requestStop(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
@@ -266,7 +276,8 @@ func (h *handOver) countNewer() (n int) {
 func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 	// Another binary has made an irreversible change to the data.
 	t := j.Target()
-	migrated, rollbackForbidden := j.Migrated() && j.New != running, t != nil && t.Shut && t.New != running
+	migrated := j.Migrated() && j.New != running
+	rollbackForbidden := t != nil && t.Shut && t.New != running
 	if migrated || rollbackForbidden {
 		return errors.New("its version cannot use the data any more")
 	}

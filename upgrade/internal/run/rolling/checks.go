@@ -100,7 +100,8 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 	err = r.c.Turn.Startable(ctx, skip)
 	// That check's text is about upgrades.
 	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart {
-		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then repeat the command"
+		no.Checks = nil
+		no.Remedy = "fix that on " + r.c.Self + ", which keeps running meanwhile; then repeat the command"
 		newPackage := own.Packaged && own.AtPath == api.AtPathOther
 		if want.Installed || newPackage {
 			no.Remedy += ", with --skip-check next-start if only the new version accepts these settings"

@@ -103,7 +103,8 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.I
 // checkData returns why the installed file must not use the data, or nil. Only an older version is put to the Readable
 // hook, whose answer replaces an earlier objection.
 func (r *Restarter) checkData(ctx context.Context, file decide.InstalledFile, older bool) error {
-	b, digest := r.c.Started.Barrier(), archive.Digest(file.Digest)
+	b := r.c.Started.Barrier()
+	digest := archive.Digest(file.Digest)
 	if older {
 		if why, _ := r.c.Checker.AskReadable(ctx, file.Version); why != "" {
 			return errors.New(why)
@@ -166,7 +167,9 @@ func (r *Restarter) recordReadable(ctx context.Context, v *decide.View, from str
 // guardData returns ctx with the check that keeps this process from resuming on data that its successor has changed.
 // A successor may crash before it asks its own Readable hook, so this process asks too, if its hook knows its version.
 func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Context {
-	b, own, running := r.c.Started.Barrier(), v.Local.Version, archive.Digest(v.Local.Digest)
+	b := r.c.Started.Barrier()
+	own := v.Local.Version
+	running := archive.Digest(v.Local.Digest)
 	b.From = running // it may write a mark for its successor
 	before, _ := r.c.Checker.AskReadable(ctx, own)
 	resumable := func(dataOpen bool) error {

@@ -95,7 +95,8 @@ func New(c Config) *Restarter {
 // predecessor must keep standing by. If such a process runs out of time or loses its turn, Observe shuts it down in
 // favor of that predecessor.
 func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool) {
-	current, l := cmp.Or(v.Run.Restart, &tracking.Restart{}), &v.Local.Restart
+	current := cmp.Or(v.Run.Restart, &tracking.Restart{})
+	l := &v.Local.Restart
 	t := cmp.Or(current.Turn, &tracking.Turn{})
 	if current.ID != r.id {
 		r.attempt = attempt{id: current.ID}
@@ -107,7 +108,8 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 		stage += string(t.State)
 	}
 	if stage != r.stage || l.StaggerLeft > 0 {
-		r.stage, r.stageSince = stage, time.Now()
+		r.stage = stage
+		r.stageSince = time.Now()
 	}
 	l.Elapsed, l.Standby, l.BeforeStart = time.Since(r.stageSince), r.c.Old.StandsBy(), r.c.BeforeStart
 	if d := r.drained.Load(); d != nil {
@@ -135,7 +137,8 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 		if current.Installed && r.file.Digest == v.Local.Digest {
 			l.Obstacle = r.checkSkippable(inRestart, current)
 		} else {
-			l.Obstacle, l.BusyLimit = r.askBusy(inRestart, current), r.c.App.BusyTimeout
+			l.Obstacle = r.askBusy(inRestart, current)
+			l.BusyLimit = r.c.App.BusyTimeout
 		}
 	}
 	if current.Installed && current.InProgress() {
@@ -164,9 +167,13 @@ func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Resta
 	}
 	ctx, cancel := wait.Within(ctx, limits.ReadyTimeout)
 	defer cancel()
-	reason, state, err := reasons.CatchingUp, "is catching up", r.c.Cluster.Sync(ctx)
+	reason := reasons.CatchingUp
+	state := "is catching up"
+	err := r.c.Cluster.Sync(ctx)
 	if err == nil {
-		reason, state, err = reasons.ReadyHookNotReady, "is not ready", r.c.Health.Ready(ctx)
+		reason = reasons.ReadyHookNotReady
+		state = "is not ready"
+		err = r.c.Health.Ready(ctx)
 	}
 	if err != nil {
 		r.readySince = time.Time{}
@@ -218,7 +225,9 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 	if r.busy != nil && !overruled && time.Since(r.busyAt) < r.delay.Interval {
 		return r.busy
 	}
-	r.busy, r.busyAt, r.overruled = nil, time.Now(), ""
+	r.busy = nil
+	r.busyAt = time.Now()
+	r.overruled = ""
 	if overruled {
 		r.departure.SkipBusy()
 		return nil

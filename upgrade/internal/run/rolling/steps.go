@@ -105,7 +105,8 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	ctx, cancel := wait.Within(ctx, v.Run.Restart.Rules.RestartLease) // clients are waiting
 	defer cancel()
 	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {
-		now.Now, now.Local = time.Now().UTC(), v.Local
+		now.Now = time.Now().UTC()
+		now.Local = v.Local
 		return now.AskRestart(r.id, lease.Nonce, limit), nil
 	})
 }
@@ -165,7 +166,8 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	}
 	standby, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	began, limit := time.Now(), current.Turn.Confirm
+	began := time.Now()
+	limit := current.Turn.Confirm
 	if r.c.App.Restart.ConfirmTimeout > 0 { // this process stands by, and stops a successor that does not withdraw
 		defer time.AfterFunc(limit+current.Rules.RestartLease/2, func() {
 			select {
@@ -186,7 +188,8 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	countAgain()
 	r.Undrain()
 	r.c.Log.Error("the restart failed", "error", err)
-	cause, report := ": "+err.Error(), ""
+	cause := ": " + err.Error()
+	report := ""
 	if r.c.App.Restart.Overlaps && time.Since(began) >= limit {
 		cause = fmt.Sprintf(": the new process did not stay ready within %v", limit)
 	}

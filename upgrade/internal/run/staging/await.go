@@ -49,7 +49,8 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 			Message: "the archive was removed while members were fetching it", Remedy: "stage it again"}
 	case last.Status == tracking.Failed && last.Staged.IsZero():
 		no := api.RefuseArchive(&archive.Error{Reason: last.Reason})
-		no.Member, no.Message = last.FailedMember, last.FinalState
+		no.Member = last.FailedMember
+		no.Message = last.FinalState
 		no.Remedy = cmp.Or(no.Remedy, "fix the cause on "+last.FailedMember+", then stage it again")
 		return nil, no
 	}

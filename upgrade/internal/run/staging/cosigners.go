@@ -37,16 +37,19 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 // belongs to an installed binary. That binary then remains a trusted rollback target if one of its keys is revoked. If
 // some signatures cannot be verified yet, head is saved too, for a later binary with more keys.
 func (t Trust) recordSignatures(head archive.Head) error {
-	binary, claimed := t.listedBinary(head), head.Signers()
+	binary := t.listedBinary(head)
+	claimed := head.Signers()
 	j := t.Journal.Now()
-	known, verified := j.SignedBy(binary), t.signersOf(binary, &head)
+	known := j.SignedBy(binary)
+	verified := t.signersOf(binary, &head)
 	if len(known) == 0 || !containsAll(claimed, known) || containsAll(known, claimed) {
 		return nil
 	}
 	if containsAll(known, verified) && j.SignedHead(binary) != nil {
 		return nil
 	}
-	all, pending := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, verified)))), &head
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, verified))))
+	pending := &head
 	if containsAll(all, claimed) {
 		pending = nil
 	}
@@ -61,7 +64,9 @@ func (t Trust) signersOf(binary archive.Digest, head *archive.Head) []string {
 		return nil
 	}
 	p := t.Configured
-	p.AllowUnsigned, p.Floor, p.AnyTime = false, 0, true
+	p.AllowUnsigned = false
+	p.Floor = 0
+	p.AnyTime = true
 	rel, err := p.CheckHead(*head)
 	if err != nil || t.BinaryIn(rel).Digest != binary {
 		return nil

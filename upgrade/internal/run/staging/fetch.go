@@ -78,7 +78,8 @@ func (s *Stager) fetchForRequest(ctx context.Context, r *tracking.Run) error {
 	if !(&decide.View{Fleet: s.c.Shared != nil, Run: *r}).FetchesByWave() {
 		return nil
 	}
-	w, digest := s.writerFor(r), archive.Digest(r.Archive.Digest)
+	w := s.writerFor(r)
+	digest := archive.Digest(r.Archive.Digest)
 	if _, err := s.readHead(ctx, digest); !errors.Is(err, fs.ErrNotExist) || r.Archive.Size > s.c.Trust.maxArchive() {
 		return nil
 	}

@@ -58,7 +58,9 @@ func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.L
 	s.sweptFor = "" // the record may have changed, and no longer reference the unpacked files
 	switch p := s.progressOf(r.ID); {
 	case err == nil:
-		s.verified, p.lacks, p.lost = rel, nil, false
+		s.verified = rel
+		p.lacks = nil
+		p.lost = false
 	case missing:
 		p.lost = true
 	case refetch:
@@ -127,7 +129,8 @@ func (s *Stager) setLack(lack tracking.Lack) {
 	s.mu.Lock()
 	p := s.progressOf(lack.Run)
 	changed := p.lacks == nil || p.lacks.Reason != lack.Reason
-	p.lacks, p.lost = &lack, p.lost || lack.Refused
+	p.lacks = &lack
+	p.lost = p.lost || lack.Refused
 	s.mu.Unlock()
 	if changed {
 		s.c.Log.Warn("cannot get the release", "run", lack.Run, "reason", lack.Reason, "text", lack.Text)
@@ -170,7 +173,11 @@ func (s *Stager) readHead(ctx context.Context, d archive.Digest) (archive.Head, 
 // there is none. It only identifies the binary, so it turns off the checks of signatures, expiry and downgrades.
 func (t Trust) listedBinary(head archive.Head) archive.Digest {
 	p := t.Policy()
-	p.Keys, p.Threshold, p.AllowUnsigned, p.Floor, p.AnyTime = nil, 0, true, 0, true
+	p.Keys = nil
+	p.Threshold = 0
+	p.AllowUnsigned = true
+	p.Floor = 0
+	p.AnyTime = true
 	rel, err := p.CheckHead(head)
 	if err != nil {
 		return ""

@@ -21,7 +21,8 @@ func (t Trust) liftsFloor(r *tracking.Run) bool {
 // A release below the highest counter installed here (the floor) must be signed, at least as new as one of the binaries
 // on this machine, and no older than the last irreversible upgrade.
 func (t Trust) AdmitOlder(rel archive.Release) error {
-	j, to := t.Journal.Now(), rel.Manifest.Version
+	j := t.Journal.Now()
+	to := rel.Manifest.Version
 	notNewer := func(limit string) bool { return to != "" && version.AtMost(limit, to) }
 	var why string
 	switch have := t.OnDisk(); {

@@ -20,9 +20,11 @@ import (
 // done, because the member that received the upload may still be writing the archive there. Lack of space and lasting
 // failures appear in this member's report.
 func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
-	began, fulls := time.Now(), 0
+	began := time.Now()
+	fulls := 0
 	for attempt := 0; ; attempt++ {
-		w, next := s.writerFor(r), backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
+		w := s.writerFor(r)
+		next := backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
 		err := w.ensureSpace(ctx, nil, r.Archive.Size, 1, archive.Digest(r.Archive.Digest))
 		fits := err == nil
 		if fits {
@@ -35,7 +37,8 @@ func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
 		case full:
 			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: "cannot store the archive: " + err.Error()})
 			if fits {
-				next, fulls = peer.DiskFullDelay(fulls), fulls+1
+				next = peer.DiskFullDelay(fulls)
+				fulls = fulls + 1
 			}
 		case time.Since(began) > 10*time.Second:
 			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: "cannot fetch the archive: " + err.Error()})
@@ -65,7 +68,8 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive", a.Size, limit)
 	}
 	s.pinned.Store(true)
-	w, digest := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(&r)}, archive.Digest(a.Digest)
+	w := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(&r)}
+	digest := archive.Digest(a.Digest)
 	rel, _, err := w.verify(ctx, digest)
 	if errors.Is(err, fs.ErrNotExist) || err != nil && s.isCorrupt(ctx, digest) {
 		if err = w.ensureSpace(ctx, nil, a.Size, 1); err == nil {

@@ -82,7 +82,8 @@ func (s *Stager) Observe(v *decide.View) {
 		l.VerifiedSums = string(s.verified.Release().Sums)
 	}
 	if p := s.progress; p.run == v.Run.ID {
-		l.ArchiveMissing, l.FetchFailure = p.lost, p.lacks
+		l.ArchiveMissing = p.lost
+		l.FetchFailure = p.lacks
 		if p.installed {
 			l.VerifiedSums = v.Run.Archive.Sums
 		}

@@ -16,7 +16,9 @@ func (t Trust) Supplies(v *decide.View, head archive.Head) (*archive.Release, er
 	p := t.Policy()
 	floor := p.Floor
 	// Require a signature, but ignore the minimum release counter (Floor). Expiry is checked below.
-	p.Floor, p.AllowUnsigned, p.AnyTime = 0, false, true
+	p.Floor = 0
+	p.AllowUnsigned = false
+	p.AnyTime = true
 	rel, err := p.CheckHead(head)
 	if err != nil || !v.StoresOnly(rel.Manifest.Version, rel.Manifest.Counter, floor) {
 		return nil, nil

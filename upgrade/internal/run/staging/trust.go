@@ -22,7 +22,8 @@ type Trust struct {
 // unsigned releases after a signed one.
 func (t Trust) Policy() archive.Policy {
 	p, j := t.Configured, t.Journal.Now()
-	p.Floor, p.AllowUnsigned = j.Floor, p.AllowUnsigned && !j.Signed
+	p.Floor = j.Floor
+	p.AllowUnsigned = p.AllowUnsigned && !j.Signed
 	return p
 }
 

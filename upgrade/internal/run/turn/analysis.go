@@ -28,7 +28,8 @@ func (t *Turn) AnalysisLimit(rules *tracking.Rules) time.Duration {
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
 // current traffic as the baseline. It is zero for catching up, and if the analysis is skipped.
 func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
-	r, configured := v.Run, t.c.Trial.c.Limits
+	r := v.Run
+	configured := t.c.Trial.c.Limits
 	catchesUp := t.c.permitted != nil
 	if catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
 		return journal.Analysis{}
@@ -50,7 +51,8 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 
 // nextRollback returns the journal entry for the binary that the rollback of v restores.
 func (t *Turn) nextRollback(v *decide.View, analysis journal.Analysis) journal.Rollback {
-	r, j := &v.Run, t.journal()
+	r := &v.Run
+	j := t.journal()
 	running := archive.Digest(v.Local.Digest)
 	damaged := v.Local.Standing.Damaged != ""
 	blamed := slices.ContainsFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Program == running })

@@ -28,14 +28,16 @@ func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 	}
 	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Digest), Analyzed: decide.Judges(&r)}
 	b.Restored = r.Kind == tracking.KindRollback
-	b.Time, b.Left = r.Rules.BakeTime, r.Rules.BakeTime
+	b.Time = r.Rules.BakeTime
+	b.Left = r.Rules.BakeTime
 	return t.completeBake(ctx, b, health.Waives(r))
 }
 
 // updateWatch notes in the journal that the run of an observed binary has ended. If an earlier run has upgraded this
 // member, and the present one installs the same binary on others, it observes the binary as part of that run.
 func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
-	j, s := t.journal(), t.Started
+	j := t.journal()
+	s := t.Started
 	b, target := j.Bake, j.Target()
 	inRun := s.Observed() && !b.Observation().Late
 	runsNewBinary := target != nil && string(target.New) == v.Local.Digest
@@ -49,7 +51,11 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 		if b.Program != target.New || b.Failed != "" || b.Restored {
 			b = journal.Bake{Program: target.New}
 		}
-		b.Run, b.Time, b.Left, b.Analyzed, b.Over = v.Run.Chain(), 0, 0, true, false
+		b.Run = v.Run.Chain()
+		b.Time = 0
+		b.Left = 0
+		b.Analyzed = true
+		b.Over = false
 		if !b.Crashing { // earlier crashes must not count toward a rollback in this run
 			b.Crashes = 0
 			b.Panics = 0
@@ -74,7 +80,9 @@ func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
 	b := journal.Bake{Program: j.New, Analyzed: a.ID != "" && a.New == j.New}
 	b.Run, b.Time, b.Left = v.SharedBake()
 	if b.Left <= 0 {
-		b.Run, b.Time, b.Left = a.Run, 0, -1
+		b.Run = a.Run
+		b.Time = 0
+		b.Left = -1
 		b.Restored = j.IsRollback()
 		if !b.Analyzed {
 			return journal.Bake{}
@@ -88,7 +96,9 @@ func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
 func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) journal.Bake {
 	b.Version, b.Lapses = t.Started.Identity.Version, time.Now().Add(b.Left+limits.MaxDowntime).UTC()
 	b.Limit, b.ArgsSum = cmp.Or(max(t.c.Limits.StartLimit, 0), limits.DefaultStartLimit), journal.SumArgs(t.Started.Start.Args)
-	b.WasReady, b.Running, b.Process = t.journal().WasReady || !waived, true, t.Started.ProcessID
+	b.WasReady = t.journal().WasReady || !waived
+	b.Running = true
+	b.Process = t.Started.ProcessID
 	if why, known := t.c.Checker.WhyNoRollback(ctx); known || !b.IsWatch() {
 		b.NoRollback = why
 	}

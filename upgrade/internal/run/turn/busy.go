@@ -74,6 +74,7 @@ func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, delay departure.D
 		if !swapped || next == nil {
 			return
 		}
-		b, written = next, time.Now()
+		b = next
+		written = time.Now()
 	}
 }

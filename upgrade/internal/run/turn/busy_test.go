@@ -32,7 +32,8 @@ func busyOn(ids ...string) *jobs {
 }
 
 func (j *jobs) inFleet(id string, c *Config) {
-	c.MemberTimeout, c.BusyTimeout = time.Minute, 5*time.Minute
+	c.MemberTimeout = time.Minute
+	c.BusyTimeout = 5 * time.Minute
 	c.Busy = func(context.Context) string {
 		reason, _ := j.LoadOrStore(id, "")
 		return reason.(string)
@@ -190,7 +191,8 @@ func TestBusyInAFleet(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, fetchByWave := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("waves, fetch by wave ", fetchByWave), func(t *testing.T) {
-			j, waves := busyOn("b", "d"), tracking.Rollout{Waves: "1,2", FetchByWave: fetchByWave}
+			j := busyOn("b", "d")
+			waves := tracking.Rollout{Waves: "1,2", FetchByWave: fetchByWave}
 			f := NewServers(t, j.inFleet, "a", "b", "c", "d", "e", "f")
 			if _, err := f.At("a").Stage(f.Ctx, strings.NewReader(string(f.Release("1.1.0"))),
 				StageOptions{FetchByWave: fetchByWave}); err != nil {

@@ -97,7 +97,8 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 	m := c.machine(skip)
 	if !rel.IsZero() {
 		r := rel.Release()
-		m.Release, m.Staged = &r, true
+		m.Release = &r
+		m.Staged = true
 		m.NextIsLegacy = func() bool { return hasOlderLibrary(ctx, rel, c.Trust.BinaryIn(r).Name) }
 	}
 	return m
@@ -183,7 +184,9 @@ func (c *Checker) checkUpgrade(ctx context.Context, v *decide.View) tracking.Che
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, soleFailedCheck(no)
 	}
 	if errors.As(c.Trust.Admit(&v.Run, rel), &no) && result.Target != v.Local.Digest {
-		result.Reason, result.Text, result.Check = no.Reason, staging.NotAccepted+no.Message, ""
+		result.Reason = no.Reason
+		result.Text = staging.NotAccepted + no.Message
+		result.Check = ""
 	}
 	return result
 }
@@ -212,7 +215,8 @@ func (c *Checker) StagedLacks(ctx context.Context, r *tracking.Run, mark string)
 // probe briefly starts the binary of rel, and verifies the product, version and variant that it reports. It runs a copy
 // next to the installed binary, since the archive store may be mounted noexec.
 func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answer, err error) {
-	r, product := rel.Release(), c.Started.Identity.Product
+	r := rel.Release()
+	product := c.Started.Identity.Product
 	file := c.Trust.BinaryIn(r)
 	src, _, err := rel.Open(ctx, file.Name)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 // pass.
 func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, r *tracking.Run, a tracking.Archive,
 	skip []string) (tracking.Checked, *api.Refusal) {
-	result, rel := tracking.Checked{Run: r.ID, Target: v.Local.Digest}, c.Release()
+	result := tracking.Checked{Run: r.ID, Target: v.Local.Digest}
+	rel := c.Release()
 	held := r.Status == tracking.Working && !rel.IsZero() && string(rel.Release().Sums) == a.Sums
 	var err error
 	if held {
@@ -46,7 +47,8 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, 
 	m := c.machineFor(ctx, rel, skip)
 	m.Withdrawn, m.Rollback = nil, true // as for a rollback to the previous binary
 	result, checks := c.checkRelease(ctx, m, r.ID, rel)
-	result.FromArchive, result.Version = true, cmp.Or(result.Version, a.Version)
+	result.FromArchive = true
+	result.Version = cmp.Or(result.Version, a.Version)
 	var no *api.Refusal
 	if errors.As(precheck.Refuse(checks), &no) {
 		no.Reason = reasons.NoPrevious // the others roll back without this member

@@ -47,7 +47,9 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	}
 	skip := waiveIfOutdated(&v, c.Skipped(&v, opt)) // a binary that is too old for its fleet need not be ready
 	m := c.machine(skip)
-	m.Release, m.Staged, m.Ready = rel, rel != nil && opt.Head == nil, c.Health.Ready
+	m.Release = rel
+	m.Staged = rel != nil && opt.Head == nil
+	m.Ready = c.Health.Ready
 	m.Start = c.startLimits()
 	if opt.Probe && m.Staged && v.Run.Status == tracking.Staged {
 		c.addProbe(&m, new(atomic.Pointer[guard.Answer]), func(ctx context.Context) (archive.Verified, error) {
@@ -117,14 +119,17 @@ func (c *Checker) candidate(ctx context.Context, v *decide.View, opt api.CheckOp
 		if no.Kind == api.Unavailable || no.Kind == api.Short {
 			return nil, nil, no
 		}
-		k.ID, k.Reason, k.Result = archiveCheck(no), no.Reason, api.Fail
+		k.ID = archiveCheck(no)
+		k.Reason = no.Reason
+		k.Result = api.Fail
 		k.Title, k.Seen = "This server rejects the archive.", fmt.Sprintf("%s (%s)", no.Message, no.Reason)
 		k.Fix = api.Fix{Text: cmp.Or(no.Remedy, "recreate the archive with upgrade pack, and sign it"), Where: c.Self}
 		return nil, []api.Check{k}, nil
 	}
 	k.Title = strings.Join(append([]string{"signed by"}, rel.SignedBy...), " ")
 	if rel.Unsigned {
-		k.Severity, k.Result = api.Warning, api.Fail
+		k.Severity = api.Warning
+		k.Result = api.Fail
 		k.Title = "This archive is not signed; this server accepts it anyway."
 		k.Fix = api.Fix{Text: "sign it, and give the server the public key instead of allowing unsigned archives"}
 	}

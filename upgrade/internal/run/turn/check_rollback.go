@@ -39,10 +39,12 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
 	r.Rules.RestoreData = opt.RestoreData
 	result, no := c.ForRollback(ctx, v, &r, opt.Skip)
-	report.Ready, report.Checks = no == nil, []api.Check{}
+	report.Ready = no == nil
+	report.Checks = []api.Check{}
 	report.Rollback = &api.RollbackCheck{Reason: result.Reason, Message: result.Text}
 	if no != nil {
-		report.Checks, report.Rollback.Remedy = append(report.Checks, no.Checks...), no.Remedy
+		report.Checks = append(report.Checks, no.Checks...)
+		report.Rollback.Remedy = no.Remedy
 	}
 	return report
 }
@@ -51,7 +53,8 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 // this machine can roll back to it. A refusal is also copied into the result. The result is zero if a fleet member has
 // to fetch the archive first.
 func (c *Checker) checkRollback(ctx context.Context, v *decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
-	running, to := archive.Digest(v.Local.Digest), r.Archive.Version
+	running := archive.Digest(v.Local.Digest)
+	to := r.Archive.Version
 	defer c.Binaries.HoldTarget()()
 
 	// A check of the last good release must not change the binary that an automatic rollback restores.
@@ -64,7 +67,8 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, r tracking.
 	var no *api.Refusal
 	switch target, why := rollbackTarget(c.journal(), &r, running, v.Local.Version); {
 	case target != nil:
-		result.Target, result.Version = string(target.Old), target.OldVersion
+		result.Target = string(target.Old)
+		result.Version = target.OldVersion
 		if keys := c.Trust.Revoked(); len(keys) > 0 {
 			c.Log.Warn("the rollback target was signed by a key that is no longer trusted",
 				"version", target.OldVersion, "key", keys, "by", r.By)
@@ -130,7 +134,8 @@ const rollForward = "build a newer release instead, and install that"
 // checkTarget verifies that the previous binary on disk matches target and can read the data. With restore, it verifies
 // instead that the copy of the data can be restored.
 func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
-	to, path := target.OldVersion, c.Started.Program.PreviousPath()
+	to := target.OldVersion
+	path := c.Started.Program.PreviousPath()
 	switch d, err := c.Binaries.PreviousDigest(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
 		return c.refuse(reasons.NoPrevious, "does not keep "+to+" any more", rollForward)

@@ -54,7 +54,8 @@ func TestRollbackTargetFromJournal(t *testing.T) {
 				t.Fatal(err)
 			}
 			v := new(decide.View)
-			v.Local.Version, v.Local.Digest = c.runs, "d"+c.runs
+			v.Local.Version = c.runs
+			v.Local.Digest = "d" + c.runs
 			got, _ := (*Private[*turn.Checker](p.Orchestrator)).ForRollback(t.Context(), v, &c.run, nil)
 			// A target is refused too, because its file does not exist.
 			if why := strings.TrimPrefix(got.Text, "m1 "); got.Version != c.to || c.to == "" && why != c.why {

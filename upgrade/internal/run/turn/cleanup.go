@@ -65,7 +65,8 @@ func (t *Turn) finalize(ctx context.Context, key string) error {
 	}
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.WithoutTarget()
-		j.Commit, j.Bake = key, journal.Bake{}
+		j.Commit = key
+		j.Bake = journal.Bake{}
 	})
 	if err != nil || t.c.Committed == nil {
 		return err

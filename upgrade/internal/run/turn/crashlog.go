@@ -18,7 +18,8 @@ func (p *Parts) trace() crashlog.Trace {
 // CollectOutput saves the last output of the new binary if it has failed, and removes the marker file once the turn and
 // the observation are over. The loop calls it before each step, so the output is available before the failure is recorded.
 func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
-	j, own := t.journal(), v.Run.Turn(t.Self)
+	j := t.journal()
+	own := v.Run.Turn(t.Self)
 	if v.Run.Status == tracking.None {
 		t.Output.Retain("")
 	} else {

@@ -156,7 +156,8 @@ func TestCatchUpNotifiesOfCutWork(t *testing.T) {
 func TestLongStop(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	slow := func(c *Config) {
-		c.StopTimeout, c.ConfirmTimeout = 10*time.Minute, time.Minute
+		c.StopTimeout = 10 * time.Minute
+		c.ConfirmTimeout = time.Minute
 		c.Stop = func(context.Context) error { time.Sleep(5 * time.Minute); return nil }
 	}
 	watch := func(t *testing.T, p *Proc) {

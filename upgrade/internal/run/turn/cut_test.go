@@ -71,7 +71,11 @@ type hungLogger struct {
 func (l hungLogger) Info(string, ...any) { _ = l.d.hook(context.Background()) }
 
 func allHooksHang(c *Config, d *deadlock) {
-	c.Drain, c.Stop, c.Ready, c.Startable, c.Logger = d.drain, d.hook, d.hook, d.hook, hungLogger{c.Logger, d}
+	c.Drain = d.drain
+	c.Stop = d.hook
+	c.Ready = d.hook
+	c.Startable = d.hook
+	c.Logger = hungLogger{c.Logger, d}
 	c.Ended = func(ctx context.Context, _ Ending) error { return d.hook(ctx) }
 	c.Notify = func(ctx context.Context, _ Notice) error { return d.hook(ctx) }
 }
@@ -113,7 +117,8 @@ func TestRollbackDespiteHooks(t *testing.T) {
 // The first alarm is sent while the rollback is refused, and its Notify never returns.
 func TestBakeRollbackDespiteHooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, readableAt := &deadlock{t: t}, time.Now().Add(8*time.Minute)
+		d := &deadlock{t: t}
+		readableAt := time.Now().Add(8 * time.Minute)
 		f := NewClusterWith(t, func(c *Config) {
 			d.in(allHooksHang)(c)
 			c.BakeTime, c.Readable = time.Hour, func(context.Context, string) error {
@@ -155,7 +160,8 @@ func TestLocalRollbackReportsCut(t *testing.T) {
 		d.Store(true)
 		f := NewClusterWith(t, func(c *Config) {
 			d.in(allHooksHang)(c)
-			c.ConfirmTimeout, c.Restart.Last = time.Minute, func() restart.Report { return restart.Report{Cut: 2} }
+			c.ConfirmTimeout = time.Minute
+			c.Restart.Last = func() restart.Report { return restart.Report{Cut: 2} }
 		}, "m1")
 		f.Install("1.1.0")
 		f.TranscriptHas("member.cut", "closed 2 connections")

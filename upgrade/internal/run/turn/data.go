@@ -80,7 +80,8 @@ func (d *Data) prepareCopies(v *decide.View, next string) (notes []string, err e
 	if d == nil {
 		return nil, nil
 	}
-	olderLibrary, to := !datafiles.SupportedBy(next), v.TargetVersion(v.Self)
+	olderLibrary := !datafiles.SupportedBy(next)
+	to := v.TargetVersion(v.Self)
 	if err := errors.Join(d.files.Announce(replicated(v)), d.files.BeginTurn(olderLibrary)); err != nil {
 		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
 	}
@@ -124,7 +125,8 @@ func (d *Data) beforeInstall(v *decide.View, overlaps bool, stopErr error) error
 // addOutcome adds to r, the next state of v.Run, what a rollback did with this member's data. It acts only in the step
 // in which the member reports that it has rolled back.
 func (d *Data) addOutcome(v *decide.View, r *tracking.Run) {
-	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
+	was := v.Run.Turn(v.Self)
+	is := r.Turn(v.Self)
 	if d == nil || was == nil || is == nil || was.State == is.State || r.ID != v.Run.ID {
 		return
 	}

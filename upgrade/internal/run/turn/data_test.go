@@ -28,7 +28,8 @@ func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Cluster, dat
 		return string(b), err
 	}
 	f = NewClusterWith(t, func(c *Config) {
-		path, version := filepath.Join(dir, string(c.Cluster.Self())), c.Started.Identity.Version
+		path := filepath.Join(dir, string(c.Cluster.Self()))
+		version := c.Started.Identity.Version
 		files := datafiles.New(datafiles.Config{Path: path, Version: version, Format: read, Logger: c.Logger}, "")
 		if err := c.Started.PrepareData(files); err != nil {
 			t.Error(err)
@@ -37,7 +38,8 @@ func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Cluster, dat
 			t.Error(err)
 		}
 		c.Stop = func(context.Context) error { return nil }
-		c.Readable, c.Restart.Confirm = files.Readable, files.Confirmed
+		c.Readable = files.Readable
+		c.Restart.Confirm = files.Confirmed
 		c.Committed = func(context.Context) error { return files.Forget() }
 		if edit != nil {
 			edit(c)
@@ -187,7 +189,8 @@ func TestRestoredCommitRemovesNoData(t *testing.T) {
 
 // With manual wiring, the record and the archives may be stored in the data directory.
 func TestOwnFilesAreNoData(t *testing.T) {
-	m, dir := NewMachine(t), t.TempDir()
+	m := NewMachine(t)
+	dir := t.TempDir()
 	record, err := tracking.NewFile(filepath.Join(dir, "record.json"))
 	if err != nil {
 		t.Fatal(err)

@@ -35,7 +35,9 @@ type restartRequest struct {
 func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
 	q, lease := &t.request, t.departure.Lease()
 	if own == nil {
-		q.unanswered, q.unansweredNonce, q.retryAt = 0, "", time.Time{}
+		q.unanswered = 0
+		q.unansweredNonce = ""
+		q.retryAt = time.Time{}
 	}
 	l.Drained, l.Nonce, l.RequestAge, l.LeaseExpired = q.drained, lease.Nonce, lease.Age(), lease.Expired()
 	l.UnansweredRequests, l.UnansweredNonce, l.RequestRetryIn = q.unanswered, q.unansweredNonce, max(0, time.Until(q.retryAt))
@@ -94,7 +96,9 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 	lease := departure.NewLease(t.c.RestartLease)
 	r := v.Draft()
 	own := r.Turn(t.Self)
-	own.Asked, own.Answer, own.Waiting = lease.Nonce, "", nil
+	own.Asked = lease.Nonce
+	own.Answer = ""
+	own.Waiting = nil
 	if rules := t.journal().Guard; rules != nil {
 		own.Confirm = rules.Confirm
 	}
@@ -133,7 +137,8 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 			if !waitsFirst {
 				own.Attempt++
 			}
-			own.Asked, own.Answer = "", ""
+			own.Asked = ""
+			own.Answer = ""
 		})
 	})
 }

@@ -11,7 +11,8 @@ import (
 // ObserveEscape arms journal.Escape before this member follows an upgraded leader with its binary prepared, and disarms
 // it if the turn ends or the run is cancelled. Only the built-in Replacer can install a binary at a start.
 func (t *Turn) ObserveEscape(ctx context.Context, v *decide.View) {
-	j, own := t.journal(), v.Run.Turn(t.Self)
+	j := t.journal()
+	own := v.Run.Turn(t.Self)
 	inTurn := own != nil && j.Run == v.Run.ID && j.Phase == journal.PhaseClaimed && v.Run.Wish != tracking.Cancel
 	possible := j.Guard != nil && t.Integrity.SeesRaft() && !t.c.Checker.c.Machine.CustomReplacer
 	switch {

@@ -49,7 +49,8 @@ func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string
 	h := &t.transfer
 	h.tries++
 	h.retryAt = time.Now().Add(backoff.Delay(h.tries, 100*time.Millisecond, 25600*time.Millisecond))
-	h.unsupported, h.failure = errors.Is(err, errors.ErrUnsupported), ""
+	h.unsupported = errors.Is(err, errors.ErrUnsupported)
+	h.failure = ""
 	if err != nil && !h.unsupported {
 		h.failure = err.Error()
 	}

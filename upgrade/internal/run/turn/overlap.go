@@ -51,7 +51,8 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 	if err := t.Started.Journal.Reload(); err != nil {
 		return giveUp(err)
 	}
-	j, released := t.journal(), errors.Is(cause, restart.ErrNotReacquired)
+	j := t.journal()
+	released := errors.Is(cause, restart.ErrNotReacquired)
 	if j.Confirmed || j.NoWayBack { // the new binary was accepted or has migrated the data, so this one must not serve
 		return t.restartByExec(ctx, cause)
 	}

@@ -76,7 +76,8 @@ func (t *Turn) Check(ctx context.Context, v *decide.View) error {
 // prepared in the record, or as failed.
 func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	own, rel := *v.Run.Turn(t.Self), t.Release()
-	rollback, target := v.Run.Kind == tracking.KindRollback, archive.Digest(own.Digest)
+	rollback := v.Run.Kind == tracking.KindRollback
+	target := archive.Digest(own.Digest)
 	usesPrevious := rollback && !t.c.Checker.usesArchive(*v)
 	if j := t.journal(); !usesPrevious && !(j.Run == v.Run.ID && j.Admitted) {
 		var no *api.Refusal
@@ -94,7 +95,8 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	}
 
 	// Do this before locking the journal: it queries the cluster, which may query this member.
-	rules, skipped := t.c.Trial.nextRules(usesPrevious), t.c.Checker.skipped(v.Run.Overrides)
+	rules := t.c.Trial.nextRules(usesPrevious)
+	skipped := t.c.Checker.skipped(v.Run.Overrides)
 	routes := t.Canary.Routes()
 	var predecessor journal.Predecessor
 	if !rollback {
@@ -108,7 +110,8 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 			j.Bake = journal.Bake{}
 		}
 		j.Phase, j.Run, j.Origin, j.Attempt = journal.PhaseClaimed, v.Run.ID, v.Run.Origin, own.Attempt
-		j.Old, j.OldVersion = archive.Digest(v.Local.Digest), v.Local.Version
+		j.Old = archive.Digest(v.Local.Digest)
+		j.OldVersion = v.Local.Version
 		j.OldFile = binfile.StampOf(binfile.Info(t.Started.Program))
 		j.New, j.NewVersion = target, v.TargetVersion(t.Self)
 		if !usesPrevious {
@@ -117,7 +120,10 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 		}
 		j.Admitted, j.FromArchive, j.Companions = !usesPrevious, rollback && !usesPrevious, t.Binaries.Companions()
 		j.KeepsCopies, j.CopyOptional, j.Predecessor = true, slices.Contains(skipped, precheck.DataCopy), predecessor
-		j.Back, j.Guard, j.Trouble, j.WasReady = usesPrevious, rules, journal.ManualInstall, unready == nil
+		j.Back = usesPrevious
+		j.Guard = rules
+		j.Trouble = journal.ManualInstall
+		j.WasReady = unready == nil
 	})
 	var notes []string
 	if err == nil {
@@ -129,7 +135,8 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 		var readErr error
 		// Remember the file that the new binary will replace. replaced is true if it was installed manually.
 		if replaced, readErr = t.Binaries.NoteDisplaced(ctx, target); readErr != nil {
-			err, changed = errors.Join(err, readErr), false
+			err = errors.Join(err, readErr)
+			changed = false
 		}
 	}
 	switch {

@@ -21,7 +21,8 @@ func (t *Turn) Startable(ctx context.Context, skip []string) error {
 // *FatalError, this process can keep serving.
 func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	app := t.c.App
-	stopped, release := app.StopsFirst(), func() {}
+	stopped := app.StopsFirst()
+	release := func() {}
 	if stopped {
 		stop()
 	}

@@ -28,18 +28,29 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		}
 		r.Last = cmp.Or(v.LostBinary(), r.Last)
 		t.recordCheckedBinary(&v, *r)
-		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
+		r.Member = t.Self
+		r.Addr = v.Local.Addr
+		r.Boot = v.Boot
+		r.Version = v.Local.Version
+		r.At = v.Now
 		r.Program, r.Platform, r.Zone = v.Local.Digest, t.Started.Platform().String(), t.Zone
 		r.ProgramPath, r.FailedNextUpgrade = t.Started.Program.Path, t.journal().FailedWith(journal.CauseNextUpgrade)
-		r.Formats, r.Writes = []int{tracking.Format}, tracking.Format
-		r.Features, r.FeaturesOf = decide.Features(), v.Boot
-		r.Rejoin, r.Lacks, r.Busy, r.Standing = v.Local.Rejoin, v.Local.FetchFailure, v.Local.Busy, v.Local.Standing
+		r.Formats = []int{tracking.Format}
+		r.Writes = tracking.Format
+		r.Features = decide.Features()
+		r.FeaturesOf = v.Boot
+		r.Rejoin = v.Local.Rejoin
+		r.Lacks = v.Local.FetchFailure
+		r.Busy = v.Local.Busy
+		r.Standing = v.Local.Standing
 		r.Previous, r.Revoked = t.Binaries.PreviousVersion(), t.Trust.Revoked()
 		switch {
 		case v.Local.VerifiedSums != "":
-			r.Holds, r.HoldsFor = v.Local.VerifiedSums, v.Run.ID
+			r.Holds = v.Local.VerifiedSums
+			r.HoldsFor = v.Run.ID
 		case v.Local.ArchiveMissing:
-			r.Holds, r.HoldsFor = "", ""
+			r.Holds = ""
+			r.HoldsFor = ""
 		}
 		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
 		r.Observed = v.ObservedBoot()
@@ -60,7 +71,8 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		if awaitsTurn {
 			t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Digest))
 		}
-		r.Keeps, r.Presence = t.Binaries.Kept(), v.Local.Presence
+		r.Keeps = t.Binaries.Kept()
+		r.Presence = v.Local.Presence
 		return nil
 	})
 }
@@ -81,7 +93,8 @@ func (t *Turn) recordCheckedBinary(v *decide.View, last tracking.Report) {
 	if j := t.journal(); v.Run.Status != tracking.Working || j.Run == v.Run.ID || !j.Idle() {
 		return
 	}
-	own, ran := t.c.Checker.result(v.Run.ID), v.Local.Digest
+	own := t.c.Checker.result(v.Run.ID)
+	ran := v.Local.Digest
 	if c := last.Checked; c != nil && c.Run == v.Run.ID {
 		ran = last.Program
 	} else if own == nil {

@@ -49,7 +49,8 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	}
 	t.Started.WatchApply(false)
 	if err := t.editJournal(func(j *journal.Journal) {
-		j.Analysis, j.Escape = analysis, journal.Escape{}
+		j.Analysis = analysis
+		j.Escape = journal.Escape{}
 		j.Rollback = rollback
 		j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next)
 		if t.c.App.Restart.Overlaps {

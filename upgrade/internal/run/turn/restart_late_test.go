@@ -18,7 +18,8 @@ func TestStopOutlastsLease(t *testing.T) {
 		m := NewMachine(t)
 		stops := 0
 		m.Edit = func(c *Config) {
-			c.RestartLease, c.StopTimeout = 5*time.Second, time.Minute
+			c.RestartLease = 5 * time.Second
+			c.StopTimeout = time.Minute
 			c.Stop = func(context.Context) error {
 				if stops++; stops == 1 {
 					time.Sleep(6 * time.Second)

@@ -21,7 +21,8 @@ func TestDrainOutlastsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		drained := 0
 		m, p := Begun(t, func(c *Config) {
-			c.RestartLease, c.DrainTimeout = 5*time.Second, time.Minute
+			c.RestartLease = 5 * time.Second
+			c.DrainTimeout = time.Minute
 			c.Drain = func(context.Context) (func(), error) {
 				drained++
 				time.Sleep(20 * time.Second)
@@ -42,7 +43,8 @@ func TestCancelledDuringDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		var leaving atomic.Bool
-		drained, undone := 0, 0
+		drained := 0
+		undone := 0
 		var p *Proc
 		m.Edit = func(c *Config) {
 			if c.Started.Identity.Version != "1.1.0" {
@@ -101,7 +103,8 @@ func TestCancelledDuringDrain(t *testing.T) {
 func TestRecordIsGoneWhileDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
-		drained, undone := 0, 0
+		drained := 0
+		undone := 0
 		m, p := Begun(t, func(c *Config) {
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(_, _ string) (bool, error) {
 				if broken.Load() {

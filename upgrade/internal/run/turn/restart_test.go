@@ -92,7 +92,8 @@ func TestNothingStarts(t *testing.T) {
 func TestRecordFailsWhileDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
-		drained, undone := 0, 0
+		drained := 0
+		undone := 0
 		f := NewClusterWith(t, func(c *Config) {
 			if c.Cluster.Self() != "m2" {
 				return

@@ -98,7 +98,8 @@ func TestLocalRollbackDespiteHang(t *testing.T) {
 		freed := make(chan struct{})
 		var hangs, hung atomic.Bool
 		l := &failingServer{new: func(c *Config, l *failingServer) {
-			c.DrainTimeout, c.StopTimeout = time.Minute, 20*time.Second
+			c.DrainTimeout = time.Minute
+			c.StopTimeout = 20 * time.Second
 			s := c.Started
 			c.Drain = func(context.Context) (func(), error) { l.does(s, "drain"); <-freed; return nil, nil }
 			c.Stop = func(context.Context) error { l.does(s, "stop"); <-freed; return nil }

@@ -25,9 +25,12 @@ type Solo struct {
 // the application is busy, and otherwise the reason why it has not restarted. Only the loop calls it; shared is the
 // loop's view of the shared record.
 func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
-	parts, c := t.Parts, t.c
-	parts.Record, parts.Release = t.Record.Private(), func() archive.Verified { return s.Release }
-	c.Checker, c.permitted = NewChecker(parts, c.Checker.c), s.Permitted
+	parts := t.Parts
+	c := t.c
+	parts.Record = t.Record.Private()
+	parts.Release = func() archive.Verified { return s.Release }
+	c.Checker = NewChecker(parts, c.Checker.c)
+	c.permitted = s.Permitted
 	solo := New(parts, c)
 	defer func() {
 		solo.Undrain()
@@ -46,7 +49,9 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		case tracking.Finished:
 			return fmt.Errorf("its binary is already that of %s, but reports version %s", s.Run.Archive.Version, shared.Local.Version)
 		}
-		v.Now, v.Local.Digest, v.Local.VerifiedSums = time.Now().UTC(), shared.Local.Digest, s.Run.Archive.Sums
+		v.Now = time.Now().UTC()
+		v.Local.Digest = shared.Local.Digest
+		v.Local.VerifiedSums = s.Run.Archive.Sums
 		solo.Observe(&v)
 		if step := decide.Next(v); step.Do == decide.ActRequestRestart && !v.Local.Drained && t.AskBusy(ctx, &shared) {
 			return nil

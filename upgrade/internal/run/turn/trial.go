@@ -124,7 +124,8 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 // observeRejoin checks the health of this newly restarted process, and returns the evidence on which the coordinator
 // accepts the binary (the health gate). It returns nil unless this member's turn is waiting for that evidence.
 func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rejoin, error) {
-	r, boot := v.Run, t.Started.BootID
+	r := v.Run
+	boot := t.Started.BootID
 	own := r.Turn(t.Self)
 	if own == nil || own.State != tracking.Rejoining || own.NewBoot != boot {
 		return nil, nil
@@ -168,7 +169,8 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		if soaks := t.healthyAt.Add(r.Rules.MinHealthy); !until.IsZero() && until.Before(soaks) {
 			until = soaks
 		}
-		e.AnalyzedUntil, e.Awaits = until.UTC().Truncate(time.Second), awaits
+		e.AnalyzedUntil = until.UTC().Truncate(time.Second)
+		e.Awaits = awaits
 		e.Soaking = !soaked && (v.Fleet || !v.Standalone()) || !e.AnalyzedUntil.IsZero()
 	}
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
@@ -183,12 +185,14 @@ func (t *Trial) checkHealth(ctx context.Context, member, mustBeReady bool) (reas
 	defer cancel()
 	if member {
 		if err := t.Cluster.Sync(limit); err != nil {
-			reason, f = reasons.CatchingUp, journal.CauseOther.Failure("is catching up: %v", err)
+			reason = reasons.CatchingUp
+			f = journal.CauseOther.Failure("is catching up: %v", err)
 		}
 	}
 	if reason == "" {
 		if err := t.Health.Ready(limit); err != nil && mustBeReady {
-			reason, f = reasons.ReadyHookNotReady, journal.NotReady(err)
+			reason = reasons.ReadyHookNotReady
+			f = journal.NotReady(err)
 		}
 	}
 	if failure := t.checkNextUpgrade(ctx, reason == ""); failure != "" {
@@ -224,7 +228,9 @@ func (t *Trial) deadline() time.Time { return t.Started.RollbackDeadline().UTC()
 // recordProgress records in the journal that the new binary has joined the cluster, or has been accepted, according to
 // its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts the observation.
 func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide.View) error {
-	j, r, accepted := t.journal(), v.Run, own.State == tracking.Accepted
+	j := t.journal()
+	r := v.Run
+	accepted := own.State == tracking.Accepted
 	if j.Phase == journal.PhaseReturning {
 		return journal.ErrRollingBack
 	}
@@ -242,8 +248,13 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide
 		bake = t.newBake(ctx, v)
 	}
 	err := t.editJournal(func(j *journal.Journal) {
-		j.Phase, j.Confirmed, j.Run, j.Origin, j.Attempt = journal.PhaseRunning, accepted, r.ID, r.Origin, own.Attempt
-		j.New, j.NewVersion = archive.Digest(own.Digest), t.Started.Identity.Version
+		j.Phase = journal.PhaseRunning
+		j.Confirmed = accepted
+		j.Run = r.ID
+		j.Origin = r.Origin
+		j.Attempt = own.Attempt
+		j.New = archive.Digest(own.Digest)
+		j.NewVersion = t.Started.Identity.Version
 		if accepted {
 			j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
 			j.Accept()

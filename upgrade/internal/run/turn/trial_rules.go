@@ -47,7 +47,8 @@ func (t *Trial) nextRules(rollback bool) *journal.Guard {
 		Capabilities: s.Privileges.Expected(capabilitiesOf), Others: t.otherVoters(),
 	}
 	if dir, err := s.Start.WorkDir(); err == nil && s.Start.Umask != nil {
-		rules.Dir, rules.Umask = []byte(dir), s.Start.Umask
+		rules.Dir = []byte(dir)
+		rules.Umask = s.Start.Umask
 	}
 	return rules
 }

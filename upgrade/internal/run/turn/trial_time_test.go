@@ -45,7 +45,9 @@ func TestConfirmTimeout(t *testing.T) {
 			m := NewMachine(t)
 			m.Edit = func(n *Config) {
 				begin := time.Now()
-				n.MinHealthy, n.ConfirmTimeout, n.MemberTimeout = c.config.MinHealthy, c.config.ConfirmTimeout, c.config.MemberTimeout
+				n.MinHealthy = c.config.MinHealthy
+				n.ConfirmTimeout = c.config.ConfirmTimeout
+				n.MemberTimeout = c.config.MemberTimeout
 				n.Ready = func(context.Context) error {
 					if time.Since(begin) < c.takes {
 						return errors.New("still loads")

@@ -29,7 +29,8 @@ func (t *Trial) observeWithoutTurn(ctx context.Context, v decide.View) (*decide.
 // and returns the state of that trial. If member is set, the binary must also have caught up with the cluster. v holds
 // the last known run.
 func (t *Trial) evaluate(ctx context.Context, v *decide.View, member bool) (decide.Trial, error) {
-	j, r := t.journal(), v.Run
+	j := t.journal()
+	r := v.Run
 	if j.Phase == journal.PhaseReplacing { // no turn has recorded that the new binary runs
 		if err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning }); err != nil {
 			t.Log.Warn("cannot write the journal", "error", err)
@@ -85,7 +86,8 @@ func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 		bake = t.detachedBake(ctx, v)
 	}
 	err := t.editJournal(func(j *journal.Journal) {
-		j.Phase, j.Confirmed = journal.PhaseRunning, true
+		j.Phase = journal.PhaseRunning
+		j.Confirmed = true
 		j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
 		if accepted {
 			j.Accept()
@@ -125,7 +127,8 @@ func (t *Trial) yieldToOldProcess(ctx context.Context) bool {
 // r targets a version before the previous binary: the checks would replace the previous binary, which the trial may
 // still need.
 func (p *Parts) trialBlocks(r *tracking.Run) bool {
-	s, to := p.Started, r.Archive.Version
+	s := p.Started
+	to := r.Archive.Version
 	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
 }
 

@@ -229,7 +229,8 @@ func TestTrialBeginsAfterItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		r := m.Run()
-		r.Status, r.Turns = tracking.Failed, nil
+		r.Status = tracking.Failed
+		r.Turns = nil
 		setRun(m, r)
 		m.Edit = func(c *Config) { c.Ready = func(context.Context) error { return errors.New("answers 500") } }
 		m.Boot().Dies()

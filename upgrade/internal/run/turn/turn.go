@@ -57,13 +57,17 @@ func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c, departure: depa
 // previous versions, failures in the journal, pending cleanup, and the progress toward a restart. v.Local.Digest must
 // be set.
 func (t *Turn) Observe(v *decide.View) {
-	l, r, j := &v.Local, v.Run, t.journal()
-	own, running := r.Turn(t.Self), archive.Digest(l.Digest)
+	l := &v.Local
+	r := v.Run
+	j := t.journal()
+	own := r.Turn(t.Self)
+	running := archive.Digest(l.Digest)
 	l.Version, l.Addr, l.Zone = t.Started.Identity.Version, v.Addr(t.Self), t.Zone
 	l.OnTrial, l.CannotRollBack = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.StuckReason())
 	l.RunEndedInJournal, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && t.Started.Irreversible(running)
 	if target := j.Target(); target != nil {
-		l.Previous, l.Rebuilt = target.OldVersion, target.OldVersion == l.Version && target.New == running
+		l.Previous = target.OldVersion
+		l.Rebuilt = target.OldVersion == l.Version && target.New == running
 	}
 	if j.Run == r.ID {
 		l.RollbackReason, l.InstalledManually = j.PutBack, t.Binaries.InstalledManually(j, running, own)

@@ -52,7 +52,8 @@ func TestShutdownInTurnIsLogged(t *testing.T) {
 		"only restarts": nil, "claimed": InState("m2", tracking.Claimed), "prepared": InState("m2", tracking.Prepared), "on trial": soaks,
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			log, want := &fleetLog{}, 0
+			log := &fleetLog{}
+			want := 0
 			f := NewClusterWith(t, func(c *Config) { c.Logger = log.logger() }, "m1", "m2", "m3")
 			if when != nil {
 				want = 1
@@ -81,7 +82,8 @@ func TestShutdownInTurnIsLogged(t *testing.T) {
 func TestAskedToStopDuringRestart(t *testing.T) {
 	for _, at := range []string{"stop", "commit"} {
 		InBubble(t, at, func(t *testing.T) {
-			m, log := NewMachine(t), &fleetLog{}
+			m := NewMachine(t)
+			log := &fleetLog{}
 			var p *Proc
 			end := sync.OnceFunc(func() { p.Kill(ErrKilled) })
 			m.Edit = func(c *Config) {

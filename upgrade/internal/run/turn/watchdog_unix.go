@@ -22,7 +22,8 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	if t.journal().Waits != "" || !t.c.Trial.c.Watched() {
 		return func() {}, nil
 	}
-	s, app := t.Started, t.c.App
+	s := t.Started
+	app := t.c.App
 	confirm := t.journal().Guard.Confirm // the limit that the next process has too
 	w, err := watchdog.Start(ctx, s, watchdog.Config{Confirm: confirm, Stop: app.DrainTimeout + app.StopTimeout})
 	if err != nil {
@@ -85,9 +86,11 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		s.Watchdog.Over()
 		s.Watchdog.Set(w)
 		_ = t.editJournal(func(j *journal.Journal) {
-			j.Bake.WatchdogPID, j.Bake.WitnessPID = w.PID, 0
+			j.Bake.WatchdogPID = w.PID
+			j.Bake.WitnessPID = 0
 			if c.Witness { // put-back relies on WatchdogPID
-				j.Bake.WatchdogPID, j.Bake.WitnessPID = 0, w.PID
+				j.Bake.WatchdogPID = 0
+				j.Bake.WitnessPID = w.PID
 			}
 		})
 		t.Log.Info("a watchdog process monitors this binary while it is observed", "pid", w.PID, "restarts_it", !c.Witness)

@@ -23,7 +23,8 @@ func TestBinaryLostInAnAcceptedTurn(t *testing.T) {
 		"rolled back before its result": {"old", LocalTurn{RollbackReason: "crashed"}, false, false, ""},
 	} {
 		v := three()
-		v.Self, v.Local = "m2", Local{LocalBinary: LocalBinary{Digest: c.digest}, LocalTurn: c.turn}
+		v.Self = "m2"
+		v.Local = Local{LocalBinary: LocalBinary{Digest: c.digest}, LocalTurn: c.turn}
 		v.turnOf2(tracking.Accepted, nil)
 		if c.lastWord {
 			v.report("m2", func(r *tracking.Report) {

@@ -76,7 +76,9 @@ func (v *View) updateOwnAlarm() Step {
 	if ended || onlyLastGood {
 		next.Held = was.Held && r.Wish != tracking.Pause
 		if v.pausedForAlarm() {
-			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
+			r.Wish = tracking.Go
+			r.PausedBy = ""
+			r.PausedAt = time.Time{}
 			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
 		}
 	}
@@ -157,7 +159,8 @@ func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, 
 
 // raiseAlarm returns a with an alarm for the degraded members in count, and a draft of the run that reports it.
 func (v *View) raiseAlarm(a tracking.RunAnalysis, count verdictCount) (tracking.RunAnalysis, *tracking.Run) {
-	a.Alarm, a.AlarmAt = count.alarmText(), v.Now
+	a.Alarm = count.alarmText()
+	a.AlarmAt = v.Now
 	a.Evidence = withoutSeries(count.first)
 	a.Degraded = addDegraded(nil, count.degraded)
 
@@ -168,7 +171,8 @@ func (v *View) raiseAlarm(a tracking.RunAnalysis, count verdictCount) (tracking.
 
 // endAlarm returns a without its alarm, and a draft of the run that gives the reason.
 func (v *View) endAlarm(a tracking.RunAnalysis, reason string) (tracking.RunAnalysis, *tracking.Run) {
-	a.Alarm, a.AlarmAt = "", time.Time{}
+	a.Alarm = ""
+	a.AlarmAt = time.Time{}
 	a.Degraded = nil
 
 	// An outage that has ended is not accepted for the future.
@@ -246,7 +250,8 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 	if len(degraded) == 0 { // an older library version raised the alarm
 		degraded = []string{a.Evidence.Member}
 	}
-	version, leader := a.Evidence.Version, verdict(v.Self)
+	version := a.Evidence.Version
+	leader := verdict(v.Self)
 	unknown := a.Evidence.Final || a.Evidence.Leader && (leader == nil || !leader.Leader || leader.Verdict != tracking.VerdictPassed)
 	for _, id := range degraded {
 		if now := verdict(id); now == nil || now.Verdict == tracking.VerdictFailed {
@@ -255,7 +260,8 @@ func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verd
 				unknown = unknown || member && v.runningVersion(id) == version || v.Now.Sub(a.Evidence.At) < limits.ObservationTime
 				continue
 			}
-			t.degraded, t.judged = append(t.degraded, id), t.judged+1
+			t.degraded = append(t.degraded, id)
+			t.judged = t.judged + 1
 			unknown = unknown || len(degraded) == maxListed // more may be missing than are listed
 		}
 	}
@@ -302,10 +308,13 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 	switch a := v.Run.Analyzed(); {
 	case a.Alarm == "" || !v.Run.Committed.IsZero():
 	case next.RetryOf == v.Run.ID && !ofCrashes(a):
-		a.Of, a.Held, a.Deferred = next.ID, false, nil
+		a.Of = next.ID
+		a.Held = false
+		a.Deferred = nil
 		next.Analysis = a
 	default:
-		a.Held, a.Deferred = v.alarmOverruled(), nil
+		a.Held = v.alarmOverruled()
+		a.Deferred = nil
 		others := slices.DeleteFunc(slices.Clone(next.Alarms), func(o tracking.RunAnalysis) bool { return VersionOf(o) == VersionOf(a) })
 		next.Alarms = append(others[max(0, len(others)-maxEarlierAlarms+1):], a)
 	}
@@ -317,7 +326,10 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 func (v *View) OverruleAlarms(by string) *tracking.Run {
 	r := v.Draft()
 	if r.Analyzed().Alarm != "" {
-		r.Analysis.Held, r.Wish, r.PausedBy, r.PausedAt = true, tracking.Go, "", time.Time{}
+		r.Analysis.Held = true
+		r.Wish = tracking.Go
+		r.PausedBy = ""
+		r.PausedAt = time.Time{}
 	}
 	r.Alarms = slices.Clone(r.Alarms)
 	for i := range r.Alarms {
@@ -366,12 +378,16 @@ func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy !=
 // holdFinally returns the step that raises the alarm for a failure of member that cannot recover, even if an operator
 // has overruled an earlier alarm. asLeader tells the leader's trial from the snapshot trial.
 func (v *View) holdFinally(member string, asLeader bool, text string) Step {
-	r, a := v.Draft(), withAccepted(v.Run.Analyzed(), v.alarmOverruled())
+	r := v.Draft()
+	a := withAccepted(v.Run.Analyzed(), v.alarmOverruled())
 	a.Evidence = &tracking.Analysis{
 		Run: r.Chain(), Member: member, Version: v.RunVersion(), Verdict: tracking.VerdictDegraded, At: v.Now,
 		Leader: asLeader, Final: true, Text: text,
 	}
-	a.Alarm, a.AlarmAt, a.Degraded, a.Held = verdictCount{first: a.Evidence}.alarmText(), v.Now, []string{member}, false
+	a.Alarm = verdictCount{first: a.Evidence}.alarmText()
+	a.AlarmAt = v.Now
+	a.Degraded = []string{member}
+	a.Held = false
 	r.Analysis = a
 	r.Add(v.Now, "", "canary.alarm", a.Alarm)
 	return writeRun(r)
@@ -389,9 +405,13 @@ func (v *View) holdForAlarm() Step {
 	if !v.alarmHolds() {
 		return Step{}
 	}
-	r, a := v.Draft(), v.Run.Analyzed()
+	r := v.Draft()
+	a := v.Run.Analyzed()
 	a.Held = true
-	r.Analysis, r.Wish, r.PausedBy, r.PausedAt = a, tracking.Pause, ByAnalysis, v.Now
+	r.Analysis = a
+	r.Wish = tracking.Pause
+	r.PausedBy = ByAnalysis
+	r.PausedAt = v.Now
 	r.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+a.Alarm)
 	return writeRun(r)
 }

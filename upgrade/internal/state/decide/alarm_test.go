@@ -39,7 +39,9 @@ func TestMembersThatAreGoneKeepTheAlarm(t *testing.T) {
 }
 
 func TestRetryInheritsTheAlarm(t *testing.T) {
-	v, retry, other := alarmed(1, 1), tracking.Run{ID: "r2", RetryOf: "r1"}, tracking.Run{ID: "r3"}
+	v := alarmed(1, 1)
+	retry := tracking.Run{ID: "r2", RetryOf: "r1"}
+	other := tracking.Run{ID: "r3"}
 	v.Run.Analysis.Held = true
 	v.CarryAlarm(&retry)
 	v.CarryAlarm(&other)

@@ -34,7 +34,8 @@ func analysisIn(r tracking.Report) *tracking.Analysis {
 
 // analysisUnreported reports whether the report of the local member lacks its latest canary result.
 func (v *View) analysisUnreported() bool {
-	was, is := analysisIn(v.Reports[v.Self]), v.Local.Analysis
+	was := analysisIn(v.Reports[v.Self])
+	is := v.Local.Analysis
 	if is != nil && v.Run.ID == "" { // nothing is written before the first run
 		return false
 	}
@@ -54,19 +55,24 @@ func crashesIn(r tracking.Report) int {
 // ReportAnalysis copies the local member's latest canary result into its report r. The time series are included only if
 // the status may show them, because the leader reads the reports of all members.
 func (v *View) ReportAnalysis(r *tracking.Report) {
-	r.Crashes, r.CrashesOf = v.Local.Crashes, ""
+	r.Crashes = v.Local.Crashes
+	r.CrashesOf = ""
 	if r.Crashes > 0 {
 		r.CrashesOf = v.Boot
 	}
-	own, shown := v.Local.Analysis, v.Run.Analyzed().Evidence
+	own := v.Local.Analysis
+	shown := v.Run.Analyzed().Evidence
 	switch {
 	case own == nil || v.Run.ID == "":
-		r.Analysis, r.AnalysisOf = nil, ""
+		r.Analysis = nil
+		r.AnalysisOf = ""
 	case v.Local.OnTrial, own.Verdict == tracking.VerdictDegraded, own.Verdict == tracking.VerdictFailed,
 		own.Run == v.Run.Chain() && (betterEvidence(own, shown) || shown.Member == v.Self):
-		r.Analysis, r.AnalysisOf = own, v.Boot
+		r.Analysis = own
+		r.AnalysisOf = v.Boot
 	default:
-		r.Analysis, r.AnalysisOf = withoutSeries(own), v.Boot
+		r.Analysis = withoutSeries(own)
+		r.AnalysisOf = v.Boot
 	}
 }
 
@@ -117,7 +123,8 @@ func (v *View) countVerdicts(verdict verdicts) (t verdictCount) {
 			if len(t.degraded) == 1 || a.Crashes > t.first.Crashes || a.Leader && t.first.Crashes == 0 {
 				t.first = a
 			}
-			t.judged, t.leader = t.judged+1, t.leader || a.Leader
+			t.judged = t.judged + 1
+			t.leader = t.leader || a.Leader
 		case a.Verdict == tracking.VerdictPassed:
 			t.judged++
 		}
@@ -241,7 +248,8 @@ func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 // read only this section.
 func (v *View) StatusAnalysis() *api.StatusAnalysis {
 	v = v.WithDueAlarms()
-	a, verdict := v.Run.Analyzed(), verdicts(v.analysisOf)
+	a := v.Run.Analyzed()
+	verdict := verdicts(v.analysisOf)
 	alarm := api.Alarm{}
 	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary {
 		alarm = all[0]

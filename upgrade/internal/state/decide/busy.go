@@ -44,7 +44,8 @@ func (v *View) obeysBusy() bool {
 // report from an earlier process, from an unhealthy member, or about another run. Between runs, the relevant run is the
 // one whose release late fleet members install (SetBy).
 func (v *View) busyWait(id string) *tracking.Waiting {
-	b, run := v.Reports[id].Busy, v.Run.Fleet.SetBy
+	b := v.Reports[id].Busy
+	run := v.Run.Fleet.SetBy
 	if v.Run.Status == tracking.Working {
 		run = v.Run.ID
 	}
@@ -61,7 +62,8 @@ func (v *View) busyWait(id string) *tracking.Waiting {
 // with an older library version, whose turns lack Yields, would grant the turn again at once. In that case the member
 // keeps the turn and extends its timeout, and the others wait.
 func (v *View) postponeTurn(t tracking.Turn) Step {
-	b, w := v.Local.Busy, v.busyWait(v.Self)
+	b := v.Local.Busy
+	w := v.busyWait(v.Self)
 	if t.Yields || w == nil {
 		return v.dropTurn(v.Self, LineBusy,
 			fmt.Sprintf("puts off its turn, until %s at the latest: %s", b.Until.Format(time.RFC3339), b.Reason))

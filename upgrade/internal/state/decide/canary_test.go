@@ -12,12 +12,14 @@ import (
 func afterCanary(verdict string) View {
 	v := watching("m2")
 	m4 := v.Reports["m3"]
-	m4.Member, m4.Checked = "m4", &tracking.Checked{Run: "R", Target: "new", Waves: true, Traffic: true}
+	m4.Member = "m4"
+	m4.Checked = &tracking.Checked{Run: "R", Target: "new", Waves: true, Traffic: true}
 	v.Reports["m4"], v.Plan.Members = m4, append(v.Plan.Members, "m4")
 	v.Members = append(v.Members, cluster.Member{ID: "m4", Voter: true, Healthy: true})
 	v.Run.Rules.Rollout.Waves = "1,2"
 	v.Run.Wave = tracking.Wave{Of: "R", Number: 1, Size: 1, Ended: 1}
-	v.Run.Analysis.Of, v.Run.Analysis.Evidence = "R", &tracking.Analysis{Run: "R", Member: "m2", Verdict: verdict}
+	v.Run.Analysis.Of = "R"
+	v.Run.Analysis.Evidence = &tracking.Analysis{Run: "R", Member: "m2", Verdict: verdict}
 	return v
 }
 
@@ -27,7 +29,8 @@ func TestFirstWaveLastsUntilClientsHaveJudged(t *testing.T) {
 		wave   int
 		canary bool
 	}
-	extended, second := grant{"m4", 1, true}, grant{"m3", 2, false}
+	extended := grant{"m4", 1, true}
+	second := grant{"m3", 2, false}
 	noWaves := func(v *View) { v.Run.Rules.Rollout, v.Run.Wave = tracking.Rollout{}, tracking.Wave{} }
 	asItIs := func(*View) {}
 	withRequests := func(v *View) {
@@ -46,7 +49,8 @@ func TestFirstWaveLastsUntilClientsHaveJudged(t *testing.T) {
 		"degraded without client requests": {degraded, asItIs, extended},
 		"no member has clients":            {idle, func(v *View) { v.Reports["m4"].Checked.Traffic = false }, second},
 		"only the leader has clients": {idle, func(v *View) {
-			v.Reports["m4"].Checked.Traffic, v.Reports["m1"].Checked.Traffic = false, true
+			v.Reports["m4"].Checked.Traffic = false
+			v.Reports["m1"].Checked.Traffic = true
 		}, second},
 		"the release reports no analysis": {idle, func(v *View) { v.Run.Analysis.Evidence = nil }, second},
 		"canary analysis is skipped":      {idle, func(v *View) { v.Run.Overrides = []string{api.CheckCanary} }, second},

@@ -31,7 +31,8 @@ func TestClocksDecideNothing(t *testing.T) {
 	states := []tracking.State{"", tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted, tracking.TurnFailed}
 	for _, state := range states {
 		for set := range 1 << len(things) {
-			v, name := three(), fmt.Sprintf("the turn of m2 is %q", state)
+			v := three()
+			name := fmt.Sprintf("the turn of m2 is %q", state)
 			v.Run.Started = v.Now
 			if state != "" {
 				v.turnOf2(state, func(t *tracking.Turn) { t.Since, t.Asked, t.NewBoot = v.Now, "n", "b2" })
@@ -42,7 +43,8 @@ func TestClocksDecideNothing(t *testing.T) {
 					name += ", " + thing.name
 				}
 			}
-			want, wait := outcomeOf(v), Next(v).Wait
+			want := outcomeOf(v)
+			wait := Next(v).Wait
 			for _, by := range clocks {
 				other := v
 				other.Now = v.Now.Add(by)

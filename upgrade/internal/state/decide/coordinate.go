@@ -57,7 +57,8 @@ func (v View) Coordinate() Step {
 		if v.FetchesByWave() {
 			r.Fetch.Takeover = r.Takeover
 		}
-		r.Leader, r.Boot = v.Self, v.Boot
+		r.Leader = v.Self
+		r.Boot = v.Boot
 		v.carryLeaderTrial(&r)
 		return writeRun(r)
 	}
@@ -114,7 +115,8 @@ func (v View) eachTurn(judge func(View, tracking.Turn) Step) (all Step) {
 	lines := v.Run.Lines
 	for _, t := range v.Run.Turns {
 		if s := judge(v, t); s.Do == ActSwap {
-			all, v.Run = s, s.Run
+			all = s
+			v.Run = s.Run
 			if v.Run.Status != tracking.Working || v.Run.Lines-lines >= maxLinesPerSwap {
 				break
 			}
@@ -213,7 +215,9 @@ func (v *View) coordinateStaging() Step {
 		return Step{}
 	}
 	r := v.Draft()
-	r.Status, r.Phase, r.Staged = tracking.Staged, "", v.Now
+	r.Status = tracking.Staged
+	r.Phase = ""
+	r.Staged = v.Now
 	on := namesOrCount(memberIDs(v.Members))
 	if v.Fleet {
 		on = namesOrCount(memberIDsWhere(v.Members, holds))

@@ -33,22 +33,28 @@ func TestDecideMember(t *testing.T) {
 		"prepared, in grace":        {func(v *View) { v.turnOf2(tracking.Prepared, nil); v.Local.GraceLeft = time.Second }, outcome{}},
 		"asked: waits": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
-			v.Local.Drained, v.Local.Nonce = true, "n"
+			v.Local.Drained = true
+			v.Local.Nonce = "n"
 		}, outcome{}},
 		"asked too long ago: asks again": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
-			v.Local.Drained, v.Local.Nonce, v.Local.LeaseExpired = true, "n", true
+			v.Local.Drained = true
+			v.Local.Nonce = "n"
+			v.Local.LeaseExpired = true
 		}, outcome{Do: ActRequestRestart}},
 		"answered: restarts": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
-			v.Local.Drained, v.Local.Nonce = true, "n"
+			v.Local.Drained = true
+			v.Local.Nonce = "n"
 		}, outcome{Do: ActInstallAndRestart}},
 		"answer is for an earlier process": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
 		"answered too late": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
-			v.Local.Drained, v.Local.Nonce, v.Local.LeaseExpired = true, "n", true
+			v.Local.Drained = true
+			v.Local.Nonce = "n"
+			v.Local.LeaseExpired = true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
 		"restart aborted": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
@@ -56,11 +62,15 @@ func TestDecideMember(t *testing.T) {
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"rolled back: reports that before any other work": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.RollbackReason, v.Local.VerifiedSums, v.Local.StaleBlobs = "ended 3 times", "", true
+			v.Local.RollbackReason = "ended 3 times"
+			v.Local.VerifiedSums = ""
+			v.Local.StaleBlobs = true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"cannot roll back: reports that first": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.Digest, v.Local.CannotRollBack, v.Local.StaleBlobs = "new", "ended 3 times, and no program is kept", true
+			v.Local.Digest = "new"
+			v.Local.CannotRollBack = "ended 3 times, and no program is kept"
+			v.Local.StaleBlobs = true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"installed manually: fails in any state": {func(v *View) {
 			v.turnOf2(tracking.Accepted, nil)
@@ -73,7 +83,8 @@ func TestDecideMember(t *testing.T) {
 		"rejoining with the old binary": {func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"rejoining: reports its health": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
-			v.Local.Digest, v.Local.Rejoin = "new", &tracking.Rejoin{Run: "R", Boot: "b2"}
+			v.Local.Digest = "new"
+			v.Local.Rejoin = &tracking.Rejoin{Run: "R", Boot: "b2"}
 		}, outcome{Do: ActReport}},
 		"accepted: reports its result":     {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Digest = "new" }, outcome{Do: ActReport}},
 		"lacks the release":                {func(v *View) { v.Local.VerifiedSums = "" }, outcome{Do: ActFetchRelease}},
@@ -83,7 +94,9 @@ func TestDecideMember(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := three()
-			v.Self, v.Boot, v.Local.Addr = "m2", "b2", "http://m2"
+			v.Self = "m2"
+			v.Boot = "b2"
+			v.Local.Addr = "http://m2"
 			c.edit(&v)
 			if diff := cmp.Diff(c.want, outcomeOf(v)); diff != "" {
 				t.Error(diff)
@@ -96,7 +109,10 @@ func TestDecideMember(t *testing.T) {
 func TestDecideStandaloneWithoutLeader(t *testing.T) {
 	for _, leader := range []string{"m2", ""} {
 		v := three()
-		v.Self, v.Boot, v.Local.Addr, v.Members = "m2", "b2", "http://m2", v.Members[1:2]
+		v.Self = "m2"
+		v.Boot = "b2"
+		v.Local.Addr = "http://m2"
+		v.Members = v.Members[1:2]
 		v.lead(leader)
 		v.turnOf2(tracking.TurnFailed, nil)
 		switch s := Next(v); {
@@ -123,8 +139,13 @@ func TestAnswerTimeoutGrows(t *testing.T) {
 	} {
 		v := three()
 		v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
-		v.Self, v.Boot, v.Local.Addr = "m2", "b2", "http://m2"
-		v.Local.Drained, v.Local.Nonce, v.Local.RequestAge, v.Local.UnansweredRequests = true, "n", c.asked, c.silences
+		v.Self = "m2"
+		v.Boot = "b2"
+		v.Local.Addr = "http://m2"
+		v.Local.Drained = true
+		v.Local.Nonce = "n"
+		v.Local.RequestAge = c.asked
+		v.Local.UnansweredRequests = c.silences
 		if s := Next(v); s.Do != c.want.Do || s.Wait != c.want.Wait {
 			t.Errorf("asked %v ago, after %d in vain: %q, wait %v; want %q, %v", c.asked, c.silences, s.Do, s.Wait, c.want.Do, c.want.Wait)
 		}

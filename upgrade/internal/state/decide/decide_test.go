@@ -86,7 +86,8 @@ func outcomeOf(v View) outcome {
 	if s.Do != ActSwap {
 		return o
 	}
-	o.Status, o.Reason = s.Run.Status, s.Run.Reason
+	o.Status = s.Run.Status
+	o.Reason = s.Run.Reason
 	for _, t := range s.Run.Turns {
 		o.Turns += " " + t.Member + ":" + string(t.State)
 		if t.To != "" {
@@ -159,7 +160,8 @@ func TestDecide(t *testing.T) {
 		}, working("m1:prepared to m2")},
 		"elected after draining": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n"}}
-			v.Local.Drained, v.Local.Nonce = true, "n"
+			v.Local.Drained = true
+			v.Local.Nonce = "n"
 		}, outcome{Do: ActUndrain}},
 		"pre-restart gate, it leads, and another asks": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
@@ -175,7 +177,8 @@ func TestDecide(t *testing.T) {
 		}, working("m1:prepared to m3")},
 		"no successor": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
-			v.Members[1].Healthy, v.Members[2].Healthy = false, false
+			v.Members[1].Healthy = false
+			v.Members[2].Healthy = false
 		}, waits("m1:prepared", " HandOverRefused m1")},
 		"transferred, no takeover yet": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", To: "m2"}}
@@ -184,7 +187,8 @@ func TestDecide(t *testing.T) {
 		"transferred and taken over": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", To: "m2"}}
 			v.lead("m2")
-			v.Run.Boot, v.Run.Leader = "b2", "m2"
+			v.Run.Boot = "b2"
+			v.Run.Leader = "m2"
 		}, outcome{Do: ActRequestRestart}},
 		"leadership cannot be transferred: it asks last, while it leads": {func(v *View) {
 			v.done("m2")
@@ -196,7 +200,9 @@ func TestDecide(t *testing.T) {
 			v.done("m2")
 			v.done("m3")
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n"}}
-			v.Local.TransferUnsupported, v.Local.Drained, v.Local.Nonce = true, true, "n"
+			v.Local.TransferUnsupported = true
+			v.Local.Drained = true
+			v.Local.Nonce = "n"
 		}, working("m1:restarting")},
 		"leadership cannot be transferred, and others are not done": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
@@ -204,11 +210,13 @@ func TestDecide(t *testing.T) {
 		}, working("")},
 		"permission given, and then it leads": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Restarting, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n", Answer: "n"}}
-			v.Local.Drained, v.Local.Nonce = true, "n"
+			v.Local.Drained = true
+			v.Local.Nonce = "n"
 		}, working("m1:prepared")},
 		"members without a vote come first": {func(v *View) {
 			v.Members[2].Voter = false
-			v.Members[0].Leader, v.Members[1].Leader = false, true
+			v.Members[0].Leader = false
+			v.Members[1].Leader = true
 			v.Self, v.Boot, v.Run.Boot, v.Local.Addr = "m2", "b2", "b2", "http://m2"
 		}, working("m3:granted")},
 		"paused":     {func(v *View) { v.Run.Wish = tracking.Pause }, outcome{}},
@@ -231,11 +239,13 @@ func TestDecide(t *testing.T) {
 		"the only voter asks while it leads": {func(v *View) {
 			v.done("m2")
 			v.done("m3")
-			v.Members[1].Voter, v.Members[2].Voter = false, false
+			v.Members[1].Voter = false
+			v.Members[2].Voter = false
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
 		}, outcome{Do: ActRequestRestart}},
 		"one is excluded": {func(v *View) {
-			v.Plan.Forgotten, v.Plan.Rules.AllowOutage = []string{"m3"}, true
+			v.Plan.Forgotten = []string{"m3"}
+			v.Plan.Rules.AllowOutage = true
 			v.Members[2].Healthy = false
 			v.report("m3", func(r *tracking.Report) { r.Checked = nil })
 		}, working("m2:granted")},
@@ -301,12 +311,14 @@ func TestDecide(t *testing.T) {
 		}, failed("MemberTimeout")},
 		"timed out on the old binary: waits for its reason": {func(v *View) {
 			v.turnOf2(tracking.Restarting, nil)
-			v.Local.Spent, v.Local.WrongBinaryFor = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": time.Second}
+			v.Local.Spent = map[string]time.Duration{"m2": time.Hour}
+			v.Local.WrongBinaryFor = map[string]time.Duration{"m2": time.Second}
 		}, outcome{}},
 		"timed out on the old binary, no reason reported": {func(v *View) {
 			v.turnOf2(tracking.Restarting, nil)
 			v.Now = v.Now.Add(time.Minute)
-			v.Local.Spent, v.Local.WrongBinaryFor = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": reasonGrace}
+			v.Local.Spent = map[string]time.Duration{"m2": time.Hour}
+			v.Local.WrongBinaryFor = map[string]time.Duration{"m2": reasonGrace}
 		}, failed("MemberTimeout")},
 		"time left is written down": {func(v *View) {
 			v.turnOf2(tracking.Claimed, nil)

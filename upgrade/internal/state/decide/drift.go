@@ -14,7 +14,8 @@ import (
 // that stopped halfway, it is the version that the member's own turn installed, or else the last version that ran on
 // all members.
 func (v *View) Drift(id string) (expected string) {
-	r, runs := v.Run, v.runningVersion(id)
+	r := v.Run
+	runs := v.runningVersion(id)
 	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) || r.ID != "" && r.Superseded == r.ID {
 		return ""
 	}
@@ -81,7 +82,9 @@ func (v *View) Committed() bool {
 // one. The recorded commit then predates the member's last upgrade, as after a restore of the record, and must not
 // delete that binary.
 func (v *View) upgradedSinceCommit(id string) bool {
-	r, runs, previous := v.Run, v.runningVersion(id), v.previousVersion(id)
+	r := v.Run
+	runs := v.runningVersion(id)
+	previous := v.previousVersion(id)
 	committed := commonVersion(&r)
 	// The oldest library versions do not write Run.Ran, so it may be outdated.
 	return previous != "" && committed != "" && runs != committed && !(finished(&r) && runs == r.Archive.Version)

@@ -32,7 +32,8 @@ func TestRefusalSuggestsExclusion(t *testing.T) {
 		{Launch{}, "if m2 and m3 are permanently removed, start --forget m2 --forget m3"},
 	} {
 		v := three()
-		v.Members[1].Healthy, v.Members[2].Healthy = false, false
+		v.Members[1].Healthy = false
+		v.Members[2].Healthy = false
 		var no *api.Refusal
 		if !errors.As(v.Startable(c.launch), &no) || no.Reason != "MemberUnhealthy" {
 			t.Fatalf("%+v: %v", c.launch, no)

@@ -125,7 +125,8 @@ func (v *View) inTurnOrFailed() map[string]bool {
 // hasFatalFailure reports whether a failed turn will end the run once the other active turns have ended. A failure is
 // not fatal if its member gets a second turn, or if MaxFailures covers it.
 func (v *View) hasFatalFailure() bool {
-	failures, deferred := len(v.wave().Failed), 0
+	failures := len(v.wave().Failed)
+	deferred := 0
 	for _, t := range v.Run.Turns {
 		if t.State != tracking.TurnFailed || v.failure(t.Member) != nil {
 			continue

@@ -41,7 +41,8 @@ func TestRemedyAfterFailedBefore(t *testing.T) {
 			no.Checks = no.Checks[:1]
 		}
 		v := three()
-		v.Run.Started, v.Run.Plan = v.Now, "p"
+		v.Run.Started = v.Now
+		v.Run.Plan = "p"
 		v.report("m2", func(r *tracking.Report) {
 			r.Checked = &tracking.Checked{Run: v.Run.ID, Reason: no.Reason, Text: "so it is", Check: check}
 		})
@@ -62,7 +63,9 @@ func TestFinalLineAfterLocalRollback(t *testing.T) {
 		v := three()
 		v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason, t.Digest = "PutBack", "new" })
 		r := v.Reports["m2"]
-		r.Program, r.Version, r.Previous = bin, "1.9", "1"
+		r.Program = bin
+		r.Version = "1.9"
+		r.Previous = "1"
 		v.Reports["m2"] = r
 		final := v.FailRun(v.Draft(), "m2", "PutBack", "what happened").Run.FinalState
 		if !strings.Contains(final, "Now: m1 1, "+want+", m3 1.") {

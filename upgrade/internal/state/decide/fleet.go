@@ -100,8 +100,12 @@ func (v *View) unready(id string) bool {
 // leader's turn.
 func (v *View) grantInFleet() Step {
 	var last *cluster.Member
-	done, all, engaged, awaited := 0, v.Participants(), v.inTurnOrFailed(), false
-	due, skipped := make([]string, 0, len(all)), []string(nil)
+	done := 0
+	all := v.Participants()
+	engaged := v.inTurnOrFailed()
+	awaited := false
+	due := make([]string, 0, len(all))
+	skipped := []string(nil)
 	for i, m := range all {
 		switch id, c := string(m.ID), v.checkResult(string(m.ID)); {
 		case engaged[id]:
@@ -217,7 +221,8 @@ func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
 // If the new binary has been unhealthy for a while, the turn fails instead. Platforms shut such servers down gracefully
 // and replace them, which would otherwise let a bad release spread through the fleet.
 func (v View) LeaveFleet() Step {
-	t, e := v.Run.Turn(v.Self), v.Reports[v.Self].Rejoin
+	t := v.Run.Turn(v.Self)
+	e := v.Reports[v.Self].Rejoin
 	switch {
 	case t == nil && slices.Contains(v.Run.Fleet.CatchingUp, v.Self):
 		return writeRun(v.withoutSlot(v.Self))

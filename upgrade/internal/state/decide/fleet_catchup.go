@@ -25,7 +25,8 @@ const slotPoll = 2 * time.Second
 // CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs
 // an older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
 func (v *View) CatchUpKind() (kind string) {
-	f, own := v.Run.Fleet, v.Local.Version
+	f := v.Run.Fleet
+	own := v.Local.Version
 	switch to := f.Target.Version; {
 	case to == "" || to == own || v.isRejected(to) || v.tooOld(to):
 		return ""
@@ -126,7 +127,9 @@ func (v View) PermitCatchUp() error {
 	}
 	// Members with later slots wait for this one. The plan is dropped, because AllowOutage applied only to the run.
 	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place]
-	v.Run.Rules, v.Run.By, v.Plan = v.targetTerms().Rules, "", tracking.Plan{}
+	v.Run.Rules = v.targetTerms().Rules
+	v.Run.By = ""
+	v.Plan = tracking.Plan{}
 	if w := v.checkLimits("", v.Self); w != nil {
 		return errors.New(w.Message)
 	}
@@ -137,7 +140,8 @@ func (v View) PermitCatchUp() error {
 // the limited slots, and frees it after its trial. The leader also frees expired slots.
 func (v *View) catchUp() Step {
 	slots := v.slots()
-	holds, may := slices.Contains(slots, v.Self), v.Local.CanCatchUp && v.MayCatchUp() && v.CatchUpDelayReason() == ""
+	holds := slices.Contains(slots, v.Self)
+	may := v.Local.CanCatchUp && v.MayCatchUp() && v.CatchUpDelayReason() == ""
 	may = may && v.Local.Busy.Reason == ""
 	switch {
 	case holds && !v.Local.OnTrial && (!may || v.outOfService()):

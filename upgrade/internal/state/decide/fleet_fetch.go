@@ -60,7 +60,9 @@ func (v *View) StagedInStore() *tracking.Run {
 		return nil
 	}
 	r := v.Draft()
-	r.Status, r.Phase, r.Staged = tracking.Staged, "", v.Now
+	r.Status = tracking.Staged
+	r.Phase = ""
+	r.Staged = v.Now
 	r.Add(v.Now, "", "run.staged", fmt.Sprintf("staged %s in the fleet's store, members fetch it by wave; %s",
 		Title(r.Archive), signedBy(r.Archive)))
 	return &r
@@ -79,7 +81,8 @@ func (v *View) defersFetch() bool {
 // first only the canaries (the first wave) may, so that they do not share the bandwidth. The full limit applies once
 // one of them has restarted, or the run is held up.
 func (v *View) fetchWindow() int {
-	window, turns := max(minFetchWindow, len(v.Members)/fetchShare), v.Run.Turns
+	window := max(minFetchWindow, len(v.Members)/fetchShare)
+	turns := v.Run.Turns
 	rejoins := slices.ContainsFunc(turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
 	heldUp := v.Run.Waiting != nil || v.Local.CoordinatedFor >= v.fleetSkipTimeout()
 	if w := v.wave(); rejoins || w.Number > 1 || w.Ended > 0 || heldUp {
@@ -110,7 +113,8 @@ func (v *View) admitFetches() Step {
 	if !v.FetchesByWave() || v.Run.Wish != tracking.Go || v.Run.Fleet.Halted != "" {
 		return Step{}
 	}
-	window, admitted := v.fetchWindow(), v.Run.Fetch.Members
+	window := v.fetchWindow()
+	admitted := v.Run.Fetch.Members
 	if busy := len(slices.DeleteFunc(slices.Clone(admitted), v.doneFetching)); window-busy < max(1, window/4) {
 		return Step{}
 	}
@@ -127,7 +131,8 @@ func (v *View) admitFetches() Step {
 		return Step{}
 	}
 	r := v.Draft()
-	r.Waiting, r.Fetch.Members = v.Run.Waiting, next
+	r.Waiting = v.Run.Waiting
+	r.Fetch.Members = next
 	return writeRun(r)
 }
 
@@ -146,7 +151,8 @@ func (v *View) grantFetched(due []string, done, all int) Step {
 	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
 	}
-	upcoming, window := slices.DeleteFunc(v.upcoming(), v.isLeader), v.fetchWindow()
+	upcoming := slices.DeleteFunc(v.upcoming(), v.isLeader)
+	window := v.fetchWindow()
 	var ready, awaited []string
 	for _, id := range upcoming {
 		if len(awaited) > 0 && (len(awaited) >= window || v.rollout().ByZone && v.zoneOf(id) != v.zoneOf(awaited[0])) {
@@ -187,10 +193,12 @@ func (v *View) awaitsDownload(id string) bool {
 // time when the download succeeds or fails. An expired timer is kept, so that its member is not admitted again.
 func (t *Timers) observeFetches(now time.Time, v *View) {
 	if unchecked := len(memberIDsWhere(v.Members, v.AwaitsCheck)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
-		t.fewest, t.fewestOf = unchecked, v.Run.ID
+		t.fewest = unchecked
+		t.fewestOf = v.Run.ID
 	}
 	// A timer restarts when its value changes. The value is queued during a download, and the run's ID afterwards.
-	admitted, queued := v.Run.Fetch.Members, fmt.Sprint(v.Run.ID, " ", t.fewest)
+	admitted := v.Run.Fetch.Members
+	queued := fmt.Sprint(v.Run.ID, " ", t.fewest)
 	maps.DeleteFunc(t.waits, func(id string, w stopwatch) bool {
 		keeps := strings.HasPrefix(w.value, v.Run.ID) && v.AwaitsCheck(id) &&
 			(now.Sub(w.since) >= v.fetchLimit(id) || slices.Contains(admitted, id))

@@ -14,7 +14,8 @@ import (
 // shared data. It returns the zero Step if that limit is already recorded, is covered by a permanent one, or was
 // retracted.
 func (v *View) ShareIrreversible() Step {
-	own, limits := v.Local.Version, v.limitHistory()
+	own := v.Local.Version
+	limits := v.limitHistory()
 	at := len(limits)
 	for at > 0 && v.precedes(own, limits[at-1]) { // this limit must survive the retraction of a higher one
 		at--
@@ -24,8 +25,10 @@ func (v *View) ShareIrreversible() Step {
 	}
 	r, limits := v.Draft(), slices.Insert(limits, at, own)
 	f := &r.Fleet
-	f.Oldest, f.Limits = limits[len(limits)-1], limits[max(0, len(limits)-maxPast):]
-	f.Retracted, r.Waiting = withoutRetraction(f.Retracted, own), v.Run.Waiting
+	f.Oldest = limits[len(limits)-1]
+	f.Limits = limits[max(0, len(limits)-maxPast):]
+	f.Retracted = withoutRetraction(f.Retracted, own)
+	r.Waiting = v.Run.Waiting
 	r.Add(v.Now, v.Self, "member.note", "binaries older than "+own+" cannot read the shared data any more")
 	return writeRun(r)
 }
@@ -48,11 +51,14 @@ func (v View) NoteCommit(r *tracking.Run, version string) {
 	if !v.Fleet {
 		return
 	}
-	f, limits := &r.Fleet, v.limitHistory()
-	f.Before, f.Terms.BakeEnds = (tracking.Archive{}), (time.Time{})
+	f := &r.Fleet
+	limits := v.limitHistory()
+	f.Before = (tracking.Archive{})
+	f.Terms.BakeEnds = (time.Time{})
 	switch {
 	case !v.tooOld(version):
-		f.Oldest, f.Limits = version, nil
+		f.Oldest = version
+		f.Limits = nil
 	case !v.precedes(version, limits[0]): // the NoWayBack of a newer release can still be retracted
 		later := slices.DeleteFunc(limits, func(limit string) bool { return !v.precedes(version, limit) })
 		f.Limits = slices.Insert(later, 0, version)
@@ -91,7 +97,9 @@ func (v *View) Replaceable() bool {
 // message.
 func (v *View) Abandon(by, why string) tracking.Run {
 	r := v.Draft()
-	r.Wish, r.CancelledBy, r.Back = tracking.Cancel, by, tracking.Back{}
+	r.Wish = tracking.Cancel
+	r.CancelledBy = by
+	r.Back = tracking.Back{}
 	return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(by)+" without waiting for any member: "+why).Run
 }
 
@@ -103,14 +111,16 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 		v.NoteCommit(&v.Run, commonVersion(&v.Run))
 	}
 	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable, Remedy: "install a fixed release"}
-	limits, oldest := v.limitHistory(), v.Run.Fleet.Oldest
+	limits := v.limitHistory()
+	oldest := v.Run.Fleet.Oldest
 	switch serving := v.upToDateMember(); {
 	case version != oldest && v.retraction(version) != nil:
 		return nil, nil
 	case !v.Fleet:
 		refusal.Message = "this server is not in a fleet, so NoWayBack applies only to its own data"
 	case oldest == "":
-		refusal.Message, refusal.Remedy = "no release has called NoWayBack in this fleet", "look at the status"
+		refusal.Message = "no release has called NoWayBack in this fleet"
+		refusal.Remedy = "look at the status"
 	case version != oldest:
 		refusal.Message = fmt.Sprintf("the shared data need %s or later, which is not %.100q", oldest, version)
 		refusal.Remedy = "name " + oldest + ", if that release has left the schema unchanged"
@@ -130,7 +140,8 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 		r.SetNote(tracking.RunNote{Of: r.ID, By: by, Cancel: true, Note: note})
 	}
 	f, others := &r.Fleet, withoutRetraction(r.Fleet.Retracted, version)
-	f.Oldest, f.Limits = limits[len(limits)-2], limits[:len(limits)-1]
+	f.Oldest = limits[len(limits)-2]
+	f.Limits = limits[:len(limits)-1]
 	f.Retracted = append(others[max(0, len(others)-maxPast+1):], tracking.Retraction{Version: version, By: by, At: v.Now})
 	if to := v.ranBefore(version); to != "" && to != version {
 		f.Outcomes = withOutcome(Outcomes(&r), tracking.Outcome{Version: version, At: v.Now, BackTo: to})
@@ -167,7 +178,8 @@ func withoutRetraction(all []tracking.Retraction, version string) []tracking.Ret
 // MayMigrate returns a refusal if the local application may not migrate the shared data, because its version is being
 // rolled back or its migration was retracted.
 func (v *View) MayMigrate() error {
-	version, run := v.Local.Version, v.Run
+	version := v.Local.Version
+	run := v.Run
 	leaves := run.GoesBack() && run.Archive.Version == version ||
 		run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version
 	if leaves && v.ShareIrreversible().Do != ActNothing {

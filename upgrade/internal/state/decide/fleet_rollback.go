@@ -92,17 +92,21 @@ func (v *View) aheadOfTarget() (release, before string) {
 	}
 	all := v.sharedVersion(v.reportingIDs())
 	for _, m := range v.Members {
-		runs, previous, last := v.runningVersion(string(m.ID)), v.previousVersion(string(m.ID)), v.Reports[string(m.ID)].Last
+		runs := v.runningVersion(string(m.ID))
+		previous := v.previousVersion(string(m.ID))
+		last := v.Reports[string(m.ID)].Last
 		switch {
 		case runs == "" || runs == target || runs == release:
 		case !settled && v.unfinished(runs):
 			return runs, v.ranBefore(runs) // also on a member that has missed its heartbeats since
 		case !v.isHealthy(m) || v.precedes(runs, target) || v.precedes(runs, release):
 		case !settled && (v.isRejected(runs) || last != nil && last.Version == runs):
-			release, before = runs, previous
+			release = runs
+			before = previous
 		case slices.Contains(r.Fleet.Past, runs) && settled: // an upgrade to an older version has skipped the member
 		case previous != "" && !v.precedes(previous, target), runs == all && v.precedes(target, runs):
-			release, before = runs, previous
+			release = runs
+			before = previous
 		}
 	}
 	// Fall back to the fleet's latest good version if the member's previous binary is unsuitable for the whole fleet.
@@ -151,7 +155,8 @@ func (v *View) mayFetch(id, version string) bool {
 // awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive. In a
 // large fleet that takes longer than SkipTimeout. A member whose download fails reports that in Report.Lacks.
 func (v *View) awaitsRollbackFetch(id string) bool {
-	r, lack := v.Run, v.Reports[id].Lacks
+	r := v.Run
+	lack := v.Reports[id].Lacks
 	return r.Kind == tracking.KindRollback && v.mayFetch(id, r.Archive.Version) &&
 		!slices.Contains(v.versionsOn(id), r.Archive.Version) && (lack == nil || lack.Run != r.ID) &&
 		v.Local.WaitedFor[id] < v.Plan.Rules.MemberTimeout/4
@@ -164,7 +169,8 @@ func (v *View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 // exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in
 // its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
 func (v *View) exemptFromMaxDown() (n int) {
-	unattended, lost := v.unattended(v.Run.By), v.wave().Lost
+	unattended := v.unattended(v.Run.By)
+	lost := v.wave().Lost
 	for _, id := range v.outage().order {
 		untouched := v.TurnResult(id) == nil && v.failure(id) == nil
 		if !v.Healthy(id) && v.Run.Turn(id) == nil && (id == lost || unattended && untouched) {

@@ -16,7 +16,8 @@ import (
 
 // BehindTarget reports whether a member of a fleet runs an older version than the target, or one that was rolled back.
 func (v *View) BehindTarget(id string) bool {
-	f, runs := v.Run.Fleet, v.runningVersion(id)
+	f := v.Run.Fleet
+	runs := v.runningVersion(id)
 	return runs != "" && runs != f.Target.Version && (runs == f.Undone || v.precedes(runs, f.Target.Version))
 }
 
@@ -59,10 +60,13 @@ func (v *View) refusedByFleet() string {
 // check that names each such member. The checks remain blockers if the upgrade cannot do without those members.
 func (v *View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check {
 	blocks := func(k api.Check) bool { return k.Severity == api.Blocker && k.Result == api.Fail && k.Member != "" }
-	why, down, failures := map[string]string{}, map[string]bool{}, 0
+	why := map[string]string{}
+	down := map[string]bool{}
+	failures := 0
 	for _, k := range checks {
 		if blocks(k) && k.ID == checkReady {
-			why[k.Member], down[k.Member] = "it is not ready", true
+			why[k.Member] = "it is not ready"
+			down[k.Member] = true
 		}
 	}
 	for _, k := range checks {
@@ -84,7 +88,8 @@ func (v *View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check
 		if !blocks(k) || failures > r.MaxFailures && !down[k.Member] && !v.BehindTarget(k.Member) {
 			continue
 		}
-		checks[i].Severity, checks[i].Skippable = api.Warning, false
+		checks[i].Severity = api.Warning
+		checks[i].Skippable = false
 		if why[k.Member] != "" {
 			named = append(named, api.Check{
 				ID: api.CheckSkipped, Member: k.Member, Severity: api.Warning, Result: api.Fail, At: v.Now,

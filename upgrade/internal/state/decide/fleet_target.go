@@ -24,7 +24,8 @@ func (v *View) precedes(a, b string) bool {
 	if order, ok := version.Compare(a, b); ok {
 		return order < 0
 	}
-	i, j := slices.Index(v.Run.Fleet.Past, a), slices.Index(v.Run.Fleet.Past, b)
+	i := slices.Index(v.Run.Fleet.Past, a)
+	j := slices.Index(v.Run.Fleet.Past, b)
 	return i >= 0 && (j < 0 || i < j)
 }
 
@@ -93,7 +94,8 @@ func withPast(past []string, version string) []string {
 // setTarget makes the release of the finished run r the fleet's target version, and updates the rollback target.
 // Members that join or return later install the target on their own, under the rules of r (Terms).
 func (v *View) setTarget(r *tracking.Run) {
-	f, was := &r.Fleet, r.Fleet.Target
+	f := &r.Fleet
+	was := r.Fleet.Target
 	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
 	f.Terms = (tracking.Terms{Of: r.ID, Chain: r.Chain(), Rules: r.Rules})
 	if r.Rules.BakeTime > 0 {
@@ -106,7 +108,8 @@ func (v *View) setTarget(r *tracking.Run) {
 		f.Target, f.Past = r.Archive, withPast(f.Past, was.Version)
 		if before := v.ranBefore(to); before != "" && before != to && before != was.Version {
 			f.Before = ArchiveOf(&v.Run, before)
-			f.Before.Product, f.Before.Version = r.Archive.Product, before
+			f.Before.Product = r.Archive.Product
+			f.Before.Version = before
 		} else if was.Version != to && !v.isRejected(was.Version) {
 			f.Before = was
 		} else if f.Before.Version == to {
@@ -114,11 +117,14 @@ func (v *View) setTarget(r *tracking.Run) {
 		}
 	case to == was.Version: // the rollback undid an upgrade that had stopped halfway
 	case to == f.Before.Version:
-		f.Target, f.Before = f.Before, tracking.Archive{}
+		f.Target = f.Before
+		f.Before = tracking.Archive{}
 	case to == f.LastGood.Version:
-		f.Target, f.Before = f.LastGood, tracking.Archive{}
+		f.Target = f.LastGood
+		f.Before = tracking.Archive{}
 	default:
-		f.Target, f.Before = r.Archive, tracking.Archive{}
+		f.Target = r.Archive
+		f.Before = tracking.Archive{}
 	}
 	if r.Kind == tracking.KindRollback && r.From != f.Target.Version {
 		f.Undone = r.From
@@ -180,7 +186,8 @@ func NeededArchives(r *tracking.Run) []string {
 // Halt records in r that the local member has detected lost database commits, which stops all restarts until an
 // operator resumes.
 func (v *View) Halt(r *tracking.Run) {
-	r.Fleet.Halted, r.Fleet.HaltedAt = "the record has lost commits, as "+cmp.Or(v.Self, "a member")+" has detected", v.Now
+	r.Fleet.Halted = "the record has lost commits, as " + cmp.Or(v.Self, "a member") + " has detected"
+	r.Fleet.HaltedAt = v.Now
 	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; no member restarts until an operator resumes")
 }
 

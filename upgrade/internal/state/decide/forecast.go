@@ -19,7 +19,8 @@ func (v *View) StatusWaves() *api.Waves {
 	if v.rollout() == (tracking.Rollout{}) || v.Run.Started.IsZero() || v.Run.Status == tracking.None {
 		return nil
 	}
-	serial, w := "", v.wave()
+	serial := ""
+	w := v.wave()
 	if v.InWaves() && v.Run.Status == tracking.Working && w.Number > 0 { // earlier, checks may be missing
 		serial = v.serialReason()
 	}
@@ -56,7 +57,8 @@ func (v *View) PlanWaves(rules tracking.Rules, due []string, serial string) *api
 // remaining members, including those with an active turn. serial, if not empty, is the reason why members must go one
 // at a time. The result is shown in plans and in the status.
 func (v *View) forecast(rules tracking.Rules, w tracking.Wave, due []string, serial string) *api.Waves {
-	r, all := rules.Rollout, len(v.Participants())
+	r := rules.Rollout
+	all := len(v.Participants())
 	f := &api.Waves{Rollout: r, Sizes: []int{}, Current: w.Number}
 	var others, voters, leaders int
 	zones := map[string]int{}
@@ -73,23 +75,30 @@ func (v *View) forecast(rules tracking.Rules, w tracking.Wave, due []string, ser
 	}
 	width, why := v.maxConcurrent(rules)
 	if serial != "" && r.Waves != "" {
-		width, f.Notes = 1, append(f.Notes, "one member at a time: "+serial)
+		width = 1
+		f.Notes = append(f.Notes, "one member at a time: "+serial)
 	}
 	had := v.countUpgraded(v.Members) + len(w.Failed) - w.Ended // members whose turns were in earlier waves
 	for number := 1; number < w.Number; number++ {
 		size := max(1, min(rollout.Size(r, number, all), had))
-		f.Sizes, had = append(f.Sizes, size), had-size
+		f.Sizes = append(f.Sizes, size)
+		had = had - size
 	}
-	rounds, largest := voters+leaders, 1
+	rounds := voters + leaders
+	largest := 1
 	for number, left := max(w.Number, 1), others+voters; left > 0 || number == w.Number; number++ {
-		size, ended := rollout.Size(r, number, all), 0
+		size := rollout.Size(r, number, all)
+		ended := 0
 		if number == w.Number {
-			size, ended = w.Size, w.Ended
+			size = w.Size
+			ended = w.Ended
 		}
 		size = max(0, min(size-ended, left))
 		together := min(size, max(0, left-voters))
-		rounds, largest = rounds+(together+width-1)/width, max(largest, together)
-		f.Sizes, left = append(f.Sizes, ended+size), left-size
+		rounds = rounds + (together+width-1)/width
+		largest = max(largest, together)
+		f.Sizes = append(f.Sizes, ended+size)
+		left = left - size
 	}
 	f.Sizes = append(f.Sizes, slices.Repeat([]int{1}, leaders)...)
 	f.AtOnce = min(width, max(largest, len(v.Run.Turns)))
@@ -113,7 +122,8 @@ func (v *View) forecast(rules tracking.Rules, w tracking.Wave, due []string, ser
 // the tightest limit.
 func (v *View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string) {
 	down := len(memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }))
-	spare, least := math.MaxInt, v.MinAvailable
+	spare := math.MaxInt
+	least := v.MinAvailable
 	if i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter }); i >= 0 && !v.Fleet {
 		least = v.Members[i].MinAvailable
 	}

@@ -30,7 +30,8 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 	})
 	who := nameMembers(unhealthy)
 	if len(unhealthy) == 0 && !v.Healthy(member) && !v.stalled(member) {
-		unhealthy, who = []string{member}, "it"
+		unhealthy = []string{member}
+		who = "it"
 	}
 	if len(unhealthy) > 0 {
 		return &tracking.Waiting{
@@ -114,7 +115,8 @@ func (v *View) preRestartGate(t tracking.Turn) Step {
 		return v.recordWait(w)
 	}
 	return v.TurnStep(t.Member, tracking.Restarting, text, func(n *tracking.Turn) {
-		n.Answer, n.To = n.Asked, ""
+		n.Answer = n.Asked
+		n.To = ""
 	})
 }
 
@@ -169,7 +171,8 @@ func (v *View) healthGate(t tracking.Turn) Step {
 	case v.Local.Unconfirmed[t.Member] != "":
 		return v.recordWait(unconfirmedWait(t.Member, v.Local.Unconfirmed[t.Member]))
 	}
-	healthy, result := v.Plan.Rules.MinHealthy, ""
+	healthy := v.Plan.Rules.MinHealthy
+	result := ""
 	if a := v.analysisOf(t.Member); a != nil {
 		healthy = max(healthy, v.Local.HealthyFor[t.Member].Truncate(time.Second))
 		if a.Verdict == tracking.VerdictDegraded {

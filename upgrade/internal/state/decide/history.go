@@ -174,7 +174,8 @@ func (v *View) AnyOffTarget() bool { return v.sharedVersion(v.reportingIDs()) !=
 func (v *View) versionsOn(id string) []string {
 	r := v.Reports[id]
 	if id == v.Self {
-		r.Version, r.Previous = v.Local.Version, v.Local.Previous
+		r.Version = v.Local.Version
+		r.Previous = v.Local.Previous
 	}
 	all := Union(nil, append([]string{r.Version, r.Previous}, r.Keeps...))
 	return slices.DeleteFunc(all, func(version string) bool { return version == "" })
@@ -198,7 +199,8 @@ func (v *View) rollbackMismatch(id string, r tracking.Report) string {
 	if v.Run.Kind != tracking.KindRollback {
 		return ""
 	}
-	to, c := r.Version, r.Checked
+	to := r.Version
+	c := r.Checked
 	switch {
 	case v.isFinished(r):
 	case c == nil || c.Run != v.Run.ID:

@@ -40,7 +40,8 @@ func TestTargetFromHistory(t *testing.T) {
 				all := c.has[(i+turn)%3]
 				v.report(id, func(r *tracking.Report) { r.Version, r.Previous, r.Keeps = all[0], "", all[1:] })
 				if id == v.Self {
-					v.Local.Version, v.Local.Previous = all[0], ""
+					v.Local.Version = all[0]
+					v.Local.Previous = ""
 				}
 			}
 			if to := v.TargetFromHistory(); to != c.to {
@@ -55,7 +56,8 @@ func TestTargetFromHistory(t *testing.T) {
 func TestTargetWithUnreachableMember(t *testing.T) {
 	v := three()
 	v.Run.Status, v.Run.Archive.Version, v.Run.Ran = tracking.Failed, "2", []string{"2", "1"} // rolled back earlier
-	v.Local.Version, v.Local.Previous = "1", "2"
+	v.Local.Version = "1"
+	v.Local.Previous = "2"
 	v.report("m2", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "1", "2" })
 	v.Members[1].Healthy = false
@@ -63,7 +65,9 @@ func TestTargetWithUnreachableMember(t *testing.T) {
 		t.Errorf("back to %q", to)
 	}
 	// If all reachable members run the release, it is the current version: the last old member has left.
-	v.Run.Ran, v.Local.Version, v.Local.Previous = []string{"1", "2"}, "2", "1"
+	v.Run.Ran = []string{"1", "2"}
+	v.Local.Version = "2"
+	v.Local.Previous = "1"
 	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 	if to := v.TargetFromHistory(); to != "1" {
 		t.Errorf("all have the release: back to %q", to)
@@ -100,7 +104,8 @@ func TestRanOnAll(t *testing.T) {
 		for _, id := range v.Plan.Members {
 			v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 		}
-		v.Local.Version, v.Local.Previous = "2", "1"
+		v.Local.Version = "2"
+		v.Local.Previous = "1"
 		if got := v.historyWith(c.now); !slices.Equal(got, c.want) {
 			t.Errorf("%q, then %q on all: %q, want %q", c.ran, c.now, got, c.want)
 		}
@@ -112,7 +117,8 @@ func TestRanOnAll(t *testing.T) {
 func TestRanOnAllButOne(t *testing.T) {
 	v := three()
 	v.Run.Ran = []string{"1"}
-	v.Local.Digest, v.Local.Version = "new", "2"
+	v.Local.Digest = "new"
+	v.Local.Version = "2"
 	for _, id := range []string{"m1", "m2"} {
 		v.done(id)
 		v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
@@ -134,11 +140,16 @@ func TestRanOnAllButOne(t *testing.T) {
 func TestRollbackNamesMemberWithOtherTarget(t *testing.T) {
 	for _, where := range []string{"1.5", ""} {
 		v := three()
-		v.Run.Kind, v.Run.From, v.Run.Archive = tracking.KindRollback, "2", tracking.Archive{Product: "kvd", Version: "1"}
-		v.Local.Digest, v.Local.Version = "new", "2"
+		v.Run.Kind = tracking.KindRollback
+		v.Run.From = "2"
+		v.Run.Archive = tracking.Archive{Product: "kvd", Version: "1"}
+		v.Local.Digest = "new"
+		v.Local.Version = "2"
 		for _, id := range v.Plan.Members {
 			v.report(id, func(r *tracking.Report) {
-				r.Program, r.Version, r.Last = "new", "2", nil
+				r.Program = "new"
+				r.Version = "2"
+				r.Last = nil
 				r.Checked = &tracking.Checked{Run: "R", Target: "old", Version: "1"}
 			})
 		}

@@ -32,8 +32,13 @@ func (l *loneMember) does(s Step) {
 	case ActSwap:
 		l.Run = s.Run
 	case ActReport:
-		report.Boot, report.Addr, report.Program, report.Version, report.Previous = l.Boot, l.Local.Addr, l.Local.Digest, l.Local.Version, l.Local.Previous
-		report.Lacks, report.Rejoin = l.Local.FetchFailure, l.Local.Rejoin
+		report.Boot = l.Boot
+		report.Addr = l.Local.Addr
+		report.Program = l.Local.Digest
+		report.Version = l.Local.Version
+		report.Previous = l.Local.Previous
+		report.Lacks = l.Local.FetchFailure
+		report.Rejoin = l.Local.Rejoin
 		report.Holds = l.Local.VerifiedSums
 		if report.Holds != "" {
 			report.HoldsFor = l.Run.ID
@@ -48,7 +53,8 @@ func (l *loneMember) does(s Step) {
 		case l.Standalone():
 			l.Run = l.FailRun(l.Draft(), l.Self, "ArchiveLost", "").Run
 		default:
-			l.Local.ArchiveMissing, l.Local.FetchFailure = true, &tracking.Lack{Run: l.Run.ID, Reason: "ArchiveLost", Refused: true}
+			l.Local.ArchiveMissing = true
+			l.Local.FetchFailure = &tracking.Lack{Run: l.Run.ID, Reason: "ArchiveLost", Refused: true}
 		}
 		fail("ArchiveLost")
 	case ActCheck:
@@ -58,18 +64,24 @@ func (l *loneMember) does(s Step) {
 	case ActPrepare:
 		fail("PrepareFailed")
 	case ActRequestRestart:
-		l.Local.Drained, l.Local.Nonce, l.Local.LeaseExpired = true, "n2", false
+		l.Local.Drained = true
+		l.Local.Nonce = "n2"
+		l.Local.LeaseExpired = false
 		r := l.Draft()
 		r.Turn(l.Self).Asked, r.Turn(l.Self).Answer = "n2", ""
 		l.Run = r
 	case ActUndrain:
-		l.Local.Drained, l.Local.Nonce = false, ""
+		l.Local.Drained = false
+		l.Local.Nonce = ""
 	case ActTransferLeadership:
-		l.Local.TransferAttempts, l.Local.TransferRetryIn = l.Local.TransferAttempts+1, time.Minute
+		l.Local.TransferAttempts = l.Local.TransferAttempts + 1
+		l.Local.TransferRetryIn = time.Minute
 	case ActInstallAndRestart:
 		l.leaves = true
 	case ActCleanUp:
-		l.Local.NeedsCleanup, l.Local.Drained, l.Local.Nonce = false, false, ""
+		l.Local.NeedsCleanup = false
+		l.Local.Drained = false
+		l.Local.Nonce = ""
 	case ActSweep:
 		l.Local.StaleBlobs = false
 	case ActDeletePrevious:
@@ -114,7 +126,9 @@ func TestEveryStateBecomesIdle(t *testing.T) {
 							if standalone {
 								v.Members, v.Plan.Members = v.Members[:1], v.Plan.Members[:1]
 							}
-							v.Run.Kind, v.Run.Status, v.Run.Wish = kind, status, wish
+							v.Run.Kind = kind
+							v.Run.Status = status
+							v.Run.Wish = wish
 							own := tracking.Turn{Member: "m1", Attempt: 1, State: state, Since: v.Now, Budget: time.Hour, Digest: "new", OldBoot: "b1", NewBoot: "b1"}
 							for k, do := range bits {
 								if set>>k&1 > 0 {
@@ -165,7 +179,9 @@ func TestFollowersPollLeadership(t *testing.T) {
 		for _, wish := range []tracking.Wish{tracking.Go, tracking.Pause, tracking.Cancel} {
 			for _, back := range []bool{false, true} {
 				v := three()
-				v.Run.Status, v.Run.Wish, v.Run.Turns = status, wish, nil
+				v.Run.Status = status
+				v.Run.Wish = wish
+				v.Run.Turns = nil
 				if back {
 					v.Run.Back.Of = v.Run.ID
 				}

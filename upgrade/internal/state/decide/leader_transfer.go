@@ -73,7 +73,8 @@ func (v *View) transferLeadership(t tracking.Turn) Step {
 		return Step{Do: ActTransferLeadership, To: next}
 	}
 	s := v.TurnStep(v.Self, tracking.Prepared, "hands over leadership to "+next, func(n *tracking.Turn) {
-		n.To, n.Since = next, t.Since
+		n.To = next
+		n.Since = t.Since
 		n.Handovers++
 	})
 	s.Run.Log[len(s.Run.Log)-1].Type = "leader.hands-over"

@@ -81,7 +81,8 @@ func (v *View) leaderTrialAhead() bool {
 func (v *View) carryLeaderTrial(r *tracking.Run) {
 	for i, t := range r.Turns {
 		if v.AwaitsLeader(t) {
-			r.Turns[i].LeaderTrial, r.Turns[i].To = r.Takeover, ""
+			r.Turns[i].LeaderTrial = r.Takeover
+			r.Turns[i].To = ""
 			if t.Member == v.Self && t.State == tracking.Prepared && v.Run.Leader != v.Self {
 				r.Turns[i].Returns++
 			}
@@ -114,7 +115,8 @@ func (v *View) keepsReturning(t tracking.Turn) bool {
 // ends a trial, skips it, or records the wait. ok is false if the turn should be handled as usual. A degraded leader
 // passes only once its alarm has paused the run (Held).
 func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
-	own, alarm := v.Local.LeaderTrial, v.Run.Analyzed()
+	own := v.Local.LeaderTrial
+	alarm := v.Run.Analyzed()
 	switch barred := v.rollbackBlocker(); {
 	case v.Run.Wish == tracking.Cancel:
 		return Step{}, false
@@ -171,7 +173,9 @@ func (v *View) waitForTrial(t tracking.Turn, while string) Step {
 // endWait returns the step that writes r, a draft of the run, and lets the last voter continue with its timeout reset.
 func endWait(r tracking.Run, member string) Step {
 	if next := r.Turn(member); next != nil {
-		next.LeaderTrial, next.Snapshot, next.Waiting = 0, "", nil
+		next.LeaderTrial = 0
+		next.Snapshot = ""
+		next.Waiting = nil
 		if next.Budget > 0 {
 			next.Budget = r.Rules.MemberTimeout
 		}
@@ -240,7 +244,8 @@ func (v *View) leaderFailure() *tracking.Failure {
 			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
 				Text: fmt.Sprintf("did not work as the leader: %s %s", v.RunVersion(), s.LeaderFailure)}
 		case s.LeaderCrashes > 0:
-			crashed, crashes = append(crashed, id), crashes+s.LeaderCrashes
+			crashed = append(crashed, id)
+			crashes = crashes + s.LeaderCrashes
 		}
 	}
 	if crashes < limits.MaxLeaderCrashesInRun {
@@ -289,11 +294,13 @@ func (v *View) undoFailedLeader(r *tracking.Run) string {
 	if barred := v.rollbackBlocker(); barred != "" || to == "" {
 		return "; it is not rolled back: " + cmp.Or(RollbackBar(r), barred, "no earlier version ran on all members")
 	}
-	rules, failed := r.Rules, "failed as the leader"
+	rules := r.Rules
+	failed := "failed as the leader"
 	if v.snapshotOf(leader) == SnapshotCrashed {
 		failed = "crashed in a snapshot"
 	}
-	rules.PauseAfter, rules.BakeTime = 0, 0
+	rules.PauseAfter = 0
+	rules.BakeTime = 0
 	r.Back = tracking.Back{
 		Of: r.ID, Run: LeaderRollback(r.ID), To: to, Plan: r.Plan, Rules: rules, Forgotten: r.Forgotten,
 		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s %s on %s)", ByAnalysis, v.RunVersion(), failed, leader),

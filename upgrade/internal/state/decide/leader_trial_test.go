@@ -67,7 +67,9 @@ func TestDamagedMemberIsNoSuccessor(t *testing.T) {
 		"the mark is outdated":     {damaged: []string{"m2"}, earlier: true, want: outcome{Turns: "m1:prepared to m2"}},
 	} {
 		v := lastTurn()
-		v.Plan.Forgotten, c.want.Do, c.want.Status = c.forgotten, ActSwap, tracking.Working
+		v.Plan.Forgotten = c.forgotten
+		c.want.Do = ActSwap
+		c.want.Status = tracking.Working
 		for _, id := range c.damaged {
 			v.report(id, func(r *tracking.Report) {
 				r.Standing = (tracking.Standing{Boot: r.Boot, Damaged: "its checksum differs"})

@@ -81,7 +81,8 @@ func (v *View) othersDown(gate, member string) (n int, named []string) {
 	named = slices.DeleteFunc(slices.Clone(o.order[:min(len(o.order), maxNamed+1)]), func(id string) bool { return id == member })
 	for _, t := range v.competingTurns(gate, member) {
 		if !o.down[t.Member] {
-			n, named = n+1, append(named, t.Member)
+			n = n + 1
+			named = append(named, t.Member)
 		}
 	}
 	return n, named[:min(len(named), maxNamed)]

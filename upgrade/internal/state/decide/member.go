@@ -29,7 +29,8 @@ const MaxAttempts = 3
 // memberStep returns the local member's next step as a participant: updating its report, cleaning up, fetching the
 // release, running its checks, or advancing its turn. It acts only on permissions that are stored in the run.
 func (v View) memberStep() Step {
-	r, own := v.Run, v.Reports[v.Self]
+	r := v.Run
+	own := v.Reports[v.Self]
 	t := r.Turn(v.Self)
 	staleDetails := own.Addr != v.Local.Addr || t == nil && own.Previous != v.Local.Previous
 	if r.Removed.IsZero() && (own.Boot != v.Boot || v.releaseUnreported(own) || staleDetails) {
@@ -114,7 +115,8 @@ func (v *View) releaseUnreported(own tracking.Report) bool {
 	if v.Local.ArchiveMissing && v.Holds(own) {
 		return true
 	}
-	was, is := own.Lacks, v.Local.FetchFailure
+	was := own.Lacks
+	is := v.Local.FetchFailure
 	if was != nil && was.Run != v.Run.ID {
 		was = nil
 	}
@@ -182,7 +184,8 @@ func (v *View) advanceTurn(t tracking.Turn) Step {
 			return v.FailTurn(t, f.Reason, cmp.Or(f.Text, "has failed in this run before"))
 		}
 		return v.TurnStep(v.Self, tracking.Claimed, "began its turn", func(n *tracking.Turn) {
-			n.OldBoot, n.From = v.Boot, v.Local.Version
+			n.OldBoot = v.Boot
+			n.From = v.Local.Version
 			if runsTarget {
 				n.OldBoot = "" // the new binary was installed manually, so this process is the one to judge
 			}
@@ -190,7 +193,11 @@ func (v *View) advanceTurn(t tracking.Turn) Step {
 	case tracking.Claimed, tracking.Prepared, tracking.Restarting:
 		if runsTarget {
 			return v.TurnStep(v.Self, tracking.Rejoining, "rejoining, runs "+v.TargetVersion(v.Self), func(n *tracking.Turn) {
-				n.NewBoot, n.Asked, n.Answer, n.Left, n.Back = v.Boot, "", "", cmp.Or(t.Left, t.Since), v.Now
+				n.NewBoot = v.Boot
+				n.Asked = ""
+				n.Answer = ""
+				n.Left = cmp.Or(t.Left, t.Since)
+				n.Back = v.Now
 			})
 		}
 	}
@@ -259,7 +266,8 @@ func (v *View) ReturnPermission(t tracking.Turn) Step {
 		why = v.competingVoter(t.Member) + " is restarting, and is also a voter"
 	}
 	return v.TurnStep(v.Self, tracking.Prepared, "did not use its permission to restart: "+why+"; requesting it again", func(n *tracking.Turn) {
-		n.Asked, n.Answer = "", ""
+		n.Asked = ""
+		n.Answer = ""
 	})
 }
 
@@ -333,7 +341,10 @@ func (v *View) RetryTurn(t tracking.Turn, why string) Step {
 		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
 	}
 	return v.TurnStep(v.Self, tracking.Claimed, why+"; retrying", func(n *tracking.Turn) {
-		n.OldBoot, n.Asked, n.Answer, n.Left = v.Boot, "", "", time.Time{}
+		n.OldBoot = v.Boot
+		n.Asked = ""
+		n.Answer = ""
+		n.Left = time.Time{}
 		n.Attempt++
 	})
 }
@@ -362,7 +373,8 @@ func (v *View) rejoiningStep(t tracking.Turn) Step {
 // That is so if only other turns, or informational fields, have changed. The member can then repeat a conflicting write
 // without deciding again.
 func (v *View) SameTurn(r *tracking.Run) bool {
-	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
+	was := v.Run.Turn(v.Self)
+	is := r.Turn(v.Self)
 	return was != nil && is != nil && r.ID == v.Run.ID && r.Status == v.Run.Status &&
 		(r.Wish == tracking.Cancel) == (v.Run.Wish == tracking.Cancel) && is.Began.Equal(was.Began) &&
 		is.State == was.State && is.Attempt == was.Attempt && is.OldBoot == was.OldBoot && is.Asked == was.Asked && is.Answer == was.Answer

@@ -45,7 +45,8 @@ func TestMinAvailable(t *testing.T) {
 			t.Errorf("%+v: cost\n%s", c, costs)
 		}
 		// No member restarts while the other is down, whatever the minimum is.
-		v.Members[0].Healthy, v.Self = false, "m2"
+		v.Members[0].Healthy = false
+		v.Self = "m2"
 		if v.admissionGate("m2") == nil {
 			t.Errorf("%+v: m2 gets a turn while m1 is down", c)
 		}

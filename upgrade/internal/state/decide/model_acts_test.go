@@ -15,7 +15,8 @@ func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) 
 		emit(event{kind: "asks, and hears of no answer", who: i, by: byOthers}, &lost)
 	}
 	if d.nonce > 0 {
-		w.m[i].nonce, w.m[i].late = d.nonce, false
+		w.m[i].nonce = d.nonce
+		w.m[i].late = false
 	}
 	if m.variant == "by rpc" {
 		w.orders |= m.newlyGranted(w.run, d.run)
@@ -30,7 +31,8 @@ func (m *model) freeze(w world, i int, d pend, e event, emit func(event, *world)
 	case !d.done && !m.planned(&w) && d.id == runNumber(m.runs.all[w.run].ID):
 		w.m[i].pend = m.pends.id(pend{do: ActWritePlan, done: true, id: d.id, members: d.members, fresh: true})
 	case d.done && d.fresh:
-		w.plan, w.frozen = uint8(d.id)+1, d.members
+		w.plan = uint8(d.id) + 1
+		w.frozen = d.members
 		for k := range m.n {
 			if p := m.pends.all[w.m[k].pend]; p.do == ActWritePlan && p.done {
 				p.fresh = false
@@ -48,8 +50,12 @@ func (m *model) freeze(w world, i int, d pend, e event, emit func(event, *world)
 func (m *model) report(w *world, i int, d pend) {
 	p := &w.m[i]
 	r := m.reports.all[p.report]
-	r.boot, r.bin, r.rejoin = 0, p.bin, rejoinState{}
-	r.released, r.standing, r.trials = m.earlier && p.bin == oldBinary, d.standing, d.trials
+	r.boot = 0
+	r.bin = p.bin
+	r.rejoin = rejoinState{}
+	r.released = m.earlier && p.bin == oldBinary
+	r.standing = d.standing
+	r.trials = d.trials
 	if p.holds {
 		r.holds = d.id + 1
 	}
@@ -57,17 +63,21 @@ func (m *model) report(w *world, i int, d pend) {
 		r.checked = d.id + 1
 	}
 	if d.last > 0 {
-		p.trial, p.was = false, 0
+		p.trial = false
+		p.was = 0
 	}
 	if p.trial && d.withholds && r.checked == d.id+1 {
 		r.checked = 0
 	}
-	r.trial, p.returned = p.trial, false
+	r.trial = p.trial
+	p.returned = false
 	if d.rejoin > 0 {
 		r.rejoin = rejoinState{d.id + 1, d.rejoin, 0, d.unhealthy}
 	}
 	if d.last > 0 {
-		r.last, r.ended, r.lost = [2]int{d.id + 1, d.last}, p.bin, ""
+		r.last = [2]int{d.id + 1, d.last}
+		r.ended = p.bin
+		r.lost = ""
 	}
 	if d.lost != "" {
 		r.last[0], r.ended, r.lost = d.id+1, newBinary, d.lost
@@ -82,7 +92,9 @@ func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world
 	if t == nil || t.OldBoot != bootName(i, 0) && m.variant != "own view" {
 		e.bad = "4: files change without a claim of this process"
 	}
-	p.phase, p.trouble, p.marks = atClaimed, false, p.marks&^escaping
+	p.phase = atClaimed
+	p.trouble = false
+	p.marks = p.marks &^ escaping
 	p.back = runNumber(m.runs.all[d.run].ID) >= firstBack
 	if t == nil || m.variant == "own view" {
 		emit(e, &w)
@@ -95,7 +107,8 @@ func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world
 	m.then(w, i, reported, e, emit)
 	if w.budget.fail > 0 {
 		w.budget.fail--
-		e.kind, e.by = "fails", byOthers
+		e.kind = "fails"
+		e.by = byOthers
 		reported.run = m.next(nextKey{"failed", d.run, i, 0}, func(v View) tracking.Run {
 			return v.FailTurn(*v.Run.Turn(v.Self), "PrepareFailed", "").Run
 		})
@@ -122,7 +135,8 @@ func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 	next := m.next(nextKey{"ask", d.run, i, nonce}, func(v View) tracking.Run {
 		r := v.Draft()
 		n := r.Turn(v.Self)
-		n.Asked, n.Answer = nonceName(nonce), ""
+		n.Asked = nonceName(nonce)
+		n.Answer = ""
 		return r
 	})
 	m.then(w, i, pend{do: ActRequestRestart, done: true, own: true, fresh: d.fresh, nonce: nonce, run: next}, e, emit)
@@ -131,7 +145,9 @@ func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 // transferLeadership emits each result of a transfer: leadership moves, stays, or becomes vacant.
 func (m *model) transferLeadership(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
-	p.drained, p.nonce, p.late = false, 0, false
+	p.drained = false
+	p.nonce = 0
+	p.late = false
 	stays := w
 	if m.fixed {
 		stays.m[i].fixed = true

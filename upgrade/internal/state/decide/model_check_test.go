@@ -69,7 +69,8 @@ func ended(s tracking.Status) bool { return s == tracking.Finished || s == track
 
 // judge checks one change of the run, and returns the violated invariant, if any.
 func (m *model) judge(before uint32, w *world) string {
-	old, r := &m.runs.all[before], &m.runs.all[w.run]
+	old := &m.runs.all[before]
+	r := &m.runs.all[w.run]
 	for _, t := range r.Turns {
 		from := tracking.State("")
 		if p := old.Turn(t.Member); p != nil {

@@ -140,7 +140,8 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 			}
 		}
 	case ActReport, ActCheck, ActWritePlan:
-		pd.id, pd.fresh = runNumber(v.Run.ID), false
+		pd.id = runNumber(v.Run.ID)
+		pd.fresh = false
 		pd.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID) && m.variant != "checks on trial"
 		if s.Do == ActWritePlan {
 			pd.members = (1<<m.n - 1) &^ w.out
@@ -154,17 +155,21 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 			pd.last = t.Attempt
 		}
 		if v.Local.Rejoin != nil {
-			pd.rejoin, pd.unhealthy = v.Local.Rejoin.Attempt, v.Local.Rejoin.Trouble != ""
+			pd.rejoin = v.Local.Rejoin.Attempt
+			pd.unhealthy = v.Local.Rejoin.Trouble != ""
 		}
 	case ActPrepare, ActRequestRestart, ActInstallAndRestart:
-		pd.run, pd.own = w.run, true
+		pd.run = w.run
+		pd.own = true
 		if s.Do == ActInstallAndRestart && (t.State != tracking.Restarting || t.Answer != v.Local.Nonce) {
 			d.leaves = i + 1
 		}
 	case ActAccept, ActEndTrial:
-		pd.id, pd.fresh = runNumber(v.Run.ID), false
+		pd.id = runNumber(v.Run.ID)
+		pd.fresh = false
 	case ActTransferLeadership:
-		pd.to, pd.fresh = s.To, false
+		pd.to = s.To
+		pd.fresh = false
 	default:
 		pd.fresh = false
 	}

@@ -83,9 +83,12 @@ func (m *model) replace(w world, i int, emit func(event, *world)) {
 	}
 	emit(e, &next)
 	if w.budget.fail > 0 {
-		e.kind, e.by = "cannot be restarted", byOthers
+		e.kind = "cannot be restarted"
+		e.by = byOthers
 		w.budget.fail--
-		w.m[i].at, w.m[i].phase, w.m[i].trouble = isGone, atClaimed, true
+		w.m[i].at = isGone
+		w.m[i].phase = atClaimed
+		w.m[i].trouble = true
 		emit(e, &w)
 	}
 	m.crash(w, i, emit)
@@ -106,7 +109,8 @@ func (m *model) boot(w world, i int, emit func(event, *world)) {
 	if p.file == partialBinary {
 		e.bad = "5: what lies at the path is not whole"
 	}
-	p.at, p.bin = isUp, p.file
+	p.at = isUp
+	p.bin = p.file
 	// Increase the age in every reference to the member's earlier processes.
 	w.run = m.older(i, 0, w.run, func(id uint32) uint32 { return m.runs.id(olderRun(m.runs.all[id], i)) })
 	p.report = m.olderReport(i, p.report)
@@ -266,7 +270,8 @@ func (m *model) manualInstalls(w world, emit func(event, *world)) {
 		if next := w; w.in(i) && w.m[i].at != isLeaving {
 			m.exitProcess(&next, i, isDead)
 			p := &next.m[i]
-			p.trial, p.was = false, 0
+			p.trial = false
+			p.was = 0
 			p.file, p.bin, p.manual = oldBinary, oldBinary, uint8(runNumber(m.runs.all[w.run].ID)+1)
 			emit(event{kind: "gets another program by hand", who: i, by: byOthers}, &next)
 		}
@@ -303,13 +308,16 @@ func (m *model) pauses(w world, emit func(event, *world)) {
 		e.by = byProtocol
 	case r.Wish == tracking.Pause:
 	case r.Wish == tracking.Go && w.budget.pause > 0:
-		e.kind, wish = "operator pauses", tracking.Pause
+		e.kind = "operator pauses"
+		wish = tracking.Pause
 		w.budget.pause--
 	default:
 		return
 	}
 	e.bad = m.setRun(&w, m.next(nextKey{"wish" + string(wish), w.run, -1, 0}, func(v View) tracking.Run {
-		v.Run.Wish, v.Run.PausedBy, v.Run.PausedAt = wish, "", time.Time{}
+		v.Run.Wish = wish
+		v.Run.PausedBy = ""
+		v.Run.PausedAt = time.Time{}
 		return v.Run
 	}), false)
 	emit(e, &w)
@@ -342,7 +350,10 @@ func (m *model) operators(w world, emit func(event, *world)) {
 			if !v.AnyRuns(r.Archive.Version) {
 				continue // refused: no member has reported anything to undo yet
 			}
-			again.RetryOf, again.RollbackOf, again.Kind, again.Archive = "", r.ID, tracking.KindRollback, tracking.Archive{Version: to}
+			again.RetryOf = ""
+			again.RollbackOf = r.ID
+			again.Kind = tracking.KindRollback
+			again.Archive = tracking.Archive{Version: to}
 		}
 		e.kind = fmt.Sprintf("operator at %s begins R%d", memberName(int(o.who)), o.id)
 		e.bad = m.setRun(&next, m.runs.id(canonRun(again)), false)

@@ -27,7 +27,8 @@ func (w *fleetWorld) count(but int, is func(server) bool) (n int) {
 
 // setRun applies the write s of member i, and returns the violated invariant, if any.
 func (m *fleetModel) setRun(w *fleetWorld, i int, s fleetStep) string {
-	old, r := m.run(w), &m.runs.all[s.run]
+	old := m.run(w)
+	r := &m.runs.all[s.run]
 	var bad string
 	if m.waves != nil {
 		bad = m.judgeWaves(w, i, old, r)
@@ -52,7 +53,8 @@ func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fle
 	owing := slices.IndexFunc(w.m[:], func(p server) bool { return p.owes })
 	halted := old.Fleet.Halted != "" || w.m[i].rewound
 	for _, t := range r.Turns {
-		k, before := memberIndex(t.Member), old.Turn(t.Member)
+		k := memberIndex(t.Member)
+		before := old.Turn(t.Member)
 		permitted := t.State == tracking.Restarting && (before == nil || before.State != t.State)
 		switch left := w.count(k, func(p server) bool { return p.serving() && !m.tooOld(w, p.bin) }); {
 		case before == nil && m.tooOld(w, binaryOf(r.Archive.Version)):

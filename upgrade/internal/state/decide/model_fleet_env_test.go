@@ -13,7 +13,8 @@ func (w *fleetWorld) miss(i int) {
 // remove takes member i out of the fleet, with its report.
 func (w *fleetWorld) remove(i int) {
 	w.miss(i)
-	w.m[i].in, w.m[i].report = false, 0
+	w.m[i].in = false
+	w.m[i].report = 0
 }
 
 // An envChange is a change of a world by the environment.
@@ -60,7 +61,8 @@ func (m *fleetModel) serverEvents(w fleetWorld, i int, emit func(fleetEvent, fle
 	up := p.at == running
 	try(envChange{"is added", p.at == unborn && w.m[i-min(i, 1)].at != unborn, &b.join}, func() { w = m.boot(w, i) })
 	try(envChange{"crashes", up || p.at == restarting, &b.crash}, func() {
-		p.at, p.memory = crashed, memory{}
+		p.at = crashed
+		p.memory = memory{}
 		w.miss(i)
 	})
 	try(envChange{"is started again", p.at == crashed, nil}, func() { w = m.boot(w, i) })
@@ -87,7 +89,9 @@ func (m *fleetModel) serverEvents(w fleetWorld, i int, emit func(fleetEvent, fle
 		if s := m.decide(l); s.do == ActSwap && !m.isCluster() { // from which it is just removed
 			m.setRun(&w, i, s)
 		}
-		p.at, p.owes, p.memory = ending, false, memory{}
+		p.at = ending
+		p.owes = false
+		p.memory = memory{}
 	})
 }
 

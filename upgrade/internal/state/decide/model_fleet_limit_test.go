@@ -10,7 +10,8 @@ func (m *fleetModel) tooOld(w *fleetWorld, bin uint8) bool {
 // changesLimit emits the events that change the minimum version: NoWayBack on any member, a commit, and a declaration
 // that the schema is unchanged.
 func (m *fleetModel) changesLimit(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
-	b, version := w.budget, modelDigest[newBinary]
+	b := w.budget
+	version := modelDigest[newBinary]
 	for i, p := range w.m[:m.n] {
 		if p.at != running || b.migrate+b.commit+b.declare == 0 {
 			continue
@@ -23,12 +24,15 @@ func (m *fleetModel) changesLimit(w fleetWorld, emit func(fleetEvent, fleetWorld
 		_, err := v.Committable(modelDigest[oldBinary])
 		try(envChange{"commits", leads && p.bin == newBinary && err == nil, &w.budget.commit}, func() {
 			r := v.Draft()
-			r.Committed, r.Ran = modelNow, []string{version}
+			r.Committed = modelNow
+			r.Ran = []string{version}
 			v.NoteCommit(&r, version)
-			w.run, w.committed = m.intern(r), true
+			w.run = m.intern(r)
+			w.committed = true
 		})
 		if r, _ := v.DeclareUnchanged(version, "", tracking.Note{}); r != nil && leads && b.declare > 0 {
-			next, e := w, fleetEvent{who: i, what: "declares the schema unchanged", by: byOthers}
+			next := w
+			e := fleetEvent{who: i, what: "declares the schema unchanged", by: byOthers}
 			next.budget.declare--
 			m.setRun(&next, i, fleetStep{run: m.intern(*r)})
 			serves := func(p server) bool { return p.at == running && p.bin == newBinary && !p.unready && m.reported(&p) }

@@ -157,7 +157,11 @@ func (m *fleetModel) intern(r tracking.Run) uint32 {
 		c.LastMember = "somebody"
 	}
 	if r.Status != tracking.Working {
-		c.Leader, c.Boot, c.Joined, c.Left, c.Stalled = "", "", nil, nil, nil
+		c.Leader = ""
+		c.Boot = ""
+		c.Joined = nil
+		c.Left = nil
+		c.Stalled = nil
 	}
 	if w := r.Waiting; w != nil {
 		c.Waiting = canonWaiting(w)
@@ -219,7 +223,8 @@ func (m *fleetModel) look(w *fleetWorld, i int, waited time.Duration) fleetLook 
 }
 
 func (m *fleetModel) view(l fleetLook) View {
-	r, p := m.runs.all[l.run], l.own
+	r := m.runs.all[l.run]
+	p := l.own
 	v := View{
 		Now: modelNow, Self: memberName(l.who), Boot: bootName(l.who, 0), Run: r, Reports: map[string]tracking.Report{},
 		Fleet: true, MinAvailable: m.min, Rewound: p.rewound,
@@ -227,7 +232,8 @@ func (m *fleetModel) view(l fleetLook) View {
 	if l.planned != 0 {
 		v.Plan = tracking.Plan{Run: r.ID, Rules: m.rules}
 	}
-	waits, stands := map[string]time.Duration{"": l.waited}, map[string]time.Duration{}
+	waits := map[string]time.Duration{"": l.waited}
+	stands := map[string]time.Duration{}
 	for k := range m.n {
 		name := memberName(k)
 		if l.planned>>k&1 > 0 {
@@ -235,7 +241,8 @@ func (m *fleetModel) view(l fleetLook) View {
 		}
 		if l.in>>k&1 > 0 {
 			member := cluster.Member{ID: cluster.MemberID(name), Voter: true, Leader: int(l.leader) == k, Healthy: l.seen>>k&1 > 0}
-			v.Members, waits[name] = append(v.Members, member), l.waited
+			v.Members = append(v.Members, member)
+			waits[name] = l.waited
 		}
 		if reported := m.reports.all[l.reports[k]]; reported.written {
 			report := reported.report(k)
@@ -265,7 +272,9 @@ func (m *fleetModel) view(l fleetLook) View {
 
 // local sets the fields of v.Local that apply only in some states.
 func (m *fleetModel) local(v *View, l fleetLook) {
-	p, r, own := l.own, v.Run, &v.Local
+	p := l.own
+	r := v.Run
+	own := &v.Local
 	if l.waited >= m.rules.MemberTimeout {
 		own.Spent = own.InStateFor
 	}

@@ -36,7 +36,8 @@ func (m *fleetModel) successors(w fleetWorld, emit func(fleetEvent, fleetWorld))
 
 // timePasses has the leader act on the first limit that makes a difference.
 func (m *fleetModel) timePasses(w fleetWorld, busy bool, emit func(fleetEvent, fleetWorld)) {
-	i, by := int(w.leader), byTimeout
+	i := int(w.leader)
+	by := byTimeout
 	if busy {
 		w.budget.slow--
 		by = byOthers
@@ -63,7 +64,11 @@ func (m *fleetModel) ownSteps(w fleetWorld, i int, emit func(fleetEvent, fleetWo
 			emit(fleetEvent{who: i, what: "takes over"}, next)
 		}
 		if q := &w.m[i]; p.trial && p.unready && !m.tooOld(&w, p.was) {
-			q.at, q.bin, q.trial, q.byTurn, q.memory = restarting, p.was, false, false, memory{}
+			q.at = restarting
+			q.bin = p.was
+			q.trial = false
+			q.byTurn = false
+			q.memory = memory{}
 			q.rolledBackIn = uint8(runNumber(m.run(&w).ID)) + 1
 			emit(fleetEvent{who: i, what: "puts the previous program back"}, w)
 		}
@@ -99,7 +104,8 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 	if known {
 		return d
 	}
-	v, next := m.view(l), m.next
+	v := m.view(l)
+	next := m.next
 	switch {
 	case l.goodbye:
 		next = View.LeaveFleet
@@ -128,7 +134,8 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 
 // act has member i carry out s, as packages upgrade and turn do.
 func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(fleetEvent, fleetWorld)) {
-	e, p := fleetEvent{who: i, what: string(s.do), by: by}, &w.m[i]
+	e := fleetEvent{who: i, what: string(s.do), by: by}
+	p := &w.m[i]
 	switch s.do {
 	case ActNothing:
 		return
@@ -136,7 +143,8 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 		if by == byProtocol && m.flickers(&w, i, s) {
 			e.by = byTimeout
 		}
-		e.bad, p.rewound = m.setRun(&w, i, s), false
+		e.bad = m.setRun(&w, i, s)
+		p.rewound = false
 	case ActWritePlan:
 		w.planned = m.look(&w, i, 0).in
 	case ActFetchRelease:
@@ -154,16 +162,22 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 	case ActRequestRestart:
 		m.ask(&w, i)
 	case ActCleanUp:
-		p.prepared, p.drained, p.nonce, p.stale = false, false, 0, false
+		p.prepared = false
+		p.drained = false
+		p.nonce = 0
+		p.stale = false
 	case ActUndrain:
-		p.drained, p.nonce, p.stale = false, 0, false
+		p.drained = false
+		p.nonce = 0
+		p.stale = false
 	case ActTransferLeadership:
 		p.fixed = m.fixed
 		if !m.fixed {
 			w.leader = int8(memberIndex(s.to))
 		}
 	case ActAccept, ActEndTrial:
-		p.trial, p.was = false, 0
+		p.trial = false
+		p.was = 0
 	case ActInstallAndRestart:
 		e.bad = m.judgeLeave(&w, i)
 		p.restart(targetOf(runNumber(m.run(&w).ID)), true)
@@ -190,15 +204,19 @@ func (p *server) restart(to uint8, byTurn bool) {
 
 // ask drains the clients, and requests the restart.
 func (m *fleetModel) ask(w *fleetWorld, i int) {
-	p, nonce := &w.m[i], uint8(1)
+	p := &w.m[i]
+	nonce := uint8(1)
 	for nonce == p.nonce || m.run(w).Turn(memberName(i)).Asked == nonceName(nonce) {
 		nonce++
 	}
-	p.drained, p.nonce, p.stale = true, nonce, false
+	p.drained = true
+	p.nonce = nonce
+	p.stale = false
 	w.run = m.edit(w, nextKey{what: "ask", who: i, nonce: nonce}, func(v View) tracking.Run {
 		r := v.Draft()
 		t := r.Turn(v.Self)
-		t.Asked, t.Answer = nonceName(nonce), ""
+		t.Asked = nonceName(nonce)
+		t.Answer = ""
 		return r
 	})
 }
@@ -207,7 +225,10 @@ func (m *fleetModel) ask(w *fleetWorld, i int) {
 func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 	p, id := &w.m[i], runNumber(m.run(w).ID)+1
 	r := m.reports.all[p.report]
-	r.written, r.boot, r.bin, r.unready = true, 0, p.bin, p.unready
+	r.written = true
+	r.boot = 0
+	r.bin = p.bin
+	r.unready = p.unready
 	if p.holds {
 		r.holds = id
 	}
@@ -231,7 +252,10 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 // boot starts a process on server i, which joins the fleet. References to its earlier processes age by one.
 func (m *fleetModel) boot(w fleetWorld, i int) fleetWorld {
 	p := &w.m[i]
-	p.at, p.in, p.seen, p.byTurn = running, true, true, false
+	p.at = running
+	p.in = true
+	p.seen = true
+	p.byTurn = false
 	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) tracking.Run { return olderRun(v.Run, i) })
 	if r := m.reports.all[p.report]; r.written {
 		r.boot++

@@ -69,7 +69,8 @@ func (m *fleetModel) explore() (v verdict) {
 			broken(m.judgeRest(&w))
 		}
 	}
-	v.states, v.edges = len(worlds), len(r.edges)
+	v.states = len(worlds)
+	v.edges = len(r.edges)
 	if v.broken == "" {
 		r.first = append(r.first, uint32(len(r.edges)))
 		if i := slices.Index(r.canReach(rests, byTimeout), false); i >= 0 {

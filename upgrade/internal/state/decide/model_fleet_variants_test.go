@@ -38,7 +38,8 @@ func TestFleetModelVariants(t *testing.T) {
 	} {
 		t.Run(c.name+" breaks "+c.breaks, func(t *testing.T) {
 			t.Parallel()
-			c.fleetConfig.next, c.only = c.next, c.breaks
+			c.fleetConfig.next = c.next
+			c.only = c.breaks
 			v := newFleetModel(c.fleetConfig).explore()
 			t.Logf("model: %v: %v", c.fleetConfig, v)
 			if got, _, _ := strings.Cut(v.broken, ":"); got != c.breaks {

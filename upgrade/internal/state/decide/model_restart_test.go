@@ -58,7 +58,8 @@ func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 		Reports: map[string]tracking.Report{}, Local: Local{LocalTransfer: LocalTransfer{TransferUnsupported: c.fixed}}}
 	v.Run.Restart, v.Local.Restart = on, LocalRestart{Nonce: p.nonce, Confirmed: !c.bad}
 	for k, other := range w.peers[:c.members] {
-		id, boot := memberName(k), fmt.Sprint("b", other.boot)
+		id := memberName(k)
+		boot := fmt.Sprint("b", other.boot)
 		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Voter: true, Healthy: !other.down, Leader: k == w.leader})
 		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{FeatureRestart}}
 	}
@@ -94,7 +95,9 @@ func isStopping(p restartPeer) bool { return p.pending == ActRestart }
 
 // apply performs the step s of member i, and returns the invariant that it breaks.
 func (c restartSearch) apply(w restartWorld, i int, v View, s Step) (restartWorld, string) {
-	was, is, down := v.Run.Restart, s.Run.Restart, w.count(func(p restartPeer) bool { return p.down })
+	was := v.Run.Restart
+	is := s.Run.Restart
+	down := w.count(func(p restartPeer) bool { return p.down })
 	switch s.Do {
 	case ActRestart:
 		if was.Turn.Answer != w.peers[i].nonce || w.count(isStopping) > 0 || w.leader == i && c.members > 1 && !c.fixed && down < 2 {
@@ -133,7 +136,8 @@ func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next vis
 	faulty := w
 	faulty.faults++
 	for i, p := range w.peers[:c.members] {
-		v, n := c.view(w, on, i), w
+		v := c.view(w, on, i)
+		n := w
 		if p.down {
 			n.peers[i].down = false
 			next(v.Self+" starts", byProtocol, n, "")

@@ -80,7 +80,8 @@ func TestModelWait(t *testing.T) {
 		{modelConfig{fatalEntry: true, patient: true, budget: budgets{move: 1}}, middle},
 		{modelConfig{fatalEntry: true, release: failsAsLeader}, slow},
 	} {
-		c.members, c.late = 3, true
+		c.members = 3
+		c.late = true
 		c.modelConfig.run(t, c.size)
 	}
 }

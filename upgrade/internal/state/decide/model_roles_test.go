@@ -139,7 +139,8 @@ func (m *model) confirmed(w *world, v View) Step {
 	v.Local.Unconfirmed = map[string]string{}
 	for _, member := range witnesses {
 		id := string(member.ID)
-		k, report := memberIndex(id), v.Reports[id]
+		k := memberIndex(id)
+		report := v.Reports[id]
 		switch boot := bootName(k, 0); {
 		case w.m[k].stall != applies:
 			v.Local.Unconfirmed[id] = HasStalled
@@ -166,7 +167,8 @@ func (m *model) crashes(w *world, i int) {
 	counts := m.watched(w, i) && (run < firstBack || m.release != "")
 	if counts && m.mayLead(w, i) {
 		if run < firstBack && s.run != run {
-			s.run, s.leaderCrashes = run, 0
+			s.run = run
+			s.leaderCrashes = 0
 		}
 		s.leaderCrashes++
 	}
@@ -186,7 +188,11 @@ func (m *model) crashes(w *world, i int) {
 func (m *model) rollBack(w *world, i int) {
 	m.exitProcess(w, i, isDead)
 	p := &w.m[i]
-	p.file, p.bin, p.phase, p.back, p.watch.crashes = oldBinary, oldBinary, atNone, false, 0
+	p.file = oldBinary
+	p.bin = oldBinary
+	p.phase = atNone
+	p.back = false
+	p.watch.crashes = 0
 	if run := m.runOf(w); run < firstBack {
 		p.watch.rolledBack = run + 1
 	}
@@ -202,7 +208,8 @@ func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
 		change(&next)
 		emit(event{kind: kind, who: i, by: by}, &next)
 	}
-	leads, p := int(w.leader) == i, w.m[i]
+	leads := int(w.leader) == i
+	p := w.m[i]
 	switch {
 	case p.stall == stalledUnnoticed:
 		happens("notices that it has stalled", byProtocol, func(w *world) { w.m[i].stall = stalledNoticed })
@@ -241,13 +248,15 @@ const crashingFollower = 1
 
 // stepsDown makes member i transfer leadership to a voter with the old binary. If it hangs, it may have to roll back.
 func (m *model) stepsDown(w world, i int, emit func(event, *world)) {
-	found, by := false, byProtocol
+	found := false
+	by := byProtocol
 	if m.release == hangsAsLeader {
 		by = byOthers
 	}
 	for k := range m.n {
 		if next := w; w.healthy(k) && w.m[k].bin == oldBinary && w.m[k].stall == applies {
-			found, next.leader = true, int8(k)
+			found = true
+			next.leader = int8(k)
 			emit(event{kind: "steps down", who: i, to: memberName(k), by: by}, &next)
 		}
 	}
@@ -317,7 +326,8 @@ func (m *model) roleKind(w *world, k *liveKind) {
 	k.led = w.leader >= 0 && !m.cannotLead(w, int(w.leader))
 	k.undone = k.finished && k.led && m.runOf(w) >= firstBack && !m.anyNew(w)
 	if m.release.cannotLead() && held(&m.runs.all[w.run]) {
-		k.ended, k.undone = true, true
+		k.ended = true
+		k.undone = true
 	}
 	k.mustUndo = m.release.mustBeUndone() || m.anyMarked(w, snapshotCrashed) && m.patient
 	if k.mustUndo || m.anyMarked(w, snapshotCrashed) {

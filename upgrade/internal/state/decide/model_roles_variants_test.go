@@ -102,7 +102,9 @@ func (m *model) brokenInRoles(v View) Step {
 
 // brokenInWait implements the variants for the steps of model_wait_test.go.
 func (m *model) brokenInWait(v View) Step {
-	v.Run.Turns, v.Reports, v.Members = slices.Clone(v.Run.Turns), maps.Clone(v.Reports), slices.Clone(v.Members)
+	v.Run.Turns = slices.Clone(v.Run.Turns)
+	v.Reports = maps.Clone(v.Reports)
+	v.Members = slices.Clone(v.Members)
 	others := func(edit func(*tracking.Report)) {
 		for id, r := range v.Reports {
 			if id != v.Self {

@@ -171,17 +171,35 @@ func canonRun(r tracking.Run) tracking.Run {
 		r.Waiting = nil
 	}
 	takeover := max(r.Takeover, modelTakeover)
-	r.Rev, r.Takeover, r.Lines, r.Log, r.Overrides, r.By, r.From = 0, 0, 0, nil, nil, "", ""
-	r.FinalState, r.LastMember, r.LastAddr, r.LastState, r.CancelledBy = "", "", "", "", ""
-	r.Phase, r.FailedMember = "", ""
+	r.Rev = 0
+	r.Takeover = 0
+	r.Lines = 0
+	r.Log = nil
+	r.Overrides = nil
+	r.By = ""
+	r.From = ""
+	r.FinalState = ""
+	r.LastMember = ""
+	r.LastAddr = ""
+	r.LastState = ""
+	r.CancelledBy = ""
+	r.Phase = ""
+	r.FailedMember = ""
 	r.Staged, r.Started, r.Ended, r.Removed = canonTime(r.Staged), canonTime(r.Started), canonTime(r.Ended), canonTime(r.Removed)
 	r.PausedAt = canonTime(r.PausedAt)
 	r.Archive = tracking.Archive{Sums: r.Archive.Sums, Version: r.Archive.Version} // a rollback has no sums
-	r.Back.By, r.Back.Plan = "", ""
+	r.Back.By = ""
+	r.Back.Plan = ""
 	turns := r.Turns
 	r.Turns = nil
 	for _, t := range turns {
-		t.Since, t.Began, t.Text, t.Addr, t.From, t.Handovers, t.Budget = modelNow, modelNow, "", "", "", 0, time.Hour
+		t.Since = modelNow
+		t.Began = modelNow
+		t.Text = ""
+		t.Addr = ""
+		t.From = ""
+		t.Handovers = 0
+		t.Budget = time.Hour
 		if t.LeaderTrial == takeover {
 			t.LeaderTrial = modelTakeover
 		} else {
@@ -190,7 +208,8 @@ func canonRun(r tracking.Run) tracking.Run {
 		r.Turns = append(r.Turns, t)
 	}
 	if r.Status == tracking.Finished || r.Status == tracking.None {
-		r.Started, r.Ended = time.Time{}, time.Time{}
+		r.Started = time.Time{}
+		r.Ended = time.Time{}
 	}
 	return r
 }
@@ -292,7 +311,8 @@ func (s reportState) report(i int) tracking.Report {
 	r.Standing = s.standing.of(r.Boot)
 	s.trials.addTo(&r)
 	if !s.released {
-		r.Features, r.FeaturesOf = Features(), r.Boot
+		r.Features = Features()
+		r.FeaturesOf = r.Boot
 	}
 	if s.trial {
 		r.OnTrial = r.Boot
@@ -313,7 +333,8 @@ func (s reportState) report(i int) tracking.Report {
 		}
 	}
 	if s.lost != "" {
-		r.Last.State, r.Last.Reason = tracking.TurnFailed, s.lost
+		r.Last.State = tracking.TurnFailed
+		r.Last.Reason = s.lost
 	}
 	return r
 }
@@ -348,7 +369,8 @@ func (w *world) encode(b []byte, n int) {
 	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].bin>>1<<7, w.out|w.budget.now<<6|w.budget.manual<<7
 	b[11] = w.budget.stall<<2 | w.budget.localRollback
 	for i := range n {
-		p, c := &w.m[i], b[12+16*i:]
+		p := &w.m[i]
+		c := b[12+16*i:]
 		c[14], c[15] = byte(p.marks), byte(p.marks>>8)
 		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4
 		c[12], c[13] = p.watch.encode()
@@ -374,7 +396,8 @@ func (w *world) decode(b []byte, n int) {
 	}
 	w.orders, w.frozen, w.out = b[8], b[9]&127, b[10]&63
 	for i := range n {
-		p, c := &w.m[i], b[12+16*i:]
+		p := &w.m[i]
+		c := b[12+16*i:]
 		p.marks = marks(c[14]) | marks(c[15])<<8
 		p.stall, p.watch = c[11]>>4, decodeWatch(c[12], c[13])
 		p.was, p.trial, p.returned = c[11]&3, c[11]&4 > 0, c[11]&8 > 0
@@ -384,7 +407,13 @@ func (w *world) decode(b []byte, n int) {
 			p.bin |= b[9] >> 7 << 1
 		}
 		f := c[1]
-		p.drained, p.tidied, p.holds, p.fixed, p.trouble, p.nonce, p.late = f&1 > 0, f&2 > 0, f&4 > 0, f&8 > 0, f&16 > 0, f>>5&3, f&128 > 0
+		p.drained = f&1 > 0
+		p.tidied = f&2 > 0
+		p.holds = f&4 > 0
+		p.fixed = f&8 > 0
+		p.trouble = f&16 > 0
+		p.nonce = f >> 5 & 3
+		p.late = f&128 > 0
 		p.checked, p.manual, p.back = c[2]&15, c[2]>>4&7, c[2]&128 > 0
 		p.report = uint32(c[3]) | uint32(c[4])<<8 | uint32(c[5])<<16
 		p.pend = uint32(c[6]) | uint32(c[7])<<8 | uint32(c[8])<<16

@@ -51,7 +51,8 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 	}
 	plain := m.decide(&w, i, 0)
 	m.loaded(w, i, plain, byProtocol, emit)
-	t, turns := m.turn(&w, i), m.runs.all[w.run].Turns
+	t := m.turn(&w, i)
+	turns := m.runs.all[w.run].Turns
 	try := func(c choice, by class) {
 		if d := m.decide(&w, i, c); d.pend != plain.pend {
 			m.loaded(w, i, d, by, emit)
@@ -172,15 +173,21 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 		p.holds = true
 		emit(e, &w)
 	case d.do == ActCleanUp:
-		p.drained, p.nonce, p.late, p.tidied = false, 0, false, true
+		p.drained = false
+		p.nonce = 0
+		p.late = false
+		p.tidied = true
 		if !p.trial && (p.phase == atClaimed || p.phase == atReplacing) {
-			p.phase, p.trouble = atNone, false
+			p.phase = atNone
+			p.trouble = false
 		}
 		emit(e, &w)
 	case d.do == ActAccept, d.do == ActEndTrial:
 		m.endTrial(w, i, d, e, emit)
 	case d.do == ActUndrain:
-		p.drained, p.nonce, p.late = false, 0, false
+		p.drained = false
+		p.nonce = 0
+		p.late = false
 		emit(e, &w)
 	case d.do == ActPrepare:
 		m.prepare(w, i, d, e, emit)

@@ -248,7 +248,8 @@ func (r *reached) canReach(goal []bool, last class) []bool {
 			}
 			for _, e := range r.edges[r.first[i]:r.first[i+1]] {
 				if class(e>>edgeBits) <= last && can[e&(1<<edgeBits-1)] {
-					can[i], again = true, true
+					can[i] = true
+					again = true
 					break
 				}
 			}
@@ -259,8 +260,10 @@ func (r *reached) canReach(goal []bool, last class) []bool {
 
 // liveness checks L1 and L2, and that after a run every member eventually cleans up and finishes its trial.
 func (m *model) liveness(r *reached, v *verdict) {
-	ends, finished := make([]bool, r.len()), make([]bool, r.len())
-	led, undone := make([]bool, r.len()), make([]bool, r.len())
+	ends := make([]bool, r.len())
+	finished := make([]bool, r.len())
+	led := make([]bool, r.len())
+	undone := make([]bool, r.len())
 	kind := make([]liveKind, r.len())
 	var w world
 	for i := range r.len() {
@@ -269,8 +272,10 @@ func (m *model) liveness(r *reached, v *verdict) {
 		ends[i], finished[i] = kind[i].ended, kind[i].finished
 		led[i], undone[i] = kind[i].led, kind[i].undone
 	}
-	canEnd, canFinish := r.canReach(ends, byTimeout), r.canReach(finished, byProtocol)
-	canLead, canUndo := r.canReach(led, byProtocol), r.canReach(undone, byProtocol)
+	canEnd := r.canReach(ends, byTimeout)
+	canFinish := r.canReach(finished, byProtocol)
+	canLead := r.canReach(led, byProtocol)
+	canUndo := r.canReach(undone, byProtocol)
 	note := func(name string, i int, count *int) {
 		if *count++; *count == 1 {
 			v.ways[name] = m.traceTo(r, i)

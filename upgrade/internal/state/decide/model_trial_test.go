@@ -33,7 +33,11 @@ func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
 func (m *model) rollBackTrial(w world, i int, emit func(event, *world)) {
 	if p := &w.m[i]; p.at == isUp && p.unhealthy && m.onDetachedTrial(&w, i) {
 		m.exitProcess(&w, i, isGone)
-		p.file, p.phase, p.trial, p.was, p.returned = p.was, atNone, false, 0, true
+		p.file = p.was
+		p.phase = atNone
+		p.trial = false
+		p.was = 0
+		p.returned = true
 		emit(event{kind: "puts the previous program back", who: i, by: byTimeout}, &w)
 	}
 }
@@ -45,7 +49,8 @@ func (m *model) endTrial(w world, i int, d pend, e event, emit func(event, *worl
 	if d.do == ActAccept && p.unhealthy || d.do == ActEndTrial && !undone {
 		e.bad = "17: a program is confirmed that has not passed its trial, and no rollback takes it away"
 	}
-	p.trial, p.was = false, 0
+	p.trial = false
+	p.was = 0
 	emit(e, &w)
 }
 

@@ -72,7 +72,8 @@ func TestModelVariants(t *testing.T) {
 func (c modelConfig) breaks(t *testing.T, variant, want string) {
 	t.Run(variant+" breaks "+want, func(t *testing.T) {
 		t.Parallel()
-		c.variant, c.only = variant, want
+		c.variant = variant
+		c.only = want
 		v := explore(newModel(c), 2_000_000, true)
 		t.Logf("model: %v: %v", c, v)
 		got, _, _ := strings.Cut(v.broken, ":")
@@ -197,7 +198,8 @@ func (m *model) static(v View) Step {
 // merged returns the run after a write in the two-key variant, where one key holds the member's own steps and the other
 // holds the rest.
 func (m *model) merged(before, id uint32, own bool) uint32 {
-	now, next := m.runs.all[before], m.runs.all[id]
+	now := m.runs.all[before]
+	next := m.runs.all[id]
 	if own {
 		now.Turns = next.Turns
 		return m.runs.id(canonRun(now))

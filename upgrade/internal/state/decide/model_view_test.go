@@ -174,7 +174,8 @@ func (m *model) readAll(w *world, i int) uint32 {
 
 // view is what member i sees of w.
 func (m *model) view(w *world, i int, c choice) View {
-	p, r := &w.m[i], m.runs.all[w.run]
+	p := &w.m[i]
+	r := m.runs.all[w.run]
 	v := View{Now: modelNow, Self: memberName(i), Boot: bootName(i, 0), Run: r, Reports: map[string]tracking.Report{}}
 	v.Run.Takeover = modelTakeover
 	if m.planned(w) {
@@ -225,7 +226,8 @@ func (m *model) view(w *world, i int, c choice) View {
 	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
 	m.observeRoles(w, i, c, &v)
 	m.observeWait(w, i, c, &v)
-	v.Local.InStateFor, v.Local.WaitedFor = map[string]time.Duration{}, map[string]time.Duration{}
+	v.Local.InStateFor = map[string]time.Duration{}
+	v.Local.WaitedFor = map[string]time.Duration{}
 	since := 10 * time.Second // long enough to be missed, and less than a lease
 	switch {
 	case c&justNow > 0:

@@ -70,9 +70,12 @@ func trialReportOf(v *View) trialReport {
 }
 
 func (t trialReport) addTo(r *tracking.Report) {
-	r.Snapshot, r.SnapshotOf, r.LostLeadership = t.snapshot, t.snapshotOf, t.lostLeadership
+	r.Snapshot = t.snapshot
+	r.SnapshotOf = t.snapshotOf
+	r.LostLeadership = t.lostLeadership
 	if t.degraded {
-		r.Analysis, r.AnalysisOf = degradedLeader(r.Member), r.Boot
+		r.Analysis = degradedLeader(r.Member)
+		r.AnalysisOf = r.Boot
 	}
 }
 
@@ -109,18 +112,23 @@ func (m *model) reactsToRun(w world, i int, emit func(event, *world)) bool {
 	if !m.snapshots && !m.fatalEntry {
 		return false
 	}
-	v, p, e := View{Self: memberName(i), Run: m.runs.all[w.run]}, &w.m[i], event{who: i}
+	v := View{Self: memberName(i), Run: m.runs.all[w.run]}
+	p := &w.m[i]
+	e := event{who: i}
 	v.Run.Takeover = modelTakeover
 	v.Reports = map[string]tracking.Report{v.Self: m.reports.all[p.report].report(i)}
 	t := v.Run.Turn(v.Self)
 	inTurn := t != nil && m.runOf(&w) == 0 && p.phase == atClaimed && v.Run.Wish != tracking.Cancel
 	switch armed := p.marks.has(escapeArmed); {
 	case v.SnapshotDue() && !p.marks.has(snapshotBegun|snapshotCrashed):
-		e.kind, p.marks = "begins a snapshot", p.marks|snapshotBegun|snapshotEverBegun
+		e.kind = "begins a snapshot"
+		p.marks = p.marks | snapshotBegun | snapshotEverBegun
 	case armed && !inTurn:
-		e.kind, p.marks = "disarms its escape", p.marks&^escaping
+		e.kind = "disarms its escape"
+		p.marks = p.marks &^ escaping
 	case m.fatalEntry && !armed && inTurn && t.State == tracking.Prepared && v.FollowsRelease():
-		e.kind, p.marks = "arms its escape", p.marks|escapeArmed
+		e.kind = "arms its escape"
+		p.marks = p.marks | escapeArmed
 	default:
 		return false
 	}
@@ -133,7 +141,8 @@ func (m *model) duringWait(w world, i int, emit func(event, *world)) {
 	if !m.snapshots && !m.fatalEntry && m.release != failsFollowers {
 		return
 	}
-	p, leads := w.m[i], int(w.leader) == i
+	p := w.m[i]
+	leads := int(w.leader) == i
 	sets := func(kind string, k marks) {
 		next := w
 		next.m[i].marks |= k
@@ -178,7 +187,10 @@ func (m *model) crashInApply(w *world, i int) {
 		p.marks |= crashedInApply
 	} else {
 		p.marks = p.marks&^escaping | escaped
-		p.file, p.phase, p.trial, p.was = newBinary, atReplacing, true, oldBinary
+		p.file = newBinary
+		p.phase = atReplacing
+		p.trial = true
+		p.was = oldBinary
 	}
 }
 
@@ -187,14 +199,17 @@ func held(r *tracking.Run) bool { return (&View{Run: *r}).pausedForAlarm() }
 
 // judgeWait judges the decision d of member i by invariants 27, 28, 30 and 31.
 func (m *model) judgeWait(w *world, i int, d decision) string {
-	r, pend := &m.runs.all[w.run], m.pends.all[d.pend]
-	t, a := m.turn(w, i), r.Analyzed()
+	r := &m.runs.all[w.run]
+	pend := m.pends.all[d.pend]
+	t := m.turn(w, i)
+	a := r.Analyzed()
 	forTrial := pend.do == ActTransferLeadership && t != nil && t.LeaderTrial != 0
 	if forTrial && (t.Returns >= limits.MaxLeadershipReturns || a.Evidence != nil && a.Evidence.Final && a.Evidence.Leader) {
 		return "28: leadership is transferred for a trial after it has returned twice"
 	}
 	for k := range m.n {
-		name, report := memberName(k), &m.reports.all[m.known(w, i, k)]
+		name := memberName(k)
+		report := &m.reports.all[m.known(w, i, k)]
 		asks := func(t tracking.Turn) bool { return t.Snapshot == name }
 		chosen := m.snapshots && pend.do == ActSwap && !slices.ContainsFunc(r.Turns, asks) &&
 			slices.ContainsFunc(m.runs.all[pend.run].Turns, asks) && report.trials.snapshot == ""
@@ -213,7 +228,8 @@ func (m *model) judgeWait(w *world, i int, d decision) string {
 
 // breaksInWait judges a world by invariants 27, 29 and 30.
 func (m *model) breaksInWait(w *world) string {
-	r, snapshots := &m.runs.all[w.run], uint8(0)
+	r := &m.runs.all[w.run]
+	snapshots := uint8(0)
 	for i := range m.n {
 		snapshots += bit(w.m[i].marks.has(snapshotEverBegun), 0)
 	}

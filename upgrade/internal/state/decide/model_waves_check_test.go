@@ -58,7 +58,8 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 	released := !m.knows(i, w.m[i], w.m[i].bin)
 	var granted, permitted []int
 	for k := range m.n {
-		was, is := old.Turn(memberName(k)), r.Turn(memberName(k))
+		was := old.Turn(memberName(k))
+		is := r.Turn(memberName(k))
 		m.count(w, k, was, r, released)
 		switch {
 		case was == nil && is != nil:
@@ -95,7 +96,8 @@ func (m *fleetModel) first(all ...string) string {
 
 // count notes in the tally how the turn of member k ends with the swap for r, if it does.
 func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking.Run, released bool) {
-	n, is := &w.tally, r.Turn(memberName(k))
+	n := &w.tally
+	is := r.Turn(memberName(k))
 	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f tracking.Failure) bool { return f.Member == memberName(k) })
 	switch {
 	case !isOpen(was) || n.failed>>k&1 > 0:
@@ -105,7 +107,8 @@ func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking
 			n.ended++
 		}
 	case is != nil && is.State == tracking.TurnFailed, tolerated:
-		n.failed, n.ended = n.failed|1<<k, n.ended+1
+		n.failed = n.failed | 1<<k
+		n.ended = n.ended + 1
 		unknown := m.isCluster() && is != nil && is.Reason != reasons.PutBack // the member might still restart
 		n.spent = n.spent || n.wave <= 1 || bits.OnesCount8(n.failed) > m.waves.rollout.MaxFailures || unknown
 	}
@@ -120,7 +123,8 @@ func (c *waveConfig) size(number uint8) uint8 {
 
 // judgeWave judges how many members are granted their turns.
 func (m *fleetModel) judgeWave(w *fleetWorld, r *tracking.Run, granted []int) string {
-	n, open := &w.tally, uint8(0)
+	n := &w.tally
+	open := uint8(0)
 	for _, t := range r.Turns {
 		open += bit(isOpen(&t), 0)
 	}
@@ -148,7 +152,8 @@ func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *tracking.Run, granted []
 	several, leader, target := len(r.Turns) > 1, slices.Contains(granted, int(w.leader)), targetOf(runNumber(r.ID))
 	var bad []string
 	for k, p := range w.m[:m.n] {
-		name, failed := memberName(k), w.tally.failed>>k&1 > 0
+		name := memberName(k)
+		failed := w.tally.failed>>k&1 > 0
 		takesPart := p.in && (m.isCluster() || p.at == running && p.report != 0 && !slices.Contains(r.Stalled, name))
 		if several && r.Turn(name) != nil && m.holdsQuorum(w, k) {
 			bad = append(bad, fmt.Sprintf("W3: %v get a turn, and the voter %s has one of several", granted, name))
@@ -172,7 +177,8 @@ func (m *fleetModel) holdsQuorum(w *fleetWorld, k int) bool {
 
 // judgeDown judges how many would be out of service after a grant, or after a permission.
 func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant, released bool) string {
-	down, serving := 0, 0
+	down := 0
+	serving := 0
 	for k, p := range w.m[:m.n] {
 		switch t := r.Turn(memberName(k)); {
 		case !p.in:
@@ -257,7 +263,8 @@ func (r *reached) findCycle() (worlds []int) {
 		again = false
 		for i := r.len() - 1; i >= 0; i-- {
 			if !ends[i] && onward(i) < 0 {
-				ends[i], again = true, true
+				ends[i] = true
+				again = true
 			}
 		}
 	}

@@ -14,7 +14,8 @@ func TestWaveModel(t *testing.T) {
 		x = waveBudgets
 		r = tracking.Rollout
 	)
-	pair, tolerant := r{Waves: "1,2"}, r{Waves: "1,2", MaxFailures: 1}
+	pair := r{Waves: "1,2"}
+	tolerant := r{Waves: "1,2", MaxFailures: 1}
 	for _, c := range []struct {
 		name         string
 		size         int

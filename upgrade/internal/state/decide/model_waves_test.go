@@ -62,13 +62,15 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 	v.Fleet, v.Local.Zone, v.Local.CanCatchUp = !m.isCluster(), m.zone(l.who), false
 	v.Local.OnTrial = v.Local.OnTrial && m.knows(l.who, l.own, l.own.bin)
 	if v.Run.Kind == tracking.KindRollback {
-		v.Local.ReadinessWaived, v.Local.NotReadyReason = true, ""
+		v.Local.ReadinessWaived = true
+		v.Local.NotReadyReason = ""
 	}
 	for i := range v.Members {
 		member := &v.Members[i]
 		k := memberIndex(string(member.ID))
 		if m.isCluster() {
-			member.Voter, member.MinAvailable = l.voters>>k&1 > 0, m.min
+			member.Voter = l.voters>>k&1 > 0
+			member.MinAvailable = m.min
 		}
 		r, written := v.Reports[string(member.ID)]
 		if !written {
@@ -110,7 +112,10 @@ func nextOfRelease(v View) Step {
 // seeingOnly is the step that next decides on if it sees no waves, and no turn but that of member.
 func seeingOnly(v View, member string, next func(View) Step) Step {
 	whole := v.Run
-	v.Run.Rules.Rollout, v.Run.Rules.PauseAfter, v.Run.Wave, v.Run.Turns = tracking.Rollout{}, 0, tracking.Wave{}, nil
+	v.Run.Rules.Rollout = tracking.Rollout{}
+	v.Run.Rules.PauseAfter = 0
+	v.Run.Wave = tracking.Wave{}
+	v.Run.Turns = nil
 	if t := whole.Turn(member); t != nil {
 		v.Run.Turns = []tracking.Turn{*t}
 		v.Run.Turns[0].Waiting = nil
@@ -143,18 +148,21 @@ func seeingOnly(v View, member string, next func(View) Step) Step {
 // flickers reports whether s is an older library version replacing one turn's wait reason with another's, which it
 // repeats forever.
 func (m *fleetModel) flickers(w *fleetWorld, i int, s fleetStep) bool {
-	old, r := m.run(w).Waiting, m.runs.all[s.run].Waiting
+	old := m.run(w).Waiting
+	r := m.runs.all[s.run].Waiting
 	return !m.knows(i, w.m[i], w.m[i].bin) && old != nil && r != nil && old.Member != r.Member
 }
 
 // serverEventsInWaves emits the additional external events of server i in a search for waves.
 func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
 	p, b, try := &w.m[i], &w.budget.waveBudgets, eventEmitter(&w, i, emit)
-	up, inTurn := p.at == running, m.run(&w).Turn(memberName(i)) != nil
+	up := p.at == running
+	inTurn := m.run(&w).Turn(memberName(i)) != nil
 	try(envChange{"is promoted", inTurn && !m.votes(&w, i), &b.promote}, func() { p.promoted = true })
 	try(envChange{"comes to lead", up && int(w.leader) != i && m.votes(&w, i), &b.move}, func() { w.leader = int8(i) })
 	try(envChange{"comes back as a released program", up && !inTurn && p.bin == oldBinary, &b.downgrade}, func() {
-		p.downgraded, p.memory = true, memory{holds: true}
+		p.downgraded = true
+		p.memory = memory{holds: true}
 		w = m.boot(w, i)
 		m.writeReport(&w, i, nil)
 	})
@@ -166,7 +174,8 @@ func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEve
 	try(envChange{"drains, and its swap is lost", do == ActRequestRestart, &b.lost}, func() { p.drained = true })
 	try(envChange{"asks, and the reply to its swap is lost", do == ActRequestRestart, &b.lost}, func() {
 		m.ask(&w, i)
-		p.drained, p.nonce = false, 0
+		p.drained = false
+		p.nonce = 0
 	})
 }
 
@@ -176,7 +185,8 @@ func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWo
 	wish := func(what string, wish tracking.Wish, back tracking.Back) func() {
 		return func() {
 			w.run = m.edit(&w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
-				v.Run.Wish, v.Run.Back = wish, back
+				v.Run.Wish = wish
+				v.Run.Back = back
 				return v.Run
 			})
 		}
@@ -189,7 +199,8 @@ func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWo
 }
 
 func withoutWaits(r tracking.Run) tracking.Run {
-	r.Waiting, r.Turns = nil, slices.Clone(r.Turns)
+	r.Waiting = nil
+	r.Turns = slices.Clone(r.Turns)
 	for i := range r.Turns {
 		r.Turns[i].Waiting = nil
 	}

@@ -52,7 +52,8 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 	r := v.Draft()
 	begun := slices.DeleteFunc(slices.Clone(r.Turns), beforeRestart)
 	if len(begun) == 0 && v.countUpgraded(v.Members) == 0 && len(v.wave().Failed)+len(r.Analyzed().Deferred) == 0 {
-		r.Wish, r.CancelledBy = tracking.Cancel, ByPolicy
+		r.Wish = tracking.Cancel
+		r.CancelledBy = ByPolicy
 		r.SetNote(tracking.RunNote{Of: r.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
 		r.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
 		return &r
@@ -66,7 +67,9 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 		r.Analysis.Held = false
 	}
 	if r.Wish != tracking.Pause || v.pausedForAlarm() {
-		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, ByPolicy, v.Now
+		r.Wish = tracking.Pause
+		r.PausedBy = ByPolicy
+		r.PausedAt = v.Now
 	}
 	r.Turns, r.Objections = begun, append(slices.Clone(r.Objections), r.ID+" "+why.Reason)
 	r.Add(v.Now, "", "run.paused", "paused"+By(ByPolicy)+": "+why.Message)
@@ -101,7 +104,9 @@ func (v *View) resumeMigrated() Step {
 		return Step{}
 	}
 	r := v.Draft()
-	r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
+	r.Wish = tracking.Go
+	r.PausedBy = ""
+	r.PausedAt = time.Time{}
 	r.Add(v.Now, "", "run.resumed", "resumed"+By(ByPolicy)+": "+v.RunVersion()+" has called NoWayBack")
 	return writeRun(r)
 }

@@ -10,7 +10,8 @@ import (
 // A leader without a successor records a single wait reason. Two reasons would overwrite each other forever.
 func TestLeaderWaitsForOneReason(t *testing.T) {
 	v := three()
-	v.Members, v.Run.Joined = v.Members[:2], nil
+	v.Members = v.Members[:2]
+	v.Run.Joined = nil
 	v.Plan.Members = []string{"m1", "m2"}
 	v.Members[1].Healthy = false
 	v.done("m2")

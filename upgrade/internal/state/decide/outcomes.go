@@ -79,7 +79,8 @@ func Outcomes(r *tracking.Run) []tracking.Outcome {
 // NextOutcomes returns the fleet's list of installations and rollbacks to store when the run next replaces old. It
 // merges the lists of both, and appends the outcomes that next itself adds.
 func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
-	all, known := MergeOutcomes(next.Fleet.Outcomes, Outcomes(&old)), ownOutcomes(&old)
+	all := MergeOutcomes(next.Fleet.Outcomes, Outcomes(&old))
+	known := ownOutcomes(&old)
 	for _, o := range ownOutcomes(&next) {
 		if !slices.ContainsFunc(known, func(k tracking.Outcome) bool { return sameOutcome(k, o) }) {
 			all = withOutcome(all, o)
@@ -107,7 +108,8 @@ func (v *View) rollbackLost(version string) bool {
 // lostRollback returns the fleet's latest change if it is a rollback that the database has lost, and otherwise the zero
 // Outcome. The next rollback repeats it, rather than going one version further.
 func (v *View) lostRollback() tracking.Outcome {
-	r, all := v.Run, v.Run.Fleet.Outcomes
+	r := v.Run
+	all := v.Run.Fleet.Outcomes
 	for i, o := range slices.Backward(all) {
 		if o.BackTo == "" {
 			continue
@@ -130,7 +132,8 @@ func (v *View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Targe
 // repeat to correct the fleet's target version. It returns the zero Outcome if there is none. It needs the reports of
 // all members.
 func (v *View) DueRollback() tracking.Outcome {
-	r, lost := v.Run, v.lostRollback()
+	r := v.Run
+	lost := v.lostRollback()
 	switch {
 	case lost.Version == "", lost.BackTo == r.Fleet.Target.Version, r.Status == tracking.Working, r.GoesBack():
 	case r.Kind == tracking.KindRollback && r.From == lost.Version: // the rollback is recorded, but unfinished
@@ -183,7 +186,9 @@ func wouldUndo(r *tracking.Run, o tracking.Outcome) bool {
 // remember rolling back.
 func (v View) RemoveRestored(why string) tracking.Run {
 	if r := &v.Run; UnderWay(r) {
-		r.Reason, r.Ended, r.FinalState = reasons.RecordRestored, v.Now, "failed: "+why
+		r.Reason = reasons.RecordRestored
+		r.Ended = v.Now
+		r.FinalState = "failed: " + why
 	}
 	v.Run.CancelledBy = cmp.Or(v.Run.CancelledBy, ByMemory)
 	return v.Tombstone(ByMemory).Run

@@ -23,7 +23,10 @@ func (v *View) pauseAfter(n int) Step {
 		return Step{}
 	}
 	r := v.Draft()
-	r.Wish, r.PausedBy, r.PausedAt, r.Rules.PauseAfter = tracking.Pause, r.By, v.Now, 0
+	r.Wish = tracking.Pause
+	r.PausedBy = r.By
+	r.PausedAt = v.Now
+	r.Rules.PauseAfter = 0
 	r.Add(v.Now, "", "run.paused", "paused after "+humanize.Count(n, "member", "members")+", as requested at the start"+By(r.By))
 	return writeRun(r)
 }

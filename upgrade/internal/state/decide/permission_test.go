@@ -14,9 +14,12 @@ func TestUnusedPermissionIsExplained(t *testing.T) {
 		"it was granted for an earlier request": func(v *View) { v.Local.Drained, v.Local.Nonce = false, "" },
 	} {
 		v := three()
-		v.Self, v.Boot, v.Local.Addr = "m2", "b2", "http://m2"
+		v.Self = "m2"
+		v.Boot = "b2"
+		v.Local.Addr = "http://m2"
 		v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
-		v.Local.Drained, v.Local.Nonce = true, "n"
+		v.Local.Drained = true
+		v.Local.Nonce = "n"
 		edit(&v)
 		s := Next(v)
 		want := "did not use its permission to restart: " + why + "; requesting it again"

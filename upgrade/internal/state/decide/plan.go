@@ -63,7 +63,8 @@ func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fix
 	has := map[string]bool{}
 	var away time.Duration
 	for _, s := range turns {
-		ids, has[s.Member] = append(ids, s.Member), true
+		ids = append(ids, s.Member)
+		has[s.Member] = true
 		if w := v.Reports[s.Member].Last; w != nil {
 			away = max(away, w.Away)
 		}
@@ -102,10 +103,12 @@ func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fix
 	}
 	voters, needed := v.Voters()
 	spare := voters - needed
-	during, left := "a voter restarts", spare-1
+	during := "a voter restarts"
+	left := spare - 1
 	switch {
 	case atOnce > 1 && v.quorumless():
-		during, left = fmt.Sprintf("%d servers restart", atOnce), spare-atOnce
+		during = fmt.Sprintf("%d servers restart", atOnce)
+		left = spare - atOnce
 	case v.Fleet:
 		during = "a server restarts"
 	}

@@ -22,7 +22,8 @@ func (v *View) isRejected(version string) bool {
 // not reinstalled since. Unlike isRejected, it ignores rollbacks that the database has lost and only the members
 // remember, which must not cause another rollback.
 func (v View) rejectedOnRecord(version string) bool {
-	r, f := &v.Run, &v.Run.Fleet
+	r := &v.Run
+	f := &v.Run.Fleet
 	rollback := r.Kind == tracking.KindRollback
 	switch {
 	case version == "", version == r.Archive.Version && finished(r) && v.retraction(version) == nil:

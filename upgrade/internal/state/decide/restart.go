@@ -107,7 +107,10 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	if err := v.requireMembers(r.Named); err != nil {
 		return nil, err
 	}
-	r.Status, r.Started, r.Pending, r.Total = tracking.Working, v.Now, r.Named, len(r.Named)
+	r.Status = tracking.Working
+	r.Started = v.Now
+	r.Pending = r.Named
+	r.Total = len(r.Named)
 	if len(r.Named) == 0 {
 		v.fillPending(&r)
 	}
@@ -205,7 +208,11 @@ func (v *View) endRestart(reason, cause, remedy string) Step {
 		return v.endDrain(reason, cause, remedy)
 	}
 	return v.editRestart(func(r *tracking.Restart) {
-		r.Status, r.Ended, r.Waiting, r.Reason, r.Do = tracking.Finished, v.Now, nil, reason, remedy
+		r.Status = tracking.Finished
+		r.Ended = v.Now
+		r.Waiting = nil
+		r.Reason = reason
+		r.Do = remedy
 		r.Result = fmt.Sprintf("restarted %d of %s", r.Done-r.Skipped, humanize.Count(r.Total, "member", "members"))
 		if r.Skipped > 0 {
 			r.Result += fmt.Sprintf("; %d already ran the installed file", r.Skipped)
@@ -241,7 +248,8 @@ func (v *View) endRestart(reason, cause, remedy string) Step {
 // sameWait reports whether a and b, which may be nil, describe the same wait. It ignores messages, because a hook may
 // return a different one on every call.
 func sameWait(a, b *tracking.Waiting) bool {
-	a, b = cmp.Or(a, &tracking.Waiting{}), cmp.Or(b, &tracking.Waiting{})
+	a = cmp.Or(a, &tracking.Waiting{})
+	b = cmp.Or(b, &tracking.Waiting{})
 	return a.Reason == b.Reason && a.Member == b.Member && slices.Equal(a.Because, b.Because)
 }
 

@@ -19,7 +19,8 @@ func (v *View) coordinateRestart() Step {
 	}
 
 	r := v.Run.Restart
-	t, limit := r.Turn, r.Rules.MemberTimeout
+	t := r.Turn
+	limit := r.Rules.MemberTimeout
 	switch {
 	case r.Drain && (t == nil || t.State != tracking.Granted):
 		limit = drainPatience
@@ -57,7 +58,9 @@ func (v *View) coordinateRestart() Step {
 // finishTurn counts the member that has the turn of r as done.
 func finishTurn(r *tracking.Restart) {
 	r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { return id == r.Turn.Member })
-	r.Done, r.Turn, r.Waiting = r.Done+1, nil, nil
+	r.Done = r.Done + 1
+	r.Turn = nil
+	r.Waiting = nil
 }
 
 // viewForRestartGates returns a copy of v in which the rules of the rolling restart replace those of the last run, so
@@ -65,7 +68,8 @@ func finishTurn(r *tracking.Restart) {
 // since the restart may fix it.
 func (v View) viewForRestartGates(member string) *View {
 	r := v.Run.Restart
-	v.Run, v.Plan = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}, tracking.Plan{Rules: r.Rules}
+	v.Run = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}
+	v.Plan = tracking.Plan{Rules: r.Rules}
 	if !v.Fleet {
 		v.Reports, v.Members = v.Local.Restart.Replies, slices.Clone(v.Members) // reports are current only in a run
 		for i, m := range v.Members {
@@ -131,7 +135,8 @@ func (v *View) grantRestart() Step {
 		return v.restartWaits(w)
 	case next != "":
 		return v.editRestart(func(r *tracking.Restart) {
-			r.Waiting, r.Turn = nil, &tracking.Turn{Member: next, State: tracking.Granted, Began: v.Now, Since: v.Now}
+			r.Waiting = nil
+			r.Turn = &tracking.Turn{Member: next, State: tracking.Granted, Began: v.Now, Since: v.Now}
 		})
 	}
 	w := &tracking.Waiting{Reason: reasons.MemberUnhealthy, Member: r.Pending[0],
@@ -190,7 +195,8 @@ func reportsObstacle(t *tracking.Turn) bool {
 // restartTimedOut returns the step that fails the rolling restart after a timeout, with a description of what it waited
 // for.
 func (v *View) restartTimedOut() Step {
-	r, elapsed := v.Run.Restart, formatDuration(v.Local.Restart.Elapsed)
+	r := v.Run.Restart
+	elapsed := formatDuration(v.Local.Restart.Elapsed)
 	if r.Drain { // a caller that is still waiting asks again
 		return v.WithdrawDrain("it made no progress for " + elapsed + waitSuffix(r.Waiting))
 	}
@@ -198,7 +204,8 @@ func (v *View) restartTimedOut() Step {
 		return v.endRestart(reasons.MemberTimeout, "the restart made no progress for "+elapsed+waitSuffix(r.Waiting),
 			"check the status and the logs of the members, fix the cause, and run restart again")
 	}
-	t, state := *r.Turn, "it answers, but no new process has stayed ready"
+	t := *r.Turn
+	state := "it answers, but no new process has stayed ready"
 	w := v.turnWait(t)
 	switch {
 	case reportsObstacle(&t):
@@ -222,7 +229,8 @@ func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
 	if v.Fleet || !v.Leads() || !v.Run.Restart.InProgress() {
 		return nil
 	}
-	was, is := v.Run.Restart.Turn, cmp.Or(s.Run.Restart, v.Run.Restart).Turn
+	was := v.Run.Restart.Turn
+	is := cmp.Or(s.Run.Restart, v.Run.Restart).Turn
 	grants, permits := was == nil && is != nil, !Permitted(was) && Permitted(is)
 	transfers := s.Do == ActTransferLeadership && v.Run.Turn(v.Self) == nil // a rollback's turn has its own witnesses
 	if !grants && !permits && !transfers {

@@ -48,7 +48,8 @@ const CancelGrace = 10 * time.Second
 // has drained them will not follow soon: its request (Nonce) was cancelled, revoked or not answered in time, or it has
 // to transfer leadership first. A member in a drain keeps no client waiting, so it stays drained while it has the turn.
 func (v *View) mustUndrain() bool {
-	r, l := v.Run.Restart, v.Local.Restart
+	r := v.Run.Restart
+	l := v.Local.Restart
 	if l.DrainedFor != "" {
 		return !r.InProgress() || r.ID != l.DrainedFor || r.Turn == nil
 	}
@@ -65,7 +66,8 @@ func (v *View) mustUndrain() bool {
 // ownRestart returns the local member's next step in its turn t of a rolling restart. A request that was withdrawn
 // stays on record until the leader answers it, so clients are not drained again while no leader listens.
 func (v *View) ownRestart(t tracking.Turn) Step {
-	l, cancelled := v.Local.Restart, v.Run.Restart.Wish == tracking.Cancel
+	l := v.Local.Restart
+	cancelled := v.Run.Restart.Wish == tracking.Cancel
 	switch {
 	case l.NoWayBack != "" && l.NoWayBack != v.Run.Restart.NoWayBack:
 		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = l.NoWayBack })
@@ -160,9 +162,13 @@ func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 		return nil
 	}
 	s := v.moveRestart(tracking.Prepared, func(t *tracking.Turn) {
-		t.Asked, t.OldBoot, t.Digest, t.Confirm = nonce, v.Boot, v.Local.Digest, limit
+		t.Asked = nonce
+		t.OldBoot = v.Boot
+		t.Digest = v.Local.Digest
+		t.Confirm = limit
 		if r.Installed {
-			t.Digest, t.From = v.Local.Restart.File.Digest, v.Local.Version
+			t.Digest = v.Local.Restart.File.Digest
+			t.From = v.Local.Version
 		}
 	})
 	return &s.Run
@@ -225,7 +231,8 @@ func (v *View) reportWait(t tracking.Turn, w *tracking.Waiting) Step {
 		return Step{}
 	}
 	return v.editRestart(func(r *tracking.Restart) {
-		r.Turn.Waiting, r.Turn.Budget = nil, v.Local.Restart.BusyLimit
+		r.Turn.Waiting = nil
+		r.Turn.Budget = v.Local.Restart.BusyLimit
 		if w != nil {
 			dated := *w
 			dated.Since, r.Turn.Waiting = v.Now, &dated

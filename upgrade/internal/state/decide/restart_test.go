@@ -29,7 +29,8 @@ func TestRestartOfLargeFleet(t *testing.T) {
 		if r := v.Run.Restart; len(r.Pending) > maxListed || r.Total != 450 {
 			t.Fatalf("%d of %d are listed", len(r.Pending), r.Total)
 		} else if r.Turn != nil {
-			order, r.Turn.State = append(order, r.Turn.Member), tracking.Accepted
+			order = append(order, r.Turn.Member)
+			r.Turn.State = tracking.Accepted
 		}
 	}
 	if want := append(memberIDsWhere(v.Members, func(id string) bool { return id != v.Self }), v.Self); !slices.Equal(order, want) {
@@ -51,7 +52,9 @@ func TestRestartBesideOlderBinary(t *testing.T) {
 	}
 
 	v = view(0, &tracking.Turn{Member: memberName(2), State: tracking.Restarting})
-	v.Run.Status, v.Run.Boot, v.Plan.Run = tracking.Working, v.Boot, v.Run.ID
+	v.Run.Status = tracking.Working
+	v.Run.Boot = v.Boot
+	v.Plan.Run = v.Run.ID
 	for id, r := range v.Reports {
 		r.Checked = &tracking.Checked{Run: v.Run.ID, Target: "new"}
 		v.Reports[id] = r

@@ -16,8 +16,13 @@ func (v *View) restored() bool { return v.Local.RunEndedInJournal && UnderWay(&v
 // message lists no versions, since the reports are as old as the run.
 func (v *View) endRestored() Step {
 	r := v.Draft()
-	r.Status, r.Phase, r.Reason, r.Ended = tracking.Failed, "", reasons.RecordRestored, v.Now
-	r.Turns, r.Wish, r.Back = nil, tracking.Go, tracking.Back{}
+	r.Status = tracking.Failed
+	r.Phase = ""
+	r.Reason = reasons.RecordRestored
+	r.Ended = v.Now
+	r.Turns = nil
+	r.Wish = tracking.Go
+	r.Back = tracking.Back{}
 	r.LastState = fmt.Sprintf("run %s reappeared when a backup of the record was restored; "+
 		"the journal of %s shows that it had ended, so it does not continue", r.ID, v.Self)
 	r.FinalState = "failed: " + r.LastState + ". Next: check what each member runs; then remove this run with unstage."

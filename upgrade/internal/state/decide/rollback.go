@@ -52,9 +52,11 @@ func (v *View) Committable(own string) (kept string, err error) {
 	var versions []string
 	for _, m := range v.Members {
 		id := string(m.ID)
-		version, previous := v.Reports[id].Version, v.Reports[id].Previous
+		version := v.Reports[id].Version
+		previous := v.Reports[id].Previous
 		if id == v.Self {
-			version, previous = v.Local.Version, own
+			version = v.Local.Version
+			previous = own
 		}
 		switch {
 		case v.Fleet && !v.Healthy(id): // the member applies the commit when it returns
@@ -120,7 +122,12 @@ func (v *View) Tombstone(who string) Step {
 		what = "the record of the rollback to " + Title(r.Archive)
 	}
 	r.Add(v.Now, "", "run.removed", fmt.Sprintf("removed%s: %s. Now: %s", By(who), what, v.describeVersions()))
-	r.Status, r.Wish, r.Phase, r.Turns, r.Removed = tracking.None, tracking.Go, "", nil, v.Now
-	r.Archive, r.Back = tracking.Archive{Product: r.Archive.Product, Version: r.Archive.Version}, tracking.Back{}
+	r.Status = tracking.None
+	r.Wish = tracking.Go
+	r.Phase = ""
+	r.Turns = nil
+	r.Removed = v.Now
+	r.Archive = tracking.Archive{Product: r.Archive.Product, Version: r.Archive.Version}
+	r.Back = tracking.Back{}
 	return writeRun(r)
 }

@@ -13,12 +13,18 @@ import (
 func TestDecideRollback(t *testing.T) {
 	back := func() View {
 		v := three()
-		v.Run.Kind, v.Run.RollbackOf, v.Run.From = tracking.KindRollback, "Q", "2"
+		v.Run.Kind = tracking.KindRollback
+		v.Run.RollbackOf = "Q"
+		v.Run.From = "2"
 		v.Run.Archive = tracking.Archive{Product: "kvd", Version: "1"}
-		v.Local.Digest, v.Local.Version, v.Local.VerifiedSums = "new", "2", ""
+		v.Local.Digest = "new"
+		v.Local.Version = "2"
+		v.Local.VerifiedSums = ""
 		for _, id := range v.Plan.Members {
 			v.report(id, func(r *tracking.Report) {
-				r.Program, r.Version, r.Holds = "new", "2", ""
+				r.Program = "new"
+				r.Version = "2"
+				r.Holds = ""
 				r.Checked = &tracking.Checked{Run: "R", Target: "old", Version: "1"}
 			})
 		}
@@ -78,7 +84,8 @@ func TestCommitDeletesPreviousBinary(t *testing.T) {
 		"not a member":       {func(v *View) { v.Members = v.Members[1:] }, ActNothing},
 	} {
 		v := three()
-		v.Run.Status, v.Run.Committed = tracking.Finished, at
+		v.Run.Status = tracking.Finished
+		v.Run.Committed = at
 		v.report("m1", func(r *tracking.Report) { r.Previous = "" })
 		c.edit(&v)
 		if s := Next(v); s.Do != c.want {

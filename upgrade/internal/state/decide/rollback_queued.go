@@ -38,7 +38,8 @@ func (v *View) QueueRollback(b tracking.Back) (tracking.Run, error) {
 	b.Of = r.ID
 	r.Back = b
 	if r.Wish != tracking.Cancel {
-		r.Wish, r.CancelledBy = tracking.Cancel, b.By
+		r.Wish = tracking.Cancel
+		r.CancelledBy = b.By
 	}
 	r.Add(v.Now, "", "run.cancelling", fmt.Sprintf("cancelling%s; no further member is upgraded, then all roll back to %s", By(b.By), b.To))
 	return r, nil
@@ -62,7 +63,8 @@ func (v *View) versionBeforeRun() string {
 // startQueuedRollback returns the step that replaces the ended run with the rollback queued in Run.Back. If no member
 // was upgraded, the rollback finishes immediately.
 func (v *View) startQueuedRollback() Step {
-	old, b := v.Run, v.Run.Back
+	old := v.Run
+	b := v.Run.Back
 	r := tracking.Run{
 		Takeover: old.Takeover, Leader: old.Leader, Boot: old.Boot, Rev: old.Rev, Extra: old.Extra, Ran: old.Ran, Fleet: old.Fleet,
 		ID: b.Run, Kind: tracking.KindRollback, Status: tracking.Working, RollbackOf: old.Chain(), From: old.Archive.Version,
@@ -75,7 +77,10 @@ func (v *View) startQueuedRollback() Step {
 		r.Add(v.Now, "", "run.started", StartLine(&r))
 		return writeRun(r)
 	}
-	r.Status, r.Phase, r.Ended, r.LastState = tracking.Finished, PhaseUntouched, v.Now, "done"
+	r.Status = tracking.Finished
+	r.Phase = PhaseUntouched
+	r.Ended = v.Now
+	r.LastState = "done"
 	r.FinalState = "finished: cancelled before any member was upgraded: all run " + b.To
 	if v.Standalone() {
 		r.FinalState = "finished: cancelled before the server was upgraded: it runs " + b.To

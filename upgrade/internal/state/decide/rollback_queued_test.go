@@ -21,7 +21,8 @@ func TestQueuedRollback(t *testing.T) {
 	}
 	upgraded := func(v *View) { v.report("m2", func(r *tracking.Report) { r.Program, r.Version = "new", "2" }) }
 	cancelled := func(v *View) {
-		v.Run.Status, v.Run.Reason = tracking.Failed, "Cancelled"
+		v.Run.Status = tracking.Failed
+		v.Run.Reason = "Cancelled"
 	}
 	removed := func(v *View) { // by a binary that does not know Run.Back
 		back := v.Run.Back
@@ -75,14 +76,16 @@ func TestQueuedRollbackTarget(t *testing.T) {
 			v.report("m2", func(r *tracking.Report) { r.Version = "2" })
 		}, "1"},
 		"all upgraded, and not finished": {func(v *View) {
-			v.Run.Ran, v.Local.Version = []string{"0", "1"}, "2"
+			v.Run.Ran = []string{"0", "1"}
+			v.Local.Version = "2"
 			for id := range v.Reports {
 				v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 			}
 		}, "1"},
 		"its rollback was cancelled, but had reached all": {func(v *View) { v.Run.Ran = []string{"1", "2"} }, "1"},
 		"another build of it": {func(v *View) {
-			v.Run.Ran, v.Run.Archive.Version = []string{"0", "1"}, "1"
+			v.Run.Ran = []string{"0", "1"}
+			v.Run.Archive.Version = "1"
 			v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
 		}, "1"},
 	} {

@@ -55,7 +55,8 @@ func (v *View) RollbackPlan() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
 	w.ByName = v.explicitTargets(w.To)
-	w.LastGood, w.Unhealthy = v.keptLastGood(), r.Unhealthy
+	w.LastGood = v.keptLastGood()
+	w.Unhealthy = r.Unhealthy
 	if slices.Contains(w.ByName, v.NamedTarget) {
 		w.To = v.NamedTarget
 	}
@@ -92,7 +93,8 @@ func (v *View) PossibleRollback() api.StatusRollback {
 	w.Cannot = append(w.Cannot, barred...)
 
 	if len(barred) > 0 && len(w.Members) == 0 || v.tooOld(w.To) && len(w.Cannot) > 0 {
-		w.To, w.Further = "", false
+		w.To = ""
+		w.Further = false
 	}
 	return w
 }
@@ -215,7 +217,8 @@ func (v *View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: MissingTargetRemedy(id, to),
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runningVersion(id), to)}
 	if v.irreversible(id) && v.runningVersion(id) != to {
-		refusal.Reason, refusal.Remedy = reasons.DataNotReadable, "install a fixed release"
+		refusal.Reason = reasons.DataNotReadable
+		refusal.Remedy = "install a fixed release"
 		refusal.Message = fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data", id, to, v.runningVersion(id))
 		return refusal
 	}
@@ -223,7 +226,8 @@ func (v *View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 		return refusal
 	}
 	if c := v.checkResult(id); checked && c != nil && c.Text != "" && v.Run.Kind == tracking.KindRollback {
-		refusal.Reason, refusal.Message = c.Reason, c.Text
+		refusal.Reason = c.Reason
+		refusal.Message = c.Text
 		return refusal
 	}
 	return nil
@@ -270,7 +274,8 @@ func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) 
 	}
 	for _, refusal := range cannot {
 		if LacksTarget(refusal.Reason) && !slices.Contains(without, refusal.Member) {
-			lacking, why = append(lacking, refusal.Member), append(why, refusal.Message)
+			lacking = append(lacking, refusal.Member)
+			why = append(why, refusal.Message)
 		}
 	}
 	all := *first

@@ -56,7 +56,8 @@ func (v *View) NoteTrouble(r *tracking.Run, alarms []api.Alarm) {
 	}
 
 	if old.NoRollback != "" && old.NoRollbackOf == r.RollbackOf {
-		r.NoRollback, r.NoRollbackOf = old.NoRollback, old.NoRollbackOf
+		r.NoRollback = old.NoRollback
+		r.NoRollbackOf = old.NoRollbackOf
 	}
 	if troubled {
 		r.Troubled = r.ID

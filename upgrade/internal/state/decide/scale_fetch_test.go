@@ -47,7 +47,8 @@ func (c *crowd) download(n *node, began time.Time) {
 func (c *crowd) readBatches(n *node, left int) {
 	if left == 0 {
 		c.link.reading--
-		n.local.Fetching, n.stored = false, true
+		n.local.Fetching = false
+		n.stored = true
 		c.wake(n, 0)
 		return
 	}
@@ -58,10 +59,12 @@ func (c *crowd) readBatches(n *node, left int) {
 // hold does ActFetchRelease.
 func (c *crowd) hold(n *node) {
 	if n.stored {
-		n.local.VerifiedSums, n.local.ArchiveMissing = "sums", false
+		n.local.VerifiedSums = "sums"
+		n.local.ArchiveMissing = false
 		return
 	}
-	n.local.Fetching, n.local.ArchiveMissing = true, true
+	n.local.Fetching = true
+	n.local.ArchiveMissing = true
 	c.download(n, c.now)
 }
 
@@ -116,7 +119,8 @@ func TestHangingDownloadsAreSkipped(t *testing.T) {
 	c := newCrowd(t, crowdConfig{members: members, rollout: byWave})
 	c.link.hangs = func(n *node) bool { return n.id <= string(c.list[hanging].ID) }
 	c.play(never)
-	took, limit := c.now.Sub(modelNow), 2*c.run.Rules.MemberTimeout
+	took := c.now.Sub(modelNow)
+	limit := 2 * c.run.Rules.MemberTimeout
 	if c.run.Status != tracking.Finished || c.restarts != members-hanging || took > limit {
 		t.Errorf("%d members have restarted in %v: %s", c.restarts, took, c.run.FinalState)
 	}

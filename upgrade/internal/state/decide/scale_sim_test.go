@@ -91,7 +91,8 @@ func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 		},
 	}
 	if c.rollout.FetchByWave {
-		c.now, c.run.Fetch.Of = c.now.Add(uploadTime), c.run.ID
+		c.now = c.now.Add(uploadTime)
+		c.run.Fetch.Of = c.run.ID
 	}
 	for range c.members {
 		c.add()
@@ -129,7 +130,8 @@ func (c *crowd) add() {
 	} else if !away {
 		r.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
 	}
-	c.nodes[id], c.reports[id] = n, r
+	c.nodes[id] = n
+	c.reports[id] = r
 	c.list = append(c.list, cluster.Member{ID: cluster.MemberID(id), Addr: n.local.Addr, Voter: !c.cluster || i < 3, Healthy: !away})
 	c.report(n, View{})
 }
@@ -212,7 +214,8 @@ func (c *crowd) view(n *node) View {
 
 func (c *crowd) look(n *node) {
 	v := c.view(n)
-	s, takes := Next(v), 2*time.Millisecond+c.within(6*time.Millisecond)
+	s := Next(v)
+	takes := 2*time.Millisecond + c.within(6*time.Millisecond)
 	n.next = (time.Time{})
 	if n == c.leader {
 		c.decided(v, s)
@@ -251,20 +254,26 @@ func (c *crowd) do(n *node, v View, s Step) {
 		c.hold(n)
 	case ActCheck:
 		r := c.reports[n.id]
-		r.Checked, n.checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}, c.now
+		r.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
+		n.checked = c.now
 		c.reports[n.id] = r
 		c.hears(c.leader, turnPoll)
 	case ActPrepare:
 		c.swap(v, v.TurnStep(n.id, tracking.Prepared, "prepared 1.0.0 -> 1.1.0", nil).Run)
 	case ActRequestRestart:
-		r, nonce := v.Draft(), fmt.Sprintf("%016x", c.rng.Uint64())
+		r := v.Draft()
+		nonce := fmt.Sprintf("%016x", c.rng.Uint64())
 		t := r.Turn(n.id)
-		t.Asked, t.Answer, t.Confirm, n.local.Drained = nonce, "", trialLimit, true
+		t.Asked = nonce
+		t.Answer = ""
+		t.Confirm = trialLimit
+		n.local.Drained = true
 		if c.swap(v, r) {
 			n.local.Nonce = nonce
 		}
 	case ActUndrain:
-		n.local.Drained, n.local.Nonce = false, ""
+		n.local.Drained = false
+		n.local.Nonce = ""
 	case ActTransferLeadership:
 		c.lead(s.To)
 	case ActInstallAndRestart:
@@ -279,7 +288,8 @@ func (c *crowd) do(n *node, v View, s Step) {
 
 // restart replaces the process of n, without missing a heartbeat.
 func (c *crowd) restart(n *node, version string) {
-	n.busy, n.next = true, time.Time{}
+	n.busy = true
+	n.next = time.Time{}
 	c.after(startUp, func() {
 		n.busy, n.boot, n.booted, n.timers = false, fmt.Sprintf("%016x", c.rng.Uint64()), c.now, Timers{}
 		n.local = Local{
@@ -304,8 +314,15 @@ func (c *crowd) report(n *node, v View) {
 		n.local.OnTrial = false
 		r.Last = &tracking.LastWord{Run: c.run.ID, Attempt: t.Attempt, State: tracking.Done, Version: "1.1.0", Program: n.local.Digest}
 	}
-	r.Member, r.Addr, r.Boot, r.Version, r.Program = n.id, n.local.Addr, n.boot, n.local.Version, n.local.Digest
-	r.Features, r.FeaturesOf, r.Rejoin, r.OnTrial = Features(), n.boot, v.Local.Rejoin, ""
+	r.Member = n.id
+	r.Addr = n.local.Addr
+	r.Boot = n.boot
+	r.Version = n.local.Version
+	r.Program = n.local.Digest
+	r.Features = Features()
+	r.FeaturesOf = n.boot
+	r.Rejoin = v.Local.Rejoin
+	r.OnTrial = ""
 	r.Holds = n.local.VerifiedSums
 	if n.local.OnTrial {
 		r.OnTrial = n.boot
@@ -332,7 +349,8 @@ func (c *crowd) write(r tracking.Run) {
 		c.measure("run", r)
 	}
 	old := c.run
-	c.run, c.widest = r, max(c.widest, len(r.Turns))
+	c.run = r
+	c.widest = max(c.widest, len(r.Turns))
 	c.run.Rev++
 	c.hears(c.leader, turnPoll)
 	// Any other member hears of a change with its heartbeat, or sooner if it has just written its report.

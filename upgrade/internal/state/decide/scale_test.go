@@ -129,8 +129,10 @@ func BenchmarkLeaderStep(b *testing.B) {
 	ends := func(_ View, s Step) bool { return ended(s.Run.Status) }
 	for _, kind := range []string{"fleet", "cluster"} {
 		config := crowdConfig{members: 10_000, cluster: kind == "cluster", rollout: limited}
-		failing, last := config, config
-		failing.good, last.done = 1, config.members-1
+		failing := config
+		last := config
+		failing.good = 1
+		last.done = config.members - 1
 		for _, tc := range []struct {
 			name   string
 			config crowdConfig
@@ -145,7 +147,8 @@ func BenchmarkLeaderStep(b *testing.B) {
 			{"finish", last, 0, ends},
 		} {
 			b.Run(kind+"/"+tc.name, func(b *testing.B) {
-				v, timers := leaderView(b, tc.config, tc.joins, tc.wanted), Timers{}
+				v := leaderView(b, tc.config, tc.joins, tc.wanted)
+				timers := Timers{}
 				for b.Loop() {
 					scratch := v // v keeps the durations that lead to the step
 					timers.Observe(v.Now, &scratch)

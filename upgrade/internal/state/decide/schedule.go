@@ -139,7 +139,9 @@ func (v *View) grant() Step {
 		return v.grantInFleet()
 	}
 	var due, last []string
-	done, all, engaged := 0, v.Participants(), v.inTurnOrFailed()
+	done := 0
+	all := v.Participants()
+	engaged := v.inTurnOrFailed()
 	for _, voters := range []bool{false, true} {
 		for _, m := range all {
 			id := string(m.ID)
@@ -221,7 +223,8 @@ func (v *View) waitForAdmission(w *tracking.Waiting) Step {
 	if len(v.Run.Turns) > 0 { // the end of an active turn may remove the obstacle
 		return Step{}
 	}
-	who, limit := w.Member, v.Plan.Rules.MemberTimeout
+	who := w.Member
+	limit := v.Plan.Rules.MemberTimeout
 	left := limit
 	if len(w.Because) > 0 {
 		who = w.Because[0]
@@ -230,7 +233,8 @@ func (v *View) waitForAdmission(w *tracking.Waiting) Step {
 		left -= v.Local.WaitedFor[""]
 	}
 	if left > 0 {
-		w.Until, w.Owner = v.Now.Add(left), "the run's timeout for "+who
+		w.Until = v.Now.Add(left)
+		w.Owner = "the run's timeout for " + who
 		if w.Reason == reasons.MemberUnhealthy {
 			w.Do += orRetryWithout(who)
 		}

@@ -32,7 +32,9 @@ func (c *scriptCluster) executeAfterRun(command, arg string) {
 	case "find", "lead":
 		key, good, _ := strings.Cut(rest, " ")
 		a := c.judge(id, tracking.VerdictDegraded)
-		a.Findings, a.Text, a.LastGood = []string{key}, key, good
+		a.Findings = []string{key}
+		a.Text = key
+		a.LastGood = good
 		a.Leader = command == "lead"
 	case "pass":
 		c.judge(id, tracking.VerdictPassed)
@@ -40,7 +42,8 @@ func (c *scriptCluster) executeAfterRun(command, arg string) {
 		c.process(id).Observed = false
 	case "return":
 		p := c.start(id, c.process(id).Previous)
-		p.Returned, p.RollbackReason = true, "crashed 3 times"
+		p.Returned = true
+		p.RollbackReason = "crashed 3 times"
 	case "damage":
 		p := c.process(id)
 		p.Standing = tracking.Standing{Boot: p.boot, Damaged: "rejected an entry"}
@@ -60,7 +63,8 @@ func (c *scriptCluster) executeAfterRun(command, arg string) {
 
 // judge replaces the canary result of a member, and returns it.
 func (c *scriptCluster) judge(id, verdict string) *tracking.Analysis {
-	p, run := c.process(id), &c.shared.Run
+	p := c.process(id)
+	run := &c.shared.Run
 	p.Observed = true
 	p.Analysis = &tracking.Analysis{Run: run.Chain(), Member: id, Version: p.Version, At: c.shared.Now, Verdict: verdict}
 	return p.Analysis
@@ -97,7 +101,8 @@ func (c *scriptCluster) undo(automatic bool) {
 
 // roles returns the roles that follow from the record for a member's current process.
 func (c *scriptCluster) roles(id string) string {
-	v, leader := c.view(id), c.view(c.shared.leader())
+	v := c.view(id)
+	leader := c.view(c.shared.leader())
 	var roles []string
 	if v.LeftOnOldVersion() {
 		roles = append(roles, "old-voter")

@@ -81,7 +81,8 @@ func (c *scriptCluster) elect(id string) {
 // start replaces the process of a member with a new one that runs version.
 func (c *scriptCluster) start(id, version string) *scriptProcess {
 	p := &scriptProcess{boot: c.newID(), started: c.shared.Now}
-	p.Version, p.Digest = version, version
+	p.Version = version
+	p.Digest = version
 	if version == scriptNew {
 		p.Previous = scriptOld
 	}
@@ -100,20 +101,25 @@ func (c *scriptCluster) sleep(d time.Duration) {
 // view returns what a member observes. As in the engine, only the leader reads the plan and the other reports.
 func (c *scriptCluster) view(id string) View {
 	v, p := c.shared, c.process(id)
-	v.Self, v.Boot, v.Local = id, p.boot, p.Local
+	v.Self = id
+	v.Boot = p.boot
+	v.Local = p.Local
 	if !v.Leads() {
 		v.Reports = map[string]tracking.Report{id: v.Reports[id]}
 	}
 	if !v.Leads() || v.Plan.Run != v.Run.ID {
 		v.Plan = tracking.Plan{}
 	}
-	l, passed := &v.Local, p.trouble == "" && v.Now.Sub(p.started) >= scriptRules.MinHealthy
+	l := &v.Local
+	passed := p.trouble == "" && v.Now.Sub(p.started) >= scriptRules.MinHealthy
 	l.LeaseExpired = p.Nonce != "" && v.Now.Sub(p.requested) >= scriptRules.RestartLease
-	l.CanCatchUp, l.Restart.Confirmed = v.CatchUpKind() != "", passed
+	l.CanCatchUp = v.CatchUpKind() != ""
+	l.Restart.Confirmed = passed
 	if t := v.Run.Turn(id); t != nil && t.State == tracking.Rejoining {
 		l.Rejoin = &tracking.Rejoin{Run: v.Run.ID, Attempt: t.Attempt, Boot: p.boot, Program: p.Digest}
 		if p.trouble != "" {
-			l.Rejoin.Trouble, l.Rejoin.Reason = p.trouble, reasons.ServerNotReady
+			l.Rejoin.Trouble = p.trouble
+			l.Rejoin.Reason = reasons.ServerNotReady
 		}
 	}
 	if p.OnTrial && v.LostTurn() {
@@ -132,7 +138,9 @@ func (c *scriptCluster) step(id string) string {
 	if v := c.view(id); Next(v).Do == ActReport {
 		c.report(v)
 	}
-	v, p, run := c.view(id), c.process(id), &c.shared.Run
+	v := c.view(id)
+	p := c.process(id)
+	run := &c.shared.Run
 	switch s := Next(v); s.Do {
 	case ActNothing:
 		return "idle"
@@ -150,7 +158,8 @@ func (c *scriptCluster) step(id string) string {
 		c.shared.report(id, func(r *tracking.Report) { r.Checked = checked })
 		return "run checks"
 	case ActPrepare:
-		*run, p.NeedsCleanup = v.TurnStep(id, tracking.Prepared, "prepared", nil).Run, true
+		*run = v.TurnStep(id, tracking.Prepared, "prepared", nil).Run
+		p.NeedsCleanup = true
 		return describeWrite(v.Run, *run)
 	case ActTransferLeadership:
 		c.elect(s.To)
@@ -158,17 +167,21 @@ func (c *scriptCluster) step(id string) string {
 	case ActRequestRestart:
 		*run, p.Drained, p.Nonce, p.requested = v.Draft(), true, c.newID(), v.Now
 		t := run.Turn(id)
-		t.Asked, t.Answer, t.Waiting = p.Nonce, "", nil
+		t.Asked = p.Nonce
+		t.Answer = ""
+		t.Waiting = nil
 		return "drain and ask to restart"
 	case ActUndrain:
 		p.LocalRequest = LocalRequest{}
 		return "serve again"
 	case ActInstallAndRestart:
 		next := c.start(id, run.Archive.Version)
-		next.OnTrial, next.Previous = true, p.Version
+		next.OnTrial = true
+		next.Previous = p.Version
 		return "restart into " + run.Archive.Version
 	case ActCleanUp:
-		p.LocalRequest, p.NeedsCleanup = LocalRequest{}, false
+		p.LocalRequest = LocalRequest{}
+		p.NeedsCleanup = false
 		return "clean up"
 	case ActAccept:
 		p.OnTrial = false
@@ -200,11 +213,16 @@ func (c *scriptCluster) report(v View) {
 			}
 		}
 		r.Last = cmp.Or(v.LostBinary(), r.Last)
-		r.Observed, r.Standing = v.ObservedBoot(), p.Standing
+		r.Observed = v.ObservedBoot()
+		r.Standing = p.Standing
 		r.Keeps = []string{LastGood(&v.Run)}
-		r.Boot, r.Version, r.Program, r.Previous = p.boot, p.Version, p.Digest, p.Previous
+		r.Boot = p.boot
+		r.Version = p.Version
+		r.Program = p.Digest
+		r.Previous = p.Previous
 		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.VerifiedSums, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
-		r.Features, r.FeaturesOf = Features(), p.boot
+		r.Features = Features()
+		r.FeaturesOf = p.boot
 		v.ReportAnalysis(r)
 	})
 }

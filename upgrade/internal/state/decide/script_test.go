@@ -88,7 +88,9 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "stage", "unstage":
 		next := tracking.Run{ID: command, Status: tracking.None, Ran: run.Ran}
 		if command == "stage" {
-			next.Kind, next.Status, next.Archive.Version = tracking.KindUpgrade, tracking.Staged, "3.0.0"
+			next.Kind = tracking.KindUpgrade
+			next.Status = tracking.Staged
+			next.Archive.Version = "3.0.0"
 		}
 		c.shared.CarryAlarm(&next)
 		*run = next
@@ -99,7 +101,8 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "pause":
 		run.Wish = tracking.Pause
 	case "resume":
-		run.Wish, run.PausedBy = tracking.Go, ""
+		run.Wish = tracking.Go
+		run.PausedBy = ""
 		if run.Status != tracking.Working {
 			*run = *c.shared.OverruleAlarms("")
 		}
@@ -124,7 +127,8 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "crash", "recover":
 		a := &tracking.Analysis{Run: "upgrade", Member: arg, Version: scriptNew, At: c.shared.Now, Verdict: tracking.VerdictNotJudged}
 		if command == "crash" {
-			a.Verdict, a.Crashes = tracking.VerdictDegraded, 1
+			a.Verdict = tracking.VerdictDegraded
+			a.Crashes = 1
 			c.start(arg, scriptNew)
 		}
 		c.process(arg).Analysis = a

@@ -45,7 +45,8 @@ func (v *View) MembersServing() api.Check {
 	k := api.Check{ID: api.CheckServing, Severity: api.Warning, Skippable: true, Result: api.Pass, At: v.Now,
 		Title: count.String() + ".", Seen: count.Why, Why: "a member can send heartbeats and still refuse its clients"}
 	if count.Count < max(count.Needed, len(v.healthyIDs())) { // members-healthy reports those that do not respond
-		k.Result, k.Fix.Text = api.Fail, "run status for the next steps"
+		k.Result = api.Fail
+		k.Fix.Text = "run status for the next steps"
 	}
 	return k
 }

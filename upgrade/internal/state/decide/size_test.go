@@ -55,7 +55,8 @@ func TestPlanListsMembersForOlderBinaries(t *testing.T) {
 			if c.running {
 				features = Features()
 			}
-			v, own := withMembers(c.members, features...), tracking.Checked{Run: "R0", Waves: c.target}
+			v := withMembers(c.members, features...)
+			own := tracking.Checked{Run: "R0", Waves: c.target}
 			r := v.Reports[v.Self]
 			r.Checked = &own
 			v.Reports[v.Self] = r

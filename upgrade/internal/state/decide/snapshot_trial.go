@@ -50,7 +50,8 @@ func (v *View) trialsUnreported() bool {
 // ReportTrials adds to r, the local member's report, its results in the trials that the last voter waits for.
 func (v *View) ReportTrials(r *tracking.Report) {
 	if v.Local.Snapshot != "" {
-		r.Snapshot, r.SnapshotOf = string(v.Local.Snapshot), v.Run.ID
+		r.Snapshot = string(v.Local.Snapshot)
+		r.SnapshotOf = v.Run.ID
 	}
 	if v.Local.LostLeadership != "" {
 		r.LostLeadership = v.Local.LostLeadership
@@ -105,7 +106,8 @@ func (v *View) noSnapshotTrial(why string) string {
 
 // judgeSnapshot returns the coordinator's step for the turn t, which waits for the outcome of the snapshot trial.
 func (v *View) judgeSnapshot(t tracking.Turn) Step {
-	r, id := v.Draft(), t.Snapshot
+	r := v.Draft()
+	id := t.Snapshot
 	switch outcome := v.snapshotOf(id); {
 	case !slices.Contains(memberIDs(v.Participants()), id):
 		return v.beginSnapshotTrial(r, t)

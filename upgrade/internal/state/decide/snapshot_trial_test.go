@@ -11,7 +11,8 @@ import (
 // beforeSnapshotTrial is lastTurn without a leader's trial, so that m1 chooses the follower for the snapshot next.
 func beforeSnapshotTrial() View {
 	v := lastTurn()
-	v.Run.Overrides, v.Local.Snapshots = []string{api.CheckLeaderTrial}, true
+	v.Run.Overrides = []string{api.CheckLeaderTrial}
+	v.Local.Snapshots = true
 	return v
 }
 

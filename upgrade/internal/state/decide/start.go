@@ -22,17 +22,23 @@ func (v *View) MembersHealthy() api.Check {
 	k := api.Check{ID: api.CheckMembers, Severity: api.Blocker, Result: api.Pass, Title: "All members answer.",
 		Why: "a run starts only when every member answers: taking another one down could cause an outage"}
 	if unhealthy := v.unhealthyExcept(v.Self); len(unhealthy) > 0 {
-		k.Result, k.Title, k.Seen = api.Fail, strings.Join(unhealthy, " ")+" does not answer.", "no answer within the last second"
+		k.Result = api.Fail
+		k.Title = strings.Join(unhealthy, " ") + " does not answer."
+		k.Seen = "no answer within the last second"
 		it := "it"
 		if len(unhealthy) > 1 {
-			k.Title, it = nameMembers(unhealthy)+" do not answer.", "them"
+			k.Title = nameMembers(unhealthy) + " do not answer."
+			it = "them"
 		}
 		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("continue without "+it+":", unhealthy...)}
 	}
 	if v.Fleet {
-		k.Severity, k.Skippable, k.Why = api.Warning, true, "a member that has missed its heartbeats is skipped, and catches up when it returns"
+		k.Severity = api.Warning
+		k.Skippable = true
+		k.Why = "a member that has missed its heartbeats is skipped, and catches up when it returns"
 		if k.Result == api.Fail {
-			k.Seen, k.Fix = "no heartbeat", api.Fix{Text: "nothing, if enough other members are serving"}
+			k.Seen = "no heartbeat"
+			k.Fix = api.Fix{Text: "nothing, if enough other members are serving"}
 		}
 	}
 	return k
@@ -45,7 +51,8 @@ func (v *View) LeaderKnown() api.Check {
 		k.Title = leader + " is the leader."
 		return k
 	}
-	k.Result, k.Title = api.Fail, "No leader is known."
+	k.Result = api.Fail
+	k.Title = "No leader is known."
 	k.Fix = api.Fix{Text: "wait until the election is over, and check again; if it does not end, make sure that enough voters are up"}
 	return k
 }
@@ -68,7 +75,8 @@ func (v *View) QuorumChecks(allowed bool) []api.Check {
 	k := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass,
 		Title: fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters),
 		Why:   "without a quorum the cluster accepts no writes"}
-	risk, alike := v.indispensable(), v.quorumless()
+	risk := v.indispensable()
+	alike := v.quorumless()
 	if alike {
 		k.Title = fmt.Sprintf("%d of %d servers must be up; any one can restart safely.", needed, voters)
 		k.Why = "with fewer than the configured minimum, the cluster cannot serve its clients"
@@ -166,8 +174,11 @@ type Launch struct {
 // ApplyTo copies the operator's options into p. Allowing an outage, excluding members or restoring data also changes
 // the plan's ID.
 func (l Launch) ApplyTo(p *tracking.Plan) {
-	p.Forgotten, p.Rules.AllowOutage, p.Rules.PauseAfter = l.Forget, l.AllowOutage, l.PauseAfter
-	p.Rules.RestoreData, p.Rules.BakeTime = l.RestoreData, max(l.BakeTime, 0)
+	p.Forgotten = l.Forget
+	p.Rules.AllowOutage = l.AllowOutage
+	p.Rules.PauseAfter = l.PauseAfter
+	p.Rules.RestoreData = l.RestoreData
+	p.Rules.BakeTime = max(l.BakeTime, 0)
 	if l.AllowOutage || len(l.Forget) > 0 || l.RestoreData {
 		h := sha256.New()
 		json.NewEncoder(h).Encode([]any{p.ID, p.Forgotten, p.Rules})
@@ -270,7 +281,8 @@ func (v *View) EndTurns(excluded []string, by string) (next tracking.Run, ends b
 	next = v.Draft()
 	for _, id := range excluded {
 		if t := next.Turn(id); t != nil && t.Budget > 0 {
-			t.Budget, ends = 0, true
+			t.Budget = 0
+			ends = true
 			next.Add(v.Now, id, "member.forgotten", id+" excluded during its turn"+By(by)+"; the run ends")
 		}
 	}

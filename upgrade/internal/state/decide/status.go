@@ -48,7 +48,8 @@ func (v *View) StatusRun() *api.StatusRun {
 		NoRollback: RollbackBar(&r),
 	}
 	if v.Committed() {
-		s.CommittedAt, s.CommittedBy = someTime(r.Committed), r.CommittedBy
+		s.CommittedAt = someTime(r.Committed)
+		s.CommittedBy = r.CommittedBy
 	}
 	if r.GoesBack() {
 		s.GoesBack = &api.StatusBack{Run: r.Back.Run, To: r.Back.To, By: r.Back.By}
@@ -68,7 +69,8 @@ func (v *View) StatusRun() *api.StatusRun {
 // StatusMember returns the status of m: its version, health and progress in the run.
 func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
-	r, rep := v.Run, v.Reports[id]
+	r := v.Run
+	rep := v.Reports[id]
 	s := api.StatusMember{
 		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
 		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
@@ -89,7 +91,9 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 		s.Role = "member"
 	}
 	if id == v.Self {
-		s.Version, s.Program, s.Boot = v.Local.Version, v.Local.Digest, v.Boot
+		s.Version = v.Local.Version
+		s.Program = v.Local.Digest
+		s.Boot = v.Boot
 		s.Zone = v.Local.Zone
 	}
 	w := cmp.Or(v.waitOf(id), r.Waiting)
@@ -165,7 +169,8 @@ func (v *View) Waiting() *tracking.Waiting {
 	}
 	shown := *w
 	if left, ok := v.lostMemberTimeLeft(*t); ok {
-		shown.Until, shown.Owner = v.Now.Add(left), "when the rollback stops waiting for "+t.Member
+		shown.Until = v.Now.Add(left)
+		shown.Owner = "when the rollback stops waiting for " + t.Member
 		return &shown
 	}
 	back := v.autoRollbackAt(*t)

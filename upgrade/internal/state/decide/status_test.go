@@ -16,7 +16,9 @@ import (
 func (v View) from(id string) View {
 	v.Self, v.Boot = id, strings.Replace(id, "m", "b", 1)
 	r := v.Reports[id]
-	v.Local.Digest, v.Local.Version, v.Local.Addr = r.Program, r.Version, r.Addr
+	v.Local.Digest = r.Program
+	v.Local.Version = r.Version
+	v.Local.Addr = r.Addr
 	return v
 }
 
@@ -87,7 +89,9 @@ func TestStatusOfPending(t *testing.T) {
 		"forgotten": {func(v *View) { v.Run.Forgotten = []string{"m3"} }, "pending LeaderGoesLast, pending, skipped Forgotten"},
 		"failed": {func(v *View) {
 			v.done("m2")
-			v.Run.Status, v.Run.FailedMember, v.Run.Reason = tracking.Failed, "m3", "BootFailed"
+			v.Run.Status = tracking.Failed
+			v.Run.FailedMember = "m3"
+			v.Run.Reason = "BootFailed"
 		}, "pending, done, failed BootFailed"},
 		"gone": {func(v *View) { v.Run = tracking.Run{} }, "pending, pending, pending"},
 	} {

@@ -80,11 +80,17 @@ func (v *View) Draft() tracking.Run {
 func (v *View) TurnStep(member string, state tracking.State, text string, edit func(*tracking.Turn)) Step {
 	r := v.Draft()
 	t := r.Turn(member)
-	t.State, t.Since, t.Text, t.Reason, t.Waiting = state, v.Now, text, "", nil
+	t.State = state
+	t.Since = v.Now
+	t.Text = text
+	t.Reason = ""
+	t.Waiting = nil
 	if edit != nil {
 		edit(t)
 	}
-	r.LastMember, r.LastAddr, r.LastState = member, t.Addr, text
+	r.LastMember = member
+	r.LastAddr = t.Addr
+	r.LastState = text
 	r.Add(v.Now, member, "member."+string(state), text)
 	return writeRun(r)
 }
@@ -109,13 +115,21 @@ func (v *View) FailTurn(t tracking.Turn, reason, text string) Step {
 // If a cancelled run fails for another reason, the record keeps that reason, because it shows whether a member may
 // still restart.
 func (v *View) FailRun(r tracking.Run, member, reason, text string) Step {
-	next, trials := v.remedyFor(member, reason), v.stillOnTrial()
+	next := v.remedyFor(member, reason)
+	trials := v.stillOnTrial()
 	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // no advice: the archive is removed at once
-		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
+		text = "cancelled" + By(r.CancelledBy) + "; " + text
+		next = ""
 	}
 	others := v.noteOtherFailures(&r, member) + v.undoFailedLeader(&r)
-	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
-	r.Turns, r.Waiting, r.Wave.Next = nil, nil, nil
+	r.Status = tracking.Failed
+	r.Phase = ""
+	r.Reason = reason
+	r.FailedMember = member
+	r.Ended = v.Now
+	r.Turns = nil
+	r.Waiting = nil
+	r.Wave.Next = nil
 	r.FinalState = fmt.Sprintf("%s%s%s. Now: %s.", text, others, trials, v.describeVersions())
 	if r.Wish != tracking.Cancel && reason != reasons.Cancelled {
 		r.FinalState = "failed: " + r.FinalState
@@ -137,11 +151,20 @@ func (v *View) Changes(r tracking.Run) bool {
 
 // essentials returns r without the purely informational fields, for comparing runs.
 func essentials(r tracking.Run) tracking.Run {
-	r.Format, r.Rev, r.Lines, r.Log, r.LastMember, r.LastAddr, r.LastState = 0, 0, 0, nil, "", "", ""
+	r.Format = 0
+	r.Rev = 0
+	r.Lines = 0
+	r.Log = nil
+	r.LastMember = ""
+	r.LastAddr = ""
+	r.LastState = ""
 	turns := r.Turns
-	r.Turns, r.Fleet.Trail = nil, nil
+	r.Turns = nil
+	r.Fleet.Trail = nil
 	for _, t := range turns {
-		t.Since, t.Text, t.Addr = time.Time{}, "", ""
+		t.Since = time.Time{}
+		t.Text = ""
+		t.Addr = ""
 		r.Turns = append(r.Turns, t)
 	}
 	return r

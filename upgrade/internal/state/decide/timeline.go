@@ -17,7 +17,8 @@ func (v *View) statusTurn(id string) *api.StatusTurn {
 		s := &api.StatusTurn{Began: t.Began, Left: t.Left, Back: t.Back}
 		switch t.State {
 		case tracking.Restarting:
-			s.Left, s.Back = cmp.Or(t.Left, t.Since), time.Time{}
+			s.Left = cmp.Or(t.Left, t.Since)
+			s.Back = time.Time{}
 		case tracking.TurnFailed:
 			if logged := v.loggedTurn(id); logged != nil {
 				return logged
@@ -45,12 +46,14 @@ func (v *View) loggedTurn(id string) (s *api.StatusTurn) {
 			s = &api.StatusTurn{Began: l.At, Ended: l.At}
 		case s == nil:
 		case l.Type == "member.restarting":
-			s.Left, s.Ended = l.At, l.At
+			s.Left = l.At
+			s.Ended = l.At
 		case l.Type == "member.rejoining" && s.Back.IsZero():
 			if s.Left.IsZero() { // a standalone server logs no permission
 				s.Left = s.Ended
 			}
-			s.Back, s.Ended = l.At, l.At
+			s.Back = l.At
+			s.Ended = l.At
 		case l.Type == "member.discarded", l.Type == LineBusy:
 			s = nil
 		case l.Type != "member.data" && l.Type != "member.note" && l.Type != LineWarning && l.Type != LineCut:

@@ -43,7 +43,8 @@ func (t *Timers) Observe(now time.Time, v *View) {
 		}
 		clear(t.healthy) // health was not observed meanwhile
 	}
-	t.lastRead, t.interrupted = now, false
+	t.lastRead = now
+	t.interrupted = false
 	t.observeTurns(now, v)
 	t.observeWaits(now, v)
 	t.observeAbsent(now, v)
@@ -71,7 +72,8 @@ func (t *Timers) observeAbsent(now time.Time, v *View) {
 // observeTurns updates the timers of the active turns, and deletes those of ended turns.
 func (t *Timers) observeTurns(now time.Time, v *View) {
 	for _, turn := range v.Run.Turns {
-		id, report := turn.Member, v.Reports[turn.Member]
+		id := turn.Member
+		report := v.Reports[turn.Member]
 		t.spent.track(now, id, fmt.Sprint(v.Run.ID, turn.Attempt, turn.Budget, turn.LeaderTrial != 0))
 		t.requests.track(now, id, turn.Asked)
 		t.inState.track(now, id, fmt.Sprint(v.Run.ID, turn.State, turn.Since.UnixNano()))

@@ -10,8 +10,12 @@ import (
 
 // timed is a cluster that m1 leads, in which m2 has the turn.
 func timed(turn tracking.Turn, report tracking.Report) View {
-	turn.Member, turn.Attempt, turn.Budget = "m2", 1, time.Hour
-	turn.Digest, turn.OldBoot, turn.NewBoot = "new", "b2", "b3"
+	turn.Member = "m2"
+	turn.Attempt = 1
+	turn.Budget = time.Hour
+	turn.Digest = "new"
+	turn.OldBoot = "b2"
+	turn.NewBoot = "b3"
 	return View{
 		Self:    "m1",
 		Members: []cluster.Member{{ID: "m1", Leader: true, Healthy: true}, {ID: "m2", Healthy: true}},

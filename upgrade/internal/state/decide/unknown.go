@@ -36,7 +36,8 @@ func (v *View) Unknown() *tracking.Waiting {
 	}
 	for _, t := range v.Run.Turns {
 		if !slices.Contains(states, t.State) {
-			w.Member, w.Since = t.Member, t.Since
+			w.Member = t.Member
+			w.Since = t.Since
 			return unknown("state of "+t.Member, string(t.State))
 		}
 	}

@@ -15,7 +15,8 @@ func pointerTo(v View) *View { return &v }
 // A pointer receiver lets a method change the view of its caller, which would make decisions depend on earlier calls.
 func TestMethodsDoNotAssignToTheirView(t *testing.T) {
 	names, _ := filepath.Glob("*.go")
-	files, methods := token.NewFileSet(), 0
+	files := token.NewFileSet()
+	methods := 0
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {
 			continue

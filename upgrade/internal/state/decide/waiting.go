@@ -24,7 +24,8 @@ func (v *View) waitOf(member string) *tracking.Waiting {
 // With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever, and a
 // member could miss that its restart was refused.
 func (v *View) recordWait(w *tracking.Waiting) Step {
-	r, old := v.Draft(), v.Run.Waiting
+	r := v.Draft()
+	old := v.Run.Waiting
 	t := r.Turn(w.Member)
 	inTurn := t != nil && len(r.Turns) > 1
 	if inTurn || t != nil && old == nil {
@@ -36,7 +37,8 @@ func (v *View) recordWait(w *tracking.Waiting) Step {
 	}
 	w.Since = v.Now
 	if t != nil && w.Until.IsZero() {
-		w.Until, w.Owner = v.Now.Add(t.Budget-v.Local.Spent[w.Member]), "the run's timeout for "+w.Member
+		w.Until = v.Now.Add(t.Budget - v.Local.Spent[w.Member])
+		w.Owner = "the run's timeout for " + w.Member
 	}
 	if old != nil && old.Gate == w.Gate && (old.Reason == w.Reason || w.Gate == GateAdmission) {
 		w.Since = old.Since

@@ -59,7 +59,9 @@ func (v *View) AcceptedTurn() *tracking.Turn {
 // LostBinary returns the failed turn result that the local member must report if its new binary was rolled back or
 // replaced after it was done with the run. It returns nil otherwise, and once that is reported.
 func (v *View) LostBinary() *tracking.LastWord {
-	r, last, c := v.Run, v.TurnResult(v.Self), v.checkResult(v.Self)
+	r := v.Run
+	last := v.TurnResult(v.Self)
+	c := v.checkResult(v.Self)
 	watched := r.Status == tracking.Working
 	if r.Kind == tracking.KindRollback {
 		watched = v.Local.Returned && last != nil

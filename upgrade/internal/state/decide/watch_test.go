@@ -13,12 +13,18 @@ import (
 // watching returns the view of three, with all features supported, after the members in upgraded have had their turns.
 func watching(upgraded ...string) View {
 	v := three()
-	v.Run.Takeover, v.Run.From, v.Run.Ran, v.Run.Rules = 1, "1", []string{"1"}, v.Plan.Rules
+	v.Run.Takeover = 1
+	v.Run.From = "1"
+	v.Run.Ran = []string{"1"}
+	v.Run.Rules = v.Plan.Rules
 	for id := range v.Reports {
 		v.report(id, func(r *tracking.Report) {
-			r.Features, r.FeaturesOf, r.Checked.Waves = Features(), r.Boot, true
+			r.Features = Features()
+			r.FeaturesOf = r.Boot
+			r.Checked.Waves = true
 			if slices.Contains(upgraded, id) {
-				r.Program, r.Version = "new", "2"
+				r.Program = "new"
+				r.Version = "2"
 				r.Last = &tracking.LastWord{Run: "R", Attempt: 1, State: tracking.Done, Program: "new", Version: "2"}
 			}
 		})
@@ -43,11 +49,15 @@ func TestLateFailureAndMaxFailures(t *testing.T) {
 		"a cluster within that budget": {false, 2, 1, nil, fails},
 	} {
 		v := watching("m2")
-		v.Fleet, v.MinAvailable = c.fleet, 1
+		v.Fleet = c.fleet
+		v.MinAvailable = 1
 		v.Run.Rules.Rollout = tracking.Rollout{Waves: "1", MaxFailures: c.maxFailures}
 		v.Run.Wave = tracking.Wave{Of: "R", Number: c.wave, Size: 1, Ended: 1, Failed: c.before}
 		v.report("m2", func(r *tracking.Report) {
-			r.Program, r.Version, r.Last.State, r.Last.Reason = "old", "1", tracking.TurnFailed, reasons.PutBack
+			r.Program = "old"
+			r.Version = "1"
+			r.Last.State = tracking.TurnFailed
+			r.Last.Reason = reasons.PutBack
 		})
 		v.Run = v.Coordinate().Run // the failure is put on record
 		if diff := cmp.Diff(c.want, outcomeOf(v)); diff != "" {

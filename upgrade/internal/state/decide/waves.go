@@ -68,7 +68,8 @@ func (v *View) isExclusive(m cluster.Member) bool { return m.Leader || v.neededF
 // waveCapacity returns how many more turns the current wave can take now. A turn that ends without a result, as when
 // its member leaves, frees its place.
 func (v *View) waveCapacity() int {
-	turns, w := v.Run.Turns, v.wave()
+	turns := v.Run.Turns
+	w := v.wave()
 	if !v.InWaves() {
 		return 1 - len(turns)
 	}
@@ -121,7 +122,8 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	if s := v.holdForAlarm(); s.Do != ActNothing {
 		return s
 	}
-	most, serial := rollout.MaxInFlight, ""
+	most := rollout.MaxInFlight
+	serial := ""
 	if n := v.Run.Rules.PauseAfter; n > 0 {
 		most = n - v.countUpgraded(v.Participants())
 		if most <= 0 {
@@ -138,7 +140,9 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	due, later = v.byFitness(v.byZone(v.deferredLast(free))), later+len(due)-len(free)
 	due, extends := v.nextCanary(due)
 	var refused *tracking.Waiting
-	granted, through, lines := false, 0, v.Run.Lines
+	granted := false
+	through := 0
+	lines := v.Run.Lines
 	for i, id := range due {
 		inFlight := len(v.Run.Turns)
 		if inFlight > 0 && (inFlight >= most || v.waveCapacity() <= 0 || v.needsExclusiveTurn(id) || v.Run.Lines-lines >= maxLinesPerSwap) {
@@ -162,7 +166,9 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 			v.beginWave(&r, id, len(due)+later, all, serial)
 		}
 		v.grantTo(&r, id, done+inFlight+len(v.wave().Failed), all)
-		v.Run, granted, through = r, true, i+1
+		v.Run = r
+		granted = true
+		through = i + 1
 	}
 	switch {
 	case granted:
@@ -179,12 +185,14 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 // beginWave starts the next wave in r with the member first, if the previous wave has ended. due is the number of
 // remaining members, all the total, and serial the result of serialReason.
 func (v *View) beginWave(r *tracking.Run, first string, due, all int, serial string) {
-	w, last := v.wave(), v.isLeader(first)
+	w := v.wave()
+	last := v.isLeader(first)
 	if v.rollout() == (tracking.Rollout{}) || len(r.Turns) > 0 || w.Ended < w.Size && !(last && w.Ended > 0) {
 		return
 	}
 	w.Number++
-	w.Size, w.Ended = rollout.Size(v.rollout(), w.Number, all), 0
+	w.Size = rollout.Size(v.rollout(), w.Number, all)
+	w.Ended = 0
 	if last {
 		w.Size = 1
 	}
@@ -226,7 +234,8 @@ func (v *View) byZone(due []string) []string {
 	if !v.rollout().ByZone {
 		return due
 	}
-	begun, zones := v.Reports[v.Run.LastMember].Zone, map[string][]string{}
+	begun := v.Reports[v.Run.LastMember].Zone
+	zones := map[string][]string{}
 	if len(v.Run.Turns) > 0 {
 		begun = v.Run.Turns[0].Zone
 	}

@@ -81,13 +81,19 @@ func (o *Options) Table() []Option {
 		paced    = Plan | upgrades | Rollback
 	)
 	limit := func(l Option) Option {
-		l.Param, l.Key = l.Flag, "rollout"
-		l.Commands, l.Echo, l.Query, l.Body = paced|Auto, paced, Check|Plan, Start|Rollback
+		l.Param = l.Flag
+		l.Key = "rollout"
+		l.Commands = paced | Auto
+		l.Echo = paced
+		l.Query = Check | Plan
+		l.Body = Start | Rollback
 		return l
 	}
 	byWave := limit(Option{Flag: "fetch-by-wave", Bool: &o.Rollout.FetchByWave,
 		Usage: "in a fleet, download the release wave by wave instead of before the start"})
-	byWave.Commands, byWave.Query, byWave.Body = byWave.Commands|Stage, byWave.Query|Stage, byWave.Body|Latest
+	byWave.Commands = byWave.Commands | Stage
+	byWave.Query = byWave.Query | Stage
+	byWave.Body = byWave.Body | Latest
 	return []Option{
 		{Flag: "bake-time", Span: &o.BakeTime, Restricts: Floor, Commands: Plan | upgrades | Auto, Echo: Plan | upgrades,
 			Param: "bake-time", Query: Check | Plan, Key: "bake_time_ns", Body: Start,

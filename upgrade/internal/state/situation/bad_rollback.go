@@ -25,7 +25,8 @@ func replicasDiffer(s *api.Status) bool {
 
 // explainHold says what an operator has to decide about a rollback that an alarm holds.
 func explainHold(s *api.Status) string {
-	from, to := s.Run.From, s.Run.To
+	from := s.Run.From
+	to := s.Run.To
 	if !replicasDiffer(s) {
 		return "The other members stay on " + from
 	}
@@ -35,7 +36,8 @@ func explainHold(s *api.Status) string {
 
 // whileRollbackHeld adds the steps for a rollback that an alarm has paused.
 func (p *plan) whileRollbackHeld() {
-	from, to := p.Run.From, p.Run.To
+	from := p.Run.From
+	to := p.Run.To
 	p.rollBackTo(from, "undo the rollback, and return to "+from)
 
 	text := "roll the others back too, if " + to + " is not at fault"

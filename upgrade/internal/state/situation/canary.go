@@ -130,7 +130,8 @@ func Comparison(a tracking.Analysis) string {
 	if !HasTraffic(a) {
 		return "no requests"
 	}
-	was, is := FiguresOf(a.Before), FiguresOf(a.After)
+	was := FiguresOf(a.Before)
+	is := FiguresOf(a.After)
 	text := fmt.Sprintf("requests/s %s -> %s, errors %s -> %s", was.Rate, is.Rate, was.Errors, is.Errors)
 	if was.Rejected != is.Rejected && a.After.Rejected > 0 {
 		text += ", rejected " + was.Rejected + " -> " + is.Rejected

@@ -14,7 +14,9 @@ func TestCanaryAnalysis(t *testing.T) {
 	alarm := func(s *api.Status) { s.Analysis.Alarm, s.Analysis.Degraded = "1.1.0 is degraded", []string{"m1"} }
 	held := func(s *api.Status) {
 		alarm(s)
-		s.Status, s.Paused, s.Analysis.Held = "working", &api.StatusPaused{By: "canary analysis"}, true
+		s.Status = "working"
+		s.Paused = &api.StatusPaused{By: "canary analysis"}
+		s.Analysis.Held = true
 	}
 	for name, c := range map[string]struct {
 		edit func(*api.Status)
@@ -41,7 +43,9 @@ func TestCanaryAnalysis(t *testing.T) {
 			"working warning canary; status --watch; rollback --now"},
 		"failed": {func(s *api.Status) {
 			reason := "PutBack"
-			s.Status, s.Run.Reason, s.Actions = "failed", &reason, []string{"retry"}
+			s.Status = "failed"
+			s.Run.Reason = &reason
+			s.Actions = []string{"retry"}
 			s.Analysis.Evidence.Verdict = tracking.VerdictFailed
 		}, "failed warning run; FILE; retry --skip-check failed-before; " +
 			"retry --skip-check failed-before --skip-check canary-analysis; unstage"},

@@ -138,7 +138,8 @@ func (m *moment) memberFindings() (all []Finding) {
 		if t.Topic == Failed && is(&m.Status, tracking.Failed) { // the finding about the run covers this
 			continue
 		} else if Large(&m.Status) {
-			key[1], key[2] = "", ""
+			key[1] = ""
+			key[2] = ""
 		}
 		if _, seen := index[key]; !seen {
 			index[key], all = len(all), append(all, t.Finding)
@@ -164,8 +165,10 @@ func (m *moment) subject(id string) string {
 
 // runFinding returns the finding that describes the state of the current run, or that there is none.
 func (m *moment) runFinding() Finding {
-	s, run := m.Status, cmp.Or(m.Run, &api.StatusRun{})
-	to, versions := cmp.Or(run.To, "the new release"), m.versions()
+	s := m.Status
+	run := cmp.Or(m.Run, &api.StatusRun{})
+	to := cmp.Or(run.To, "the new release")
+	versions := m.versions()
 	title := "The " + Kind(run) + " to " + to
 	f := Finding{Topic: TopicRun, Severity: Info}
 	w := s.Waiting
@@ -177,19 +180,25 @@ func (m *moment) runFinding() Finding {
 	case (Idle(s) || superseded(&s)) && len(versions) > 1:
 		f.Severity, f.Headline, f.Detail = Warning, "The members run different versions", names(versions)
 	case Idle(s), superseded(&s):
-		f.Severity, f.Headline = OK, "No upgrade is in progress"
+		f.Severity = OK
+		f.Headline = "No upgrade is in progress"
 	case is(&s, tracking.Staging):
 		f.Headline = "Copying " + to + " to the members"
 	case Staged(&s):
-		f.Headline, f.Detail = title+" is staged", "Nothing has been changed yet"
+		f.Headline = title + " is staged"
+		f.Detail = "Nothing has been changed yet"
 		if run.Unsigned {
-			f.Severity, f.Detail = Warning, "The release is not signed"
+			f.Severity = Warning
+			f.Detail = "The release is not signed"
 		}
 	case Working(&s) && s.Paused != nil:
 		f.Severity, f.Headline = Warning, strings.TrimSuffix("Paused by "+s.Paused.By, " by ")
 	case Working(&s) && NeedsIntervention(&s):
-		f.Severity, f.Headline, f.Detail = Warning, title+" needs manual intervention", w.Message
-		f.Then, f.Deadline = "The wait times out", w.Until
+		f.Severity = Warning
+		f.Headline = title + " needs manual intervention"
+		f.Detail = w.Message
+		f.Then = "The wait times out"
+		f.Deadline = w.Until
 	case Working(&s):
 		f.Headline = title + " is in progress"
 		if w != nil {
@@ -198,9 +207,11 @@ func (m *moment) runFinding() Finding {
 			f.Detail = "Now working on " + names(busy)
 		}
 	case Result(&s) == StateCancelled:
-		f.Severity, f.Headline = Warning, title+" was cancelled"
+		f.Severity = Warning
+		f.Headline = title + " was cancelled"
 	case Finished(&s):
-		f.Severity, f.Headline = OK, title+" has finished"
+		f.Severity = OK
+		f.Headline = title + " has finished"
 		if run.CommittedAt != nil {
 			f.Detail = "It is committed; rollback is no longer possible"
 		} else if Allows(&s, "rollback") && Target(&s) != "" {

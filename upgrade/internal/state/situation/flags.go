@@ -38,7 +38,9 @@ func options(s *api.Status, without []string) []string {
 // down. It adds --allow-outage if the remaining members cannot spare one, or if the last run allowed an outage and the
 // excluded members have not returned.
 func exclusions(s *api.Status, without []string) []string {
-	voters, left, named := 0, 0, slices.Sorted(slices.Values(without))
+	voters := 0
+	left := 0
+	named := slices.Sorted(slices.Values(without))
 	without = ids(s, func(m api.StatusMember) bool {
 		_, out := slices.BinarySearch(named, m.ID)
 		out = out || Excluded(s, &m) && !m.Healthy

@@ -54,10 +54,13 @@ func nothingToUndo(s *api.Status) bool {
 // that repeating it with --restore-data might help. For older servers, which set no Run.Message, it searches the final
 // message.
 func failedForData(s *api.Status) bool {
-	reason, text := value(s.Run.Reason), value(s.FinalState)
-	restored, unreadable := s.Run.RestoreData, reason == reasons.RestartFailed || reason == reasons.PrepareFailed
+	reason := value(s.Run.Reason)
+	text := value(s.FinalState)
+	restored := s.Run.RestoreData
+	unreadable := reason == reasons.RestartFailed || reason == reasons.PrepareFailed
 	if s.Run.Message == "" {
-		restored, unreadable = strings.Contains(text, "that was restored"), strings.Contains(text, "cannot read the data")
+		restored = strings.Contains(text, "that was restored")
+		unreadable = strings.Contains(text, "cannot read the data")
 	}
 	return IsRollback(s.Run) && !restored && (unreadable || reason == reasons.PutBack || reason == reasons.DataNotReadable)
 }
@@ -111,7 +114,8 @@ func MayRestoreRejected(s *api.Status) bool {
 	if s.Rollback != nil && s.Rollback.Forward {
 		return true
 	}
-	to, back := Target(s), IsRollback(s.Run)
+	to := Target(s)
+	back := IsRollback(s.Run)
 	if to == "" || lostRollback(s) != "" || back && to == s.Run.To || !back && Undoes(s) && to == s.Run.From {
 		return false
 	}

@@ -172,7 +172,8 @@ func (r Reason) FixOn(member string) string {
 // Remedy returns what to do about a failed run, as one clause for the record and for notifications. It names the manual
 // fix, followed by the commands that the bits of Reason.Then select.
 func Remedy(run *api.StatusRun) string {
-	r, ways := failureReason(run), []string(nil)
+	r := failureReason(run)
+	ways := []string(nil)
 	for i, text := range []string{"retry", "retry --skip-check " + failedBefore, "stage a fixed release", "stage it again"} {
 		if r.Then&(1<<i) != 0 {
 			ways = slices.Insert(ways, 0, text)

@@ -66,7 +66,8 @@ func generateReasons(t *testing.T) string {
 // places returns where the reason appears, with how a wait ends and how severe a failure is according to the table.
 func (c reasonComment) places(t *testing.T) string {
 	t.Helper()
-	r, places := ReasonOf(c.name), strings.Split(c.seenAs, ", ")
+	r := ReasonOf(c.name)
+	places := strings.Split(c.seenAs, ", ")
 	qualify := func(place, note string) {
 		i := slices.Index(places, place)
 		if i < 0 {
@@ -101,7 +102,8 @@ func (c reasonComment) places(t *testing.T) string {
 // advice returns the steps from the table, followed by those from the comment.
 func (c reasonComment) advice(t *testing.T) string {
 	t.Helper()
-	r, text := Table()[c.name], ""
+	r := Table()[c.name]
+	text := ""
 	add := func(clause string) { text += strings.ToUpper(clause[:1]) + clause[1:] + ". " }
 	if r.Wait == Routine || r.Wait == Bounded {
 		add("wait")
@@ -129,7 +131,8 @@ func describeRecovery(t *testing.T, then Recovery) string {
 	var ways []string
 	add := func(way Recovery, text string) {
 		if then&way != 0 {
-			ways, then = append(ways, text), then&^way
+			ways = append(ways, text)
+			then = then &^ way
 		}
 	}
 	add(Retry, "use `retry`")

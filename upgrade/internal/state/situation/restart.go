@@ -12,7 +12,8 @@ import (
 
 // inRestart reports whether a rolling restart has taken a member out of service.
 func inRestart(s *api.Status, id string) bool {
-	r, out := s.RollingRestart, []tracking.State{tracking.Prepared, tracking.Restarting, tracking.Rejoining}
+	r := s.RollingRestart
+	out := []tracking.State{tracking.Prepared, tracking.Restarting, tracking.Rejoining}
 	return r.InProgress() && r.Turn != nil && r.Turn.Member == id && slices.Contains(out, r.Turn.State)
 }
 
@@ -50,10 +51,12 @@ func NextSeries(last *tracking.Restart, id string) string {
 // PackageAdvice returns what to do after an installed file has failed to replace the version from on member. barred
 // means that older versions cannot use the data. certain is false if that member could not report whether they can.
 func PackageAdvice(member, from string, barred, certain bool) string {
-	install, flags := "reinstall the previous package ("+from+") in place of that file", " --allow-downgrade"
+	install := "reinstall the previous package (" + from + ") in place of that file"
+	flags := " --allow-downgrade"
 	switch {
 	case barred:
-		install, flags = "older versions cannot use the data any more, so install a fixed package", ""
+		install = "older versions cannot use the data any more, so install a fixed package"
+		flags = ""
 	case !certain:
 		install += " (but a fixed one, if no-way-back.json or unreadable.json in its upgrade directory names the new version)"
 	}
@@ -99,10 +102,13 @@ func RestartFinding(s *api.Status) Finding {
 		if w := r.Waiting; w != nil {
 			f.Detail = w.Message
 			if w.Reason == reasons.Staggering {
-				f.Then, f.Deadline = "The next member gets its turn", w.Until
+				f.Then = "The next member gets its turn"
+				f.Deadline = w.Until
 			}
 			if ReasonOf(w.Reason).Wait != Routine && s.ObservedAt.Sub(w.Since) >= LongWait {
-				f.Severity, f.Then, f.Deadline = Warning, "The wait ends", w.Until
+				f.Severity = Warning
+				f.Then = "The wait ends"
+				f.Deadline = w.Until
 			}
 		} else if t := r.Turn; t != nil {
 			f.Detail = describeTurn(r, t)

@@ -26,7 +26,8 @@ func TestWorstFactLeads(t *testing.T) {
 	restarts := func(since time.Duration) func(*api.Status) {
 		return func(s *api.Status) {
 			left := s.ObservedAt.Add(-since)
-			s.Status, s.Fleet = "working", &api.StatusFleet{MinAvailable: 3}
+			s.Status = "working"
+			s.Fleet = &api.StatusFleet{MinAvailable: 3}
 			s.Members[0].State, s.Members[0].Healthy, s.Members[0].Since = "restarting", false, &left
 		}
 	}
@@ -78,7 +79,9 @@ func TestDriftDoesNotRecommendAFailedRelease(t *testing.T) {
 	for failed, want := range map[string]string{"1.1.0": "1.0.0 instead of 1.1.0", "0.9.0": "but should run 1.1.0"} {
 		s := upgraded(1)
 		m := &s.Members[0]
-		m.Version, m.Expected, m.Bake = "1.0.0", "1.1.0", &api.StatusBake{Version: failed, Alarm: "crashed 3 times"}
+		m.Version = "1.0.0"
+		m.Expected = "1.1.0"
+		m.Bake = &api.StatusBake{Version: failed, Alarm: "crashed 3 times"}
 		if sit := Of(&s, s.ObservedAt); sit.State != "drift" || !strings.Contains(fmt.Sprint(sit.Findings), want) {
 			t.Errorf("after %s has failed: %s, %v; want drift, and %q", failed, sit.State, sit.Findings, want)
 		}
@@ -87,7 +90,9 @@ func TestDriftDoesNotRecommendAFailedRelease(t *testing.T) {
 
 func TestStateOfOneMember(t *testing.T) {
 	s := upgraded(3)
-	s.Status, s.Fleet, s.Members[2].Healthy = "failed", &api.StatusFleet{MinAvailable: 2}, false
+	s.Status = "failed"
+	s.Fleet = &api.StatusFleet{MinAvailable: 2}
+	s.Members[2].Healthy = false
 	for id, want := range map[string]State{"": StateMemberDown, "m1": StateFailed, "m3": StateMemberDown} {
 		if got := OfMember(&s, s.ObservedAt, id).State; got != want {
 			t.Errorf("%q: %s, want %s", id, got, want)
@@ -99,7 +104,11 @@ func TestSizeIsBounded(t *testing.T) {
 	s := upgraded(20_000)
 	for i := range s.Members {
 		m := &s.Members[i]
-		m.Healthy, m.Silent, m.Version, m.Expected, m.Behind = i%2 == 0, m.ID, m.ID, "1.1.0", m.ID
+		m.Healthy = i%2 == 0
+		m.Silent = m.ID
+		m.Version = m.ID
+		m.Expected = "1.1.0"
+		m.Behind = m.ID
 	}
 	if text, err := json.Marshal(Of(&s, s.ObservedAt)); err != nil || len(text) > 4000 {
 		t.Errorf("%d bytes, %v", len(text), err)

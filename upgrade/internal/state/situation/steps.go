@@ -61,7 +61,8 @@ func (p *plan) addLocal(members []string, text string, flags ...string) {
 
 // steps returns the next steps to suggest to the operator.
 func (m *moment) steps() []Step {
-	s, p := m.Status, &plan{moment: m}
+	s := m.Status
+	p := &plan{moment: m}
 	if w := s.Waiting; w != nil && ReasonOf(w.Reason).Wait == Manual {
 		p.add(true, ReasonOf(w.Reason).FixOn(w.Member))
 	}
@@ -195,7 +196,8 @@ func (p *plan) recoverMembers() bool {
 		p.add(len(stuck) > 0 && lostRollback(&s) == "", text)
 		return true
 	}
-	trials, unsynced := p.with(OnTrial), p.notServing(reasons.CatchingUp)
+	trials := p.with(OnTrial)
+	unsynced := p.notServing(reasons.CatchingUp)
 	p.add(len(Down(&s)) > 0, "check the log of "+names(Down(&s))+", and start the server there")
 	p.add(len(trials) > 0, "wait for the end of the trial on "+names(trials))
 	p.add(len(trials) == 0 && len(unsynced) > 0, "check the log and the network of "+names(unsynced))
@@ -210,8 +212,11 @@ func (p *plan) notServing(reason string) []string {
 // afterFailure adds the steps for a failed run: the fix, and the ways to retry, replace the release or roll back.
 func (p *plan) afterFailure() {
 	s, run, r := p.Status, p.Run, failureReason(p.Run)
-	id, reason, down := value(run.FailedMember), value(run.Reason), Down(&s)
-	retries, retry := Allows(&s, "retry") && p.unusableArchive() == "", []string{"retry"}
+	id := value(run.FailedMember)
+	reason := value(run.Reason)
+	down := Down(&s)
+	retries := Allows(&s, "retry") && p.unusableArchive() == ""
+	retry := []string{"retry"}
 	if reason == reasons.MemberTimeout && stuckOnRelease(&s, id) { // a retry would spread that release
 		r = ReasonOf(reasons.NoWayBack)
 	}
@@ -266,7 +271,8 @@ func stuckOnRelease(s *api.Status, id string) bool {
 // atRest adds the operator's next steps after a run that has finished or was cancelled, or without a run.
 func (p *plan) atRest() {
 	s, feed, mixed := p.Status, cmp.Or(p.Feed, &api.StatusFeed{}), len(p.versions()) > 1
-	unready, alarmed := p.notServing(reasons.ServerNotReady), p.with(Alarmed)
+	unready := p.notServing(reasons.ServerNotReady)
+	alarmed := p.with(Alarmed)
 	if len(alarmed) == 0 {
 		alarmed = analysis(&s).Degraded
 	}

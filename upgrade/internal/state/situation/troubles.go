@@ -126,7 +126,8 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 
 // judgeService adds the problems with the health and version of a member that is not being upgraded.
 func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
-	s, severity := m.Status, Critical
+	s := m.Status
+	severity := Critical
 	if s.Fleet != nil { // the count of those that serve decides whether that is critical
 		severity = Warning
 	}
@@ -168,7 +169,8 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		}
 		t := add(Drifted, Warning, "runs "+member.Version+relation+expected, "")
 		if s.Fleet != nil && slices.Contains(s.Fleet.CatchingUp, member.ID) {
-			t.Severity, t.Detail = Info, "It is catching up"
+			t.Severity = Info
+			t.Detail = "It is catching up"
 		} else if busy {
 			t.Severity = Info
 		} else if member.Behind != "" {

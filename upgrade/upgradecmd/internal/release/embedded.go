@@ -71,14 +71,16 @@ func keysIn(file io.Reader) (keys foundKeys, err error) {
 		case c == 'R':
 			if next, _ := r.Peek(55); keyTail().Match(next) {
 				if key, err := archive.ParsePublicKey("R" + string(next)); err == nil {
-					keys.ids, found = append(keys.ids, key.ID()), true
+					keys.ids = append(keys.ids, key.ID())
+					found = true
 				}
 			}
 		case 'A' <= c && c <= 'Z', 'a' <= c && c <= 'z', '0' <= c && c <= '9':
 		case c == '+', c == '/', c == '-', c == '_', c == '\r', c == '\n', c == '\\': // also wrapped or escaped
 		default:
 			keys.outsideAssets = keys.outsideAssets || found && run <= maxKeyRun
-			run, found = 0, false
+			run = 0
+			found = false
 		}
 		if err == io.EOF {
 			return keys, nil

@@ -112,7 +112,8 @@ func inspectText(s *Session, r inspectResult) []string {
 		case f.Platform.OS != "" && path.Base(f.Name) == r.Program:
 			role = "server"
 		case f.Platform.OS != "":
-			role, footer = "companion", []string{"A server installs a companion only if its Companions setting names it."}
+			role = "companion"
+			footer = []string{"A server installs a companion only if its Companions setting names it."}
 		}
 		t.Add("  "+term.Clean(f.Name), term.SizeText(f.Size), term.ShortDigest(string(f.Digest), 6, 4), role)
 	}

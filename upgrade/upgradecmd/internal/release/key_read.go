@@ -78,7 +78,8 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 	if !errors.Is(err, archive.ErrPassword) {
 		var bad *archive.Error
 		if errors.As(err, &bad) {
-			bad.Name, bad.Detail = name, "contains no usable key: "+bad.Detail
+			bad.Name = name
+			bad.Detail = "contains no usable key: " + bad.Detail
 		}
 		return key, err
 	}

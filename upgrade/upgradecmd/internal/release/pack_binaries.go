@@ -40,7 +40,8 @@ func isShortForm(args []string) bool {
 // describeBinaries completes c from the files of the short form: their archive paths, and the product, version and
 // counter unless flags set them. It takes the place of [probeBinaries].
 func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, files []string) (t *probe, err error) {
-	m, defaultProduct := &c.Manifest, c.Manifest.Product
+	m := &c.Manifest
+	defaultProduct := c.Manifest.Product
 	t = &probe{manifest: m, names: s.serverNames(defaultProduct)}
 	if !s.Cmd.Flags().Changed("product") {
 		m.Product = ""
@@ -97,7 +98,8 @@ func groupByPlatform(files []string) (builds []*build, err error) {
 		}
 		i := slices.IndexFunc(builds, func(b *build) bool { return b.platform == p })
 		if i < 0 {
-			i, builds = len(builds), append(builds, &build{platform: p})
+			i = len(builds)
+			builds = append(builds, &build{platform: p})
 		}
 		builds[i].files = append(builds[i].files, file)
 	}
@@ -128,7 +130,8 @@ func detectPlatform(file string) (found archive.Platform, err error) {
 		}
 		for _, p.Arch = range strings.Fields(known) {
 			if archive.CheckProgram(bytes.NewReader(content), file, p) == nil {
-				found, matches = p, matches+1
+				found = p
+				matches = matches + 1
 			}
 		}
 	}

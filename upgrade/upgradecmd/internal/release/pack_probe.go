@@ -99,7 +99,8 @@ func (t *probe) server(p archive.Platform, files []archive.PackFile) (found arch
 	for _, f := range files {
 		base := strings.TrimSuffix(path.Base(f.Name), ".exe")
 		if slices.Contains(t.names, base) {
-			found, ok = f, true
+			found = f
+			ok = true
 		} else if slices.ContainsFunc(t.names, func(name string) bool { return isBuildOf(base, name) }) {
 			others = append(others, path.Base(f.Name))
 		}

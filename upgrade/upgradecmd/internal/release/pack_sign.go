@@ -62,7 +62,8 @@ func packAndSign(ctx context.Context, w io.Writer, c *archive.PackConfig, keys [
 		if err != nil {
 			return r, err
 		}
-		packed, r.SignedBy = signed, append(r.SignedBy, key.ID())
+		packed = signed
+		r.SignedBy = append(r.SignedBy, key.ID())
 	}
 	r.Unsigned, r.Archive = false, archive.DigestOf(packed.Bytes())
 	r.Size, err = packed.WriteTo(w)

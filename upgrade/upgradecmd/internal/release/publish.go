@@ -172,7 +172,8 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 		return refusePack(err)
 	}
 	highest, _ := s.Cmd.Flags().GetUint64("highest-counter")
-	begins, ownCounters := cli.FlagBool(s.Cmd, "new"), s.Cmd.Flags().Changed("counter")
+	begins := cli.FlagBool(s.Cmd, "new")
+	ownCounters := s.Cmd.Flags().Changed("counter")
 	switch given := s.Cmd.Flags().Changed("highest-counter"); {
 	case given && (!begins || ownCounters):
 		return cli.Usagef("--highest-counter requires --new and cannot be combined with --counter")
@@ -186,7 +187,8 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return err
 	}
-	c.New, c.First = begins, d.Manifest.Version
+	c.New = begins
+	c.First = d.Manifest.Version
 	if !ownCounters {
 		c.CounterBase = &highest
 	}

@@ -69,7 +69,8 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 		return err
 	}
 	defer file.Close()
-	m, want := file.manifest(), d.Manifest
+	m := file.manifest()
+	want := d.Manifest
 	if m.Counter == 0 || m.Product != want.Product || m.Counter != cmp.Or(want.Counter, m.Counter) ||
 		!version.Same(m.Version, cmp.Or(want.Version, m.Version)) {
 		return cli.Usagef("%s is %s %s with counter %d: it must have a counter and match the flags",
@@ -117,7 +118,8 @@ func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult
 		}
 	}
 	m := &d.Manifest
-	m.Product, m.Version = cmp.Or(m.Product, p.dist.Project), cmp.Or(m.Version, p.dist.Version)
+	m.Product = cmp.Or(m.Product, p.dist.Project)
+	m.Version = cmp.Or(m.Version, p.dist.Version)
 	if m.Product == "" || m.Version == "" {
 		return cli.Usagef("--version and --product are required, unless GoReleaser's dist directory provides them")
 	}

@@ -14,7 +14,8 @@ import (
 // counts, a table of members, and tail. The table gets the remaining space. If that is too little, blank lines are
 // dropped first, and then the lines about waves.
 func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []string {
-	waves, counts := wavesLines(v, s), countLines(v, s)
+	waves := wavesLines(v, s)
+	counts := countLines(v, s)
 	spare := height - len(head) - len(counts)
 	if !situation.Ended(s) {
 		spare -= len(rowLines(v, s, 0))

@@ -61,7 +61,8 @@ func briefProblems(v term.View, checks []api.Check) (lines []string) {
 			continue
 		}
 		c.Title, c.Seen, c.Fix.Text = ServerText(v, c.Title), ServerText(v, c.Seen), ServerText(v, c.Fix.Text)
-		c.Fix.Where, c.Why = shortID(term.Clean(c.Fix.Where)), ""
+		c.Fix.Where = shortID(term.Clean(c.Fix.Where))
+		c.Why = ""
 		lines = append(append(lines, term.Cut(head+verdict, v.Width)), CheckLines(v, c)[1:]...)
 	}
 	if more := len(all) - maxFindings; more > 0 {
@@ -72,7 +73,10 @@ func briefProblems(v term.View, checks []api.Check) (lines []string) {
 
 // checkedLines returns two lines that count the members of a large report by result and by version.
 func checkedLines(v term.View, r api.CheckReport) []string {
-	by, asked, results, versions := talliesOf(r.Checks), selfChecked(r.Checks), counts{}, counts{}
+	by := talliesOf(r.Checks)
+	asked := selfChecked(r.Checks)
+	results := counts{}
+	versions := counts{}
 	for _, m := range r.Members {
 		versions[VersionText(m.Version)]++
 		switch n := by[m.ID]; {
@@ -130,7 +134,8 @@ func briefSteps(v term.View, p *api.PlanReport) []string {
 		who[way] = append(who[way], term.Clean(step.Member))
 	}
 	const most = 4 // rows; the last is the leader's
-	hidden, t := 0, term.Table{}
+	hidden := 0
+	t := term.Table{}
 	t.Add("MEMBERS", "NOW", "THEN", "BECAUSE")
 	for i, way := range ways {
 		name := fmt.Sprintf("%d x", len(who[way]))

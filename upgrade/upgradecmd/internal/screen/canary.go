@@ -46,7 +46,8 @@ func canaryLines(v term.View, s *api.Status) []string {
 	t := term.Table{Right: map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true, 6: true}}
 	t.Add(indent, "PERIOD", "REQUESTS", "PER SEC", "ERRORS", "REJECTED", "LATENCY")
 	for i, traffic := range []tracking.Traffic{a.Before, a.After} {
-		f, period := situation.FiguresOf(traffic), term.SpanText(time.Duration(traffic.Seconds)*time.Second)
+		f := situation.FiguresOf(traffic)
+		period := term.SpanText(time.Duration(traffic.Seconds) * time.Second)
 		t.Add(indent+[]string{"before", "after"}[i], period, fmt.Sprint(traffic.Requests), f.Rate, f.Errors, f.Rejected,
 			f.Latency)
 	}

@@ -118,11 +118,16 @@ func mergeIdentical(checks []api.Check) []api.Check {
 	at := map[api.Check]int{}
 	for _, c := range checks {
 		same := c
-		same.Member, same.Fix.Where, same.At = "", "", time.Time{}
+		same.Member = ""
+		same.Fix.Where = ""
+		same.At = time.Time{}
 		i, seen := at[same]
 		if !seen || c.Member == "" {
-			i, at[same] = len(list), len(list)
-			list, who, where = append(list, c), append(who, nil), append(where, nil)
+			i = len(list)
+			at[same] = len(list)
+			list = append(list, c)
+			who = append(who, nil)
+			where = append(where, nil)
 		}
 		if who[i] = append(who[i], c.Member); c.Fix.Where != "" {
 			where[i] = append(where[i], c.Fix.Where)
@@ -200,16 +205,19 @@ func noteLines(v term.View, r api.CheckReport) (lines []string) {
 
 // checkVerdict returns the symbol and the consequence to display for a check that did not pass.
 func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
-	sign, verdict = v.Yellow("!"), "does not block"
+	sign = v.Yellow("!")
+	verdict = "does not block"
 	switch {
 	case c.Result == api.NotRun:
-		sign, verdict = v.Yellow("?"), "could not be checked"
+		sign = v.Yellow("?")
+		verdict = "could not be checked"
 	case c.Result == api.Skipped && c.Severity == api.Warning:
 		verdict = "would be a warning; skipped at your request"
 	case c.Result == api.Skipped:
 		verdict = "would block; skipped at your request"
 	case c.Severity == api.Blocker:
-		sign, verdict = v.Failed(), "blocks the upgrade"
+		sign = v.Failed()
+		verdict = "blocks the upgrade"
 	}
 	return sign, verdict
 }

@@ -101,7 +101,8 @@ func censusOf(s *api.Status) census {
 
 // statesText formats the number of members in each state, such as "3 done, 1 in flight, 5 pending".
 func (c census) statesText() string {
-	left, parts := maps.Clone(c.states), []string(nil)
+	left := maps.Clone(c.states)
+	parts := []string(nil)
 	maps.DeleteFunc(left, func(state string, _ int) bool {
 		return situation.InFlight(state) || state == preparing || state == "silent"
 	})

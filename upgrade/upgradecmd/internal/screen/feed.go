@@ -82,7 +82,9 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 	if f == nil {
 		return nil
 	}
-	lines, w, d := feedHead(v, f), f.Waiting, f.Download
+	lines := feedHead(v, f)
+	w := f.Waiting
+	d := f.Download
 	switch {
 	case w == nil:
 		return append(lines, labelled(v, "Updates", "an automatic download or update is about to start")...)
@@ -179,7 +181,8 @@ func longestObservation(s *api.Status) *api.StatusBake {
 		if o := m.Observation; o != nil {
 			all.Crashes += o.Crashes
 			if o.Until.After(all.Until) {
-				all.Version, all.Until = o.Version, o.Until
+				all.Version = o.Version
+				all.Until = o.Until
 			}
 		}
 	}

@@ -63,7 +63,8 @@ func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
 	if w := last.Waiting; w != nil && w.Reason == reasons.LeaderOnTrial { // the member with the turn has not restarted
 		return []string{"The new leader may hang. Make sure that " + term.Clean(w.Member) + " runs, and can lead."}
 	}
-	who, id := "the server", SilentID(last)
+	who := "the server"
+	id := SilentID(last)
 	if id == "" && !situation.Single(last) {
 		who = "a member"
 	} else if !situation.Single(last) && len(situation.InFlightIDs(last)) > 0 {

@@ -57,7 +57,8 @@ func KeptOn(s *api.Status) []Keep {
 		}
 		i := slices.IndexFunc(list, func(k Keep) bool { return k.Version == version })
 		if i < 0 {
-			i, list = len(list), append(list, Keep{Version: version})
+			i = len(list)
+			list = append(list, Keep{Version: version})
 		}
 		list[i].Members = append(list[i].Members, term.Clean(m.ID))
 	}

@@ -238,7 +238,8 @@ func TurnWord(state string) string {
 
 // stepBar returns a progress bar and a label for a member's upgrade state.
 func stepBar(st term.Style, state string) string {
-	word, i := TurnWord(state), slices.Index(steps[:], tracking.State(state))
+	word := TurnWord(state)
+	i := slices.Index(steps[:], tracking.State(state))
 	switch {
 	case st.Plain:
 		return word

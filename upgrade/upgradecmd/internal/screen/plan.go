@@ -85,12 +85,14 @@ func planWaves(v term.View, p *api.PlanReport) []string {
 
 // planGates describes the preconditions of each upgrade step, and the time limit for a member.
 func planGates(v term.View, p *api.PlanReport) []string {
-	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
+	steady := term.LimitText(p.Limits.MinHealthy)
+	limit := term.LimitText(p.Limits.Member)
 	if len(p.Steps) <= 1 {
 		return append(planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+steady+" or more"),
 			planRows(v, "Limits", limit+" (then: the run fails)")...)
 	}
-	admission, then := "no other member upgrading", "the run fails"
+	admission := "no other member upgrading"
+	then := "the run fails"
 	if p.Waves != nil && p.Waves.AtOnce > 1 {
 		admission = "its wave has room"
 	}
@@ -101,9 +103,13 @@ func planGates(v term.View, p *api.PlanReport) []string {
 	if v.Brief {
 		return planRows(v, "Limits", limit+", done when ready for "+steady)
 	}
-	start, without, done := "all others healthy", humanize.Count(p.Quorum, "voter", "voters")+" up", "caught up, ready"
+	start := "all others healthy"
+	without := humanize.Count(p.Quorum, "voter", "voters") + " up"
+	done := "caught up, ready"
 	if p.Fleet {
-		start, without, done = "it answers and is ready", humanize.Count(p.Quorum, "server serves", "servers serve"), "ready"
+		start = "it answers and is ready"
+		without = humanize.Count(p.Quorum, "server serves", "servers serve")
+		done = "ready"
 	}
 	return append(planRows(v, "Rules",
 		"start a member    "+start+", "+admission,

@@ -61,14 +61,18 @@ func (d *Digest) Status(s *api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
 	}
-	l, w := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}, s.Waves
-	byWave, parts, before := w != nil && len(w.Sizes) <= maxReportedWaves, 10, d.part
+	l := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}
+	w := s.Waves
+	byWave := w != nil && len(w.Sizes) <= maxReportedWaves
+	parts := 10
+	before := d.part
 	if byWave {
 		parts = 4
 	}
 	d.part = max(before, parts*(s.Progress.Done+s.Progress.Skipped)/max(s.Progress.Total, 1))
 	if byWave && w.Current > d.wave && w.Current <= len(w.Sizes) {
-		d.wave, l.Type = w.Current, "wave"
+		d.wave = w.Current
+		l.Type = "wave"
 		l.Text = fmt.Sprintf("%s: %s; %d done%s", waveText(w), humanize.Count(w.Sizes[w.Current-1], "member", "members"), s.Progress.Done,
 			leftSuffix(s))
 		return l, true

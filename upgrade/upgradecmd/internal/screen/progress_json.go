@@ -95,9 +95,11 @@ func (r *JSONReporter) Sending(sent, total int64, _ string) {
 // waiting, or waits for something else.
 func (r *JSONReporter) Status(s api.Status, _ time.Time) {
 	r.mu.Lock()
-	was, is := r.waiting, s.Waiting
+	was := r.waiting
+	is := s.Waiting
 	analyzed := s.Analysis != nil && !reflect.DeepEqual(r.canary, s.Analysis)
-	r.waiting, r.canary = is, s.Analysis
+	r.waiting = is
+	r.canary = s.Analysis
 	r.mu.Unlock()
 	if analyzed {
 		r.Emit(jsonAnalysis{"analysis", time.Now().UTC(), s.Analysis})

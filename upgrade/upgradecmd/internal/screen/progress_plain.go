@@ -111,7 +111,9 @@ func (r *plainReporter) Doing(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if text != r.what {
-		r.what, r.since, r.last = text, time.Now(), time.Now()
+		r.what = text
+		r.since = time.Now()
+		r.last = time.Now()
 	}
 }
 
@@ -135,7 +137,9 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 	defer r.mu.Unlock()
 	now := time.Now()
 	if r.quarter == 0 {
-		r.quarter, r.beat, r.what = 1, now, "uploading"
+		r.quarter = 1
+		r.beat = now
+		r.what = "uploading"
 		r.say("upload " + term.SizeText(total) + " to " + to)
 	}
 	if total <= 0 {
@@ -144,7 +148,8 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 	part := sent*4/total + 1
 	switch {
 	case part > r.quarter:
-		r.quarter, r.beat = part, now
+		r.quarter = part
+		r.beat = now
 		r.say(fmt.Sprintf("upload %d%%", (part-1)*25))
 		if sent == total {
 			r.what = "staging"
@@ -165,7 +170,8 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 		r.skewReported = true
 		r.say("clock " + skewText(s.ObservedBy, r.ahead))
 	}
-	was, is := r.waiting, s.Waiting
+	was := r.waiting
+	is := s.Waiting
 	v := r.view(r.ahead)
 	if v.Brief && !sameWait(was, is) {
 		is = nil // a large run always waits for some turn; pulse reports long waits

@@ -26,7 +26,8 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	} else if v.Brief {
 		lines = append(lines, checkedLines(v, r)...)
 	} else {
-		by, asked := talliesOf(r.Checks), selfChecked(r.Checks)
+		by := talliesOf(r.Checks)
+		asked := selfChecked(r.Checks)
 		t := term.Table{Min: []int{6, 6, 7}, Right: map[int]bool{3: true, 4: true, 5: true}}
 		t.Add("MEMBER", "ROLE", "VERSION", "PASS", "WARN", "FAIL")
 		for _, m := range r.Members {
@@ -153,7 +154,9 @@ func NotReadyLines(v term.View, checks []api.Check) []string {
 
 // NotReadyText returns a sentence with the number of blocking checks, and the members on which they fail.
 func NotReadyText(checks []api.Check, brief bool) string {
-	n, on, seen := 0, []string(nil), map[string]bool{}
+	n := 0
+	on := []string(nil)
+	seen := map[string]bool{}
 	for _, c := range Problems(checks) {
 		if c.Result != api.Fail || c.Severity != api.Blocker {
 			continue
@@ -178,7 +181,9 @@ func NotReadyText(checks []api.Check, brief bool) string {
 
 // CheckPlain returns the output of the check command for scripts, with one line per check.
 func CheckPlain(v term.View, r api.CheckReport) []string {
-	t, checks, more := term.Table{}, r.Checks, []string(nil)
+	t := term.Table{}
+	checks := r.Checks
+	more := []string(nil)
 	if v.Brief {
 		checks, more = briefChecks(v, checks)
 	}

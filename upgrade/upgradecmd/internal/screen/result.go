@@ -61,7 +61,8 @@ func resultLines(v term.View, s *api.Status, sit situation.Situation) []string {
 
 // finishedText summarizes a finished run: its version, members and duration, and whether it is committed.
 func finishedText(v term.View, s *api.Status) string {
-	run, text := cmp.Or(s.Run, &api.StatusRun{}), "finished: "
+	run := cmp.Or(s.Run, &api.StatusRun{})
+	text := "finished: "
 	var done, skipped, behind []string
 	for _, m := range s.Members {
 		switch {

@@ -30,7 +30,8 @@ func notables(v term.View, s *api.Status, n int) (shown []notable, rest counts) 
 			if t.Topic == situation.Failed { // the state column already shows the failure
 				note = t.Detail
 			}
-			troubled, listed[t.Member.ID] = append(troubled, notable{t.Member, t.Topic, note}), true
+			troubled = append(troubled, notable{t.Member, t.Topic, note})
+			listed[t.Member.ID] = true
 		}
 	}
 	for i, m := range s.Members {
@@ -79,7 +80,8 @@ func rowLines(v term.View, s *api.Status, height int) []string {
 	}
 	add("", "MEMBER", "ZONE", "VERSION", "STATE", "FOR", "NOTE")
 	for _, m := range shown {
-		sign, id := v.Yellow("!"), term.Clean(m.ID)
+		sign := v.Yellow("!")
+		id := term.Clean(m.ID)
 		switch m.kind {
 		case "failed":
 			sign = v.Failed()
@@ -104,7 +106,8 @@ func rowLines(v term.View, s *api.Status, height int) []string {
 // --all". rest counts the omitted members by kind.
 func moreLine(v term.View, rest counts) string {
 	const all = "; see --all"
-	head, parts := fmt.Sprintf("   ... and %d more: ", rest.sum()), rest.parts("%d %s")
+	head := fmt.Sprintf("   ... and %d more: ", rest.sum())
+	parts := rest.parts("%d %s")
 	if len(parts) == 1 {
 		return fmt.Sprintf("   ... and %d more %s%s", rest.sum(), rest.keys()[0], all)
 	}

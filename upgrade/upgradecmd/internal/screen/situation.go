@@ -82,7 +82,9 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 	fits := func(command int, text string) bool {
 		return v.Plain || len(indent)+command+4+term.Width(text) <= v.Width
 	}
-	column, label, wrapped := 0, "Next:  ", false
+	column := 0
+	label := "Next:  "
+	wrapped := false
 	for _, st := range steps {
 		if command, text := stepText(v, s, st); fits(len(command), text) {
 			column = max(column, len(command))
@@ -104,7 +106,8 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 			lines = append(lines, commandLines(v, label, command)...)
 		default:
 			comment := term.Wrap(indent+"  # ", indent+"  # ", text, v.Width)
-			lines, wrapped = slices.Concat(lines, commandLines(v, label, command), comment), wrapped || st.Member != ""
+			lines = slices.Concat(lines, commandLines(v, label, command), comment)
+			wrapped = wrapped || st.Member != ""
 		}
 		label = indent
 	}
@@ -188,7 +191,8 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	if situation.NeedsIntervention(&s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
 		manual = sit.Next[:1]
 	}
-	narrow, steps := v, rescueSteps(&s, sit)
+	narrow := v
+	steps := rescueSteps(&s, sit)
 	narrow.Width = max(v.Width-1, 0)
 	cut := func(line string) bool { return isCut(v, line) }
 	if v.Brief && slices.ContainsFunc(StepLines(narrow, &s, steps), cut) {
@@ -196,7 +200,8 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	} else if !v.Brief && slices.ContainsFunc(rescueLines(v, &s), cut) { // keepWhole has printed them
 		steps = []situation.Step{{Text: "see the command above"}}
 	} else if situation.Held(&s) {
-		manual, steps = nil, sit.Next
+		manual = nil
+		steps = sit.Next
 	}
 	return StepLines(narrow, &s, slices.Concat(manual, steps))
 }

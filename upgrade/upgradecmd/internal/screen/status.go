@@ -24,7 +24,9 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 	if situation.CutOff(s) {
 		return cutOffText(v, s, sit)
 	}
-	head, body, tail := FindingLines(v, sit), []string(nil), waitingLines(v, *s)
+	head := FindingLines(v, sit)
+	body := []string(nil)
+	tail := waitingLines(v, *s)
 	if len(head) > 0 && !v.Brief {
 		head = append(head, "")
 	}
@@ -35,9 +37,11 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 		}
 		tail = append(tail, canaryLines(v, s)...)
 	} else {
-		head, tail = append(head, runHead(v, s)...), slices.Concat(tail, pausedLines(v, s), cancelLines(v, s))
+		head = append(head, runHead(v, s)...)
+		tail = slices.Concat(tail, pausedLines(v, s), cancelLines(v, s))
 		if !v.Brief {
-			body, tail = append([]string{""}, memberLines(v, s, 0)...), append(tail, recentLines(v, s)...)
+			body = append([]string{""}, memberLines(v, s, 0)...)
+			tail = append(tail, recentLines(v, s)...)
 		}
 		if tail = append(tail, ""); situation.Ended(s) {
 			tail = append(tail, resultLines(v, s, sit)...)
@@ -47,7 +51,8 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 	if !situation.Working(s) {
 		tail = slices.Concat(tail, dataLines(v, s), dataFileLines(v, s), bakeLines(v, s), FeedLines(v, s.Feed))
 	}
-	head, tail = append(head, servingLines(v, sit.Serving)...), append(tail, StepLines(v, s, sit.Next)...)
+	head = append(head, servingLines(v, sit.Serving)...)
+	tail = append(tail, StepLines(v, s, sit.Next)...)
 	if v.Brief {
 		return briefScreen(v, s, head, tail, screenRows(v))
 	}
@@ -62,9 +67,11 @@ func recentLines(v term.View, s *api.Status) []string {
 		return situation.Ended(s) &&
 			slices.Contains([]string{"run.failed", "run.finished", "member.data", "member.put-back"}, l.Type)
 	})
-	lines, first := []string{""}, "Last lines  "
+	lines := []string{""}
+	first := "Last lines  "
 	for _, l := range log[max(0, len(log)-lastLines):] {
-		lines, first = append(lines, lineText(v, first, l)...), "            "
+		lines = append(lines, lineText(v, first, l)...)
+		first = "            "
 	}
 	return lines
 }
@@ -177,7 +184,8 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 	case "member.granted":
 		word = "its turn"
 	case "member.claimed":
-		word, text = "preparing", ""
+		word = "preparing"
+		text = ""
 	}
 	clock := v.Clock(l.At)
 	if l.At.IsZero() {

@@ -53,7 +53,9 @@ func statusPlain(v term.View, s *api.Status, sit situation.Situation) []string {
 		head += "  stale=" + term.Stamp(s.ObservedAt)
 	}
 	lines := slices.Concat([]string{head}, wavesPlain(v, s), countsPlain(v, s))
-	members, more, log := s.Members, []string(nil), s.Transcript.Lines
+	members := s.Members
+	more := []string(nil)
+	log := s.Transcript.Lines
 	if v.Brief {
 		members, more = briefPlain(v, s)
 		log = log[max(0, len(log)-plainLines):]
@@ -64,7 +66,10 @@ func statusPlain(v term.View, s *api.Status, sit situation.Situation) []string {
 	}
 	for _, m := range members {
 		if situation.Idle(*s) { // no member has a turn, or waits for one
-			m.State, m.Since, m.Until, m.Reason = "-", nil, nil, nil
+			m.State = "-"
+			m.Since = nil
+			m.Until = nil
+			m.Reason = nil
 		}
 		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), VersionOf(&m), term.Clean(m.State))
 		if m.Zone != "" {

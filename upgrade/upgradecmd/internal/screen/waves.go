@@ -23,7 +23,8 @@ const maxSizes = 6
 func sizesText(sizes []int) string {
 	var parts []string
 	for len(sizes) > 0 {
-		n, part := 1, strconv.Itoa(sizes[0])
+		n := 1
+		part := strconv.Itoa(sizes[0])
 		for n < len(sizes) && sizes[n] == sizes[0] {
 			n++
 		}
@@ -32,7 +33,8 @@ func sizesText(sizes []int) string {
 		} else {
 			n = 1
 		}
-		parts, sizes = append(parts, part), sizes[n:]
+		parts = append(parts, part)
+		sizes = sizes[n:]
 	}
 	if len(parts) > maxSizes {
 		parts = append(parts[:maxSizes-1], "...")
@@ -139,7 +141,8 @@ func wavesPlain(v term.View, s *api.Status) []string {
 	if w == nil {
 		return nil
 	}
-	atOnce, left := strconv.Itoa(w.AtOnce), term.PlainSpan(w.Left)
+	atOnce := strconv.Itoa(w.AtOnce)
+	left := term.PlainSpan(w.Left)
 	if paceUnknown(s) {
 		atOnce = "-"
 	}

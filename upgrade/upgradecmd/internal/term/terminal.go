@@ -124,7 +124,8 @@ func Enabled(value string) bool {
 func (m Machine) Size(w io.Writer) (width, height int) {
 	width, height, ok := m.Terminal(w)
 	if !ok {
-		width, height = 80, 0
+		width = 80
+		height = 0
 	}
 	if n, err := strconv.Atoi(m.Getenv("COLUMNS")); err == nil && n >= 20 {
 		width = n

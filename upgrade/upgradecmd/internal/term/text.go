@@ -128,7 +128,8 @@ func ShortDigest(d string, head, tail int) string {
 
 // Width returns the number of columns that s occupies, ignoring color sequences.
 func Width(s string) int {
-	n, esc := 0, false
+	n := 0
+	esc := false
 	for _, r := range s {
 		switch {
 		case r == '\x1b':
@@ -154,12 +155,15 @@ func Cut(s string, n int) string {
 	if n <= len(mark) {
 		mark = ""
 	}
-	keep, esc, coloured := n-len(mark), false, false
+	keep := n - len(mark)
+	esc := false
+	coloured := false
 	var b strings.Builder
 	for _, r := range s {
 		switch {
 		case r == '\x1b':
-			esc, coloured = true, true
+			esc = true
+			coloured = true
 		case esc:
 			esc = r != 'm'
 		case keep == 0:
@@ -181,7 +185,8 @@ func CutMiddle(s string, n int) string {
 	if len(s) <= n || Width(s) <= n {
 		return s
 	}
-	all, keep := []rune(s), max(n-len(mark), 0)
+	all := []rune(s)
+	keep := max(n-len(mark), 0)
 	return string(all[:keep/2]) + mark + string(all[len(all)-(keep+1)/2:])
 }
 
@@ -212,20 +217,24 @@ func Whole(text string) string { return strings.ReplaceAll(text, " ", glue) }
 // with hang. An overlong word is not split, since it may be pasted. Spaces within a line are preserved.
 func Wrap(first, hang, text string, n int) []string {
 	var lines []string
-	line, empty := first, true
+	line := first
+	empty := true
 	for text = strings.TrimSpace(text); text != ""; {
 		gap := len(text) - len(strings.TrimLeft(text, " "))
 		end := strings.IndexByte(text[gap:], ' ')
 		if end < 0 {
 			end = len(text) - gap
 		}
-		blanks, word := text[:gap], text[gap:gap+end]
+		blanks := text[:gap]
+		word := text[gap : gap+end]
 		text = text[gap+end:]
 		if !empty && Width(line)+gap+Width(word) > n {
 			lines = append(lines, line)
-			line, blanks = hang, ""
+			line = hang
+			blanks = ""
 		}
-		line, empty = line+blanks+word, false
+		line = line + blanks + word
+		empty = false
 	}
 	lines = append(lines, strings.TrimRight(line, " "))
 	for i := range lines {

@@ -27,7 +27,8 @@ func (j *Judge) Accept(keys []string) {
 		if mayBeSlow && !r.mayBeSlow {
 			j.latency = score{}
 		}
-		r.mayFail, r.mayBeSlow = mayFail, mayBeSlow
+		r.mayFail = mayFail
+		r.mayBeSlow = mayBeSlow
 	}
 }
 

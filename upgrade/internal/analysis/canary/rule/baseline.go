@@ -60,7 +60,9 @@ func Decode(data []byte) (_ Baseline, found bool) {
 	}
 	b := stored.Baseline
 	if stored.Prefixes != nil {
-		b.Routes, b.Total, b.prefixes = stored.Prefixes, stored.PrefixTotal, true
+		b.Routes = stored.Prefixes
+		b.Total = stored.PrefixTotal
+		b.prefixes = true
 		b.Silence = float32(b.Port.Slowest.Seconds())
 		for name, p := range b.Routes {
 			p.Recent = p.Good

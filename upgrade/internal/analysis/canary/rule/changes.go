@@ -31,7 +31,8 @@ func (j *Judge) judgeChanges() (f Finding) {
 		keys = append(keys, found.Keys)
 		busier := worst != nil && !f.worseThan(found) && r.share > worst.share
 		if found.worseThan(f) || busier {
-			f, worst = found, r
+			f = found
+			worst = r
 		}
 	}
 	if f.Verdict < Degraded || j.mayStillFail() { // an alarm would end the trial before its rollback is due
@@ -93,7 +94,8 @@ func (l *latencyCheck) scoreWindow(now int, old Profile) {
 	}
 	is := traffic.Exp(l.window.LogLatency / float64(l.window.Good))
 	was, high := old.latency()
-	l.window, l.scored = traffic.Counts{}, now
+	l.window = traffic.Counts{}
+	l.scored = now
 	slow := is > max(limits.LatencyFactor*was, was+limits.MinSlowdown, high)
 	l.score.add(slow)
 	if slow {

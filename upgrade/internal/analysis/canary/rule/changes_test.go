@@ -34,7 +34,8 @@ func firstAlarm(j *Judge, traffic func(int) traffic.Sample, seconds int) (f Find
 
 func TestMinorRoutes(t *testing.T) {
 	ms := time.Millisecond
-	ok, rejected := good(1, 20*ms), traffic.Counts{Begun: 1, Rejected: 1}
+	ok := good(1, 20*ms)
+	rejected := traffic.Counts{Begun: 1, Rejected: 1}
 	flood := every(1, traffic.Counts{Begun: 500, Rejected: 500})
 	for name, c := range map[string]struct {
 		old, new func(int) traffic.Sample
@@ -105,7 +106,9 @@ func TestChangeDoesNotPreventARollback(t *testing.T) {
 			return s
 		}
 	}
-	filled, hollow, failed := good(1, 0), good(1, 0), traffic.Counts{Begun: 1, Failed: 1}
+	filled := good(1, 0)
+	hollow := good(1, 0)
+	failed := traffic.Counts{Begun: 1, Failed: 1}
 	filled.Outline, hollow.Outline = &withBody, &withoutBody
 	base := baselineOf(with(filled, every(15, good(1, 0))), 600)
 	for _, changed := range []traffic.Counts{{Begun: 1, Rejected: 1}, hollow, good(1, time.Second)} {
@@ -120,7 +123,8 @@ func TestChangeDoesNotPreventARollback(t *testing.T) {
 
 // Rejections are conclusive first. An operator who expects them must still learn of the other routes.
 func TestAlarmListsOtherSuspectRoutes(t *testing.T) {
-	learned, hollow := good(1, 0), good(1, 0)
+	learned := good(1, 0)
+	hollow := good(1, 0)
 	learned.Outline, hollow.Outline = &withBody, &withoutBody
 	named := learned
 	named.Pattern = true

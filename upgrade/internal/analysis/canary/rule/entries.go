@@ -29,7 +29,8 @@ type entryJudge struct {
 // AddEntries adds one second of results from applying replicated log entries. The finding shows whether the new binary
 // rejects all entries, or more of them than the previous binary did.
 func (j *Judge) AddEntries(c traffic.Counts) Finding {
-	e, old := &j.entries, j.base.Entries
+	e := &j.entries
+	old := j.base.Entries
 	// There is nothing to compare with unless the previous binary mostly succeeded.
 	if !old.usable() || j.OnlyOutages {
 		return Finding{}
@@ -49,7 +50,8 @@ func (j *Judge) AddEntries(c traffic.Counts) Finding {
 		e.errors.cause.Text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
 			100*float64(e.suspect.Failed)/float64(e.suspect.Ended()), 100*oldRate)
 	}
-	total, partial := e.streak.judge(e.now, limits.OnsetSeconds, old, "has rejected every log entry"), e.errors.finding()
+	total := e.streak.judge(e.now, limits.OnsetSeconds, old, "has rejected every log entry")
+	partial := e.errors.finding()
 	if total.Verdict == Doubt { // the score is quicker, and would end the trial before a rollback is due
 		return total
 	}

@@ -80,7 +80,8 @@ func TestHabits(t *testing.T) {
 		return `{"books":[` + strings.Repeat(item+",", n) + item + `],"total":1}`
 	}
 	prefixed := func(n int) reply { return asJSON(`{"cover":"` + strings.Repeat("x", n) + `",` + book[1:]) }
-	usual, page := asJSON(book), "<html>books</html>"
+	usual := asJSON(book)
+	page := "<html>books</html>"
 	for name, c := range map[string]struct {
 		old, new reply
 		want     string
@@ -133,9 +134,11 @@ func TestHabits(t *testing.T) {
 }
 
 func TestEvidenceForALostHabit(t *testing.T) {
-	filled, hollow := good(1, 0), good(1, 0)
+	filled := good(1, 0)
+	hollow := good(1, 0)
 	filled.Outline, hollow.Outline = &withBody, &withoutBody
-	base, unused := baselineOf(every(1, filled), limits.HabitPoints), steady(routes{"busy": good(1, 0)})
+	base := baselineOf(every(1, filled), limits.HabitPoints)
+	unused := steady(routes{"busy": good(1, 0)})
 	for name, c := range map[string]struct {
 		base    Baseline
 		traffic func(int) traffic.Sample

@@ -20,7 +20,8 @@ type History struct {
 // Resume returns a History that continues b. A binary that was restored by a rollback starts with it, so that the next
 // attempt is judged even if it follows at once.
 func Resume(b Baseline) History {
-	b.Routes, b.Led = maps.Clone(b.Routes), false
+	b.Routes = maps.Clone(b.Routes)
+	b.Led = false
 	return History{b: b, warmed: true}
 }
 
@@ -47,13 +48,15 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 	grown := false
 	for name, c := range s.Routes {
 		if _, known := b.Routes[name]; !known && (ready || c.Works()) {
-			b.Routes[name], grown = Profile{}, true
+			b.Routes[name] = Profile{}
+			grown = true
 		}
 	}
 	var open int64
 	succeeded := false
 	for name, p := range b.Routes {
-		c, usable := s.Routes[name], p.usable()
+		c := s.Routes[name]
+		usable := p.usable()
 		if !ready && !c.Works() {
 			continue
 		}
@@ -132,7 +135,8 @@ func (h *History) addConnections(s traffic.Sample) {
 // request, or none. The statistics for failing routes can then also judge other signals, such as dropped connections.
 func pseudoCounts(tried, succeeded bool) (c traffic.Counts) {
 	if succeeded {
-		c.Begun, c.Good = 1, 1
+		c.Begun = 1
+		c.Good = 1
 	} else if tried {
 		c.Begun = 1
 	}
@@ -141,5 +145,6 @@ func pseudoCounts(tried, succeeded bool) (c traffic.Counts) {
 
 // AddResources adds a sample of the process's resource use to the baseline's peak values.
 func (h *History) AddResources(r Resources) {
-	h.b.Peak, h.b.Samples = h.b.Peak.peak(r), h.b.Samples+1
+	h.b.Peak = h.b.Peak.peak(r)
+	h.b.Samples = h.b.Samples + 1
 }

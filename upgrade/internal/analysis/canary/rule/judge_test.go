@@ -52,7 +52,8 @@ func TestJudge(t *testing.T) {
 		silence  = steady(nil)
 		portLost = func(int) traffic.Sample { return traffic.Sample{PortLost: true} }
 	)
-	filled, hollow := ok, ok
+	filled := ok
+	hollow := ok
 	filled.Outline, hollow.Outline = &withBody, &withoutBody
 	dropped := func(p traffic.Protocol) func(int) traffic.Sample {
 		return func(int) traffic.Sample { return traffic.Sample{Dropped: p} }
@@ -164,10 +165,13 @@ func TestJudge(t *testing.T) {
 		{"that, and traffic has long pauses", from(30, three, from(85, silence, three)), from(60, portLost, three), Doubt, 0, ""},
 		{"that, with only health checks before", func(int) traffic.Sample { return traffic.Sample{Reached: true} }, portLost, Fine, 0, ""},
 	} {
-		j, worst, at := New(baselineOf(c.old, 120)), Finding{}, 0
+		j := New(baselineOf(c.old, 120))
+		worst := Finding{}
+		at := 0
 		for second := range 120 {
 			if f, _ := j.Add(c.new(second), false); f.Verdict > worst.Verdict {
-				worst, at = f, second+1
+				worst = f
+				at = second + 1
 			}
 		}
 		if worst.Verdict != c.want || c.at > 0 && at != c.at || !strings.Contains(worst.Text, c.text) {
@@ -245,7 +249,9 @@ func last(j *Judge, traffic func(int) traffic.Sample, seconds int) (f Finding) {
 }
 
 func TestWarmUpOfOneRoute(t *testing.T) {
-	ok, failing, first := good(5, 0), traffic.Counts{Begun: 5, Failed: 5}, good(5, 0)
+	ok := good(5, 0)
+	failing := traffic.Counts{Begun: 5, Failed: 5}
+	first := good(5, 0)
 	first.Missed = true
 	base := baselineOf(from(25, steady(routes{"a": ok, traffic.Other: failing}),
 		from(26, steady(routes{"a": ok, "cold": first}), steady(routes{"a": ok, "cold": ok}))), 120)
@@ -286,7 +292,8 @@ func TestOnlyEvidenceEndsAnAlarm(t *testing.T) {
 }
 
 func TestSilence(t *testing.T) {
-	ok, silence := steady(routes{"a": good(1, 0)}), steady(nil)
+	ok := steady(routes{"a": good(1, 0)})
+	silence := steady(nil)
 	rare := func(second int) traffic.Sample { return steady(routes{fmt.Sprint(second % 30): good(1, 0)})(second) }
 	for name, c := range map[string]struct {
 		old, new func(int) traffic.Sample
@@ -309,7 +316,8 @@ func TestSilence(t *testing.T) {
 		"it had a few requests":         {from(113, silence, ok), silence, 14},
 		"it had only streams":           {from(1, ok, steady(routes{"a": {Open: 1}})), silence, 60},
 	} {
-		j, waited := New(baselineOf(c.old, 120)), 0
+		j := New(baselineOf(c.old, 120))
+		waited := 0
 		for ; j.AwaitsTraffic() > 0; waited++ {
 			j.Add(c.new(waited), false)
 		}
@@ -329,7 +337,8 @@ func TestFindingNamesTheWorstRoute(t *testing.T) {
 	} {
 		for _, pattern := range []bool{false, true} {
 			ok := good(10, 0)
-			ok.Outline, ok.Pattern = &withBody, pattern
+			ok.Outline = &withBody
+			ok.Pattern = pattern
 			j := New(baselineOf(steady(routes{"GET /a": ok, "GET /invoices": ok, "GET /z": ok}), 120))
 			f := last(j, steady(routes{"GET /a": ok, "GET /invoices": broken, "GET /z": ok}), 60)
 			if strings.Contains(f.Text, "GET /invoices") != pattern || (f.Route == "GET /invoices") == pattern {

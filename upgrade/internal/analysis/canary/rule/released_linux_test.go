@@ -19,7 +19,8 @@ func TestBaselinesAcrossVersions(t *testing.T) {
 			}
 			return string(out)
 		}
-		released, current := committest.BuildWith(t, t.TempDir(), commit, "testdata/judge.go"), filepath.Join(t.TempDir(), "current")
+		released := committest.BuildWith(t, t.TempDir(), commit, "testdata/judge.go")
+		current := filepath.Join(t.TempDir(), "current")
 		run("go", "build", "-o", current, "testdata/judge.go")
 		for writer, reader := range map[string]string{released: current, current: released} {
 			if got := run(reader, run(writer)); got != "kept degraded failed" {

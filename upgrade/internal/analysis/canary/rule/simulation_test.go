@@ -42,7 +42,9 @@ func TestSimulatedBadReleases(t *testing.T) {
 		{"a route with 10% is 15 times slower", 10, incident{slowdown: 15, routeOnly: 3}, Degraded, 120, 90},
 		{"10 times slower", 10, incident{slowdown: 10, routeOnly: everyRoute}, Degraded, 120, 95},
 	} {
-		r, stopped, times := rand.New(rand.NewPCG(1, uint64(i))), 0, []int{}
+		r := rand.New(rand.NewPCG(1, uint64(i)))
+		stopped := 0
+		times := []int{}
 		c.fault.to = 1e9
 		for range n {
 			w := newWorld(r, c.rate)
@@ -64,7 +66,8 @@ func TestSimulatedBadReleases(t *testing.T) {
 
 func TestSimulatedGoodReleases(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	n, rolledBack := runs(t, 1100, 40_000), 0
+	n := runs(t, 1100, 40_000)
+	rolledBack := 0
 	for i, c := range []struct {
 		rate float64
 		kind trialKind
@@ -75,7 +78,8 @@ func TestSimulatedGoodReleases(t *testing.T) {
 		if c.kind == automaticCanary && n < 10_000 {
 			break
 		}
-		verdicts, times := map[Verdict]int{}, []int{}
+		verdicts := map[Verdict]int{}
+		times := []int{}
 		for trial := range n {
 			r := rand.New(rand.NewPCG(uint64(trial), uint64(i))) // so that two versions of the rule meet the same worlds
 			v, seconds := newWorld(r, c.rate).restartAt(0, 120).trial(c.kind)
@@ -99,7 +103,9 @@ func TestSimulatedGoodReleases(t *testing.T) {
 // It reports whether the run fails, and how many members have rolled back.
 func fleetRun(w *world) (fails bool, rolledBack int) {
 	const members, allowance = 1000, 1 + 1000/100
-	now, secondTurns, seeds := 0.0, 0, w.Rand
+	now := 0.0
+	secondTurns := 0
+	seeds := w.Rand
 	wave := func(size int, kind trialKind) (failed int) {
 		longest := 0
 		for range size {
@@ -109,7 +115,8 @@ func fleetRun(w *world) (fails bool, rolledBack int) {
 				failed++
 			}
 		}
-		now, rolledBack = now+float64(longest+4), rolledBack+failed
+		now = now + float64(longest+4)
+		rolledBack = rolledBack + failed
 		return failed
 	}
 	if wave(1, manualCanary) > 0 {
@@ -127,7 +134,8 @@ func fleetRun(w *world) (fails bool, rolledBack int) {
 func TestSimulatedFleet(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	n := runs(t, 5, 2000)
-	failed, withRollback := 0, 0
+	failed := 0
+	withRollback := 0
 	for run := range n {
 		fails, rolledBack := fleetRun(newWorld(rand.New(rand.NewPCG(3, uint64(run))), 10))
 		if withRollback += min(rolledBack, 1); fails {

@@ -61,7 +61,8 @@ func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) (f Fi
 	if s.failedSeconds == 0 {
 		return f
 	}
-	length, wait := time.Duration(now-s.first+1)*time.Second, limits.MinStreakSeconds*time.Second
+	length := time.Duration(now-s.first+1) * time.Second
+	wait := limits.MinStreakSeconds * time.Second
 	if s.hangs() {
 		wait += limits.HangFactor * old.Slowest
 	}

@@ -38,10 +38,12 @@ func (b *Baseline) makeSpace(full bool) (merged map[string]string) {
 		delete(b.Routes, traffic.Other) // it has the values for which there was no space
 		return merged
 	}
-	oldest, longest := traffic.Other, evictAfter-1
+	oldest := traffic.Other
+	longest := evictAfter - 1
 	for _, name := range slices.Sorted(maps.Keys(b.Routes)) {
 		if p := b.Routes[name]; full && name != traffic.Other && (p.Idle > longest || p.Good == 0) {
-			oldest, longest = name, max(longest, p.Idle)
+			oldest = name
+			longest = max(longest, p.Idle)
 		}
 	}
 	if oldest != traffic.Other {
@@ -92,7 +94,8 @@ func (p position) variableValues(full bool) (words []string) {
 	for word, v := range p {
 		good += v.sum.Good
 		if v.sum.Seconds <= 1 {
-			words, arrivals[v.sum.Idle] = append(words, word), true
+			words = append(words, word)
+			arrivals[v.sum.Idle] = true
 		}
 	}
 	if len(p) > maxValues || full && len(p) > fewValues {
@@ -115,7 +118,8 @@ func (b *Baseline) mergeVariable(full bool, merged map[string]string) bool {
 	var words []string
 	for _, before := range slices.Sorted(maps.Keys(positions)) {
 		if found := positions[before].variableValues(full); len(found) > len(words) {
-			widest, words = before, found
+			widest = before
+			words = found
 		}
 	}
 	for _, word := range words {
