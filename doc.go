@@ -115,7 +115,8 @@
 //	durable                       atomic writes and fsync
 //	privilege                     whether a privileged system call is allowed, without making it
 //	sigaction                     signal handling below the Go runtime; the mark of a stop signal
-//	cutoff                        time limits on the application's hooks and logger
+//	cutoff                        calling the application's hooks and logger, within their time limits
+//	features                      the optional features of the library, and which of them a binary has
 //	linger                        the hooks between a hand-over and the engine
 //	socketcontrol                 the engine's access to long requests, warm-ups and cut children
 //	steady                        the age of stored timestamps, despite steps of the clock

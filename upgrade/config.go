@@ -25,7 +25,8 @@ import (
 )
 
 // A Config configures an [Orchestrator]. Its fields are grouped by topic, beginning with those that most servers need.
-// All hooks are optional, and a zero limit selects its default.
+// All hooks are optional, and a zero limit selects its default. A hook that outlasts its limit may be abandoned, and is
+// not called again until it has returned. docs/reference/settings.md lists the limits, and what a panic means.
 //
 // Packages httpserver and daemon expose a Config as their Upgrade field and fill in the wiring, so a standalone server
 // typically sets only hooks such as Ready and Stop.
@@ -211,7 +212,9 @@ type Config struct {
 	Readable func(ctx context.Context, version string) error
 
 	// Committed is called after [Orchestrator.Commit], when no member runs or keeps the previous binary, so that you
-	// can safely change the format of your data. It is limited to ten seconds; start longer work in the background.
+	// can safely change the format of your data. Its context ends after ten seconds, but the call is never abandoned:
+	// until it returns, this member begins no upgrade or restart, and the status says so. Everything else goes on. At
+	// shutdown, [Orchestrator.Run] waits up to StopTimeout for it.
 	//
 	// While the commit is in the record, each process calls it until it returns nil, so it may be called again after a
 	// restart. It is not called on a member that was down until the next archive was staged.

@@ -74,6 +74,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer cancel()
 	o.integrity.AwaitRecovery(looping)
 	err := o.loop(looping)
+	o.turn.AwaitCommitted()
 	if err == nil {
 		err = o.shutdown.Park(ctx)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -38,6 +40,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // An Orchestrator performs one server's part in upgrades, and handles operator requests such as [Orchestrator.Stage],
@@ -124,6 +127,7 @@ func New(c Config) (*Orchestrator, error) {
 	if files := c.Started.data; files != nil {
 		c.excludeOwnFiles(files)
 	}
+	c.Restart = withProbes(c.Restart, &started.Probes)
 	asOld := c.prepareHandOver(started)
 	member, inFleet := c.wireFleet(asOld)
 	if c.Restart.Overlaps {
@@ -156,7 +160,10 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
 	o.peers = peer.NewOthers(o.self, client, relay, log)
-	o.events = events.New(events.Config{Ended: c.Ended, Notify: c.Notify, Store: store, Record: o.record, Log: log})
+	o.notices = &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
+	o.events = events.New(events.Config{
+		Ended: c.Ended, Notify: c.Notify, NotifyCalls: &o.notices.Calls, Store: store, Record: o.record, Log: log,
+	})
 	o.binaries = binaries.New(binaries.Config{
 		Started: started, Replacer: innerReplacer{c.Replacer}, Builtin: asBuiltin(c.Replacer),
 		Companions: c.Companions, Copier: c.Capabilities, Log: log,
@@ -182,7 +189,6 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.progress = progress.New(progress.Config{Cluster: c.Cluster, Record: o.record, Peers: o.peers, Log: log})
 
-	o.notices = &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
 	parts := turn.Parts{
 		Self: o.self, Zone: c.Zone, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
@@ -243,6 +249,20 @@ func New(c Config) (*Orchestrator, error) {
 	return o, nil
 }
 
+// withProbes returns m with functions that can use what this process has learned by probing the next binary.
+func withProbes(m restart.Method, probes *features.Probes) restart.Method {
+	wrap := func(f func(context.Context, string) error) func(context.Context, string) error {
+		if f == nil {
+			return nil
+		}
+		return func(ctx context.Context, path string) error { return f(features.WithProbes(ctx, probes), path) }
+	}
+
+	m.Check = wrap(m.Check)
+	m.Restart = wrap(m.Restart)
+	return m
+}
+
 // prepareHandOver sets up a restart by hand-over, in which this process passes its sockets to a new one and keeps
 // running to finish its work. It returns the object that tracks this process's stage in a hand-over and, if c.Restart
 // is such a method, wraps it to update that object.
@@ -299,7 +319,7 @@ func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine 
 		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.alternateNames(), Platform: s.Platform(),
 		Companions: c.Companions, CustomReplacer: customReplacer, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
 		Skip: c.SkipChecks, StartLimit: c.StartLimit, Watched: c.needsWatchdog(s), NoHook: c.Ready == nil,
-		Startable: c.Startable, Privileges: s.Start.Privileges, Disabled: c.disabledBy,
+		Startable: c.Startable, StartableCalls: new(cutoff.Hook), Privileges: s.Start.Privileges, Disabled: c.disabledBy,
 		Grant: precheck.GrantOf(s.Program.Path, gainedCapabilities(s), s.Start.Privileges),
 	}
 }

@@ -13,13 +13,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // peerReadyTimeout is how long PeerReport waits for the Ready hook. The requesting member waits only one second.
@@ -84,10 +84,10 @@ func (o *Orchestrator) localReport() PeerReport {
 	r := PeerReport{
 		Member: o.self, Zone: o.c.Zone, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
 		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
-		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
+		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: features.OfMembers(),
 		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
 		Setback: o.bake.Setback(), Observation: o.bake.Observation(), Old: o.old.Running(), Damaged: o.integrity.Damaged(),
-		Restore: o.integrity.Restore(), Packaged: o.isPackaged(),
+		Restore: o.integrity.Restore(), Packaged: o.isPackaged(), CommittingSince: o.turn.CommittingSince(),
 		Startable: o.c.Startable != nil && !slices.Contains(o.c.SkipChecks, api.CheckNextStart),
 	}
 	for _, failed := range j.Failed {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
@@ -98,17 +99,17 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 			self, _ := v.MemberOf(o.self)
 			p.Cost = append(p.Cost, decide.LeaderPlan{
 				Snapshots: o.integrity.SeesRaft(), NoChecksum: (self.Replicated || o.integrity.SeesRaft()) && !o.integrity.Checksums(),
-				EarlierSnapshot: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.SnapshotMark),
+				EarlierSnapshot: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.Snapshot),
 				To:              cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
 				Rules:   rules,
 				Skip:    o.checker.Skipped(&v, opt),
-				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.WatchMark),
+				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.Watch),
 			}.Describe(&v)...)
 		}
 	}
 	if v.Fleet {
 		earlier := ""
-		if opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.FleetRollbackMark) {
+		if opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.FleetRollback) {
 			earlier = p.To
 		}
 		p.WayBack += v.OlderLibraryWarning(earlier)
@@ -125,7 +126,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.Cost = append(p.Cost, trials...)
 	}
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 || analyzed {
-		earlier := opt.Head == nil && o.checker.StagedHasOlderLibrary(ctx, &v.Run)
+		earlier := opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.DataCopies)
 		p.Bake = bake.Plan{
 			Length: length, To: cmp.Or(p.To, "the release"), OlderLibrary: earlier, Copies: o.data.Copies(),
 			NoRollback: o.c.StartLimit < 0, Vouched: o.checker.Vouches(),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
@@ -17,7 +18,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -61,7 +61,7 @@ func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 		startup.CatchHangUp()
 	}
 	watchdog.Run(restoreWith(newReplacer))
-	guard.AnswerProbe(guard.Identity(id), nil, decide.Features()...)
+	guard.AnswerProbe(guard.Identity(id), nil, features.OfBinaries()...)
 	guard.Begin(guard.Identity(id), restoreWith(newReplacer))
 }
 

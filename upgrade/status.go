@@ -87,7 +87,9 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 			sm.NotServing = reasons.CatchingUp // it responds, and the membership has had time to notice that
 		}
 		sm.Packaged = peerReports[sm.ID].Packaged
+		sm.CommittingSince = peerReports[sm.ID].CommittingSince
 		if string(m.ID) == o.self {
+			sm.CommittingSince = o.turn.CommittingSince()
 			sm.Previous, sm.Revoked = decide.NilIfEmpty(o.binaries.PreviousVersion()), o.trust.Revoked()
 			sm.ProgramPath, sm.Packaged = s.ProgramPath, o.isPackaged()
 		}

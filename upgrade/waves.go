@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -58,7 +59,7 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	if rules.Rollout.Waves != "" && !v.Standalone() {
 		serial = v.RunsWithoutWaves()
 		unknown = opt.Head != nil
-		if serial == "" && !unknown && o.checker.StagedLacks(ctx, &v.Run, decide.WavesMark) {
+		if serial == "" && !unknown && o.checker.StagedLacks(ctx, &v.Run, features.Waves) {
 			serial = p.To + " does not support waves"
 		}
 	}

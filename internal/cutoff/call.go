@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -13,34 +15,186 @@ import (
 // Grace is how long a call may still take after its deadline.
 const Grace = time.Second
 
-// ErrAbandoned is wrapped by the error of a call that is still running.
-var ErrAbandoned = errors.New("the call was abandoned")
+var (
+	// ErrAbandoned is wrapped by the error of a call that is still running.
+	ErrAbandoned = errors.New("the call was abandoned")
 
-// Call calls f with a context that ends after limit, and returns its error. If f has not returned Grace after limit,
-// Call returns without it, so f must not write variables that the caller then reads. Cancelling ctx does not shorten
-// that wait: f may be closing data. A panic in f reaches the caller, unless the call was abandoned.
+	// ErrEarlierCall is wrapped, together with ErrAbandoned, if a hook was not called because of an earlier call.
+	ErrEarlierCall = errors.New("an earlier call")
+)
+
+// A Hook makes the calls of one hook of the application, and knows which of them are still running. The zero value is
+// ready to use, and is safe for concurrent use.
+type Hook struct {
+	mu      sync.Mutex
+	running []*call
+}
+
+// A call is one call of a hook.
+type call struct {
+	ctx  context.Context
+	rule rule
+	done chan struct{} // closed when the hook has returned
+}
+
+// Call calls f, which calls the hook, by the rule for use, and returns its error. If that rule abandons calls, f must
+// write no variable that the caller reads after an error.
+//
+// The hook is never started while an abandoned call of it is running, or a migration could run twice. Call waits for
+// that one within its own limit.
+func (h *Hook) Call(ctx context.Context, use Use, f func(context.Context) error) error {
+	return h.call(ctx, use.rule(), f)
+}
+
+// CallWithin is like Call, for a use whose limit the application configures.
+func (h *Hook) CallWithin(ctx context.Context, use Use, limit time.Duration, f func(context.Context) error) error {
+	r := use.rule()
+	r.limit = max(limit, 0)
+	return h.call(ctx, r, f)
+}
+
+// Call calls a function of the library that may block, such as a write to a pipe, with a context that ends after limit.
+// It abandons f Grace after that, even if ctx is cancelled earlier. A panic in f reaches the caller, unless the call
+// was abandoned.
 func Call(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
-	ctx, cancel := wait.Within(ctx, limit)
-	defer cancel()
-	done := make(chan struct{})
-	panicked := ""
-	err := errors.New("the call exited its goroutine")
+	return new(Hook).call(ctx, rule{limit: max(limit, 0), overdue: abandonLate}, f)
+}
+
+// call calls f by the rule r.
+func (h *Hook) call(ctx context.Context, r rule, f func(context.Context) error) error {
+	began := time.Now()
+	if r.limit != unlimited {
+		var cancel context.CancelFunc
+		ctx, cancel = withLimit(ctx, r.limit)
+		defer cancel()
+	}
+
+	c := &call{ctx: ctx, rule: r, done: make(chan struct{})}
+	if err := h.begin(c); err != nil {
+		return err
+	}
+
+	// The caller's own goroutine keeps the stack of a panic.
+	if r.overdue == waitForIt {
+		defer h.end(c)
+		return f(ctx)
+	}
+
+	outcomes := make(chan outcome, 1)
 	go func() {
-		defer close(done)
+		o := outcome{err: errors.New("the call exited its goroutine")}
 		defer func() {
-			if v := recover(); v != nil {
-				panicked = fmt.Sprintf("%v\n\n%s", v, debug.Stack())
+			o.panicked = recover()
+			if o.panicked != nil && r.onPanic == panicIsFatal {
+				panic(o.panicked)
 			}
+			if o.panicked != nil {
+				o.stack = debug.Stack()
+			}
+
+			h.end(c)
+			outcomes <- o
 		}()
-		err = f(ctx)
+		o.err = f(ctx)
 	}()
+	return c.await(outcomes, began)
+}
+
+// withLimit returns a context that ends after limit. If ctx ends no later, its cause is kept, which says more.
+func withLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= limit {
+		return context.WithCancel(ctx)
+	}
+	return wait.Within(ctx, limit)
+}
+
+// An outcome is the result of a call in a goroutine of its own.
+type outcome struct {
+	err      error
+	panicked any // the value of a panic, or nil
+	stack    []byte
+}
+
+// await returns the result of c, or abandons it. began is the start of its time limit.
+func (c *call) await(outcomes <-chan outcome, began time.Time) error {
+	limit := c.rule.limit
+
+	// A hook that is abandoned late may be closing data, so a cancellation does not shorten the wait.
+	var cancelled <-chan struct{}
+	if c.rule.overdue == abandonAtOnce {
+		cancelled = c.ctx.Done()
+	}
+	patience := max(limit, limit+Grace) // the sum may overflow
+	late := time.NewTimer(patience - time.Since(began))
+	defer late.Stop()
+
 	select {
-	case <-done:
-	case <-time.After(max(limit, limit+Grace)): // the sum may overflow
+	case o := <-outcomes:
+		return c.result(o)
+	case <-cancelled:
+		return fmt.Errorf("%w, so %w", context.Cause(c.ctx), ErrAbandoned)
+	case <-late.C:
 		return fmt.Errorf("no answer within %v, so %w", limit.Round(time.Millisecond), ErrAbandoned)
 	}
-	if panicked != "" {
-		panic(panicked)
+}
+
+// result returns the error of the finished call c, or continues its panic.
+func (c *call) result(o outcome) error {
+	if o.panicked == nil {
+		return o.err
 	}
-	return err
+	if c.rule.onPanic == panicIsError {
+		return fmt.Errorf("its %s hook panicked: %v", c.rule.name, o.panicked)
+	}
+	panic(fmt.Sprintf("%v\n\n%s", o.panicked, o.stack))
+}
+
+// begin registers c as running, as soon as no other call is in its way.
+func (h *Hook) begin(c *call) error {
+	for {
+		earlier := h.tryBegin(c)
+		if earlier == nil {
+			return nil
+		}
+		if c.rule.overlap == skipped {
+			return c.notCalled()
+		}
+
+		select {
+		case <-earlier.done:
+		case <-c.ctx.Done():
+			return c.notCalled()
+		}
+	}
+}
+
+// notCalled returns the error of c if an earlier call has kept it from beginning.
+func (c *call) notCalled() error {
+	return fmt.Errorf("%w of its %s hook has not returned, so %w", ErrEarlierCall, c.rule.name, ErrAbandoned)
+}
+
+// tryBegin registers c as running and returns nil, or else returns a call that c has to wait for.
+func (h *Hook) tryBegin(c *call) *call {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	for _, earlier := range h.running {
+		// This includes the grace period, in which a caller further up may already have gone on.
+		abandoned := earlier.rule.overdue != waitForIt && earlier.ctx.Err() != nil
+		if abandoned || c.rule.overlap != concurrent {
+			return earlier
+		}
+	}
+
+	h.running = append(h.running, c)
+	return nil
+}
+
+// end notes that the hook has returned from c.
+func (h *Hook) end(c *call) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.running = slices.DeleteFunc(h.running, func(other *call) bool { return other == c })
+	close(c.done)
 }

@@ -2,12 +2,7 @@ package cutoff
 
 import (
 	"context"
-	"time"
 )
-
-// stopAfterHang limits the application's Stop hook after requests have hung. It is short, because Stop is probably
-// blocked by the same cause as the requests, and no client is served meanwhile.
-const stopAfterHang = 5 * time.Second
 
 type hangKey struct{}
 
@@ -18,13 +13,15 @@ func Hang(ctx context.Context) context.Context { return context.WithValue(ctx, h
 // AfterHang reports whether ctx was marked by [Hang].
 func AfterHang(ctx context.Context) bool { return ctx.Value(hangKey{}) != nil }
 
-// ShortAfterHang wraps stop so that it is abandoned after a few seconds if its context was marked by [Hang]. It is used
-// for applications that have set no StopTimeout.
+// ShortAfterHang wraps stop so that it is abandoned after a few seconds if its context was marked by [Hang]. Stop is
+// then probably blocked by the same cause as the requests, and no client is served meanwhile. It is used for
+// applications that have set no StopTimeout.
 func ShortAfterHang(stop func(context.Context) error) func(context.Context) error {
+	var hook Hook
 	return func(ctx context.Context) error {
-		if !AfterHang(ctx) {
-			return stop(ctx)
+		if AfterHang(ctx) {
+			return hook.Call(ctx, StopAfterHang, stop)
 		}
-		return Call(ctx, stopAfterHang, stop)
+		return hook.call(ctx, rule{name: "Stop", limit: unlimited}, stop) // the caller has set the usual limit
 	}
 }

@@ -25,6 +25,8 @@ const (
 	ServerNotReady = "ServerNotReady" // The run then continues.
 	// The application or a long request delays the turn, for up to `BusyTimeout`. Other members go first. [wait, member]
 	MemberBusy = "MemberBusy" // To stop waiting, run `resume`.
+	// The member's `Committed` hook is still running, so its upgrade, restart or drain cannot begin.
+	Committing = "Committing" // If the hook hangs, restart the server through its supervisor.
 	// A member has not yet accepted the binary from an earlier run, and may still roll back and restart.
 	OnTrial = "OnTrial"
 	// The member is the leader. It restarts last, after a leadership transfer. [wait, member]

@@ -71,21 +71,31 @@ func (o *Observer) Marked(entry []byte) {
 		return
 	}
 	defer close(m.done)
-	m.sum, m.err = Compute(o.machine.Checksum)
+	m.sum, m.err = o.computeChecksum()
 }
 
-// Compute calls the application's checksum function. A panic or an oversized result is an error.
-func Compute(checksum func() (scheme string, sum []byte, err error)) (_ Checksum, err error) {
+// computeChecksum calls the state machine's Checksum method. Like Apply, it runs in raft's goroutine, which waits for
+// it. A panic is an error.
+func (o *Observer) computeChecksum() (_ Checksum, err error) {
 	defer func() {
 		if v := recover(); v != nil { // otherwise all members would crash at the same entry
 			err = fmt.Errorf("its Checksum panicked: %v", v)
 		}
 	}()
-	scheme, sum, err := checksum()
-	if err == nil && len(scheme)+len(sum) > maxChecksum {
-		err = fmt.Errorf("its Checksum returned more than %d bytes", maxChecksum)
+
+	scheme, sum, err := o.machine.Checksum()
+	if err != nil {
+		return Checksum{}, err
 	}
-	return Checksum{scheme, bytes.Clone(sum)}, err
+	return NewChecksum(scheme, sum)
+}
+
+// NewChecksum returns a copy of the application's result, or an error if that is too large.
+func NewChecksum(scheme string, sum []byte) (Checksum, error) {
+	if len(scheme)+len(sum) > maxChecksum {
+		return Checksum{}, fmt.Errorf("its Checksum returned more than %d bytes", maxChecksum)
+	}
+	return Checksum{Scheme: scheme, Sum: bytes.Clone(sum)}, nil
 }
 
 // Checksum waits until the marker passed to [Observer.Expect] is applied, and returns the checksum of the state at that

@@ -98,6 +98,9 @@ type PeerReport struct {
 	// Stopping is true once the member is shutting down. It then counts as down, although it still responds.
 	Stopping bool `json:"stopping,omitempty"`
 
+	// CommittingSince is as in [StatusMember].
+	CommittingSince *time.Time `json:"committing_since,omitempty"`
+
 	// Packaged is as in [StatusMember].
 	Packaged bool `json:"packaged,omitempty"`
 	// Installed is the digest of the file at ProgramPath, if Packaged is set and the file is readable.

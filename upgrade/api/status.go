@@ -431,6 +431,9 @@ type StatusMember struct {
 
 	// Packaged reports that the member has PRODUCT_NO_UPGRADE set and is in no fleet: see [RestartOptions.Installed].
 	Packaged bool `json:"packaged,omitempty"`
+
+	// CommittingSince is set while the member's Committed hook is running. The member begins no upgrade or restart then.
+	CommittingSince *time.Time `json:"committing_since,omitempty"`
 }
 
 // An OldProcess is a server process that has handed its sockets to a new process, and is still running. Its counts of

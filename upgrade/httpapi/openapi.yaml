@@ -1114,6 +1114,7 @@ components:
         features: { $ref: "#/components/schemas/Texts" }
         at_path: { type: string }
         packaged: { type: boolean }
+        committing_since: { type: string, format: date-time }
         installed: { type: string, description: Digest of the file at its path }
         uptime_ns: { type: integer }
         startable_hook: { type: boolean }
@@ -1564,6 +1565,7 @@ components:
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }
         behind: { type: string, description: Why a member of a fleet has not caught up by itself }
         packaged: { type: boolean, description: It allows a restart into the installed file }
+        committing_since: { type: string, format: date-time, description: Set while its Committed hook is running }
         at_path: { type: string, description: "other or none: what lies in place of the program that runs" }
         program_path: { type: string, description: "where its program lies; only for who may run upgrades" }
         output:

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
@@ -56,7 +57,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	}
 	defer unix.Close(theirs)
 	p.OOMScore = oomScore(os.Getpid())
-	env, files, done, err := s.successorEnvAndFiles(path, p, theirs, nonce)
+	env, files, done, err := s.successorEnvAndFiles(features.At(ctx, path), p, theirs, nonce)
 	if err != nil {
 		ours.Close()
 		return nil, err
@@ -92,7 +93,8 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 // streams come first, then the service manager's sockets with their original numbers, then the other files, and last
 // theirs, the successor's end of the socket pair between both processes, which it recognizes by nonce. The caller must
 // call done after the fork, even if that fails.
-func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, nonce string) (env []string, files []uintptr, done func(), err error) {
+func (s *Sockets) successorEnvAndFiles(next features.Binary, p predecessor, theirs int,
+	nonce string) (env []string, files []uintptr, done func(), err error) {
 	var dups []int
 	done = func() {
 		for _, fd := range dups {
@@ -117,7 +119,7 @@ func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, n
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l.Manager, err = s.passFiles(&l, path, func(fd int) (int, error) {
+	l.Manager, err = s.passFiles(&l, next, func(fd int) (int, error) {
 		// Pass a duplicate, because the application may close its descriptor before the fork.
 		fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD)
 		if err != nil {

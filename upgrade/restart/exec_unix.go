@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/features"
 )
 
 // checkExec returns an error if this process could not exec the binary at path now. Except in a rollback, it also fails
@@ -184,7 +185,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 	}()
 	s.mu.Lock()
 	l.Lent = s.lent
-	names, err := s.passFiles(&l, path, func(fd int) (nextFD int, err error) {
+	names, err := s.passFiles(&l, features.At(ctx, path), func(fd int) (nextFD int, err error) {
 		if slices.Contains(fds, fd) { // each alias of a socket needs its own descriptor
 			if fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD); err != nil {
 				return 0, os.NewSyscallError("dup", err)

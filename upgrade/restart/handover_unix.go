@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// hookTimeout is the time limit of Reacquire, and the minimum for stop functions. Both run after the restart's
-	// outcome is decided, so they ignore the end of its context.
-	hookTimeout = time.Minute
+	// minStopTimeout is the shortest time limit for stop functions. They run after the restart's outcome is decided, so
+	// they ignore the end of its context.
+	minStopTimeout = time.Minute
 	// sendTimeout limits the write of a message to the successor.
 	sendTimeout = time.Second
 )
@@ -216,9 +216,10 @@ func (h *handOver) stopAccepting(ctx context.Context) error {
 // instead.
 func (h *handOver) release(ctx context.Context) error {
 	if !cutoff.InRollback(ctx) {
-		return h.c.Release(ctx)
+		return h.s.releaseCalls.Call(ctx, cutoff.Release, h.c.Release)
 	}
-	err := cutoff.Call(ctx, hookTimeout, h.c.Release)
+
+	err := h.s.releaseCalls.Call(ctx, cutoff.ReleaseInRollback, h.c.Release)
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w: %w", cutoff.ErrNeedsExec, err)
 	}
@@ -313,7 +314,7 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 	}
 	h.unshare(true)
 	if h.released {
-		if e := cutoff.Call(context.WithoutCancel(ctx), hookTimeout, h.c.Reacquire); e != nil {
+		if e := h.s.reacquireCalls.Call(context.WithoutCancel(ctx), cutoff.Reacquire, h.c.Reacquire); e != nil {
 			return fmt.Errorf("%w; %w: %w; the server stays drained, restart it", err, ErrNotReacquired, e)
 		}
 	}

@@ -9,21 +9,22 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/leaderlast/leaderlast/internal/scan"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // maxAliases is how many earlier spellings of a socket are remembered.
 const maxAliases = 3
 
-// passFiles lists in l the descriptors that the binary at path will inherit, and returns the names of the service
+// passFiles lists in l the descriptors that the binary next will inherit, and returns the names of the service
 // manager's sockets, which come first. give passes one descriptor on, and returns its number in the new binary. s.mu
 // must be held.
 //
 // Older library versions match a socket only by the spelling of its address, and do not close an inherited socket that
 // blocks a bind. So they get each socket once for every spelling that it has had. They do not get a socket that has
 // displaced another, since it would keep them from binding their former address.
-func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (nextFD int, err error)) (names []string, err error) {
+func (s *Sockets) passFiles(l *inheritedState, next features.Binary,
+	give func(fd int) (nextFD int, err error)) (names []string, err error) {
 	pass := func(f handoffFile) {
 		var failed error
 		f.FD, failed = give(f.FD)
@@ -32,18 +33,28 @@ func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (n
 		}
 		l.Sockets = append(l.Sockets, f)
 	}
+
 	for _, h := range s.activated {
 		names = append(names, h.name)
 		if _, err := give(h.FD); err != nil {
 			return nil, fmt.Errorf("%s: %w", h.name, err)
 		}
 	}
-	bySpelling := sync.OnceValue(func() bool { return !scan.File(path, `json:"socket_aliases`) })
+
+	// This may read the whole file while clients wait, so ask only if the answer matters.
+	bySpelling := sync.OnceValue(func() bool {
+		knowsAliases, _ := next.Supports(features.SocketAliases)
+		return !knowsAliases
+	})
 	for _, h := range s.held {
 		raw, closed := h.conn.SyscallConn()
-		if closed != nil || h.managed() || h.displaced && bySpelling() {
+		if closed != nil || h.managed() {
 			continue
 		}
+		if h.displaced && bySpelling() {
+			continue
+		}
+
 		raw.Control(func(fd uintptr) { // not called if the application has closed it
 			f := h.handoff(int(fd))
 			pass(f)
@@ -54,6 +65,7 @@ func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (n
 			}
 		})
 	}
+
 	for _, h := range s.inherited { // Ready was not called yet
 		pass(h.handoffFile)
 	}

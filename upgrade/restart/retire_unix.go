@@ -58,8 +58,8 @@ func (h *handOver) awaitRetirement() {
 // hurriedStop is the extra time that stop functions get, after connections are closed, if a process is stopped early.
 const hurriedStop = 5 * time.Second
 
-// stopTimeout returns the time limit for the old process's stop functions, which is at least hookTimeout.
-func (h *handOver) stopTimeout() time.Duration { return max(hookTimeout, h.hooks.StopTimeout) }
+// stopTimeout returns the time limit for the old process's stop functions, which is at least minStopTimeout.
+func (h *handOver) stopTimeout() time.Duration { return max(minStopTimeout, h.hooks.StopTimeout) }
 
 // retirementContext returns a context that limits the old process's remaining work after a hand-over. It has the values
 // of ctx and the deadline at. If this process is asked to stop early, the context ends sooner: after the connections'

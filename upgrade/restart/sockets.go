@@ -128,6 +128,8 @@ type Sockets struct {
 
 	restarting bool
 
+	releaseCalls, reacquireCalls cutoff.Hook // the hooks of a hand-over
+
 	long      longLived
 	transfers transferWait
 	stops     ownStops

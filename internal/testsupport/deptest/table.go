@@ -72,7 +72,7 @@ var table = []row{
 		Ours: []string{"archive", "cluster", "tracking", "internal/startup", "internal/wait",
 			"internal/lameduck", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi",
 			"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "internal/linger", "internal/durable",
-			"internal/secret", "internal/scan", "internal/mtls", "internal/socketcontrol"}, Others: []string{hclog, cobra}},
+			"internal/secret", "internal/features", "internal/mtls", "internal/socketcontrol"}, Others: []string{hclog, cobra}},
 
 	{Package: "upgrade/internal/run/autoupdate/...", Engine: []string{"machine/precheck", "member/events",
 		"member/lifecycle", "member/peer", "member/record", "release/download", "release/feed", "release/window",
@@ -166,7 +166,7 @@ var table = []row{
 
 	{Package: "upgrade/internal/state/decide",
 		Engine: []string{"state/finding", "state/observation", "state/reversal", "state/rollout", "state/situation"},
-		Ours:   []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"},
+		Ours:   []string{"internal/features", "internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"},
 		Others: []string{shellquote}},
 	{Package: "upgrade/internal/state/rollout", Ours: []string{"tracking", "upgrade/api"}},
 	{Package: "upgrade/internal/state/observation"},

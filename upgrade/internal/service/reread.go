@@ -11,12 +11,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/scan"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // addStartupChecks extends u.Restart.Check to reread the files that a start needs: the keys, the upgrade directory, and
@@ -46,8 +44,12 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 		if !cutoff.InRollback(ctx) {
 			return u.Disabled != nil && (cutoff.RestartID(ctx) == "" || standalone && unavailable(err))
 		}
-		return standalone && unavailable(err) &&
-			scan.File(binfile.Program{Path: path}.PreviousPath(), precheck.Enabled)
+		if !standalone || !unavailable(err) {
+			return false
+		}
+		previous := features.At(ctx, binfile.Program{Path: path}.PreviousPath())
+		servesAnyway, _ := previous.Supports(features.OptionalUpgrades)
+		return servesAnyway
 	}
 	u.Restart.Check = func(ctx context.Context, path string) error {
 		keys, removed, unreadable := c.keys(sources)
@@ -75,14 +77,17 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 }
 
 // skipsRemovedKeys reports whether the binary that will replace p can start with a missing key file, as all binaries
-// that support rolling restarts can. It returns true for a release that is not unpacked yet; the check runs again
-// before the server stops. It detects that support by a marker string in the file.
+// that support rolling restarts can.
 func skipsRemovedKeys(ctx context.Context, p binfile.Program) bool {
+	next := p.NextPath()
 	if cutoff.InRollback(ctx) {
-		return scan.File(p.PreviousPath(), decide.RestartMark)
+		next = p.PreviousPath()
+	} else if _, err := os.Stat(next); errors.Is(err, fs.ErrNotExist) {
+		return true // the release is not unpacked yet, and the check runs again before the server stops
 	}
-	_, err := os.Stat(p.NextPath())
-	return errors.Is(err, fs.ErrNotExist) || scan.File(p.NextPath(), decide.RestartMark)
+
+	supported, _ := features.At(ctx, next).Supports(features.Restart)
+	return supported
 }
 
 // Absolute returns the absolute form of path, or path itself if that cannot be determined.

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -23,7 +24,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -65,7 +65,7 @@ func (c *Config) bootSettings() bootSettings {
 // command, it performs that role and does not return.
 func (c *Config) Begin() {
 	c.cleanEnv()
-	guard.AnswerProbe(guard.Identity(c.identity()), c.probeSettings, decide.Features()...)
+	guard.AnswerProbe(guard.Identity(c.identity()), c.probeSettings, features.OfBinaries()...)
 	upgrade.Probe(c.identity())
 	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
 		os.Exit(upgradecmd.Execute(context.Background(), c.rootCommand())) // the commands handle signals themselves

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -38,7 +39,7 @@ func (p Plan) Describe(v *decide.View) []string {
 	text := []string{watched + ", and rolled back once if it keeps crashing or stays unhealthy"}
 	var old []string
 	for _, member := range v.Members {
-		if id := string(member.ID); id != v.Self && v.Reports[id].Version != "" && !v.Supports(id, decide.FeatureBake) {
+		if id := string(member.ID); id != v.Self && v.Reports[id].Version != "" && !v.Supports(id, features.Bake) {
 			old = append(old, id)
 		}
 	}

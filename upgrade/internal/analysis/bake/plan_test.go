@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -17,7 +18,7 @@ func TestPlanListsLimitations(t *testing.T) {
 		alarm      = "only raises the alarm"
 		earlier    = "earlier version of the library, m2 cannot"
 	)
-	current := tracking.Report{Version: "1.0.0", Boot: "b", FeaturesOf: "b", Features: []string{decide.FeatureBake}}
+	current := tracking.Report{Version: "1.0.0", Boot: "b", FeaturesOf: "b", Features: []string{features.Bake}}
 	released := tracking.Report{Version: "1.0.0", Boot: "b"}
 	for name, c := range map[string]struct {
 		plan bake.Plan

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -97,7 +98,7 @@ func (m *Monitor) findPeerRollback(ctx context.Context, b journal.Bake) string {
 	answers := m.c.Peers.Ask(ctx, members)
 	for _, member := range members {
 		a, answered := answers[string(member.ID)]
-		if !answered || a.Version == b.Version || slices.Contains(a.Features, decide.FeatureBake) {
+		if !answered || a.Version == b.Version || slices.Contains(a.Features, features.Bake) {
 			continue
 		}
 		v, err := m.c.Observe(ctx)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // A source provides this member's checksum at a marked log position. It is a replica.Observer or a hook.
@@ -19,8 +21,8 @@ type source interface {
 
 // A hook gets checksums from Config.Checksum, after the marker was applied.
 type hook struct {
-	c       Config
-	calling chan struct{} // holds a value during a call, so that calls that hang do not pile up
+	c     Config
+	calls *cutoff.Hook
 }
 
 // Checksums reports that checksums of the replicated state are available, since the application has set the hook.
@@ -33,39 +35,45 @@ func (hook) Expect(string) {}
 // whose write identifies the log position to compare. Checksum waits until this member has applied the write of marker,
 // and then calls the application's Checksum hook with the revision of that write. It looks the marker up in this
 // member's store, since only that store can interpret its revisions.
-func (h hook) Checksum(ctx context.Context, marker string) (none replica.Checksum, err error) {
+func (h hook) Checksum(ctx context.Context, marker string) (replica.Checksum, error) {
 	ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout/2) // the witnesses need the other half afterwards
 	defer cancel()
+
+	at, err := h.awaitMarker(ctx, marker)
+	if err != nil {
+		return replica.Checksum{}, err
+	}
+
+	var scheme string
+	var sum []byte
+	err = h.calls.Call(ctx, cutoff.Checksum, func(ctx context.Context) (err error) {
+		scheme, sum, err = h.c.Checksum(ctx, at)
+		return err
+	})
+	switch {
+	case errors.Is(err, cutoff.ErrAbandoned):
+		return replica.Checksum{}, fmt.Errorf("its checksum is not ready: %w", err)
+	case err != nil:
+		return replica.Checksum{}, err
+	case len(sum) == 0:
+		return replica.Checksum{}, errors.New("its Checksum returned an empty sum")
+	}
+	return replica.NewChecksum(scheme, sum)
+}
+
+// awaitMarker waits until this member has applied the write of marker, and returns the revision of that write.
+func (h hook) awaitMarker(ctx context.Context, marker string) (tracking.Revision, error) {
 	value, at, err := h.c.Store.Load(ctx, markerKey)
 	if err != nil {
-		return none, fmt.Errorf("read the marked log position: %w", err)
+		return at, fmt.Errorf("read the marked log position: %w", err)
 	}
 	if string(value) != marker {
-		return none, errors.New("another comparison has marked a later log position")
+		return at, errors.New("another comparison has marked a later log position")
 	}
-	if err := h.c.Cluster.Sync(ctx); err != nil { // the leader may have answered Load
-		return none, fmt.Errorf("catch up with the marked log position: %w", err)
+
+	// The leader may have answered Load.
+	if err := h.c.Cluster.Sync(ctx); err != nil {
+		return at, fmt.Errorf("catch up with the marked log position: %w", err)
 	}
-	select {
-	case h.calling <- struct{}{}:
-	case <-ctx.Done():
-		return none, fmt.Errorf("an earlier call of its Checksum has not returned: %w", context.Cause(ctx))
-	}
-	var sum replica.Checksum
-	done := make(chan error, 1)
-	go func() {
-		defer func() { <-h.calling }()
-		var err error
-		sum, err = replica.Compute(func() (string, []byte, error) { return h.c.Checksum(ctx, at) })
-		if err == nil && len(sum.Sum) == 0 {
-			err = errors.New("its Checksum returned an empty sum")
-		}
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return sum, err
-	case <-ctx.Done():
-		return none, fmt.Errorf("its checksum is not ready: %w", context.Cause(ctx))
-	}
+	return at, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -74,7 +75,7 @@ func New(c Config) *Monitor {
 	}
 	m.sums = m.observer
 	if c.Checksum != nil {
-		m.sums = hook{c, make(chan struct{}, 1)}
+		m.sums = hook{c: c, calls: new(cutoff.Hook)}
 		m.observer = cmp.Or(m.observer, replica.New(nil, false)) // sees no entries, and assumes a state on disk
 	}
 	m.loadDamage()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
@@ -118,12 +117,14 @@ func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, keepErr
 type serial struct {
 	r     Replacer
 	lock  guard.FileLock
-	limit time.Duration // time limit for each call during a rollback; 0 means none
+	calls *cutoff.Hook // limits each call during a rollback; nil means no limit
 }
 
 // Bounded wraps the custom Replacer r with a one-minute limit on each call during a rollback. Calls still never
 // overlap: a later call waits for an abandoned one, within its own limit.
-func Bounded(r Replacer) Replacer { return serial{r, guard.NewFileLock(), time.Minute} }
+func Bounded(r Replacer) Replacer {
+	return serial{r: r, lock: guard.NewFileLock(), calls: new(cutoff.Hook)}
+}
 
 func (s serial) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared, error) {
 	return s.prepare(ctx, func(ctx context.Context) (swap.Prepared, error) { return s.r.Prepare(ctx, v) })
@@ -152,12 +153,13 @@ func (s serial) Restore(ctx context.Context) error { return s.call(ctx, s.r.Rest
 func (s serial) Forget(ctx context.Context) error  { return s.call(ctx, s.r.Forget) }
 
 // call runs f while holding the lock that keeps calls of the Replacer from overlapping. During a rollback, it abandons
-// f after s.limit, if that is set.
+// a call that hangs, if s is bounded.
 func (s serial) call(ctx context.Context, f func(context.Context) error) error {
-	if s.limit == 0 || !cutoff.InRollback(ctx) {
+	if s.calls == nil || !cutoff.InRollback(ctx) {
 		return s.withLock(ctx, f)
 	}
-	err := cutoff.Call(ctx, s.limit, func(ctx context.Context) error { return s.withLock(ctx, f) })
+
+	err := s.calls.Call(ctx, cutoff.ReplacerInRollback, func(ctx context.Context) error { return s.withLock(ctx, f) })
 	if errors.Is(err, cutoff.ErrAbandoned) {
 		return fmt.Errorf("the application's Replacer hangs: %w; restart the server", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/scan"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
@@ -42,13 +42,17 @@ type extent struct {
 	Size   int64  `json:"size"`
 }
 
-// Create creates the file that will locate the new binary's log output if it fails. Call it before the binary at next
-// is installed. It creates none for a binary with an older library version, which would never remove it.
-func (t Trace) Create(next string) {
+// Create creates the file that will locate the new binary's log output if it fails. Call it before the binary next is
+// installed. It creates none for a binary with an older library version, which would never remove it.
+func (t Trace) Create(next features.Binary) {
 	t.Remove()
-	if !supported || !scan.File(next, `json:"output_of"`) {
+	if !supported {
 		return
 	}
+	if usesTrace, _ := next.Supports(features.OutputTrace); !usesTrace {
+		return
+	}
+
 	f, err := os.OpenFile(binfile.OutputPath(t.Program), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return

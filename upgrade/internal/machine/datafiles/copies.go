@@ -181,6 +181,9 @@ func (s *Set) CopyFor(version string) (path string, found bool) {
 // Prune removes the data copies of all versions except the running one and keptVersions. Copies with a timestamp in
 // their name stay, since they may be all that remains of data that a failed release destroyed.
 func (s *Set) Prune(keptVersions []string) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+
 	keptVersions = append(slices.Clip(keptVersions), s.Version)
 	return s.layout().removeUndated(func(name string) bool {
 		return !slices.ContainsFunc(keptVersions, func(version string) bool { return versionInName(version) == name })
@@ -194,6 +197,9 @@ func (s *Set) ForgetCopies() error { return s.layout().removeUndated(anyVersion)
 // Forget removes all data copies, all data that a restore has set aside, and this package's state files, once the
 // operator has ruled out a rollback.
 func (s *Set) Forget() error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+
 	l := s.layout()
 	l.releaseSpace()
 	err := errors.Join(l.sweep(), l.writeNote(note{}))

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
@@ -26,14 +25,6 @@ type location struct {
 	binary    string   // path of the binary; "" if unknown
 	inherited []string // paths that the last binary skipped
 }
-
-// Mark is a string found in every binary that includes this package. Such a binary checks the data after a rollback and
-// preserves the copies of other versions. A compressed binary is assumed not to.
-const Mark = `json:"replicated_data`
-
-// SupportedBy reports whether the binary at path includes this package, by searching it for [Mark]. Only such a binary
-// checks the data after a rollback and preserves the data copies of other versions.
-func SupportedBy(path string) bool { return scan.File(path, Mark) }
 
 // file returns the path of the JSON file, kept with the binary, that records where the application's data is.
 func (w location) file() string { return binfile.DataPath(binfile.Program{Path: w.binary}) + ".json" }

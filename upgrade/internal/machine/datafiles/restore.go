@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -27,9 +28,6 @@ func (l layout) untouched(u undo) bool {
 	return m.written.Equal(u.Written) && m.size == u.Size
 }
 
-// formatTimeout limits a call of Format on open data, which may block on the server's own lock.
-const formatTimeout = 3 * time.Second
-
 // Readable returns an error if the Format hook shows that the earlier version could not read the open data. It returns
 // nil if the hook is missing or blocks; StillReadable checks again once the data is closed.
 func (s *Set) Readable(ctx context.Context, version string) error {
@@ -38,25 +36,30 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 	if s.Format == nil {
 		return nil
 	}
-	if blocked := s.asking.Swap(true); blocked {
+
+	err := s.formatCalls.Call(ctx, cutoff.FormatOfOpenData, func(context.Context) error {
+		return s.StillReadable(version)
+	})
+	switch {
+	case errors.Is(err, cutoff.ErrEarlierCall):
 		return nil
-	}
-	answer := make(chan error, 1)
-	go func() {
-		err := s.StillReadable(version)
-		s.asking.Store(false)
-		answer <- err
-	}()
-	select {
-	case err := <-answer:
-		_, compared = s.CopyFor(version)
-		return err
-	case <-ctx.Done():
+	case errors.Is(err, cutoff.ErrAbandoned) && ctx.Err() != nil:
 		return context.Cause(ctx)
-	case <-time.After(formatTimeout):
-		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "within", formatTimeout)
+	case errors.Is(err, cutoff.ErrAbandoned):
+		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "error", err)
 		return nil
 	}
+
+	_, compared = s.CopyFor(version)
+	return err
+}
+
+// ReadableAfterStop is like StillReadable, for a rollback that has just closed the data. It abandons a Format hook that
+// takes longer than limit.
+func (s *Set) ReadableAfterStop(ctx context.Context, version string, limit time.Duration) error {
+	return s.formatCalls.CallWithin(ctx, cutoff.FormatInRollback, limit, func(context.Context) error {
+		return s.StillReadable(version)
+	})
 }
 
 // StillReadable returns an error if the Format hook fails, or finds that the data and the copy for version differ in

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
 // ErrUnreadable is datacopy.ErrUnreadable.
@@ -30,11 +32,13 @@ type Set struct {
 	where location
 	seen  map[string]measure // cached sizes of copies by path, since walking a directory is slow
 
+	formatCalls cutoff.Hook
+	removing    sync.Mutex // held by Prune and Forget, which the control loop and the Committed hook call
+
 	trial    atomic.Bool // this binary is on trial
 	rebuilt  atomic.Bool // the previous binary has the same version
 	settled  atomic.Bool // this binary is confirmed
 	reserved atomic.Bool // Reserve has created the file for a copy
-	asking   atomic.Bool // a call of Format on the open data has not returned yet
 	compared atomic.Bool // the last call of Readable has compared the formats of the data and its copy
 
 	Attached atomic.Bool // the engine's Readable hook is that of package datacopy

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/steady"
@@ -49,7 +50,8 @@ type Started struct {
 	Files      FileLock    // held while the files next to the binary change
 	Privileges *Privileges // capabilities at Boot; nil if unknown
 	Gate       Gate
-	Clock      *steady.Clock // for the safety times of this process
+	Probes     features.Probes // the features of the binaries that this process has probed
+	Clock      *steady.Clock   // for the safety times of this process
 
 	Start   startup.Start // how the process was started
 	waits   string        // value of WaitsEnv, set by the old process of a hand-over

@@ -15,7 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/scan"
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 	"github.com/leaderlast/leaderlast/internal/version"
@@ -46,20 +47,20 @@ type Settings struct {
 }
 
 // AnswerProbe reports this binary's identity and exits, if the process was started as a probe. Otherwise it does
-// nothing. settings may be nil. features are the names of the optional features that this library version supports.
-func AnswerProbe(id Identity, settings func() Settings, features ...string) {
+// nothing. settings may be nil. supported are the names of the optional features that this library version supports.
+func AnswerProbe(id Identity, settings func() Settings, supported ...string) {
 	if question := startup.Getenv(probeEnv); question != "" {
 		var known Settings
 		if settings != nil {
 			known = settings()
 		}
-		os.Exit(answer(id, known, question, features...))
+		os.Exit(answer(id, known, question, supported...))
 	}
 }
 
 // answer writes this binary's identity as JSON, for the server that has started it as a probe, to the descriptor named
 // in question, and returns the process's exit status.
-func answer(id Identity, settings Settings, question string, features ...string) int {
+func answer(id Identity, settings Settings, question string, supported ...string) int {
 	fd, nonce, ok := strings.Cut(question, ":")
 	n, err := strconv.Atoi(fd)
 	if !ok || err != nil || n < 3 {
@@ -71,7 +72,7 @@ func answer(id Identity, settings Settings, question string, features ...string)
 	}
 	err = json.NewEncoder(out).Encode(Answer{Settings: settings, Answer: api.Answer{
 		Nonce: nonce, Product: id.Product, Version: id.Version, Variant: id.Variant, OS: Goos, Arch: Goarch,
-		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: strings.Join(features, " "),
+		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: strings.Join(supported, " "),
 	}})
 	if errors.Join(err, out.Close()) != nil {
 		return 2
@@ -79,14 +80,23 @@ func answer(id Identity, settings Settings, question string, features ...string)
 	return 0
 }
 
-// CanAnswer reports whether the binary in r supports probes, by searching it for probeEnv. A binary without that
-// support would run as if started without arguments. A compressed binary is not recognized.
-func CanAnswer(r io.Reader) (bool, error) { return scan.Contains(r, probeEnv) }
+// CanAnswer reports whether the binary in r supports probes. A binary without that support would run as if started
+// without arguments. A compressed binary is not recognized.
+func CanAnswer(r io.Reader) (bool, error) {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(r), nil }
+	return features.Binary{Open: open}.Supports(features.Probe)
+}
 
-// KnowsSum reports whether the binary at path recognizes the server's arguments by their hash (journal.Guard.ArgsSum).
-// Older library versions do not, and a compressed binary is assumed not to. For those, the journal must store the
-// arguments themselves.
-func KnowsSum(path string) bool { return scan.File(path, `json:"args_sum`) }
+// fileCanAnswer is like CanAnswer for the file at path. It returns false if that cannot be read.
+func fileCanAnswer(path string) bool {
+	found, _ := features.Binary{Path: path}.Supports(features.Probe)
+	return found
+}
+
+// Binary returns the file at path, to ask about its features. digest may be "" if it is not known.
+func (s *Started) Binary(path string, digest archive.Digest) features.Binary {
+	return features.Binary{Path: path, Digest: string(digest), Probes: &s.Probes}
+}
 
 // AskAsServer probes the binary at path like [Ask], but with the server's environment, which its loader and init
 // functions may need. The service manager's variables are removed, so that the probe cannot act as the server.
@@ -94,7 +104,7 @@ func KnowsSum(path string) bool { return scan.File(path, `json:"args_sum`) }
 // The probe runs in the root directory. Only if it fails there is it retried in the server's working directory, where
 // init functions may find their files but could also modify the server's.
 func AskAsServer(ctx context.Context, start startup.Start, path string, limit time.Duration) (Answer, error) {
-	if !scan.File(path, probeEnv) { // without probe support, it could run on the server's data
+	if !fileCanAnswer(path) { // without probe support, it could run on the server's data
 		a, err := Ask(ctx, path, limit)
 		return Answer{Answer: a}, err
 	}
@@ -109,13 +119,26 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 	return a, err
 }
 
+// Ask probes b like [AskAsServer], and remembers its features for [features.Binary.Supports].
+func (s *Started) Ask(ctx context.Context, b features.Binary, limit time.Duration) (Answer, error) {
+	a, err := AskAsServer(ctx, s.Start, b.Path, limit)
+	if err != nil {
+		return a, err
+	}
+
+	b.Remember(a.Features)
+	return a, nil
+}
+
 // AskInstalled probes the file at the path of the running binary, and checks that it could take that binary's place.
-// Nobody has verified the file, so it is not started if it would take the probe for an ordinary start.
-func AskInstalled(ctx context.Context, s *Started, limit time.Duration) (api.Answer, error) {
-	if !scan.File(s.Program.Path, probeEnv) {
+// Nobody has verified the file, so it is not started if it would take the probe for an ordinary start. digest is that
+// of the file.
+func AskInstalled(ctx context.Context, s *Started, digest archive.Digest, limit time.Duration) (api.Answer, error) {
+	if !fileCanAnswer(s.Program.Path) {
 		return api.Answer{}, errors.New("it is incomplete, compressed, or built without this library")
 	}
-	a, err := AskAsServer(ctx, s.Start, s.Program.Path, limit)
+
+	a, err := s.Ask(ctx, s.Binary(s.Program.Path, digest), limit)
 	if err == nil {
 		err = matches(a.Answer, "it", "", s.Identity.Product, "", s.Identity.Variant)
 	}

@@ -1,6 +1,7 @@
 package precheck
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
@@ -35,19 +37,9 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	}
 
 	if p.Startable != nil {
-		if err := p.askStartable(ctx); err != nil && ctx.Err() != nil && p.rollsBack() {
-			return p.nextStartOverdue(err.Error())
-		} else if isInvalidCertificate(err) {
-			f := fails("The server would start with an invalid certificate.", err.Error(),
-				"Replace the certificate or its CA file first: others would reject this server after its restart.", "")
-			f.Warns = p.rollsBack()
-			return f
-		} else if err != nil {
-			return fails("The server could not start again.", err.Error(),
-				"Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", "")
-		}
-		return passes("its Startable hook succeeded")
+		return p.askStartable(ctx)
 	}
+
 	dropped := ""
 	if p.Privileges != nil && (p.Method.InPlace || p.Method.Overlaps) { // otherwise the supervisor restarts the server
 		dropped = droppedPrivileges(p.Privileges, startup.CurrentPrivileges())
@@ -69,6 +61,29 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	return f
 }
 
+// askStartable calls the Startable hook, and returns the result of the check.
+func (p Machine) askStartable(ctx context.Context) finding {
+	calls := cmp.Or(p.StartableCalls, new(cutoff.Hook))
+	err := calls.Call(ctx, cutoff.Startable, p.Startable)
+	if err == nil {
+		return passes("its Startable hook succeeded")
+	}
+
+	gaveUpInRollback := ctx.Err() != nil && p.rollsBack()
+	if gaveUpInRollback || errors.Is(err, cutoff.ErrAbandoned) {
+		return p.nextStartOverdue(err.Error())
+	}
+
+	if isInvalidCertificate(err) {
+		f := fails("The server would start with an invalid certificate.", err.Error(),
+			"Replace the certificate or its CA file first: others would reject this server after its restart.", "")
+		f.Warns = p.rollsBack()
+		return f
+	}
+	return fails("The server could not start again.", err.Error(),
+		"Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", "")
+}
+
 // isInvalidCertificate reports whether err comes from x509.Certificate.Verify, which does not keep a server from starting.
 // A failed handshake does not count, since it concerns another server, which the start may need.
 func isInvalidCertificate(err error) bool {
@@ -84,17 +99,6 @@ func (p Machine) nextStartOverdue(seen string) finding {
 		"Check what its Startable hook waits for: the next start may wait for the same.", "")
 	f.Warns = p.rollsBack()
 	return f
-}
-
-// askStartable calls the Startable hook and converts a panic to an error, so that bad settings cannot crash the running
-// server.
-func (p Machine) askStartable(ctx context.Context) (err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = fmt.Errorf("its Startable hook panics: %v", v)
-		}
-	}()
-	return p.Startable(ctx)
 }
 
 // droppedPrivileges describes how the process's privileges differ between was and now. It returns "" if they do not.

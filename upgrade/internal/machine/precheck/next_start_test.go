@@ -40,7 +40,7 @@ func TestDroppedPrivileges(t *testing.T) {
 		"exit":            {user, restart.Method{}, nil, api.NotRun, api.Blocker, ""},
 		"settled":         {user, exec(true), returning(nil), api.Pass, api.Blocker, ""},
 		"refused":         {user, exec(true), returning(errors.New("tls.key: denied")), api.Fail, api.Blocker, "tls.key: denied"},
-		"a panic":         {user, exec(true), func(context.Context) error { panic("line 3") }, api.Fail, api.Blocker, "panics: line 3"},
+		"a panic":         {user, exec(true), func(context.Context) error { panic("line 3") }, api.Fail, api.Blocker, "panicked: line 3"},
 		"a hang": {user, exec(true), func(context.Context) error { time.Sleep(time.Minute); return nil },
 			api.Fail, api.Blocker, "what its Startable hook waits for"},
 		"a group": {func(r *startup.Privileges) { r.Groups = append(r.Groups, 54321) }, exec(true), nil,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -66,9 +67,10 @@ type Machine struct {
 	Failed         []journal.FailedBinary // binaries that were rolled back on this machine
 	RollbackDigest archive.Digest         // digest of the previous binary, if it is installed instead of a release
 
-	Startable  func(context.Context) error // checks whether the application could start again; may be nil
-	Privileges *startup.Privileges         // the privileges of the process at startup; nil if unknown
-	Grant      Grant                       // the capabilities that the binary granted at startup
+	Startable      func(context.Context) error // checks whether the application could start again; may be nil
+	StartableCalls *cutoff.Hook                // shared by all copies of the Machine; nil if it is checked only once
+	Privileges     *startup.Privileges         // the privileges of the process at startup; nil if unknown
+	Grant          Grant                       // the capabilities that the binary granted at startup
 
 	Data         func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
 	NextIsLegacy func() bool            // reports whether the next binary has an older library version; may be nil

@@ -22,6 +22,7 @@ type Notices struct {
 	Product string
 	Hook    func(context.Context, api.Notice) error // the application's hook; may be nil
 	Log     Logger
+	Calls   cutoff.Hook // of Hook; shared with the Notifier
 
 	mu      sync.Mutex
 	pending map[string]attempt // by ID
@@ -60,8 +61,7 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	if s.Hook != nil {
 		n.Product = s.Product
 		n.At = last.first
-		// Abandon a hook that hangs: the caller may still have to request a rollback.
-		err = cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return s.Hook(ctx, n) })
+		err = s.Calls.Call(ctx, cutoff.NotifyDirectly, func(ctx context.Context) error { return s.Hook(ctx, n) })
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -19,7 +21,6 @@ import (
 var ErrGivenUp = errors.New("given up")
 
 const (
-	hookTimeout   = 30 * time.Second
 	minBackoff    = 5 * time.Second // delay before the first retry; doubles each time
 	maxBackoff    = 10 * time.Minute
 	maxRetryAfter = time.Hour
@@ -33,6 +34,9 @@ const (
 type Config struct {
 	Ended  func(context.Context, tracking.Ending) error // the application's hook; may be nil
 	Notify func(context.Context, api.Notice) error      // likewise
+
+	NotifyCalls *cutoff.Hook // shared with Notices; nil if there are none
+
 	Store  tracking.Store
 	Record *record.Record
 	Log    Logger
@@ -44,9 +48,10 @@ type Logger = record.Logger
 // A Notifier delivers the notifications about runs to the application's hooks. It uses its own goroutine, so that a
 // hanging hook delays nothing else.
 type Notifier struct {
-	c      Config
-	outbox outbox
-	wakeup chan struct{} // the outbox or the role of this member may have changed
+	c          Config
+	endedCalls cutoff.Hook
+	outbox     outbox
+	wakeup     chan struct{} // the outbox or the role of this member may have changed
 
 	seen    atomic.Pointer[observation] // written by the loop
 	pending atomic.Bool                 // the outbox was not empty when it was read last
@@ -64,6 +69,7 @@ type observation struct {
 
 // New returns a Notifier that has read nothing yet.
 func New(c Config) *Notifier {
+	c.NotifyCalls = cmp.Or(c.NotifyCalls, new(cutoff.Hook))
 	return &Notifier{c: c, outbox: outbox{store: c.Store, log: c.Log}, wakeup: make(chan struct{}, 1)}
 }
 
@@ -210,15 +216,22 @@ func (n *Notifier) sync(ctx context.Context) ([]message, error) {
 // needs no retry.
 func (n *Notifier) deliver(ctx context.Context, m message) error {
 	if m.End == nil {
-		return n.call(ctx, m.Notice.Type, m.Notice.Run, func(ctx context.Context) error { return n.c.Notify(ctx, *m.Notice) })
+		err := n.c.NotifyCalls.Call(ctx, cutoff.NotifyFromOutbox, func(ctx context.Context) error {
+			return n.c.Notify(ctx, *m.Notice)
+		})
+		return n.logDelivery(ctx, m.Notice.Type, m.Notice.Run, err)
 	}
+
 	if !slices.Contains(n.delivered, m.ID) {
-		err := n.call(ctx, "upgrade."+m.End.Result, m.ID, func(ctx context.Context) error { return n.c.Ended(ctx, *m.End) })
-		if err != nil {
+		err := n.endedCalls.Call(ctx, cutoff.Ended, func(ctx context.Context) error {
+			return n.c.Ended(ctx, *m.End)
+		})
+		if err := n.logDelivery(ctx, "upgrade."+m.End.Result, m.ID, err); err != nil {
 			return err
 		}
 		n.delivered = lastN(append(n.delivered, m.ID), maxPending)
 	}
+
 	err := n.acknowledge(ctx, m.ID)
 	if err != nil {
 		n.c.Log.Warn("cannot record that the end of a run was notified, retrying", "run", m.ID, "error", err)
@@ -226,12 +239,9 @@ func (n *Notifier) deliver(ctx context.Context, m message) error {
 	return err
 }
 
-// call calls hook with a time limit, and logs the result. It returns an error only if the notification should be
-// retried.
-func (n *Notifier) call(ctx context.Context, kind, run string, hook func(context.Context) error) error {
-	limited, cancel := wait.Within(ctx, hookTimeout)
-	defer cancel()
-	switch err := hook(limited); {
+// logDelivery logs err, the result of a hook, and returns it only if the notification should be retried.
+func (n *Notifier) logDelivery(ctx context.Context, kind, run string, err error) error {
+	switch {
 	case err == nil:
 		n.c.Log.Info("notified the application", "type", kind, "run", run)
 	case ctx.Err() != nil:

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/limits"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -34,6 +34,7 @@ type Config struct {
 // is safe for concurrent use.
 type Monitor struct {
 	c         Config
+	hook      cutoff.Hook
 	startTook atomic.Int64  // a time.Duration
 	waived    atomic.Bool   // the run or rolling restart in progress waives readiness
 	caughtUp  chan struct{} // closed by MeasureStart
@@ -61,6 +62,7 @@ func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
 		return err
 	}
+
 	call := m.sharedCall(ctx)
 	select {
 	case <-call.done:
@@ -69,6 +71,7 @@ func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if last := m.returned; last != nil && time.Since(last.at) < limits.ReadyTimeout {
@@ -85,25 +88,33 @@ func (m *Monitor) Failing(ctx context.Context) bool {
 }
 
 // sharedCall returns the call of the Ready hook that is in progress or was completed within MaxAge, and otherwise
-// starts one. The call outlives ctx, because other callers share its result.
+// starts one.
 func (m *Monitor) sharedCall(ctx context.Context) *call {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.current != nil && (m.current != m.returned || time.Since(m.returned.at) < MaxAge) {
+
+	inProgress := m.current != m.returned
+	recent := m.returned != nil && time.Since(m.returned.at) < MaxAge
+	if inProgress || recent {
 		return m.current
 	}
-	c := &call{done: make(chan struct{})}
-	m.current = c
-	ctx, cancel := wait.Within(context.WithoutCancel(ctx), limits.ReadyTimeout)
-	go func() {
-		defer cancel()
-		err := m.c.Ready(ctx)
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		c.err, c.at, m.returned = err, time.Now(), c
-		close(c.done)
-	}()
-	return c
+
+	// The call outlives ctx, because other callers share its result.
+	m.current = &call{done: make(chan struct{})}
+	go m.complete(context.WithoutCancel(ctx), m.current)
+	return m.current
+}
+
+// complete calls the Ready hook, and stores its result in c.
+func (m *Monitor) complete(ctx context.Context, c *call) {
+	err := m.hook.Call(ctx, cutoff.Ready, m.c.Ready)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c.err = err
+	c.at = time.Now()
+	m.returned = c
+	close(c.done)
 }
 
 // Waives reports whether the run r proceeds even if servers are not ready. It does if the operator has skipped that
@@ -116,7 +127,8 @@ func Waives(r tracking.Run) bool {
 // returns the result.
 func (m *Monitor) Observe(r *tracking.Run) {
 	inRestart := r.Restart.InProgress() && slices.Contains(r.Restart.Overrides, precheck.ServerReady)
-	m.waived.Store(r.Status == tracking.Working && Waives(*r) || inRestart)
+	inRun := r.Status == tracking.Working && Waives(*r)
+	m.waived.Store(inRun || inRestart)
 }
 
 // Waived reports whether this member should report itself as ready regardless of its hook, because the current run

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -36,7 +37,7 @@ func pair(m2 tracking.Report) decide.View {
 }
 
 func TestPauseAfterGoesByFeatures(t *testing.T) {
-	features := decide.Features()
+	features := features.OfMembers()
 	for name, c := range map[string]struct {
 		report         tracking.Report
 		route          int // status of the route for checks
@@ -62,9 +63,9 @@ func TestVersionsReplaceFeatures(t *testing.T) {
 		`{"member":"m2","boot":"c","features":["pause-after"]}`: true,
 		`{"member":"m2","boot":"c"}`:                            false,
 	} {
-		v := pair(tracking.Report{Boot: "b", Features: decide.Features(), FeaturesOf: "b"})
+		v := pair(tracking.Report{Boot: "b", Features: features.OfMembers(), FeaturesOf: "b"})
 		askingM2(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, answer) }).Versions(t.Context(), &v)
-		if got := v.Supports("m2", decide.FeaturePauseAfter); got != want {
+		if got := v.Supports("m2", features.PauseAfter); got != want {
 			t.Errorf("after %s: supported is %v", answer, got)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -56,10 +57,10 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolic
 		}
 		return err
 	}
-	feature := decide.FeatureFeed
+	feature := features.Feed
 	ignored := "the policy"
 	if p.RetryRolledBack {
-		feature = decide.FeatureRetry
+		feature = features.Retry
 		ignored = "--retry-rolled-back"
 	}
 	for _, a := range o.reports(ctx, v.Members) {

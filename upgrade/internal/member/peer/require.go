@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -129,7 +130,7 @@ func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, m := range v.Members {
-		if string(m.ID) == o.self || !o.HasClient() || v.Supports(string(m.ID), decide.FeaturePauseAfter) {
+		if string(m.ID) == o.self || !o.HasClient() || v.Supports(string(m.ID), features.PauseAfter) {
 			continue
 		}
 		if o.client.hasCheckRoute(ctx, m) { // the route was added with that option, before features were reported

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -63,7 +64,7 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b trackin
 	only, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
 	id := string(only.ID)
 	if !found || id == o.self || len(cannot) == 0 || v.Reports[id].Version == b.To ||
-		v.Supports(id, decide.FeatureRollbackCheck) {
+		v.Supports(id, features.RollbackCheck) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)

@@ -7,10 +7,11 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
 const (
-	busyCallTimeout  = 2 * time.Second        // limit for one call of the Busy hook, which can block the loop
 	busyInterval     = 5 * time.Second        // time between calls while the application is busy
 	transferInterval = 250 * time.Millisecond // time between checks while a download or upload is in progress
 )
@@ -81,26 +82,19 @@ func (a *App) callBusy(ctx context.Context) (string, error) {
 	if a.Busy == nil {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, busyCallTimeout)
-	defer cancel()
-	answer := make(chan string, 1)
-	failure := make(chan error, 1)
-	go func() {
-		defer func() {
-			if v := recover(); v != nil {
-				failure <- fmt.Errorf("its Busy hook panicked: %v", v)
-			}
-		}()
-		answer <- a.Busy(ctx)
-	}()
-	select {
-	case reason := <-answer:
-		return printableLine(reason), nil
-	case err := <-failure:
-		return "", err
-	case <-ctx.Done():
-		return "", fmt.Errorf("its Busy hook did not answer within %v", busyCallTimeout)
+
+	var reason string
+	err := a.busyCalls.Call(ctx, cutoff.Busy, func(ctx context.Context) error {
+		reason = a.Busy(ctx)
+		return nil
+	})
+	if errors.Is(err, cutoff.ErrAbandoned) {
+		return "", fmt.Errorf("its Busy hook did not answer: %w", err)
 	}
+	if err != nil {
+		return "", err
+	}
+	return printableLine(reason), nil
 }
 
 // printableLine replaces the unprintable characters of text, and shortens it for the status.

@@ -4,6 +4,7 @@ package departure
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -47,7 +48,6 @@ func (k Kind) policy() policy {
 }
 
 const (
-	undoTimeout   = 5 * time.Second
 	installMargin = 3 * time.Second // part of the lease that is reserved for the steps after Stop
 	quickStop     = 2 * time.Second // a Stop that returns within this time is not announced
 
@@ -64,6 +64,8 @@ type App struct {
 	Log     interface{ Warn(msg string, args ...any) }
 
 	BusyTimeout, DrainTimeout, StopTimeout, GraceTime time.Duration
+
+	busyCalls, drainCalls, stopCalls cutoff.Hook
 
 	// Only the control loop uses these fields.
 	cutTaken bool
@@ -123,24 +125,57 @@ func New(app *App) *Departure { return &Departure{app: app} }
 // restart will abort. After an error, clients are not drained. If it wraps socketcontrol.ErrWaitFirst, call Busy and
 // try again: a long request has begun since its last call.
 func (d *Departure) Drain(ctx context.Context, k Kind) (cut string, err error) {
-	var undo func()
-	switch a, p := d.app, k.policy(); {
-	case a.Drain == nil, a.Restart.Overlaps && p.handsOver:
-	case p.forcesDrain:
-		undo, cut = a.forceDrain(ctx)
+	app := d.app
+	policy := k.policy()
+	drainsAfterHandOver := app.Restart.Overlaps && policy.handsOver
+
+	switch {
+	case app.Drain == nil || drainsAfterHandOver:
+		d.undo = func() {}
+	case policy.forcesDrain:
+		d.undo, cut = app.forceDrain(ctx, app.DrainTimeout)
 	default:
-		late := fmt.Errorf("requests did not finish within %v", a.DrainTimeout)
-		ctx, cancel := context.WithTimeoutCause(ctx, a.DrainTimeout, late)
-		defer cancel()
-		if undo, err = a.Drain(socketcontrol.WithPatience(ctx, a.takePatience())); err != nil {
+		undo, err := app.drain(ctx)
+		if err != nil {
 			return "", err
 		}
+		d.undo = undo
 	}
-	if undo == nil {
-		undo = func() {}
-	}
-	d.undo = undo
 	return cut, nil
+}
+
+// drain calls the Drain hook, and waits for it.
+func (a *App) drain(ctx context.Context) (undo func(), err error) {
+	late := fmt.Errorf("requests did not finish within %v", a.DrainTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.DrainTimeout, late)
+	defer cancel()
+	ctx = socketcontrol.WithPatience(ctx, a.takePatience())
+
+	var resume func()
+	err = a.drainCalls.CallWithin(ctx, cutoff.Drain, a.DrainTimeout, func(ctx context.Context) (err error) {
+		resume, err = a.Drain(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return func() { a.undoDrain(cutoff.UndoDrain, resume) }, nil
+}
+
+// undoDrain calls resume, the function that the Drain hook has returned, unless that is nil.
+func (a *App) undoDrain(use cutoff.Use, resume func()) {
+	if resume == nil {
+		return
+	}
+
+	// Each drain has its own function, which is called only once.
+	err := new(cutoff.Hook).Call(context.Background(), use, func(context.Context) error {
+		resume()
+		return nil
+	})
+	if err != nil {
+		a.Log.Warn("cannot undo the drain; restart the server if it accepts no clients", "error", err)
+	}
 }
 
 // takePatience returns whether the departure could still wait for a long request that the next drain finds.
@@ -152,36 +187,49 @@ func (a *App) takePatience() socketcontrol.Patience {
 	return socketcontrol.CanWait
 }
 
+// DrainForExit drains a process that is about to exit, as in a local rollback, but within limit instead of
+// DrainTimeout. It describes the requests that the exit will abort.
+func (a *App) DrainForExit(ctx context.Context, limit time.Duration) (cut string) {
+	if a.Drain == nil {
+		return ""
+	}
+
+	_, cut = a.forceDrain(ctx, limit)
+	return cut
+}
+
 // forceDrain calls the Drain hook, and abandons it if it hangs. undo also undoes a call that succeeds after that.
-func (a *App) forceDrain(ctx context.Context) (undo func(), cut string) {
-	ctx, undos := cutoff.Rollback(ctx), make(chan func(), 1)
-	limit := a.DrainTimeout
+func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(), cut string) {
+	ctx = cutoff.Rollback(ctx)
 	if cutoff.AfterHang(ctx) {
 		limit = min(limit, drainAfterHang)
 	}
-	err := cutoff.Call(ctx, limit, func(ctx context.Context) error {
-		defer close(undos)
-		undo, err := a.Drain(ctx)
+
+	resumes := make(chan func(), 1)
+	err := a.drainCalls.CallWithin(ctx, cutoff.ForcedDrain, limit, func(ctx context.Context) error {
+		defer close(resumes)
+		resume, err := a.Drain(ctx)
 		if err == nil {
-			undos <- undo
+			resumes <- resume
 		}
 		return err
 	})
+	if errors.Is(err, cutoff.ErrEarlierCall) { // the earlier call has its own undo
+		close(resumes)
+	}
+
 	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
 		cut = "the restart cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
 	} else if err != nil {
 		cut = "the restart cuts any requests in flight, because Drain failed: " + err.Error()
 	}
-	return func() {
-		if err := cutoff.Call(context.Background(), undoTimeout, func(context.Context) error {
-			if undo := <-undos; undo != nil {
-				undo()
-			}
-			return nil
-		}); err != nil {
-			a.Log.Warn("cannot undo the drain; restart the server if it accepts no clients", "error", err)
+
+	awaitAndResume := func() {
+		if resume := <-resumes; resume != nil {
+			resume()
 		}
-	}, cut
+	}
+	return func() { a.undoDrain(cutoff.UndoForcedDrain, awaitAndResume) }, cut
 }
 
 // Drained reports whether Drain has succeeded, and was not undone.
@@ -198,50 +246,87 @@ func (d *Departure) Undo() {
 
 // Stop calls the Stop hook, if there is one, and returns its error and a description of any work that was cut. The
 // restart continues in either case. While a slow hook runs, announce is called periodically, unless it is nil.
-func (d *Departure) Stop(ctx context.Context, k Kind, announce func(context.Context, *tracking.Waiting)) (cut string, err error) {
-	a := d.app
-	p := k.policy()
-	began := time.Now()
-	if a.Stop == nil {
+func (d *Departure) Stop(ctx context.Context, k Kind, announce Announce) (cut string, err error) {
+	app := d.app
+	if app.Stop == nil {
 		return "", nil
 	}
-	limit := a.StopTimeout
-	l := d.Lease()
-	if p.leaseCoversStop && p.abandonsStop {
-		limit = min(limit, max(l.length-l.Age()-installMargin, l.length/4))
+
+	began := time.Now()
+	policy := k.policy()
+	lease := d.Lease()
+	use := cutoff.Stop
+	if policy.abandonsStop {
+		use = cutoff.ForcedStop
 	}
+
+	// A rollback gives up on the hook while its lease still allows the installation.
+	limit := app.StopTimeout
+	if policy.leaseCoversStop && policy.abandonsStop {
+		leaseLeft := lease.length - lease.Age() - installMargin
+		limit = min(limit, max(leaseLeft, lease.length/4))
+	}
+
+	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
+	defer cancel()
+	if announce != nil {
+		go announceUntilDone(ctx, announce, app.stopWait(began, policy, lease))
+	}
+
+	err = app.stopCalls.CallWithin(ctx, use, limit, app.stop)
+	if err != nil {
+		app.Log.Warn("cannot stop the application before the restart", "error", err)
+	}
+	return app.describeStopCut(time.Since(began), limit, err), err
+}
+
+// An Announce shows in the status that this member waits for its Stop hook.
+type Announce = func(context.Context, *tracking.Waiting)
+
+// announceUntilDone announces w once the stop has proved slow, and then periodically until ctx is done.
+func announceUntilDone(ctx context.Context, announce Announce, w *tracking.Waiting) {
+	pause := quickStop
+	for wait.For(ctx, pause) == nil {
+		announce(ctx, w)
+		pause = decide.StopRenewal
+	}
+}
+
+// stopWait returns the status entry for a Stop hook that was called at began.
+func (a *App) stopWait(began time.Time, policy policy, lease Lease) *tracking.Waiting {
 	until := began.Add(a.StopTimeout)
 	owner := "StopTimeout"
-	if end := l.Sent.Add(l.length); p.leaseCoversStop && end.Before(until.Add(-time.Second)) {
-		until = end
+
+	leaseEnd := lease.Sent.Add(lease.length)
+	if policy.leaseCoversStop && leaseEnd.Before(until.Add(-time.Second)) {
+		until = leaseEnd
 		owner = "RestartLease, which ends before StopTimeout"
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, a.StopTimeout, fmt.Errorf("not done within %v", a.StopTimeout))
-	defer cancel()
-	go func() {
-		w := &tracking.Waiting{Reason: reasons.Stopping, Member: a.Member, Message: a.Member + " waits for its stop",
-			Since: began.UTC(), Until: until.UTC(), Owner: owner, Do: "nothing"}
-		for pause := quickStop; announce != nil && wait.For(ctx, pause) == nil; pause = decide.StopRenewal {
-			announce(ctx, w)
-		}
-	}()
-	if p.abandonsStop {
-		err = cutoff.Call(ctx, limit, a.stop)
-	} else {
-		err = a.stop(ctx)
+
+	return &tracking.Waiting{
+		Reason:  reasons.Stopping,
+		Member:  a.Member,
+		Message: a.Member + " waits for its stop",
+		Since:   began.UTC(),
+		Until:   until.UTC(),
+		Owner:   owner,
+		Do:      "nothing",
 	}
-	if err != nil {
-		a.Log.Warn("cannot stop the application before the restart", "error", err)
-	}
-	switch late := time.Since(began) >= limit; {
+}
+
+// describeStopCut describes the work that was cut by a Stop hook with the given duration, limit and error. It returns
+// "" if there was none.
+func (a *App) describeStopCut(took, limit time.Duration, err error) string {
+	late := took >= limit
+	switch {
 	case late && limit < a.StopTimeout:
-		cut = fmt.Sprintf("the stop was cut off after %v: RestartLease limits it", limit.Round(time.Second))
+		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it", limit.Round(time.Second))
 	case late:
-		cut = fmt.Sprintf("the stop did not finish within StopTimeout (%v); unfinished work was cut", limit)
+		return fmt.Sprintf("the stop did not finish within StopTimeout (%v); unfinished work was cut", limit)
 	case err != nil:
-		cut = fmt.Sprintf("the stop failed, so work may have been cut: %.300s", err.Error())
+		return fmt.Sprintf("the stop failed, so work may have been cut: %.300s", err.Error())
 	}
-	return cut, err
+	return ""
 }
 
 // stop calls the Stop hook. It first preserves the sockets for the next process, because Stop may close them.

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 func TestRestartInABakeTime(t *testing.T) {
@@ -94,7 +94,7 @@ func TestRestartInABakeTime(t *testing.T) {
 	InBubble(t, "a member with an older library version refuses, even if it does not restart", func(t *testing.T) {
 		f, _ := three(t, func(c *Config) {
 			c.BakeTime, c.Startable = time.Hour, func(context.Context) error { return nil }
-			c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, decide.FeatureInstalled}
+			c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, features.Installed}
 		})
 		f.MustUpgrade("1.1.0")
 		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Members: []string{"m1"}})

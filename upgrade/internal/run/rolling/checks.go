@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -116,20 +117,20 @@ func (r *Restarter) checkReport(p *api.PeerReport, restarts bool, want *tracking
 	no := func(kind api.Kind, reason, text, remedy string) error {
 		return &api.Refusal{Kind: kind, Reason: reason, Member: p.Member, Message: p.Member + " " + text, Remedy: remedy}
 	}
-	hasFeature := slices.Contains(p.Features, decide.FeatureInstalled)
+	hasFeature := slices.Contains(p.Features, features.Installed)
 	baking := func(obstacle string) error {
 		return no(api.Conflict, reasons.Baking, "is in the bake time of "+p.Bake.Version+", "+obstacle,
 			"wait until "+p.Bake.Until.Format(time.RFC3339)+", or end the bake time with commit")
 	}
 	variable := binfile.Variable(r.c.Started.Identity.Product, binfile.NoUpgrade)
 	switch bakes := p.Bake != nil && !p.Bake.Until.IsZero(); {
-	case want.Drain && !slices.Contains(p.Features, decide.FeatureDrain):
+	case want.Drain && !slices.Contains(p.Features, features.Drain):
 		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support drain",
 			"upgrade it first; or stop one member at a time, and check the status in between")
-	case want.Stagger > 0 && !slices.Contains(p.Features, decide.FeatureDrain):
+	case want.Stagger > 0 && !slices.Contains(p.Features, features.Drain):
 		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support --stagger",
 			"upgrade it first, or restart the members by name, one at a time")
-	case !slices.Contains(p.Features, decide.FeatureRestart):
+	case !slices.Contains(p.Features, features.Restart):
 		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support rolling restarts",
 			"upgrade it first, or "+bySupervisor)
 	case want.Installed && !hasFeature:

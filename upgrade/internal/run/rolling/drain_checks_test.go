@@ -6,17 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 func TestDrainBesideOlderLibrary(t *testing.T) {
 	InBubble(t, "a drain and a stagger are refused, and a plain restart is not", func(t *testing.T) {
 		f, run := three(t, func(c *Config) {
-			c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, decide.FeatureDrain}
+			c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, features.Drain}
 		})
 
 		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{}), reasons.EarlierVersion, "does not support drain")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/linger"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/version"
@@ -77,17 +78,18 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.I
 	case file.Digest == known.Digest:
 		return known, nil
 	}
-	a, err := guard.AskInstalled(ctx, s, r.c.ProbeTimeout)
+	a, err := guard.AskInstalled(ctx, s, digest, r.c.ProbeTimeout)
 	if err != nil {
 		return no(reasons.PrerequisiteFailed, "cannot be used: "+err.Error(), replace)
 	}
 	file.Version = a.Version
 	order, _ := version.Compare(a.Version, s.Identity.Version)
+	supported, _ := s.Binary(s.Program.Path, digest).Supports(features.Installed)
 	switch barred := r.checkData(ctx, file, order < 0); {
 	case barred != nil:
 		return no(reasons.DataNotReadable, "has version "+a.Version+", but "+barred.Error(),
 			"install "+s.Identity.Version+" or a newer version")
-	case !slices.Contains(strings.Fields(a.Features), decide.FeatureInstalled):
+	case !supported:
 		return no(reasons.EarlierVersion, "has version "+a.Version+", which does not support restart --installed", bySupervisor)
 	case order < 0 && !allowOlder:
 		return no(reasons.Downgrade, "has version "+a.Version+", which is older than "+s.Identity.Version,

@@ -215,9 +215,7 @@ func (r *Restarter) withdraw(ctx context.Context) {
 		return
 	}
 	r.markWithdrawn()
-	hurried := *r.c.App
-	hurried.DrainTimeout = decide.CancelGrace // a rollback may be waiting
-	cut, _ := departure.New(&hurried).Drain(ctx, departure.LocalRollback)
+	cut := r.c.App.DrainForExit(ctx, decide.CancelGrace) // a rollback may be waiting
 	r.noteCut(ctx, cut)
 	r.c.Log.Warn("this process has not stayed ready; exiting, so that the old one takes over")
 	_ = self.Signal(syscall.SIGTERM) // on error, the predecessor stops this process

@@ -211,10 +211,3 @@ func (c *Checker) AskReadable(ctx context.Context, version string) (why string, 
 	}
 	return why, ctx.Err() == nil && !errors.Is(err, cutoff.ErrAbandoned) && !errors.Is(err, context.DeadlineExceeded)
 }
-
-// StagedHasOlderLibrary reports whether the binary staged for r is known to have an older library version, which does
-// not manage copies of the data.
-func (c *Checker) StagedHasOlderLibrary(ctx context.Context, r *tracking.Run) bool {
-	rel, err := c.Staging.Release(ctx, r)
-	return err == nil && hasOlderLibrary(ctx, rel, c.Trust.BinaryIn(rel.Release()).Name)
-}

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"os"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -28,6 +28,8 @@ type CheckConfig struct {
 	ProbeTimeout time.Duration
 	InFleet      bool
 	Readable     func(ctx context.Context, version string) error // may be nil
+
+	readableCalls *cutoff.Hook // set by NewChecker, and shared with the Checkers of solo runs
 }
 
 // A Checker runs the checks of package precheck on this machine, and keeps their result for the
@@ -39,7 +41,10 @@ type Checker struct {
 }
 
 // NewChecker returns a Checker that has no result yet.
-func NewChecker(p Parts, c CheckConfig) *Checker { return &Checker{Parts: p, c: c} }
+func NewChecker(p Parts, c CheckConfig) *Checker {
+	c.readableCalls = cmp.Or(c.readableCalls, new(cutoff.Hook))
+	return &Checker{Parts: p, c: c}
+}
 
 // SetResult stores the result of this machine's checks for a run, replacing any earlier one. The member's next report
 // publishes it to the coordinator.
@@ -88,7 +93,9 @@ func (c *Checker) restartable(ctx context.Context, r *tracking.Run) error {
 // readable asks the application's Readable hook, with a time limit, whether version can read the data. The hook must be
 // set.
 func (c *Checker) readable(ctx context.Context, version string) error {
-	return cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return c.c.Readable(ctx, version) })
+	return c.c.readableCalls.Call(ctx, cutoff.Readable, func(ctx context.Context) error {
+		return c.c.Readable(ctx, version)
+	})
 }
 
 // machineFor returns a description of this machine for checking whether it can install rel, which is in the store. rel
@@ -99,7 +106,7 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 		r := rel.Release()
 		m.Release = &r
 		m.Staged = true
-		m.NextIsLegacy = func() bool { return hasOlderLibrary(ctx, rel, c.Trust.BinaryIn(r).Name) }
+		m.NextIsLegacy = func() bool { return c.releaseLacks(ctx, rel, features.DataCopies) }
 	}
 	return m
 }
@@ -147,7 +154,7 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 		if declared == "" || declared != answer.Version && version.Same(declared, answer.Version) {
 			result.Version = answer.Version
 		}
-		result.Waves = supportsWaves(answer.Answer)
+		result.Waves, _ = c.binaryIn(ctx, rel).Supports(features.Waves)
 	}
 	return result, checks
 }
@@ -199,17 +206,30 @@ func soleFailedCheck(no *api.Refusal) string {
 	return no.Checks[0].ID
 }
 
-// supportsWaves reports whether the binary that gave the probe answer a can take its turn concurrently with other
-// members.
-func supportsWaves(a api.Answer) bool {
-	return slices.Contains(strings.Fields(a.Features), decide.FeatureWaves)
+// StagedLacks reports whether the binary staged for r is known to lack a feature. It does not start that binary.
+func (c *Checker) StagedLacks(ctx context.Context, r *tracking.Run, feature string) bool {
+	rel, err := c.Staging.Release(ctx, r)
+	return err == nil && c.releaseLacks(ctx, rel, feature)
 }
 
-// StagedLacks reports whether the binary staged for r is known to lack mark, the string that indicates a library
-// feature. It searches the file without running it.
-func (c *Checker) StagedLacks(ctx context.Context, r *tracking.Run, mark string) bool {
-	rel, err := c.Staging.Release(ctx, r)
-	return err == nil && lacksMark(ctx, rel, c.Trust.BinaryIn(rel.Release()).Name, mark)
+// releaseLacks reports whether this machine's binary in rel is known to lack a feature.
+func (c *Checker) releaseLacks(ctx context.Context, rel archive.Verified, feature string) bool {
+	supported, err := c.binaryIn(ctx, rel).Supports(feature)
+	if err != nil {
+		return false // another check reports the error
+	}
+	return !supported
+}
+
+// binaryIn returns this machine's binary in rel, to ask about its features.
+func (c *Checker) binaryIn(ctx context.Context, rel archive.Verified) features.Binary {
+	file := c.Trust.BinaryIn(rel.Release())
+	binary := c.Started.Binary("", file.Digest)
+	binary.Open = func() (io.ReadCloser, error) {
+		r, _, err := rel.Open(ctx, file.Name)
+		return r, err
+	}
+	return binary
 }
 
 // probe briefly starts the binary of rel, and verifies the product, version and variant that it reports. It runs a copy
@@ -228,7 +248,7 @@ func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answ
 		return a, err
 	}
 	defer os.Remove(path)
-	a, err = guard.AskAsServer(ctx, c.Started.Start, path, c.c.ProbeTimeout)
+	a, err = c.Started.Ask(ctx, c.Started.Binary(path, file.Digest), c.c.ProbeTimeout)
 	if err != nil {
 		return a, err
 	}

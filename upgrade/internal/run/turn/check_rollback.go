@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -206,11 +207,13 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	}
 	var supported atomic.Bool // a check that times out continues in the background
 	m.Probe = func(ctx context.Context) error {
-		a, err := guard.AskAsServer(ctx, c.Started.Start, c.Started.Program.PreviousPath(), c.c.ProbeTimeout)
+		previous := c.Started.Binary(c.Started.Program.PreviousPath(), target.Old)
+		a, err := c.Started.Ask(ctx, previous, c.c.ProbeTimeout)
 		if err != nil {
 			return err
 		}
-		supported.Store(supportsWaves(a.Answer))
+		hasWaves, _ := previous.Supports(features.Waves)
+		supported.Store(hasWaves)
 		return guard.CheckPreviousAnswer(a.Answer, c.Started.Identity.Product, target.OldVersion)
 	}
 	errors.As(precheck.Refuse(c.runChecks(ctx, m)), &no)

@@ -3,13 +3,10 @@ package turn
 import (
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // CleanUp undoes an abandoned turn: it accepts clients again, deletes the prepared files, and closes the turn in the
@@ -34,49 +31,6 @@ func (t *Turn) CleanUp(ctx context.Context) error {
 		return nil
 	}
 	return t.editJournal(func(j *journal.Journal) { *j = j.Closed() })
-}
-
-// hookTimeout limits each call of the Committed and Readable hooks.
-const hookTimeout = 10 * time.Second
-
-// Finalize carries out an operator's commit on this member: it deletes the previous binaries, and notifies the
-// application. The journal is updated after the deletion, because it must list every file that may still be on disk.
-func (t *Turn) Finalize(ctx context.Context, v *decide.View) error {
-	key := decide.CommitKey(&v.Run)
-	if j := t.journal(); !j.HasEnded(key) { // otherwise a restored backup has brought back an old commit
-		if !j.Idle() {
-			return fmt.Errorf("upgrade: the previous binary cannot be removed while the journal is in phase %q", j.Phase)
-		}
-		if err := t.finalize(ctx, key); err != nil {
-			return err
-		}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.finalized = key
-	return nil
-}
-
-// finalize makes an upgrade permanent on this machine: it deletes the previous binaries, and calls the application's
-// Committed hook. key identifies the operator's commit, and is saved in the journal.
-func (t *Turn) finalize(ctx context.Context, key string) error {
-	if err := t.Binaries.DeleteAll(ctx); err != nil {
-		return fmt.Errorf("upgrade: remove the rollback target: %w", err)
-	}
-	err := t.editJournal(func(j *journal.Journal) {
-		*j = j.WithoutTarget()
-		j.Commit = key
-		j.Bake = journal.Bake{}
-	})
-	if err != nil || t.c.Committed == nil {
-		return err
-	}
-	ctx, cancel := wait.Within(ctx, hookTimeout)
-	defer cancel()
-	if err := t.c.Committed(ctx); err != nil {
-		return fmt.Errorf("upgrade: notify the application of the commit: %w", err)
-	}
-	return nil
 }
 
 // NoteEnded records in the journal which runs have ended, given the current run r. Restoring a backup rewinds the

@@ -2,12 +2,8 @@ package turn
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"maps"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -18,16 +14,7 @@ const restartTimeout = 2 * time.Minute // longer than restart.Command waits
 // prepareRollbackData checks or restores the application's data just before a rollback target is installed (see
 // Data.beforeInstall). A check that hangs fails the rollback after RestartLease. A restore has no time limit.
 func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, stopErr error) error {
-	check := func(context.Context) error { return t.Data.beforeInstall(&v, t.c.App.Restart.Overlaps, stopErr) }
-	if !cutoff.InRollback(ctx) || v.Run.Rules.RestoreData {
-		return check(ctx)
-	}
-	v.Reports = maps.Clone(v.Reports) // the loop reuses the map
-	err := cutoff.Call(ctx, t.c.RestartLease, check)
-	if errors.Is(err, cutoff.ErrAbandoned) {
-		return fmt.Errorf("check the format of the data: %w; repeat the rollback", err)
-	}
-	return err
+	return t.Data.beforeInstall(ctx, &v, t.c.App.Restart.Overlaps, stopErr, t.c.RestartLease)
 }
 
 // forceRestart starts the installed rollback target by exec. It is the fallback if the restart method has not stopped

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
+	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -24,10 +24,6 @@ import (
 type Data struct {
 	files   *datafiles.Set
 	started *guard.Started
-
-	mu           sync.Mutex
-	scanned      archive.Digest // the previous binary that was scanned last
-	olderLibrary bool           // the scanned binary has an older library version
 }
 
 // NewData returns the Data of files; nil if that is nil.
@@ -59,28 +55,26 @@ func (d *Data) Status() *api.StatusData {
 func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
 
 // previousHasOlderLibrary reports whether there is a previous binary whose library version is too old to check or
-// restore the data at startup. The result is cached.
+// restore the data at startup.
 func (d *Data) previousHasOlderLibrary() bool {
 	target := d.started.Journal.Now().Target()
 	if target == nil {
 		return false
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.scanned != target.Old {
-		d.scanned, d.olderLibrary = target.Old, !datafiles.SupportedBy(d.started.Program.PreviousPath())
-	}
-	return d.olderLibrary
+	previous := d.started.Binary(d.started.Program.PreviousPath(), target.Old)
+	supported, _ := previous.Supports(features.DataCopies)
+	return !supported
 }
 
 // prepareCopies makes way for a fresh backup of the application's data, and records where the data are, before the
-// binary at the path next is installed. For a rollback, it returns notes for the run's event log on what will happen to
+// binary next is installed. For a rollback, it returns notes for the run's event log on what will happen to
 // the data.
-func (d *Data) prepareCopies(v *decide.View, next string) (notes []string, err error) {
+func (d *Data) prepareCopies(v *decide.View, next features.Binary) (notes []string, err error) {
 	if d == nil {
 		return nil, nil
 	}
-	olderLibrary := !datafiles.SupportedBy(next)
+	managesCopies, _ := next.Supports(features.DataCopies)
+	olderLibrary := !managesCopies
 	to := v.TargetVersion(v.Self)
 	if err := errors.Join(d.files.Announce(replicated(v)), d.files.BeginTurn(olderLibrary)); err != nil {
 		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
@@ -99,13 +93,17 @@ func (d *Data) prepareCopies(v *decide.View, next string) (notes []string, err e
 // beforeInstall checks or restores the data in a rollback, just before the binary is renamed into place. stopErr is the
 // result of the application's Stop hook. If overlaps is set, the next process starts while this one still has the data
 // open, so that process completes the work.
-func (d *Data) beforeInstall(v *decide.View, overlaps bool, stopErr error) error {
+func (d *Data) beforeInstall(ctx context.Context, v *decide.View, overlaps bool, stopErr error, limit time.Duration) error {
 	to := v.TargetVersion(v.Self)
 	switch {
 	case d == nil, v.Run.Kind != tracking.KindRollback, !v.Run.Rules.RestoreData && overlaps:
 		return nil
 	case !v.Run.Rules.RestoreData:
-		if err := d.files.StillReadable(to); err != nil {
+		err := d.files.ReadableAfterStop(ctx, to, limit)
+		if errors.Is(err, cutoff.ErrAbandoned) {
+			return fmt.Errorf("check the format of the data: %w; repeat the rollback", err)
+		}
+		if err != nil {
 			return fmt.Errorf("%s cannot read the data: %w", to, err)
 		}
 		return nil
@@ -196,21 +194,4 @@ func (d *Data) mayRestore(v *decide.View, to string, overlaps bool) *api.Refusal
 			Remedy:  "stop the server, and run this command on its machine: put-back --restore-data"}
 	}
 	return nil
-}
-
-// hasOlderLibrary reports whether the binary name in rel has a library version that does not manage copies of the data.
-func hasOlderLibrary(ctx context.Context, rel archive.Verified, name string) bool {
-	return lacksMark(ctx, rel, name, datafiles.Mark)
-}
-
-// lacksMark reports whether the binary name in rel is known not to contain mark, a string that the library embeds to
-// indicate a feature. It returns false if the file cannot be read.
-func lacksMark(ctx context.Context, rel archive.Verified, name, mark string) bool {
-	f, _, err := rel.Open(ctx, name)
-	if err != nil {
-		return false // another check reports the error
-	}
-	defer f.Close()
-	known, err := scan.Contains(f, mark)
-	return err == nil && !known
 }

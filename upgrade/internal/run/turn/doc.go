@@ -98,6 +98,7 @@
 // # Commit
 //
 // When the operator commits an upgrade, each member deletes its previous binaries, records that in its journal, and
-// calls Config.Committed until it succeeds. Restoring a backup can bring an old commit back into the record. The first
-// turn after a commit marks it as done in the journal, so it is not carried out again.
+// calls Config.Committed until it succeeds. That hook runs beside the control loop, and the member begins no turn
+// meanwhile. Restoring a backup can bring an old commit back into the record. The first turn after a commit marks it as
+// done in the journal, so it is not carried out again.
 package turn

@@ -8,11 +8,11 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
@@ -200,7 +200,11 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, rel archive.Ver
 	if want := v.Run.Turn(t.Self).Digest; string(p.Program) != want {
 		return nil, fmt.Errorf("prepared %s, but this run installs %s", p.Program, want)
 	}
-	if rules != nil && !guard.KnowsSum(p.Path) { // older library versions need the arguments, not their hash
+
+	// Older library versions need the arguments, not their hash.
+	next := t.Started.Binary(p.Path, p.Program)
+	knowsHash, _ := next.Supports(features.ArgsSum)
+	if rules != nil && !knowsHash {
 		withArgs := *rules
 		withArgs.Args = t.Started.Start.Args
 		if err := t.editJournal(func(j *journal.Journal) { j.Guard = &withArgs }); err != nil {
@@ -208,10 +212,10 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, rel archive.Ver
 		}
 	}
 	if t.Started.Booted {
-		t.trace().Create(p.Path)
+		t.trace().Create(next)
 		t.traceRemoved = false
 	}
-	notes, err := t.Data.prepareCopies(v, p.Path)
+	notes, err := t.Data.prepareCopies(v, next)
 	return append(p.Notes, notes...), err
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -37,7 +38,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		r.ProgramPath, r.FailedNextUpgrade = t.Started.Program.Path, t.journal().FailedWith(journal.CauseNextUpgrade)
 		r.Formats = []int{tracking.Format}
 		r.Writes = tracking.Format
-		r.Features = decide.Features()
+		r.Features = features.OfMembers()
 		r.FeaturesOf = v.Boot
 		r.Rejoin = v.Local.Rejoin
 		r.Lacks = v.Local.FetchFailure

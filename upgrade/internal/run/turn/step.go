@@ -17,10 +17,13 @@ func (t *Turn) stepLimit(s decide.Step) time.Duration {
 	case decide.ActFetchRelease, decide.ActCheck, decide.ActPrepare:
 		return filesLimit
 	case decide.ActDeletePrevious:
-		return hookTimeout
+		return deleteLimit
 	}
 	return 0
 }
+
+// deleteLimit is ample for deleting the previous binaries.
+const deleteLimit = 10 * time.Second
 
 // filesLimit is ample for a step that verifies, probes or copies a large binary.
 const filesLimit = 2 * time.Minute

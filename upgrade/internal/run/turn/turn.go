@@ -37,6 +37,7 @@ type Turn struct {
 	traceRemoved bool // no crashlog.Trace file exists; only the loop uses this
 
 	departure  *departure.Departure
+	commit     commitState
 	postponed  postponement
 	busy       atomic.Pointer[tracking.Busy] // nil unless the application is busy now
 	restarting atomic.Bool                   // this process is being replaced by another
@@ -44,7 +45,6 @@ type Turn struct {
 	mu        sync.Mutex
 	lastSeen  tracking.Run // the run at the last Observe
 	cleanedUp bool         // the files that earlier processes prepared have been removed
-	finalized string       // decide.CommitKey of the commit that is completed here
 	fetchFor  string       // ID of the rollback for which the archive must be fetched
 	request   restartRequest
 	transfer  transferState
@@ -82,7 +82,7 @@ func (t *Turn) Observe(v *decide.View) {
 	defer t.mu.Unlock()
 	t.lastSeen = r
 	l.NeedsRollbackArchive = t.fetchFor == r.ID || t.c.Checker.usesArchive(*v)
-	l.CommitApplied = t.finalized == decide.CommitKey(&r)
+	t.commit.observe(l, decide.CommitKey(&r))
 	l.NeedsCleanup = !t.cleanedUp || t.request.drained || unfinished
 	t.observeRequest(l, r.ID, own)
 	t.transfer.observe(l)

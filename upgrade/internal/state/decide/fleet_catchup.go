@@ -101,6 +101,8 @@ func (v *View) CatchUpDelayReason() string {
 	switch {
 	case v.Holder() == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot: // a new process would pass for its return
 		return "it is drained"
+	case v.Local.Committing:
+		return "it waits until its Committed hook returns"
 	case v.Outdated() != "", v.Local.Presence.Unready && (rollsBack || v.TargetWaivesReadiness()):
 	case v.Local.Presence.Unready:
 		return "it waits until it is ready"

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
@@ -45,7 +46,7 @@ func (v *View) CannotFetchByWave() string {
 	}
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if r := v.Reports[id]; id != v.Self && r.Boot != "" && !supports(r, FeatureFetchByWave) {
+		if r := v.Reports[id]; id != v.Self && r.Boot != "" && !supports(r, features.FetchByWave) {
 			return id + " runs " + r.Version + ", which cannot fetch by wave"
 		}
 	}

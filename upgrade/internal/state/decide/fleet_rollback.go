@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -149,7 +150,7 @@ func WithArchive(r tracking.Run) tracking.Run {
 
 // mayFetch reports whether a member can try to roll back to version by downloading the fleet's archive.
 func (v *View) mayFetch(id, version string) bool {
-	return ArchiveOf(&v.Run, version).Digest != "" && (id == v.Self || v.Supports(id, FeatureFleetRollback))
+	return ArchiveOf(&v.Run, version).Digest != "" && (id == v.Self || v.Supports(id, features.FleetRollback))
 }
 
 // awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive. In a
@@ -217,11 +218,11 @@ func (v *View) endLostTurn(t tracking.Turn) Step {
 	return s
 }
 
-// OlderLibraryWarning returns sentences that warn of the limitations of binaries without FeatureFleetRollback, or "" if
+// OlderLibraryWarning returns sentences that warn of the limitations of binaries without features.FleetRollback, or "" if
 // the fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
 func (v *View) OlderLibraryWarning(staged string) string {
 	earlier := memberIDsWhere(v.Members, func(id string) bool {
-		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, FeatureFleetRollback)
+		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, features.FleetRollback)
 	})
 	if staged != "" {
 		earlier = slices.Insert(earlier, 0, "release "+staged)

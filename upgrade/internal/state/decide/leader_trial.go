@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -34,7 +35,7 @@ func (v *View) AwaitsLeader(t tracking.Turn) bool {
 func (v *View) beginLeaderTrial(r *tracking.Run, member string) {
 	switch {
 	case v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member):
-	case v.Supports(member, FeatureWatch):
+	case v.Supports(member, features.Watch):
 		r.Turn(member).LeaderTrial = v.Run.Takeover
 	default:
 		why := "the last voter " + member + " has an earlier version of the library"
@@ -43,7 +44,7 @@ func (v *View) beginLeaderTrial(r *tracking.Run, member string) {
 }
 
 // isLastVoter reports whether member is the only one of two or more voters that is not upgraded yet. It then keeps the
-// old binary while the new one is tested as the leader, so the others must support that test (FeatureWatch).
+// old binary while the new one is tested as the leader, so the others must support that test (features.Watch).
 func (v *View) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
@@ -52,7 +53,7 @@ func (v *View) isLastVoter(member string) bool {
 	for _, m := range v.Participants() {
 		switch id := string(m.ID); {
 		case !m.Voter || v.failure(id) != nil:
-		case id != member && !(v.Supports(id, FeatureWatch) && v.Finished(id)):
+		case id != member && !(v.Supports(id, features.Watch) && v.Finished(id)):
 			return false
 		default:
 			voters++
@@ -72,7 +73,7 @@ func (v *View) leaderTrialAhead() bool {
 	leader := v.leader()
 	return slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) ||
 		v.Run.Status == tracking.Working && HasLeaderTrial(&v.Run) && !v.Fleet && !v.HasNoSecondVoter() &&
-			v.Supports(leader, FeatureWatch) && !v.Finished(leader)
+			v.Supports(leader, features.Watch) && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator

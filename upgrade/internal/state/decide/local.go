@@ -41,9 +41,11 @@ type LocalBinary struct {
 	// Irreversible reports whether the running binary has forbidden a rollback, because it migrates its data. It is
 	// false in a fleet, which records a shared minimum version instead.
 	Irreversible bool
-	// CommitApplied reports whether this process has applied the operator's recorded commit by deleting the previous
-	// binary.
+	// CommitApplied reports whether the operator's recorded commit needs no step now: this process has deleted the
+	// previous binary, and the Committed hook is not due to be called.
 	CommitApplied bool
+	// Committing reports whether the application's Committed hook is running.
+	Committing bool
 	// OldProcessRunning reports whether an old process is still running on this machine after a socket hand-over.
 	OldProcessRunning bool
 }

@@ -217,6 +217,8 @@ func (v *View) advanceTurn(t tracking.Turn) Step {
 			return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
 		case t.OldBoot != v.Boot:
 			return v.RetryTurn(t, "the process exited before the new binary was installed")
+		case v.Local.Committing:
+			return v.waitForCommitHook()
 		case v.Local.NotReadyReason != "":
 			return v.waitUntilReady()
 		}

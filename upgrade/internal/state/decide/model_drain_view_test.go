@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -13,8 +14,8 @@ import (
 // longAfter exceeds every time limit.
 const longAfter = 24 * time.Hour
 
-// drainFeatures omits FeatureWatch, so that an upgrade has no leader's trial.
-var drainFeatures = []string{FeatureRestart, FeatureDrain}
+// drainFeatures omits features.Watch, so that an upgrade has no leader's trial.
+var drainFeatures = []string{features.Restart, features.Drain}
 
 // rules returns the limits of every run, drain and rolling restart.
 func (s *drainSearch) rules() tracking.Rules {

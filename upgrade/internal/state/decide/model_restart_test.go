@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -61,7 +62,7 @@ func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 		id := memberName(k)
 		boot := fmt.Sprint("b", other.boot)
 		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Voter: true, Healthy: !other.down, Leader: k == w.leader})
-		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{FeatureRestart}}
+		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{features.Restart}}
 	}
 	if c.bad && p.stopped {
 		v.Local.Restart.Obstacle = &tracking.Waiting{Reason: "unready"}

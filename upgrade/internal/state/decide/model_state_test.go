@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -311,7 +312,7 @@ func (s reportState) report(i int) tracking.Report {
 	r.Standing = s.standing.of(r.Boot)
 	s.trials.addTo(&r)
 	if !s.released {
-		r.Features = Features()
+		r.Features = features.OfMembers()
 		r.FeaturesOf = r.Boot
 	}
 	if s.trial {

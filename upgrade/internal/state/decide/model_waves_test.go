@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -77,7 +78,7 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 			continue
 		}
 		reported := m.reports.all[l.reports[k]]
-		r.Zone, r.Features, r.FeaturesOf = m.zone(k), Features(), r.Boot
+		r.Zone, r.Features, r.FeaturesOf = m.zone(k), features.OfMembers(), r.Boot
 		if reported.released {
 			r.FeaturesOf = "an earlier process"
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -69,7 +70,7 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 	for _, m := range v.Members {
 		id := string(m.ID)
 		asked := slices.Contains(accepted, id) || (transfer || restart) && m.Voter && s.Run.Turn(id) == nil
-		if asked && id != v.Self && m.Healthy && v.Supports(id, FeatureWatch) {
+		if asked && id != v.Self && m.Healthy && v.Supports(id, features.Watch) {
 			members = append(members, m)
 		}
 	}

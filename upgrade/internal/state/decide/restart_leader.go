@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -81,7 +82,7 @@ func (v View) viewForRestartGates(member string) *View {
 
 // unableToRestart reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
 func (v *View) unableToRestart(id string) bool {
-	return v.Fleet && (!v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, FeatureRestart))
+	return v.Fleet && (!v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, features.Restart))
 }
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.

@@ -105,6 +105,8 @@ func (v *View) beforeDrain(t tracking.Turn) Step {
 		return v.reportWait(t, l.Restart.Obstacle)
 	case v.Run.Restart.Installed && l.Restart.File.Digest == l.Digest:
 		return v.editRestart(func(r *tracking.Restart) { finishTurn(r); r.Skipped++ })
+	case l.Committing:
+		return v.reportWait(t, v.commitWait())
 	case v.leader() == "":
 		return Step{Wait: 50 * time.Millisecond}
 	case v.mustTransfer(v.Self):

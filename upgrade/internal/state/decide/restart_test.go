@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -18,7 +19,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 	for i := range 450 {
 		id := fmt.Sprintf("m%04d", i)
 		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Voter: true, Healthy: true, Leader: id == v.Self})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: Features()}
+		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: features.OfMembers()}
 	}
 	run, err := v.BeginRestart(tracking.Restart{Rules: tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}})
 	if err != nil {

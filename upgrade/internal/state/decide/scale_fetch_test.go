@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -95,7 +96,7 @@ func TestCannotFetchByWave(t *testing.T) {
 	c = newCrowd(t, crowdConfig{members: 3})
 	id := string(c.list[2].ID)
 	earlier := c.reports[id]
-	earlier.Features = []string{FeatureWaves}
+	earlier.Features = []string{features.Waves}
 	c.reports[id] = earlier
 	if why := pointerTo(c.view(c.leader)).CannotFetchByWave(); !strings.HasPrefix(why, id) {
 		t.Errorf("a fleet with an earlier binary: %q", why)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -319,7 +320,7 @@ func (c *crowd) report(n *node, v View) {
 	r.Boot = n.boot
 	r.Version = n.local.Version
 	r.Program = n.local.Digest
-	r.Features = Features()
+	r.Features = features.OfMembers()
 	r.FeaturesOf = n.boot
 	r.Rejoin = v.Local.Rejoin
 	r.OnTrial = ""

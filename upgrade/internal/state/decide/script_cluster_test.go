@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -221,7 +222,7 @@ func (c *scriptCluster) report(v View) {
 		r.Program = p.Digest
 		r.Previous = p.Previous
 		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.VerifiedSums, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
-		r.Features = Features()
+		r.Features = features.OfMembers()
 		r.FeaturesOf = p.boot
 		v.ReportAnalysis(r)
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -73,7 +74,7 @@ func (v *View) idBytes() (size int) {
 // the plan.
 func (v *View) allKnowWaves(own *tracking.Checked) bool {
 	return own != nil && own.Waves &&
-		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), FeatureWaves) })
+		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), features.Waves) })
 }
 
 // list joins up to maxNamed items, followed by "and N more" for the rest.

@@ -6,18 +6,19 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // withMembers returns a staged run among n healthy members with 64-byte IDs and the given features.
-func withMembers(n int, features ...string) View {
+func withMembers(n int, listed ...string) View {
 	v := View{Run: tracking.Run{ID: "R0", Status: tracking.Staged}, Reports: map[string]tracking.Report{}}
 	for i := range n {
 		id := fmt.Sprintf("%064d", i)
 		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Healthy: true, Voter: i < 3, Leader: i == 0})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: features}
+		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: listed}
 	}
 	v.Self = string(v.Members[0].ID)
 	return v
@@ -30,7 +31,7 @@ func isTooMany(err error) bool {
 
 func TestLimitOnMembers(t *testing.T) {
 	for n, refused := range map[int]bool{MaxMembers: false, MaxMembers + 1: true} {
-		if err := pointerTo(withMembers(n, FeatureWaves)).Startable(Launch{}); isTooMany(err) != refused {
+		if err := pointerTo(withMembers(n, features.Waves)).Startable(Launch{}); isTooMany(err) != refused {
 			t.Errorf("%d members: %v", n, err)
 		}
 	}
@@ -51,11 +52,11 @@ func TestPlanListsMembersForOlderBinaries(t *testing.T) {
 		"as many, go to earlier":  {members: 10_000, running: true, refused: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var features []string
+			var listed []string
 			if c.running {
-				features = Features()
+				listed = features.OfMembers()
 			}
-			v := withMembers(c.members, features...)
+			v := withMembers(c.members, listed...)
 			own := tracking.Checked{Run: "R0", Waves: c.target}
 			r := v.Reports[v.Self]
 			r.Checked = &own

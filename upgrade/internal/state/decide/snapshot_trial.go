@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -75,7 +76,7 @@ func (v *View) beginSnapshotTrial(r tracking.Run, t tracking.Turn) Step {
 	}
 	able := memberIDsWhere(v.Participants(), func(id string) bool {
 		m, _ := v.MemberOf(id)
-		return m.Voter && !m.Leader && v.Finished(id) && v.Supports(id, FeatureSnapshot) && v.standing(id).Damaged == ""
+		return m.Voter && !m.Leader && v.Finished(id) && v.Supports(id, features.Snapshot) && v.standing(id).Damaged == ""
 	})
 	follower := ""
 	for _, id := range able {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -24,7 +25,7 @@ func TestSnapshotTrialChoosesAFitFollower(t *testing.T) {
 	damaged := func(r *tracking.Report) {
 		r.Standing = tracking.Standing{Boot: r.Boot, Damaged: "has rejected an entry"}
 	}
-	older := func(r *tracking.Report) { r.Features = []string{FeatureWatch} }
+	older := func(r *tracking.Report) { r.Features = []string{features.Watch} }
 	for name, c := range map[string]struct {
 		edit     func(*View)
 		follower string

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -16,11 +17,11 @@ type LeaderPlan struct {
 	To         string   // the new version
 	Skip       []string // the IDs of the skipped checks
 	Fixed      bool     // leadership cannot be transferred
-	Earlier    bool     // the new binary lacks FeatureWatch
+	Earlier    bool     // the new binary lacks features.Watch
 	NoRollback bool     // StartLimit turns automatic rollback off
 
 	Snapshots       bool // as in Local
-	EarlierSnapshot bool // the new binary lacks FeatureSnapshot
+	EarlierSnapshot bool // the new binary lacks features.Snapshot
 	NoChecksum      bool // the members hold replicas, and the application offers no checksum
 }
 
@@ -77,7 +78,7 @@ func (p LeaderPlan) whyNoWait(v *View) string {
 		return "the server's start limit turns automatic rollback off"
 	case p.Earlier:
 		return "it has an earlier version of the library"
-	case leader != "" && leader != v.Self && !v.Supports(leader, FeatureWatch):
+	case leader != "" && leader != v.Self && !v.Supports(leader, features.Watch):
 		return "the leader " + leader + " has an earlier version of the library"
 	}
 	return ""

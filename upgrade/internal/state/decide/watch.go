@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -108,7 +109,7 @@ func (v *View) reverted(id string) *tracking.Failure {
 	case w.State == tracking.TurnFailed:
 		return &tracking.Failure{Member: id, Reason: w.Reason, Text: w.Text}
 	case v.Run.Kind == tracking.KindRollback:
-	case !v.Finished(id) && !v.Fleet && !v.Supports(id, FeatureWatch): // older library versions report no cause
+	case !v.Finished(id) && !v.Fleet && !v.Supports(id, features.Watch): // older library versions report no cause
 		f := &tracking.Failure{Member: id, Reason: reasons.WrongDigest,
 			Text: fmt.Sprintf("runs %s, which replaced %s after its trial", v.runningVersion(id), w.Version)}
 		if v.runningVersion(id) == v.Run.From {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -19,7 +20,7 @@ func watching(upgraded ...string) View {
 	v.Run.Rules = v.Plan.Rules
 	for id := range v.Reports {
 		v.report(id, func(r *tracking.Report) {
-			r.Features = Features()
+			r.Features = features.OfMembers()
 			r.FeaturesOf = r.Boot
 			r.Checked.Waves = true
 			if slices.Contains(upgraded, id) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -104,7 +105,7 @@ func (v *View) serialReason() string {
 func (v *View) RunsWithoutWaves() string {
 	for _, m := range v.Participants() {
 		switch id, r := string(m.ID), v.Reports[string(m.ID)]; {
-		case id == v.Self, supports(r, FeatureWaves):
+		case id == v.Self, supports(r, features.Waves):
 		case v.Fleet && (!m.Healthy || r.Boot == ""): // it gets no turn
 		case r.Version == "":
 			return id + " has not reported its version"

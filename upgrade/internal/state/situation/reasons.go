@@ -83,6 +83,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.ReadyHookNotReady: wait(Bounded, "the new binary is not ready", ""),
 		reasons.PuttingBack:       wait(Bounded, "rolling back", ""),
 		reasons.MemberBusy:        wait(Bounded, "the application is busy, or a long request is in progress", ""),
+		reasons.Committing:        wait(Bounded, "the Committed hook is still running", ""),
 		reasons.OnTrial:           wait(Bounded, "still on trial from an earlier run", ""),
 
 		reasons.MemberUnhealthy:    wait(Manual, "not responding", bringBack),

@@ -162,6 +162,7 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		t := add(Noted, Info, "is busy", value(member.Message))
 		t.Then, t.Deadline = "Even if it stays busy, its upgrade goes on", *member.Until
 	}
+	m.judgeCommit(member, add)
 	if expected := Expected(&s, member); expected != "" {
 		relation := ", but should run "
 		if b := member.Bake; b != nil && b.Alarm != "" && b.Version == expected { // do not recommend a release that has failed
@@ -181,6 +182,21 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		add(OnTrial, Warning, "is still on trial with "+member.Version,
 			"It keeps that version if it becomes healthy, and otherwise rolls back if it can")
 	}
+}
+
+// slowCommit is how long a Committed hook runs before the status mentions it. Most return at once.
+const slowCommit = time.Second
+
+// judgeCommit notes that a member's Committed hook is still running, unless the run already shows that as its wait.
+func (m *moment) judgeCommit(member *api.StatusMember, add addTrouble) {
+	since := member.CommittingSince
+	if since == nil || m.now.Sub(*since) < slowCommit {
+		return
+	}
+	if waitsFor(&m.Status, reasons.Committing) && m.Waiting.Member == member.ID {
+		return
+	}
+	add(Noted, Info, "is still running its Committed hook", "It begins no upgrade or restart until that returns")
 }
 
 // judgeFiles adds the problems with a member's binary, staged archive, certificate and data.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/lazy"
-	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
@@ -96,7 +96,8 @@ const opaque = "it is compressed, obfuscated or not a Go binary"
 // isPlainGo reports whether f is a Go binary with readable build settings, and so neither compressed nor obfuscated.
 // Only then does a failed search for this library prove that the binary lacks it.
 func isPlainGo(f archive.PackFile) bool {
-	plain, _ := read(f, func(r io.Reader) (bool, error) { return scan.Contains(r, "\nbuild\t-compiler=") })
+	binary := features.Binary{Open: func() (io.ReadCloser, error) { return open(f) }}
+	plain, _ := binary.Supports(features.BuildSettings)
 	return plain
 }
 

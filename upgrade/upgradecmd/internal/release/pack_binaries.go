@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/scan"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -121,8 +121,10 @@ func detectPlatform(file string) (found archive.Platform, err error) {
 	var p archive.Platform
 	matches := 0
 	for _, p.OS = range strings.Fields(systems) {
-		if hasSettings && !scan.File(file, "\nbuild\tGOOS="+p.OS+"\n") {
-			continue
+		if hasSettings {
+			if named, _ := (features.Binary{Path: file}).BuiltFor(p.OS); !named {
+				continue
+			}
 		}
 		known := "amd64 arm64" // CheckProgram accepts any architecture that it does not know
 		if p.OS != "darwin" {

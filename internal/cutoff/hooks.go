@@ -1,0 +1,118 @@
+package cutoff
+
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
+)
+
+// A Use is a hook of the application, together with the occasion of the call if that changes the rules.
+type Use int
+
+const (
+	Ready Use = iota
+	Startable
+	Busy
+	Readable
+	Checksum
+	Committed
+	Ended
+	NotifyFromOutbox
+	NotifyDirectly
+	Drain
+	ForcedDrain
+	UndoDrain
+	UndoForcedDrain
+	Stop
+	ForcedStop
+	StopAfterHang
+	Release
+	ReleaseInRollback
+	Reacquire
+	FormatOfOpenData
+	FormatInRollback
+	ReplacerInRollback
+)
+
+// A rule says how a hook is called.
+type rule struct {
+	name    string        // as the application knows it
+	limit   time.Duration // the hook's context ends after this time
+	overdue overdue       // what happens if the hook ignores that
+	onPanic onPanic
+	overlap overlap
+}
+
+// Values of rule.limit that are not durations.
+const (
+	unlimited  time.Duration = -1
+	configured time.Duration = -2 // the caller passes it to CallWithin
+)
+
+// An overdue is a way to treat a call that outlasts its context.
+type overdue int
+
+const (
+	waitForIt     overdue = iota // the caller waits, however long that takes
+	abandonAtOnce                // the caller goes on as soon as the context is done
+	abandonLate                  // the caller goes on Grace after the limit, but not earlier if it is cancelled
+)
+
+// An onPanic is the meaning of a hook's panic.
+type onPanic int
+
+const (
+	panicPropagates onPanic = iota // it continues in the caller, unless the call was abandoned
+	panicIsFatal                   // it ends the process, even if the call was abandoned
+	panicIsError                   // the call returns an error
+)
+
+// An overlap says whether a call may begin while another one is running on time. None begins beside an abandoned one.
+type overlap int
+
+const (
+	concurrent overlap = iota
+	serial             // it waits for the other call
+	skipped            // it is left out, without waiting for any call
+)
+
+// rule returns the row of u in the table of hooks. docs/reference/settings.md has the same table for applications.
+//
+// A panic that propagates ends the process, except in an operator's request, where net/http recovers from it.
+func (u Use) rule() rule {
+	return [...]rule{
+		// These have a goroutine of their own, so waiting for them blocks nothing else. A late result still counts.
+		Ready:            {"Ready", limits.ReadyTimeout, waitForIt, panicPropagates, serial},
+		Committed:        {"Committed", 10 * time.Second, waitForIt, panicPropagates, serial},
+		Ended:            {"Ended", 30 * time.Second, waitForIt, panicPropagates, serial},
+		NotifyFromOutbox: {"Notify", 30 * time.Second, waitForIt, panicPropagates, concurrent},
+
+		// The caller may still have to request a rollback.
+		NotifyDirectly: {"Notify", 30 * time.Second, abandonLate, panicPropagates, concurrent},
+
+		// Questions. Bad settings or data must not crash a server that is only being asked about them.
+		Startable: {"Startable", 10 * time.Second, abandonLate, panicIsError, concurrent},
+		Busy:      {"Busy", 2 * time.Second, abandonAtOnce, panicIsError, concurrent},
+		Checksum:  {"Checksum", limits.ChecksumTimeout / 2, abandonAtOnce, panicIsError, serial},
+		Readable:  {"Readable", 10 * time.Second, abandonLate, panicPropagates, concurrent},
+
+		// It may block on the server's own lock for as long as the data are open.
+		FormatOfOpenData: {"Format", 3 * time.Second, abandonAtOnce, panicIsFatal, skipped},
+
+		// An upgrade waits, because it copies the data or starts a second process on them afterwards.
+		Drain:     {"Drain", configured, waitForIt, panicPropagates, concurrent},
+		UndoDrain: {"undo", unlimited, waitForIt, panicPropagates, concurrent},
+		Stop:      {"Stop", configured, waitForIt, panicPropagates, concurrent},
+		Release:   {"Release", unlimited, waitForIt, panicPropagates, concurrent},
+
+		// A binary that is rolled back may hang anywhere. A rolling restart also uses ForcedStop.
+		ForcedDrain:        {"Drain", configured, abandonLate, panicPropagates, concurrent},
+		UndoForcedDrain:    {"undo", 5 * time.Second, abandonLate, panicPropagates, concurrent},
+		ForcedStop:         {"Stop", configured, abandonLate, panicPropagates, concurrent},
+		StopAfterHang:      {"Stop", 5 * time.Second, abandonLate, panicPropagates, concurrent},
+		ReleaseInRollback:  {"Release", time.Minute, abandonLate, panicPropagates, concurrent},
+		Reacquire:          {"Reacquire", time.Minute, abandonLate, panicPropagates, concurrent},
+		FormatInRollback:   {"Format", configured, abandonLate, panicPropagates, concurrent},
+		ReplacerInRollback: {"Replacer", time.Minute, abandonLate, panicPropagates, concurrent},
+	}[u]
+}
