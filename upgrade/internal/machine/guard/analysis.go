@@ -12,7 +12,10 @@ import (
 func (t *trial) Healthy() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.healthySince.IsZero() && !t.outages.failing && time.Since(t.lastRead) <= limits.RecordStalledAfter
+
+	healthy := !t.healthySince.IsZero()
+	readsRecord := !t.outages.failing && time.Since(t.lastRead) <= limits.RecordStalledAfter
+	return healthy && readsRecord
 }
 
 // Starting reports whether the application has recently called StillStarting to say that its slow startup continues.
@@ -31,8 +34,11 @@ func (t *trial) StartingSince(since time.Time) bool {
 func (t *trial) Prolong(minHealthy time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now := time.Now(); !t.healthySince.IsZero() && t.healthyFor(now) >= minHealthy {
-		t.prolonged, t.outagesAtProlonged = now, t.outages.total(now)
+
+	now := time.Now()
+	if t.hasStayedHealthy(minHealthy, now) {
+		t.prolonged = now
+		t.outagesAtProlonged = t.outages.total(now)
 	}
 }
 
@@ -43,17 +49,28 @@ func (s *Started) keepCount() bool {
 	s.Trial.mu.Lock()
 	prolonged := !s.Trial.prolonged.IsZero()
 	s.Trial.mu.Unlock()
-	if prolonged && !s.Journal.Now().Analysis.Prolonged {
-		_ = s.Journal.Edit(func(j *journal.Journal) { j.Analysis.Prolonged = true }) // it affects only a message
+	if !prolonged {
+		return false
 	}
-	return prolonged
+
+	if !s.Journal.Now().Analysis.Prolonged {
+		// The field affects only a message, so a failed write is ignored.
+		_ = s.Journal.Edit(func(j *journal.Journal) { j.Analysis.Prolonged = true })
+	}
+	return true
 }
 
 // MayReject reports whether the binary is on trial and can be rolled back automatically, so that Reject would take
 // effect.
 func (s *Started) MayReject() bool {
-	j := s.Journal.Now()
-	return s.OnTrial() && j.TrialReversible() && (s.hasStandby(j) || s.checkRollback() == nil)
+	state := s.Journal.Now()
+	if !s.OnTrial() || !state.TrialReversible() {
+		return false
+	}
+	if s.hasStandby(state) {
+		return true // the old process of the hand-over checks the files itself
+	}
+	return s.checkRollback() == nil
 }
 
 // RequestsHang notes that the binary on trial leaves requests unanswered, so that its rollback waits only briefly for
@@ -64,6 +81,6 @@ func (t *trial) RequestsHang() { t.hangs.Store(true) }
 func (s *Started) Reject(why journal.Failure) {
 	select {
 	case s.Trial.rejected <- why:
-	default:
+	default: // an earlier rejection is pending
 	}
 }

@@ -32,47 +32,70 @@ func (s *Started) startServing() (bool, error) {
 	if err := s.countApplyCrash(); err != nil {
 		return false, err
 	}
-	j := s.Journal.Now()
-	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
+
+	state := s.Journal.Now()
+	observed := state.Bake.Watches(s.Identity.Version) && state.Bakes()
+	if !observed {
 		return s.countRelapse(), nil
 	}
-	// Another server process may run the same binary, unless it has started this one in a hand-over.
-	s.duplicate = s.Lock.Besides() && !strings.HasPrefix(s.waits, strconv.Itoa(s.Parent())+":")
+
+	// Another process of the same binary is the server, unless it has started this one in a hand-over.
+	s.duplicate = s.Lock.Besides() && !s.startedByHandOver()
 	if s.duplicate {
 		return false, nil
 	}
-	counted := s.interceptStop()
-	err := error(nil)
-	// An exec by the application itself is no crash, but leaves its watchdog behind.
-	exec := s.continues(j.Bake.Process)
-	if !s.counted {
-		if exec {
-			stopWatchdog(cmp.Or(j.Bake.WatchdogPID, j.Bake.WitnessPID))
-		}
-		exit := s.lastExit(j.Bake)
-		err = s.Journal.Note(func(j *journal.Journal) {
-			if j.Bake.Running && !exec {
-				j.Bake.CountExit(exit)
-			}
-			j.Bake.Killed = false
-			// After a requested stop, a start may fail for a changed setting. A watch resumes once it is healthy.
-			j.Bake.Running = j.Bake.Running || j.Bake.Recovering || j.Bake.CountsEveryExit()
-			j.Bake.Process = s.ProcessID
-			if !s.Watchdog.Is(j.Bake.WatchdogPID) {
-				j.Bake.WatchdogPID = 0
-				j.Bake.WitnessPID = 0
-			}
-		})
-	}
-	counted()
+
+	handleStops := s.interceptStop()
+	err := s.countObservedStart(state.Bake)
+	handleStops()
 	if err != nil {
 		return false, fmt.Errorf("upgrade: count this start: %w", err)
 	}
+
 	why, err := s.FailBake(context.Background())
-	if why.Why != "" {
-		err = s.restoreAndRestart(why)
+	if why.Why != "" { // the binary has crashed too often
+		return true, s.restoreAndRestart(why)
 	}
 	return true, err
+}
+
+// startedByHandOver reports whether a hand-over has started this process, and its parent is still the same.
+func (s *Started) startedByHandOver() bool {
+	return strings.HasPrefix(s.waits, strconv.Itoa(s.Parent())+":")
+}
+
+// countObservedStart records that this process is now the observed server, and counts the exit of the preceding one if
+// that was unannounced. It does nothing if Probe has done so already.
+func (s *Started) countObservedStart(bake journal.Bake) error {
+	if s.countedEarly {
+		return nil
+	}
+
+	// An exec by the application itself is no crash, but leaves its watchdog behind.
+	isExec := s.isExecOf(bake.Process)
+	if isExec {
+		stopWatchdog(cmp.Or(bake.WatchdogPID, bake.WitnessPID))
+	}
+
+	exit := s.lastExit(bake)
+	return s.Journal.Note(func(j *journal.Journal) {
+		if j.Bake.Running && !isExec {
+			j.Bake.CountExit(exit)
+		}
+		j.Bake.Killed = false
+		j.Bake.Process = s.ProcessID
+
+		// Running makes the exit of this process count. After a requested stop, a start may fail for a changed
+		// setting, so a watch resumes only once the process is healthy.
+		if j.Bake.Recovering || j.Bake.CountsEveryExit() {
+			j.Bake.Running = true
+		}
+
+		if !s.Watchdog.Is(j.Bake.WatchdogPID) {
+			j.Bake.WatchdogPID = 0
+			j.Bake.WitnessPID = 0
+		}
+	})
 }
 
 // FailBake begins a rollback in the journal if the binary has crashed too often in its observation and can be rolled
@@ -85,8 +108,12 @@ func (s *Started) FailBake(ctx context.Context) (why journal.Failure, err error)
 // restarting the process. It calls neither Drain nor Stop: the next start finds the data as after a crash, and
 // completes the rollback. It returns only if it failed.
 func (s *Started) Abandon(ctx context.Context, why string) error {
-	if why, err := s.failBake(ctx, journal.CauseOther.Failure("%s", why)); why.Why == "" {
-		return cmp.Or(err, errors.New("the previous binary may not be restored"))
+	failure, err := s.failBake(ctx, journal.CauseOther.Failure("%s", why))
+	if err != nil {
+		return err
+	}
+	if failure.Why == "" {
+		return errors.New("the previous binary may not be restored")
 	}
 	return s.StartOver()
 }
@@ -94,14 +121,19 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 // failBake begins a rollback of the accepted binary in the journal, and returns why. It returns the zero Failure if why
 // is zero or a rollback is impossible.
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
-	j := s.Journal.Now()
-	b, target := j.Bake, j.Target()
-	if why.Why == "" || !j.AcceptedReversal().Allows() {
+	state := s.Journal.Now()
+	if why.Why == "" || !state.AcceptedReversal().Allows() {
 		return journal.Failure{}, nil
 	}
-	if err := s.checkDigests(ctx, b.Program, target.Old); err != nil {
-		return journal.Failure{}, s.Journal.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
+
+	failed := state.Bake.Program
+	target := state.Target()
+	if changed := s.checkDigests(ctx, failed, target.Old); changed != nil {
+		// The binary stays, and the journal bars further attempts.
+		err := s.Journal.Edit(func(j *journal.Journal) { j.Bake.Barred = changed.Error() })
+		return journal.Failure{}, err
 	}
+
 	err := s.Journal.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(*target, why)
 		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
@@ -110,18 +142,24 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 	if err != nil {
 		return journal.Failure{}, err
 	}
+
 	// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
-	_ = swap.DropVersions(j.Executable(s.Program), func(v binfile.Version) bool { return !v.Is(b.Program) })
+	keep := func(v binfile.Version) bool { return !v.Is(failed) }
+	_ = swap.DropVersions(state.Executable(s.Program), keep)
 	return why, nil
 }
 
 // checkDigests returns an error unless the running and the previous binary have these digests. It keeps a rollback from
 // acting on files that were changed manually.
 func (s *Started) checkDigests(ctx context.Context, running, previous archive.Digest) error {
-	if d, err := s.Program.Digest(ctx); err != nil || d != running {
+	digest, err := s.Program.Digest(ctx)
+	if err != nil || digest != running {
 		return errors.Join(errors.New("the binary was replaced manually"), err)
 	}
-	if d, err := (&swap.Executable{Program: s.Program}).Previous(ctx); err != nil || d != previous {
+
+	executable := &swap.Executable{Program: s.Program}
+	digest, err = executable.Previous(ctx)
+	if err != nil || digest != previous {
 		return errors.New("the previous binary is missing or was changed")
 	}
 	return nil
@@ -129,8 +167,8 @@ func (s *Started) checkDigests(ctx context.Context, running, previous archive.Di
 
 // BackFromBake reports whether this binary was restored because its successor failed in the bake time.
 func (s *Started) BackFromBake() bool {
-	b := s.Journal.Now().Bake
-	return b.Failed != "" && !b.Over && b.Version == s.PutBackFrom
+	bake := s.Journal.Now().Bake
+	return bake.Failed != "" && !bake.Over && bake.Version == s.PutBackFrom
 }
 
 // UndoBakeFailure reinstalls and starts the binary that failed its bake time, because this one cannot read its data.
@@ -138,19 +176,37 @@ func (s *Started) BackFromBake() bool {
 // returns only on failure.
 func (s *Started) UndoBakeFailure(cause error) error {
 	ctx := context.Background()
-	b := s.Journal.Now().Bake
+	bake := s.Journal.Now().Bake
 	own, err := s.Program.Digest(ctx)
-	if err == nil {
-		err = s.checkDigests(ctx, own, b.Program)
-	}
 	if err != nil {
 		return err
 	}
+	if err := s.checkDigests(ctx, own, bake.Program); err != nil {
+		return err
+	}
+
+	// This is a rollback with the roles reversed: its target is the binary that failed its bake time. Afterwards,
+	// this binary is the rollback target again.
+	toFailed := journal.RollbackTarget{
+		Old:        bake.Program,
+		OldVersion: bake.Version,
+		New:        own,
+		NewVersion: s.Identity.Version,
+	}
+	toOwn := journal.RollbackTarget{
+		Run:        bake.Run,
+		Old:        own,
+		OldVersion: s.Identity.Version,
+		New:        bake.Program,
+		NewVersion: bake.Version,
+	}
+
 	why := journal.CauseOther.Failure("cannot read the data: %v", cause)
 	err = s.Journal.Edit(func(j *journal.Journal) {
-		*j = j.Revoked(journal.RollbackTarget{Old: b.Program, OldVersion: b.Version, New: own, NewVersion: s.Identity.Version}, why)
-		j.Kept = &journal.RollbackTarget{Run: b.Run, Old: own, OldVersion: s.Identity.Version, New: b.Program, NewVersion: b.Version}
-		j.Excused, j.Tell = true, nil // do not blame this binary, or report a rollback to the application
+		*j = j.Revoked(toFailed, why)
+		j.Kept = &toOwn
+		j.Excused = true // do not blame this binary
+		j.Tell = nil     // do not report a rollback to the application
 		j.Bake.Failed = ""
 		j.Bake.Running = false
 		j.Bake.Barred = s.Identity.Version + " " + why.Why
@@ -164,10 +220,17 @@ func (s *Started) UndoBakeFailure(cause error) error {
 // ExpectExit records that this process is exiting on request, if its crashes are being counted after an upgrade or
 // rollback. If that write fails, the exit counts as a crash.
 func (s *Started) ExpectExit() {
-	b := s.Journal.Now().Setback
+	setback := s.Journal.Now().Setback
 	if s.Observed() {
-		_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Running, j.Bake.Recovering = false, false })
-	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {
+		_ = s.Journal.Edit(func(j *journal.Journal) {
+			j.Bake.Running = false
+			j.Bake.Recovering = false
+		})
+		return
+	}
+
+	// After a rollback for crashes, those of the restored binary are counted too.
+	if setback.Monitors(s.Identity.Version, journal.Crashes) && setback.Process == s.ProcessID {
 		_ = s.Journal.Edit(func(j *journal.Journal) { j.Setback.Running = false })
 	}
 }
@@ -175,18 +238,29 @@ func (s *Started) ExpectExit() {
 // ExcuseNextStart keeps failures of the following processes from counting in a bake time: see journal.Bake.Restarted.
 // It does not if crashes have already raised the alarm. Call undo if this process keeps serving.
 func (s *Started) ExcuseNextStart() (undo func()) {
-	if b := s.Journal.Now().Bake; !s.Observed() || !b.CountsEveryExit() || b.Crashing {
+	bake := s.Journal.Now().Bake
+	failuresCount := s.Observed() && bake.CountsEveryExit()
+	if !failuresCount || bake.Crashing {
 		return func() {}
 	}
+
 	// If a write fails, the failures count, which is the safe side.
 	_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Restarted = s.BootID })
-	return func() { _ = s.Journal.Note(func(j *journal.Journal) { j.Bake.Restarted = "" }) }
+	return func() {
+		_ = s.Journal.Note(func(j *journal.Journal) { j.Bake.Restarted = "" })
+	}
 }
 
 // RunEnds is called when the application has ended Run. If the application does not report stop requests, RunEnds
 // assumes such a request, so that the exit does not count in a watch, whatever its status.
 func (s *Started) RunEnds() {
-	if !s.reportsStops.Load() && s.Observed() && s.Journal.Now().Bake.IsWatch() && s.Process.Start == nil {
+	if s.reportsStops.Load() {
+		return
+	}
+
+	inWatch := s.Observed() && s.Journal.Now().Bake.IsWatch()
+	simulated := s.Process.Start != nil
+	if inWatch && !simulated {
 		s.AskedToEnd()
 	}
 }

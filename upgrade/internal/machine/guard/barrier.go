@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -14,38 +13,50 @@ import (
 
 // Barrier returns the files that keep older versions from the data of a packaged server.
 func (s *Started) Barrier() barrier.Barrier {
-	return *cmp.Or(s.barrier.Load(), &barrier.Barrier{})
+	if b := s.barrier.Load(); b != nil {
+		return *b
+	}
+	return barrier.Barrier{}
 }
 
 // UseDir makes dir, unless it is "", the directory of the barrier, and records an earlier call of NoWayBack there, also
 // one from before the server was packaged. It returns an error if the running binary is barred.
 func (s *Started) UseDir(ctx context.Context, dir string) error {
-	b := s.Barrier()
-	if absolute, err := filepath.Abs(dir); dir != "" && err == nil {
-		b.Dir = absolute
+	files := s.Barrier()
+	absolute, err := filepath.Abs(dir)
+	if dir != "" && err == nil {
+		files.Dir = absolute
 	}
-	s.barrier.Store(&b)
+	s.barrier.Store(&files)
+
 	target := s.Journal.Now().Target()
-	migrated := s.CalledNoWayBack() || target != nil && target.Shut && target.NewVersion == s.Identity.Version
-	if err := b.Admit(ctx, s.Identity.Version, s.Program.Digest); err != nil || !migrated {
+	calledEarlier := target != nil && target.Shut && target.NewVersion == s.Identity.Version
+	migrated := s.CalledNoWayBack() || calledEarlier
+
+	if err := files.Admit(ctx, s.Identity.Version, s.Program.Digest); err != nil {
 		return err
 	}
-	return s.RaiseBarrier(ctx)
+	if migrated {
+		return s.RaiseBarrier(ctx)
+	}
+	return nil
 }
 
-// RaiseBarrier records NoWayBack in the upgrade directory, if this is a packaged server. One that was not started by
-// its predecessor need not have a usable directory.
+// RaiseBarrier records NoWayBack in the upgrade directory, if this is a packaged server.
 func (s *Started) RaiseBarrier(ctx context.Context) error {
-	b := s.Barrier()
-	own := s.Identity.Version
-	required := b.From != ""
-	possible := b.Dir != "" && binfile.IsSet(s.Identity.Product, binfile.NoUpgrade) && durable.Writable(b.Dir) == nil
-	if !required && !possible {
+	// A server that was not started by its predecessor need not have a usable directory.
+	files := s.Barrier()
+	startedByPredecessor := files.From != ""
+	packaged := files.Dir != "" && binfile.IsSet(s.Identity.Product, binfile.NoUpgrade)
+	usable := packaged && durable.Writable(files.Dir) == nil
+	if !startedByPredecessor && !usable {
 		return nil
 	}
+
+	version := s.Identity.Version
 	digest, err := s.Program.Digest(ctx)
 	if err == nil {
-		err = b.Set(barrier.NoWayBack, own, digest, own+" has called NoWayBack")
+		err = files.Set(barrier.NoWayBack, version, digest, version+" has called NoWayBack")
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: record NoWayBack in the upgrade directory: %w", err)
@@ -53,10 +64,17 @@ func (s *Started) RaiseBarrier(ctx context.Context) error {
 	return nil
 }
 
-// Irreversible reports whether NoWayBack rules out the rollback target of the binary running. A package may have been
-// installed since the last upgrade, so the barrier counts too.
+// Irreversible reports whether NoWayBack rules out the rollback target of the binary whose digest is running.
 func (s *Started) Irreversible(running archive.Digest) bool {
-	j := s.Journal.Now()
-	target := j.Target()
-	return j.Irreversible(running) || target != nil && s.Barrier().Check(target.OldVersion, target.New, barrier.NoWayBack) != nil
+	state := s.Journal.Now()
+	if state.Irreversible(running) {
+		return true
+	}
+
+	// A package may have been installed since the last upgrade, so the barrier counts too.
+	target := state.Target()
+	if target == nil {
+		return false
+	}
+	return s.Barrier().Check(target.OldVersion, target.New, barrier.NoWayBack) != nil
 }

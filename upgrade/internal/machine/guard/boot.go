@@ -53,9 +53,9 @@ type Started struct {
 	Probes     features.Probes // the features of the binaries that this process has probed
 	Clock      *steady.Clock   // for the safety times of this process
 
-	Start   startup.Start // how the process was started
-	waits   string        // value of WaitsEnv, set by the old process of a hand-over
-	counted bool          // Probe has counted this start
+	Start        startup.Start // how the process was started
+	waits        string        // value of WaitsEnv, set by the old process of a hand-over
+	countedEarly bool          // Probe has counted this start
 
 	duplicate    bool        // another process of this binary is the observed server
 	ending       atomic.Bool // the process was asked to shut down
@@ -103,18 +103,27 @@ func Boot(id Identity, back RestoreFunc) (*Started, error) {
 	s.Back = back
 	passed := barrier.Take()
 	s.barrier.Store(&passed)
-	p, err := binfile.Find()
-	if err == nil {
-		s.Privileges, s.Booted, s.ProcessID = PrivilegesOf(p), true, processID()
-		s.Trial.booted = s.At
-		replica.OnEveryApply(s.NoteApply)
-		s.lockBinary(p)
-		sysinfo.AwaitStart(p)
-		untilBoot.end(p)
-		err = s.BootAs(p)
-		s.settleMarks()
-		go s.watchDescriptors()
+
+	program, err := binfile.Find()
+	if err != nil {
+		s.reportBoot()
+		return s, err
 	}
+
+	s.Privileges = PrivilegesOf(program)
+	s.Booted = true
+	s.ProcessID = processID()
+	s.Trial.booted = s.At
+	replica.OnEveryApply(s.NoteApply)
+
+	s.lockBinary(program)
+	sysinfo.AwaitStart(program)
+	untilBoot.end(program)
+
+	// An error skips none of the remaining steps.
+	err = s.BootAs(program)
+	s.settleMarks()
+	go s.watchDescriptors()
 	s.reportBoot()
 	return s, err
 }
@@ -123,9 +132,10 @@ func Boot(id Identity, back RestoreFunc) (*Started, error) {
 func BootAt(path string, id Identity, process Process) (*Started, error) {
 	s := NewStarted(id)
 	s.Process = process
-	p, err := binfile.At(path)
+
+	program, err := binfile.At(path)
 	if err == nil {
-		err = s.BootAs(p)
+		err = s.BootAs(program)
 	}
 	s.reportBoot()
 	return s, err
@@ -134,8 +144,13 @@ func BootAt(path string, id Identity, process Process) (*Started, error) {
 // Complete initializes the internal fields of s with their defaults, including an empty journal and trial state, and
 // returns s.
 func Complete(s *Started) *Started {
-	s.Journal, s.Trial, s.Files = journal.NewStore(s.Program), newTrial(), NewFileLock()
-	s.Exit, s.Parent, s.Dial, s.Clock = os.Exit, os.Getppid, dial, steady.New(nil)
+	s.Journal = journal.NewStore(s.Program)
+	s.Trial = newTrial()
+	s.Files = NewFileLock()
+	s.Exit = os.Exit
+	s.Parent = os.Getppid
+	s.Dial = dial
+	s.Clock = steady.New(nil)
 	return s
 }
 
@@ -144,9 +159,18 @@ func Complete(s *Started) *Started {
 func NewStarted(id Identity) *Started {
 	waits := startup.Getenv(WaitsEnv)
 	startup.Unsetenv(WaitsEnv)
-	s := Complete(&Started{Identity: id, BootID: NewID(8), At: time.Now(), Start: startup.Get(), waits: waits})
-	s.counted = countedByProbe()
+
+	s := Complete(&Started{
+		Identity: id,
+		BootID:   NewID(8),
+		At:       time.Now(),
+		Start:    startup.Get(),
+		waits:    waits,
+	})
+
+	s.countedEarly = countedByProbe()
 	startup.Unsetenv(BegunEnv)
+
 	s.Watchdog.inherit()
 	return s
 }
@@ -155,56 +179,86 @@ func NewStarted(id Identity) *Started {
 // or rolling back. Tests call it directly with their own binary.
 func (s *Started) BootAs(p binfile.Program) error {
 	s.Program = p
-	j, err := s.Journal.Open(p)
+	state, err := s.Journal.Open(p)
 	if err != nil {
 		return err
 	}
-	before := j
-	if s.counted { // the count already includes this start
-		before.Starts = max(0, j.Starts-1)
+
+	// Only earlier starts have failed, so leave out this one if Probe has counted it.
+	beforeStart := state
+	if s.countedEarly {
+		beforeStart.Starts = max(0, state.Starts-1)
 	}
-	unfit := s.unfit(j) // why this process fails its self-check (version, capabilities), or ""
-	f, err := s.Look(before, unfit != "")
+	whyUnfit := s.selfCheck(state)
+	found, err := s.Look(beforeStart, whyUnfit != "")
 	if err != nil {
 		return err
 	}
-	switch f.Recovery() {
+
+	var serveErr error
+	switch found.Recovery() {
 	case journal.StartServes:
-		_, err = s.startServing()
+		_, serveErr = s.startServing()
 		s.WatchApply(s.Journal.Now().Escape.Armed)
+
 	case journal.StartOnTrial:
-		s.UpgradedFrom = j.OldVersion
-		s.unreached = j.Unreached
-		s.Program = p.WithDigest(j.New) // hashing would take CPU time from clients that have been waiting
-		if err := s.count(); err != nil {
+		if err := s.startTrial(state); err != nil {
 			return err
 		}
-		if j.Guard != nil {
-			go s.watch(*j.Guard)
-		}
+
 	case journal.StartRollsBack:
-		err := s.restoreAndRestart(s.failureOf(j, unfit))
+		err := s.restoreAndRestart(s.failureOf(state, whyUnfit)) // returns only on failure
 		s.Stuck = err.Error()
 		return err
+
 	case journal.StartDuplicate:
-		err := fmt.Errorf("upgrade: another process of %s %s is on trial; this additional process is not counted, and takes no part in upgrades: %w", p.Base(), s.Identity.Version, fs.ErrExist)
+		err := fmt.Errorf("upgrade: another process of %s %s is on trial; "+
+			"this additional process is not counted, and takes no part in upgrades: %w",
+			p.Base(), s.Identity.Version, fs.ErrExist)
 		s.Journal.Refuse(err)
 		return err
+
 	case journal.StartStuck:
-		s.Stuck = s.failureOf(j, unfit).Why + ", and " + f.WhyNoRollback()
+		s.Stuck = s.failureOf(state, whyUnfit).Why + ", and " + found.WhyNoRollback()
 		_ = durable.SyncDir(p.Dir()) // normally, counting the start makes the binary's rename durable
+
 	case journal.StartRolledBack:
-		s.countRelapse()
-		// This is saved only when Run is called, so that the next start reports the rollback if this one dies first.
-		s.Journal.Settle(s.Journal.Now().RolledBack(s.keepsTarget(j)))
-		s.PutBackFrom = j.NewVersion
-		s.PutBackWhy = j.Why
+		s.startRolledBack(state)
 	}
-	if t := j.Tell; t != nil && t.To == s.Identity.Version {
-		s.PutBackFrom = t.From
-		s.PutBackWhy = t.Why
+
+	// Every start reports a rollback to the application, until one start reaches Run.
+	if notice := state.Tell; notice != nil && notice.To == s.Identity.Version {
+		s.PutBackFrom = notice.From
+		s.PutBackWhy = notice.Why
 	}
-	return err
+	return serveErr
+}
+
+// startTrial counts this start of the new binary, and starts the timers of its trial.
+func (s *Started) startTrial(state journal.Journal) error {
+	s.UpgradedFrom = state.OldVersion
+	s.unreached = state.Unreached
+	s.Program = s.Program.WithDigest(state.New) // hashing would take CPU time from clients that have been waiting
+
+	if err := s.countTrialStart(); err != nil {
+		return err
+	}
+	if state.Guard != nil { // nil without automatic rollback
+		go s.watch(*state.Guard)
+	}
+	return nil
+}
+
+// startRolledBack completes the rollback in state, which has restored this binary.
+func (s *Started) startRolledBack(state journal.Journal) {
+	s.countRelapse()
+
+	// This is saved only when Run is called, so that the next start reports the rollback if this one dies first.
+	settled := s.Journal.Now().RolledBack(s.keepsTarget(state))
+	s.Journal.Settle(settled)
+
+	s.PutBackFrom = state.NewVersion
+	s.PutBackWhy = state.Why
 }
 
 // MarkNotified records that the application has been notified of a rollback, so that later starts do not report it
@@ -219,29 +273,52 @@ func (s *Started) MarkNotified() error {
 // Look gathers the facts from which [journal.Found.Recovery] decides the action at startup, reading files only when
 // necessary. unfit is true if this process has failed its self-check, and applies only if it runs the new binary.
 func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
-	f := journal.Found{Phase: j.Phase, Confirmed: j.Confirmed, NoWayBack: j.NoWayBack, Runs: swap.Foreign, Previous: swap.Missing}
-	// Spent: the new binary has used up its allowed starts, or a failure is already recorded.
-	f.Spent = j.Guard != nil && j.Guard.Limit > 0 && (j.Starts >= j.Guard.Limit || j.Why != "")
-	if j.Confirmed || j.Phase != journal.PhaseReplacing && j.Phase != journal.PhaseRunning && j.Phase != journal.PhaseReturning {
-		return f, nil
+	found := journal.Found{
+		Phase:     j.Phase,
+		Confirmed: j.Confirmed,
+		NoWayBack: j.NoWayBack,
+		Runs:      swap.Foreign,
+		Previous:  swap.Missing,
 	}
+	if j.Guard != nil && j.Guard.Limit > 0 {
+		failureRecorded := j.Why != ""
+		found.Spent = j.Starts >= j.Guard.Limit || failureRecorded
+	}
+
+	// The files matter only during a trial or a rollback.
+	installed := j.Phase == journal.PhaseReplacing || j.Phase == journal.PhaseRunning
+	returning := j.Phase == journal.PhaseReturning
+	inTurn := installed || returning
+	if j.Confirmed || !inTurn {
+		return found, nil
+	}
+
 	ctx := context.Background()
 	var err error
-	f.Runs, err = j.Binaries().Origin(binfile.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) })
+	found.Runs, err = originOf(ctx, s.Program, j.Binaries())
 	if err != nil {
-		return f, err
+		return found, err
 	}
-	// Beside: another server process already runs the new binary, as its lock on that file shows.
-	f.Unfit, f.Beside = unfit && f.Runs == swap.NewBinary, f.Runs == swap.NewBinary && s.Lock.Besides()
+	runsNew := found.Runs == swap.NewBinary
+	if runsNew {
+		found.Unfit = unfit
+		found.Beside = s.Lock.Besides() // another server process has locked the same file
+	}
+
 	// The previous binary matters only if a rollback is due or unfinished.
-	begun := f.Phase == journal.PhaseReturning
-	due := !begun && (f.Spent || f.Unfit)
-	unfinished := begun && f.Runs == swap.NewBinary
-	if !due && !unfinished {
-		return f, nil
+	failed := found.Spent || found.Unfit
+	due := !returning && failed
+	unfinished := returning && runsNew
+	if due || unfinished {
+		found.Previous, err = swap.OriginOfPrevious(&swap.Executable{Program: s.Program}, ctx, j.Binaries())
 	}
-	f.Previous, err = swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Binaries())
-	return f, err
+	return found, err
+}
+
+// originOf returns which of the binaries p is. It reads the file only if its metadata do not show that.
+func originOf(ctx context.Context, p binfile.Program, binaries swap.Pair) (swap.Origin, error) {
+	digest := func() (archive.Digest, error) { return p.Digest(ctx) }
+	return binaries.Origin(binfile.Info(p), digest)
 }
 
 // failureOf returns the reason for rolling back the new binary: the failure recorded in j, the failed self-check unfit,
@@ -270,18 +347,9 @@ func (s *Started) restoreAndRestart(why journal.Failure) error {
 	if s.hasStandby(s.Journal.Now()) {
 		return s.yieldToStandby(why)
 	}
+
 	s.Watchdog.Say(MsgRollingBack)
-	err := s.Journal.Seal(func(j *journal.Journal) { j.BeginReturn(why) })
-	if err == nil {
-		j := s.Journal.Now()
-		s.Files.Hold(context.Background())
-		if back := s.customRestore(); back != nil {
-			err = back(context.Background(), s.Program, j.Back)
-		} else {
-			err = swap.RestoreSoon(j.Executable(s.Program), context.Background(), j.Binaries(), j.Back)
-		}
-		s.Files.Release()
-	}
+	err := s.sealAndRestore(why)
 	if s.lacksDescriptors(err) {
 		return s.restartToRollBack(why)
 	}
@@ -289,56 +357,90 @@ func (s *Started) restoreAndRestart(why journal.Failure) error {
 		s.Watchdog.Over()
 		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
 	}
-	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; start the server again", s.describeFailure(why), s.reexec(why))
+
+	failure := s.describeFailure(why)
+	err = s.reexec(why) // returns only on failure
+	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; "+
+		"start the server again", failure, err)
+}
+
+// sealAndRestore records the rollback in the journal, and then moves the previous binary back into place. If this
+// process dies in between, the next start completes the rollback.
+func (s *Started) sealAndRestore(why journal.Failure) error {
+	if err := s.Journal.Seal(func(j *journal.Journal) { j.BeginReturn(why) }); err != nil {
+		return err
+	}
+	state := s.Journal.Now()
+
+	ctx := context.Background()
+	s.Files.Hold(ctx)
+	defer s.Files.Release()
+
+	if restore := s.customRestore(); restore != nil {
+		return restore(ctx, s.Program, state.Back)
+	}
+	return swap.RestoreSoon(state.Executable(s.Program), ctx, state.Binaries(), state.Back)
 }
 
 // customRestore returns the function that restores the previous binary through the application's own Replacer, or nil
 // if there is none.
 func (s *Started) customRestore() RestoreFunc {
-	if h := s.Trial.server(); s.Back == nil && h != nil {
-		return h.Back
+	if s.Back != nil {
+		return s.Back
 	}
-	return s.Back
+	if server := s.Trial.server(); server != nil {
+		return server.Back
+	}
+	return nil
 }
 
 // RestoreFiles durably restores the previous binary without starting it. It is for the watchdog and put-back, which act
 // from outside the server. No other process may write the journal meanwhile.
 func (s *Started) RestoreFiles(ctx context.Context, why journal.Failure) error {
 	err := s.Journal.Seal(func(j *journal.Journal) {
-		j.BeginReturn(cmp.Or(j.Failure, why))
-		j.NoteReadable("") // only put-back gets here despite an error of the Readable hook
+		j.BeginReturn(cmp.Or(j.Failure, why)) // a failure that is already recorded takes precedence
+		j.NoteReadable("")                    // only put-back gets here despite an error of the Readable hook
 	})
 	if err != nil {
 		return err
 	}
-	j := s.Journal.Now()
-	if s.Back != nil {
-		return s.Back(ctx, s.Program, j.Back)
+
+	state := s.Journal.Now()
+	if s.Back != nil { // the application has its own Replacer
+		return s.Back(ctx, s.Program, state.Back)
 	}
-	e := j.Executable(s.Program)
-	if j.Back {
-		return swap.Exchange(e, ctx, j.Binaries())
+
+	executable := state.Executable(s.Program)
+	if state.Back { // a rollback has installed the failed binary, which is kept for another attempt
+		return swap.Exchange(executable, ctx, state.Binaries())
 	}
-	return e.Restore(ctx)
+	return executable.Restore(ctx)
 }
 
 // describeFailure returns a message with the binary's name, the version that it was installed as, and why it failed.
 func (s *Started) describeFailure(why journal.Failure) string {
-	return fmt.Sprintf("%s %s %s", s.Program.Base(), cmp.Or(s.Journal.Now().NewVersion, s.Identity.Version), why.Why)
+	version := cmp.Or(s.Journal.Now().NewVersion, s.Identity.Version)
+	return fmt.Sprintf("%s %s %s", s.Program.Base(), version, why.Why)
 }
 
 // StartOver replaces this process with the installed binary, passing on the sockets that the application has
 // registered. It returns only on failure.
 func (s *Started) StartOver() error {
-	if s.Process.Start != nil {
+	if s.Process.Start != nil { // the process is simulated
 		return s.Process.Start(s.Program.Path)
 	}
-	defer s.Watchdog.Hand()()
-	var err error
+
+	undo := s.Watchdog.Hand()
+	defer undo()
+
+	var appErr error
 	if execFunc := s.Trial.execFunc(); execFunc != nil {
-		err = execFunc(context.Background(), s.Program.Path)
+		appErr = execFunc(context.Background(), s.Program.Path)
 	}
-	return errors.Join(err, s.ExecAgain(startup.Environ())) // the fallback does not depend on the application
+
+	// The application has no exec function, or it has failed. The fallback does not depend on the application.
+	fallbackErr := s.ExecAgain(startup.Environ())
+	return errors.Join(appErr, fallbackErr)
 }
 
 // NoWayBack durably forbids a rollback from the running binary. It implements upgrade.Started.NoWayBack.
@@ -346,31 +448,42 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("upgrade: disable rollback: %w", context.Cause(ctx))
 	}
-	j := s.Journal.Now()
-	if j.New == "" && j.Kept == nil {
-		s.noWayBack.Store(true)
-		return nil
-	}
-	d, err := s.Program.Digest(ctx)
-	if err == nil && (d == j.New || j.Kept != nil && d == j.Kept.New) {
-		err = s.Journal.Edit(func(j *journal.Journal) {
-			if d == j.New {
-				j.NoWayBack = true
-				j.Unreadable = ""
-			}
-			if j.Kept != nil && d == j.Kept.New {
-				// The turn that installed this binary is over, so mark the stored rollback target as unusable.
-				shut := *j.Kept
-				shut.Shut = true
-				j.Kept = &shut
-			}
-		})
-	}
-	if err != nil {
+	if err := s.recordNoWayBack(ctx); err != nil {
 		return fmt.Errorf("upgrade: disable rollback: %w", err)
 	}
 	s.noWayBack.Store(true)
 	return nil
+}
+
+// recordNoWayBack forbids a rollback from the running binary in the journal. It writes nothing if the journal knows of
+// no such rollback.
+func (s *Started) recordNoWayBack(ctx context.Context) error {
+	state := s.Journal.Now()
+	if state.New == "" && state.Kept == nil {
+		return nil
+	}
+
+	running, err := s.Program.Digest(ctx)
+	if err != nil {
+		return err
+	}
+	hasKeptTarget := state.Kept != nil && running == state.Kept.New
+	if running != state.New && !hasKeptTarget {
+		return nil
+	}
+
+	return s.Journal.Edit(func(j *journal.Journal) {
+		if running == j.New {
+			j.NoWayBack = true
+			j.Unreadable = ""
+		}
+		if j.Kept != nil && running == j.Kept.New {
+			// The turn that installed this binary is over, so mark the stored rollback target as unusable.
+			shut := *j.Kept
+			shut.Shut = true
+			j.Kept = &shut
+		}
+	})
 }
 
 // CalledNoWayBack reports whether the application has made its upgrade irreversible by calling NoWayBack in this
@@ -398,9 +511,12 @@ func (s *Started) keepsTarget(j journal.Journal) bool {
 	if !j.Back {
 		return false
 	}
-	s.Files.Hold(context.Background())
+
+	ctx := context.Background()
+	s.Files.Hold(ctx)
 	defer s.Files.Release()
-	kept, err := swap.KeepTarget(j.Executable(s.Program), context.Background(), j.Binaries())
+
+	kept, err := swap.KeepTarget(j.Executable(s.Program), ctx, j.Binaries())
 	return err == nil && kept
 }
 

@@ -14,7 +14,7 @@ import (
 type bootWait struct {
 	mu    sync.Mutex
 	over  bool // Boot was reached
-	noted bool
+	noted bool // a failure was recorded in the journal
 }
 
 var untilBoot bootWait
@@ -23,32 +23,44 @@ var untilBoot bootWait
 // its predecessor took to start. If the process is then stopped, the next start rolls back. Probe calls it even if a
 // watchdog or an old process also monitors this start.
 func (w *bootWait) begin(p binfile.Program) {
-	j, err := journal.Load(p)
-	if err != nil || j.Guard == nil || j.Guard.Took == 0 {
+	state, err := journal.Load(p)
+	if err != nil || state.Guard == nil {
 		return
 	}
-	limit := overdueAfter(*j.Guard)
-	time.AfterFunc(limit, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.over {
-			return
-		}
-		s := Complete(&Started{Program: p})
-		j, err := s.Journal.Open(p)
-		if err != nil || !j.TrialCanFail() {
-			return
-		}
-		clusterDown := !s.majorityReachable(j.Guard.Others) // the application may only be waiting for its quorum
-		if clusterDown || s.CheckRestorable(context.Background()) != nil {
-			return
-		}
-		w.noted = s.Journal.Edit(func(j *journal.Journal) {
-			j.Failure = journal.CauseUnready.Failure(
-				"had not become ready when it was stopped, more than %v after its start (%s took %v)",
-				limit, j.OldVersion, j.Guard.Took.Round(time.Millisecond))
-		}) == nil
-	})
+	if state.Guard.Took == 0 { // the predecessor's startup time is unknown
+		return
+	}
+
+	limit := overdueAfter(*state.Guard)
+	time.AfterFunc(limit, func() { w.expire(p, limit) })
+}
+
+// expire records in the journal that the binary p has not reached Boot within limit, unless it has, or the next start
+// should not roll back.
+func (w *bootWait) expire(p binfile.Program, limit time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.over {
+		return
+	}
+
+	s := Complete(&Started{Program: p})
+	state, err := s.Journal.Open(p)
+	if err != nil || !state.TrialCanFail() {
+		return
+	}
+	if !s.majorityReachable(state.Guard.Others) {
+		return // the application may only be waiting for its quorum
+	}
+	if s.CheckRestorable(context.Background()) != nil {
+		return
+	}
+
+	why := journal.CauseUnready.Failure(
+		"had not become ready when it was stopped, more than %v after its start (%s took %v)",
+		limit, state.OldVersion, state.Guard.Took.Round(time.Millisecond))
+	err = s.Journal.Edit(func(j *journal.Journal) { j.Failure = why })
+	w.noted = err == nil
 }
 
 // end disarms the timer that detects a hung startup, and clears any failure that it has recorded, since the start was
@@ -56,12 +68,16 @@ func (w *bootWait) begin(p binfile.Program) {
 func (w *bootWait) end(p binfile.Program) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.over = true
 	if !w.noted {
 		return
 	}
-	s := journal.NewStore(p)
-	if _, err := s.Open(p); err == nil {
-		_ = s.Edit(func(j *journal.Journal) { j.Failure = journal.Failure{} }) // Boot reports journal errors
+
+	// Boot reports errors of the journal.
+	store := journal.NewStore(p)
+	if _, err := store.Open(p); err != nil {
+		return
 	}
+	_ = store.Edit(func(j *journal.Journal) { j.Failure = journal.Failure{} })
 }

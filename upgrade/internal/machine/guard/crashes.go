@@ -13,43 +13,53 @@ import (
 // processID returns a unique identifier of this process, which stays the same across an exec. Without /proc it is only
 // the PID.
 func processID() string {
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	began := procstat.Read("/proc/self").StartTime // a container has the same PID at each start
-	return fmt.Sprint(os.Getpid(), " ", began, " ", strings.TrimSpace(string(boot)))
+	bootID, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	startTime := procstat.Read("/proc/self").StartTime // a container has the same PID at each start
+	return fmt.Sprint(os.Getpid(), " ", startTime, " ", strings.TrimSpace(string(bootID)))
 }
 
-// continues reports whether this start is an exec of the process that the journal names. Such a start does not count as
+// isExecOf reports whether this start is an exec of the process that the journal names. Such a start does not count as
 // a crash.
-func (s *Started) continues(process string) bool { return process != "" && process == s.ProcessID }
+func (s *Started) isExecOf(process string) bool { return process != "" && process == s.ProcessID }
 
 // countRelapse runs at the start of a binary that was restored in place of a crashing release, and counts a crash of
 // its last process. If this binary crashes just as often, the release is no longer blamed. It reports whether this
 // start is monitored.
 func (s *Started) countRelapse() bool {
-	next := s.Journal.Now()
-	if next.Phase == journal.PhaseReturning {
-		next.NoteReturn() // record the unfinished rollback in Setback, the entry for the last automatic one
+	state := s.Journal.Now()
+	if state.Phase == journal.PhaseReturning {
+		state.NoteReturn() // the rollback is unfinished, so Setback does not describe it yet
 	}
-	b := next.Setback
-	// Besides: another server process runs this binary, so this start does not indicate a crash.
-	if !b.Monitors(s.Identity.Version, journal.Crashes) || s.Lock.Besides() {
+	setback := state.Setback
+	if !setback.Monitors(s.Identity.Version, journal.Crashes) {
 		return false
 	}
-	defer s.interceptStop()()
-	if s.counted {
+	if s.Lock.Besides() {
+		return false // another server process runs this binary, so this start does not indicate a crash
+	}
+
+	handleStops := s.interceptStop()
+	defer handleStops()
+	if s.countedEarly {
 		return true
 	}
-	if b.Running && !s.continues(b.Process) {
-		b.CrashesLeft--
+
+	lastCrashed := setback.Running && !s.isExecOf(setback.Process)
+	if lastCrashed {
+		setback.CrashesLeft--
 	}
-	b.Running = time.Since(b.At) < b.Within
-	b.Process = s.ProcessID
-	return nil == s.Journal.Note(func(j *journal.Journal) {
-		j.Setback = b
-		if b.CrashesLeft <= 0 {
-			j.Excuse(b.Version) // the release may be installed again
+
+	// A crash of this process counts only if it has started soon enough after the rollback.
+	setback.Running = time.Since(setback.At) < setback.Within
+	setback.Process = s.ProcessID
+
+	err := s.Journal.Note(func(j *journal.Journal) {
+		j.Setback = setback
+		if setback.CrashesLeft <= 0 {
+			j.Excuse(setback.Version) // the release may be installed again
 		}
 	})
+	return err == nil
 }
 
 // Progressing reports whether the application has called StillStarting within d, which shows that its startup is slow

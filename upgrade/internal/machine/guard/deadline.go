@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -16,15 +15,18 @@ func (s *Started) RollbackDeadline() time.Time {
 		return time.Time{}
 	default:
 	}
-	j := s.Journal.Now()
-	if s.UpgradedFrom == "" || j.Confirmed || !j.TrialReversible() {
+
+	state := s.Journal.Now()
+	onTrial := s.UpgradedFrom != "" && !state.Confirmed
+	if !onTrial || !state.TrialReversible() {
 		return time.Time{}
 	}
-	at := s.deadline(*j.Guard)
-	if !at.After(time.Now()) {
+
+	deadline := s.deadline(*state.Guard)
+	if !deadline.After(time.Now()) {
 		return time.Time{}
 	}
-	return at
+	return deadline
 }
 
 // deadline returns the current deadline for this process to become healthy in its trial. A binary that has never
@@ -36,24 +38,31 @@ func (s *Started) deadline(g journal.Guard) time.Time {
 	return s.Trial.deadline(g, s.At, time.Now())
 }
 
-// deadline returns the time by which a process started at start must be healthy, as of now. StillStarting and Prolong
-// restart the countdown, and outages of the record extend it.
+// deadline returns the time by which a process started at start must be healthy, as of now.
 func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	outages := t.outagesAtProgress
-	if t.lastProgress.After(start) {
-		start = t.lastProgress
+
+	// StillStarting and Prolong restart the countdown.
+	countdownStart := start
+	earlierOutages := t.outagesAtProgress
+	if t.lastProgress.After(countdownStart) {
+		countdownStart = t.lastProgress
 	}
-	if t.prolonged.After(start) {
-		start = t.prolonged
-		outages = t.outagesAtProlonged
+	if t.prolonged.After(countdownStart) {
+		countdownStart = t.prolonged
+		earlierOutages = t.outagesAtProlonged
 	}
-	at := start.Add(g.Confirm + t.outages.total(now) - outages)
-	if replay := t.replayDeadline(g); replay.After(at) {
+
+	// Outages of the record pause it.
+	paused := t.outages.total(now) - earlierOutages
+	deadline := countdownStart.Add(g.Confirm + paused)
+
+	// A restore or replay that advances may take longer.
+	if replay := t.replayDeadline(g); replay.After(deadline) {
 		return replay
 	}
-	return at
+	return deadline
 }
 
 // replayDeadline returns the deadline that follows from the last progress in restoring a snapshot or replaying the log.
@@ -63,8 +72,13 @@ func (t *trial) replayDeadline(g journal.Guard) time.Time {
 	if t.booted.IsZero() || advanced.IsZero() {
 		return time.Time{}
 	}
-	longest := cmp.Or(g.Longest, time.Hour) // older library versions store no limit; this is their default
-	return t.booted.Add(min(advanced.Sub(t.booted)+g.Confirm, longest))
+
+	longest := g.Longest
+	if longest == 0 {
+		longest = time.Hour // older library versions store no limit; this is their default
+	}
+	allowed := advanced.Sub(t.booted) + g.Confirm
+	return t.booted.Add(min(allowed, longest))
 }
 
 // outageTotal returns how long the record has been unreadable since the process started. That time does not count

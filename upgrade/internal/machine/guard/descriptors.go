@@ -34,7 +34,7 @@ func (s *Started) OutOfDescriptors() bool {
 		if err != nil {
 			return s.lacksDescriptors(err)
 		}
-		defer f.Close()
+		defer f.Close() // all of them must be open at once
 	}
 	return false
 }
@@ -48,10 +48,11 @@ func (s *Started) lacksDescriptors(err error) bool {
 // checkRollback returns an error if the previous binary cannot be restored. Unlike CheckRestorable, it ignores a lack
 // of file descriptors, which rollBack handles.
 func (s *Started) checkRollback() error {
-	if err := s.CheckRestorable(context.Background()); !s.lacksDescriptors(err) {
-		return err
+	err := s.CheckRestorable(context.Background())
+	if s.lacksDescriptors(err) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // rollBack restores and starts the previous binary, restarting this binary first if it is out of file descriptors. It
@@ -70,9 +71,14 @@ func (s *Started) restartToRollBack(why journal.Failure) error {
 	if err := s.Journal.SealInMemory(func(j *journal.Journal) { j.Failure = why }); err != nil {
 		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
 	}
-	defer s.passOnFailure(why)()
+
+	undo := s.passOnFailure(why)
+	defer undo()
+
+	failure := s.describeFailure(why)
+	err := s.reexec(why) // returns only on failure
 	return fmt.Errorf("upgrade: %s, has no file descriptor for its rollback, and could not be restarted: %w; "+
-		"run the command put-back", s.describeFailure(why), s.reexec(why))
+		"run the command put-back", failure, err)
 }
 
 // passOnFailure prepares an exec that frees leaked descriptors. It passes the failure why in the environment, so that
@@ -81,43 +87,66 @@ func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
 	if s.Trial.execFunc() != nil { // that function makes the sockets inheritable again
 		closeAllOnExec()
 	}
-	if installed, err := os.Lstat(s.Program.Path); err == nil && os.SameFile(installed, s.Program.Info) {
+
+	installed, err := os.Lstat(s.Program.Path)
+	stillInstalled := err == nil && os.SameFile(installed, s.Program.Info)
+	if stillInstalled {
 		encoded, _ := json.Marshal(why) // cannot fail
 		startup.Setenv(failedEnv, fmt.Sprintf("%d:%s", os.Getpid(), encoded))
 	}
 	return func() { startup.Unsetenv(failedEnv) }
 }
 
-// finishRollback performs the rollback for which this process restarted itself after running out of file descriptors.
-// If there is none or it fails, finishRollback returns and startup continues normally.
-func finishRollback(id Identity, back RestoreFunc) {
-	var why journal.Failure
+// takePassedFailure returns the failure that passOnFailure has left for this process, if any, and removes it from the
+// environment.
+func takePassedFailure() (why journal.Failure, ok bool) {
 	pid, encoded, _ := strings.Cut(startup.Getenv(failedEnv), ":")
 	startup.Unsetenv(failedEnv)
 	if pid != strconv.Itoa(os.Getpid()) {
+		return journal.Failure{}, false
+	}
+
+	err := json.Unmarshal([]byte(encoded), &why)
+	return why, err == nil
+}
+
+// finishRollback performs the rollback for which this process restarted itself after running out of file descriptors.
+// If there is none or it fails, finishRollback returns and startup continues normally.
+func finishRollback(id Identity, back RestoreFunc) {
+	why, ok := takePassedFailure()
+	if !ok {
 		return
 	}
-	if json.Unmarshal([]byte(encoded), &why) != nil {
-		return
-	}
-	p, err := binfile.Find()
+
+	program, err := binfile.Find()
 	if err != nil {
 		return
 	}
-	defer p.Close()
-	sysinfo.AwaitStart(p)
-	s := Complete(&Started{Identity: id, Program: p, Back: back, Start: startup.Get()})
-	j, err := s.Journal.Open(p)
+	defer program.Close()
+	sysinfo.AwaitStart(program)
+
+	s := Complete(&Started{Identity: id, Program: program, Back: back, Start: startup.Get()})
+	state, err := s.Journal.Open(program)
 	if err != nil {
 		return
 	}
-	if j.Bakes() && j.Bake.Watches(id.Version) {
-		why, _ = s.failBake(context.Background(), why)
-	} else if f, err := s.Look(j, true); err != nil || f.Recovery() != journal.StartRollsBack {
+
+	// Errors are ignored from here on: Boot tries again, and reports them.
+	observed := state.Bakes() && state.Bake.Watches(id.Version)
+	if observed {
+		if begun, _ := s.failBake(context.Background(), why); begun.Why != "" {
+			_ = s.restoreAndRestart(why)
+		}
+		return
+	}
+
+	const unfit = true // a binary on trial is rolled back at once, as after a failed self-check
+	found, err := s.Look(state, unfit)
+	if err != nil || found.Recovery() != journal.StartRollsBack {
 		return
 	}
 	if why.Why != "" {
-		_ = s.restoreAndRestart(why) // Boot tries again, and reports the error
+		_ = s.restoreAndRestart(why)
 	}
 }
 
@@ -125,21 +154,36 @@ func finishRollback(id Identity, back RestoreFunc) {
 // may look healthy, but can write no record, so it would be neither accepted nor rolled back.
 func (s *Started) watchDescriptors() {
 	limit := s.Journal.Now().ConfirmTimeout()
+	if limit <= 0 {
+		return // there is no automatic rollback
+	}
 	why := journal.CauseOther.Failure("%s for %v", whyExhausted, limit)
-	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Observed()) && !s.Ending(); time.Sleep(time.Second) {
-		exhausted += time.Second
-		if !s.OutOfDescriptors() {
-			exhausted = 0
+
+	var exhaustedFor time.Duration
+	for s.OnTrial() || s.Observed() {
+		if s.Ending() {
+			return
 		}
-		switch j := s.Journal.Now(); {
-		case exhausted <= limit:
-		case s.MayReject():
-			s.Reject(why)
-		case j.Bakes() && j.AcceptedReversal().Allows():
-			undo := s.passOnFailure(why)
-			_ = s.StartOver() // as after a crash; if the exec fails, it is tried again later
-			undo()
-			exhausted = 0
+
+		if s.OutOfDescriptors() {
+			exhaustedFor += time.Second
+		} else {
+			exhaustedFor = 0
 		}
+
+		if exhaustedFor > limit {
+			state := s.Journal.Now()
+			switch {
+			case s.MayReject():
+				s.Reject(why)
+			case state.Bakes() && state.AcceptedReversal().Allows():
+				// The binary is accepted already. It restarts as after a crash, and the new start rolls back.
+				undo := s.passOnFailure(why)
+				_ = s.StartOver()
+				undo()
+				exhaustedFor = 0 // the exec has failed, and is tried again later
+			}
+		}
+		time.Sleep(time.Second)
 	}
 }

@@ -17,30 +17,38 @@ import (
 // WatchApply begins or ends the use of that file. If it cannot be created, crashes in Apply are not counted.
 func (s *Started) WatchApply(on bool) {
 	path := binfile.ApplyingPath(s.Program)
-	switch f := s.applying.Load(); {
-	case on && f == nil:
+	file := s.applying.Load()
+
+	switch {
+	case on && file == nil:
 		if binfile.RemoveOwn(path) != nil {
-			break
+			return
 		}
-		if f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
-			s.applying.Store(f)
+		created, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return
 		}
-	case !on && f != nil:
+		s.applying.Store(created)
+
+	case !on && file != nil:
 		s.applying.Store(nil)
-		f.Close()
+		file.Close()
 		_ = binfile.RemoveOwn(path)
 	}
 }
 
 // NoteApply records whether the state machine is in Apply, if WatchApply is on.
 func (s *Started) NoteApply(inApply bool) {
-	if f := s.applying.Load(); f != nil {
-		mark := "0"
-		if inApply {
-			mark = "1"
-		}
-		_, _ = f.WriteAt([]byte(mark), 0)
+	file := s.applying.Load()
+	if file == nil {
+		return
 	}
+
+	mark := "0"
+	if inApply {
+		mark = "1"
+	}
+	_, _ = file.WriteAt([]byte(mark), 0)
 }
 
 // CrashedInApply reports whether the escape is armed, and the last process has exited in Apply.
@@ -55,45 +63,64 @@ func (s *Started) CrashedInApply() bool {
 // countApplyCrash counts the exit of the last process if it was in Apply. At the limit, it installs and starts the
 // prepared binary, and returns only if that fails.
 func (s *Started) countApplyCrash() error {
-	if !s.CrashedInApply() || s.Lock.Besides() {
+	if !s.CrashedInApply() {
 		return nil
 	}
-	err := s.Journal.Edit(func(j *journal.Journal) {
+	if s.Lock.Besides() {
+		return nil // another server process is running, and may be in Apply now
+	}
+
+	countErr := s.Journal.Edit(func(j *journal.Journal) {
 		j.Escape.Crashes++
 		j.Bake.Running = false // this is no crash of an earlier release that is still observed
 	})
-	if err = errors.Join(err, binfile.RemoveOwn(binfile.ApplyingPath(s.Program))); err != nil {
+	removeErr := binfile.RemoveOwn(binfile.ApplyingPath(s.Program))
+	if err := errors.Join(countErr, removeErr); err != nil {
 		return fmt.Errorf("upgrade: count a crash in Apply: %w", err)
 	}
-	j := s.Journal.Now()
-	if j.Escape.Crashes < j.Guard.Limit {
+
+	state := s.Journal.Now()
+	if state.Escape.Crashes < state.Guard.Limit {
 		return nil
 	}
-	return fmt.Errorf("upgrade: %s crashes on a log entry, and the prepared %s could not be started: %w; install it manually",
-		j.OldVersion, j.NewVersion, s.escape(j))
+
+	err := s.escape(state) // returns only on failure
+	return fmt.Errorf("upgrade: %s crashes on a log entry, and the prepared %s could not be started: %w; "+
+		"install it manually", state.OldVersion, state.NewVersion, err)
 }
 
-// escape installs the prepared binary and execs it. It disarms the escape first, so that it is tried only once.
-func (s *Started) escape(j journal.Journal) error {
+// escape installs the prepared binary and execs it. It returns only on failure.
+func (s *Started) escape(armed journal.Journal) error {
 	ctx := context.Background()
+
+	// Disarm the escape first, so that it is tried only once.
 	if err := s.Journal.Edit(func(j *journal.Journal) { j.Escape = journal.Escape{} }); err != nil {
 		return err
 	}
-	if running, err := s.Program.Digest(ctx); err != nil || running != j.Old {
+
+	running, err := s.Program.Digest(ctx)
+	if err != nil || running != armed.Old {
 		return errors.Join(errors.New("the binary was replaced manually"), err)
 	}
-	next, err := durable.OS{}.Lstat(s.Program.NextPath())
+	prepared, err := durable.OS{}.Lstat(s.Program.NextPath())
 	if err != nil {
 		return err
 	}
-	if err := s.Journal.Edit(func(n *journal.Journal) {
-		n.Phase, n.NewFile, n.Analysis, n.Escaped = journal.PhaseReplacing, binfile.StampOf(next), j.Escape.Analysis, true
-	}); err != nil {
+
+	// As in any turn, the journal announces the rename before it happens.
+	err = s.Journal.Edit(func(j *journal.Journal) {
+		j.Phase = journal.PhaseReplacing
+		j.NewFile = binfile.StampOf(prepared)
+		j.Analysis = armed.Escape.Analysis
+		j.Escaped = true
+	})
+	if err != nil {
 		return err
 	}
-	if err := j.Executable(s.Program).Commit(ctx); err != nil {
+	if err := armed.Executable(s.Program).Commit(ctx); err != nil {
 		return err
 	}
+
 	s.Watchdog.Over() // the watchdog of an observation cannot monitor a trial
 	return s.StartOver()
 }

@@ -11,6 +11,7 @@ func (s *Started) ExecAgain(env []string) error {
 	if err != nil {
 		dir = "" // a removed working directory must not prevent the start
 	}
+
 	// Block forks, so that no child inherits the descriptors being passed on.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -22,7 +23,9 @@ func closeAllOnExec() {
 	const maxDescriptors = 1 << 20 // the default of fs.nr_open on Linux
 	var limit syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
-	for fd := syscall.Stderr + 1; fd <= int(min(limit.Cur, maxDescriptors)); fd++ {
+
+	last := int(min(limit.Cur, maxDescriptors))
+	for fd := syscall.Stderr + 1; fd <= last; fd++ {
 		syscall.CloseOnExec(fd)
 	}
 }

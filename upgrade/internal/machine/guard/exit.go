@@ -48,18 +48,18 @@ func (s *Started) OutliveStopSignal() {
 	}
 }
 
-// lastExit returns how the preceding process of the observation b has ended. A simulated process ends only on request,
-// or by a crash.
-func (s *Started) lastExit(b journal.Bake) crashlog.Exit {
-	if s.Process.Start != nil || s.Process.Gone != nil {
-		return crashlog.ExitCrash
+// lastExit returns how the preceding process of the observation has ended.
+func (s *Started) lastExit(bake journal.Bake) crashlog.Exit {
+	simulated := s.Process.Start != nil || s.Process.Gone != nil
+	if simulated {
+		return crashlog.ExitCrash // such a process ends only on request, or by a crash
 	}
-	if s.Watchdog.Is(b.WatchdogPID) { // the watchdog has counted it
+	if s.Watchdog.Is(bake.WatchdogPID) { // the watchdog has counted it
 		return crashlog.ExitUnknown
 	}
 
 	exit := crashlog.TakeExit(s.Program)
-	if exit == crashlog.ExitUnknown && s.rebootedSince(b.Process) {
+	if exit == crashlog.ExitUnknown && s.rebootedSince(bake.Process) {
 		return crashlog.ExitClean
 	}
 	return exit
@@ -67,21 +67,23 @@ func (s *Started) lastExit(b journal.Bake) crashlog.Exit {
 
 // rebootedSince reports whether the machine has been started again since the process that the journal names.
 func (s *Started) rebootedSince(process string) bool {
-	then := bootOf(process)
-	now := bootOf(s.ProcessID)
-	if then != "" && now != "" {
-		return then != now
+	earlierBoot := bootOf(process)
+	currentBoot := bootOf(s.ProcessID)
+	if earlierBoot != "" && currentBoot != "" {
+		return earlierBoot != currentBoot
 	}
 
-	// The ID is hidden, as by systemd's ProcSubset=pid, which leaves the wall clock.
+	// The boot ID is hidden, as by systemd's ProcSubset=pid. Use the wall clock instead: the machine has rebooted if
+	// the journal was last written before the current boot.
 	const tick = 10 * time.Millisecond // the unit of times in /proc
 	ticks, err := strconv.ParseInt(procstat.Read("/proc/self").StartTime, 10, 64)
 	if err != nil {
 		return false
 	}
 	bootedAt := s.At.Add(-time.Duration(ticks) * tick)
-	written, err := os.Stat(binfile.JournalPath(s.Program))
-	return err == nil && written.ModTime().Before(bootedAt)
+
+	journalFile, err := os.Stat(binfile.JournalPath(s.Program))
+	return err == nil && journalFile.ModTime().Before(bootedAt)
 }
 
 // bootOf returns the kernel's boot ID in a result of processID, or "" if it has none.

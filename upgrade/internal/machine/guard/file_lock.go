@@ -11,11 +11,13 @@ func NewFileLock() FileLock { return make(FileLock, 1) }
 
 // Hold acquires l, or returns the cause if ctx is done first. A free lock is acquired even if ctx is already done.
 func (l FileLock) Hold(ctx context.Context) error {
+	// If both cases of the second select were ready, it would choose one at random.
 	select {
 	case l <- struct{}{}:
 		return nil
 	default:
 	}
+
 	select {
 	case l <- struct{}{}:
 		return nil

@@ -21,8 +21,10 @@ func (s *Started) Isolated() bool {
 	if !s.joining.Load() {
 		return false
 	}
-	j := s.Journal.Now()
-	return s.OnTrial() && !j.Reached && !j.NoWayBack && !j.IsRollback()
+
+	state := s.Journal.Now()
+	reversibleUpgrade := !state.NoWayBack && !state.IsRollback()
+	return s.OnTrial() && reversibleUpgrade && !state.Reached
 }
 
 // UsedRecord notes that this process has read and written the record of its fleet. That proves that a binary on trial
@@ -30,9 +32,15 @@ func (s *Started) Isolated() bool {
 func (s *Started) UsedRecord() {
 	isolated := s.Isolated()
 	s.joining.Store(false)
-	if isolated { // if the write fails, the next start checks again
-		_ = s.Journal.Note(func(j *journal.Journal) { j.Reached, j.Unreached = true, 0 })
+	if !isolated {
+		return
 	}
+
+	// If the write fails, the next start checks again.
+	_ = s.Journal.Note(func(j *journal.Journal) {
+		j.Reached = true
+		j.Unreached = 0
+	})
 }
 
 // isolatedDeadline returns the time at which a binary that has never reached its fleet's database is rolled back.
@@ -40,8 +48,9 @@ func (s *Started) UsedRecord() {
 func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
 	s.Trial.mu.Lock()
 	defer s.Trial.mu.Unlock()
-	if last := s.Trial.lastProgress; !last.IsZero() {
-		return last.Add(g.Confirm)
+
+	if !s.Trial.lastProgress.IsZero() { // StillStarting has restarted the countdown
+		return s.Trial.lastProgress.Add(g.Confirm)
 	}
 	return s.At.Add(s.firstCheck(g))
 }
@@ -49,7 +58,9 @@ func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
 // firstCheck returns the delay before the guard first judges this start. Time that earlier starts spent without the
 // fleet's database is deducted, but each start gets a chance to connect.
 func (s *Started) firstCheck(g journal.Guard) time.Duration {
-	return max(g.Confirm-s.unreached, min(g.Confirm, limits.RecordStalledAfter))
+	remaining := g.Confirm - s.unreached
+	timeToConnect := min(g.Confirm, limits.RecordStalledAfter)
+	return max(remaining, timeToConnect)
 }
 
 // noteIsolation records how long this binary has run, across all its starts, without reaching its fleet's database. A

@@ -15,22 +15,36 @@ type outages struct {
 	atFault bool          // other members could read the record at that time
 }
 
-// total returns how long the shared record has been unreadable up to now, including an outage in progress. A long gap
-// between reads counts as an outage; failures that are the binary's own fault do not.
+// total returns how long the shared record has been unreadable up to now, including an outage in progress.
 func (o *outages) total(now time.Time) time.Duration {
-	open := now.Sub(o.noted)
-	if o.noted.IsZero() || o.atFault || !o.failing && open <= limits.RecordStalledAfter {
-		return o.sum
+	if o.noted.IsZero() {
+		return o.sum // no read has been attempted yet
 	}
-	return o.sum + max(0, open)
+	if o.atFault {
+		return o.sum // the binary's own failures are no outage
+	}
+
+	// A long gap between reads counts as an outage too.
+	sinceAttempt := now.Sub(o.noted)
+	if o.failing || sinceAttempt > limits.RecordStalledAfter {
+		return o.sum + max(0, sinceAttempt)
+	}
+	return o.sum
 }
 
-// note records an attempt to read the shared record, and updates the total outage time by which the trial is extended.
-// atFault means that the binary itself caused the failure, which earns no extension.
-func (o *outages) note(now time.Time, failing, atFault bool) {
-	o.failing = o.failing || failing // count the outage from the last successful read
+// noteSuccess records a successful read of the shared record, which ends any outage.
+func (o *outages) noteSuccess(now time.Time) {
 	o.sum = o.total(now)
 	o.noted = now
-	o.failing = failing
+	o.failing = false
+	o.atFault = false
+}
+
+// noteFailure records a failed read of the shared record, which extends the trial. atFault means that the binary itself
+// caused the failure, which earns no extension.
+func (o *outages) noteFailure(now time.Time, atFault bool) {
+	o.failing = true // set first, so that the outage counts from the last successful read
+	o.sum = o.total(now)
+	o.noted = now
 	o.atFault = atFault
 }

@@ -17,47 +17,51 @@ type Privileges struct {
 
 // PrivilegesOf returns the capabilities of this process, which runs the binary p, or nil if they are unknown.
 func PrivilegesOf(p binfile.Program) *Privileges {
-	now, err := capabilities.OfProcess()
+	process, err := capabilities.OfProcess()
 	if err != nil {
 		return nil
 	}
-	r := &Privileges{Permitted: now.Permitted, Attainable: now.Bounding}
-	if ignored, err := sysinfo.IgnoresCapabilities(p.Path); err != nil || ignored || now.NoGain {
-		r.Attainable = 0
+
+	ignored, err := sysinfo.IgnoresCapabilities(p.Path)
+	fileCanGrant := err == nil && !ignored && !process.NoGain
+	if !fileCanGrant {
+		return &Privileges{Permitted: process.Permitted}
 	}
-	return r
+	return &Privileges{Permitted: process.Permitted, Attainable: process.Bounding}
 }
 
 // Expected returns the capabilities that the next process must have: the file capabilities of path that this process
 // also had at Boot. The set is empty if either is unknown.
-func (r *Privileges) Expected(path string) capabilities.Set {
-	if r == nil {
+func (p *Privileges) Expected(path string) capabilities.Set {
+	if p == nil {
 		return 0
 	}
-	of, err := capabilities.OfFile(path)
+	granted, err := capabilities.OfFile(path)
 	if err != nil {
 		return 0
 	}
-	return of & r.Permitted
+	return granted & p.Permitted
 }
 
 // lacks returns the expected capabilities that this process is missing, except those that its environment makes
 // unattainable.
-func (r *Privileges) lacks(expected capabilities.Set) capabilities.Set {
-	if r == nil {
+func (p *Privileges) lacks(expected capabilities.Set) capabilities.Set {
+	if p == nil {
 		return 0
 	}
-	return expected & r.Attainable &^ r.Permitted
+	attainable := expected & p.Attainable
+	return attainable &^ p.Permitted
 }
 
-// unfit checks this process as the new binary of j. If it reports a different version than in its probe or has lost
-// capabilities, unfit describes that in a phrase that follows the version in a message. Otherwise it returns "".
-func (s *Started) unfit(j journal.Journal) string {
+// selfCheck checks this process as the new binary of j. If it reports a different version than in its probe or has
+// lost capabilities, selfCheck describes that in a phrase that follows the version in a message. Otherwise it returns
+// "".
+func (s *Started) selfCheck(j journal.Journal) string {
 	if j.Guard == nil {
 		return ""
 	}
-	if v := s.Identity.Version; v != j.NewVersion && j.NewVersion != "" {
-		return fmt.Sprintf("reports version %q, not %q", v, j.NewVersion)
+	if j.NewVersion != "" && s.Identity.Version != j.NewVersion {
+		return fmt.Sprintf("reports version %q, not %q", s.Identity.Version, j.NewVersion)
 	}
 	if lost := s.Privileges.lacks(j.Guard.Capabilities); lost != 0 {
 		return fmt.Sprintf("runs without %v, which the previous binary had", lost)

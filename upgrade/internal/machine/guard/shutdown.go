@@ -36,10 +36,10 @@ type Server struct {
 }
 
 // SetServer registers the application's shutdown hooks.
-func (t *trial) SetServer(h *Server) {
+func (t *trial) SetServer(server *Server) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.app = h
+	t.app = server
 }
 
 // server returns the application's shutdown hooks, or nil before they are registered.
@@ -49,9 +49,9 @@ func (t *trial) server() *Server {
 	return t.app
 }
 
-// running returns the hooks with which a rollback drains and stops the application, or nil if the application has not
-// called Run yet.
-func (t *trial) running() *Server {
+// runningServer returns the hooks with which a rollback drains and stops the application, or nil if the application
+// has not called Run yet.
+func (t *trial) runningServer() *Server {
 	if !t.hasRun() {
 		return nil
 	}
@@ -60,8 +60,8 @@ func (t *trial) running() *Server {
 
 // execFunc returns the function that execs a binary with the application's sockets, or nil if there is none.
 func (t *trial) execFunc() func(ctx context.Context, path string) error {
-	if h := t.server(); h != nil {
-		return h.Exec
+	if server := t.server(); server != nil {
+		return server.Exec
 	}
 	return nil
 }
@@ -70,25 +70,32 @@ func (t *trial) execFunc() func(ctx context.Context, path string) error {
 // failure. If the application was stopped, Run then returns an error. Otherwise it keeps serving, but takes no further
 // part in upgrades.
 func (s *Started) reexec(why journal.Failure) error {
-	undo, err := s.stopApplication(why)
+	undoDrain, err := s.stopApplication(why)
 	if err != nil {
 		s.Watchdog.Over()
 		return err
 	}
+
 	err = s.StartOver()
-	h := s.Trial.running()
-	if h == nil || !h.Stops {
+
+	// The exec has failed. An application that can resume keeps serving.
+	server := s.Trial.runningServer()
+	canResume := server == nil || !server.Stops
+	if canResume {
 		s.Watchdog.Over()
-		undo()
-		if h != nil {
-			h.Log.Error("the previous binary was restored, but could not be started; start the server again", "error", err)
+		undoDrain()
+		if server != nil {
+			server.Log.Error("the previous binary was restored, but could not be started; start the server again",
+				"error", err)
 		}
 		return err
 	}
-	// Leave the watchdog running, so that it starts the installed binary when this process exits.
-	h.Dead(fmt.Errorf("the previous binary was restored and the application stopped, but the binary could not be started: %w; start the server again", err))
-	if !h.AwaitParked() {
-		s.Exit(1)
+
+	// Any other has to exit. Leave the watchdog running, so that it then starts the installed binary.
+	server.Dead(fmt.Errorf("the previous binary was restored and the application stopped, "+
+		"but the binary could not be started: %w; start the server again", err))
+	if !server.AwaitParked() {
+		s.Exit(1) // Run hangs, and would never return that error
 	}
 	return err
 }
@@ -96,27 +103,31 @@ func (s *Started) reexec(why journal.Failure) error {
 // stopApplication drains clients and stops the application for a rollback, if Run has been called. undo admits clients
 // again. It returns errEnding if the process is already shutting down.
 func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) {
-	h := s.Trial.running()
-	if h == nil {
+	server := s.Trial.runningServer()
+	if server == nil {
 		return func() {}, nil
 	}
-	h.Log.Warn("this binary has failed, rolling back to the previous one", "which", why.Why)
+	server.Log.Warn("this binary has failed, rolling back to the previous one", "which", why.Why)
+
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	go s.heartbeat(ctx, cancel)
-	h.Leave()
-	h.AwaitParked() // Run may be in the middle of its own Drain
+
+	server.Leave()
+	server.AwaitParked() // Run may be in the middle of its own Drain
 
 	// If requests hang, waiting for them only prolongs the outage, and Stop will probably hang too.
-	hooks := ctx
+	hookCtx := ctx
 	if s.Trial.hangs.Load() {
-		hooks = cutoff.Hang(ctx)
+		hookCtx = cutoff.Hang(ctx)
 	}
-	undo = h.Drain(hooks)
+
+	undo = server.Drain(hookCtx)
 	if s.exiting() {
 		return undo, errEnding // the application stops itself
 	}
-	h.Stop(hooks)
+
+	server.Stop(hookCtx)
 	if s.exiting() {
 		return undo, errEnding
 	}
@@ -128,21 +139,23 @@ func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) 
 func (s *Started) exiting() bool {
 	select {
 	case <-s.Trial.Over:
+		return true
 	case <-s.Process.Gone:
+		return true
 	default:
 		return false
 	}
-	return true
 }
 
 // heartbeat keeps notifying the watchdog that a rollback is in progress, until ctx is done. It cancels ctx if the
 // process begins to shut down for another reason.
 func (s *Started) heartbeat(ctx context.Context, cancel context.CancelCauseFunc) {
-	again := time.NewTicker(RollbackTimeout / 4)
-	defer again.Stop()
+	ticker := time.NewTicker(RollbackTimeout / 4)
+	defer ticker.Stop()
+
 	for {
 		select {
-		case <-again.C:
+		case <-ticker.C:
 			s.Watchdog.Say(MsgRollingBack)
 		case <-s.Trial.Over:
 			cancel(errEnding)
@@ -164,25 +177,31 @@ const WaitsEnv = "LEADERLAST_WAITS"
 // hasStandby reports whether the old process of a hand-over is still alive and waiting to take over again. If so, a
 // failing binary only has to exit, and that process rolls back.
 func (s *Started) hasStandby(j journal.Journal) bool {
-	pid, boot, _ := strings.Cut(s.waits, ":")
-	return j.Waits != "" && boot == j.Waits && pid == strconv.Itoa(s.Parent())
+	parentPID, bootID, _ := strings.Cut(s.waits, ":")
+	if j.Waits == "" || bootID != j.Waits {
+		return false // this turn's old process has not started this one
+	}
+	return parentPID == strconv.Itoa(s.Parent()) // a process gets another parent when its own exits
 }
 
 // yieldToStandby records the failure in the journal, stops the application and exits. The old process of the hand-over
 // sees the exit and performs the rollback.
 func (s *Started) yieldToStandby(why journal.Failure) error {
-	fail := func(j *journal.Journal) { j.Failure = why }
-	err := s.Journal.Seal(fail)
+	recordFailure := func(j *journal.Journal) { j.Failure = why }
+	err := s.Journal.Seal(recordFailure)
 	if s.lacksDescriptors(err) { // the exit is enough, and the log has the reason
-		err = s.Journal.SealInMemory(fail)
+		err = s.Journal.SealInMemory(recordFailure)
 	}
 	if err != nil {
-		return fmt.Errorf("upgrade: %s, and the previous process could not be notified: %w", s.describeFailure(why), err)
+		return fmt.Errorf("upgrade: %s, and the previous process could not be notified: %w",
+			s.describeFailure(why), err)
 	}
+
 	if _, err := s.stopApplication(why); err != nil {
 		return fmt.Errorf("upgrade: %s: %w", s.describeFailure(why), err)
 	}
+
 	s.Trial.End()
-	s.Exit(1)
+	s.Exit(1) // returns only in tests
 	return fmt.Errorf("upgrade: %s; the previous process takes over again", s.describeFailure(why))
 }

@@ -9,11 +9,11 @@ import (
 // OnTrial reports whether this binary has yet to be confirmed or rolled back. A failed attempt to roll back also ends
 // the trial.
 func (s *Started) OnTrial() bool {
-	j := s.Journal.Now()
-	t := s.Trial
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return s.UpgradedFrom != "" && !t.settled && !j.Confirmed
+	confirmed := s.Journal.Now().Confirmed
+
+	s.Trial.mu.Lock()
+	defer s.Trial.mu.Unlock()
+	return s.UpgradedFrom != "" && !s.Trial.settled && !confirmed
 }
 
 // EverReached reports whether this process has successfully read the shared upgrade record at least once.
@@ -31,18 +31,41 @@ func (t *trial) Settle() {
 	t.settled = true
 }
 
+// A standing is the state of a trial, as far as this process can judge it.
+type standing int
+
+const (
+	standingOpen   standing = iota // the trial continues, or its rollback has begun
+	standingPassed                 // the binary has been healthy for MinHealthy
+	standingStuck                  // it has not, and has missed its deadline, but cannot be rolled back
+)
+
 // Standing evaluates the trial against the limits g. passed means that the binary has been healthy for MinHealthy.
 // stays means that it has not, and has missed its deadline, but cannot be rolled back.
 func (s *Started) Standing(g journal.Guard) (passed, stays bool) {
-	j := s.Journal.Now()
-	t := s.Trial
+	current := s.standing(g)
+	return current == standingPassed, current == standingStuck
+}
+
+// standing evaluates the trial against the limits g.
+func (s *Started) standing(g journal.Guard) standing {
+	state := s.Journal.Now()
 	now := time.Now()
-	if j.Phase == journal.PhaseReturning {
-		return false, false
+	if state.Phase == journal.PhaseReturning {
+		return standingOpen
 	}
-	stays = (!j.TrialReversible() || t.StuckReason() != "") && !now.Before(t.deadline(g, s.At, now))
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	passed = !t.healthySince.IsZero() && t.healthyFor(now) >= g.MinHealthy
-	return passed, stays && !passed
+
+	cannotRollBack := !state.TrialReversible() || s.Trial.StuckReason() != ""
+	missedDeadline := !now.Before(s.Trial.deadline(g, s.At, now))
+
+	s.Trial.mu.Lock()
+	defer s.Trial.mu.Unlock()
+	switch {
+	case s.Trial.hasStayedHealthy(g.MinHealthy, now):
+		return standingPassed
+	case missedDeadline && cannotRollBack:
+		return standingStuck
+	default:
+		return standingOpen
+	}
 }

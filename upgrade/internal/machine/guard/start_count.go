@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -36,113 +35,140 @@ func countedByProbe() bool { return startup.Getenv(BegunEnv) == strconv.Itoa(os.
 // to report.
 func Begin(id Identity, back RestoreFunc) {
 	finishRollback(id, back)
-	at, j, guarded := guardedStart(os.Args)
+
+	location, state, guarded := guardedStart(os.Args)
 	if !guarded {
 		return
 	}
-	trace := crashlog.Trace{Program: at, Run: j.Run}
+
+	trace := crashlog.Trace{Program: location, Run: state.Run}
 	switch {
-	case j.Phase == journal.PhaseReturning:
+	case state.Phase == journal.PhaseReturning: // the trial has failed
 		trace.End()
-	case !j.Idle():
+	case !state.Idle(): // a turn or trial is in progress
 		trace.Start()
-	case j.Bake.Active():
-		crashlog.CatchPanics(at)
+	case state.Bake.Active(): // the accepted binary is observed
+		crashlog.CatchPanics(location)
 	}
-	p, err := binfile.Find()
+
+	program, err := binfile.Find()
 	if err != nil {
 		return
 	}
-	untilBoot.begin(p)
+	untilBoot.begin(program)
+
 	if !countedByProbe() && !MonitoredExternally() {
 		s := NewStarted(id)
 		s.Back = back
 		s.ProcessID = processID()
-		s.Lock, _ = sysinfo.Hold(p)
-		sysinfo.AwaitStart(p)
-		s.BeginAs(p)
+		s.Lock, _ = sysinfo.Hold(program)
+		sysinfo.AwaitStart(program)
+		s.BeginAs(program)
 	}
 
-	isServer := countedByProbe() || MonitoredExternally() // rather than a second process beside it
+	// If BeginAs has not counted this start, it may be a second process beside the server.
+	isServer := countedByProbe() || MonitoredExternally()
 	if isServer {
-		crashlog.ForgetStop(at, 0) // it concerned the preceding process
-		crashlog.MarkStops(at)
+		crashlog.ForgetStop(location, 0) // it concerned the preceding process
+		crashlog.MarkStops(location)
 	}
 }
 
 // MonitoredExternally reports whether a watchdog or the old process of a hand-over monitors this process. It ignores
 // environment variables that were meant for another process.
 func MonitoredExternally() bool {
-	waits, _, _ := strings.Cut(startup.Getenv(WaitsEnv), ":")
+	// WaitsEnv begins with the PID of its recipient's parent.
+	parentPID, _, _ := strings.Cut(startup.Getenv(WaitsEnv), ":")
+	if parentPID == strconv.Itoa(os.Getppid()) {
+		return true
+	}
+
+	// WatchdogEnv ends with the PID of its recipient.
 	link := startup.Getenv(WatchdogEnv)
-	return waits == strconv.Itoa(os.Getppid()) || link[strings.LastIndexByte(link, ':')+1:] == strconv.Itoa(os.Getpid())
+	serverPID := link[strings.LastIndexByte(link, ':')+1:]
+	return serverPID == strconv.Itoa(os.Getpid())
 }
 
 // guardedStart loads the running binary's journal, and reports whether a start with args must be counted: it is the
 // server, and is on trial or monitored for crashes. Without a journal, which is the common case, no other file is read.
-func guardedStart(args []string) (p binfile.Program, j journal.Journal, guarded bool) {
+// location has only the binary's path.
+func guardedStart(args []string) (location binfile.Program, state journal.Journal, guarded bool) {
 	path, err := os.Executable()
-	if err == nil {
-		p.Path, err = filepath.EvalSymlinks(path)
+	if err != nil {
+		return location, state, false
 	}
-	if err == nil {
-		j, err = journal.Load(p)
+	location.Path, err = filepath.EvalSymlinks(path)
+	if err != nil {
+		return location, state, false
 	}
+	state, err = journal.Load(location)
+	if err != nil {
+		return location, state, false
+	}
+
+	onTrial := !state.Confirmed && state.Guard.OfServer(args)
+	observed := state.Bake.OfServer(args)
 	// After a rollback for crashes, the previous binary is monitored to see whether it crashes too.
-	relapse := j.Setback.Symptom == journal.Crashes && j.LastGuard.OfServer(args)
-	return p, j, err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args) || relapse)
+	mayRelapse := state.Setback.Symptom == journal.Crashes && state.LastGuard.OfServer(args)
+	return location, state, onTrial || observed || mayRelapse
 }
 
 // BeginAs counts this start of the binary p in the journal, so that repeated crashes lead to a rollback. If the binary
 // is not being monitored, it closes p and its lock. Tests call it instead of Begin.
 func (s *Started) BeginAs(p binfile.Program) {
 	s.Program = p
-	if !s.countEarly() { // Boot opens and locks the binary again
+	if !s.countEarly() {
+		// Boot opens and locks the binary again.
 		s.Lock.Close()
 		p.Close()
+		return
 	}
+
+	// Leave the lock to Boot, and keep it from counting this start again.
+	probeLock.Store(s.Lock)
+	startup.Setenv(BegunEnv, strconv.Itoa(os.Getpid()))
 }
 
 // countEarly counts this start in the journal before Boot, so that even a binary that crashes while reading its flags
 // is rolled back in the end. If a rollback is already due, countEarly performs it. It reports whether the start was
 // counted.
 func (s *Started) countEarly() bool {
-	j, err := s.Journal.Open(s.Program)
+	state, err := s.Journal.Open(s.Program)
 	if err != nil {
 		return false
 	}
-	f, err := s.Look(j, false) // Boot performs the self-check
+	const unfit = false // Boot performs the self-check
+	found, err := s.Look(state, unfit)
 	if err != nil {
 		return false
 	}
-	switch f.Recovery() {
+
+	switch found.Recovery() {
 	case journal.StartServes:
-		if counted, _ := s.startServing(); !counted {
-			return false
-		}
+		counted, _ := s.startServing()
+		return counted
+
 	case journal.StartRolledBack:
-		if !s.countRelapse() {
-			return false
-		}
+		return s.countRelapse()
+
 	case journal.StartOnTrial:
-		if s.count() != nil {
+		if s.countTrialStart() != nil {
 			return false
 		}
-		time.AfterFunc(j.Guard.Confirm, func() { s.startupTimeout(j.Guard.Confirm) })
+		limit := state.Guard.Confirm
+		time.AfterFunc(limit, func() { s.startupTimeout(limit) })
+		return true
+
 	case journal.StartRollsBack:
-		_ = s.restoreAndRestart(s.failureOf(j, "")) // Boot tries again, and reports the error
-		return false
-	default:
-		return false
+		_ = s.restoreAndRestart(s.failureOf(state, "")) // Boot tries again, and reports the error
 	}
-	probeLock.Store(s.Lock)
-	startup.Setenv(BegunEnv, strconv.Itoa(os.Getpid()))
-	return true
+	return false
 }
 
-// count durably adds this start to the count of short-lived starts that triggers a rollback, unless Probe already has.
-func (s *Started) count() error {
-	if s.counted {
+// countTrialStart durably adds this start to the count of short-lived starts that triggers a rollback, unless Probe
+// already has.
+func (s *Started) countTrialStart() error {
+	if s.countedEarly {
 		return nil
 	}
 	if err := s.Journal.Count(); err != nil {
@@ -153,58 +179,82 @@ func (s *Started) count() error {
 
 // startupTimeout runs when limit has expired, and rolls back the binary if it has not reached Boot.
 func (s *Started) startupTimeout(limit time.Duration) {
-	if countedByProbe() && s.checkRollback() == nil {
-		_ = s.rollBack(journal.CauseUnready.Failure("did not become ready within %v%s", limit, MoreTime))
+	reachedBoot := !countedByProbe() // Boot removes BegunEnv
+	if reachedBoot || s.checkRollback() != nil {
+		return
 	}
+	_ = s.rollBack(journal.CauseUnready.Failure("did not become ready within %v%s", limit, MoreTime))
 }
 
 // markSurvived records that this start has outlived StartTime or was asked to stop. The first call removes the start
-// from the count of short-lived starts, and every call adds to the binary's total unhealthy time.
-//
-// The next start rolls back if that total reaches ConfirmTimeout, since each start may be stopped before its own
-// deadline. It also does if stopped is not zero, which means that the binary was stopped long after it should have
-// become healthy.
+// from the count of short-lived starts, and every call adds to the binary's total unhealthy time. stopped is zero,
+// unless the binary was stopped long after it should have become healthy.
 func (s *Started) markSurvived(stopped journal.Failure) {
-	j := s.Journal.Now()
-	if s.UpgradedFrom == "" || j.Confirmed {
+	state := s.Journal.Now()
+	if s.UpgradedFrom == "" || state.Confirmed {
 		return
 	}
+
 	s.noteIsolation() // record how long the binary has run without ever reaching its fleet's database
-	first, unhealthy := s.Trial.takeUnhealthyTime(j.Guard, s.At, time.Now())
-	if !first && unhealthy == 0 && stopped.Why == "" {
+
+	firstCall, unhealthy := s.Trial.takeUnhealthyTime(state.Guard, s.At, time.Now())
+	hasNews := firstCall || unhealthy != 0 || stopped.Why != ""
+	if !hasNews {
 		return
 	}
+
 	// If the write fails, this start stays counted, and the binary may be rolled back one start early.
 	_ = s.Journal.Edit(func(j *journal.Journal) {
-		if first {
+		if firstCall {
 			j.Starts = max(0, j.Starts-1)
 		}
 		j.Unhealthy += unhealthy
-		if g := j.Guard; g != nil && (stopped.Why != "" || j.Unhealthy >= g.Confirm) {
-			j.Starts = max(j.Starts, g.Limit)
-			j.Failure = cmp.Or(j.Failure, stopped, journal.CauseUnready.Failure(
+		if j.Guard == nil {
+			return // there is no automatic rollback
+		}
+
+		switch {
+		case stopped.Why != "":
+			failNextStart(j, stopped)
+		case j.Unhealthy >= j.Guard.Confirm:
+			// The total counts, since each start may be stopped before its own deadline.
+			failNextStart(j, journal.CauseUnready.Failure(
 				"was unhealthy for a total of %v during its trial%s", j.Unhealthy.Round(time.Second), MoreTime))
 		}
 	})
+}
+
+// failNextStart makes the next start of the binary on trial roll back, by using up its allowed starts. It records why
+// as the reason, unless j has one already. j must have a Guard.
+func failNextStart(j *journal.Journal, why journal.Failure) {
+	j.Starts = max(j.Starts, j.Guard.Limit)
+	if j.Failure == (journal.Failure{}) {
+		j.Failure = why
+	}
 }
 
 // takeUnhealthyTime returns the time since the previous call, or since start, if the binary is currently failing its
 // trial, and otherwise 0. Outages of the record are excluded. first reports whether this is the first call. The caller
 // adds the time to the journal's total, which spans restarts.
 func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first bool, unhealthy time.Duration) {
-	if g != nil && t.verdict(*g, now).Why != "" {
-		unhealthy = g.Lasts // an upper bound, since the process may have been frozen
-	}
+	failing := g != nil && t.verdict(*g, now).Why != ""
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.noted.IsZero() {
-		t.noted = start
+
+	first = !t.uncounted
+	if t.tallied.IsZero() {
+		t.tallied = start
 	}
+
 	outages := t.outages.total(now)
-	unhealthy = max(0, min(unhealthy, now.Sub(t.noted)-(outages-t.outagesAtNoted)))
-	first = !t.lasted
-	t.lasted = true
-	t.noted = now
-	t.outagesAtNoted = outages
+	if failing {
+		elapsed := now.Sub(t.tallied) - (outages - t.outagesAtTallied)
+		unhealthy = max(0, min(elapsed, g.Lasts)) // capped, since the process may have been frozen
+	}
+
+	t.uncounted = true
+	t.tallied = now
+	t.outagesAtTallied = outages
 	return first, unhealthy
 }

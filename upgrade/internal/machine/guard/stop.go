@@ -21,25 +21,37 @@ func overdueAfter(g journal.Guard) time.Duration {
 	return max(limits.OverdueFactor*g.Took, limits.MinOverdue)
 }
 
-// overdue returns the failure to record if the binary on trial is stopped at now, long after it should have become
-// healthy. It returns the zero Failure if the stop is early, the binary is healthy, or the cause may lie elsewhere.
-func (s *Started) overdue(now time.Time) journal.Failure {
-	j := s.Journal.Now()
-	g := j.Guard
+// failureAtStop returns the failure to record if the binary on trial is stopped at now, long after it should have
+// become healthy. It returns the zero Failure if the stop is early, the binary is healthy, or the cause may lie
+// elsewhere.
+func (s *Started) failureAtStop(now time.Time) journal.Failure {
+	state := s.Journal.Now()
+	if !state.TrialCanFail() {
+		return journal.Failure{}
+	}
+
+	guard := *state.Guard
+	if guard.Took == 0 {
+		return journal.Failure{} // the previous binary's startup time is unknown
+	}
 	age := now.Sub(s.At)
-	if !j.TrialCanFail() {
+	if age-s.Trial.outageTotal(now) < overdueAfter(guard) {
 		return journal.Failure{}
 	}
-	knowsStartupTime := g.Took != 0
-	if !knowsStartupTime || age-s.Trial.outageTotal(now) < overdueAfter(*g) {
+
+	fault := s.Trial.fault(guard, now)
+	if fault.Why == "" {
 		return journal.Failure{}
 	}
-	fault := s.Trial.fault(*g, now)
-	if fault.Why == "" || !s.majorityReachable(g.Others) || s.CheckRestorable(context.Background()) != nil {
-		return journal.Failure{}
+	if !s.majorityReachable(guard.Others) {
+		return journal.Failure{} // the binary may be waiting for the other voters
 	}
+	if s.CheckRestorable(context.Background()) != nil {
+		return journal.Failure{} // the next start could not roll back
+	}
+
 	return fault.Reword("was stopped %v after its start, and %s (%s took %v)",
-		age.Round(time.Second), fault.Why, j.OldVersion, g.Took.Round(time.Millisecond))
+		age.Round(time.Second), fault.Why, state.OldVersion, guard.Took.Round(time.Millisecond))
 }
 
 // fault returns why the binary is currently unhealthy through its own fault. It returns the zero Failure if the binary
@@ -47,15 +59,25 @@ func (s *Started) overdue(now time.Time) journal.Failure {
 func (t *trial) fault(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	patience := contactTimeout(g)
-	switch {
-	case t.progressing(g, now):
-		return journal.Failure{}
-	case !t.ran:
+
+	if t.progressing(g, now) {
+		return journal.Failure{} // the startup is slow, but advances
+	}
+	if !t.ran {
 		return journal.CauseUnready.Failure("had not become ready")
-	case !t.shutOutSince.IsZero() && now.Sub(t.shutOutSince) > patience:
+	}
+
+	timeout := contactTimeout(g)
+	if t.shutOutLongerThan(timeout, now) {
 		return journal.CauseOther.Failure("%s", t.shutOutWhy)
-	case t.outages.failing || now.Sub(t.lastRead) > patience || !t.healthySince.IsZero() || t.problem.Why == "":
+	}
+	lostContact := t.outages.failing || now.Sub(t.lastRead) > timeout
+	if lostContact {
+		return journal.Failure{} // the cluster may be at fault
+	}
+
+	healthy := !t.healthySince.IsZero()
+	if healthy || t.problem.Why == "" {
 		return journal.Failure{}
 	}
 	return t.problem.Reword("was not healthy: %s", t.problem.Why)
@@ -63,11 +85,12 @@ func (t *trial) fault(g journal.Guard, now time.Time) journal.Failure {
 
 // dial reports whether address accepts a TCP connection.
 func dial(ctx context.Context, address string) bool {
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}
-	c.Close()
+	conn.Close()
 	return true
 }
 
@@ -77,25 +100,29 @@ func (s *Started) majorityReachable(others []string) bool {
 	if len(others) == 0 {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 	defer cancel()
+
 	answers := make(chan bool, len(others))
 	for _, address := range others {
 		go func() { answers <- s.Dial(ctx, address) }()
 	}
-	need := len(others)/2 + 1
+
+	reachable := 0
 	for range others {
 		if <-answers {
-			need--
+			reachable++
 		}
 	}
-	return need <= 0
+	return reachable > len(others)/2
 }
 
 // logStop warns that the next start will roll back, if the application has provided a logger yet. That start reports
 // the rollback in any case.
 func (s *Started) logStop(why string) {
-	if h := s.Trial.server(); h != nil {
-		h.Log.Warn("this binary is stopping, and the next start rolls back to the previous one", "which", why, "puts_back", s.UpgradedFrom)
+	if server := s.Trial.server(); server != nil {
+		server.Log.Warn("this binary is stopping, and the next start rolls back to the previous one",
+			"which", why, "puts_back", s.UpgradedFrom)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -18,8 +17,8 @@ import (
 
 // A trial tracks the health of a new binary from its start until it is confirmed.
 type trial struct {
-	Over     chan struct{}
-	once     sync.Once
+	Over     chan struct{}        // closed by End
+	once     sync.Once            // guards the closing of Over
 	rejected chan journal.Failure // receives the reason passed to Reject
 	hangs    atomic.Bool          // set by RequestsHang
 
@@ -31,8 +30,8 @@ type trial struct {
 	problem      journal.Failure // why the binary was last unhealthy
 
 	outages outages
-	// The outage totals at the times healthySince, lastProgress, noted and prolonged.
-	outagesAtHealthy, outagesAtProgress, outagesAtNoted, outagesAtProlonged time.Duration
+	// The outage totals at the times healthySince, lastProgress, tallied and prolonged.
+	outagesAtHealthy, outagesAtProgress, outagesAtTallied, outagesAtProlonged time.Duration
 
 	prolonged time.Time // when canary analysis last kept a healthy binary on trial; zero if never
 
@@ -41,8 +40,8 @@ type trial struct {
 	shutOutSince time.Time // since when the member cannot join a reachable cluster; otherwise zero
 	shutOutWhy   string    // the reason, as a phrase that follows the version
 
-	lasted bool      // this start has been removed from the count
-	noted  time.Time // the journal includes the unhealthy time up to this point
+	uncounted bool      // this start has been removed from the count
+	tallied   time.Time // the journal includes the unhealthy time up to this point
 
 	settled bool // the binary was confirmed, or its rollback failed
 
@@ -63,7 +62,7 @@ func (t *trial) Runs() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.ran = true
-	t.outages.note(time.Now(), false, false)
+	t.outages.noteSuccess(time.Now())
 }
 
 // hasRun reports whether the application has called Run.
@@ -80,7 +79,7 @@ func (t *trial) Reached(now time.Time) {
 	defer t.mu.Unlock()
 	t.lastRead = now
 	t.shutOutSince = time.Time{}
-	t.outages.note(now, false, false)
+	t.outages.noteSuccess(now)
 }
 
 // Judged records the result of a health check of the binary on trial, to track how long it has been continuously
@@ -88,22 +87,33 @@ func (t *trial) Reached(now time.Time) {
 func (t *trial) Judged(now time.Time, trouble journal.Failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch {
-	case trouble.Why != "":
+
+	if trouble.Why != "" {
 		t.healthySince = time.Time{}
 		t.problem = trouble
-	case t.healthySince.IsZero():
-		t.healthySince, t.outagesAtHealthy = now, t.outages.total(now)
+		return
+	}
+
+	if t.healthySince.IsZero() { // the binary has just become healthy
+		t.healthySince = now
+		t.outagesAtHealthy = t.outages.total(now)
 	}
 }
 
-// healthyFor returns how long the binary has been continuously healthy. An outage of the record neither resets nor adds
-// to that time. t.mu must be held.
-func (t *trial) healthyFor(now time.Time) time.Duration {
+// hasStayedHealthy reports whether the binary has been continuously healthy for at least d. An outage of the record
+// neither resets nor adds to that time. t.mu must be held.
+func (t *trial) hasStayedHealthy(d time.Duration, now time.Time) bool {
 	if t.healthySince.IsZero() {
-		return 0
+		return false
 	}
-	return now.Sub(t.healthySince) - (t.outages.total(now) - t.outagesAtHealthy)
+	paused := t.outages.total(now) - t.outagesAtHealthy
+	return now.Sub(t.healthySince)-paused >= d
+}
+
+// shutOutLongerThan reports whether the member has been unable to join a reachable cluster for more than d. t.mu must
+// be held.
+func (t *trial) shutOutLongerThan(d time.Duration, now time.Time) bool {
+	return !t.shutOutSince.IsZero() && now.Sub(t.shutOutSince) > d
 }
 
 // contactTimeout returns how long the record may go unread before it counts as unreachable.
@@ -127,41 +137,66 @@ func (s *Started) StillStarting() {
 // g.Confirm, not counting outages of the record. Such a binary is slow rather than hung, and is not rolled back yet.
 // t.mu must be held.
 func (t *trial) progressing(g journal.Guard, now time.Time) bool {
-	return now.Before(t.replayDeadline(g)) ||
-		!t.lastProgress.IsZero() && now.Sub(t.lastProgress)-(t.outages.total(now)-t.outagesAtProgress) < g.Confirm
+	if now.Before(t.replayDeadline(g)) {
+		return true
+	}
+	if t.lastProgress.IsZero() {
+		return false
+	}
+	paused := t.outages.total(now) - t.outagesAtProgress
+	return now.Sub(t.lastProgress)-paused < g.Confirm
 }
 
-// verdict returns why an unconfirmed binary must be rolled back at its deadline. It returns the zero Failure if the
-// binary is healthy and only waiting for other members, is still starting, or has lost contact with the cluster. Being
-// unable to join a reachable cluster does count as a failure.
+// verdict returns why an unconfirmed binary must be rolled back at its deadline, or the zero Failure if it may stay on
+// trial.
 func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	patience := contactTimeout(g)
-	since := "its start"
-	if !t.lastProgress.IsZero() {
-		since = "it last reported that it was still starting"
-	}
-	if t.prolonged.After(t.lastProgress) {
-		since = "it was last healthy"
-	}
-	switch {
-	case t.progressing(g, now), !t.prolonged.IsZero() && now.Sub(t.prolonged) < g.Confirm:
+
+	// The binary is still starting, or canary analysis has restarted its countdown.
+	recentlyProlonged := !t.prolonged.IsZero() && now.Sub(t.prolonged) < g.Confirm
+	if t.progressing(g, now) || recentlyProlonged {
 		return journal.Failure{}
-	case !t.ran && t.lastProgress.IsZero():
-		return journal.CauseUnready.Failure("did not become ready within %v", g.Confirm)
-	case !t.ran:
+	}
+
+	since := t.describeCountdownStart()
+	if !t.ran {
+		if t.lastProgress.IsZero() {
+			return journal.CauseUnready.Failure("did not become ready within %v", g.Confirm)
+		}
 		return journal.CauseUnready.Failure("did not become ready within %v after %s", g.Confirm, since)
-	case now.Sub(t.lastRead) > patience && !t.shutOutSince.IsZero() && now.Sub(t.shutOutSince) > patience:
-		return journal.CauseOther.Failure("%s, %v after %s", t.shutOutWhy, g.Confirm, since)
-	case now.Sub(t.lastRead) > patience:
+	}
+
+	// Losing contact with the cluster is no failure, but being unable to join a reachable cluster is.
+	timeout := contactTimeout(g)
+	if now.Sub(t.lastRead) > timeout {
+		if t.shutOutLongerThan(timeout, now) {
+			return journal.CauseOther.Failure("%s, %v after %s", t.shutOutWhy, g.Confirm, since)
+		}
 		return journal.Failure{}
-	case !t.healthySince.IsZero() && t.healthyFor(now) >= g.MinHealthy:
-		return journal.Failure{}
-	case t.problem.Why != "":
+	}
+
+	if t.hasStayedHealthy(g.MinHealthy, now) {
+		return journal.Failure{} // the binary is only waiting for other members
+	}
+	if t.problem.Why != "" {
 		return t.problem.Reword("%s, %v after %s", t.problem.Why, g.Confirm, since)
 	}
-	return journal.CauseUnready.Failure("did not stay healthy for %v within %v after %s", g.MinHealthy, g.Confirm, since)
+	return journal.CauseUnready.Failure("did not stay healthy for %v within %v after %s",
+		g.MinHealthy, g.Confirm, since)
+}
+
+// describeCountdownStart names the event that last started the countdown, as a phrase that follows "after". t.mu must
+// be held.
+func (t *trial) describeCountdownStart() string {
+	switch {
+	case t.prolonged.After(t.lastProgress):
+		return "it was last healthy"
+	case !t.lastProgress.IsZero():
+		return "it last reported that it was still starting"
+	default:
+		return "its start"
+	}
 }
 
 // minRecheck keeps the guard from spinning while an outage puts off a deadline that is near.
@@ -170,69 +205,99 @@ const minRecheck = 100 * time.Millisecond
 // watch runs the trial's timers until the trial ends. It removes this start from the count of short-lived starts once
 // it has survived g.Lasts, and rolls back if the binary is rejected or is unhealthy at its deadline.
 func (s *Started) watch(g journal.Guard) {
-	lasts := time.NewTimer(g.Lasts)
-	confirm := time.NewTimer(s.firstCheck(g))
-	defer lasts.Stop()
-	defer confirm.Stop()
+	survived := time.NewTimer(g.Lasts)
+	deadline := time.NewTimer(s.firstCheck(g))
+	defer survived.Stop()
+	defer deadline.Stop()
+
 	for {
 		select {
 		case <-s.Trial.Over:
 			return
+
 		case <-s.Process.Gone:
 			return
+
 		case why := <-s.Trial.rejected:
 			if err := s.rollBack(why); err != nil {
 				s.Trial.fail(err)
 			}
 			return
-		case <-lasts.C:
+
+		case <-survived.C:
 			// Once canary analysis has prolonged the trial, the start stays counted, so that late crashes add up too.
 			if !s.keepCount() {
 				s.markSurvived(journal.Failure{})
 			}
-			lasts.Reset(g.Lasts)
-		case <-confirm.C:
+			survived.Reset(g.Lasts)
+
+		case <-deadline.C:
+			// Progress or an outage may have moved the deadline.
 			if left := time.Until(s.deadline(g)); left > 0 {
 				s.Watchdog.Say(MsgExtend) // restart the watchdog's countdown
-				confirm.Reset(max(left, minRecheck))
+				deadline.Reset(max(left, minRecheck))
 				continue
 			}
-			why := s.Trial.verdict(g, time.Now())
-			j := s.Journal.Now()
-			// Isolated: the binary has never reached its fleet's database, although the application has called Run.
-			advice := MoreTime
-			isolated := s.Isolated() && s.Trial.hasRun()
-			if isolated {
-				why = journal.CauseOther.Failure(whyIsolated)
-				advice = ""
+
+			if over := s.enforceDeadline(g); over {
+				return
 			}
-			if why.Why != "" && s.OutOfDescriptors() {
-				why = journal.CauseOther.Failure(whyExhausted)
-				advice = ""
-				isolated = false
-			}
-			rollsBack := why.Why != "" && j.TrialReversible()
-			// After a hand-over, the old process may be standing by to take over again. It checks the files itself.
-			if rollsBack && !s.hasStandby(j) {
-				if err := s.checkRollback(); err != nil {
-					rollsBack = false
-					s.Trial.setStuck(fmt.Sprintf("%s, and is left in place: %v", why.Why, err))
-				}
-			}
-			if !rollsBack {
-				s.Watchdog.Say(MsgExtend)
-				confirm.Reset(max(g.Confirm/10, time.Second))
-				continue
-			}
-			if isolated {
-				s.excuseIsolation() // mark the binary as suspect, not failed: the database may really be down
-			}
-			if err := s.rollBack(why.Reword("%s%s", why.Why, advice)); err != nil {
-				s.Trial.fail(err)
-			}
-			return
+			s.Watchdog.Say(MsgExtend)
+			deadline.Reset(max(g.Confirm/10, time.Second))
 		}
 	}
+}
+
+// enforceDeadline judges the binary once its deadline has passed, and rolls it back if it has failed. It returns true
+// after an attempt to roll back, and false if the binary stays on trial.
+func (s *Started) enforceDeadline(g journal.Guard) (over bool) {
+	verdict := s.Trial.verdict(g, time.Now())
+	state := s.Journal.Now()
+	found := s.diagnose(verdict)
+	if found.failure.Why == "" || !state.TrialReversible() {
+		return false
+	}
+
+	// After a hand-over, the old process may be standing by to take over again. It checks the files itself.
+	if !s.hasStandby(state) {
+		if err := s.checkRollback(); err != nil {
+			s.Trial.setStuck(fmt.Sprintf("%s, and is left in place: %v", found.failure.Why, err))
+			return false
+		}
+	}
+
+	if found.isolated {
+		s.excuseIsolation() // mark the binary as suspect, not failed: the database may really be down
+	}
+	why := found.failure.Reword("%s%s", found.failure.Why, found.advice)
+	if err := s.rollBack(why); err != nil {
+		s.Trial.fail(err)
+	}
+	return true
+}
+
+// A diagnosis explains why a binary has missed its deadline. It is zero if the binary has not failed.
+type diagnosis struct {
+	failure  journal.Failure
+	advice   string // appended to the reason for the rollback
+	isolated bool   // the failure is that the binary has never reached its fleet's database
+}
+
+// diagnose combines the trial's verdict, which may be zero, with the causes that the trial cannot see.
+func (s *Started) diagnose(verdict journal.Failure) diagnosis {
+	isolated := s.Isolated() && s.Trial.hasRun()
+	if verdict.Why == "" && !isolated {
+		return diagnosis{}
+	}
+
+	// A lack of descriptors would explain any other symptom.
+	if s.OutOfDescriptors() {
+		return diagnosis{failure: journal.CauseOther.Failure(whyExhausted)}
+	}
+	if isolated {
+		return diagnosis{failure: journal.CauseOther.Failure(whyIsolated), isolated: true}
+	}
+	return diagnosis{failure: verdict, advice: MoreTime}
 }
 
 // fail settles the trial after a failed rollback, and stores err for Failure to return.
@@ -259,10 +324,12 @@ func (s *Started) AskedToEnd() {
 	s.Watchdog.Over()
 	s.ExpectExit()
 	if s.UpgradedFrom == "" {
-		return
+		return // the binary has not started on trial
 	}
 	s.Trial.End()
-	why := s.overdue(time.Now())
+
+	// A stop is a failure only if the binary should have been healthy long ago. The next start then rolls back.
+	why := s.failureAtStop(time.Now())
 	s.markSurvived(why)
 	if why.Why != "" && s.Journal.Now().Failure == why {
 		s.logStop(why.Why)
@@ -273,16 +340,19 @@ func (s *Started) AskedToEnd() {
 // crash. If ctx is done, stop returns only after that call; otherwise it cancels the call.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 	s.reportsStops.Store(true)
-	asked := make(chan struct{})
-	stopAfter := context.AfterFunc(ctx, func() {
-		defer close(asked)
+
+	recorded := make(chan struct{})
+	cancelCallback := context.AfterFunc(ctx, func() {
+		defer close(recorded)
 		s.AskedToEnd()
 	})
+
 	return sync.OnceFunc(func() {
-		switch {
-		case !stopAfter():
-			<-asked
-		case ctx.Err() != nil: // ctx has just ended, and the callback was stopped before it ran
+		if cancelled := cancelCallback(); !cancelled {
+			<-recorded // the callback has started, so wait for it
+			return
+		}
+		if ctx.Err() != nil { // ctx has just ended, and the callback was cancelled before it ran
 			s.AskedToEnd()
 		}
 	})
@@ -293,41 +363,51 @@ func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 func (t *trial) ShutOut(now time.Time, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.outages.note(now, true, why != "")
+
+	atFault := why != ""
+	t.outages.noteFailure(now, atFault)
+	t.shutOutWhy = why
+
 	switch {
-	case why == "":
+	case !atFault:
 		t.shutOutSince = time.Time{}
 	case t.shutOutSince.IsZero():
 		t.shutOutSince = now
 	}
-	t.shutOutWhy = why
 }
 
 // CheckRestorable returns an error if the previous binary must not be restored now. It inspects the files again,
 // because since Boot another binary may have been installed manually, or the previous one damaged. In both cases the
 // installed file stays.
 func (s *Started) CheckRestorable(ctx context.Context) error {
-	j := s.Journal.Now()
-	p, err := binfile.At(s.Program.Path)
+	binaries := s.Journal.Now().Binaries()
+
+	installed, err := binfile.At(s.Program.Path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // there is nothing to overwrite
+	case errors.Is(err, fs.ErrNotExist):
+		// There is nothing to overwrite.
 	case err != nil:
 		return err
 	default:
-		defer p.Close()
-		runs, err := j.Binaries().Origin(binfile.Info(p), func() (archive.Digest, error) { return p.Digest(ctx) })
+		defer installed.Close()
+		origin, err := originOf(ctx, installed, binaries)
 		if err != nil {
 			return err
 		}
-		if runs == swap.Foreign {
+		if origin == swap.Foreign {
 			return fmt.Errorf("%s was replaced externally, and is left in place: %w", s.Program.Path, swap.ErrChanged)
 		}
 	}
-	previous, err := swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Binaries())
-	if err == nil && previous != swap.OldBinary {
-		err = errors.New(journal.Found{Previous: previous}.WhyNoRollback())
+
+	previous, err := swap.OriginOfPrevious(&swap.Executable{Program: s.Program}, ctx, binaries)
+	if err != nil {
+		return err
 	}
-	return err
+	if previous != swap.OldBinary {
+		found := journal.Found{Previous: previous}
+		return errors.New(found.WhyNoRollback())
+	}
+	return nil
 }
 
 // setStuck records why a failed binary is left in place, as a phrase that follows its version in a message.

@@ -63,15 +63,17 @@ func (s *Started) reportBoot() {
 	s.Watchdog.Say(MsgReportsClosed)
 	s.Watchdog.Say(MsgBooted)
 	if s.UpgradedFrom != "" {
-		return
+		return // the watchdog monitors the trial
 	}
 	if s.keepsWatchdog() {
 		s.Watchdog.StartHeartbeats()
 		return
 	}
 
+	// This is the watchdog of a restart or rollback. It must not start a server that is stopped before Run.
 	if s.stopCatching == nil {
-		s.interceptStop()() // the watchdog must not start a server that is stopped before Run
+		handleStops := s.interceptStop()
+		handleStops()
 	}
 	s.Watchdog.releaseMissing() // a rollback may have been unable to pass the sockets on
 }
@@ -84,12 +86,13 @@ func (s *Started) keepsWatchdog() bool {
 	return s.Observed() && s.Watchdog.Is(s.Journal.Now().Bake.WatchdogPID)
 }
 
-// Runs records that the application has finished its startup, and called Run. It dismisses the watchdog of a restart or
-// rollback. That one stays so long because the application may refuse to run in a process that it has run in before,
-// as when it finds its own PID file.
+// Runs records that the application has finished its startup, and called Run.
 func (s *Started) Runs() {
 	s.Trial.Runs()
 	s.ResumeMarks()
+
+	// Dismiss the watchdog of a restart or rollback. It stays until now because the application may refuse to run in
+	// a process that it has run in before, as when it finds its own PID file.
 	if !s.keepsWatchdog() {
 		s.Watchdog.Over()
 	}

@@ -53,39 +53,51 @@ type Link struct {
 // its end.
 func NewLink(fd, watchdog int) *Link {
 	unix.SetNonblock(fd, true) // so that deadlines work
-	k := &Link{
-		fd: fd, File: os.NewFile(uintptr(fd), "watcher"), PID: watchdog,
-		holds: make(chan []uint64, 1), Ready: make(chan struct{}), Ended: make(chan struct{}),
+	link := &Link{
+		fd:    fd,
+		File:  os.NewFile(uintptr(fd), "watcher"),
+		PID:   watchdog,
+		holds: make(chan []uint64, 1),
+		Ready: make(chan struct{}),
+		Ended: make(chan struct{}),
 	}
-	go k.readReplies()
-	return k
+	go link.readReplies()
+	return link
 }
 
 // readReplies handles the watchdog's replies until the socket closes, and then reaps the process.
-func (k *Link) readReplies() {
-	defer close(k.Ended)
-	ready := sync.OnceFunc(func() { close(k.Ready) })
-	r := bufio.NewReader(k.File)
+func (l *Link) readReplies() {
+	defer close(l.Ended)
+
+	markReady := sync.OnceFunc(func() { close(l.Ready) })
+	replies := bufio.NewReader(l.File)
 	for {
-		b, err := r.ReadByte()
+		reply, err := replies.ReadByte()
 		if err != nil {
-			break
+			l.reap()
+			return
 		}
-		switch b {
+
+		switch reply {
 		case replyReady:
-			ready()
+			markReady()
 		case ReplyHolds:
-			line, _ := r.ReadString('\n')
+			line, _ := replies.ReadString('\n')
 			held := parseInodes(line)
 			select {
-			case k.holds <- held:
-			default:
+			case l.holds <- held:
+			default: // nobody has waited for the last such reply
 			}
-			go k.reportClosed(held)
+			go l.reportClosed(held)
 		}
 	}
+}
+
+// reap waits for the watchdog to exit, and stores its exit status.
+func (l *Link) reap() {
 	for {
-		if _, err := unix.Wait4(k.PID, &k.ExitStatus, 0, nil); !errors.Is(err, unix.EINTR) {
+		_, err := unix.Wait4(l.PID, &l.ExitStatus, 0, nil)
+		if !errors.Is(err, unix.EINTR) {
 			return
 		}
 	}
@@ -101,33 +113,41 @@ func parseInodes(line string) []uint64 {
 	return inodes
 }
 
-// reportClosed polls the sockets whose inodes are in all, until the watchdog exits, and reports each one that this
+// reportClosed polls the sockets whose inodes are in held, until the watchdog exits, and reports each one that this
 // process closes. The watchdog's copy would otherwise keep the address in use.
-func (k *Link) reportClosed(all []uint64) {
-	open := slices.Clone(all)
-	v := SocketView{Process: "self"}
+func (l *Link) reportClosed(held []uint64) {
+	open := slices.Clone(held)
+	self := SocketView{Process: "self"}
 	ticker := time.NewTicker(PollInterval)
 	defer ticker.Stop()
+
 	for len(open) > 0 {
 		select {
 		case <-ticker.C: // wait first, so as not to slow down startup
-		case <-k.Ended:
+		case <-l.Ended:
 			return
 		}
-		closed, _ := v.Closed(open)
-		for _, inode := range closed {
-			k.Say(MsgClosed + Message(slices.Index(all, inode)))
-		}
+
+		closed, _ := self.Closed(open)
+		l.sayClosed(closed, held)
 		open = slices.DeleteFunc(open, func(inode uint64) bool { return slices.Contains(closed, inode) })
 	}
 }
 
+// sayClosed asks the watchdog to close its copies of the closed sockets. It names each by its position in held, the
+// watchdog's list of inodes.
+func (l *Link) sayClosed(closed, held []uint64) {
+	for _, inode := range closed {
+		l.Say(MsgClosed + Message(slices.Index(held, inode)))
+	}
+}
+
 // awaitHolds waits for the watchdog's reply to MsgBooted, and returns the inodes of its sockets.
-func (k *Link) awaitHolds() (held []uint64, replied bool) {
+func (l *Link) awaitHolds() (held []uint64, replied bool) {
 	select {
-	case held = <-k.holds:
+	case held = <-l.holds:
 		return held, true
-	case <-k.Ended:
+	case <-l.Ended:
 	case <-time.After(replyTimeout):
 	}
 	return nil, false
@@ -135,186 +155,207 @@ func (k *Link) awaitHolds() (held []uint64, replied bool) {
 
 // releaseMissing makes the watchdog close the sockets that this process has not inherited, so that their addresses can
 // be bound again. It follows MsgBooted, and returns once they are closed. A watchdog that does not reply is dismissed.
-func (l *WatchdogConn) releaseMissing() {
-	k := l.Get()
-	if k == nil {
+func (c *WatchdogConn) releaseMissing() {
+	link := c.Get()
+	if link == nil {
 		return
 	}
-	held, replied := k.awaitHolds()
+	held, replied := link.awaitHolds()
 	if !replied {
-		l.Over()
+		c.Over()
 		return
 	}
 
 	self := SocketView{Process: "self"}
 	missing, known := self.Closed(held)
 	if !known {
-		missing = held
+		missing = held // a copy that stays open could keep its address in use
 	}
 	if len(missing) == 0 {
 		return
 	}
 
-	for _, inode := range missing {
-		k.Say(MsgClosed + Message(slices.Index(held, inode)))
-	}
-	k.Say(MsgBooted) // messages are handled in order, so the reply confirms the earlier ones
-	if _, replied := k.awaitHolds(); !replied {
-		l.Over()
+	link.sayClosed(missing, held)
+	link.Say(MsgBooted) // messages are handled in order, so the reply confirms the earlier ones
+	if _, replied := link.awaitHolds(); !replied {
+		c.Over()
 	}
 }
 
 // awaitExit waits for a dismissed watchdog to exit, and kills it after a timeout.
-func (k *Link) awaitExit() {
+func (l *Link) awaitExit() {
 	select {
-	case <-k.Ended:
+	case <-l.Ended:
 	case <-time.After(watchdogExitTimeout):
-		_ = unix.Kill(k.PID, unix.SIGKILL) // not reaped yet, so the PID cannot have been reused
-		<-k.Ended
+		_ = unix.Kill(l.PID, unix.SIGKILL) // not reaped yet, so the PID cannot have been reused
+		<-l.Ended
 	}
 }
 
 // inherit adopts the link to the watchdog that was passed across the last exec, if any.
-func (l *WatchdogConn) inherit() {
+func (c *WatchdogConn) inherit() {
 	fd, watchdog, ok := inheritedLink()
 	startup.Unsetenv(WatchdogEnv)
 	if ok {
 		unix.CloseOnExec(fd)
-		l.Set(NewLink(fd, watchdog))
+		c.Set(NewLink(fd, watchdog))
 	}
 }
 
 // inheritedLink parses WatchdogEnv and returns the socket and PID of the watchdog. ok is false unless the value is
 // valid and meant for this process.
 func inheritedLink() (fd, watchdog int, ok bool) {
-	var n [3]int
-	for i, s := range strings.SplitN(startup.Getenv(WatchdogEnv), ":", len(n)) {
-		var err error
-		if n[i], err = strconv.Atoi(s); err != nil {
-			return 0, 0, false
-		}
-	}
-	if n[2] != os.Getpid() || n[0] < 3 {
+	fields := strings.SplitN(startup.Getenv(WatchdogEnv), ":", 3)
+	if len(fields) != 3 {
 		return 0, 0, false
 	}
-	var st unix.Stat_t
-	if unix.Fstat(n[0], &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFSOCK {
+	fd, fdErr := strconv.Atoi(fields[0])
+	watchdog, watchdogErr := strconv.Atoi(fields[1])
+	server, serverErr := strconv.Atoi(fields[2])
+	if fdErr != nil || watchdogErr != nil || serverErr != nil {
 		return 0, 0, false
 	}
-	return n[0], n[1], true
+
+	if server != os.Getpid() {
+		return 0, 0, false // the variable was meant for another process
+	}
+	if fd <= unix.Stderr || !isSocket(fd) {
+		return 0, 0, false
+	}
+	return fd, watchdog, true
 }
 
-// Set makes k the link to the current watchdog.
-func (l *WatchdogConn) Set(k *Link) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.link = k
+// isSocket reports whether the descriptor fd is an open socket.
+func isSocket(fd int) bool {
+	var stat unix.Stat_t
+	err := unix.Fstat(fd, &stat)
+	return err == nil && stat.Mode&unix.S_IFMT == unix.S_IFSOCK
+}
+
+// Set makes link the link to the current watchdog.
+func (c *WatchdogConn) Set(link *Link) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.link = link
 }
 
 // Get returns the link to the current watchdog, or nil.
-func (l *WatchdogConn) Get() *Link {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.link
+func (c *WatchdogConn) Get() *Link {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.link
 }
 
-// Say sends w to the watchdog, if there is one.
-func (l *WatchdogConn) Say(w Message) {
-	if k := l.Get(); k != nil {
-		k.Say(w)
+// Say sends msg to the watchdog, if there is one.
+func (c *WatchdogConn) Say(msg Message) {
+	if link := c.Get(); link != nil {
+		link.Say(msg)
 	}
 }
 
-// Say sends w to the watchdog. It ignores errors, since the watchdog may have exited.
-func (k *Link) Say(w Message) {
-	k.File.SetWriteDeadline(time.Now().Add(time.Second))
-	_, _ = k.File.Write([]byte{byte(w)})
+// Say sends msg to the watchdog. It ignores errors, since the watchdog may have exited.
+func (l *Link) Say(msg Message) {
+	l.File.SetWriteDeadline(time.Now().Add(time.Second))
+	_, _ = l.File.Write([]byte{byte(msg)})
 }
 
 // StartHeartbeats shows the watchdog that this process is not frozen, until the watchdog exits. It may be called again.
-func (l *WatchdogConn) StartHeartbeats() {
-	if k := l.Get(); k != nil {
-		k.heartbeats.Do(func() { go k.beat() })
+func (c *WatchdogConn) StartHeartbeats() {
+	if link := c.Get(); link != nil {
+		link.heartbeats.Do(func() { go link.beat() })
 	}
 }
 
 // beat sends heartbeats until the watchdog exits.
-func (k *Link) beat() {
-	for k.Say(MsgHeartbeatsOn); ; k.Say(MsgHeartbeat) {
+func (l *Link) beat() {
+	l.Say(MsgHeartbeatsOn)
+	for {
 		select {
-		case <-k.Ended:
+		case <-l.Ended:
 			return
 		case <-time.After(BeatInterval):
+			l.Say(MsgHeartbeat)
 		}
 	}
 }
 
 // Over dismisses the watchdog and waits for it to exit. Its sockets are then closed, so a restarted server can listen
 // again.
-func (l *WatchdogConn) Over() {
-	l.mu.Lock()
-	if l.link != nil {
-		l.dismissed = l.link
-		l.link = nil
+func (c *WatchdogConn) Over() {
+	// Remember the link, so that a concurrent call waits for the exit too.
+	c.mu.Lock()
+	if c.link != nil {
+		c.dismissed = c.link
+		c.link = nil
 	}
-	k := l.dismissed
-	l.mu.Unlock()
-	if k == nil {
+	link := c.dismissed
+	c.mu.Unlock()
+	if link == nil {
 		return
 	}
-	k.Say(MsgDismiss)
-	k.awaitExit()
-	k.File.Close() // only now, so that the descriptor is not reused while it is being read
+
+	link.Say(MsgDismiss)
+	link.awaitExit()
+	link.File.Close() // only now, so that the descriptor is not reused while it is being read
 }
 
 // Hand prepares for an exec: it gives the watchdog copies of the sockets, notifies it, and lets the next binary inherit
 // the link. Call undo if the exec fails.
-func (l *WatchdogConn) Hand() (undo func()) {
-	k := l.Get()
-	if k == nil {
+func (c *WatchdogConn) Hand() (undo func()) {
+	link := c.Get()
+	if link == nil {
 		return func() {}
 	}
-	if k.Lend != nil {
-		_ = k.Lend(k.PID, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
+
+	if link.Lend != nil {
+		_ = link.Lend(link.PID, FirstSocketFD, link.lend) // on failure, clients are refused after a crash
 	}
-	k.Say(MsgExec)
-	startup.Setenv(WatchdogEnv, fmt.Sprintf("%d:%d:%d", k.fd, k.PID, os.Getpid()))
-	unix.FcntlInt(uintptr(k.fd), unix.F_SETFD, 0)
+	link.Say(MsgExec)
+
+	startup.Setenv(WatchdogEnv, fmt.Sprintf("%d:%d:%d", link.fd, link.PID, os.Getpid()))
+	unix.FcntlInt(uintptr(link.fd), unix.F_SETFD, 0) // clear close-on-exec
 	return func() {
-		unix.CloseOnExec(k.fd)
+		unix.CloseOnExec(link.fd)
 		startup.Unsetenv(WatchdogEnv)
 	}
 }
 
 // lend sends the watchdog copies of socket descriptors, and the environment entry that describes them. The copies keep
 // the ports open if the server crashes.
-func (k *Link) lend(variable string, descriptors []int) error {
-	c, err := k.File.SyscallConn()
+func (l *Link) lend(variable string, descriptors []int) error {
+	conn, err := l.File.SyscallConn()
 	if err != nil {
 		return err
 	}
-	text := append([]byte{byte(MsgSockets)}, variable+"\n"...)
-	k.File.SetWriteDeadline(time.Now().Add(time.Second))
-	n := 0
-	sent := error(nil)
-	err = c.Write(func(fd uintptr) bool {
-		n, sent = unix.SendmsgN(int(fd), text, unix.UnixRights(descriptors...), nil, 0)
-		return !errors.Is(sent, unix.EAGAIN)
+	message := append([]byte{byte(MsgSockets)}, variable+"\n"...)
+	rights := unix.UnixRights(descriptors...)
+
+	var sent int
+	var sendErr error
+	l.File.SetWriteDeadline(time.Now().Add(time.Second))
+	waitErr := conn.Write(func(fd uintptr) (done bool) {
+		sent, sendErr = unix.SendmsgN(int(fd), message, rights, nil, 0)
+		return !errors.Is(sendErr, unix.EAGAIN)
 	})
-	if err = errors.Join(err, sent); err == nil && n < len(text) {
-		_, err = k.File.Write(text[n:])
+	if err := errors.Join(waitErr, sendErr); err != nil {
+		return err
+	}
+
+	// The descriptors have gone with the first byte, so an ordinary write can send the rest.
+	if sent < len(message) {
+		_, err = l.File.Write(message[sent:])
 	}
 	return err
 }
 
 // Watched reports whether a watchdog is running.
-func (l *WatchdogConn) Watched() bool {
-	k := l.Get()
-	if k == nil {
+func (c *WatchdogConn) Watched() bool {
+	link := c.Get()
+	if link == nil {
 		return false
 	}
 	select {
-	case <-k.Ended:
+	case <-link.Ended:
 		return false
 	default:
 		return true
@@ -322,17 +363,23 @@ func (l *WatchdogConn) Watched() bool {
 }
 
 // Is reports whether the process pid is running as this server's watchdog.
-func (l *WatchdogConn) Is(pid int) bool {
-	k := l.Get()
-	return k != nil && k.PID == pid && l.Watched()
+func (c *WatchdogConn) Is(pid int) bool {
+	link := c.Get()
+	return link != nil && link.PID == pid && c.Watched()
 }
 
 // LendOnce uses lend, which may be nil, to give the watchdog copies of the sockets, unless it already has them. The
 // copies keep the ports open if the server crashes. Unlike Hand, it is for a server that keeps running.
-func (l *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
-	if k := l.Get(); k != nil && lend != nil && !k.lent.Swap(true) {
-		_ = lend(k.PID, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
-		k.Say(MsgReportsClosed)
-		k.Say(MsgBooted)
+func (c *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
+	link := c.Get()
+	if link == nil || lend == nil {
+		return
 	}
+	if alreadyLent := link.lent.Swap(true); alreadyLent {
+		return
+	}
+
+	_ = lend(link.PID, FirstSocketFD, link.lend) // on failure, clients are refused after a crash
+	link.Say(MsgReportsClosed)
+	link.Say(MsgBooted)
 }

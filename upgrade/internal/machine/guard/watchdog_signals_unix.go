@@ -27,32 +27,45 @@ func endProbeSignals() {
 // intercept catches signals until end is called. handle calls before for the first of them, and then raises it again,
 // so that it has its usual effect. An application that has a handler already gets that signal twice.
 func intercept(before func(), signals ...os.Signal) (handle, end func()) {
-	c := make(chan os.Signal, 1)
-	ended := make(chan struct{})
+	caught := make(chan os.Signal, 1)
 	for _, sig := range signals {
 		if !signal.Ignored(sig) {
-			signal.Notify(c, sig)
+			signal.Notify(caught, sig)
 		}
 	}
+
+	ended := make(chan struct{})
 	end = sync.OnceFunc(func() {
-		signal.Stop(c)
+		signal.Stop(caught)
 		close(ended)
 	})
-	return func() {
-		var sig os.Signal
-		select {
-		case sig = <-c:
-		case <-ended:
-			select {
-			case sig = <-c: // the signal arrived before end was called
-			default:
-				return
-			}
+
+	handle = func() {
+		sig := awaitSignal(caught, ended)
+		if sig == nil {
+			return
 		}
 		before()
 		end()
 		_ = unix.Kill(os.Getpid(), sig.(unix.Signal))
-	}, end
+	}
+	return handle, end
+}
+
+// awaitSignal returns the first signal from caught, or nil if ended is closed before one arrives.
+func awaitSignal(caught <-chan os.Signal, ended <-chan struct{}) os.Signal {
+	select {
+	case sig := <-caught:
+		return sig
+	case <-ended:
+	}
+
+	select {
+	case sig := <-caught: // it arrived before ended was closed
+		return sig
+	default:
+		return nil
+	}
 }
 
 // InterceptSignals dismisses the watchdog before SIGINT, SIGTERM or SIGHUP stops this process. The watchdog then does
@@ -61,35 +74,46 @@ func intercept(before func(), signals ...os.Signal) (handle, end func()) {
 // Probe calls it, and it lasts until Boot; later the application calls AskedToEnd. An application that already has a
 // handler gets the signal twice, which is harmless because nothing is open before Boot.
 func InterceptSignals() {
-	link, _, ok := inheritedLink()
+	fd, _, ok := inheritedLink()
 	if !ok {
 		return
 	}
-	handle, end := intercept(func() {
-		_, _ = unix.Write(link, []byte{byte(MsgDismiss)})
-		hungUp := []unix.PollFd{{Fd: int32(link)}}
-		for late := time.Now().Add(watchdogExitTimeout); hungUp[0].Revents == 0 && time.Now().Before(late); {
-			_, _ = unix.Poll(hungUp, int(watchdogExitTimeout.Milliseconds()))
-		}
-	}, unix.SIGINT, unix.SIGTERM, unix.SIGHUP)
+
+	dismiss := func() { dismissWatchdog(fd) }
+	handle, end := intercept(dismiss, unix.SIGINT, unix.SIGTERM, unix.SIGHUP)
 	stopProbeSignals.Store(&end)
 	go handle()
+}
+
+// dismissWatchdog asks the watchdog at the socket fd to exit, and waits for a limited time until it closes its end.
+func dismissWatchdog(fd int) {
+	_, _ = unix.Write(fd, []byte{byte(MsgDismiss)})
+
+	// If no events are requested, Poll reports only a hang-up or an error. A signal may interrupt it.
+	polled := []unix.PollFd{{Fd: int32(fd)}}
+	deadline := time.Now().Add(watchdogExitTimeout)
+	for polled[0].Revents == 0 && time.Now().Before(deadline) {
+		_, _ = unix.Poll(polled, int(watchdogExitTimeout.Milliseconds()))
+	}
 }
 
 // interceptStop keeps SIGTERM and SIGINT from counting as a crash while the application may have no handler: from Probe
 // until Boot, and from Boot until LeaveSignals. Call it before recording this start in the journal, and call the
 // returned function afterwards; a signal that arrives in between waits.
-func (s *Started) interceptStop() (counted func()) {
-	if s.ProcessID == "" {
+func (s *Started) interceptStop() (handleStops func()) {
+	if s.ProcessID == "" { // the process is simulated
 		return func() {}
 	}
-	handle, end := intercept(func() {
+
+	recordStop := func() {
 		if !s.Booted {
 			_ = s.Journal.Reload() // Boot may have begun to write
 		}
 		s.Watchdog.Over()
 		s.ExpectExit()
-	}, unix.SIGINT, unix.SIGTERM)
+	}
+	handle, end := intercept(recordStop, unix.SIGINT, unix.SIGTERM)
+
 	s.stopCatching = end
 	if !s.Booted {
 		stopProbeSignals.Store(&end)
@@ -103,10 +127,15 @@ func stopWatchdog(pid int) {
 	if pid <= 0 {
 		return
 	}
-	if ended, err := unix.Wait4(pid, nil, unix.WNOHANG, nil); ended != 0 || err != nil { // not a running child
+	reaped, err := unix.Wait4(pid, nil, unix.WNOHANG, nil)
+	isRunningChild := reaped == 0 && err == nil
+	if !isRunningChild {
 		return
 	}
-	for err := unix.Kill(pid, unix.SIGKILL); err == nil || errors.Is(err, unix.EINTR); {
-		_, err = unix.Wait4(pid, nil, 0, nil) // until there is no such child
+
+	// Kill it, and wait until there is no such child.
+	err = unix.Kill(pid, unix.SIGKILL)
+	for err == nil || errors.Is(err, unix.EINTR) {
+		_, err = unix.Wait4(pid, nil, 0, nil)
 	}
 }

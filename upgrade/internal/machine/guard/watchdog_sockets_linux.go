@@ -11,28 +11,34 @@ import (
 // closed returns the socket inodes that no longer appear in /proc/PID/fd; see [SocketView.Closed].
 func (v *SocketView) closed(inodes []uint64) (closed []uint64, known bool) {
 	dir := filepath.Join("/proc", v.Process, "fd")
-	if !slices.ContainsFunc(inodes, func(inode uint64) bool { return socketAt(dir, v.at[inode]) != inode }) {
+
+	// A server may have many descriptors, so scan them only after a change.
+	moved := func(inode uint64) bool { return socketAt(dir, v.at[inode]) != inode }
+	if !slices.ContainsFunc(inodes, moved) {
 		return nil, true
 	}
-	// A server may have many descriptors, so scan them only after a change. Scan twice, since a socket may be
-	// renumbered meanwhile.
+
+	// Each socket counts as closed until a scan finds it. Scan twice, since a socket may be renumbered meanwhile.
 	closed = inodes
 	v.at = make(map[uint64]string, len(inodes))
-	for try := 0; try < 2 && len(closed) > 0; try++ {
+	found := func(inode uint64) bool { return v.at[inode] != "" }
+	for scan := 0; scan < 2 && len(closed) > 0; scan++ {
 		names, err := readNames(dir)
 		if err != nil || len(names) == 0 { // an exiting process has no descriptors at all
 			return nil, false
 		}
+
 		for _, name := range names {
 			if inode := socketAt(dir, name); slices.Contains(closed, inode) {
 				v.at[inode] = name
 			}
 		}
-		closed = slices.DeleteFunc(slices.Clone(closed), func(inode uint64) bool { return v.at[inode] != "" })
+		closed = slices.DeleteFunc(slices.Clone(closed), found)
 	}
 	return closed, true
 }
 
+// readNames returns the names of the entries of dir, unsorted.
 func readNames(dir string) ([]string, error) {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -45,9 +51,14 @@ func readNames(dir string) ([]string, error) {
 // socketAt returns the inode of the socket at descriptor in dir, a /proc/PID/fd directory. It returns 0 for anything
 // else.
 func socketAt(dir, descriptor string) uint64 {
-	to, err := os.Readlink(filepath.Join(dir, descriptor))
-	text, ok := strings.CutPrefix(to, "socket:[")
-	if err != nil || !ok {
+	target, err := os.Readlink(filepath.Join(dir, descriptor))
+	if err != nil {
+		return 0
+	}
+
+	// The link of a socket reads "socket:[inode]".
+	text, isSocket := strings.CutPrefix(target, "socket:[")
+	if !isSocket {
 		return 0
 	}
 	inode, _ := strconv.ParseUint(strings.TrimSuffix(text, "]"), 10, 64)

@@ -10,19 +10,23 @@ import (
 // Withdraw immediately rolls back a binary on trial that knows it cannot start. If excused is set, the binary is not
 // recorded as failed. Withdraw returns only if the rollback fails or does not apply.
 func (s *Started) Withdraw(why journal.Failure, excused bool) error {
-	j := s.Journal.Now()
-	if s.UpgradedFrom == "" || !j.TrialReversible() {
+	state := s.Journal.Now()
+	if s.UpgradedFrom == "" || !state.TrialReversible() {
 		return nil // there is no automatic rollback
 	}
+
 	// After a hand-over, the old process may be standing by to take over again. It checks the files itself.
-	if !s.hasStandby(j) {
+	if !s.hasStandby(state) {
 		if err := s.CheckRestorable(context.Background()); err != nil {
 			return err
 		}
 	}
-	var err error
+
+	// The rollback goes ahead even if the excuse cannot be written.
+	var excuseErr error
 	if excused {
-		err = s.Journal.Edit(func(j *journal.Journal) { j.Excused = true })
+		excuseErr = s.Journal.Edit(func(j *journal.Journal) { j.Excused = true })
 	}
-	return errors.Join(err, s.restoreAndRestart(why))
+	rollbackErr := s.restoreAndRestart(why)
+	return errors.Join(excuseErr, rollbackErr)
 }
