@@ -53,7 +53,8 @@ type LastGood struct {
 
 // Judged returns the analysis of the last turn, whether that was an upgrade or a rollback.
 func (j *Journal) Judged() *Analysis {
-	if j.Analysis.ID == "" && j.Rollback.Analysis.ID != "" {
+	lastWasRollback := j.Analysis.ID == "" && j.Rollback.Analysis.ID != ""
+	if lastWasRollback {
 		return &j.Rollback.Analysis
 	}
 	return &j.Analysis
@@ -61,7 +62,11 @@ func (j *Journal) Judged() *Analysis {
 
 // baselineBytes returns the size of all baselines in j, including the results of a replica.
 func (j *Journal) baselineBytes() int {
-	a := j.Judged()
-	traffic := len(a.Baseline) + len(a.LastGood.Baseline) + len(a.LastGood.AsLeader) + len(j.OldLeader.Baseline)
-	return traffic + len(j.Rollback.Results)
+	analysis := j.Judged()
+	size := len(analysis.Baseline)
+	size += len(analysis.LastGood.Baseline)
+	size += len(analysis.LastGood.AsLeader)
+	size += len(j.OldLeader.Baseline)
+	size += len(j.Rollback.Results)
+	return size
 }

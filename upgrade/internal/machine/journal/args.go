@@ -31,12 +31,13 @@ func sumArgs(key []byte, args []string) string {
 // OfServer reports whether args match the server's command line as recorded in g, which distinguishes a start of the
 // server from a subcommand of the same binary. It returns false if g is nil.
 func (g *Guard) OfServer(args []string) bool {
-	switch {
-	case g == nil || len(args) == 0:
+	if g == nil || len(args) == 0 {
 		return false
-	case g.ArgsSum == "":
+	}
+	if g.ArgsSum == "" { // older library versions store the arguments themselves
 		return slices.Equal(g.Args, args)
 	}
+
 	salt, sum, _ := strings.Cut(g.ArgsSum, ":")
 	key, err := hex.DecodeString(salt)
 	return err == nil && sumArgs(key, args) == sum

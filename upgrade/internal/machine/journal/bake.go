@@ -71,8 +71,12 @@ func (b Bake) Observation() observation.State {
 		return observation.State{}
 	}
 	return observation.Of(observation.Facts{
-		BakeTime: b.Time, SinceRun: b.Time - b.Left, Analyzed: b.Analyzed,
-		Crashing: b.Crashing, Alarmed: b.Alarm != "", Vouched: b.Vouched,
+		BakeTime: b.Time,
+		SinceRun: b.Time - b.Left,
+		Analyzed: b.Analyzed,
+		Crashing: b.Crashing,
+		Alarmed:  b.Alarm != "",
+		Vouched:  b.Vouched,
 	})
 }
 
@@ -137,13 +141,19 @@ func (b Bake) Period() string {
 func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 	cleanInWatch := exit == crashlog.ExitClean && b.IsWatch()
 	crashed = exit != crashlog.ExitRequested && !cleanInWatch
-	b.Snapshot.Taking, b.Snapshot.Crashed = false, b.Snapshot.Crashed || crashed && b.Snapshot.Taking
+
+	if crashed && b.Snapshot.Taking {
+		b.Snapshot.Crashed = true
+	}
+	b.Snapshot.Taking = false
 	b.Running = false
 	b.Recovering = crashed
 	if !crashed {
 		return false
 	}
-	b.Crashes, b.CrashedAt = b.Crashes+1, time.Now().UTC()
+
+	b.Crashes++
+	b.CrashedAt = time.Now().UTC()
 	if exit == crashlog.ExitPanic {
 		b.Panics++
 	}
@@ -153,6 +163,7 @@ func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 	if b.Leader.Leads { // crashes as the leader have their own limit
 		b.Leader.Crashes++
 	}
+
 	b.Crashing = b.Alarming()
 	return true
 }
@@ -168,18 +179,23 @@ func (j *Journal) ExpectKill() {
 
 // Alarming reports whether the crashes have been enough for an alarm.
 func (b Bake) Alarming() bool {
-	return b.Panics > 0 || b.Crashes >= limits.AlarmCrashes || b.Crashes == 1 && b.Limit == 1
+	firstCrashIsLimit := b.Crashes == 1 && b.Limit == 1
+	return b.Panics > 0 || b.Crashes >= limits.AlarmCrashes || firstCrashIsLimit
 }
 
-// Fail records why the machine is rolling back an accepted binary. During the run, a watch ends with that, and the run
-// fails. Afterwards it becomes a failed bake time, for which every library version rolls back the other members too.
+// Fail records why the machine is rolling back an accepted binary.
 func (b *Bake) Fail(why string) {
-	if b.Restored { // the other members must not follow
+	switch {
+	case b.Restored:
+		// A rollback has failed. End the observation, since the other members must not follow.
 		b.Lapses = time.Time{}
-	} else if b.Observation().Late {
+	case b.Observation().Late:
+		// After the run, a watch becomes a failed bake time, for which every library version rolls back the other
+		// members too.
 		b.Time = limits.ObservationTime
 		b.Left = limits.ObservationTime
-	} else if b.IsWatch() {
+	case b.IsWatch():
+		// During the run, a watch ends, and the run fails.
 		b.Lapses = time.Time{}
 	}
 	b.Failed = why
@@ -188,9 +204,17 @@ func (b *Bake) Fail(why string) {
 // OfServer reports whether the bake time is in progress and args match the server's command line. Other starts of the
 // binary are subcommands, whose exits are not crashes.
 func (b Bake) OfServer(args []string) bool {
-	return b.Active() && (&Guard{ArgsSum: b.ArgsSum}).OfServer(args)
+	server := Guard{ArgsSum: b.ArgsSum}
+	return b.Active() && server.OfServer(args)
 }
 
-// Bakes reports whether crashes of the installed binary count against its bake time. They still count while the next
-// turn is only preparing, or a server that can no longer start would never roll back.
-func (j Journal) Bakes() bool { return j.Bake.Active() && (j.Idle() || j.Phase == PhaseClaimed) }
+// Bakes reports whether crashes of the installed binary count against its bake time.
+func (j Journal) Bakes() bool {
+	if !j.Bake.Active() {
+		return false
+	}
+
+	// They still count while the next turn is only preparing, or a server that can no longer start would never roll
+	// back.
+	return j.Idle() || j.Phase == PhaseClaimed
+}

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +17,9 @@ import (
 func (j Journal) counted() Journal {
 	j.Starts++
 	j.NoteInstalled()
-	j.Trouble = cmp.Or(j.Trouble, ManualInstall) // older library versions do not set it
+	if j.Trouble == "" { // older library versions do not set it
+		j.Trouble = ManualInstall
+	}
 	return j
 }
 
@@ -28,21 +29,28 @@ func (j Journal) counted() Journal {
 func (s *Store) Precount() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	path := precountedPath(s.binary)
-	temp := path + "0" // used until the content is synced
+	if s.j.Broken != nil || s.sealed {
+		return // this process may not write the journal
+	}
 	data, err := s.j.counted().encode()
-	if err != nil || s.j.Broken != nil || s.sealed {
-		return
-	}
-	if binfile.RemoveOwn(temp) != nil {
-		return
-	}
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return
 	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Sync(), f.Close())
+
+	// The file gets its final name only once its content is synced.
+	temp := path + "0"
+	if binfile.RemoveOwn(temp) != nil {
+		return
+	}
+	file, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return
+	}
+
+	_, err = file.Write(data)
+	err = errors.Join(err, file.Sync(), file.Close())
 	if err == nil {
 		err = os.Rename(temp, path)
 	}
@@ -56,21 +64,36 @@ func (s *Store) Precount() {
 func (s *Store) Count() error {
 	s.lockForChange()
 	defer s.mu.Unlock()
-	j := s.j.counted()
+
+	next := s.j.counted()
 	path := binfile.JournalPath(s.binary)
-	defer durable.FreeLater(path)()
-	precounted := !s.sealed && !s.renamed && s.j.Broken == nil && isPrecounted(s.binary, j)
-	if precounted {
-		precounted = os.Rename(precountedPath(s.binary), path) == nil
+	freeReplaced := durable.FreeLater(path)
+	defer freeReplaced()
+
+	if !s.renamePrecounted(next, path) {
+		return s.write(func(j *Journal) { *j = next })
 	}
-	if !precounted {
-		return s.write(func(n *Journal) { *n = j })
-	}
+
 	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("upgrade: journal: %w", err)
 	}
-	s.j = j
+	s.j = next
 	return nil
+}
+
+// renamePrecounted renames the file that Precount has written to path, if it equals next, and reports whether it did.
+// s.mu must be held.
+func (s *Store) renamePrecounted(next Journal, path string) bool {
+	if s.sealed || s.j.Broken != nil {
+		return false // this process may not write the journal
+	}
+	if s.renamed {
+		return false // the rename of the binary must become durable first
+	}
+	if !isPrecounted(s.binary, next) {
+		return false
+	}
+	return os.Rename(precountedPath(s.binary), path) == nil
 }
 
 // precountedPath returns the path of the journal written in advance by Precount. It is named like an unfinished write,
@@ -87,7 +110,14 @@ func isPrecounted(p binfile.Program, j Journal) bool {
 	if err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	var stored Journal
 	data, err := os.ReadFile(precountedPath(p))
-	return err == nil && json.Unmarshal(data, &stored) == nil && reflect.DeepEqual(stored, j)
+	if err != nil {
+		return false
+	}
+
+	var stored Journal
+	if err := json.Unmarshal(data, &stored); err != nil {
+		return false
+	}
+	return reflect.DeepEqual(stored, j)
 }

@@ -12,9 +12,11 @@ func (j Journal) HasEnded(run string) bool { return slices.Contains(j.Ended, run
 // NoteEnded adds run to the bounded list of finished runs, so that it is recognized if a restored backup of the shared
 // record brings it back.
 func (j *Journal) NoteEnded(run string) {
-	if !j.HasEnded(run) {
-		j.Ended = append(slices.Clone(j.Ended[max(0, len(j.Ended)-maxEnded+1):]), run)
+	if j.HasEnded(run) {
+		return
 	}
+	recent := slices.Clone(lastN(j.Ended, maxEnded-1)) // copies of j share the slice
+	j.Ended = append(recent, run)
 }
 
 // EndCommit marks the operator's last commit, the command that deletes previous binaries, as finished because a new

@@ -48,7 +48,11 @@ func (c Cause) Failure(format string, args ...any) Failure {
 
 // NotReady returns the Failure of a binary whose Ready hook has returned err.
 func NotReady(err error) Failure {
-	return Failure{Why: "is not ready: " + err.Error(), Cause: CauseUnready, ReadyError: archive.DigestOf([]byte(err.Error()))}
+	return Failure{
+		Why:        "is not ready: " + err.Error(),
+		Cause:      CauseUnready,
+		ReadyError: archive.DigestOf([]byte(err.Error())),
+	}
 }
 
 // Reword returns f with another message, formatted as by [fmt.Sprintf].
@@ -68,15 +72,18 @@ func (f Failure) InDoubt(doubt string) Failure {
 func (j *Journal) BeginReturn(why Failure) {
 	j.Phase = PhaseReturning
 	j.Failure = why
-	j.Excused = j.Excused || why.Unexplained
+	if why.Unexplained { // the exits may have been intended, so do not blame the binary
+		j.Excused = true
+	}
 }
 
 // FailedWith returns the versions that were rolled back on this machine for the given cause.
 func (j Journal) FailedWith(cause Cause) (versions []string) {
-	for _, f := range j.Failed {
-		versions = slices.DeleteFunc(versions, func(v string) bool { return v == f.Version }) // an earlier build
-		if f.Cause == cause {
-			versions = append(versions, f.Version)
+	for _, failed := range j.Failed {
+		// Only the last build of a version counts, so drop any earlier one.
+		versions = slices.DeleteFunc(versions, func(v string) bool { return v == failed.Version })
+		if failed.Cause == cause {
+			versions = append(versions, failed.Version)
 		}
 	}
 	return versions

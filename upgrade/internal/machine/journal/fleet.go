@@ -1,8 +1,6 @@
 package journal
 
 import (
-	"cmp"
-
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -56,48 +54,70 @@ type Fleet struct {
 // seen binary and its copy of the record. Everything about the binaries on disk stays: a trial, failures, Ran, and the
 // limits on downgrades. So does Shared, or the copy would announce another member's NoWayBack as its own.
 func (j *Journal) Adopt(here Fleet) {
-	f := &j.Fleet
 	was := j.Fleet
-	differs := func(noted, now string) bool { return noted != "" && noted != now }
+	differs := func(stored, current string) bool { return stored != "" && stored != current }
 	otherFleet := differs(was.Name, here.Name)
-	f.Host = here.Host
-	f.Name = here.Name
-	f.Place = here.Place
-	if otherFleet || differs(was.Host, here.Host) || differs(was.Place, here.Place) {
-		f.Member = ""
-		f.Program = ""
-		f.Pinned = ""
-		f.Waited = false
-		f.Rev = 0
-		f.Seen = ""
-		f.Mark = ""
-		f.Outcomes = nil
-		if j.Phase == PhaseNone && j.Planned != "" { // a run has noted the binary here, and has not replaced it
-			*j = j.Closed()
-		}
-		// The machine may get another host name at each start. A turn has to find its member again, so a later start
-		// renews the ID.
-		if !otherFleet && !j.Idle() && here.Member != "" && was.Member != "" {
-			f.Member = was.Member
-			f.Host = was.Host
-			f.Place = was.Place
-		}
-	}
-	if otherFleet { // The other fleet's runs and schema must not roll back or outdate this fleet.
+	otherMachine := differs(was.Host, here.Host) || differs(was.Place, here.Place)
+
+	j.Fleet.Host = here.Host
+	j.Fleet.Name = here.Name
+	j.Fleet.Place = here.Place
+
+	switch {
+	case otherFleet:
+		j.forgetMember()
+
+		// The other fleet's runs and schema must not roll back or outdate this fleet.
 		j.Bake = Bake{}
 		j.Analysis = Analysis{}
 		if target := j.Target(); target != nil && target.Shut {
-			f.Shared = target.New
+			j.Fleet.Shared = target.New
+		}
+
+	case otherMachine:
+		j.forgetMember()
+
+		// The machine may get another host name at each start. A turn has to find its member again, so a later start
+		// renews the ID.
+		generatedID := here.Member != "" && was.Member != ""
+		if generatedID && !j.Idle() {
+			j.Fleet.Member = was.Member
+			j.Fleet.Host = was.Host
+			j.Fleet.Place = was.Place
 		}
 	}
-	f.Member = cmp.Or(f.Member, here.Member)
+
+	if j.Fleet.Member == "" {
+		j.Fleet.Member = here.Member
+	}
+}
+
+// forgetMember removes from a copied journal the state of the member that wrote it.
+func (j *Journal) forgetMember() {
+	j.Fleet.Member = ""
+	j.Fleet.Program = ""
+	j.Fleet.Pinned = ""
+	j.Fleet.Waited = false
+
+	// These are the member's copy of the record.
+	j.Fleet.Rev = 0
+	j.Fleet.Seen = ""
+	j.Fleet.Mark = ""
+	j.Fleet.Outcomes = nil
+
+	if j.Phase == PhaseNone && j.Planned != "" { // a run has noted the binary here, and has not replaced it
+		*j = j.Closed()
+	}
 }
 
 // Irreversible reports whether the binary with the digest running has forbidden a rollback, by calling NoWayBack since
 // it was installed.
 func (j Journal) Irreversible(running archive.Digest) bool {
+	if j.Migrated() && j.New == running { // the journal still has the turn that installed it
+		return true
+	}
 	target := j.Target()
-	return j.Migrated() && j.New == running || target != nil && target.Shut && target.New == running
+	return target != nil && target.Shut && target.New == running
 }
 
 // Shut records that the previous binary can no longer read the data, which forbids a rollback.
@@ -117,7 +137,7 @@ func (j *Journal) setShut(shut bool) {
 		j.NoWayBack = shut
 		j.Unreadable = ""
 	case j.Kept != nil:
-		kept := *j.Kept
+		kept := *j.Kept // copies of j share the pointer
 		kept.Shut = shut
 		j.Kept = &kept
 	}

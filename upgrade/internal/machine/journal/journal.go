@@ -180,15 +180,20 @@ func (j Journal) Binaries() swap.Pair {
 //
 //go:noinline
 func (j Journal) Target() *RollbackTarget {
-	switch {
-	case j.Phase != PhaseRunning:
+	if j.Phase != PhaseRunning {
 		return j.Kept
-	case j.Old == "" || j.Old == j.New:
+	}
+	if j.Old == "" || j.Old == j.New {
 		return nil
 	}
+
 	return &RollbackTarget{
-		Run: cmp.Or(j.Origin, j.Run), Old: j.Old, New: j.New, OldVersion: j.OldVersion, NewVersion: j.NewVersion,
-		Shut: j.Migrated(),
+		Run:        cmp.Or(j.Origin, j.Run),
+		Old:        j.Old,
+		New:        j.New,
+		OldVersion: j.OldVersion,
+		NewVersion: j.NewVersion,
+		Shut:       j.Migrated(),
 	}
 }
 
@@ -209,11 +214,11 @@ func (j *Journal) NoteReadable(why string) {
 // binary. A different binary found later was installed manually. Trouble is preset to the message that older library
 // versions report in that case.
 func (j Journal) ForRun(run string, planned archive.Digest) Journal {
-	n := j.Closed()
-	n.Run = run
-	n.Planned = planned
-	n.Trouble = ManualInstall
-	return n
+	next := j.Closed()
+	next.Run = run
+	next.Planned = planned
+	next.Trouble = ManualInstall
+	return next
 }
 
 // NoteInstalled records that a custom Replacer has installed the new binary. With the built-in Replacer it does
@@ -228,15 +233,20 @@ func (j *Journal) NoteInstalled() {
 // first seen. If it is the old binary, renamePending must report whether the prepared file still exists, meaning that
 // the rename never happened or a power failure undid it.
 func (j Journal) ReplacedManually(runs archive.Digest, renamePending func() bool) bool {
-	switch {
-	case j.Phase == PhaseNone:
+	if j.Phase == PhaseNone { // the turn has not begun; see ForRun
 		return j.Trouble == ManualInstall && runs != j.Planned
-	case runs == j.New:
+	}
+	if runs == j.New {
 		return false
-	case runs != j.Old:
+	}
+	if runs != j.Old {
 		return true
-	case j.Phase == PhaseReplacing:
-		return j.NewFile != (binfile.Stamp{}) && !renamePending()
+	}
+
+	// The old binary runs. It was reinstalled manually if the new one had already taken its place.
+	if j.Phase == PhaseReplacing {
+		prepared := j.NewFile != (binfile.Stamp{})
+		return prepared && !renamePending()
 	}
 	return j.Phase == PhaseRunning
 }
@@ -246,39 +256,60 @@ func (j Journal) ReplacedManually(runs archive.Digest, renamePending func() bool
 // and never come from the shared record.
 func (j *Journal) Accept() {
 	j.Floor = max(j.Floor, j.Counter)
-	j.Bake = Bake{}
 	j.Signed = j.Signed || j.NewSigned
+	j.Bake = Bake{}
+
 	// Acceptance clears an earlier failure of the same binary.
-	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == j.New })
+	j.Failed = j.failedExcept(j.New)
 	j.acceptAfterSetback()
 }
 
 // Closed returns a copy of j without the state of the current turn. It keeps what outlasts a single upgrade, such as
 // the rollback target, earlier failures and the limits on downgrades.
 func (j Journal) Closed() Journal {
-	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
-		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Setback: j.Setback,
-		Companions: j.Companions, Cuts: j.Cuts, Broken: j.Broken,
-		Rollback: j.Rollback, Observers: j.Observers, Unlisted: j.Unlisted, Mixed: j.Mixed, OldLeader: j.OldLeader,
-		ExactReplay: j.ExactReplay}
-	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
-		last := *g
-		last.Args = nil // they may hold a password
-		n.LastGuard = &last
+	closed := Journal{
+		Kept:        j.Target(),
+		Tell:        j.Tell,
+		Companions:  j.Companions,
+		Bake:        j.Bake,
+		Analysis:    j.Analysis,
+		Rollback:    j.Rollback,
+		Observers:   j.Observers,
+		Unlisted:    j.Unlisted,
+		Mixed:       j.Mixed,
+		ExactReplay: j.ExactReplay,
+		OldLeader:   j.OldLeader,
+		Fleet:       j.Fleet,
+		Commit:      j.Commit,
+		Failed:      j.Failed,
+		Setback:     j.Setback,
+		Cuts:        j.Cuts,
+		Signers:     j.Signers,
+		Ended:       j.Ended,
+		Floor:       j.Floor,
+		Signed:      j.Signed,
+		Broken:      j.Broken,
 	}
-	return n
+
+	if guard := cmp.Or(j.Guard, j.LastGuard); guard != nil {
+		last := *guard
+		last.Args = nil // they may hold a password
+		closed.LastGuard = &last
+	}
+	return closed
 }
 
 // WithoutTarget returns a copy of j without the current turn and without a rollback target.
 func (j Journal) WithoutTarget() Journal {
-	n := j.Closed()
-	n.Kept = nil
-	return n
+	closed := j.Closed()
+	closed.Kept = nil
+	return closed
 }
 
 // Idle reports whether no turn or trial is in progress.
 func (j Journal) Idle() bool {
-	return j.Phase == PhaseNone || j.Phase == PhaseRunning && j.Confirmed
+	accepted := j.Phase == PhaseRunning && j.Confirmed
+	return j.Phase == PhaseNone || accepted
 }
 
 // TrialCanFail reports whether a new failure would cause an automatic rollback: New is on trial, has not failed yet, and
@@ -288,13 +319,12 @@ func (j Journal) TrialCanFail() bool {
 	return !j.Confirmed && !alreadyFailed && j.TrialReversible()
 }
 
-// WithTarget returns a copy of the idle journal j with w as its rollback target. It first clears a finished turn, whose
-// old binary would otherwise remain the target.
-func (j Journal) WithTarget(w *RollbackTarget) Journal {
+// WithTarget returns a copy of the idle journal j with the given rollback target.
+func (j Journal) WithTarget(target *RollbackTarget) Journal {
 	if j.Phase == PhaseRunning {
-		j = j.Closed()
+		j = j.Closed() // the old binary of the finished turn would otherwise remain the target
 	}
-	j.Kept = w
+	j.Kept = target
 	return j
 }
 
@@ -302,64 +332,95 @@ func (j Journal) WithTarget(w *RollbackTarget) Journal {
 // unless New was itself the target of a failed rollback and its file was kept.
 func (j Journal) RolledBack(kept bool) Journal {
 	j.NoteReturn()
-	n := j.WithoutTarget()
-	if w := j.Kept; kept && j.Back && w != nil && w.Old == j.New && w.New == j.Old {
-		n.Kept = w
+
+	next := j.WithoutTarget()
+	next.Run = j.Run
+	next.Attempt = j.Attempt
+	next.PutBack = j.Why
+	next.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
+
+	// The target of a failed rollback remains available for another attempt.
+	newWasTarget := j.Kept != nil && j.Kept.Old == j.New && j.Kept.New == j.Old
+	if j.Back && newWasTarget && kept {
+		next.Kept = j.Kept
 	}
-	n.Run = j.Run
-	n.Attempt = j.Attempt
-	n.PutBack = j.Why
-	n.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
-	if j.Back || j.HasEnded(j.Run) { // otherwise a trial has failed, which its run reports
-		n.Unlisted = LocalRollback{
-			Run: j.Run, From: j.NewVersion, To: j.OldVersion, Why: j.Why, At: time.Now().UTC(), Manual: j.EndedByOperator(),
+
+	// A failed trial is reported by its run. Any other rollback has yet to be added to the history.
+	if j.Back || j.HasEnded(j.Run) {
+		next.Unlisted = LocalRollback{
+			Run:    j.Run,
+			From:   j.NewVersion,
+			To:     j.OldVersion,
+			Why:    j.Why,
+			At:     time.Now().UTC(),
+			Manual: j.EndedByOperator(),
 		}
 	}
+
 	if !j.Excused {
-		n.Blame(FailedBinary{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
+		next.Blame(FailedBinary{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
-	return n
+	return next
 }
 
-// Blame adds p to the bounded list of binaries that have failed on this machine, which the pre-upgrade checks refuse to
-// install again.
-func (j *Journal) Blame(p FailedBinary) {
-	others := slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == p.Program })
-	j.Failed = append(others[max(0, len(others)-maxFailed+1):], p)
+// Blame adds failed to the bounded list of binaries that have failed on this machine, which the pre-upgrade checks
+// refuse to install again.
+func (j *Journal) Blame(failed FailedBinary) {
+	others := j.failedExcept(failed.Program)
+	j.Failed = append(lastN(others, maxFailed-1), failed)
+}
+
+// failedExcept returns a copy of j.Failed without the entry for binary.
+func (j *Journal) failedExcept(binary archive.Digest) []FailedBinary {
+	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == binary })
+}
+
+// lastN returns the last n elements of list, or all of them if it is shorter.
+func lastN[T any](list []T, n int) []T {
+	return list[max(0, len(list)-n):]
 }
 
 // IsRollback reports whether a rollback installed New, from a kept binary or from its archive.
 func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 
-// Revoked returns the journal for a local rollback of the accepted binary w.New to w.Old.
+// Revoked returns the journal for a local rollback of the accepted binary target.New to target.Old.
 //
-// The result looks like a failed rollback to w.New, because every library version can finish that: w.Old notifies its
-// application, records w.New as failed, and keeps its file. w.New does not become the rollback target, or a cluster
-// rollback would return to it rather than follow this member to w.Old.
-func (j Journal) Revoked(w RollbackTarget, why Failure) Journal {
-	n := j.WithoutTarget()
-	n.BeginReturn(why)
-	n.Back = true
-	n.Guard = n.LastGuard
-	n.Run, n.Attempt = j.Run, j.Attempt // if that run is still active, it fails here rather than replace w.Old
-	n.Old = w.Old
-	n.OldVersion = w.OldVersion
-	n.New = w.New
-	n.NewVersion = w.NewVersion
-	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == w.Old })
+// The result looks like a failed rollback to target.New, because every library version can finish that: target.Old
+// notifies its application, records target.New as failed, and keeps its file.
+func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
+	// target.New does not become the rollback target, or a cluster rollback would return to it rather than follow
+	// this member to target.Old.
+	next := j.WithoutTarget()
+	next.BeginReturn(why)
+	next.Back = true
+	next.Guard = next.LastGuard
+
+	// If the last run is still active, it fails here rather than replace target.Old.
+	next.Run = j.Run
+	next.Attempt = j.Attempt
+
+	next.Old = target.Old
+	next.OldVersion = target.OldVersion
+	next.New = target.New
+	next.NewVersion = target.NewVersion
+	next.Failed = j.failedExcept(target.Old)
 
 	if j.Bake.Restored { // a rollback has failed indeed, and an operator may retry it
-		n.Kept = &RollbackTarget{Old: w.New, New: w.Old, OldVersion: w.NewVersion, NewVersion: w.OldVersion}
+		next.Kept = &RollbackTarget{
+			Old:        target.New,
+			OldVersion: target.NewVersion,
+			New:        target.Old,
+			NewVersion: target.OldVersion,
+		}
 	}
-	return n
+	return next
 }
 
 // Load reads the journal of the binary p. It returns the zero Journal if there is no file. On error it returns a
 // journal with Broken set, which cannot be saved.
 func Load(p binfile.Program) (Journal, error) {
 	var j Journal
-	err := j.load(p)
-	if err != nil {
+	if err := j.load(p); err != nil {
 		return Journal{Broken: err}, err
 	}
 	return j, nil
@@ -367,7 +428,6 @@ func Load(p binfile.Program) (Journal, error) {
 
 // load decodes the journal file of p into j. A missing file is not an error.
 func (j *Journal) load(p binfile.Program) error {
-	const todo = "move it away and start the server again; older and unsigned releases are then no longer refused"
 	path := binfile.JournalPath(p)
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) { // the journal may predate binfile.StateDir
@@ -377,15 +437,19 @@ func (j *Journal) load(p binfile.Program) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
+	const advice = "move it away and start the server again; older and unsigned releases are then no longer refused"
 	if err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("upgrade: journal %s is not a regular file but %v; %s: %w", path, info.Mode().Type(), todo, fs.ErrInvalid)
+		return fmt.Errorf("upgrade: journal %s is not a regular file but %v; %s: %w",
+			path, info.Mode().Type(), advice, fs.ErrInvalid)
 	}
+
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("upgrade: journal: %w", err)
 	}
 	if err := json.Unmarshal(data, j); err != nil {
-		return fmt.Errorf("upgrade: journal %s is damaged; %s: %w", path, todo, err)
+		return fmt.Errorf("upgrade: journal %s is damaged; %s: %w", path, advice, err)
 	}
 	return nil
 }
@@ -395,6 +459,7 @@ func (j Journal) Save(p binfile.Program) error {
 	if j.Broken != nil {
 		return j.Broken
 	}
+
 	data, err := j.encode()
 	if err == nil {
 		err = j.write(p, data)
@@ -413,25 +478,27 @@ func (j Journal) encode() ([]byte, error) {
 		return nil, err
 	}
 	data = append(data, '\n')
-	if j.InFlight() {
-		rest := len(data) - j.baselineBytes() // a large baseline must not use up the padding
-		data = append(data, bytes.Repeat([]byte{' '}, paddedSize-rest%paddedSize)...)
+	if !j.InFlight() {
+		return data, nil
 	}
-	return data, nil
+
+	size := len(data) - j.baselineBytes() // a large baseline must not use up the padding
+	padding := bytes.Repeat([]byte{' '}, paddedSize-size%paddedSize)
+	return append(data, padding...), nil
 }
 
 // KnownCompanions returns the names of the extra files that earlier upgrades listed for replacement with the binary,
 // possibly with duplicates. A rollback must restore them too. Older library versions record them only in the Guard.
 func (j Journal) KnownCompanions() []string {
-	return slices.Concat(j.Companions, cmp.Or(j.Guard, j.LastGuard, &Guard{}).Companions)
+	return slices.Concat(j.Companions, j.latestGuard().Companions)
 }
 
 // Executable returns the built-in Replacer, which installs and restores the binary p together with the extra files
 // (companions) that the current turn replaces.
 func (j Journal) Executable(p binfile.Program) *swap.Executable {
-	e := &swap.Executable{Program: p}
+	executable := &swap.Executable{Program: p}
 	if j.Guard != nil {
-		e.Companions = j.Guard.Companions
+		executable.Companions = j.Guard.Companions
 	}
-	return e
+	return executable
 }

@@ -1,9 +1,6 @@
 package journal
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Older library versions store only the message of a Failure, and drop its other fields when they rewrite the
 // journal. The methods in this file fall back to that message.
@@ -14,18 +11,27 @@ const EndedBy = "was ended at the machine by "
 // cause returns f.Cause or, if that is missing, the cause that the message implies. Older library versions store only
 // the message.
 func (f Failure) cause() Cause {
-	contains := func(phrase string) bool { return strings.Contains(f.Why, phrase) }
-	verb, _, _ := strings.Cut(f.Why, " ")
-	crash := map[string]Cause{"crashed": CauseCrashes, "exited": CauseStartLimit, "died": CauseDied}[verb]
-	switch {
-	case f.Cause != "":
+	if f.Cause != "" {
 		return f.Cause
-	case contains(EndedBy):
+	}
+	if strings.Contains(f.Why, EndedBy) {
 		return CauseOperator
-	case crash != "":
-		return crash
-	case slices.ContainsFunc([]string{"is not ready", "not become ready", "not stay healthy", "was unhealthy"}, contains):
-		return CauseUnready
+	}
+
+	verb, _, _ := strings.Cut(f.Why, " ")
+	switch verb {
+	case "crashed":
+		return CauseCrashes
+	case "exited":
+		return CauseStartLimit
+	case "died":
+		return CauseDied
+	}
+
+	for _, phrase := range []string{"is not ready", "not become ready", "not stay healthy", "was unhealthy"} {
+		if strings.Contains(f.Why, phrase) {
+			return CauseUnready
+		}
 	}
 	return CauseOther
 }
@@ -33,8 +39,12 @@ func (f Failure) cause() Cause {
 // HadReadyError reports whether the binary failed because its Ready hook returned the same error as err. If the
 // restored binary has the same error, the release was probably not at fault.
 func (f Failure) HadReadyError(err error) bool {
-	return f.ReadyError == NotReady(err).ReadyError ||
-		f.Cause == "" && strings.Contains(f.Why, "is not ready: "+err.Error())
+	if f.ReadyError == NotReady(err).ReadyError {
+		return true
+	}
+
+	onlyMessage := f.Cause == "" // an older library version has written f
+	return onlyMessage && strings.Contains(f.Why, "is not ready: "+err.Error())
 }
 
 // ManualInstall is the default value of Trouble, stored while nothing is wrong. Older library versions lack

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/leaderlast/leaderlast/capabilities"
@@ -42,7 +41,19 @@ type Guard struct {
 // ConfirmTimeout returns the time limit of the current trial, or else of the last one. It is 0 if that trial had no
 // automatic rollback.
 func (j Journal) ConfirmTimeout() time.Duration {
-	return cmp.Or(j.Guard, j.LastGuard, &Guard{}).Confirm
+	return j.latestGuard().Confirm
+}
+
+// latestGuard returns the Guard of the current turn, or else of the last one. Without either, the result is empty.
+func (j *Journal) latestGuard() *Guard {
+	switch {
+	case j.Guard != nil:
+		return j.Guard
+	case j.LastGuard != nil:
+		return j.LastGuard
+	default:
+		return &Guard{}
+	}
 }
 
 // Found holds all the facts that determine what a starting process does.
@@ -72,21 +83,34 @@ const (
 // Recovery decides what a starting process must do: serve, continue a trial, roll back, and so on. It depends only on
 // f. The package documentation shows it as a table.
 func (f Found) Recovery() recovery {
-	onTrial := f.Runs == swap.NewBinary && !f.Confirmed && (f.Phase == PhaseReplacing || f.Phase == PhaseRunning)
-	switch {
-	case f.Phase == PhaseReturning && f.Runs == swap.OldBinary:
+	returning := f.Phase == PhaseReturning
+	if returning && f.Runs == swap.OldBinary {
 		return StartRolledBack
-	case f.Beside && (onTrial || f.Phase == PhaseReturning && f.Runs == swap.NewBinary):
+	}
+
+	// Only the new binary is judged, and only during its trial or an unfinished rollback.
+	if f.Runs != swap.NewBinary {
+		return StartServes
+	}
+	installed := f.Phase == PhaseReplacing || f.Phase == PhaseRunning
+	onTrial := installed && !f.Confirmed
+	if !onTrial && !returning {
+		return StartServes
+	}
+
+	// A start beside a running process is no evidence of failure.
+	if f.Beside {
 		return StartDuplicate
-	case f.Phase == PhaseReturning && f.Runs == swap.NewBinary, onTrial && (f.Spent || f.Unfit):
-		if !f.Reversal().Allows() {
-			return StartStuck
-		}
-		return StartRollsBack
-	case onTrial:
+	}
+
+	failed := returning || f.Spent || f.Unfit
+	if !failed {
 		return StartOnTrial
 	}
-	return StartServes
+	if !f.Reversal().Allows() {
+		return StartStuck
+	}
+	return StartRollsBack
 }
 
 // WhyNoRollback returns a message that explains why a rollback is impossible.

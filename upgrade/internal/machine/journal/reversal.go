@@ -9,11 +9,12 @@ import (
 
 // TrialReversible reports whether the journal permits the automatic rollback of the binary on trial.
 func (j Journal) TrialReversible() bool {
-	return reversal.Decide(reversal.Facts{
+	facts := reversal.Facts{
 		reversal.Disabled:   j.Guard == nil,
 		reversal.Migrated:   j.Migrated(),
 		reversal.Unreadable: j.NoWayBack && !j.Migrated(),
-	}, reversal.InTrial).Allows()
+	}
+	return reversal.Decide(facts, reversal.InTrial).Allows()
 }
 
 // TargetFacts returns the obstacles that the journal's rollback target has.
@@ -34,9 +35,11 @@ func (j Journal) AcceptedReversal() reversal.Answer {
 		return reversal.Decide(facts, reversal.AfterAcceptance)
 	}
 
-	// Without the word of the newer binary, the reason for its rollback is unknown.
-	isNewerBinary := j.Rollback.Run == j.Bake.Run && j.Target() != nil && j.Target().Old == j.Rollback.From
-	facts[reversal.NoTarget] = !isNewerBinary
+	// A rollback has restored this binary, so the target is the newer one. Unless that binary has left its note in
+	// j.Rollback, the reason for its rollback is unknown.
+	target := j.Target()
+	targetLeftNote := j.Rollback.Run == j.Bake.Run && target != nil && target.Old == j.Rollback.From
+	facts[reversal.NoTarget] = !targetLeftNote
 	if j.Rollback.NoReturn != "" { // a later library version may have named an obstacle that this one does not know
 		facts[reversal.Noted] = true
 	}
@@ -45,8 +48,9 @@ func (j Journal) AcceptedReversal() reversal.Answer {
 
 // Reversal answers whether the binary whose trial has failed may be rolled back.
 func (f Found) Reversal() reversal.Answer {
-	return reversal.Decide(reversal.Facts{
+	facts := reversal.Facts{
 		reversal.Migrated: f.NoWayBack,
 		reversal.NoTarget: f.Previous != swap.OldBinary,
-	}, reversal.AtStart)
+	}
+	return reversal.Decide(facts, reversal.AtStart)
 }

@@ -54,6 +54,8 @@ func (j Journal) Observer(version string) *Observer {
 // NoteObserver records that version observes a rollback to it, and that it has served routes.
 func (j *Journal) NoteObserver(version string, routes []string) {
 	next := Observer{Version: version, Routes: slices.Clone(routes)}
+
+	// Keep the routes that the version has served earlier, as far as they fit.
 	if earlier := j.Observer(version); earlier != nil {
 		for _, route := range earlier.Routes {
 			if len(next.Routes) < maxRoutes && !slices.Contains(next.Routes, route) {
@@ -63,5 +65,5 @@ func (j *Journal) NoteObserver(version string, routes []string) {
 	}
 
 	others := slices.DeleteFunc(slices.Clone(j.Observers), func(o Observer) bool { return o.Version == version })
-	j.Observers = append(others[max(0, len(others)-maxObservers+1):], next)
+	j.Observers = append(lastN(others, maxObservers-1), next)
 }

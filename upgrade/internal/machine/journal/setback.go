@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -34,18 +33,17 @@ type Setback struct {
 // Excuse records that version may not have caused the failure for which it was rolled back, so that it may be installed
 // again. It applies only to the last automatic rollback on this machine, so a rollback by an operator is never excused.
 func (j *Journal) Excuse(version string) {
-	if b := &j.Setback; version != "" && b.Version == version {
-		b.Excused = true
-		b.Symptom = ""
+	if version != "" && j.Setback.Version == version {
+		j.Setback.Excused = true
+		j.Setback.Symptom = ""
 	}
 }
 
 // Blamed returns the binaries that were rolled back here, except one whose failure was excused as not its fault. The
 // pre-upgrade checks refuse to install them again.
 func (j Journal) Blamed() []FailedBinary {
-	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool {
-		return j.Setback.Excused && f.Version == j.Setback.Version
-	})
+	excused := func(f FailedBinary) bool { return j.Setback.Excused && f.Version == j.Setback.Version }
+	return slices.DeleteFunc(slices.Clone(j.Failed), excused)
 }
 
 // NoteSetback records that version is being rolled back automatically because of f, and chooses the symptom for which
@@ -53,30 +51,42 @@ func (j Journal) Blamed() []FailedBinary {
 // blamed. It does nothing if this rollback is already recorded.
 func (j *Journal) NoteSetback(version string, f Failure) {
 	last := j.Setback
-	g := cmp.Or(j.Guard, j.LastGuard, &Guard{})
 	if last.Version == version && last.Run == j.Run {
 		return
 	}
-	b := Setback{Version: version, Run: j.Run, At: time.Now().UTC(), Failure: f, Within: g.Confirm, Took: g.Took}
+
+	guard := j.latestGuard()
+	setback := Setback{
+		Version: version,
+		Run:     j.Run,
+		At:      time.Now().UTC(),
+		Failure: f,
+		Within:  guard.Confirm,
+		Took:    guard.Took,
+	}
 	if last.Version == version {
-		b.Repeats = last.Repeats + 1
+		setback.Repeats = last.Repeats + 1
 	}
-	switch cause := f.cause(); {
-	case cause == CauseCrashes:
-		b.Symptom = Crashes
-		b.CrashesLeft = j.Bake.Limit
-		b.Within = j.Bake.Time
-	case cause == CauseStartLimit:
-		b.Symptom = Crashes
-		b.CrashesLeft = g.Limit
-		b.Within = time.Duration(g.Limit) * g.Confirm
-	case cause == CauseDied: // a watchdog rolls back at the first crash
-		b.Symptom = Crashes
-		b.CrashesLeft = 1
-	case cause == CauseUnready && g.Confirm > 0:
-		b.Symptom = Unready
+
+	// The previous binary is held to the limit that the release has exceeded.
+	switch f.cause() {
+	case CauseCrashes:
+		setback.Symptom = Crashes
+		setback.CrashesLeft = j.Bake.Limit
+		setback.Within = j.Bake.Time
+	case CauseStartLimit:
+		setback.Symptom = Crashes
+		setback.CrashesLeft = guard.Limit
+		setback.Within = time.Duration(guard.Limit) * guard.Confirm
+	case CauseDied: // a watchdog rolls back at the first crash
+		setback.Symptom = Crashes
+		setback.CrashesLeft = 1
+	case CauseUnready:
+		if guard.Confirm > 0 {
+			setback.Symptom = Unready
+		}
 	}
-	j.Setback = b
+	j.Setback = setback
 }
 
 // EndedByOperator reports whether an operator began the rollback with the put-back command, as opposed to an automatic
@@ -84,16 +94,20 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 func (j Journal) EndedByOperator() bool { return j.cause() == CauseOperator }
 
 // NoteReturn records the local rollback in progress in j.Setback, so that the restored binary is monitored for the same
-// failure, which would clear the release of blame. A rollback by an operator is never reconsidered, so it clears
-// j.Setback instead.
+// failure, which would clear the release of blame.
 func (j *Journal) NoteReturn() {
-	releaseFailedLate := j.Why == j.Bake.Failed && !j.Bake.Restored
-	switch {
-	case j.EndedByOperator():
-		j.Setback = Setback{}
-	case !j.IsRollback() || releaseFailedLate: // a rollback that fails is no setback of a release
-		j.NoteSetback(j.NewVersion, j.Failure)
+	if j.EndedByOperator() {
+		j.Setback = Setback{} // a rollback by an operator is never reconsidered
+		return
 	}
+
+	// A rollback that fails is no setback of a release. A release that fails after its acceptance only looks like
+	// such a rollback; see Revoked.
+	releaseFailedLate := j.Why == j.Bake.Failed && !j.Bake.Restored
+	if j.IsRollback() && !releaseFailedLate {
+		return
+	}
+	j.NoteSetback(j.NewVersion, j.Failure)
 }
 
 // acceptAfterSetback updates j.Setback, the entry for the last automatic rollback, when a binary is accepted. Accepting

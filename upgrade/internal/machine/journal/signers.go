@@ -23,11 +23,11 @@ const maxSigners = 8
 // Install records the IDs of the keys, if any, that signed the release of binary. They are used to warn before a
 // rollback to a binary whose key is no longer trusted.
 func (j *Journal) Install(binary archive.Digest, by []string) {
-	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedBinary) bool { return s.Program == binary })
+	signers := slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedBinary) bool { return s.Program == binary })
 	if len(by) > 0 {
-		j.Signers = append(j.Signers, SignedBinary{Program: binary, By: slices.Clone(by)})
+		signers = append(signers, SignedBinary{Program: binary, By: slices.Clone(by)})
 	}
-	j.Signers = j.Signers[max(0, len(j.Signers)-maxSigners):]
+	j.Signers = lastN(signers, maxSigners)
 }
 
 // SignedBy returns the IDs of the keys that signed the release of binary, or nil if they are unknown.
@@ -50,14 +50,19 @@ const maxHead = 32 << 10
 // verified key IDs. head holds the signatures if some cannot be verified yet; it may be nil, and is dropped if it is
 // too large.
 func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head) {
-	if text, err := json.Marshal(head); err != nil || len(text) > maxHead {
+	i := slices.IndexFunc(j.Signers, func(s SignedBinary) bool { return s.Program == binary })
+	if i < 0 {
+		return
+	}
+
+	encoded, err := json.Marshal(head)
+	if err != nil || len(encoded) > maxHead {
 		head = nil
 	}
-	if i := slices.IndexFunc(j.Signers, func(s SignedBinary) bool { return s.Program == binary }); i >= 0 {
-		j.Signers = slices.Clone(j.Signers)
-		j.Signers[i].By = by
-		j.Signers[i].Head = head
-	}
+
+	j.Signers = slices.Clone(j.Signers) // copies of j share the slice
+	j.Signers[i].By = by
+	j.Signers[i].Head = head
 }
 
 // SignedHead returns the saved signatures of the release of binary, or nil. The caller must verify them. They may

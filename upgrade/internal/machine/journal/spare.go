@@ -18,38 +18,59 @@ func (j Journal) InFlight() bool {
 	return !j.Idle() || j.Bake.Watches(j.Bake.Version)
 }
 
-// write durably stores data as the journal of p. Counting starts and rolling back must work even if the disk fills up
-// after the swap, so write creates a spare file of the same size beforehand. On a full disk it writes into the spare
-// and exchanges the two files.
-func (j Journal) write(p binfile.Program, data []byte) (err error) {
+// write durably stores data as the journal of p.
+func (j Journal) write(p binfile.Program, data []byte) error {
 	path := binfile.JournalPath(p)
 	spare := binfile.SparePath(p)
-	if j.InFlight() {
-		info, serr := os.Lstat(spare)
-		if errors.Is(serr, fs.ErrNotExist) || serr == nil && info.Mode().IsRegular() && info.Size() < int64(len(data)) {
-			defer func() {
-				if err != nil { // a failed write leaves no new file behind
-					_ = binfile.RemoveOwn(spare)
-				}
-			}()
-			serr = durable.MakeSpare(spare, len(data), 0o600)
-			// In later phases, proceeding without a spare is the lesser risk.
-			if serr != nil && j.Phase == PhaseClaimed {
-				return serr
-			}
+
+	// Counting starts and rolling back must work even if the disk fills up after the swap, so reserve the space now.
+	createsSpare := j.InFlight() && needsNewSpare(spare, len(data))
+	if createsSpare {
+		err := durable.MakeSpare(spare, len(data), 0o600)
+		// In later phases, proceeding without a spare is the lesser risk.
+		if err != nil && j.Phase == PhaseClaimed {
+			_ = binfile.RemoveOwn(spare)
+			return err
 		}
 	}
-	err = durable.WriteFile(path, data, 0o600)
-	if durable.IsNoSpace(err) && !errors.Is(err, durable.ErrUnsynced) {
-		switch e := durable.WriteSpare(path, spare, data); {
-		case e == nil:
-			err = nil
-		case !errors.Is(e, fs.ErrNotExist):
-			err = errors.Join(err, e)
+
+	if err := writeOrUseSpare(path, spare, data); err != nil {
+		if createsSpare {
+			_ = binfile.RemoveOwn(spare) // a failed write leaves no new file behind
 		}
+		return err
 	}
-	if err == nil && !j.InFlight() {
-		_ = binfile.RemoveOwn(spare) // the next start sweeps it
+
+	if !j.InFlight() {
+		_ = binfile.RemoveOwn(spare) // if this fails, the next start sweeps it
 	}
-	return err
+	return nil
+}
+
+// needsNewSpare reports whether the file spare is missing, or too small for size bytes.
+func needsNewSpare(spare string, size int) bool {
+	info, err := os.Lstat(spare)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return info.Mode().IsRegular() && info.Size() < int64(size)
+}
+
+// writeOrUseSpare durably writes data to path. On a full disk it writes into the file spare, and exchanges the two.
+func writeOrUseSpare(path, spare string, data []byte) error {
+	err := durable.WriteFile(path, data, 0o600)
+	foundNoSpace := durable.IsNoSpace(err) && !errors.Is(err, durable.ErrUnsynced)
+	if !foundNoSpace {
+		return err
+	}
+
+	spareErr := durable.WriteSpare(path, spare, data)
+	switch {
+	case spareErr == nil:
+		return nil
+	case errors.Is(spareErr, fs.ErrNotExist): // there is no spare
+		return err
+	default:
+		return errors.Join(err, spareErr)
+	}
 }

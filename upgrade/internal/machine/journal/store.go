@@ -29,6 +29,7 @@ func NewStore(p binfile.Program) *Store { return &Store{binary: p} }
 func (s *Store) Open(p binfile.Program) (Journal, error) {
 	s.lockForChange()
 	defer s.mu.Unlock()
+
 	var err error
 	s.binary = p
 	s.j, err = Load(p)
@@ -46,21 +47,26 @@ var errConfirmed = errors.New("it was confirmed at the same moment, and stays in
 func (s *Store) Seal(change func(*Journal)) error {
 	s.lockForChange()
 	defer s.mu.Unlock()
+
 	if s.j.Confirmed && s.j.Phase == PhaseRunning {
 		return errConfirmed
 	}
-	err := s.write(change)
-	s.sealed = s.sealed || err == nil
-	return err
+	if err := s.write(change); err != nil {
+		return err
+	}
+	s.sealed = true
+	return nil
 }
 
 // SealInMemory is like [Store.Seal] but does not write the file, for a process that is unable to. It may follow a Seal.
 func (s *Store) SealInMemory(change func(*Journal)) error {
 	s.lockForChange()
 	defer s.mu.Unlock()
+
 	if s.j.Confirmed && s.j.Phase == PhaseRunning {
 		return errConfirmed
 	}
+
 	change(&s.j)
 	s.sealed = true
 	return nil
@@ -73,8 +79,10 @@ func (s *Store) NoteCut(text string) {
 	if text == "" {
 		return
 	}
+
 	s.lockForChange()
 	defer s.mu.Unlock()
+
 	s.j.Cuts = append(slices.Clip(s.j.Cuts), Cut{Run: s.j.Run, Text: text})
 	_ = s.save(s.j)
 }
@@ -116,6 +124,7 @@ func (s *Store) save(j Journal) error {
 		}
 		s.renamed = false
 	}
+
 	if err := j.Save(s.binary); err != nil {
 		return err
 	}
@@ -138,12 +147,14 @@ func (s *Store) Lend() {
 func (s *Store) Reload() error {
 	s.lockForChange()
 	defer s.mu.Unlock()
-	j, err := Load(s.binary)
+
+	loaded, err := Load(s.binary)
 	s.lent = false
-	if err == nil {
-		s.j = j
+	if err != nil {
+		return err
 	}
-	return err
+	s.j = loaded
+	return nil
 }
 
 // Edit changes the journal durably. After an error nothing has changed.
@@ -169,12 +180,13 @@ func (s *Store) write(change func(*Journal)) error {
 	if err := s.writable(); err != nil {
 		return err
 	}
-	j := s.j
-	change(&j)
-	if err := s.save(j); err != nil {
+
+	next := s.j
+	change(&next)
+	if err := s.save(next); err != nil {
 		return err
 	}
-	s.j = j
+	s.j = next
 	return nil
 }
 
@@ -182,9 +194,11 @@ func (s *Store) write(change func(*Journal)) error {
 func (s *Store) Note(change func(*Journal)) error {
 	s.lockForChange()
 	defer s.mu.Unlock()
+
 	if err := s.writable(); err != nil {
 		return err
 	}
+
 	change(&s.j)
 	return s.save(s.j)
 }
@@ -201,7 +215,11 @@ func (s *Store) Refuse(err error) {
 func (s *Store) Sweep() error {
 	s.lockForChange()
 	defer s.mu.Unlock()
-	err := errors.Join(durable.SweepTemps(binfile.JournalPath(s.binary)), durable.SweepTemps(binfile.SparePath(s.binary)))
+
+	journalErr := durable.SweepTemps(binfile.JournalPath(s.binary))
+	spareErr := durable.SweepTemps(binfile.SparePath(s.binary))
+	err := errors.Join(journalErr, spareErr)
+
 	if !s.j.InFlight() {
 		err = errors.Join(err, binfile.RemoveOwn(binfile.SparePath(s.binary)))
 	}
