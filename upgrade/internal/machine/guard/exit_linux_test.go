@@ -11,32 +11,59 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
+// An exit that has left no trace is clean if the machine has rebooted since. The boot ID shows that, or, where it is
+// hidden, a journal that is older than the current boot.
 func TestLastExitAfterAReboot(t *testing.T) {
-	const yearsAgo = 10 * 365 * 24 * time.Hour
-	for name, c := range map[string]struct {
-		then, now  string // as from processID
-		journalAge time.Duration
-		want       crashlog.Exit
+	const tenYears = 10 * 365 * 24 * time.Hour
+	tests := map[string]struct {
+		lastProcess, thisProcess string // as from processID: PID, start time and boot ID
+		journalAge               time.Duration
+		want                     crashlog.Exit
 	}{
-		"same boot":                {"1 2 a", "3 4 a", yearsAgo, crashlog.ExitUnknown},
-		"another boot":             {"1 2 a", "3 4 b", 0, crashlog.ExitClean},
-		"hidden ID, same boot":     {"1 2 ", "3 4 ", 0, crashlog.ExitUnknown},
-		"hidden ID, another boot":  {"1 2 ", "3 4 ", yearsAgo, crashlog.ExitClean},
-		"hidden since the restart": {"1 2 a", "3 4 ", 0, crashlog.ExitUnknown},
-	} {
+		"same boot": {
+			lastProcess: "1 2 a",
+			thisProcess: "3 4 a",
+			journalAge:  tenYears,
+			want:        crashlog.ExitUnknown,
+		},
+		"another boot": {
+			lastProcess: "1 2 a",
+			thisProcess: "3 4 b",
+			want:        crashlog.ExitClean,
+		},
+		"hidden ID, same boot": {
+			lastProcess: "1 2 ",
+			thisProcess: "3 4 ",
+			want:        crashlog.ExitUnknown,
+		},
+		"hidden ID, another boot": {
+			lastProcess: "1 2 ",
+			thisProcess: "3 4 ",
+			journalAge:  tenYears,
+			want:        crashlog.ExitClean,
+		},
+		"hidden since the restart": {
+			lastProcess: "1 2 a",
+			thisProcess: "3 4 ",
+			want:        crashlog.ExitUnknown,
+		},
+	}
+	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			p := binfile.Program{Path: filepath.Join(t.TempDir(), "server")}
-			if err := (journal.Journal{}).Save(p); err != nil {
+			program := binfile.Program{Path: filepath.Join(t.TempDir(), "server")}
+			if err := (journal.Journal{}).Save(program); err != nil {
 				t.Fatal(err)
 			}
-			written := time.Now().Add(-c.journalAge)
-			if err := os.Chtimes(binfile.JournalPath(p), written, written); err != nil {
+			written := time.Now().Add(-tt.journalAge)
+			if err := os.Chtimes(binfile.JournalPath(program), written, written); err != nil {
 				t.Fatal(err)
 			}
+			started := &Started{Program: program, ProcessID: tt.thisProcess, At: time.Now()}
 
-			s := &Started{Program: p, ProcessID: c.now, At: time.Now()}
-			if got := s.lastExit(journal.Bake{Process: c.then}); got != c.want {
-				t.Errorf("exit %d, want %d", got, c.want)
+			got := started.lastExit(journal.Bake{Process: tt.lastProcess})
+
+			if got != tt.want {
+				t.Errorf("lastExit = %d, want %d", got, tt.want)
 			}
 		})
 	}

@@ -1,7 +1,7 @@
 package guard
 
 import (
-	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -19,18 +19,36 @@ import (
 // After any power failure, a binary that has opened the data is still installed, since the old one may be unable to
 // read it. If it is on trial, its start is counted.
 func TestInPlaceBeforeBootReturns(t *testing.T) {
-	for name, c := range map[string]struct {
-		version string // reported by the new binary
-		lost    bool   // the previous binary is missing
-		starts  int
+	tests := map[string]struct {
+		upgrade    upgradeSetup
+		wantStuck  bool
+		wantStarts int
 	}{
-		"on trial": {"2", false, 1},
-		"stuck":    {"3", true, 0},
-	} {
+		"on trial": {
+			upgrade:    upgradeSetup{reportedVersion: "2"},
+			wantStarts: 1,
+		},
+		"stuck": { // it reports the wrong version, and cannot be rolled back
+			upgrade:    upgradeSetup{reportedVersion: "3", losesPrevious: true},
+			wantStuck:  true,
+			wantStarts: 0,
+		},
+	}
+	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
+			// Record an upgrade, up to the new binary's first write of its data.
 			log := crashtest.Trace(t, func(dir string) error {
-				return replaceIn(t, dir, c.version, c.lost)
+				started, err := tt.upgrade.run(t, dir)
+				if err != nil {
+					return err
+				}
+				if stuck := started.Stuck != ""; stuck != tt.wantStuck {
+					return fmt.Errorf("stuck = %v (%q), want %v", stuck, started.Stuck, tt.wantStuck)
+				}
+				return os.WriteFile(filepath.Join(dir, "data"), []byte("of the new program"), 0o600)
 			})
+
+			// Check every state in which a power failure could leave the disk.
 			states := 0
 			for state := range log.Crashes() {
 				states++
@@ -39,13 +57,17 @@ func TestInPlaceBeforeBootReturns(t *testing.T) {
 					t.Fatal(err)
 				}
 				if _, err := os.Lstat(filepath.Join(dir, "data")); err != nil {
-					continue // nothing was opened
+					continue // the data have not been opened
 				}
-				p := binfile.Program{Path: filepath.Join(dir, "kvd")}
-				is, err := os.ReadFile(p.Path)
-				j, jerr := journal.Load(p)
-				if err != nil || jerr != nil || string(is) != "new" || j.Starts != c.starts {
-					t.Fatalf("the data are open, in place is %q, %v, after %d starts, %v\n%s", is, err, j.Starts, jerr, state)
+
+				program := binfile.Program{Path: filepath.Join(dir, "kvd")}
+				installed, err := os.ReadFile(program.Path)
+				if err != nil || string(installed) != "new" {
+					t.Fatalf("installed binary = %q, %v; want the new one\n%s", installed, err, state)
+				}
+				stored, err := journal.Load(program)
+				if err != nil || stored.Starts != tt.wantStarts {
+					t.Fatalf("counted starts = %d, %v; want %d\n%s", stored.Starts, err, tt.wantStarts, state)
 				}
 			}
 			t.Log(states, "states")
@@ -53,54 +75,69 @@ func TestInPlaceBeforeBootReturns(t *testing.T) {
 	}
 }
 
-// replaceIn performs an upgrade in dir, up to the first start of the new binary.
-func replaceIn(t *testing.T, dir, version string, lost bool) error {
+// An upgradeSetup describes an upgrade of the server kvd from version 1 to version 2.
+type upgradeSetup struct {
+	reportedVersion string // the version that the new binary reports at Boot
+	losesPrevious   bool   // the previous binary is deleted before the new one starts
+}
+
+// run performs the upgrade in dir, and returns the result of the new binary's first Boot.
+func (u upgradeSetup) run(t *testing.T, dir string) (*Started, error) {
 	path := filepath.Join(dir, "kvd")
 	if err := durable.WriteFile(path, []byte("old"), 0o755); err != nil {
-		return err
+		return nil, err
 	}
-	boot := func(version string) (*Started, error) {
-		p, err := binfile.At(path)
-		if err != nil {
+	old, err := bootVersion(path, "1")
+	if err != nil {
+		return nil, err
+	}
+
+	if err := installVersion2(t, old); err != nil {
+		return nil, err
+	}
+	if u.losesPrevious {
+		if err := os.Remove(old.Program.PreviousPath()); err != nil {
 			return nil, err
 		}
-		s := NewStarted(Identity{Product: "kvd", Version: version})
-		return s, s.BootAs(p)
 	}
-	old, err := boot("1")
+	return bootVersion(path, u.reportedVersion)
+}
+
+// bootVersion simulates a start of the binary at path, which reports version.
+func bootVersion(path, version string) (*Started, error) {
+	program, err := binfile.At(path)
+	if err != nil {
+		return nil, err
+	}
+	started := NewStarted(Identity{Product: "kvd", Version: version})
+	return started, started.BootAs(program)
+}
+
+// installVersion2 replaces the binary of the process old, with the same steps as a turn.
+func installVersion2(t *testing.T, old *Started) error {
+	executable := &swap.Executable{Program: old.Program}
+	release := swaptest.Release{"kvd": "new"}
+	if _, err := executable.PrepareFiles(t.Context(), release.Files(), release.Open); err != nil {
+		return err
+	}
+
+	err := old.Journal.Edit(func(j *journal.Journal) {
+		j.Phase = journal.PhaseReplacing
+		j.Run = "R"
+		j.Old = archive.DigestOf([]byte("old"))
+		j.OldVersion = "1"
+		j.New = archive.DigestOf([]byte("new"))
+		j.NewVersion = "2"
+		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: time.Hour}
+	})
 	if err != nil {
 		return err
 	}
-	e := &swap.Executable{Program: old.Program}
-	r := swaptest.Release{"kvd": "new"}
-	if _, err := e.PrepareFiles(t.Context(), r.Files(), r.Open); err != nil {
-		return err
-	}
-	if err := old.Journal.Edit(func(j *journal.Journal) {
-		j.Phase = journal.PhaseReplacing
-		j.Run = "R"
-		j.OldVersion = "1"
-		j.NewVersion = "2"
-		j.Old, j.New = archive.DigestOf([]byte("old")), archive.DigestOf([]byte("new"))
-		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: time.Hour}
-	}); err != nil {
-		return err
-	}
-	half, err := swap.Advance(e, t.Context())
+
+	pending, err := swap.Advance(executable, t.Context())
 	if err != nil {
 		return err
 	}
 	old.Journal.Precount()
-	if err := half.Replace(t.Context()); err != nil {
-		return err
-	}
-	if lost {
-		if err := os.Remove(old.Program.PreviousPath()); err != nil {
-			return err
-		}
-	}
-	if s, err := boot(version); err != nil || (s.Stuck != "") != lost {
-		return errors.Join(err, errors.New("stuck: "+s.Stuck))
-	}
-	return os.WriteFile(filepath.Join(dir, "data"), []byte("of the new program"), 0o600)
+	return pending.Replace(t.Context())
 }

@@ -16,23 +16,33 @@ import (
 // The watchdog kills a server that sends nothing for Confirm plus a margin. The guard must therefore notify it at least
 // that often while an outage extends the deadline.
 func TestWatchdogIsNotifiedOfOutage(t *testing.T) {
-	readEnd, writeEnd, err := os.Pipe()
+	const periods = 10 // the length of the outage, in multiples of Confirm
+	guard := journal.Guard{Confirm: time.Minute, Lasts: time.Hour}
+
+	watchdogEnd, serverEnd, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer readEnd.Close()
-	const limits = 10
+	defer watchdogEnd.Close()
+
+	// The record is unreadable from the start of the trial, through no fault of the binary.
 	synctest.Test(t, func(t *testing.T) {
-		s := Complete(&Started{At: time.Now()})
-		s.Watchdog.link = &Link{File: writeEnd}
-		defer s.Trial.End()
-		s.Trial.Runs()
-		s.Trial.ShutOut(time.Now(), "")
-		go s.watch(journal.Guard{Confirm: time.Minute, Lasts: time.Hour})
-		time.Sleep(limits*time.Minute + time.Second)
+		started := Complete(&Started{At: time.Now()})
+		started.Watchdog.link = &Link{File: serverEnd}
+		defer started.Trial.End()
+		started.Trial.Runs()
+		started.Trial.ShutOut(time.Now(), "")
+
+		go started.watch(guard)
+		time.Sleep(periods*guard.Confirm + time.Second)
 	})
-	writeEnd.Close()
-	if words, err := io.ReadAll(readEnd); err != nil || strings.Count(string(words), string(MsgExtend)) < limits {
-		t.Errorf("the watchdog has heard %q in %d times its limit: %v", words, limits, err)
+	serverEnd.Close()
+
+	messages, err := io.ReadAll(watchdogEnd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Count(string(messages), string(MsgExtend)); got < periods {
+		t.Errorf("the watchdog received %d extensions (%q), want at least %d", got, messages, periods)
 	}
 }

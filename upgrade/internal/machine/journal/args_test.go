@@ -5,20 +5,48 @@ import (
 	"testing"
 )
 
-// A server is recognized by its arguments, which are not stored in the journal.
+// The sum of a server's arguments is salted, and does not contain them.
 func TestSumArgs(t *testing.T) {
 	args := []string{"kvd", "serve", "--password", "secret"}
-	g := &Guard{ArgsSum: SumArgs(args)}
-	if !g.OfServer(args) || g.ArgsSum == SumArgs(args) || strings.Contains(g.ArgsSum, "secret") {
-		t.Errorf("%q does not tell %q", g.ArgsSum, args)
+
+	sum := SumArgs(args)
+
+	if strings.Contains(sum, "secret") {
+		t.Errorf("SumArgs = %q, want it not to contain the password", sum)
 	}
-	for _, other := range [][]string{nil, args[:3], {"kvd", "serve", "--passwordsecret"}, {"kvd", "serve", "--password", "secre", "t"}} {
-		if g.OfServer(other) {
-			t.Errorf("%q are taken for %q", other, args)
-		}
+	if again := SumArgs(args); again == sum {
+		t.Errorf("SumArgs = %q twice, want a new salt for each call", sum)
 	}
-	earlier := &Guard{Args: args}
-	if !earlier.OfServer(args) || earlier.OfServer(args[:3]) || (*Guard)(nil).OfServer(args) {
-		t.Error("as an earlier version has written it")
+}
+
+// A server is recognized by exactly its arguments, whether the journal stores their sum or, as older library versions
+// do, the arguments themselves.
+func TestServerIsRecognizedByItsArguments(t *testing.T) {
+	server := []string{"kvd", "serve", "--password", "secret"}
+	withSum := &Guard{ArgsSum: SumArgs(server)}
+	withArgs := &Guard{Args: server}
+
+	tests := map[string]struct {
+		guard *Guard
+		args  []string
+		want  bool
+	}{
+		"same arguments":   {guard: withSum, args: server, want: true},
+		"no arguments":     {guard: withSum, args: nil, want: false},
+		"fewer arguments":  {guard: withSum, args: server[:3], want: false},
+		"joined arguments": {guard: withSum, args: []string{"kvd", "serve", "--passwordsecret"}, want: false},
+		"split argument":   {guard: withSum, args: []string{"kvd", "serve", "--password", "secre", "t"}, want: false},
+
+		"older library, same arguments":  {guard: withArgs, args: server, want: true},
+		"older library, fewer arguments": {guard: withArgs, args: server[:3], want: false},
+
+		"no guard": {guard: nil, args: server, want: false},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			if got := tt.guard.OfServer(tt.args); got != tt.want {
+				t.Errorf("OfServer(%q) = %v, want %v", tt.args, got, tt.want)
+			}
+		})
 	}
 }

@@ -3,30 +3,35 @@ package journal
 import (
 	"encoding/json"
 	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/crashtest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A start counted in advance is as safe as any other. After any power failure the journal is intact and includes every
 // start for which Count has returned, and a sweep removes all temporary files.
 func TestPrecountedStart(t *testing.T) {
-	at := func(dir string) binfile.Program { return binfile.Program{Path: filepath.Join(dir, "server")} }
+	// Record two starts of the new binary, of which the old one has prepared only the first.
 	log := crashtest.Trace(t, func(dir string) error {
-		old := NewStore(at(dir))
-		if err := old.Edit(func(j *Journal) { j.Phase, j.New, j.Trouble = PhaseReplacing, "sha256:new", ManualInstall }); err != nil {
+		program := serverIn(dir)
+		old := NewStore(program)
+		err := old.Edit(func(j *Journal) {
+			j.Phase = PhaseReplacing
+			j.New = "sha256:new"
+			j.Trouble = ManualInstall
+		})
+		if err != nil {
 			return err
 		}
 		old.Precount()
-		for n := range 2 {
+
+		for i, wantPrecounted := range []bool{true, false} {
 			next := &Store{} // as in another process
-			if _, err := next.Open(at(dir)); err != nil {
+			if _, err := next.Open(program); err != nil {
 				return err
 			}
-			if isPrecounted(at(dir), next.Now().counted()) != (n == 0) {
-				t.Errorf("start %d: what was foreseen is not what is counted", n+1)
+			if got := isPrecounted(program, next.Now().counted()); got != wantPrecounted {
+				t.Errorf("start %d: precounted = %v, want %v", i+1, got, wantPrecounted)
 			}
 			if err := next.Count(); err != nil {
 				return err
@@ -34,31 +39,46 @@ func TestPrecountedStart(t *testing.T) {
 		}
 		return nil
 	})
+
+	// Check every state in which a power failure could leave the disk.
 	states := 0
-	last := 0
+	mostStarts := 0 // in any earlier state
 	for state := range log.Crashes() {
 		states++
 		dir := t.TempDir()
 		if _, err := state.Mount(dir); err != nil {
 			t.Fatal(err)
 		}
-		if data, err := os.ReadFile(precountedPath(at(dir))); err == nil && !json.Valid(data) {
-			t.Fatalf("the next start may take this for the journal: %q\n%s", data, state)
+		program := serverIn(dir)
+
+		// The precounted journal is complete or absent, since the next start may rename it into place.
+		precounted, err := os.ReadFile(precountedPath(program))
+		if err == nil && !json.Valid(precounted) {
+			t.Fatalf("precounted journal = %q, want valid JSON\n%s", precounted, state)
 		}
-		s := &Store{}
-		j, err := s.Open(at(dir))
+
+		// At most the count in progress is lost.
+		store := &Store{}
+		journal, err := store.Open(program)
 		if err != nil {
 			t.Fatalf("%v\n%s", err, state)
 		}
-		if j.Starts+1 < last || j.Starts > 0 && j.Phase != PhaseRunning || state.Final && j.Starts != 2 {
-			t.Fatalf("after %d starts the journal counts %d, at %q\n%s", last, j.Starts, j.Phase, state)
+		if journal.Starts < mostStarts-1 {
+			t.Fatalf("Starts = %d, want at least %d\n%s", journal.Starts, mostStarts-1, state)
 		}
-		last = max(last, j.Starts)
-		if err := s.Sweep(); err != nil {
+		if journal.Starts > 0 && journal.Phase != PhaseRunning {
+			t.Fatalf("Phase = %q after a counted start, want %q\n%s", journal.Phase, PhaseRunning, state)
+		}
+		if state.Final && journal.Starts != 2 {
+			t.Fatalf("Starts = %d in the end, want 2\n%s", journal.Starts, state)
+		}
+		mostStarts = max(mostStarts, journal.Starts)
+
+		if err := store.Sweep(); err != nil {
 			t.Fatal(err)
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 2 {
-			t.Errorf("left after a sweep: %v, %v\n%s", left, err, state)
+			t.Errorf("files after a sweep = %v, %v; want at most the journal and its spare\n%s", left, err, state)
 		}
 		os.RemoveAll(dir)
 	}

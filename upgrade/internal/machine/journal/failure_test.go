@@ -3,74 +3,138 @@ package journal
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 )
 
-// afterRollback returns the setback that the previous binary finds after a rollback for f.
-func afterRollback(t *testing.T, f Failure) Setback {
+// afterRollback returns the setback that the previous binary finds after a rollback for failure. The limit is three
+// starts in the trial, and five crashes in the bake time.
+func afterRollback(t *testing.T, failure Failure) Setback {
 	t.Helper()
-	stored, err := Journal{Phase: PhaseReturning, Run: "run", NewVersion: "2", Failure: f,
-		Guard: &Guard{Limit: 3, Confirm: time.Minute}, Bake: Bake{Limit: 5}}.encode()
-	var j Journal
-	if err = errors.Join(err, json.Unmarshal(stored, &j)); err != nil {
+
+	written := Journal{
+		Phase:      PhaseReturning,
+		Run:        "run",
+		NewVersion: "2",
+		Failure:    failure,
+		Guard:      &Guard{Limit: 3, Confirm: time.Minute},
+		Bake:       Bake{Limit: 5},
+	}
+	data, err := written.encode()
+	if err != nil {
 		t.Fatal(err)
 	}
-	return j.RolledBack(false).Setback
+
+	var read Journal
+	if err := json.Unmarshal(data, &read); err != nil {
+		t.Fatal(err)
+	}
+	const targetKept = false
+	return read.RolledBack(targetKept).Setback
 }
 
+// The cause of a failure decides how the previous binary is monitored. The message counts only if the cause is missing.
 func TestCauseDecidesWhateverTheMessage(t *testing.T) {
-	cases := []struct {
-		cause   Cause
-		message string // as older library versions write it
-		symptom string
-		crashes int
+	tests := []struct {
+		cause           Cause
+		message         string // as older library versions write it
+		wantSymptom     string
+		wantCrashesLeft int
+		wantNoSetback   bool
 	}{
-		{CauseCrashes, "crashed 5 times in its bake time", Crashes, 5},
-		{CauseStartLimit, "exited 3 times in its trial", Crashes, 3},
-		{CauseDied, "died before it became ready", Crashes, 1},
-		{CauseUnready, "is not ready: no licence, 1m0s after its start", Unready, 0},
-		{CauseUnready, "did not become ready within 1m0s", Unready, 0},
-		{CauseUnready, "did not stay healthy for 10s within 1m0s after its start", Unready, 0},
-		{CauseUnready, "was unhealthy for a total of 1m0s during its trial", Unready, 0},
-		{CauseOperator, "failed after it was accepted, and was ended at the machine by root", "", 0},
-		{CauseOther, "refuses the data: bad header", "", 0},
+		{cause: CauseCrashes, message: "crashed 5 times in its bake time", wantSymptom: Crashes, wantCrashesLeft: 5},
+		{cause: CauseStartLimit, message: "exited 3 times in its trial", wantSymptom: Crashes, wantCrashesLeft: 3},
+		{cause: CauseDied, message: "died before it became ready", wantSymptom: Crashes, wantCrashesLeft: 1},
+		{cause: CauseUnready, message: "is not ready: no licence, 1m0s after its start", wantSymptom: Unready},
+		{cause: CauseUnready, message: "did not become ready within 1m0s", wantSymptom: Unready},
+		{
+			cause:       CauseUnready,
+			message:     "did not stay healthy for 10s within 1m0s after its start",
+			wantSymptom: Unready,
+		},
+		{cause: CauseUnready, message: "was unhealthy for a total of 1m0s during its trial", wantSymptom: Unready},
+		{
+			cause:         CauseOperator,
+			message:       "failed after it was accepted, and was ended at the machine by root",
+			wantNoSetback: true,
+		},
+		{cause: CauseOther, message: "refuses the data: bad header", wantSymptom: ""},
 	}
-	for _, c := range cases {
-		failures := []Failure{{Why: c.message}}
-		for _, other := range cases {
-			failures = append(failures, Failure{Why: other.message, Cause: c.cause})
-		}
-		for _, f := range failures {
-			got := afterRollback(t, f)
-			if got.Symptom != c.symptom || got.CrashesLeft != c.crashes || (got == Setback{}) != (c.cause == CauseOperator) {
-				t.Errorf("%+v leaves %+v, want the symptom %q and %d crashes", f, got, c.symptom, c.crashes)
+	for _, tt := range tests {
+		t.Run(tt.message, func(t *testing.T) {
+			// The message alone has the same effect as the cause with any message.
+			failures := []Failure{{Why: tt.message}}
+			for _, other := range tests {
+				failures = append(failures, Failure{Why: other.message, Cause: tt.cause})
 			}
-		}
+
+			for _, failure := range failures {
+				got := afterRollback(t, failure)
+
+				if got.Symptom != tt.wantSymptom {
+					t.Errorf("%+v: Symptom = %q, want %q", failure, got.Symptom, tt.wantSymptom)
+				}
+				if got.CrashesLeft != tt.wantCrashesLeft {
+					t.Errorf("%+v: CrashesLeft = %d, want %d", failure, got.CrashesLeft, tt.wantCrashesLeft)
+				}
+				if empty := got == (Setback{}); empty != tt.wantNoSetback {
+					t.Errorf("%+v: setback %+v is empty = %v, want %v", failure, got, empty, tt.wantNoSetback)
+				}
+			}
+		})
 	}
 }
 
+// The restored binary can tell whether its Ready hook returns the error for which the release was rolled back.
 func TestHadReadyError(t *testing.T) {
-	err := errors.New("no database")
-	for f, want := range map[Failure]bool{
-		NotReady(err).Reword("another wording"):                    true,
-		NotReady(errors.New("no database driver")):                 false,
-		CauseOther.Failure("logged that it is not ready: %v", err): false,
-		{Why: "is not ready: no database, 1m0s after its start"}:   true,
-		{Why: "is not ready: no licence, 1m0s after its start"}:    false,
-	} {
-		if got := afterRollback(t, f).HadReadyError(err); got != want {
-			t.Errorf("%+v: got %v, want %v", f, got, want)
-		}
+	readyErr := errors.New("no database")
+	tests := map[string]struct {
+		failure Failure
+		want    bool
+	}{
+		"same error, reworded": {
+			failure: NotReady(readyErr).Reword("another wording"),
+			want:    true,
+		},
+		"another error that begins alike": {
+			failure: NotReady(errors.New("no database driver")),
+			want:    false,
+		},
+		"another cause that quotes the error": {
+			failure: CauseOther.Failure("logged that it is not ready: %v", readyErr),
+			want:    false,
+		},
+		"older library, same error": {
+			failure: Failure{Why: "is not ready: no database, 1m0s after its start"},
+			want:    true,
+		},
+		"older library, another error": {
+			failure: Failure{Why: "is not ready: no licence, 1m0s after its start"},
+			want:    false,
+		},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			setback := afterRollback(t, tt.failure)
+
+			if got := setback.HadReadyError(readyErr); got != tt.want {
+				t.Errorf("HadReadyError(%q) = %v, want %v", readyErr, got, tt.want)
+			}
+		})
 	}
 }
 
+// If two builds of one version have failed, FailedWith considers only the cause of the later one.
 func TestOnlyTheLastBuildOfAVersionCounts(t *testing.T) {
-	var j Journal
-	j.Blame(FailedBinary{Program: "a", Version: "2", Cause: CauseNextUpgrade})
-	j.Blame(FailedBinary{Program: "b", Version: "3", Cause: CauseNextUpgrade})
-	j.Blame(FailedBinary{Program: "c", Version: "2", Cause: CauseDied})
-	if got := j.FailedWith(CauseNextUpgrade); len(got) != 1 || got[0] != "3" {
-		t.Errorf("got %q, want only version 3", got)
+	var journal Journal
+	journal.Blame(FailedBinary{Program: "a", Version: "2", Cause: CauseNextUpgrade})
+	journal.Blame(FailedBinary{Program: "b", Version: "3", Cause: CauseNextUpgrade})
+	journal.Blame(FailedBinary{Program: "c", Version: "2", Cause: CauseDied})
+
+	got := journal.FailedWith(CauseNextUpgrade)
+
+	if want := []string{"3"}; !slices.Equal(got, want) {
+		t.Errorf("FailedWith(%q) = %q, want %q", CauseNextUpgrade, got, want)
 	}
 }

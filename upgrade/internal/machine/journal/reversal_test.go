@@ -8,18 +8,26 @@ import (
 
 // The newer binary writes its objection for the older one, which may not know that obstacle.
 func TestReturnObeysEveryObjection(t *testing.T) {
-	for objection, wantAllowed := range map[reversal.Obstacle]bool{
-		"":                     true,
-		reversal.Alarmed:       false,
-		"from-a-later-library": false,
-	} {
-		j := Journal{
-			Kept:     &RollbackTarget{Old: "newer"},
-			Bake:     Bake{Run: "R1", Restored: true},
-			Rollback: Rollback{Run: "R1", From: "newer", NoReturn: objection},
-		}
-		if got := j.AcceptedReversal().Allows(); got != wantAllowed {
-			t.Errorf("objection %q: allowed = %v, want %v", objection, got, wantAllowed)
-		}
+	tests := map[string]struct {
+		objection   reversal.Obstacle
+		wantAllowed bool
+	}{
+		"no objection":     {objection: "", wantAllowed: true},
+		"known obstacle":   {objection: reversal.Alarmed, wantAllowed: false},
+		"unknown obstacle": {objection: "from-a-later-library", wantAllowed: false},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			// The rollback R1 has restored the older binary, which is now observed.
+			journal := Journal{
+				Kept:     &RollbackTarget{Old: "newer"},
+				Bake:     Bake{Run: "R1", Restored: true},
+				Rollback: Rollback{Run: "R1", From: "newer", NoReturn: tt.objection},
+			}
+
+			if got := journal.AcceptedReversal().Allows(); got != tt.wantAllowed {
+				t.Errorf("return to the newer binary allowed = %v, want %v", got, tt.wantAllowed)
+			}
+		})
 	}
 }
