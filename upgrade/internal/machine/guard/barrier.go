@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -62,19 +61,4 @@ func (s *Started) RaiseBarrier(ctx context.Context) error {
 		return fmt.Errorf("upgrade: record NoWayBack in the upgrade directory: %w", err)
 	}
 	return nil
-}
-
-// Irreversible reports whether NoWayBack rules out the rollback target of the binary whose digest is running.
-func (s *Started) Irreversible(running archive.Digest) bool {
-	state := s.Journal.Now()
-	if state.Irreversible(running) {
-		return true
-	}
-
-	// A package may have been installed since the last upgrade, so the barrier counts too.
-	target := state.Target()
-	if target == nil {
-		return false
-	}
-	return s.Barrier().Check(target.OldVersion, target.New, barrier.NoWayBack) != nil
 }

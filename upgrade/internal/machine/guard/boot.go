@@ -1,11 +1,9 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -85,10 +83,6 @@ type Gate struct {
 	Closed atomic.Pointer[func() bool] // nil while no engine is in a fleet
 	Used   atomic.Bool                 // the application or a load balancer consults the gate
 }
-
-// RestoreFunc restores the previous binary in place of p, using the application's custom Replacer. rollback is true if
-// p was itself installed by a rollback.
-type RestoreFunc func(ctx context.Context, p binfile.Program, rollback bool) error
 
 // Process mirrors upgrade.Process.
 type Process struct {
@@ -340,155 +334,6 @@ func (s *Started) failureOf(j journal.Journal, unfit string) journal.Failure {
 	}
 	return why
 }
-
-// restoreAndRestart restores the previous binary and execs it. If the old process of a hand-over is standing by, it
-// exits instead. It returns only on failure.
-func (s *Started) restoreAndRestart(why journal.Failure) error {
-	if s.hasStandby(s.Journal.Now()) {
-		return s.yieldToStandby(why)
-	}
-
-	s.Watchdog.Say(MsgRollingBack)
-	err := s.sealAndRestore(why)
-	if s.lacksDescriptors(err) {
-		return s.restartToRollBack(why)
-	}
-	if err != nil {
-		s.Watchdog.Over()
-		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
-	}
-
-	failure := s.describeFailure(why)
-	err = s.reexec(why) // returns only on failure
-	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; "+
-		"start the server again", failure, err)
-}
-
-// sealAndRestore records the rollback in the journal, and then moves the previous binary back into place. If this
-// process dies in between, the next start completes the rollback.
-func (s *Started) sealAndRestore(why journal.Failure) error {
-	if err := s.Journal.Seal(func(j *journal.Journal) { j.BeginReturn(why) }); err != nil {
-		return err
-	}
-	state := s.Journal.Now()
-
-	ctx := context.Background()
-	s.Files.Hold(ctx)
-	defer s.Files.Release()
-
-	if restore := s.customRestore(); restore != nil {
-		return restore(ctx, s.Program, state.Back)
-	}
-	return swap.RestoreSoon(state.Executable(s.Program), ctx, state.Binaries(), state.Back)
-}
-
-// customRestore returns the function that restores the previous binary through the application's own Replacer, or nil
-// if there is none.
-func (s *Started) customRestore() RestoreFunc {
-	if s.Back != nil {
-		return s.Back
-	}
-	if server := s.Trial.server(); server != nil {
-		return server.Back
-	}
-	return nil
-}
-
-// RestoreFiles durably restores the previous binary without starting it. It is for the watchdog and put-back, which act
-// from outside the server. No other process may write the journal meanwhile.
-func (s *Started) RestoreFiles(ctx context.Context, why journal.Failure) error {
-	err := s.Journal.Seal(func(j *journal.Journal) {
-		j.BeginReturn(cmp.Or(j.Failure, why)) // a failure that is already recorded takes precedence
-		j.NoteReadable("")                    // only put-back gets here despite an error of the Readable hook
-	})
-	if err != nil {
-		return err
-	}
-
-	state := s.Journal.Now()
-	if s.Back != nil { // the application has its own Replacer
-		return s.Back(ctx, s.Program, state.Back)
-	}
-
-	executable := state.Executable(s.Program)
-	if state.Back { // a rollback has installed the failed binary, which is kept for another attempt
-		return swap.Exchange(executable, ctx, state.Binaries())
-	}
-	return executable.Restore(ctx)
-}
-
-// describeFailure returns a message with the binary's name, the version that it was installed as, and why it failed.
-func (s *Started) describeFailure(why journal.Failure) string {
-	version := cmp.Or(s.Journal.Now().NewVersion, s.Identity.Version)
-	return fmt.Sprintf("%s %s %s", s.Program.Base(), version, why.Why)
-}
-
-// StartOver replaces this process with the installed binary, passing on the sockets that the application has
-// registered. It returns only on failure.
-func (s *Started) StartOver() error {
-	if s.Process.Start != nil { // the process is simulated
-		return s.Process.Start(s.Program.Path)
-	}
-
-	undo := s.Watchdog.Hand()
-	defer undo()
-
-	var appErr error
-	if execFunc := s.Trial.execFunc(); execFunc != nil {
-		appErr = execFunc(context.Background(), s.Program.Path)
-	}
-
-	// The application has no exec function, or it has failed. The fallback does not depend on the application.
-	fallbackErr := s.ExecAgain(startup.Environ())
-	return errors.Join(appErr, fallbackErr)
-}
-
-// NoWayBack durably forbids a rollback from the running binary. It implements upgrade.Started.NoWayBack.
-func (s *Started) NoWayBack(ctx context.Context) error {
-	if ctx.Err() != nil {
-		return fmt.Errorf("upgrade: disable rollback: %w", context.Cause(ctx))
-	}
-	if err := s.recordNoWayBack(ctx); err != nil {
-		return fmt.Errorf("upgrade: disable rollback: %w", err)
-	}
-	s.noWayBack.Store(true)
-	return nil
-}
-
-// recordNoWayBack forbids a rollback from the running binary in the journal. It writes nothing if the journal knows of
-// no such rollback.
-func (s *Started) recordNoWayBack(ctx context.Context) error {
-	state := s.Journal.Now()
-	if state.New == "" && state.Kept == nil {
-		return nil
-	}
-
-	running, err := s.Program.Digest(ctx)
-	if err != nil {
-		return err
-	}
-	hasKeptTarget := state.Kept != nil && running == state.Kept.New
-	if running != state.New && !hasKeptTarget {
-		return nil
-	}
-
-	return s.Journal.Edit(func(j *journal.Journal) {
-		if running == j.New {
-			j.NoWayBack = true
-			j.Unreadable = ""
-		}
-		if j.Kept != nil && running == j.Kept.New {
-			// The turn that installed this binary is over, so mark the stored rollback target as unusable.
-			shut := *j.Kept
-			shut.Shut = true
-			j.Kept = &shut
-		}
-	})
-}
-
-// CalledNoWayBack reports whether the application has made its upgrade irreversible by calling NoWayBack in this
-// process.
-func (s *Started) CalledNoWayBack() bool { return s.noWayBack.Load() }
 
 // Platform returns the platform that the running binary was built for.
 func (s *Started) Platform() archive.Platform { return PlatformOf(s.Identity) }

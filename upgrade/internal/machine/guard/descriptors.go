@@ -45,25 +45,6 @@ func (s *Started) lacksDescriptors(err error) bool {
 	return s.ProcessID != "" && durable.NoDescriptor(err)
 }
 
-// checkRollback returns an error if the previous binary cannot be restored. Unlike CheckRestorable, it ignores a lack
-// of file descriptors, which rollBack handles.
-func (s *Started) checkRollback() error {
-	err := s.CheckRestorable(context.Background())
-	if s.lacksDescriptors(err) {
-		return nil
-	}
-	return err
-}
-
-// rollBack restores and starts the previous binary, restarting this binary first if it is out of file descriptors. It
-// returns only on failure.
-func (s *Started) rollBack(why journal.Failure) error {
-	if !s.hasStandby(s.Journal.Now()) && s.OutOfDescriptors() {
-		return s.restartToRollBack(why)
-	}
-	return s.restoreAndRestart(why)
-}
-
 // restartToRollBack execs this binary again to free its file descriptors, so that the new start can roll back. It
 // returns only on failure.
 func (s *Started) restartToRollBack(why journal.Failure) error {

@@ -93,15 +93,18 @@
 //
 // # Files
 //
-//	boot.go          Boot, and the rollback at startup; start here
+//	boot.go          Boot, and the action at startup; start here
 //	start_count.go   counting starts, with boot_late.go
-//	trial.go         the verdict on a running binary, with deadline.go and outage.go
+//	trial.go         the health of a binary on trial, with standing.go
+//	verdict.go       when and why a running binary fails its trial, with deadline.go, outage.go and isolated.go
+//	rollback.go      restoring and starting the previous binary
+//	no_way_back.go   forbidding a rollback, with barrier.go
 //	bake.go          counting crashes and rolling back in the observation; see package bake
 //	escape.go        starting the prepared binary, if the last voter crashes on a log entry
 //	analysis.go      the interface for package canary
 //	crashes.go       distinguishing an exec from a crash; crashes of the previous binary after a rollback
 //	exit.go          how the preceding process has ended, and the mark of a stop signal
-//	stop.go          stops that count as failures
+//	stop.go          requested stops, and those that count as failures
 //	selfcheck.go     version and capabilities
 //	shutdown.go      Drain, Stop and exec for a rollback
 //	descriptors.go   the rollback of a process that has no free descriptor

@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
@@ -125,4 +126,45 @@ func (s *Started) logStop(why string) {
 		server.Log.Warn("this binary is stopping, and the next start rolls back to the previous one",
 			"which", why, "puts_back", s.UpgradedFrom)
 	}
+}
+
+// AskedToEnd records that the process is shutting down on request, so that its exit does not count as a crash. It
+// implements upgrade.Started.AskedToEnd.
+func (s *Started) AskedToEnd() {
+	s.ending.Store(true)
+	s.Watchdog.Over()
+	s.ExpectExit()
+	if s.UpgradedFrom == "" {
+		return // the binary has not started on trial
+	}
+	s.Trial.End()
+
+	// A stop is a failure only if the binary should have been healthy long ago. The next start then rolls back.
+	why := s.failureAtStop(time.Now())
+	s.markSurvived(why)
+	if why.Why != "" && s.Journal.Now().Failure == why {
+		s.logStop(why.Why)
+	}
+}
+
+// AskedToEndBy calls AskedToEnd when ctx is done, so that the following exit counts as requested rather than as a
+// crash. If ctx is done, stop returns only after that call; otherwise it cancels the call.
+func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
+	s.reportsStops.Store(true)
+
+	recorded := make(chan struct{})
+	cancelCallback := context.AfterFunc(ctx, func() {
+		defer close(recorded)
+		s.AskedToEnd()
+	})
+
+	return sync.OnceFunc(func() {
+		if cancelled := cancelCallback(); !cancelled {
+			<-recorded // the callback has started, so wait for it
+			return
+		}
+		if ctx.Err() != nil { // ctx has just ended, and the callback was cancelled before it ran
+			s.AskedToEnd()
+		}
+	})
 }

@@ -1,13 +1,7 @@
 package journal
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"time"
 
@@ -194,19 +188,6 @@ func (j Journal) Target() *RollbackTarget {
 		OldVersion: j.OldVersion,
 		NewVersion: j.NewVersion,
 		Shut:       j.Migrated(),
-	}
-}
-
-// Migrated reports whether the new binary has made its upgrade irreversible by calling NoWayBack. A rollback that is
-// only blocked for now, by an error of the Readable hook (Unreadable), does not count.
-func (j Journal) Migrated() bool { return j.NoWayBack && j.Unreadable == "" }
-
-// NoteReadable forbids or permits a rollback during a trial, according to the application's Readable hook. why is the
-// hook's error, or "" if the previous binary can read the data. It never overrides a call of NoWayBack.
-func (j *Journal) NoteReadable(why string) {
-	if !j.Migrated() {
-		j.NoWayBack = why != ""
-		j.Unreadable = why
 	}
 }
 
@@ -414,77 +395,6 @@ func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
 		}
 	}
 	return next
-}
-
-// Load reads the journal of the binary p. It returns the zero Journal if there is no file. On error it returns a
-// journal with Broken set, which cannot be saved.
-func Load(p binfile.Program) (Journal, error) {
-	var j Journal
-	if err := j.load(p); err != nil {
-		return Journal{Broken: err}, err
-	}
-	return j, nil
-}
-
-// load decodes the journal file of p into j. A missing file is not an error.
-func (j *Journal) load(p binfile.Program) error {
-	path := binfile.JournalPath(p)
-	info, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) { // the journal may predate binfile.StateDir
-		path = binfile.DefaultJournalPath(p)
-		info, err = os.Lstat(path)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-
-	const advice = "move it away and start the server again; older and unsigned releases are then no longer refused"
-	if err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("upgrade: journal %s is not a regular file but %v; %s: %w",
-			path, info.Mode().Type(), advice, fs.ErrInvalid)
-	}
-
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("upgrade: journal: %w", err)
-	}
-	if err := json.Unmarshal(data, j); err != nil {
-		return fmt.Errorf("upgrade: journal %s is damaged; %s: %w", path, advice, err)
-	}
-	return nil
-}
-
-// Save durably writes j as the journal of p. It fails if j is Broken.
-func (j Journal) Save(p binfile.Program) error {
-	if j.Broken != nil {
-		return j.Broken
-	}
-
-	data, err := j.encode()
-	if err == nil {
-		err = j.write(p, data)
-	}
-	if err != nil {
-		return fmt.Errorf("upgrade: journal: %w", err)
-	}
-	return nil
-}
-
-// encode returns the content of the journal file. While a rollback may become necessary, it adds padding, so that the
-// failure can be recorded without growing the file.
-func (j Journal) encode() ([]byte, error) {
-	data, err := json.Marshal(j)
-	if err != nil {
-		return nil, err
-	}
-	data = append(data, '\n')
-	if !j.InFlight() {
-		return data, nil
-	}
-
-	size := len(data) - j.baselineBytes() // a large baseline must not use up the padding
-	padding := bytes.Repeat([]byte{' '}, paddedSize-size%paddedSize)
-	return append(data, padding...), nil
 }
 
 // KnownCompanions returns the names of the extra files that earlier upgrades listed for replacement with the binary,
