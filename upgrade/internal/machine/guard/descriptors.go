@@ -112,11 +112,11 @@ func finishRollback(id Identity, back RestoreFunc) {
 		return
 	}
 
-	// Errors are ignored from here on: Boot tries again, and reports them.
+	// An accepted binary has no trial to fail, so its rollback must first be begun in the journal.
 	observed := state.Bakes() && state.Bake.Watches(id.Version)
 	if observed {
 		if begun, _ := s.failBake(context.Background(), why); begun.Why != "" {
-			_ = s.restoreAndRestart(why)
+			_ = s.restoreAndRestart(why) // Boot tries again, and reports the error
 		}
 		return
 	}
@@ -127,7 +127,7 @@ func finishRollback(id Identity, back RestoreFunc) {
 		return
 	}
 	if why.Why != "" {
-		_ = s.restoreAndRestart(why)
+		_ = s.restoreAndRestart(why) // Boot tries again, and reports the error
 	}
 }
 
