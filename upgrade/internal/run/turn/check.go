@@ -209,7 +209,15 @@ func soleFailedCheck(no *api.Refusal) string {
 // StagedLacks reports whether the binary staged for r is known to lack a feature. It does not start that binary.
 func (c *Checker) StagedLacks(ctx context.Context, r *tracking.Run, feature string) bool {
 	rel, err := c.Staging.Release(ctx, r)
-	return err == nil && c.releaseLacks(ctx, rel, feature)
+	if err != nil {
+		return false
+	}
+
+	// A compressed binary hides all markers, even this one, so their absence proves nothing.
+	if searchable, _ := c.binaryIn(ctx, rel).Supports(features.Probe); !searchable {
+		return false
+	}
+	return c.releaseLacks(ctx, rel, feature)
 }
 
 // releaseLacks reports whether this machine's binary in rel is known to lack a feature.
