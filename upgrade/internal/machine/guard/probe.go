@@ -70,10 +70,19 @@ func answer(id Identity, settings Settings, question string, supported ...string
 	if out == nil {
 		return 2
 	}
-	err = json.NewEncoder(out).Encode(Answer{Settings: settings, Answer: api.Answer{
-		Nonce: nonce, Product: id.Product, Version: id.Version, Variant: id.Variant, OS: Goos, Arch: Goarch,
-		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: strings.Join(supported, " "),
-	}})
+
+	identity := api.Answer{
+		Nonce:    nonce,
+		Product:  id.Product,
+		Version:  id.Version,
+		Variant:  id.Variant,
+		OS:       Goos,
+		Arch:     Goarch,
+		Reads:    []int{tracking.Format},
+		Writes:   tracking.Format,
+		Features: strings.Join(supported, " "),
+	}
+	err = json.NewEncoder(out).Encode(Answer{Answer: identity, Settings: settings})
 	if errors.Join(err, out.Close()) != nil {
 		return 2
 	}
@@ -108,9 +117,11 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 		a, err := Ask(ctx, path, limit)
 		return Answer{Answer: a}, err
 	}
+
 	env := startup.Without(startup.Environ(), probeEnv, WatchdogEnv, WaitsEnv, BegunEnv,
 		"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES")
 	a, err := ask(ctx, path, rootDir(), env, limit)
+
 	var exit *exec.ExitError
 	ended := errors.As(err, &exit) || errors.Is(err, syscall.ECHILD)
 	if dir, dirErr := start.WorkDir(); ended && dirErr == nil && dir != rootDir() {
@@ -170,24 +181,29 @@ func rootDir() string {
 func ask(ctx context.Context, path, dir string, env []string, limit time.Duration) (Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
+
 	r, w, err := os.Pipe()
 	if err != nil {
 		return Answer{}, fmt.Errorf("upgrade: probe: %w", err)
 	}
 	defer r.Close()
+
 	nonce := NewID(8)
+	env = append(slices.Clip(env), probeEnv+"=3:"+nonce)
 	output := &outputTail{subprocess.Tail{Max: crashlog.MaxText}}
-	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, output)
+	cmd, err := startProbe(ctx, path, dir, env, w, output)
 	w.Close()
 	if err != nil {
 		return Answer{}, fmt.Errorf("upgrade: probe: the new binary does not start: %w", err)
 	}
+
 	// A grandchild may keep the pipe open, so the read needs its own deadline.
 	stop := context.AfterFunc(ctx, func() { r.SetReadDeadline(time.Now()) })
 	defer stop()
 	data, readErr := io.ReadAll(io.LimitReader(r, 64<<10))
 	waitErr := cmd.Wait()
 	_ = subprocess.KillGroup(cmd) // kill any children of the probe
+
 	// A server may reap every child. The exit status is then lost, and the answer decides.
 	reaped := len(data) > 0 && errors.Is(waitErr, syscall.ECHILD)
 	var a Answer
@@ -202,6 +218,7 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 		return a, fmt.Errorf("upgrade: probe: the new binary exits without an answer; "+
 			"does its main begin with httpserver.New, daemon.New or upgrade.Probe?%s", output)
 	}
+
 	if err := json.Unmarshal(data, &a); err != nil || a.Nonce != nonce {
 		return a, fmt.Errorf("upgrade: probe: the new binary answers %.80q, which is not a probe response%s", data, output)
 	}
@@ -221,6 +238,7 @@ func startProbe(ctx context.Context, path, dir string, env []string, w *os.File,
 		cmd.WaitDelay = time.Second
 		subprocess.OwnSession(cmd)
 		cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }
+
 		err := cmd.Start()
 		if !errors.Is(err, syscall.ETXTBSY) || try == 100 || ctx.Err() != nil {
 			return cmd, err

@@ -63,8 +63,13 @@ func (c *Checker) skipped(skip []string) []string { return decide.Union(skip, c.
 
 // machine returns a current description of this machine for the pre-upgrade checks. skip lists the checks to skip.
 func (c *Checker) machine(skip []string) precheck.Machine {
-	m, j := c.c.Machine, c.journal()
-	m.Skip, m.Journal, m.Failed, m.Lock = c.skipped(skip), j.Broken, j.Blamed(), c.Binaries.HeldLock()
+	saved := c.journal()
+
+	m := c.c.Machine
+	m.Skip = c.skipped(skip)
+	m.Journal = saved.Broken
+	m.Failed = saved.Blamed()
+	m.Lock = c.Binaries.HeldLock()
 	if c.Data != nil {
 		m.Data = c.Data.files.Needs
 	}
@@ -75,7 +80,24 @@ func (c *Checker) machine(skip []string) precheck.Machine {
 // first waits for exclusive use of that path.
 func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check {
 	defer c.Binaries.Reserve()()
-	return m.Run(ctx)
+
+	isLegacy := m.NextIsLegacy
+	if isLegacy == nil {
+		return m.Run(ctx)
+	}
+
+	var takenForLegacy atomic.Bool // a check that times out continues in the background
+	m.NextIsLegacy = func() bool {
+		takenForLegacy.Store(isLegacy())
+		return takenForLegacy.Load()
+	}
+	checks := m.Run(ctx)
+
+	// The check of the data comes before the probe, which may show that compression had only hidden the marker.
+	if takenForLegacy.Load() && !isLegacy() {
+		return m.Run(ctx)
+	}
+	return checks
 }
 
 // KeepsCapabilities returns a refusal if the binary has lost file capabilities, unless skip covers that check.
@@ -143,19 +165,25 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 	if !rel.IsZero() {
 		result.Target = string(c.Trust.BinaryIn(rel.Release()).Digest)
 	}
+
 	var probed atomic.Pointer[guard.Answer]
 	if result.Target != "" {
 		c.addProbe(&m, &probed, func(context.Context) (archive.Verified, error) { return rel, nil })
 	}
 	checks := c.runChecks(ctx, m)
-	if answer := probed.Load(); answer != nil {
-		// The record spells a version as its binary does, since that is what members report.
-		declared := rel.Release().Manifest.Version
-		if declared == "" || declared != answer.Version && version.Same(declared, answer.Version) {
-			result.Version = answer.Version
-		}
-		result.Waves, _ = c.binaryIn(ctx, rel).Supports(features.Waves)
+
+	answer := probed.Load()
+	if answer == nil {
+		return result, checks
 	}
+
+	// The record spells a version as its binary does, since that is what members report.
+	declared := rel.Release().Manifest.Version
+	respelled := declared != answer.Version && version.Same(declared, answer.Version)
+	if declared == "" || respelled {
+		result.Version = answer.Version
+	}
+	result.Waves, _ = c.binaryIn(ctx, rel).Supports(features.Waves)
 	return result, checks
 }
 
@@ -172,11 +200,19 @@ func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Ans
 		probed.Store(&answer)
 		return err
 	}
+
+	rel := m.Release
+	if m.Rollback || rel == nil {
+		return
+	}
+
 	// Also check that the new binary could itself be upgraded later.
-	if rel := m.Release; !m.Rollback && rel != nil {
-		m.DeadEnd = func(ctx context.Context) string {
-			return c.NextUpgrade.Probed(ctx, *rel, cmp.Or(probed.Load(), &guard.Answer{}).Settings)
+	m.DeadEnd = func(ctx context.Context) string {
+		var settings guard.Settings
+		if answer := probed.Load(); answer != nil {
+			settings = answer.Settings
 		}
+		return c.NextUpgrade.Probed(ctx, *rel, settings)
 	}
 }
 
@@ -186,10 +222,15 @@ func (c *Checker) checkUpgrade(ctx context.Context, v *decide.View) tracking.Che
 	rel := c.Release()
 	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, v.Run.Overrides)
 	c.keepProbeOutput(v.Run.ID, checks)
+
 	var no *api.Refusal
 	if errors.As(precheck.Refuse(checks), &no) {
-		result.Reason, result.Text, result.Check = no.Reason, no.Message, soleFailedCheck(no)
+		result.Reason = no.Reason
+		result.Text = no.Message
+		result.Check = soleFailedCheck(no)
 	}
+
+	// Trust matters only if the release has yet to be installed here, and then it outweighs any failed check.
 	if errors.As(c.Trust.Admit(&v.Run, rel), &no) && result.Target != v.Local.Digest {
 		result.Reason = no.Reason
 		result.Text = staging.NotAccepted + no.Message
@@ -246,16 +287,19 @@ func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answ
 	r := rel.Release()
 	product := c.Started.Identity.Product
 	file := c.Trust.BinaryIn(r)
+
 	src, _, err := rel.Open(ctx, file.Name)
 	if err != nil {
 		return a, err
 	}
 	defer src.Close()
+
 	path, err := c.Binaries.PlaceProbe(src)
 	if err != nil {
 		return a, err
 	}
 	defer os.Remove(path)
+
 	a, err = c.Started.Ask(ctx, c.Started.Binary(path, file.Digest), c.c.ProbeTimeout)
 	if err != nil {
 		return a, err

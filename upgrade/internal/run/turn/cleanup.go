@@ -13,21 +13,26 @@ import (
 // journal. This member must have no active turn.
 func (t *Turn) CleanUp(ctx context.Context) error {
 	t.Undrain()
+
 	phase := t.journal().Phase
-	unfinished := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
-	unfinished = unfinished && !t.Started.OnTrial() // closing the journal would end the trial
+	turnIsOpen := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
+	mustClose := turnIsOpen && !t.Started.OnTrial() // closing the journal would end the trial
+
 	t.mu.Lock()
 	t.cleanedUp = true
 	t.mu.Unlock()
-	err := t.Binaries.Discard(ctx)
-	switch {
-	case err != nil && ctx.Err() == nil && !unfinished:
+
+	if err := t.Binaries.Discard(ctx); err != nil {
+		if mustClose || ctx.Err() != nil {
+			return fmt.Errorf("upgrade: discard the prepared files: %w", err)
+		}
+
 		// The files are not from a turn of this member. The checks will report them.
 		t.Log.Warn("cannot remove leftover files next to the binary", "error", err)
 		return nil
-	case err != nil:
-		return fmt.Errorf("upgrade: discard the prepared files: %w", err)
-	case !unfinished:
+	}
+
+	if !mustClose {
 		return nil
 	}
 	return t.editJournal(func(j *journal.Journal) { *j = j.Closed() })
@@ -36,22 +41,30 @@ func (t *Turn) CleanUp(ctx context.Context) error {
 // NoteEnded records in the journal which runs have ended, given the current run r. Restoring a backup rewinds the
 // record but not the journal, so the member can recognize an old run that reappears.
 func (t *Turn) NoteEnded(r *tracking.Run) {
-	j := t.journal()
-	var ended []string
-	if j.Run != "" && r.ID != "" && j.Run != r.ID && !j.HasEnded(j.Run) { // it was replaced while this member was down
-		ended = append(ended, j.Run)
+	saved := t.journal()
+	if saved.Broken != nil || t.Started.Program.Path == "" {
+		return // there is no journal to write
 	}
-	if !r.Started.IsZero() && !r.Ended.IsZero() && !j.HasEnded(r.ID) {
+
+	var ended []string
+	replaced := saved.Run != "" && r.ID != "" && saved.Run != r.ID // while this member was down
+	if replaced && !saved.HasEnded(saved.Run) {
+		ended = append(ended, saved.Run)
+	}
+	over := !r.Started.IsZero() && !r.Ended.IsZero()
+	if over && !saved.HasEnded(r.ID) {
 		ended = append(ended, r.ID)
 	}
-	if len(ended) == 0 || j.Broken != nil || t.Started.Program.Path == "" {
+	if len(ended) == 0 {
 		return
 	}
-	if err := t.Started.Journal.Note(func(j *journal.Journal) {
+
+	err := t.Started.Journal.Note(func(j *journal.Journal) {
 		for _, run := range ended {
 			j.NoteEnded(run)
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		t.Log.Warn("cannot record the end of a run in the journal", "error", err)
 	}
 }
