@@ -13,22 +13,26 @@ import (
 // maxAccepted limits RunAnalysis.Accepted. The oldest keys are dropped.
 const maxAccepted = 256
 
-// withAccepted returns a with the findings of its alarm added to the accepted ones, if that alarm is overruled.
-func withAccepted(a tracking.RunAnalysis, overruled bool) tracking.RunAnalysis {
-	if !overruled || a.Alarm == "" || a.Evidence == nil {
-		return a
+// withAccepted returns state with the findings of its alarm added to the accepted ones, if that alarm is overruled.
+func withAccepted(state tracking.RunAnalysis, overruled bool) tracking.RunAnalysis {
+	if !overruled || state.Alarm == "" || state.Evidence == nil {
+		return state
 	}
-	all := Union(a.Accepted, a.Evidence.Findings)
-	a.Accepted = all[max(0, len(all)-maxAccepted):]
-	a.AcceptedCrashes = max(a.AcceptedCrashes, a.Evidence.Crashes)
-	return a
+
+	keys := Union(state.Accepted, state.Evidence.Findings)
+	excess := max(0, len(keys)-maxAccepted)
+	state.Accepted = keys[excess:]
+	state.AcceptedCrashes = max(state.AcceptedCrashes, state.Evidence.Crashes)
+	return state
 }
 
 // acceptedOf returns the state of the analysis of version, with everything that operators have accepted so far.
-func acceptedOf(r *tracking.Run, version string) tracking.RunAnalysis {
-	for _, a := range append(slices.Clip(storedAlarms(r)), r.Analyzed()) {
-		if VersionOf(a) == version {
-			return withAccepted(a, a.Held)
+func acceptedOf(run *tracking.Run, version string) tracking.RunAnalysis {
+	// The run's own analysis keeps what was accepted even after its alarm has ended.
+	states := append(slices.Clip(storedAlarms(run)), run.Analyzed())
+	for _, state := range states {
+		if VersionOf(state) == version {
+			return withAccepted(state, state.Held)
 		}
 	}
 	return tracking.RunAnalysis{}
@@ -53,27 +57,30 @@ func IsNewFinding(r *tracking.Run, a *tracking.Analysis) bool {
 	return a != nil && r.Committed.IsZero() && isNew(acceptedOf(r, a.Version), a)
 }
 
-// isNew reports whether a is degraded beyond what is accepted. Older library versions name no findings, so only their
-// crashes can be new.
-func isNew(accepted tracking.RunAnalysis, a *tracking.Analysis) bool {
-	if a.Verdict != tracking.VerdictDegraded {
+// isNew reports whether result is degraded beyond what is accepted.
+func isNew(accepted tracking.RunAnalysis, result *tracking.Analysis) bool {
+	if result.Verdict != tracking.VerdictDegraded {
 		return false
 	}
-	if a.Crashes > accepted.AcceptedCrashes {
+	if result.Crashes > accepted.AcceptedCrashes {
 		return true
 	}
-	key := MainFinding(a)
+
+	// Older library versions name no findings, so only their crashes can be new.
+	key := MainFinding(result)
 	return key != "" && !finding.Covers(accepted.Accepted, key)
 }
 
 // where returns verdicts in which a degraded member counts as passed, unless counts is true for its result.
 func (all verdicts) where(counts func(*tracking.Analysis) bool) verdicts {
 	return func(id string) *tracking.Analysis {
-		a := all(id)
-		if a == nil || a.Verdict != tracking.VerdictDegraded || counts(a) {
-			return a
+		result := all(id)
+		degraded := result != nil && result.Verdict == tracking.VerdictDegraded
+		if !degraded || counts(result) {
+			return result
 		}
-		passed := *a
+
+		passed := *result
 		passed.Verdict = tracking.VerdictPassed
 		return &passed
 	}
@@ -87,37 +94,51 @@ func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_
 		return all, false
 	}
 
+	// Prefer the new findings that can hold the run: those on members that are worse than before.
 	unaccepted := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
 	worseThanBefore := unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood == "" })
 	if count := v.countVerdicts(worseThanBefore); count.warrantsAlarm() {
 		return count, true
 	}
+
 	if count := v.countVerdicts(unaccepted); count.warrantsAlarm() {
 		// The members that are worse than before are too few to hold the run, so they are not the evidence.
-		count.first = v.countVerdicts(unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood != "" })).first
+		noWorseThanBefore := unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood != "" })
+		count.first = v.countVerdicts(noWorseThanBefore).first
 		return count, true
 	}
 
 	// A new finding on too few members must not become evidence, or it would count as accepted.
-	all.first = v.countVerdicts(verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })).first
+	onlyAccepted := verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })
+	all.first = v.countVerdicts(onlyAccepted).first
 	return all, false
 }
 
-// Significance ranks the results of one member, which reports the highest. a may be nil.
-func Significance(r *tracking.Run, a *tracking.Analysis) int {
+// The ranks of a member's canary results, least significant first.
+const (
+	rankNoVerdict = iota
+	rankPassed
+	rankDegraded        // for a reason that is not new
+	rankNewFinding      // degraded for a new reason, but no worse than before the run
+	rankWorseThanBefore // degraded for a new reason that can hold the run
+	rankFailed
+)
+
+// Significance ranks the results of one member, which reports the highest. result may be nil.
+func Significance(run *tracking.Run, result *tracking.Analysis) int {
 	switch {
-	case a == nil:
-		return 0
-	case a.Verdict == tracking.VerdictFailed:
-		return 5
-	case IsNewFinding(r, a) && a.LastGood == "":
-		return 4
-	case IsNewFinding(r, a):
-		return 3
-	case a.Verdict == tracking.VerdictDegraded:
-		return 2
-	case a.Verdict == tracking.VerdictPassed:
-		return 1
+	case result == nil:
+		return rankNoVerdict
+	case result.Verdict == tracking.VerdictFailed:
+		return rankFailed
+	case IsNewFinding(run, result) && result.LastGood == "":
+		return rankWorseThanBefore
+	case IsNewFinding(run, result):
+		return rankNewFinding
+	case result.Verdict == tracking.VerdictDegraded:
+		return rankDegraded
+	case result.Verdict == tracking.VerdictPassed:
+		return rankPassed
 	}
-	return 0
+	return rankNoVerdict
 }

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -20,17 +19,27 @@ import (
 const LineAlarmEnded = "canary.cleared"
 
 // warrantsAlarm reports whether the new version performs badly enough to raise the canary alarm, which pauses an
-// upgrade: it is degraded on the leader or by crashes, or on at least a quarter of the members with a verdict. A single
-// slow member is not enough, because a large fleet nearly always has one.
-func (t verdictCount) warrantsAlarm() bool {
-	return t.leader || len(t.degraded) > 0 && (t.first != nil && t.first.Crashes > 0 || limits.AlarmOneIn*len(t.degraded) >= t.judged)
+// upgrade: it is degraded on the leader or by crashes, or on at least a quarter of the members with a verdict.
+func (c verdictCount) warrantsAlarm() bool {
+	if c.leader {
+		return true
+	}
+	if len(c.degraded) == 0 {
+		return false
+	}
+	if c.first != nil && c.first.Crashes > 0 {
+		return true
+	}
+
+	// A single slow member is not enough, because a large fleet nearly always has one.
+	return limits.AlarmOneIn*len(c.degraded) >= c.judged
 }
 
 // alarmText describes the first degraded member, and how many members are degraded.
-func (t verdictCount) alarmText() string {
-	text := fmt.Sprintf("on %s, %s %s", t.first.Member, t.first.Version, t.first.Text)
-	if t.judged > 1 {
-		text += fmt.Sprintf("; %d of %d judged members are degraded", len(t.degraded), t.judged)
+func (c verdictCount) alarmText() string {
+	text := fmt.Sprintf("on %s, %s %s", c.first.Member, c.first.Version, c.first.Text)
+	if c.judged > 1 {
+		text += fmt.Sprintf("; %d of %d judged members are degraded", len(c.degraded), c.judged)
 	}
 	return text
 }
@@ -42,21 +51,22 @@ func (v *View) updateAnalysis() Step {
 	if !v.Leads() {
 		return Step{}
 	}
-	if s := v.updateLastGood(); s.Do != ActNothing {
-		return s
+
+	if step := v.updateLastGood(); step.Do != ActNothing {
+		return step
+	}
+	if step := v.updateEarlierAlarms(); step.Do != ActNothing {
+		return step
+	}
+	if step := v.updateOwnAlarm(); step.Do != ActNothing {
+		return step
 	}
 
-	s := v.updateEarlierAlarms()
-	if s.Do == ActNothing && slices.ContainsFunc(storedAlarms(&v.Run), ofCrashes) {
-		s.Wait = time.Minute // such an alarm can end without a report
+	// An alarm about crashes can end without a report, so look again later.
+	if slices.ContainsFunc(storedAlarms(&v.Run), ofCrashes) {
+		return Step{Wait: time.Minute}
 	}
-	if s.Do != ActNothing {
-		return s
-	}
-	if own := v.updateOwnAlarm(); own.Do != ActNothing {
-		return own
-	}
-	return s
+	return Step{}
 }
 
 // updateOwnAlarm is the part of updateAnalysis for the release of the current run.
@@ -66,24 +76,30 @@ func (v *View) updateOwnAlarm() Step {
 	}
 
 	was := v.Run.Analyzed()
-	next, r := v.nextAlarm(was, v.analysisOf, v.alarmOverruled(), v.Run.Status != tracking.Working)
-	if r == nil {
+	runOver := v.Run.Status != tracking.Working
+	next, run := v.nextAlarm(was, v.analysisOf, v.alarmOverruled(), runOver)
+	if run == nil {
 		return Step{}
 	}
 
+	// The alarm stops holding the run when it ends, or when its evidence shows that the release is no worse.
 	ended := was.Alarm != "" && next.Alarm == ""
-	onlyLastGood := v.pausedForAlarm() && next.Evidence != nil && next.Evidence.LastGood != ""
-	if ended || onlyLastGood {
-		next.Held = was.Held && r.Wish != tracking.Pause
-		if v.pausedForAlarm() {
-			r.Wish = tracking.Go
-			r.PausedBy = ""
-			r.PausedAt = time.Time{}
-			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
-		}
+	noWorseThanBefore := next.Evidence != nil && next.Evidence.LastGood != ""
+	resumes := v.pausedForAlarm() && (ended || noWorseThanBefore)
+
+	// On a run that is not paused, Held means that an operator has overruled the alarm. Only that meaning stays.
+	if ended || resumes {
+		next.Held = was.Held && run.Wish != tracking.Pause
 	}
-	r.Analysis = next
-	return writeRun(*r)
+	if resumes {
+		run.Wish = tracking.Go
+		run.PausedBy = ""
+		run.PausedAt = time.Time{}
+		run.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
+	}
+
+	run.Analysis = next
+	return writeRun(*run)
 }
 
 // ofCrashes reports whether crashes are the evidence for the alarm a.
@@ -92,56 +108,81 @@ func ofCrashes(a tracking.RunAnalysis) bool { return a.Evidence != nil && a.Evid
 // maxEarlierAlarms limits Run.Alarms.
 const maxEarlierAlarms = 2
 
-// updateEarlierAlarms is like updateAnalysis, for releases that members have from earlier runs.
+// updateEarlierAlarms is like updateAnalysis, for releases that members have from earlier runs. One step changes one
+// alarm.
 func (v *View) updateEarlierAlarms() Step {
-	all := slices.Clip(v.Run.Alarms)
-	for _, m := range v.Members {
-		a := analysisIn(v.Reports[string(m.ID)])
-		degradedEarlier := a != nil && a.Verdict == tracking.VerdictDegraded && a.Run != v.Run.Chain()
-		coversVersion := func(known tracking.RunAnalysis) bool {
-			return VersionOf(known) == a.Version && (known.Alarm != "" || known.Of != v.Run.ID)
-		}
-		if degradedEarlier && len(all) < maxEarlierAlarms && !slices.ContainsFunc(append(all, v.Run.Analyzed()), coversVersion) {
-			all = append(all, tracking.RunAnalysis{Of: a.Run, Evidence: a})
-		}
-	}
-	for i, was := range all {
-		next, r := v.nextAlarm(was, v.verdictsOn(VersionOf(was)), was.Held, true)
-		if r == nil || was.Alarm == "" && next.Alarm == "" {
+	const runOver = true // these releases are from earlier runs
+
+	alarms := v.earlierAlarmCandidates()
+	for i, was := range alarms {
+		next, run := v.nextAlarm(was, v.verdictsOn(VersionOf(was)), was.Held, runOver)
+		neverRaised := was.Alarm == "" && next.Alarm == ""
+		if run == nil || neverRaised {
 			continue
 		}
-		all = slices.Clone(all)
-		all[i] = next
-		r.Alarms = slices.DeleteFunc(all, func(a tracking.RunAnalysis) bool { return a.Alarm == "" })
-		return writeRun(*r)
+
+		// Store the change, without the candidates and the alarms that have ended.
+		updated := slices.Clone(alarms)
+		updated[i] = next
+		run.Alarms = slices.DeleteFunc(updated, func(a tracking.RunAnalysis) bool { return a.Alarm == "" })
+		return writeRun(*run)
 	}
 	return Step{}
 }
 
+// earlierAlarmCandidates returns Run.Alarms, followed by an entry without an alarm for each further release of an
+// earlier run that a member reports as degraded, up to maxEarlierAlarms in all.
+func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
+	candidates := slices.Clip(v.Run.Alarms)
+	for _, member := range v.Members {
+		result := analysisIn(v.Reports[string(member.ID)])
+		degradedEarlier := result != nil && result.Verdict == tracking.VerdictDegraded && result.Run != v.Run.Chain()
+		if !degradedEarlier || len(candidates) >= maxEarlierAlarms {
+			continue
+		}
+
+		// The current run's analysis covers the version only while it has an alarm.
+		coversVersion := func(known tracking.RunAnalysis) bool {
+			ownWithoutAlarm := known.Of == v.Run.ID && known.Alarm == ""
+			return VersionOf(known) == result.Version && !ownWithoutAlarm
+		}
+		if slices.ContainsFunc(candidates, coversVersion) || coversVersion(v.Run.Analyzed()) {
+			continue
+		}
+		candidates = append(candidates, tracking.RunAnalysis{Of: result.Run, Evidence: result})
+	}
+	return candidates
+}
+
 // nextAlarm returns the next state of the alarm was, given each member's verdict, and a draft of the run with the
-// transcript line for it. r is nil if nothing has changed. over means that the release's run is not in progress.
-func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, over bool) (_ tracking.RunAnalysis, r *tracking.Run) {
+// transcript line for it. The draft is nil if nothing has changed. runOver means that the release's run is not in
+// progress.
+func (v *View) nextAlarm(
+	was tracking.RunAnalysis, verdict verdicts, overruled, runOver bool,
+) (tracking.RunAnalysis, *tracking.Run) {
 	next := withAccepted(was, overruled)
 	count, hasNew := v.countForAlarm(next, verdict)
 	active := was.Alarm != ""
 
+	// Overruling an alarm accepts only its findings, so a new finding raises another.
 	firstAlarm := !active && count.warrantsAlarm()
 	anotherAlarm := overruled && hasNew
 	if firstAlarm || anotherAlarm {
 		// A finding without a key, from an older library version, stays accepted only during its run.
-		staysAccepted := !hasNew && (!over || MainFinding(count.first) != "")
-		next.Held = was.Held && staysAccepted
+		acceptanceLapsed := runOver && MainFinding(count.first) == ""
+		next.Held = was.Held && !hasNew && !acceptanceLapsed
 		return v.raiseAlarm(next, count)
 	}
 
 	if active {
 		next.Degraded = addDegraded(was.Degraded, count.degraded)
 	}
-	endReason := v.whyAlarmEnds(was, count, verdict, overruled, over)
-	evidence := newerEvidence(was.Evidence, count.first, verdict, active && endReason == "")
+	endReason := v.whyAlarmEnds(was, count, verdict, overruled, runOver)
+	continues := active && endReason == ""
 
 	// The evidence must be what the status shows, since that is what an operator accepts.
-	if hasNew && !sameFindings(was.Evidence, count.first) && !cmp.Or(was.Evidence, count.first).Final {
+	evidence := newerEvidence(was.Evidence, count.first, verdict, continues)
+	if hasNew && replacesFindings(count.first, was.Evidence) {
 		evidence = count.first
 	}
 	if evidence != nil {
@@ -157,32 +198,33 @@ func (v *View) nextAlarm(was tracking.RunAnalysis, verdict verdicts, overruled, 
 	return next, v.draftKeepingWait()
 }
 
-// raiseAlarm returns a with an alarm for the degraded members in count, and a draft of the run that reports it.
-func (v *View) raiseAlarm(a tracking.RunAnalysis, count verdictCount) (tracking.RunAnalysis, *tracking.Run) {
-	a.Alarm = count.alarmText()
-	a.AlarmAt = v.Now
-	a.Evidence = withoutSeries(count.first)
-	a.Degraded = addDegraded(nil, count.degraded)
+// raiseAlarm returns state with an alarm for the degraded members in count, and a draft of the run that reports it.
+func (v *View) raiseAlarm(state tracking.RunAnalysis, count verdictCount) (tracking.RunAnalysis, *tracking.Run) {
+	state.Alarm = count.alarmText()
+	state.AlarmAt = v.Now
+	state.Evidence = withoutSeries(count.first)
+	state.Degraded = addDegraded(nil, count.degraded)
 
-	r := v.draftKeepingWait()
-	r.Add(v.Now, "", "canary.alarm", a.Alarm)
-	return a, r
+	run := v.draftKeepingWait()
+	run.Add(v.Now, "", "canary.alarm", state.Alarm)
+	return state, run
 }
 
-// endAlarm returns a without its alarm, and a draft of the run that gives the reason.
-func (v *View) endAlarm(a tracking.RunAnalysis, reason string) (tracking.RunAnalysis, *tracking.Run) {
-	a.Alarm = ""
-	a.AlarmAt = time.Time{}
-	a.Degraded = nil
+// endAlarm returns state without its alarm, and a draft of the run that gives the reason.
+func (v *View) endAlarm(state tracking.RunAnalysis, reason string) (tracking.RunAnalysis, *tracking.Run) {
+	state.Alarm = ""
+	state.AlarmAt = time.Time{}
+	state.Degraded = nil
 
 	// An outage that has ended is not accepted for the future.
 	if v.Run.Status != tracking.Working {
-		a.Accepted = slices.DeleteFunc(slices.Clone(a.Accepted), func(key string) bool { return key == finding.Outage })
+		isOutage := func(key string) bool { return key == finding.Outage }
+		state.Accepted = slices.DeleteFunc(slices.Clone(state.Accepted), isOutage)
 	}
 
-	r := v.draftKeepingWait()
-	r.Add(v.Now, "", LineAlarmEnded, alarmEnded+reason)
-	return a, r
+	run := v.draftKeepingWait()
+	run.Add(v.Now, "", LineAlarmEnded, alarmEnded+reason)
+	return state, run
 }
 
 // draftKeepingWait returns a draft of the run for a change that leaves its wait reason as it is.
@@ -204,80 +246,116 @@ func addDegraded(listed, more []string) []string {
 
 // newerEvidence returns the result that replaces the evidence shown, or nil. first is verdictCount.first.
 func newerEvidence(shown, first *tracking.Analysis, verdict verdicts, alarmContinues bool) *tracking.Analysis {
-	if first != nil && (betterEvidence(first, shown) || first.Crashes > shown.Crashes) {
+	if shown == nil {
 		return first
 	}
-	if shown == nil {
-		return nil
+	if first != nil {
+		if betterEvidence(first, shown) || first.Crashes > shown.Crashes {
+			return first
+		}
 	}
 
+	// Otherwise follow the verdict of the member that is shown.
 	latest := verdict(shown.Member)
 	if latest == nil || !supersedes(latest.Verdict, shown.Verdict) {
 		return nil
 	}
+
+	// While an alarm continues, only a failure replaces the result that explains it.
 	if alarmContinues && latest.Verdict != tracking.VerdictFailed {
 		return nil
 	}
 	return latest
 }
 
-// sameFindings reports whether the evidence shown needs no update for the degraded result a. A failure stays, because it
-// explains a rollback.
-func sameFindings(shown, a *tracking.Analysis) bool {
+// replacesFindings reports whether the degraded result must replace the evidence shown, which may be nil, because their
+// findings differ.
+func replacesFindings(result, shown *tracking.Analysis) bool {
 	if shown == nil {
+		return !result.Final
+	}
+
+	// A failure stays, because it explains a rollback. So does a verdict that cannot recover.
+	if shown.Verdict == tracking.VerdictFailed || shown.Final {
 		return false
 	}
-	if shown.Verdict == tracking.VerdictFailed {
-		return true
-	}
-	nowAsLeader := a.Leader && !shown.Leader
-	return shown.LastGood == a.LastGood && slices.Equal(shown.Findings, a.Findings) && !nowAsLeader
+
+	nowAsLeader := result.Leader && !shown.Leader
+	return nowAsLeader || shown.LastGood != result.LastGood || !slices.Equal(shown.Findings, result.Findings)
 }
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
 
-// whyAlarmEnds returns the reason to end the canary alarm a now, or "" if there is no alarm or it continues.
-//
-// A degraded member counts as degraded until it reports a better verdict, because the release may have killed it, and
-// its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader, and a
-// final verdict never does. If a member that crashed no longer runs the release, it has recovered limits.ObservationTime after
-// its crash.
-func (v *View) whyAlarmEnds(a tracking.RunAnalysis, t verdictCount, verdict verdicts, overruled, over bool) string {
-	if a.Alarm == "" || t.warrantsAlarm() || a.Evidence == nil {
+// whyAlarmEnds returns the reason to end the canary alarm in state now, or "" if there is no alarm or it continues.
+func (v *View) whyAlarmEnds(
+	state tracking.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
+) string {
+	if state.Alarm == "" || state.Evidence == nil || count.warrantsAlarm() {
 		return ""
 	}
-	degraded := a.Degraded
-	if len(degraded) == 0 { // an older library version raised the alarm
-		degraded = []string{a.Evidence.Member}
-	}
-	version := a.Evidence.Version
-	leader := verdict(v.Self)
-	unknown := a.Evidence.Final || a.Evidence.Leader && (leader == nil || !leader.Leader || leader.Verdict != tracking.VerdictPassed)
-	for _, id := range degraded {
-		if now := verdict(id); now == nil || now.Verdict == tracking.VerdictFailed {
-			_, member := v.MemberOf(id)
-			if ofCrashes(a) {
-				unknown = unknown || member && v.runningVersion(id) == version || v.Now.Sub(a.Evidence.At) < limits.ObservationTime
-				continue
-			}
-			t.degraded = append(t.degraded, id)
-			t.judged = t.judged + 1
-			unknown = unknown || len(degraded) == maxListed // more may be missing than are listed
-		}
-	}
+
+	version := state.Evidence.Version
 	switch {
 	case !v.Run.Committed.IsZero():
 		return version + " was committed"
-	case overruled && v.replacing(version): // the alarm holds what was accepted, for a member that returns
+	case overruled && v.replacing(version):
+		// The alarm holds what was accepted, for a member that returns to the version.
 		return ""
-	case over && overruled:
+	case overruled && runOver:
 		return "an operator has overruled it"
-	case over && !v.inUse(version) && !v.replacing(version):
+	case runOver && !v.inUse(version) && !v.replacing(version):
 		return "no member runs " + version + " any more"
-	case t.warrantsAlarm(), unknown:
-		return ""
+	case v.recoveredFromAlarm(state, count, verdict):
+		return version + " has recovered"
 	}
-	return version + " has recovered"
+	return ""
+}
+
+// recoveredFromAlarm reports whether the release is known to have recovered from alarm, which must have evidence. count
+// summarizes the current verdicts.
+func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount, verdict verdicts) bool {
+	evidence := alarm.Evidence
+	if evidence.Final {
+		return false
+	}
+
+	// An alarm about a leader recovers only when a member has passed as the leader.
+	if evidence.Leader {
+		own := verdict(v.Self)
+		passedAsLeader := own != nil && own.Leader && own.Verdict == tracking.VerdictPassed
+		if !passedAsLeader {
+			return false
+		}
+	}
+
+	degraded := alarm.Degraded
+	if len(degraded) == 0 { // an older library version raised the alarm
+		degraded = []string{evidence.Member}
+	}
+	for _, id := range degraded {
+		if latest := verdict(id); latest != nil && latest.Verdict != tracking.VerdictFailed {
+			continue // count covers this member
+		}
+
+		// A member that crashed and no longer runs the release has recovered ObservationTime after its crash.
+		if ofCrashes(alarm) {
+			_, listed := v.MemberOf(id)
+			runsRelease := listed && v.runningVersion(id) == evidence.Version
+			if runsRelease || v.Now.Sub(evidence.At) < limits.ObservationTime {
+				return false
+			}
+			continue
+		}
+
+		// Any other member counts as degraded until it reports a better verdict, because the release may have killed
+		// it, and its replacement is not judged.
+		if len(degraded) == maxListed {
+			return false // more may be missing than are listed
+		}
+		count.degraded = append(count.degraded, id)
+		count.judged++
+	}
+	return !count.warrantsAlarm()
 }
 
 // replacing reports whether the run is replacing version, which members run again if their trials fail.
@@ -288,63 +366,82 @@ func (v *View) replacing(version string) bool {
 
 // inUse reports whether a member runs version, or new members of a fleet would install it.
 func (v *View) inUse(version string) bool {
-	return v.Fleet && v.Run.Fleet.Target.Version == version ||
-		v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
+	if v.Fleet && v.Run.Fleet.Target.Version == version {
+		return true
+	}
+	return v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
-// CarryAlarm carries the alarms over to next, the run that replaces the current one. A retry continues an alarm for
-// worse service, which can pause it even if an operator had overruled it. In any other case, the current run's alarm
-// becomes an earlier alarm.
+// CarryAlarm carries the alarms over to next, the run that replaces the current one.
 func (v *View) CarryAlarm(next *tracking.Run) {
 	if next.ID == v.Run.ID {
 		return
 	}
 	v.carryLastGood(next)
 
-	next.Alarms = nil
-	if v.Run.Committed.IsZero() {
-		next.Alarms = v.Run.Alarms
+	// A commit ends all alarms.
+	if !v.Run.Committed.IsZero() {
+		next.Alarms = nil
+		return
 	}
-	switch a := v.Run.Analyzed(); {
-	case a.Alarm == "" || !v.Run.Committed.IsZero():
-	case next.RetryOf == v.Run.ID && !ofCrashes(a):
-		a.Of = next.ID
-		a.Held = false
-		a.Deferred = nil
-		next.Analysis = a
-	default:
-		a.Held = v.alarmOverruled()
-		a.Deferred = nil
-		others := slices.DeleteFunc(slices.Clone(next.Alarms), func(o tracking.RunAnalysis) bool { return VersionOf(o) == VersionOf(a) })
-		next.Alarms = append(others[max(0, len(others)-maxEarlierAlarms+1):], a)
+	next.Alarms = v.Run.Alarms
+
+	own := v.Run.Analyzed()
+	if own.Alarm == "" {
+		return
 	}
+	own.Deferred = nil
+
+	// A retry continues an alarm for worse service, which can pause it even if an operator had overruled it.
+	if next.RetryOf == v.Run.ID && !ofCrashes(own) {
+		own.Of = next.ID
+		own.Held = false
+		next.Analysis = own
+		return
+	}
+
+	// Otherwise the alarm becomes an earlier alarm. It displaces one for the same version, or else the oldest.
+	own.Held = v.alarmOverruled()
+	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(own) }
+	others := slices.DeleteFunc(slices.Clone(next.Alarms), sameVersion)
+	excess := max(0, len(others)+1-maxEarlierAlarms)
+	next.Alarms = append(others[excess:], own)
 }
 
-// OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by.
-// Analysis.Held on a run that is not paused marks the alarm as overruled. The leader removes such an alarm once the
-// members no longer report its cause.
+// OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by. The
+// leader removes such an alarm once the members no longer report its cause.
 func (v *View) OverruleAlarms(by string) *tracking.Run {
-	r := v.Draft()
-	if r.Analyzed().Alarm != "" {
-		r.Analysis.Held = true
-		r.Wish = tracking.Go
-		r.PausedBy = ""
-		r.PausedAt = time.Time{}
+	run := v.Draft()
+
+	// Held on a run that is not paused marks its alarm as overruled.
+	if run.Analyzed().Alarm != "" {
+		run.Analysis.Held = true
+		run.Wish = tracking.Go
+		run.PausedBy = ""
+		run.PausedAt = time.Time{}
 	}
-	r.Alarms = slices.Clone(r.Alarms)
-	for i := range r.Alarms {
-		r.Alarms[i].Held = true
+
+	run.Alarms = slices.Clone(run.Alarms)
+	for i := range run.Alarms {
+		run.Alarms[i].Held = true
 	}
-	r.Add(v.Now, "", "run.resumed", "the alarm was overruled"+By(by))
-	return &r
+
+	run.Add(v.Now, "", "run.resumed", "the alarm was overruled"+By(by))
+	return &run
 }
 
 // supersedes reports whether a member's new canary verdict replaces its old one in the result that the run keeps for
-// operators. A pending verdict never does. "Not judged" does not replace a pass, because a member has no traffic right
-// after a restart.
+// operators.
 func supersedes(verdict, old string) bool {
-	return verdict != old && verdict != tracking.VerdictPending &&
-		(verdict != tracking.VerdictNotJudged || old != tracking.VerdictPassed)
+	if verdict == old || verdict == tracking.VerdictPending {
+		return false
+	}
+
+	// "Not judged" does not replace a pass, because a member has no traffic right after a restart.
+	if verdict == tracking.VerdictNotJudged {
+		return old != tracking.VerdictPassed
+	}
+	return true
 }
 
 // pausedForAlarm reports whether the run is paused by canary analysis, rather than by an operator or the update policy.
@@ -352,66 +449,90 @@ func (v *View) pausedForAlarm() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
 }
 
-// alarmHolds reports whether a canary alarm forbids further restarts. It does not in a fleet whose shared data the old
-// version can no longer read, because the remaining members would stay out of service. Crashes hold a run only if
-// they affect a quarter of the upgraded members.
+// alarmHolds reports whether a canary alarm forbids further restarts.
 func (v *View) alarmHolds() bool {
-	a := v.Run.Analyzed()
-	if a.Alarm == "" || v.alarmOverruled() || v.tooOld(v.Run.From) {
+	state := v.Run.Analyzed()
+	if state.Alarm == "" || v.alarmOverruled() {
 		return false
 	}
-	if v.Run.Kind == tracking.KindRollback && !v.mayHoldRollback(a) {
+
+	// If the old version can no longer read a fleet's shared data, the remaining members would stay out of service.
+	if v.tooOld(v.Run.From) {
 		return false
 	}
-	if a.Evidence != nil && a.Evidence.LastGood != "" { // a dependency may be at fault, and the release is no worse
+	if v.Run.Kind == tracking.KindRollback && !v.mayHoldRollback(state) {
 		return false
 	}
-	return !ofCrashes(a) || len(a.Degraded) == maxListed || limits.AlarmOneIn*len(a.Degraded) >= v.countUpgraded(v.Members)
+
+	// The release is no worse than its predecessor, so a dependency may be at fault.
+	if state.Evidence != nil && state.Evidence.LastGood != "" {
+		return false
+	}
+
+	// Crashes hold a run only if they affect a quarter of the upgraded members. A full list may omit any number.
+	if ofCrashes(state) {
+		crashed := len(state.Degraded)
+		return crashed == maxListed || limits.AlarmOneIn*crashed >= v.countUpgraded(v.Members)
+	}
+	return true
 }
 
 // alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the
 // run before (Held), and that pause has been lifted. Cancelling the paused run does not count.
 func (v *View) alarmOverruled() bool { return overruled(&v.Run) }
 
+// overruled is like View.alarmOverruled, for any run.
 func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy != ByAnalysis }
 
 // holdFinally returns the step that raises the alarm for a failure of member that cannot recover, even if an operator
 // has overruled an earlier alarm. asLeader tells the leader's trial from the snapshot trial.
 func (v *View) holdFinally(member string, asLeader bool, text string) Step {
-	r := v.Draft()
-	a := withAccepted(v.Run.Analyzed(), v.alarmOverruled())
-	a.Evidence = &tracking.Analysis{
-		Run: r.Chain(), Member: member, Version: v.RunVersion(), Verdict: tracking.VerdictDegraded, At: v.Now,
-		Leader: asLeader, Final: true, Text: text,
+	evidence := &tracking.Analysis{
+		Run:     v.Run.Chain(),
+		Member:  member,
+		Version: v.RunVersion(),
+		Verdict: tracking.VerdictDegraded,
+		At:      v.Now,
+		Leader:  asLeader,
+		Final:   true,
+		Text:    text,
 	}
-	a.Alarm = verdictCount{first: a.Evidence}.alarmText()
-	a.AlarmAt = v.Now
-	a.Degraded = []string{member}
-	a.Held = false
-	r.Analysis = a
-	r.Add(v.Now, "", "canary.alarm", a.Alarm)
-	return writeRun(r)
+
+	state := withAccepted(v.Run.Analyzed(), v.alarmOverruled())
+	state.Evidence = evidence
+	state.Alarm = verdictCount{first: evidence}.alarmText()
+	state.AlarmAt = v.Now
+	state.Degraded = []string{member}
+	state.Held = false // so that the alarm pauses the run again
+
+	run := v.Draft()
+	run.Analysis = state
+	run.Add(v.Now, "", "canary.alarm", state.Alarm)
+	return writeRun(run)
 }
 
 // heldBefore reports whether holdFinally has raised the alarm of this run for that trial.
 func (v *View) heldBefore(asLeader bool) bool {
-	e := v.Run.Analyzed().Evidence
-	return e != nil && e.Final && e.Leader == asLeader
+	evidence := v.Run.Analyzed().Evidence
+	return evidence != nil && evidence.Final && evidence.Leader == asLeader
 }
 
-// holdForAlarm returns the step that pauses the run for a canary alarm, and sets Analysis.Held so that the alarm does
-// not pause it again after an operator resumes. It returns the zero Step if the next turn may be granted.
+// holdForAlarm returns the step that pauses the run for a canary alarm. It returns the zero Step if the next turn may
+// be granted.
 func (v *View) holdForAlarm() Step {
 	if !v.alarmHolds() {
 		return Step{}
 	}
-	r := v.Draft()
-	a := v.Run.Analyzed()
-	a.Held = true
-	r.Analysis = a
-	r.Wish = tracking.Pause
-	r.PausedBy = ByAnalysis
-	r.PausedAt = v.Now
-	r.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+a.Alarm)
-	return writeRun(r)
+
+	// Held keeps the alarm from pausing the run again after an operator resumes.
+	state := v.Run.Analyzed()
+	state.Held = true
+
+	run := v.Draft()
+	run.Analysis = state
+	run.Wish = tracking.Pause
+	run.PausedBy = ByAnalysis
+	run.PausedAt = v.Now
+	run.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+state.Alarm)
+	return writeRun(run)
 }

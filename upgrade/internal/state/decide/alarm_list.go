@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -12,7 +11,10 @@ import (
 
 // VersionOf returns the version that the alarm a is about.
 func VersionOf(a tracking.RunAnalysis) string {
-	return cmp.Or(a.Evidence, &tracking.Analysis{}).Version
+	if a.Evidence == nil {
+		return ""
+	}
+	return a.Evidence.Version
 }
 
 // storedAlarms returns the alarms in r, its own first. Held is set in those that an operator has overruled.
@@ -25,22 +27,33 @@ func storedAlarms(r *tracking.Run) []tracking.RunAnalysis {
 }
 
 // Overruled reports whether an operator has ended any alarm for version, by a resume or a commit.
-func Overruled(r *tracking.Run, version string) bool {
-	stored := slices.ContainsFunc(storedAlarms(r), func(a tracking.RunAnalysis) bool { return VersionOf(a) == version })
-	return !r.Committed.IsZero() || stored && !Alarmed(r, version)
+func Overruled(run *tracking.Run, version string) bool {
+	if !run.Committed.IsZero() {
+		return true
+	}
+
+	aboutVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == version }
+	return slices.ContainsFunc(storedAlarms(run), aboutVersion) && !Alarmed(run, version)
 }
 
 // Alarmed reports whether r has an alarm for version that no operator has ended.
 func Alarmed(r *tracking.Run, version string) bool { return situation.AlarmOn(RunAlarms(r), version) }
 
-// RunAlarms returns the alarms in r that no operator has ended, one for each version.
-func RunAlarms(r *tracking.Run) (all []api.Alarm) {
-	for _, a := range storedAlarms(r) {
-		if !a.Held && r.Committed.IsZero() && !situation.AlarmOn(all, VersionOf(a)) {
-			all = append(all, api.Alarm{Source: situation.AlarmCanary, Version: VersionOf(a), Text: a.Alarm})
-		}
+// RunAlarms returns the alarms in run that no operator has ended, one for each version.
+func RunAlarms(run *tracking.Run) []api.Alarm {
+	if !run.Committed.IsZero() {
+		return nil
 	}
-	return all
+
+	var alarms []api.Alarm
+	for _, stored := range storedAlarms(run) {
+		version := VersionOf(stored)
+		if stored.Held || situation.AlarmOn(alarms, version) {
+			continue
+		}
+		alarms = append(alarms, api.Alarm{Source: situation.AlarmCanary, Version: version, Text: stored.Alarm})
+	}
+	return alarms
 }
 
 // WithDueAlarms returns v with the alarms that the leader's next steps would raise or update. A leader that keeps
@@ -51,13 +64,16 @@ func (v *View) WithDueAlarms() *View {
 		return v
 	}
 
+	// The updates are bound to due, so the second sees the result of the first.
 	due := *v
 	for _, update := range []func() Step{due.updateEarlierAlarms, due.updateOwnAlarm} {
-		s := update()
-		alarms := len(RunAlarms(&s.Run))
-		raisesOrUpdates := alarms > 0 && alarms >= len(RunAlarms(&due.Run))
-		if raisesOrUpdates {
-			due.Run = s.Run
+		step := update()
+
+		// Ignore a step that changes nothing, whose run is zero, and one that ends an alarm.
+		before := len(RunAlarms(&due.Run))
+		after := len(RunAlarms(&step.Run))
+		if after > 0 && after >= before {
+			due.Run = step.Run
 		}
 	}
 	return &due
@@ -65,26 +81,34 @@ func (v *View) WithDueAlarms() *View {
 
 // Alarms returns all alarms of the cluster: those of releases that are in use, and those of its members. answers holds
 // the reports of the members that were asked. It needs the reports of the record.
-func (v *View) Alarms(answers map[string]api.PeerReport) (all []api.Alarm) {
+func (v *View) Alarms(answers map[string]api.PeerReport) []api.Alarm {
 	v = v.WithDueAlarms()
-	for _, a := range RunAlarms(&v.Run) {
-		t, _ := v.countForAlarm(acceptedOf(&v.Run, a.Version), v.verdictsOn(a.Version))
-		if t.warrantsAlarm() { // the stored text has older counts
-			a.Text = t.alarmText()
+
+	var alarms []api.Alarm
+	for _, alarm := range RunAlarms(&v.Run) {
+		beingInstalled := v.Run.Status == tracking.Working && alarm.Version == v.RunVersion()
+		if !beingInstalled && !v.inUse(alarm.Version) {
+			continue
 		}
-		if v.inUse(a.Version) || v.Run.Status == tracking.Working && a.Version == v.RunVersion() {
-			all = append(all, a)
+
+		// The stored text has older counts.
+		accepted := acceptedOf(&v.Run, alarm.Version)
+		count, _ := v.countForAlarm(accepted, v.verdictsOn(alarm.Version))
+		if count.warrantsAlarm() {
+			alarm.Text = count.alarmText()
 		}
+		alarms = append(alarms, alarm)
 	}
-	for _, m := range v.Members {
-		id := string(m.ID)
-		r, asked := answers[id]
-		if !asked && UnderWay(&v.Run) {
-			r = api.PeerReport{Member: id, Version: v.runningVersion(id), Damaged: v.standing(id).Damaged}
+
+	for _, member := range v.Members {
+		id := string(member.ID)
+		report, asked := answers[id]
+		if !asked && UnderWay(&v.Run) { // fall back to its report in the record
+			report = api.PeerReport{Member: id, Version: v.runningVersion(id), Damaged: v.standing(id).Damaged}
 		}
-		all = append(all, situation.MemberAlarms(&r)...)
+		alarms = append(alarms, situation.MemberAlarms(&report)...)
 	}
-	return all
+	return alarms
 }
 
 // CheckAlarms returns a pre-upgrade warning if there are alarms, because the next upgrade changes the default
@@ -93,15 +117,23 @@ func (v *View) CheckAlarms(alarms []api.Alarm) []api.Check {
 	if len(alarms) == 0 {
 		return nil
 	}
-	title := "Canary analysis has raised an alarm"
-	if a := alarms[0]; a.Source != situation.AlarmCanary { // that text may quote an error of the application
-		title = a.Member + " has a " + a.Source + " alarm"
-	} else {
-		title += ": " + strings.TrimSuffix(a.Text, ".")
+
+	// Only the text of a canary alarm is shown, since another may quote an error of the application.
+	first := alarms[0]
+	title := first.Member + " has a " + first.Source + " alarm"
+	if first.Source == situation.AlarmCanary {
+		title = "Canary analysis has raised an alarm: " + strings.TrimSuffix(first.Text, ".")
 	}
+
 	return []api.Check{{
-		ID: api.CheckAlarm, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
-		Title: title + ".", Why: "after the next upgrade, only rollback --to reaches the version before that release",
-		Fix: api.Fix{Text: "run status for the evidence; then roll back, or install a release that fixes it"},
+		ID:        api.CheckAlarm,
+		Member:    v.Self,
+		Severity:  api.Warning,
+		Skippable: true,
+		Result:    api.Fail,
+		At:        v.Now,
+		Title:     title + ".",
+		Why:       "after the next upgrade, only rollback --to reaches the version before that release",
+		Fix:       api.Fix{Text: "run status for the evidence; then roll back, or install a release that fixes it"},
 	}}
 }

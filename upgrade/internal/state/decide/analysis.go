@@ -34,14 +34,23 @@ func analysisIn(r tracking.Report) *tracking.Analysis {
 
 // analysisUnreported reports whether the report of the local member lacks its latest canary result.
 func (v *View) analysisUnreported() bool {
-	was := analysisIn(v.Reports[v.Self])
-	is := v.Local.Analysis
-	if is != nil && v.Run.ID == "" { // nothing is written before the first run
-		return false
+	latest := v.Local.Analysis
+	if latest != nil && v.Run.ID == "" {
+		return false // nothing is written before the first run
 	}
-	return (was == nil) != (is == nil) || is != nil && (!was.At.Equal(is.At) || was.Verdict != is.Verdict) ||
-		MainFinding(was) != MainFinding(is) ||
-		UnderWay(&v.Run) && crashesIn(v.Reports[v.Self]) != v.Local.Crashes
+
+	if !sameCanaryResult(analysisIn(v.Reports[v.Self]), latest) {
+		return true
+	}
+	return UnderWay(&v.Run) && crashesIn(v.Reports[v.Self]) != v.Local.Crashes
+}
+
+// sameCanaryResult reports whether a and b have the same time, verdict and main finding, or are both nil.
+func sameCanaryResult(a, b *tracking.Analysis) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.At.Equal(b.At) && a.Verdict == b.Verdict && MainFinding(a) == MainFinding(b)
 }
 
 // crashesIn returns the number of crashes in r, or 0 if an earlier process has reported it.
@@ -52,36 +61,50 @@ func crashesIn(r tracking.Report) int {
 	return r.Crashes
 }
 
-// ReportAnalysis copies the local member's latest canary result into its report r. The time series are included only if
-// the status may show them, because the leader reads the reports of all members.
-func (v *View) ReportAnalysis(r *tracking.Report) {
-	r.Crashes = v.Local.Crashes
-	r.CrashesOf = ""
-	if r.Crashes > 0 {
-		r.CrashesOf = v.Boot
+// ReportAnalysis copies the local member's crashes and its latest canary result into its report.
+func (v *View) ReportAnalysis(report *tracking.Report) {
+	report.Crashes = v.Local.Crashes
+	report.CrashesOf = ""
+	if report.Crashes > 0 {
+		report.CrashesOf = v.Boot
 	}
+
 	own := v.Local.Analysis
-	shown := v.Run.Analyzed().Evidence
-	switch {
-	case own == nil || v.Run.ID == "":
-		r.Analysis = nil
-		r.AnalysisOf = ""
-	case v.Local.OnTrial, own.Verdict == tracking.VerdictDegraded, own.Verdict == tracking.VerdictFailed,
-		own.Run == v.Run.Chain() && (betterEvidence(own, shown) || shown.Member == v.Self):
-		r.Analysis = own
-		r.AnalysisOf = v.Boot
-	default:
-		r.Analysis = withoutSeries(own)
-		r.AnalysisOf = v.Boot
+	if own == nil || v.Run.ID == "" {
+		report.Analysis = nil
+		report.AnalysisOf = ""
+		return
 	}
+
+	// The leader reads the reports of all members, so include the time series only if they may be needed.
+	report.Analysis = own
+	if !v.statusMayShow(own) {
+		report.Analysis = withoutSeries(own)
+	}
+	report.AnalysisOf = v.Boot
+}
+
+// statusMayShow reports whether the status may show own, the local member's canary result, as the evidence.
+func (v *View) statusMayShow(own *tracking.Analysis) bool {
+	if v.Local.OnTrial || own.Verdict == tracking.VerdictDegraded || own.Verdict == tracking.VerdictFailed {
+		return true
+	}
+	if own.Run != v.Run.Chain() {
+		return false
+	}
+
+	shown := v.Run.Analyzed().Evidence
+	return betterEvidence(own, shown) || shown.Member == v.Self
 }
 
 // analysisOf returns a member's canary result for this run, or nil if the member has none or is unhealthy.
 func (v *View) analysisOf(id string) *tracking.Analysis {
-	if a := analysisIn(v.Reports[id]); a != nil && a.Run == v.Run.Chain() && a.Member == id && v.Healthy(id) {
-		return a
+	result := analysisIn(v.Reports[id])
+	matches := result != nil && result.Run == v.Run.Chain() && result.Member == id
+	if !matches || !v.Healthy(id) {
+		return nil
 	}
-	return nil
+	return result
 }
 
 // verdicts returns a member's canary result on one release, or nil if it has none.
@@ -90,17 +113,19 @@ type verdicts func(id string) *tracking.Analysis
 // verdictsOn is like analysisOf, for the results on version from any run.
 func (v *View) verdictsOn(version string) verdicts {
 	return func(id string) *tracking.Analysis {
-		if a := analysisIn(v.Reports[id]); a != nil && a.Version == version && a.Member == id && v.Healthy(id) {
-			return a
+		result := analysisIn(v.Reports[id])
+		matches := result != nil && result.Version == version && result.Member == id
+		if !matches || !v.Healthy(id) {
+			return nil
 		}
-		return nil
+		return result
 	}
 }
 
 // A verdictCount summarizes the canary results of all members.
 type verdictCount struct {
-	judged   int // number of members that have passed or are degraded
-	degraded []string
+	judged   int                // number of members that have passed or are degraded
+	degraded []string           // IDs of the degraded members
 	leader   bool               // a member is degraded in its role as the leader
 	first    *tracking.Analysis // result of the first degraded member, or else of one that has had its turn
 	failed   *tracking.Analysis // result of a member that has rolled back
@@ -108,44 +133,67 @@ type verdictCount struct {
 
 // countVerdicts summarizes the canary results of all healthy members, to decide whether to raise the alarm. It also
 // picks one result to show to operators (first), preferably a degraded one.
-func (v *View) countVerdicts(verdict verdicts) (t verdictCount) {
-	for _, m := range v.Members {
-		id := string(m.ID)
-		a := verdict(id)
-		switch {
-		case a == nil:
+func (v *View) countVerdicts(verdict verdicts) verdictCount {
+	var count verdictCount
+	for _, member := range v.Members {
+		id := string(member.ID)
+		result := verdict(id)
+		if result == nil {
 			continue
-		case a.Verdict == tracking.VerdictFailed:
-			t.failed = a
-			continue
-		case a.Verdict == tracking.VerdictDegraded:
-			t.degraded = append(t.degraded, id)
-			if len(t.degraded) == 1 || a.Crashes > t.first.Crashes || a.Leader && t.first.Crashes == 0 {
-				t.first = a
-			}
-			t.judged = t.judged + 1
-			t.leader = t.leader || a.Leader
-		case a.Verdict == tracking.VerdictPassed:
-			t.judged++
 		}
-		if betterEvidence(a, t.first) && v.TurnResult(id) != nil {
-			t.first = a
+
+		switch result.Verdict {
+		case tracking.VerdictFailed:
+			count.failed = result
+			continue
+		case tracking.VerdictDegraded:
+			count.countDegraded(id, result)
+		case tracking.VerdictPassed:
+			count.judged++
+		}
+
+		// As long as no member is degraded, show one that has had its turn.
+		if betterEvidence(result, count.first) && v.TurnResult(id) != nil {
+			count.first = result
 		}
 	}
-	return t
+	return count
+}
+
+// countDegraded adds the degraded result of member id to c.
+func (c *verdictCount) countDegraded(id string, result *tracking.Analysis) {
+	// Show the member with the most crashes, or else the leader, or else the first.
+	switch {
+	case len(c.degraded) == 0:
+		c.first = result
+	case result.Crashes > c.first.Crashes:
+		c.first = result
+	case result.Leader && c.first.Crashes == 0:
+		c.first = result
+	}
+
+	c.degraded = append(c.degraded, id)
+	c.judged++
+	if result.Leader {
+		c.leader = true
+	}
 }
 
 // betterEvidence reports whether the canary result a is more informative to show to operators than other: other is nil,
 // or a has passed while other reached no verdict.
 func betterEvidence(a, other *tracking.Analysis) bool {
-	return other == nil || other.Verdict == tracking.VerdictNotJudged && a.Verdict == tracking.VerdictPassed
+	if other == nil {
+		return true
+	}
+	return a.Verdict == tracking.VerdictPassed && other.Verdict == tracking.VerdictNotJudged
 }
 
 // withoutSeries returns a copy of a without its time series, which is small enough to store in the run.
 func withoutSeries(a *tracking.Analysis) *tracking.Analysis {
-	s := *a
-	s.Before.Series, s.After.Series = nil, nil
-	return &s
+	small := *a
+	small.Before.Series = nil
+	small.After.Series = nil
+	return &small
 }
 
 // isCanary reports whether a turn that is granted now is a canary: an early test of the release, whose failure always
@@ -161,63 +209,104 @@ func (v *View) isCanary(r tracking.Run) bool {
 // judgedByClients reports whether client requests have led to a verdict on a member that had its turn in this run.
 // Until then the release is untested under real traffic, and further members count as canaries.
 func (v *View) judgedByClients() bool {
-	judged := func(a *tracking.Analysis) bool {
-		return a != nil && (a.Verdict == tracking.VerdictPassed ||
-			a.Verdict == tracking.VerdictDegraded && a.Before.Requests > 0 && a.After.Requests > 0)
+	evidence := v.Run.Analyzed().Evidence
+	if evidence == nil {
+		return false
 	}
-	if e := v.Run.Analyzed().Evidence; e == nil || judged(e) {
-		return e != nil
+	if restsOnRequests(evidence) {
+		return true
 	}
-	return v.anyMember(func(id string) bool { return judged(v.analysisOf(id)) && v.TurnResult(id) != nil })
+
+	return v.anyMember(func(id string) bool {
+		result := v.analysisOf(id)
+		return result != nil && restsOnRequests(result) && v.TurnResult(id) != nil
+	})
+}
+
+// restsOnRequests reports whether client requests have led to the verdict in result.
+func restsOnRequests(result *tracking.Analysis) bool {
+	if result.Verdict == tracking.VerdictDegraded {
+		return result.Before.Requests > 0 && result.After.Requests > 0
+	}
+	return result.Verdict == tracking.VerdictPassed
 }
 
 // nextCanary adds another canary to the first wave (batch of members) if that would end without testing the release on
 // client requests. It then moves a member with client traffic to the front of due, the members that await a turn, and
-// returns true. A release that reports no analysis at all cannot be judged, and does not extend the wave.
+// returns true.
 func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
-	w := v.wave()
-	firstWaveOver := v.InWaves() && w.Number == 1 && w.Ended >= w.Size && len(v.Run.Turns) == 0
-	if !firstWaveOver || !AnalyzesCanaries(&v.Run) || v.Run.Analyzed().Evidence == nil || v.judgedByClients() {
+	wave := v.wave()
+	inFirstWave := v.InWaves() && wave.Number == 1
+	waveOver := wave.Ended >= wave.Size && len(v.Run.Turns) == 0
+	if !inFirstWave || !waveOver {
 		return due, false
 	}
-	i := slices.IndexFunc(due, func(id string) bool { return v.checkResult(id).Traffic && !v.isLeader(id) })
-	if i < 0 {
+
+	// A release that reports no analysis at all cannot be judged, and does not extend the wave.
+	canBeJudged := AnalyzesCanaries(&v.Run) && v.Run.Analyzed().Evidence != nil
+	if !canBeJudged || v.judgedByClients() {
 		return due, false
 	}
-	return slices.Concat(due[i:i+1], due[:i], due[i+1:]), true
+
+	for i, id := range due {
+		if v.checkResult(id).Traffic && !v.isLeader(id) {
+			return slices.Concat([]string{id}, due[:i], due[i+1:]), true
+		}
+	}
+	return due, false
 }
 
-// noteVerdict records the local member's failed canary verdict in r, if that verdict caused the member's rollback.
-func (v *View) noteVerdict(r *tracking.Run) {
-	if own := v.Local.Analysis; own != nil && own.Verdict == tracking.VerdictFailed && own.Run == r.Chain() {
-		r.Analysis = r.Analyzed()
-		r.Analysis.Evidence, r.Turn(v.Self).Verdict = withoutSeries(own), own.Verdict
+// noteVerdict records the local member's failed canary verdict in run, if that verdict caused the member's rollback.
+func (v *View) noteVerdict(run *tracking.Run) {
+	own := v.Local.Analysis
+	if own == nil || own.Verdict != tracking.VerdictFailed || own.Run != run.Chain() {
+		return
 	}
+
+	run.Analysis = run.Analyzed()
+	run.Analysis.Evidence = withoutSeries(own)
+	run.Turn(v.Self).Verdict = own.Verdict
 }
 
 // deferred reports whether a member was rolled back by canary analysis, and was promised a second turn.
 func (v *View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed().Deferred, id) }
 
-// mayDefer reports whether the member of t, which canary analysis has rolled back, may get a second turn instead of
+// mayDefer reports whether the member of turn, which canary analysis has rolled back, may get a second turn instead of
 // failing the run. before is the number of other failed turns that will be deferred first.
-//
-// A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart looks
-// like a bad release, and large runs occasionally meet one.
-func (v *View) mayDefer(t tracking.Turn, before int) bool {
+func (v *View) mayDefer(turn tracking.Turn, before int) bool {
+	rolledBack := turn.State == tracking.TurnFailed && turn.Reason == reasons.PutBack
+	if !rolledBack || turn.Verdict != tracking.VerdictFailed {
+		return false
+	}
+
+	// A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart
+	// looks like a bad release, and large runs occasionally meet one.
 	allowance := min(1+len(v.Members)/limits.SecondTurnOneIn, maxListed)
-	return t.State == tracking.TurnFailed && t.Reason == reasons.PutBack && t.Verdict == tracking.VerdictFailed &&
-		len(v.Run.Analyzed().Deferred)+before < allowance && !v.deferred(t.Member) && !v.holdsQuorum(t.Member) &&
-		v.Run.Wish != tracking.Cancel && !v.isCanary(v.Run)
+	used := len(v.Run.Analyzed().Deferred) + before
+	if used >= allowance {
+		return false
+	}
+
+	if v.deferred(turn.Member) {
+		return false // this was its second turn
+	}
+	if v.holdsQuorum(turn.Member) || v.Run.Wish == tracking.Cancel {
+		return false
+	}
+	return !v.isCanary(v.Run) // a failed canary always aborts the upgrade
 }
 
-// deferTurn removes the turn t, which has failed canary analysis, and schedules a second turn for its member at the end
-// of the run, in case an unrelated outage caused the failure.
-func (v *View) deferTurn(t tracking.Turn) Step {
-	s := v.dropTurn(t.Member, "member.deferred", "gets a second turn at the end of the run: "+t.Text)
-	s.Run.Analysis = s.Run.Analyzed()
-	s.Run.Analysis.Deferred = append(slices.Clip(s.Run.Analysis.Deferred), t.Member)
-	v.endInWave(&s.Run)
-	return s
+// deferTurn removes turn, which has failed canary analysis, and schedules a second turn for its member at the end of
+// the run, in case an unrelated outage caused the failure.
+func (v *View) deferTurn(turn tracking.Turn) Step {
+	step := v.dropTurn(turn.Member, "member.deferred", "gets a second turn at the end of the run: "+turn.Text)
+
+	state := step.Run.Analyzed()
+	state.Deferred = append(slices.Clip(state.Deferred), turn.Member)
+	step.Run.Analysis = state
+
+	v.endInWave(&step.Run)
+	return step
 }
 
 // deferredLast filters due, the members that await a turn, so that those which have failed canary analysis get their
@@ -233,67 +322,105 @@ func (v *View) deferredLast(due []string) []string {
 }
 
 // analysisWait returns the wait reason for a healthy member whose trial canary analysis has prolonged.
-func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
+func analysisWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting {
+	activity := cmp.Or(rejoin.Awaits, "is comparing it with the previous binary")
 	return &tracking.Waiting{
-		Gate: GateHealth, Reason: reasons.Soaking, Member: t.Member,
-		Message: t.Member + " is healthy; canary analysis " + cmp.Or(e.Awaits, "is comparing it with the previous binary"),
-		Until:   e.AnalyzedUntil, Owner: "when it is accepted at the latest, if it stays healthy",
-		Do: "nothing",
+		Gate:    GateHealth,
+		Reason:  reasons.Soaking,
+		Member:  turn.Member,
+		Message: turn.Member + " is healthy; canary analysis " + activity,
+		Until:   rejoin.AnalyzedUntil,
+		Owner:   "when it is accepted at the latest, if it stays healthy",
+		Do:      "nothing",
 	}
 }
 
 // StatusAnalysis returns the canary analysis section of the status, or nil if there is no result.
-//
-// At rest, an alarm of an earlier release takes precedence over a run without one, since older commands and the page
-// read only this section.
 func (v *View) StatusAnalysis() *api.StatusAnalysis {
 	v = v.WithDueAlarms()
-	a := v.Run.Analyzed()
-	verdict := verdicts(v.analysisOf)
-	alarm := api.Alarm{}
-	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary {
-		alarm = all[0]
-	}
-	switch earlier := slices.IndexFunc(v.Run.Alarms, func(e tracking.RunAnalysis) bool { return VersionOf(e) == alarm.Version }); {
-	case a.Alarm != "" && alarm.Version == VersionOf(a):
-		a.Alarm = alarm.Text
-	case earlier >= 0 && v.Run.Status != tracking.Working:
-		a, verdict = v.Run.Alarms[earlier], v.verdictsOn(alarm.Version)
-		a.Alarm = alarm.Text
-	case v.Run.Started.IsZero():
+	state, verdict, ok := v.analysisToShow()
+	if !ok {
 		return nil
-	default:
-		a.Alarm = ""
 	}
-	t := v.countVerdicts(verdict)
-	evidence := a.Evidence
-	if evidence != nil { // the report has the series, and may be newer
-		if latest := verdict(evidence.Member); latest != nil && latest.Verdict == evidence.Verdict {
-			evidence = latest
-		}
-	}
-	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
-	explainsFailure := evidence != nil && evidence.Verdict == tracking.VerdictFailed && v.Run.Status == tracking.Failed
-	if evidence == nil || len(t.degraded) > 0 && evidence.Verdict != tracking.VerdictDegraded && !explainsFailure {
-		evidence = t.first
-	}
-	for _, turn := range v.Run.Turns {
-		if live := v.analysisOf(turn.Member); live != nil && turn.State == tracking.Rejoining && a.Alarm == "" {
-			evidence = live
-			break
-		}
-	}
-	if a.Alarm == "" {
-		evidence = cmp.Or(v.awaitedVerdict(), evidence)
-	}
-	evidence = cmp.Or(evidence, t.failed) // a trial may fail after its run was cancelled
+
+	count := v.countVerdicts(verdict)
+	evidence := v.evidenceToShow(state, count, verdict)
 	if evidence == nil {
 		return nil
 	}
-	return &api.StatusAnalysis{
-		Evidence: *evidence, Alarm: a.Alarm, Held: v.pausedForAlarm(), Degraded: t.degraded[:min(len(t.degraded), maxListed)],
-		Deferred: slices.DeleteFunc(slices.Clone(a.Deferred), func(id string) bool {
-			return v.Run.Status != tracking.Working || v.Finished(id) || v.failure(id) != nil
-		}),
+
+	getsNoSecondTurn := func(id string) bool {
+		return v.Run.Status != tracking.Working || v.Finished(id) || v.failure(id) != nil
 	}
+	return &api.StatusAnalysis{
+		Evidence: *evidence,
+		Alarm:    state.Alarm,
+		Held:     v.pausedForAlarm(),
+		Degraded: count.degraded[:min(len(count.degraded), maxListed)],
+		Deferred: slices.DeleteFunc(slices.Clone(state.Deferred), getsNoSecondTurn),
+	}
+}
+
+// analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
+// verdicts on its release. ok is false if there is none.
+func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
+	var alarm api.Alarm
+	if alarms := v.Alarms(nil); len(alarms) > 0 && alarms[0].Source == situation.AlarmCanary {
+		alarm = alarms[0]
+	}
+
+	own := v.Run.Analyzed()
+	if own.Alarm != "" && VersionOf(own) == alarm.Version {
+		own.Alarm = alarm.Text
+		return own, v.analysisOf, true
+	}
+
+	// At rest, an alarm of an earlier release takes precedence over a run without one, since older commands and the
+	// page read only this section.
+	if v.Run.Status != tracking.Working {
+		for _, earlier := range v.Run.Alarms {
+			if VersionOf(earlier) == alarm.Version {
+				earlier.Alarm = alarm.Text
+				return earlier, v.verdictsOn(alarm.Version), true
+			}
+		}
+	}
+
+	if v.Run.Started.IsZero() {
+		return tracking.RunAnalysis{}, nil, false
+	}
+	own.Alarm = ""
+	return own, v.analysisOf, true
+}
+
+// evidenceToShow returns the one member's result that the status shows for state, or nil if there is none.
+func (v *View) evidenceToShow(state tracking.RunAnalysis, count verdictCount, verdict verdicts) *tracking.Analysis {
+	// Unless there is an alarm to explain, show the trial that the run is waiting for.
+	if state.Alarm == "" {
+		if awaited := v.awaitedVerdict(); awaited != nil {
+			return awaited
+		}
+		for _, turn := range v.Run.Turns {
+			if live := v.analysisOf(turn.Member); live != nil && turn.State == tracking.Rejoining {
+				return live
+			}
+		}
+	}
+
+	stored := state.Evidence
+	if stored == nil {
+		return cmp.Or(count.first, count.failed) // a trial may fail after its run was cancelled
+	}
+
+	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
+	explainsFailure := stored.Verdict == tracking.VerdictFailed && v.Run.Status == tracking.Failed
+	if len(count.degraded) > 0 && stored.Verdict != tracking.VerdictDegraded && !explainsFailure {
+		return count.first
+	}
+
+	// The member's report has the time series, and may be newer.
+	if latest := verdict(stored.Member); latest != nil && latest.Verdict == stored.Verdict {
+		return latest
+	}
+	return stored
 }

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -19,82 +18,113 @@ import (
 const LineBusy = "member.busy"
 
 // Postponable returns the ID of the run whose installation the local application may delay through its Busy hook, or ""
-// if there is none. Between runs, that is the run whose release a late fleet member has yet to install. A member that
-// is out of service until it is upgraded may delay nothing.
+// if there is none.
 func (v *View) Postponable() string {
-	switch r := v.Run; {
-	case v.Outdated() != "" || v.Local.Withheld:
-	case r.Status == tracking.Working && v.obeysBusy():
-		return r.ID
-	case r.Status != tracking.Working && v.CatchUpKind() == tracking.KindUpgrade && !v.Local.BelowFloor &&
-		!slices.Contains(r.Fleet.Skip, api.CheckBusy):
-		return r.Fleet.SetBy
+	// A member that is out of service until it is upgraded may delay nothing.
+	if v.Outdated() != "" || v.Local.Withheld {
+		return ""
 	}
-	return ""
+
+	if v.Run.Status == tracking.Working {
+		if !v.obeysBusy() {
+			return ""
+		}
+		return v.Run.ID
+	}
+
+	// Between runs, a late fleet member may delay the release that it has yet to install.
+	upgrades := v.CatchUpKind() == tracking.KindUpgrade && !v.Local.BelowFloor
+	if !upgrades || slices.Contains(v.Run.Fleet.Skip, api.CheckBusy) {
+		return ""
+	}
+	return v.Run.Fleet.SetBy
 }
 
 // obeysBusy reports whether the run waits for busy applications. Rollbacks, cancelled runs and runs that skip the check
 // do not.
 func (v *View) obeysBusy() bool {
-	r := v.Run
-	return r.Kind != tracking.KindRollback && r.Wish != tracking.Cancel && !slices.Contains(r.Overrides, api.CheckBusy)
+	if v.Run.Kind == tracking.KindRollback || v.Run.Wish == tracking.Cancel {
+		return false
+	}
+	return !slices.Contains(v.Run.Overrides, api.CheckBusy)
 }
 
-// busyWait returns the wait reason for a member that has reported itself busy, or nil if it has not. It ignores a
-// report from an earlier process, from an unhealthy member, or about another run. Between runs, the relevant run is the
-// one whose release late fleet members install (SetBy).
+// busyWait returns the wait reason for a member that has reported itself busy, or nil if it has not.
 func (v *View) busyWait(id string) *tracking.Waiting {
-	b := v.Reports[id].Busy
-	run := v.Run.Fleet.SetBy
-	if v.Run.Status == tracking.Working {
-		run = v.Run.ID
+	busy := v.Reports[id].Busy
+	if busy.Reason == "" {
+		return nil
 	}
-	if b.Reason == "" || b.Boot != v.Reports[id].Boot || b.Run != run || !v.Healthy(id) {
+
+	// Between runs, the relevant run is the one whose release late fleet members install.
+	runID := v.Run.ID
+	if v.Run.Status != tracking.Working {
+		runID = v.Run.Fleet.SetBy
+	}
+
+	// Ignore a report from an earlier process, about another run, or from an unhealthy member.
+	if busy.Boot != v.Reports[id].Boot || busy.Run != runID || !v.Healthy(id) {
 		return nil
 	}
 	return &tracking.Waiting{
-		Reason: reasons.MemberBusy, Member: id, Message: id + " is busy: " + b.Reason,
-		Until: b.Until, Owner: "BusyTimeout", Do: "nothing; resume overrules it",
+		Reason:  reasons.MemberBusy,
+		Member:  id,
+		Message: id + " is busy: " + busy.Reason,
+		Until:   busy.Until,
+		Owner:   "BusyTimeout",
+		Do:      "nothing; resume overrules it",
 	}
 }
 
-// postponeTurn returns the step of a busy member in its turn t: it releases the turn, so that others go first. A leader
-// with an older library version, whose turns lack Yields, would grant the turn again at once. In that case the member
-// keeps the turn and extends its timeout, and the others wait.
-func (v *View) postponeTurn(t tracking.Turn) Step {
-	b := v.Local.Busy
-	w := v.busyWait(v.Self)
-	if t.Yields || w == nil {
-		return v.dropTurn(v.Self, LineBusy,
-			fmt.Sprintf("puts off its turn, until %s at the latest: %s", b.Until.Format(time.RFC3339), b.Reason))
+// postponeTurn returns the step of a busy member in its turn. It normally releases the turn, so that others go first.
+func (v *View) postponeTurn(turn tracking.Turn) Step {
+	busy := v.Local.Busy
+	wait := v.busyWait(v.Self)
+	if turn.Yields || wait == nil {
+		until := busy.Until.Format(time.RFC3339)
+		text := fmt.Sprintf("puts off its turn, until %s at the latest: %s", until, busy.Reason)
+		return v.dropTurn(v.Self, LineBusy, text)
 	}
-	s := v.recordWait(w)
-	if s.Do == ActSwap && t.Budget > 0 {
-		s.Run.Turn(v.Self).Budget = v.Run.Rules.MemberTimeout + b.Limit
+
+	// A leader with an older library version, whose turns lack Yields, would grant the turn again at once. The member
+	// therefore keeps the turn and extends its timeout, and the others wait.
+	step := v.recordWait(wait)
+	if step.Do == ActSwap && turn.Budget > 0 {
+		step.Run.Turn(v.Self).Budget = v.Run.Rules.MemberTimeout + busy.Limit
 	}
-	return s
+	return step
 }
 
 // keptWhileBusy reports whether the run still shows the local member's turn as waiting for its busy application. Once
 // the application is idle, the member must clear that wait and the extended timeout: see postponeTurn.
 func (v *View) keptWhileBusy() bool {
-	w := v.waitOf(v.Self)
-	return w != nil && w.Reason == reasons.MemberBusy
+	wait := v.waitOf(v.Self)
+	return wait != nil && wait.Reason == reasons.MemberBusy
 }
 
-// withoutBusy returns the members of due that are not busy, and the wait reason for the first busy one. A member
-// normally ends that wait itself. If its engine hangs, the leader eventually grants it a turn, which times out.
-func (v *View) withoutBusy(due []string) (free []string, w *tracking.Waiting) {
+// withoutBusy returns the members of due that are not busy, and the wait reason for the first busy one.
+func (v *View) withoutBusy(due []string) (free []string, firstWait *tracking.Waiting) {
 	if !v.obeysBusy() {
 		return due, nil
 	}
+
 	for _, id := range due {
-		busy := v.busyWait(id)
-		if busy == nil || v.Local.WaitedFor[""] >= v.Reports[id].Busy.Limit+v.Plan.Rules.MemberTimeout {
+		wait := v.busyWait(id)
+		if wait == nil {
 			free = append(free, id)
-		} else {
-			w = cmp.Or(w, busy)
+			continue
+		}
+
+		// A member normally ends its wait itself. If its engine hangs, it eventually gets a turn, which times out.
+		patience := v.Reports[id].Busy.Limit + v.Plan.Rules.MemberTimeout
+		if v.Local.WaitedFor[""] >= patience {
+			free = append(free, id)
+			continue
+		}
+
+		if firstWait == nil {
+			firstWait = wait
 		}
 	}
-	return free, w
+	return free, firstWait
 }

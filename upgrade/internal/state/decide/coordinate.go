@@ -22,84 +22,118 @@ const budgetRewrite = time.Minute
 const unreachableAfter = 3 * time.Second
 
 // Coordinate returns the coordinator's next step, or the zero Step if the local member is not the leader. The
-// coordinator grants turns, permits restarts, accepts new binaries and ends the run.
-//
-// Any leader can continue from the record alone. It first takes over by incrementing Run.Takeover, which makes late
-// writes of its predecessor fail. It does not do so while nothing is staged, because members without this library would
-// receive log entries that they do not understand.
+// coordinator grants turns, permits restarts, accepts new binaries and ends the run. Any leader can continue from the
+// record alone.
 func (v View) Coordinate() Step {
 	if !v.Leads() {
 		return Step{}
 	}
+
+	// A drained member may stop at any time, so a rollback counts it as down.
 	if v.rollsBackBesideHolder() {
 		v = v.WithDown(v.Holder())
 	}
 
-	switch v.Run.Status {
-	case tracking.Staging, tracking.Working:
-	case tracking.Failed:
-		switch {
-		case v.Run.GoesBack():
-			return v.startQueuedRollback()
-		case v.Run.Wish == tracking.Cancel:
-			return v.Tombstone(v.Run.CancelledBy) // a cancellation ends by removing the run
-		}
-		return v.updateAnalysis()
-	default:
-		if s := v.failFinishedRollback(); s.Do != ActNothing {
-			return s
-		}
-		return v.updateAnalysis()
+	// Take over only a run that needs a coordinator. While nothing is staged, members without this library would
+	// receive log entries that they do not understand.
+	if v.Run.Status != tracking.Staging && v.Run.Status != tracking.Working {
+		return v.coordinateAtRest()
 	}
 	if v.Run.Boot != v.Boot {
-		r := v.Draft()
-		r.Takeover++
-		if v.FetchesByWave() {
-			r.Fetch.Takeover = r.Takeover
-		}
-		r.Leader = v.Self
-		r.Boot = v.Boot
-		v.carryLeaderTrial(&r)
-		return writeRun(r)
+		return v.takeOverRun()
 	}
+
 	if v.Run.Status == tracking.Staging {
 		return v.coordinateStaging()
 	}
 	if v.Plan.Run == "" {
 		return Step{Do: ActWritePlan}
 	}
-	if s := v.updateAnalysis(); s.Do != ActNothing {
-		return s
+	if step := v.updateAnalysis(); step.Do != ActNothing {
+		return step
 	}
-	if s := v.resumeMigrated(); s.Do != ActNothing {
-		return s
+	if step := v.resumeMigrated(); step.Do != ActNothing {
+		return step
 	}
+
+	// The gates of many turns may ask which members are out of service. Scan the members only once.
 	v.outageCache = &outage{}
-	if s := v.trackMembership(); s.Do != ActNothing {
-		return s
+	return v.coordinateWorking()
+}
+
+// coordinateAtRest returns the coordinator's step while the run is neither staging nor working.
+func (v *View) coordinateAtRest() Step {
+	if v.Run.Status == tracking.Failed {
+		if v.Run.GoesBack() {
+			return v.startQueuedRollback()
+		}
+		if v.Run.Wish == tracking.Cancel {
+			return v.Tombstone(v.Run.CancelledBy) // a cancellation ends by removing the run
+		}
+		return v.updateAnalysis()
 	}
-	if s := v.noteLateFailure(); s.Do != ActNothing {
-		return s
+
+	if step := v.failFinishedRollback(); step.Do != ActNothing {
+		return step
 	}
-	if s := v.eachTurn(View.coordinateTurn); s.Do != ActNothing {
-		return s
+	return v.updateAnalysis()
+}
+
+// takeOverRun returns the step that makes the local process the coordinator. It increments Run.Takeover, which makes
+// late writes of its predecessor fail.
+func (v *View) takeOverRun() Step {
+	run := v.Draft()
+	run.Takeover++
+	run.Leader = v.Self
+	run.Boot = v.Boot
+
+	// Older library versions renew neither of these, so members notice a leader without the feature.
+	if v.FetchesByWave() {
+		run.Fetch.Takeover = run.Takeover
 	}
-	if v.Run.Wish == tracking.Cancel && len(v.Run.Turns) == 0 {
-		r := v.Draft()
-		return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(r.CancelledBy))
+	v.carryLeaderTrial(&run)
+	return writeRun(run)
+}
+
+// coordinateWorking returns the coordinator's step in a working run that has a plan. It attends to the active turns
+// before it grants another.
+func (v *View) coordinateWorking() Step {
+	if step := v.trackMembership(); step.Do != ActNothing {
+		return step
 	}
-	if v.Run.Kind == tracking.KindRollback && v.tooOld(v.Run.Archive.Version) && len(v.Run.Turns) == 0 {
-		return v.FailRun(v.Draft(), "", reasons.DataNotReadable, v.Run.Archive.Version+" cannot read the shared data any more")
+	if step := v.noteLateFailure(); step.Do != ActNothing {
+		return step
 	}
-	if s := v.admitFetches(); s.Do != ActNothing {
-		return s
+	if step := v.eachTurn(View.coordinateTurn); step.Do != ActNothing {
+		return step
 	}
-	if v.Run.Restart.InProgress() && v.Holder() == "" { // an older library version started this run during a restart
+
+	// A run that cannot go on fails once its last turn has ended.
+	noTurns := len(v.Run.Turns) == 0
+	if noTurns && v.Run.Wish == tracking.Cancel {
+		return v.FailRun(v.Draft(), "", reasons.Cancelled, "cancelled"+By(v.Run.CancelledBy))
+	}
+	target := v.Run.Archive.Version
+	if noTurns && v.Run.Kind == tracking.KindRollback && v.tooOld(target) {
+		return v.FailRun(v.Draft(), "", reasons.DataNotReadable, target+" cannot read the shared data any more")
+	}
+
+	if step := v.admitFetches(); step.Do != ActNothing {
+		return step
+	}
+
+	// An older library version has started this run during a rolling restart, which goes first.
+	if v.Run.Restart.InProgress() && v.Holder() == "" {
 		return Step{}
 	}
-	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.waveCapacity() > 0) {
-		if s := v.grant(); s.Do != ActNothing || len(v.Run.Turns) == 0 {
-			return s
+
+	mayGrant := v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == ""
+	if mayGrant && noTurns {
+		return v.grant()
+	}
+	if mayGrant && v.waveCapacity() > 0 {
+		if step := v.grant(); step.Do != ActNothing {
+			return step
 		}
 	}
 	return Step{Wait: v.nextTurnDeadline()}
@@ -109,20 +143,26 @@ func (v View) Coordinate() Step {
 // before it is logged.
 const maxLinesPerSwap = 40
 
-// eachTurn calls judge for each active turn, and combines the resulting changes into one write. Each call sees the
-// changes of the earlier ones. It returns the zero Step if nothing changes.
-func (v View) eachTurn(judge func(View, tracking.Turn) Step) (all Step) {
-	lines := v.Run.Lines
-	for _, t := range v.Run.Turns {
-		if s := judge(v, t); s.Do == ActSwap {
-			all = s
-			v.Run = s.Run
-			if v.Run.Status != tracking.Working || v.Run.Lines-lines >= maxLinesPerSwap {
-				break
-			}
+// eachTurn calls judge for each active turn, and combines the resulting changes into one write. It returns the zero
+// Step if nothing changes.
+func (v View) eachTurn(judge func(View, tracking.Turn) Step) (combined Step) {
+	linesBefore := v.Run.Lines
+	for _, turn := range v.Run.Turns {
+		step := judge(v, turn)
+		if step.Do != ActSwap {
+			continue
+		}
+
+		// The next call builds on this change, so the last write contains all of them.
+		combined = step
+		v.Run = step.Run
+
+		runEnded := v.Run.Status != tracking.Working
+		if runEnded || v.Run.Lines-linesBefore >= maxLinesPerSwap {
+			break
 		}
 	}
-	return all
+	return combined
 }
 
 // reasonGrace is how long the coordinator waits for a member that restarted with the wrong binary to report why, and to
@@ -132,37 +172,56 @@ const reasonGrace = 3 * time.Second
 // reasonGraceLeft returns how much longer to wait for the member of t to report why it restarted with the wrong binary.
 // It returns 0 if that has not happened, or the time is up.
 func (v *View) reasonGraceLeft(t tracking.Turn) time.Duration {
-	since, back := v.Local.WrongBinaryFor[t.Member]
-	if !back {
+	elapsed, hasWrongBinary := v.Local.WrongBinaryFor[t.Member]
+	if !hasWrongBinary {
 		return 0
 	}
-	return max(0, reasonGrace-since)
+	return max(0, reasonGrace-elapsed)
 }
 
-// unreachableWait returns the wait reason for a member that has become unreachable in its turn t. It returns nil if the
-// member is reachable or only briefly down, as in a restart, or if the turn is merely granted and can be revoked.
-func (v *View) unreachableWait(t tracking.Turn) *tracking.Waiting {
-	if t.State == tracking.Granted || v.hasRejoinReport(t) || v.recentlyRequested(t) || v.stopping(t) || !v.unreachableInTurn(t) {
+// unreachableWait returns the wait reason for a member that has become unreachable in its turn. It returns nil if the
+// member is reachable or only briefly down, as in a restart.
+func (v *View) unreachableWait(turn tracking.Turn) *tracking.Waiting {
+	if turn.State == tracking.Granted {
+		return nil // such a turn is revoked instead
+	}
+	if v.hasRejoinReport(turn) {
+		return nil // the health gate records this wait
+	}
+	if v.recentlyRequested(turn) || v.stopping(turn) || !v.unreachableInTurn(turn) {
 		return nil
 	}
+
 	return &tracking.Waiting{
-		Reason: reasons.NotBackYet, Member: t.Member,
-		Message: fmt.Sprintf("%s is %s, and does not answer", t.Member, describeState(t.State)),
-		Do:      "look at the log of " + t.Member,
+		Reason:  reasons.NotBackYet,
+		Member:  turn.Member,
+		Message: fmt.Sprintf("%s is %s, and does not answer", turn.Member, describeState(turn.State)),
+		Do:      "look at the log of " + turn.Member,
 	}
 }
 
-// unreachableInTurn reports whether the member of t is unhealthy, and its turn has not advanced for unreachableAfter. A
-// member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take its
-// turn.
-func (v *View) unreachableInTurn(t tracking.Turn) bool {
-	return !v.Healthy(t.Member) && v.Local.InStateFor[t.Member] > unreachableAfter && (!v.stalled(t.Member) || isRestarting(t))
+// unreachableInTurn reports whether the member of turn is unhealthy, and the turn has not advanced for
+// unreachableAfter.
+func (v *View) unreachableInTurn(turn tracking.Turn) bool {
+	if v.Healthy(turn.Member) || v.Local.InStateFor[turn.Member] <= unreachableAfter {
+		return false
+	}
+
+	// A member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take
+	// its turn.
+	exempt := v.stalled(turn.Member) && !isRestarting(turn)
+	return !exempt
+}
+
+// hasOpenRequest reports whether t holds a request for permission to restart that the coordinator has not answered.
+func hasOpenRequest(t tracking.Turn) bool {
+	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer
 }
 
 // recentlyRequested reports whether the member of t has an unanswered restart request that is younger than
 // RestartLease. Such a member counts as reachable, because health probes may use the port that its drain has closed.
 func (v *View) recentlyRequested(t tracking.Turn) bool {
-	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer && v.Local.RequestedFor[t.Member] < v.Plan.Rules.RestartLease
+	return hasOpenRequest(t) && v.Local.RequestedFor[t.Member] < v.Plan.Rules.RestartLease
 }
 
 // mayStillRestart reports whether the member of t may hold an unexpired permission to restart. Its turn must not time
@@ -171,72 +230,119 @@ func (v *View) mayStillRestart(t tracking.Turn) bool {
 	return t.State == tracking.Restarting && v.Local.InStateFor[t.Member] < v.Plan.Rules.RestartLease
 }
 
-// nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none. That
-// is when a turn times out, its remaining time (Budget) is due to be saved, or its new binary has been healthy for
-// MinHealthy.
+// nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
 func (v *View) nextTurnDeadline() time.Duration {
-	var d time.Duration
-	for _, t := range v.Run.Turns {
-		spent := v.Local.Spent[t.Member]
-		d = Soonest(d, max(min(t.Budget-spent, budgetRewrite-spent), time.Millisecond))
-		e := v.Reports[t.Member].Rejoin
-		reportDecides := (v.Fleet || e != nil && e.Soaking) && v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy
-		if t.State == tracking.Rejoining && !reportDecides {
-			d = Soonest(d, max(v.Plan.Rules.MinHealthy-v.Local.HealthyFor[t.Member], time.Millisecond))
+	const overdue = time.Millisecond // for a deadline that has passed, since 0 means that there is none
+
+	var next time.Duration
+	for _, turn := range v.Run.Turns {
+		// The turn times out, or its remaining time is due to be saved.
+		budgetLeft := min(turn.Budget, budgetRewrite) - v.Local.Spent[turn.Member]
+		next = Soonest(next, max(budgetLeft, overdue))
+		if turn.State != tracking.Rejoining {
+			continue
+		}
+
+		// The new binary has been healthy for MinHealthy. After that, the turn may wait only for the member's report.
+		soakLeft := v.Plan.Rules.MinHealthy - v.Local.HealthyFor[turn.Member]
+		rejoin := v.Reports[turn.Member].Rejoin
+		prolonged := rejoin != nil && rejoin.Soaking
+		reportDecides := v.Fleet || prolonged
+		if soakLeft > 0 || !reportDecides {
+			next = Soonest(next, max(soakLeft, overdue))
 		}
 	}
-	return d
+	return next
 }
 
 // coordinateStaging marks the run as staged once every member has the release, or in a fleet enough of them. It fails
 // the run if the release is refused or the archive is lost, and otherwise returns the zero Step.
 func (v *View) coordinateStaging() Step {
-	for _, m := range v.Participants() {
-		r := v.Reports[string(m.ID)]
-		if l := r.Lacks; l != nil && l.Run == v.Run.ID && l.Refused && !v.Fleet {
-			return v.FailRun(v.Draft(), string(m.ID), l.Reason, string(m.ID)+" "+l.Text)
+	if id, lack := v.stagingRefusal(); lack != nil {
+		return v.FailRun(v.Draft(), id, lack.Reason, id+" "+lack.Text)
+	}
+
+	participants := v.Participants()
+	holds := func(id string) bool { return v.Holds(v.Reports[id]) }
+	holding := len(memberIDsWhere(participants, holds))
+	waited := v.Local.WaitedFor[""]
+
+	// Do not depend on a single member's copy while the fleet's store may still get one.
+	onlyCopy := holding == 1 && v.Local.ArchiveUnshared
+	if onlyCopy && waited < sharedStoreTimeout {
+		return Step{}
+	}
+
+	enoughInFleet := v.Fleet && v.stagedInFleet()
+	if enoughInFleet || holding == len(participants) {
+		return v.markStaged(onlyCopy)
+	}
+
+	uploader := v.Uploader()
+	if holding > 0 || !v.uploaderLostArchive(uploader) {
+		return Step{}
+	}
+
+	// In a fleet, wait before failing, because the shared store may have a copy.
+	if v.Fleet && waited < SkipTimeout {
+		return Step{}
+	}
+	return v.FailRun(v.Draft(), uploader, reasons.ArchiveLost,
+		"no member has the archive any more: "+uploader+", which received it, has lost it or left the cluster")
+}
+
+// stagingRefusal returns a member whose refusal of the release fails the run, and its explanation. lack is nil if there
+// is none. In a cluster one refusal is enough, and in a fleet most members must refuse.
+func (v *View) stagingRefusal() (id string, lack *tracking.Lack) {
+	if v.Fleet {
+		id := v.refusedByFleet()
+		if id == "" {
+			return "", nil
+		}
+		return id, v.cannotHold(id)
+	}
+
+	for _, member := range v.Participants() {
+		lack := v.Reports[string(member.ID)].Lacks
+		if lack != nil && lack.Run == v.Run.ID && lack.Refused {
+			return string(member.ID), lack
 		}
 	}
-	if id := v.refusedByFleet(); id != "" {
-		return v.FailRun(v.Draft(), id, v.cannotHold(id).Reason, id+" "+v.cannotHold(id).Text)
-	}
-	holds := func(id string) bool { return v.Holds(v.Reports[id]) }
-	holding := len(memberIDsWhere(v.Participants(), holds))
-	onlyCopy := holding == 1 && v.Local.ArchiveUnshared
-	switch from := v.Uploader(); {
-	case onlyCopy && v.Local.WaitedFor[""] < sharedStoreTimeout:
-		return Step{}
-	case holding == len(v.Participants()), v.Fleet && v.stagedInFleet():
-	case holding == 0 && v.uploaderLostArchive(from) && (!v.Fleet || v.Local.WaitedFor[""] >= SkipTimeout):
-		// In a fleet, wait before failing, because the shared store may have a copy.
-		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
-			"no member has the archive any more: "+from+", which received it, has lost it or left the cluster")
-	default:
-		return Step{}
-	}
-	r := v.Draft()
-	r.Status = tracking.Staged
-	r.Phase = ""
-	r.Staged = v.Now
-	on := namesOrCount(memberIDs(v.Members))
+	return "", nil
+}
+
+// markStaged returns the step that marks the run as staged, and lists the members that have the release. onlyCopy means
+// that one member has it, and the fleet's store does not.
+func (v *View) markStaged(onlyCopy bool) Step {
+	var where string
 	if v.Fleet {
-		on = namesOrCount(memberIDsWhere(v.Members, holds))
-		if lacking := memberIDsWhere(v.Members, func(id string) bool { return !holds(id) }); len(lacking) > 0 {
-			on += ", not yet on " + list(lacking, " ")
+		holders := memberIDsWhere(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) })
+		lacking := memberIDsWhere(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) })
+		where = namesOrCount(holders)
+		if len(lacking) > 0 {
+			where += ", not yet on " + list(lacking, " ")
 		}
 		if onlyCopy {
-			on += ", not yet in the fleet's store"
+			where += ", not yet in the fleet's store"
 		}
+	} else {
+		where = namesOrCount(memberIDs(v.Members))
 	}
-	r.Add(v.Now, "", "run.staged", fmt.Sprintf("staged %s on %s; %s", Title(r.Archive), on, signedBy(r.Archive)))
-	return writeRun(r)
+
+	run := v.Draft()
+	run.Status = tracking.Staged
+	run.Phase = ""
+	run.Staged = v.Now
+	text := fmt.Sprintf("staged %s on %s; %s", Title(run.Archive), where, signedBy(run.Archive))
+	run.Add(v.Now, "", "run.staged", text)
+	return writeRun(run)
 }
 
 // Uploader returns the member that received the uploaded archive, or "" if that is unknown.
 func (v *View) Uploader() string {
-	for _, l := range v.Run.Log {
-		if l.Type == "archive.verified" {
-			return l.Member
+	for _, line := range v.Run.Log {
+		if line.Type == "archive.verified" {
+			return line.Member
 		}
 	}
 	return ""
@@ -244,90 +350,148 @@ func (v *View) Uploader() string {
 
 // uploaderLostArchive reports whether the member that received the upload has lost the archive or left the cluster.
 func (v *View) uploaderLostArchive(uploader string) bool {
-	_, found := v.MemberOf(uploader)
-	l := v.Reports[uploader].Lacks
-	return uploader != "" && (!found || l != nil && l.Run == v.Run.ID)
+	if uploader == "" {
+		return false
+	}
+	if _, listed := v.MemberOf(uploader); !listed {
+		return true
+	}
+
+	lack := v.Reports[uploader].Lacks
+	return lack != nil && lack.Run == v.Run.ID
 }
 
-// coordinateTurn returns the coordinator's step for the active turn t. It handles failures and timeouts first, and then
+// coordinateTurn returns the coordinator's step for an active turn. It handles failures and timeouts first, and then
 // advances the turn according to its state.
-func (v View) coordinateTurn(t tracking.Turn) Step {
-	spent := v.Local.Spent[t.Member]
-	switch {
-	case t.State == tracking.TurnFailed && !v.Healthy(t.Member) && v.reasonGraceLeft(t) > 0:
-		return Step{Wait: v.reasonGraceLeft(t)}
-	case t.State == tracking.TurnFailed:
-		return v.handleFailedTurn(t, t.Reason, t.Member+" "+t.Text)
-	case !isRestarting(t) && t.State != tracking.Accepted && v.hasFatalFailure():
-		return v.dropTurn(t.Member, "member.revoked", "turn revoked: another member has failed")
-	case !isRestarting(t) && t.State != tracking.Accepted && v.alarmHolds(): // the turn would time out in the pause
-		return v.dropTurn(t.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm")
-	case t.Budget <= spent && v.mayStillRestart(t):
-		// No member may restart after the run has been declared failed.
-		return Step{Wait: v.Plan.Rules.RestartLease}
-	case t.Budget <= spent && v.reasonGraceLeft(t) > 0:
-		return Step{Wait: v.reasonGraceLeft(t)}
-	case t.Budget == 0: // set by EndTurns
-		return v.handleFailedTurn(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when it was excluded", t.Member, describeState(t.State)))
-	case t.Budget <= spent:
-		return v.handleFailedTurn(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when its timeout of %v expired%s", t.Member, describeState(t.State),
-				v.Plan.Rules.MemberTimeout, waitSuffix(v.waitOf(t.Member))))
-	case spent >= budgetRewrite:
-		r := v.Draft()
-		r.Waiting = v.Run.Waiting
-		r.Turn(t.Member).Budget -= spent
-		return writeRun(r)
+func (v View) coordinateTurn(turn tracking.Turn) Step {
+	if turn.State == tracking.TurnFailed {
+		if left := v.reasonGraceLeft(turn); left > 0 && !v.Healthy(turn.Member) {
+			return Step{Wait: left}
+		}
+		return v.handleFailedTurn(turn, turn.Reason, turn.Member+" "+turn.Text)
 	}
-	if w := v.unreachableWait(t); w != nil {
-		return v.recordWait(w)
+
+	// A turn can be revoked only before its permission to restart.
+	revocable := !isRestarting(turn) && turn.State != tracking.Accepted
+	if revocable && v.hasFatalFailure() {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: another member has failed")
 	}
-	if v.AwaitsLeader(t) {
-		if s, ok := v.judgeLeader(t); ok {
-			return s
+	if revocable && v.alarmHolds() { // the turn would time out in the pause
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm")
+	}
+
+	spent := v.Local.Spent[turn.Member]
+	if spent >= turn.Budget {
+		return v.timeOutTurn(turn)
+	}
+
+	// Save the remaining time for the next coordinator.
+	if spent >= budgetRewrite {
+		run := v.Draft()
+		run.Waiting = v.Run.Waiting
+		run.Turn(turn.Member).Budget -= spent
+		return writeRun(run)
+	}
+
+	if wait := v.unreachableWait(turn); wait != nil {
+		return v.recordWait(wait)
+	}
+	if v.AwaitsLeader(turn) {
+		if step, handled := v.judgeLeader(turn); handled {
+			return step
 		}
 	}
-	switch t.State {
+
+	switch turn.State {
 	case tracking.Granted:
-		if v.Run.Wish == tracking.Cancel {
-			return v.dropTurn(t.Member, "member.revoked", "turn revoked")
-		}
-		if v.unreachableInTurn(t) { // nothing has changed yet, and without a turn the member can be excluded
-			return v.dropTurn(t.Member, "member.revoked", "turn revoked: it does not answer")
-		}
+		return v.coordinateGranted(turn)
 	case tracking.Prepared:
-		if t.Asked != "" && t.Asked != t.Answer {
-			return v.preRestartGate(t)
+		if hasOpenRequest(turn) {
+			return v.preRestartGate(turn)
 		}
 	case tracking.Rejoining:
-		if e := v.Reports[t.Member].Rejoin; v.Run.Wish == tracking.Cancel && v.hasRejoinReport(t) && e.Trouble != "" {
-			// A cancellation does not wait for a binary that may never become healthy.
-			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
-		}
-		analyzing := v.hasRejoinReport(t) && !v.Reports[t.Member].Rejoin.AnalyzedUntil.IsZero()
-		if v.Run.Wish == tracking.Cancel && !v.Run.GoesBack() && analyzing {
-			return v.dropTurn(t.Member, "member.abandoned",
-				"runs "+v.TargetVersion(t.Member)+"; its canary analysis is no longer waited for")
-		}
-		if v.Run.GoesBack() && v.hasRejoinReport(t) {
-			return v.dropTurn(t.Member, "member.abandoned", "runs "+v.TargetVersion(t.Member)+"; not waited for, because all members are rolling back")
-		}
-		return v.healthGate(t)
+		return v.coordinateRejoining(turn)
 	case tracking.Accepted:
-		w := v.TurnResult(t.Member)
-		if w == nil || w.Attempt != t.Attempt {
-			return Step{}
-		}
-		text := fmt.Sprintf("%s in %s", w.Version, formatDuration(w.Took))
-		if w.Away > 0 {
-			text += ", not reachable for " + formatDuration(w.Away)
-		}
-		return v.dropTurn(t.Member, "member.done", text)
+		return v.coordinateAccepted(turn)
 	}
 	return Step{}
 }
 
+// timeOutTurn returns the coordinator's step for a turn that has no time left.
+func (v *View) timeOutTurn(turn tracking.Turn) Step {
+	// No member may restart after the run has been declared failed.
+	if v.mayStillRestart(turn) {
+		return Step{Wait: v.Plan.Rules.RestartLease}
+	}
+
+	// The member may be about to report a more useful reason.
+	if left := v.reasonGraceLeft(turn); left > 0 {
+		return Step{Wait: left}
+	}
+
+	state := describeState(turn.State)
+	if turn.Budget == 0 { // set by EndTurns
+		text := fmt.Sprintf("%s was %s when it was excluded", turn.Member, state)
+		return v.handleFailedTurn(turn, reasons.MemberTimeout, text)
+	}
+
+	text := fmt.Sprintf("%s was %s when its timeout of %v expired", turn.Member, state, v.Plan.Rules.MemberTimeout)
+	return v.handleFailedTurn(turn, reasons.MemberTimeout, text+waitSuffix(v.waitOf(turn.Member)))
+}
+
+// coordinateGranted revokes a turn that its member has not claimed, if the run is cancelled or the member unreachable.
+func (v *View) coordinateGranted(turn tracking.Turn) Step {
+	if v.Run.Wish == tracking.Cancel {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked")
+	}
+
+	// Nothing has changed on the member yet, and without a turn it can be excluded.
+	if v.unreachableInTurn(turn) {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it does not answer")
+	}
+	return Step{}
+}
+
+// coordinateRejoining passes a turn whose new binary is on trial to the health gate, unless the run no longer waits for
+// that trial.
+func (v *View) coordinateRejoining(turn tracking.Turn) Step {
+	if !v.hasRejoinReport(turn) {
+		return v.healthGate(turn)
+	}
+
+	rejoin := v.Reports[turn.Member].Rejoin
+	cancelled := v.Run.Wish == tracking.Cancel
+	var why string
+	switch {
+	case cancelled && rejoin.Trouble != "":
+		// A cancellation does not wait for a binary that may never become healthy.
+		why = ", and " + rejoin.Trouble + "; no longer waited for"
+	case v.Run.GoesBack():
+		why = "; not waited for, because all members are rolling back"
+	case cancelled && !rejoin.AnalyzedUntil.IsZero():
+		why = "; its canary analysis is no longer waited for"
+	default:
+		return v.healthGate(turn)
+	}
+	return v.dropTurn(turn.Member, "member.abandoned", "runs "+v.TargetVersion(turn.Member)+why)
+}
+
+// coordinateAccepted removes an accepted turn once its member has reported the result of this attempt.
+func (v *View) coordinateAccepted(turn tracking.Turn) Step {
+	result := v.TurnResult(turn.Member)
+	if result == nil || result.Attempt != turn.Attempt {
+		return Step{}
+	}
+
+	text := fmt.Sprintf("%s in %s", result.Version, formatDuration(result.Took))
+	if result.Away > 0 {
+		text += ", not reachable for " + formatDuration(result.Away)
+	}
+	return v.dropTurn(turn.Member, "member.done", text)
+}
+
+// isLeader reports whether the membership lists id as the leader.
+//
 //go:noinline
 func (v *View) isLeader(id string) bool {
 	m, _ := v.MemberOf(id)

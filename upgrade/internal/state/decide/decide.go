@@ -13,87 +13,131 @@ func Next(v View) Step {
 	if !v.Run.Restart.InProgress() {
 		return v.nextInRun()
 	}
-	s := v.nextInRestart()
-	if s.Do == ActNothing && v.Local.Restart.Nonce == "" { // start no other work while drained
-		wait := s.Wait
-		s = v.nextInRun()
-		if s.Do == ActNothing {
-			s.Wait = Soonest(s.Wait, wait)
-		}
+
+	restartStep := v.nextInRestart()
+	if restartStep.Do != ActNothing {
+		return restartStep
 	}
-	return s
+
+	// Start no other work while drained for the restart.
+	if v.Local.Restart.Nonce != "" {
+		return restartStep
+	}
+
+	step := v.nextInRun()
+	if step.Do == ActNothing {
+		step.Wait = Soonest(step.Wait, restartStep.Wait)
+	}
+	return step
 }
 
 // nextInRun returns the next step, ignoring any rolling restart. It wraps nextByRole with the additional duties of a
 // fleet member, and with the end of a trial that has outlived its turn.
 func (v View) nextInRun() Step {
+	// A drained member may stop at any time, so a rollback counts it as down.
 	if v.rollsBackBesideHolder() {
 		v = v.WithDown(v.Holder())
 	}
 
-	next := v.nextByRole
+	trial := v.Local.Trial
+	if trial != nil {
+		if verdict := trial.Verdict(); verdict.Do != ActNothing {
+			return verdict
+		}
+	}
+
+	var step Step
 	if v.Fleet {
-		next = func() Step { return v.nextInFleet(v.nextByRole) }
+		step = v.nextInFleet(v.nextByRole)
+	} else {
+		step = v.nextByRole()
 	}
-	t := v.Local.Trial
-	if t == nil {
-		return next()
+
+	// A trial without a verdict needs further health checks.
+	if trial != nil && step.Do == ActNothing {
+		step.Wait = Soonest(step.Wait, v.healthPollInterval())
 	}
-	s := t.Verdict()
-	if s.Do == ActNothing {
-		s = next()
-	}
-	if s.Do == ActNothing {
-		s.Wait = Soonest(s.Wait, v.healthPollInterval())
-	}
-	return s
+	return step
 }
 
-// nextByRole returns the local member's step as a participant of the run or, if it has none, as the coordinator. In
-// that order, work that is already permitted never waits for a new permission. Before either, the member ends a run
-// that was restored from a backup, and updates its report.
+// nextByRole returns the local member's step as a participant of the run or, if it has none, as the coordinator.
 func (v *View) nextByRole() Step {
-	_, member := v.MemberOf(v.Self)
-	if member && v.restored() {
-		return v.endRestored()
-	}
-	unreported := v.Local.Irreversible && UnderWay(&v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
-	unreported = unreported || v.Reports[v.Self].Busy != v.Local.Busy || v.standingUnreported() || v.LostBinary() != nil
-	unreported = unreported || v.trialsUnreported() || v.Reports[v.Self].Observed != v.ObservedBoot()
-	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported || v.analysisUnreported()) {
-		return Step{Do: ActReport} // even after the run was removed, because a commit relies on the reports
-	}
-	if member && v.Local.Diverged && RollbackBar(&v.Run) == "" { // also after a cancellation, for the rollback's warning
-		return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply")
-	}
-	if v.Run.Status == tracking.None {
-		switch {
-		case member && v.Run.GoesBack():
-			return v.startQueuedRollback() // an older coordinator removed the run, and ignored the queued rollback
-		case v.Local.NeedsCleanup:
-			return Step{Do: ActCleanUp}
-		case v.Local.StaleBlobs:
-			return Step{Do: ActSweep}
-		case v.mustFinalize():
-			return Step{Do: ActDeletePrevious}
+	_, isMember := v.MemberOf(v.Self)
+	if isMember {
+		if v.restored() {
+			return v.endRestored()
 		}
-		return v.updateAnalysis()
+
+		// Report even after the run was removed, because a commit relies on the reports.
+		if v.ownReportOutdated() {
+			return Step{Do: ActReport}
+		}
+
+		// This also applies after a cancellation, for the rollback's warning.
+		if v.Local.Diverged && RollbackBar(&v.Run) == "" {
+			return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply")
+		}
 	}
-	if !member {
-		// This process has not joined the cluster yet, or was removed, so it takes no part in the run.
+
+	if v.Run.Status == tracking.None {
+		return v.nextWithoutRun(isMember)
+	}
+
+	// A process that has not joined the cluster yet, or was removed, takes no part in the run.
+	if !isMember {
 		if v.Local.NeedsCleanup {
 			return Step{Do: ActCleanUp}
 		}
 		return Step{Wait: v.pollInterval()}
 	}
-	s := v.memberStep()
-	if s.Do == ActNothing && (s.Wait == 0 || v.Leads()) {
-		c := v.Coordinate()
-		c.Wait = Soonest(s.Wait, c.Wait)
-		s = c
+
+	// The member's own step comes first, so that work that is already permitted never waits for a new permission.
+	step := v.memberStep()
+	if step.Do != ActNothing {
+		return step
 	}
-	if s.Do == ActNothing {
-		s.Wait = Soonest(s.Wait, v.pollInterval())
+
+	ownWait := step.Wait
+	if ownWait == 0 || v.Leads() {
+		step = v.Coordinate()
+		step.Wait = Soonest(ownWait, step.Wait)
 	}
-	return s
+	if step.Do == ActNothing {
+		step.Wait = Soonest(step.Wait, v.pollInterval())
+	}
+	return step
+}
+
+// ownReportOutdated reports whether the local member knows something that its report must show, but does not.
+func (v *View) ownReportOutdated() bool {
+	report := v.Reports[v.Self]
+	if v.Local.Irreversible && UnderWay(&v.Run) && report.NoWayBack != v.Boot {
+		return true
+	}
+	if report.Busy != v.Local.Busy {
+		return true
+	}
+	if report.OnTrial != v.TrialBoot() || report.Observed != v.ObservedBoot() {
+		return true
+	}
+	if v.LostBinary() != nil {
+		return true
+	}
+	return v.standingUnreported() || v.trialsUnreported() || v.analysisUnreported()
+}
+
+// nextWithoutRun returns the local process's step while the record has no run.
+func (v *View) nextWithoutRun(isMember bool) Step {
+	switch {
+	case isMember && v.Run.GoesBack():
+		// An older coordinator has removed the run, and ignored the queued rollback.
+		return v.startQueuedRollback()
+	case v.Local.NeedsCleanup:
+		return Step{Do: ActCleanUp}
+	case v.Local.StaleBlobs:
+		return Step{Do: ActSweep}
+	case v.mustFinalize():
+		return Step{Do: ActDeletePrevious}
+	}
+	return v.updateAnalysis()
 }

@@ -30,11 +30,12 @@ func (v *View) Holder() string { return situation.Holder(v.Run.Restart) }
 
 // ownDrain returns the local member's step in its turn t of a drain, once it has left service.
 func (v *View) ownDrain(t tracking.Turn) Step {
-	isNew := t.OldBoot != v.Boot
+	restarted := t.OldBoot != v.Boot
 	switch {
-	case isNew && v.Holder() == "": // the drained process has exited too early, and this one is in service
+	case restarted && v.Holder() == "":
+		// The drained process has exited too early, and this one is in service.
 		return v.revokeRestart()
-	case isNew:
+	case restarted:
 		return v.afterRestart(t)
 	case v.mustTransfer(v.Self):
 		return v.transferInRestart(t)
@@ -45,21 +46,25 @@ func (v *View) ownDrain(t tracking.Turn) Step {
 // awaitLoadBalancers returns the local member's step in its turn t of a drain, between the first failure of its health
 // route and the end of HealthDelay.
 func (v *View) awaitLoadBalancers(t tracking.Turn) Step {
-	s := v.reportWait(t, &tracking.Waiting{Reason: reasons.Drained, Member: v.Self, Do: "nothing",
-		Message: v.Self + " fails its health route, and waits for load balancers to notice (HealthDelay)"})
-	s.Wait = v.Local.Restart.WarningLeft
-	return s
+	step := v.reportWait(t, &tracking.Waiting{
+		Reason:  reasons.Drained,
+		Member:  v.Self,
+		Message: v.Self + " fails its health route, and waits for load balancers to notice (HealthDelay)",
+		Do:      "nothing",
+	})
+	step.Wait = v.Local.Restart.WarningLeft
+	return step
 }
 
 // failsHealthRoute reports whether the record shows that a drain has made member fail its health route.
 func (v *View) failsHealthRoute(member string) bool {
-	r := v.Run.Restart
-	if !v.Drains(member) || r.Turn == nil {
+	drain := v.Run.Restart
+	if !v.Drains(member) || drain.Turn == nil {
 		return false
 	}
 
-	inHealthDelay := r.Turn.Waiting != nil && r.Turn.Waiting.Reason == reasons.Drained
-	return inHealthDelay || situation.OutOfRotation(r, member)
+	inHealthDelay := drain.Turn.Waiting != nil && drain.Turn.Waiting.Reason == reasons.Drained
+	return inHealthDelay || situation.OutOfRotation(drain, member)
 }
 
 // awaitHolder returns the leader's step while an absence is reserved. It ends the drain once the member is back, and
@@ -69,45 +74,49 @@ func (v *View) awaitHolder() Step {
 		return Step{}
 	}
 
-	t := v.Run.Restart.Turn
-	if t.State != tracking.Accepted || !v.Healthy(t.Member) {
+	turn := v.Run.Restart.Turn
+	returned := turn.State == tracking.Accepted && v.Healthy(turn.Member)
+	if !returned {
 		return v.restartWaits(v.holderWait())
 	}
 
-	s := v.endDrain("", t.Member+" has restarted, and is back in service", "")
-	finishTurn(s.Run.Restart)
-	return s
+	step := v.endDrain(drainNotFailed, turn.Member+" has restarted, and is back in service", "")
+	finishTurn(step.Run.Restart)
+	return step
 }
 
 // holderWait returns what the drain waits for while an absence is reserved.
 func (v *View) holderWait() *tracking.Waiting {
-	r := v.Run.Restart
-	holder := r.Turn.Member
-	w := &tracking.Waiting{Member: holder, Since: v.Now}
+	drain := v.Run.Restart
+	holder := drain.Turn.Member
+	_, listed := v.MemberOf(holder)
 
-	switch _, listed := v.MemberOf(holder); {
+	wait := &tracking.Waiting{Member: holder, Since: v.Now}
+	switch {
 	case !listed:
-		w.Reason = reasons.DrainLost
-		w.Message = holder + " was drained, and was evicted or removed before it returned; no other member is drained"
-		w.Do = "repair the machine of " + holder + ", and start it; or, if it is permanently lost, run cancel"
-	case situation.DrainOverdue(r, v.Now):
-		w.Reason = reasons.DrainOverdue
-		w.Message = fmt.Sprintf("%s has not returned within %s of its drain", holder, formatDuration(r.Rules.MemberTimeout))
-		w.Do = "reboot or repair the machine of " + holder + "; or, if it is not going to stop or return, run cancel"
+		wait.Reason = reasons.DrainLost
+		wait.Message = holder + " was drained, and was evicted or removed before it returned; " +
+			"no other member is drained"
+		wait.Do = "repair the machine of " + holder + ", and start it; or, if it is permanently lost, run cancel"
+	case situation.DrainOverdue(drain, v.Now):
+		timeout := formatDuration(drain.Rules.MemberTimeout)
+		wait.Reason = reasons.DrainOverdue
+		wait.Message = fmt.Sprintf("%s has not returned within %s of its drain", holder, timeout)
+		wait.Do = "reboot or repair the machine of " + holder + "; or, if it is not going to stop or return, run cancel"
 	default:
-		w.Reason = reasons.Drained
-		w.Message = holder + " is drained, and counts as down until it has restarted and is healthy"
-		w.Do = "reboot the machine of " + holder + ", or return it to service with cancel"
+		wait.Reason = reasons.Drained
+		wait.Message = holder + " is drained, and counts as down until it has restarted and is healthy"
+		wait.Do = "reboot the machine of " + holder + ", or return it to service with cancel"
 	}
-	return w
+	return wait
 }
 
 // WithdrawDrain returns the step that ends a drain without a reservation. Nothing has gone wrong and nothing may stop,
 // so the commands that wait for that drain continue.
 func (v *View) WithdrawDrain(why string) Step {
-	s := v.endDrain("", "withdrawn, because "+why, "")
-	s.Run.Restart.Turn = nil
-	return s
+	step := v.endDrain(drainNotFailed, "withdrawn, because "+why, "")
+	step.Run.Restart.Turn = nil
+	return step
 }
 
 // cancelDrain returns the step that ends a cancelled drain, with or without a reservation.
@@ -115,12 +124,13 @@ func (v *View) cancelDrain() Step {
 	result := "cancelled" + By(v.Run.Restart.CancelledBy)
 	holder := v.Holder()
 	if holder == "" {
-		s := v.endDrain(reasons.Cancelled, result+"; the member stays in service", "")
-		s.Run.Restart.Turn = nil
-		return s
+		step := v.endDrain(reasons.Cancelled, result+"; the member stays in service", "")
+		step.Run.Restart.Turn = nil
+		return step
 	}
 
-	if v.Run.Restart.Turn.State == tracking.Restarting && v.Healthy(holder) {
+	yetToStop := v.Run.Restart.Turn.State == tracking.Restarting && v.Healthy(holder)
+	if yetToStop {
 		result += "; " + holder + " returns to service, but may still stop: make sure that its reboot is called off"
 	} else {
 		result += "; the absence of " + holder + " is no longer reserved"
@@ -128,19 +138,23 @@ func (v *View) cancelDrain() Step {
 	return v.endDrain(reasons.Cancelled, result, "")
 }
 
-// endDrain returns the step that ends the drain with the given result. An empty reason means that it has not failed.
-func (v *View) endDrain(reason, result, remedy string) Step {
-	return v.editRestart(func(r *tracking.Restart) {
-		r.Status = tracking.Finished
-		if reason != "" {
-			r.Status = tracking.Failed
-		}
+// drainNotFailed is the reason for endDrain if the drain has not failed.
+const drainNotFailed = ""
 
-		r.Ended = v.Now
-		r.Waiting = nil
-		r.Reason = reason
-		r.Result = result
-		r.Do = remedy
+// endDrain returns the step that ends the drain with the given result. reason is why it has failed, or drainNotFailed.
+func (v *View) endDrain(reason, result, remedy string) Step {
+	status := tracking.Failed
+	if reason == drainNotFailed {
+		status = tracking.Finished
+	}
+
+	return v.editRestart(func(drain *tracking.Restart) {
+		drain.Status = status
+		drain.Ended = v.Now
+		drain.Waiting = nil
+		drain.Reason = reason
+		drain.Result = result
+		drain.Do = remedy
 	})
 }
 
@@ -150,9 +164,9 @@ func (v *View) Reservation() *tracking.Restart {
 		return nil
 	}
 
-	r := *v.Run.Restart
-	r.RollbackWaits = false
-	return &r
+	drain := *v.Run.Restart
+	drain.RollbackWaits = false // the rollback is beginning
+	return &drain
 }
 
 // rollsBackBesideHolder reports whether a run is in progress beside a reservation. That run is a rollback, and counts
@@ -161,18 +175,22 @@ func (v *View) rollsBackBesideHolder() bool {
 	return v.Holder() != "" && v.Run.Status == tracking.Working
 }
 
-// blameHolder adds the holder of a reservation to w, the wait at a gate of a rollback, if too few members are up.
-func (v *View) blameHolder(w *tracking.Waiting) *tracking.Waiting {
-	holder := v.Holder()
-	tooFew := w.Reason == reasons.QuorumAtRisk || w.Reason == reasons.TooManyDown
-	if _, listed := v.MemberOf(holder); !listed || !tooFew || !v.rollsBackBesideHolder() {
-		return w
+// blameHolder adds the holder of a reservation to the wait at a gate of a rollback, if too few members are up.
+func (v *View) blameHolder(wait *tracking.Waiting) *tracking.Waiting {
+	tooFew := wait.Reason == reasons.QuorumAtRisk || wait.Reason == reasons.TooManyDown
+	if !tooFew || !v.rollsBackBesideHolder() {
+		return wait
 	}
 
-	if !slices.Contains(w.Because, holder) {
-		w.Because = append(w.Because, holder)
+	holder := v.Holder()
+	if _, listed := v.MemberOf(holder); !listed {
+		return wait
 	}
-	w.Message += "; " + holder + " is drained"
-	w.Do += "; or, if " + holder + " is not going to stop, return it to service with cancel"
-	return w
+
+	if !slices.Contains(wait.Because, holder) {
+		wait.Because = append(wait.Because, holder)
+	}
+	wait.Message += "; " + holder + " is drained"
+	wait.Do += "; or, if " + holder + " is not going to stop, return it to service with cancel"
+	return wait
 }

@@ -25,21 +25,25 @@ func (v *View) Drains(member string) bool {
 	return r.InProgress() && situation.DrainedMember(r) == member
 }
 
-// BeginDrain returns the run with the drain r in progress, or a refusal. follows is as in api.DrainOptions. A drain that
-// could get no turn is refused, because it would keep the member that blocks it from being drained.
-func (v View) BeginDrain(r tracking.Restart, follows string) (*tracking.Run, error) {
+// BeginDrain returns the run with drain in progress, or a refusal. follows is as in api.DrainOptions.
+func (v View) BeginDrain(drain tracking.Restart, follows string) (*tracking.Run, error) {
+	// First the refusals that no wait can remove.
 	if err := v.failedPredecessor(follows); err != nil {
 		return nil, err
 	}
-	if err := v.requireMembers(r.Named); err != nil { // before any wait
+	if err := v.requireMembers(drain.Named); err != nil {
 		return nil, err
 	}
 
-	member := situation.DrainedMember(&r)
-	if v.Standalone() && !v.Fleet && !r.Rules.AllowOutage {
-		return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: member,
+	member := situation.DrainedMember(&drain)
+	if v.Standalone() && !v.Fleet && !drain.Rules.AllowOutage {
+		return nil, &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  reasons.QuorumAtRisk,
+			Member:  member,
 			Message: "this is a standalone server, so nothing serves its clients while it is stopped",
-			Remedy:  "allow the outage (--allow-outage) if your clients can wait"}
+			Remedy:  "allow the outage (--allow-outage) if your clients can wait",
+		}
 	}
 
 	last := v.Run.Restart
@@ -48,11 +52,12 @@ func (v View) BeginDrain(r tracking.Restart, follows string) (*tracking.Run, err
 		return nil, drainPending("", "a rollback was requested, and goes first")
 	}
 
-	next, err := v.BeginRestart(r)
+	next, err := v.BeginRestart(drain)
 	if err != nil {
 		return nil, v.AsDrainRefusal(err)
 	}
 
+	// Refuse a drain that could get no turn, because it would keep the member that blocks it from being drained.
 	v.Run = *next
 	if err := v.drainGate(member); err != nil {
 		return nil, err
@@ -63,43 +68,62 @@ func (v View) BeginDrain(r tracking.Restart, follows string) (*tracking.Run, err
 // failedPredecessor returns a refusal if a drain must not follow the last drain or restart. A patch that has broken one
 // machine then takes no other.
 func (v *View) failedPredecessor(follows string) error {
-	last := v.Run.Restart
-	if _, listed := v.MemberOf(v.Holder()); v.Holder() != "" && !listed {
-		w := v.holderWait()
-		return &api.Refusal{Kind: api.Conflict, Reason: w.Reason, Member: w.Member, Message: w.Message, Remedy: w.Do}
+	// The drained member has left the cluster instead of returning.
+	holder := v.Holder()
+	if _, listed := v.MemberOf(holder); holder != "" && !listed {
+		wait := v.holderWait()
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  wait.Reason,
+			Member:  wait.Member,
+			Message: wait.Message,
+			Remedy:  wait.Do,
+		}
 	}
-	if last == nil || last.InProgress() || situation.RestartSucceeded(last) || last.ID == follows {
+
+	last := v.Run.Restart
+	if last == nil || last.InProgress() || situation.RestartSucceeded(last) {
 		return nil
+	}
+	if follows == last.ID {
+		return nil // the caller knows of this failure
 	}
 	if follows == "" && v.Now.Sub(last.Ended).Abs() >= afterDrain {
 		return nil
 	}
 
-	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartFailed, Member: situation.DrainedMember(last),
-		Message: "the " + situation.RestartName(last) + " has ended: " + last.Result, Remedy: last.Do}
+	refusal := &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.RestartFailed,
+		Member:  situation.DrainedMember(last),
+		Message: "the " + situation.RestartName(last) + " has ended: " + last.Result,
+		Remedy:  last.Do,
+	}
 	if last.Wish == tracking.Cancel {
-		no.Reason = reasons.Cancelled
-		no.Remedy = "repeat the drain if it is still wanted"
+		refusal.Reason = reasons.Cancelled
+		refusal.Remedy = "repeat the drain if it is still wanted"
 	}
 	if follows == "" {
-		no.Message += "; drains are refused for a minute, unless follows is " + last.ID
+		refusal.Message += "; drains are refused for a minute, unless follows is " + last.ID
 	}
-	return no
+	return refusal
 }
 
 // AsDrainRefusal turns err, the refusal of a rolling restart, into DrainPending if waiting may remove its cause.
 func (v *View) AsDrainRefusal(err error) error {
-	var no *api.Refusal
-	if !errors.As(err, &no) {
+	var refusal *api.Refusal
+	if !errors.As(err, &refusal) {
 		return err
 	}
 
-	switch no.Reason {
+	switch refusal.Reason {
 	case reasons.RestartInProgress, reasons.RunInProgress, reasons.OnTrial, reasons.MemberUnhealthy:
-		return drainPending(no.Member, no.Message)
+		return drainPending(refusal.Member, refusal.Message)
 	case reasons.QuorumAtRisk:
-		if down := v.unhealthyExcept(v.Self); len(down) > 0 && len(v.indispensable()) == 0 {
-			return drainPending(down[0], no.Message+"; no answer from "+nameMembers(down))
+		// Waiting helps only if the cluster can spare a member once those that are down have returned.
+		down := v.unhealthyExcept(v.Self)
+		if len(down) > 0 && len(v.indispensable()) == 0 {
+			return drainPending(down[0], refusal.Message+"; no answer from "+nameMembers(down))
 		}
 	}
 	return err
@@ -108,25 +132,30 @@ func (v *View) AsDrainRefusal(err error) error {
 // drainPending returns the refusal that asks the caller of a drain to repeat its request. cause is the member that the
 // drain waits for, if there is one.
 func drainPending(cause, message string) error {
-	return &api.Refusal{Kind: api.Busy, Reason: reasons.DrainPending, Member: cause, Message: message,
-		Remedy: "do not stop the member yet; repeat the request"}
+	return &api.Refusal{
+		Kind:    api.Busy,
+		Reason:  reasons.DrainPending,
+		Member:  cause,
+		Message: message,
+		Remedy:  "do not stop the member yet; repeat the request",
+	}
 }
 
-// drainGate returns a refusal unless the others can spare member. Outside fleets, that member is asked directly, because
-// a membership may take its health from the route that the drain fails.
+// drainGate returns a refusal unless the others can spare member.
 func (v *View) drainGate(member string) error {
-	switch {
-	case v.Fleet && !v.Healthy(member):
+	// Outside fleets, the member is asked directly instead, because a membership may take its health from the route
+	// that the drain fails.
+	if v.Fleet && !v.Healthy(member) {
 		return drainPending(member, member+" does not answer")
-	case v.leader() == "":
+	}
+	if v.leader() == "" {
 		return drainPending("", "no leader is known")
 	}
 
-	w := v.viewForRestartGates(member).admissionGate(member)
-	if w == nil {
-		return nil
+	if wait := v.viewForRestartGates(member).admissionGate(member); wait != nil {
+		return pendingOn(wait)
 	}
-	return pendingOn(w)
+	return nil
 }
 
 // pendingOn returns the refusal of a drain that is held up by w.
@@ -152,50 +181,51 @@ func (v *View) DrainWitnesses(member string) []cluster.Member {
 }
 
 // ReserveDrain returns the run in which the absence of member, whose drain is in progress, is reserved. It returns nil
-// if that was done before, and a refusal if the member may not stop now. A repeated request passes the gate again, since
-// another member may have failed meanwhile.
+// if that was done before, and a refusal if the member may not stop now.
 func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
-	r := v.Run.Restart
-	switch {
-	case v.Run.Status == tracking.Working, v.Run.GoesBack():
+	if v.Run.Status == tracking.Working || v.Run.GoesBack() {
 		return nil, drainPending("", "run "+v.Run.ID+" is in progress")
-	case v.Run.Fleet.Halted != "", v.Rewound:
+	}
+	if v.Run.Fleet.Halted != "" || v.Rewound {
 		return nil, drainPending("", "the fleet is halted, because its database has lost commits")
 	}
 	if err := v.failedPredecessor(""); err != nil {
 		return nil, err
 	}
-	if !situation.OutOfRotation(r, member) {
+
+	drain := v.Run.Restart
+	if !situation.OutOfRotation(drain, member) {
 		return nil, v.drainProgress(member)
 	}
 
+	// A repeated request passes the gate again, since another member may have failed meanwhile.
 	if err := v.drainGate(member); err != nil {
 		return nil, err
 	}
-	if v.currentBoot(member) != r.Turn.OldBoot {
+	if v.currentBoot(member) != drain.Turn.OldBoot {
 		return nil, drainPending(member, member+" has not confirmed that it is still drained")
 	}
 	if v.Holder() != "" {
-		return nil, nil
+		return nil, nil // reserved by an earlier request
 	}
 
-	s := v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Confirm = noDeadline })
-	s.Run.Restart.Reserved = v.Now
+	step := v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Confirm = noDeadline })
+	step.Run.Restart.Reserved = v.Now
 
+	// The same write records what the drain waits for from now on.
 	reserved := *v
-	reserved.Run = s.Run
-	s.Run.Restart.Waiting = reserved.holderWait()
-	return &s.Run, nil
+	reserved.Run = step.Run
+	step.Run.Restart.Waiting = reserved.holderWait()
+	return &step.Run, nil
 }
 
 // drainProgress returns the refusal that says what the drain of member waits for, while that member is in service.
 func (v *View) drainProgress(member string) error {
-	r := v.Run.Restart
-	switch {
-	case v.Holder() != "":
+	if v.Holder() != "" {
 		return drainPending(member, member+" has restarted since its last drain, and has yet to stay healthy")
-	case r.Waiting != nil:
-		return pendingOn(r.Waiting)
+	}
+	if wait := v.Run.Restart.Waiting; wait != nil {
+		return pendingOn(wait)
 	}
 	return DrainBegun(member)
 }
@@ -215,51 +245,74 @@ func (v *View) currentBoot(member string) string {
 }
 
 // MakeWayForRollback returns the run in which the rolling restart is cancelled, or the drain withdrawn, for a rollback
-// that by has requested. A reservation stays, and only keeps the rollback's place. The result is nil if nothing changes.
+// that by has requested. The result is nil if nothing changes.
 func (v *View) MakeWayForRollback(by string) *tracking.Run {
-	r := v.Run.Restart
-	var s Step
-	switch {
-	case !r.InProgress(), r.Wish == tracking.Cancel, r.RollbackWaits:
+	restart := v.Run.Restart
+	if !restart.InProgress() {
 		return nil
-	case !r.Drain:
-		s = v.CancelRestart(by)
-	case v.Holder() == "":
-		s = v.WithdrawDrain("a rollback was requested" + By(by))
-	default:
-		s = v.editRestart(func(*tracking.Restart) {})
+	}
+	if restart.Wish == tracking.Cancel || restart.RollbackWaits {
+		return nil // it is making way already
 	}
 
-	s.Run.Restart.RollbackWaits = r.Drain
-	return &s.Run
+	var step Step
+	switch {
+	case !restart.Drain:
+		step = v.CancelRestart(by)
+	case v.Holder() == "":
+		step = v.WithdrawDrain("a rollback was requested" + By(by))
+	default:
+		// A reservation stays, because its holder may stop at any time. It only keeps the rollback's place.
+		step = v.editRestart(func(*tracking.Restart) {})
+	}
+
+	step.Run.Restart.RollbackWaits = restart.Drain
+	return &step.Run
 }
 
-// LeaveOutHolder returns the view and the request with which the rollback l begins beside a reservation. The holder
-// counts as down, and takes no part. The error names the holder if the others cannot roll back without it.
-func (v View) LeaveOutHolder(l Launch) (View, Launch, error) {
+// LeaveOutHolder returns the view and the request with which the rollback launch begins beside a reservation. The
+// holder counts as down, and takes no part. The error names the holder if the others cannot roll back without it.
+func (v View) LeaveOutHolder(launch Launch) (View, Launch, error) {
 	holder := v.Holder()
 	if _, listed := v.MemberOf(holder); !listed {
-		return v, l, nil
+		return v, launch, nil
 	}
 
 	v = v.WithDown(holder)
 	if !v.Fleet { // a fleet skips a member that is down, and that member catches up later
-		l.Forget = Union(l.Forget, []string{holder})
+		launch.Forget = Union(launch.Forget, []string{holder})
 	}
 
-	var no *api.Refusal
-	tooFew := errors.As(v.Startable(l), &no) && (no.Reason == reasons.QuorumAtRisk || no.Reason == reasons.TwoVoters)
-	tooManyDown := v.WithinMaxDown(l.Rollout, l.By) != nil
-
-	others := v.Without([]string{holder})
-	noSuccessor := !v.Fleet && others.HasNoSecondVoter()
-	noLeader := v.Standalone() || v.isLeader(holder) || noSuccessor
-
-	if tooFew || tooManyDown || noLeader {
-		return v, l, &api.Refusal{Kind: api.Conflict, Reason: reasons.Drained, Member: holder,
+	if v.rollbackNeedsHolder(launch, holder) {
+		return v, launch, &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.Drained,
+			Member:  holder,
 			Message: holder + " is drained and counts as down, so no other member can restart for the rollback",
 			Remedy: "wait until " + holder + " has restarted; " +
-				"or, if it is not going to stop, return it to service with cancel"}
+				"or, if it is not going to stop, return it to service with cancel",
+		}
 	}
-	return v, l, nil
+	return v, launch, nil
+}
+
+// rollbackNeedsHolder reports whether no member could restart for the rollback launch, now that holder counts as down.
+func (v *View) rollbackNeedsHolder(launch Launch, holder string) bool {
+	// Too few members would be up.
+	var refusal *api.Refusal
+	if errors.As(v.Startable(launch), &refusal) {
+		if refusal.Reason == reasons.QuorumAtRisk || refusal.Reason == reasons.TwoVoters {
+			return true
+		}
+	}
+	if v.WithinMaxDown(launch.Rollout, launch.By) != nil {
+		return true
+	}
+
+	// The others need a leader among them and, outside fleets, a voter that can take over from it.
+	if v.Standalone() || v.isLeader(holder) {
+		return true
+	}
+	others := v.Without([]string{holder})
+	return !v.Fleet && others.HasNoSecondVoter()
 }

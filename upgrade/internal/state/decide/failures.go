@@ -17,40 +17,59 @@ import (
 // any text.
 const maxFailureText = 400
 
-// handleFailedTurn returns the coordinator's step for the failed turn t. It schedules a second turn, tolerates the
-// failure, or fails the run once the other turns have ended. text begins with the member's ID.
-func (v *View) handleFailedTurn(t tracking.Turn, reason, text string) Step {
-	own := strings.TrimPrefix(text, t.Member+" ")
-	switch {
-	case v.failure(t.Member) != nil: // an older leader granted the failed member another turn
-		return v.dropTurn(t.Member, "member.revoked", "turn revoked: it has failed before")
-	case v.mayDefer(t, 0):
-		return v.deferTurn(t)
-	case v.tolerates(t, reason):
-		s := v.tolerate(tracking.Failure{Member: t.Member, Reason: reason, Text: own})
-		v.endInWave(&s.Run)
-		return s
-	case !slices.ContainsFunc(v.Run.Turns, func(o tracking.Turn) bool { return o.Member != t.Member && o.State != tracking.TurnFailed }):
-		return v.FailRun(v.Draft(), t.Member, reason, text+v.failureLimitSuffix())
-	case t.State == tracking.TurnFailed:
-		return Step{}
+// handleFailedTurn returns the coordinator's step for a failed turn. It schedules a second turn, tolerates the failure,
+// or fails the run once the other turns have ended. text begins with the member's ID.
+func (v *View) handleFailedTurn(turn tracking.Turn, reason, text string) Step {
+	// An older leader has granted the failed member another turn.
+	if v.failure(turn.Member) != nil {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it has failed before")
 	}
-	return v.FailTurn(t, reason, own)
+
+	if v.mayDefer(turn, 0) {
+		return v.deferTurn(turn)
+	}
+
+	textWithoutID := strings.TrimPrefix(text, turn.Member+" ")
+	if v.tolerates(turn, reason) {
+		step := v.tolerate(tracking.Failure{Member: turn.Member, Reason: reason, Text: textWithoutID})
+		v.endInWave(&step.Run)
+		return step
+	}
+
+	othersActive := slices.ContainsFunc(v.Run.Turns, func(other tracking.Turn) bool {
+		return other.Member != turn.Member && other.State != tracking.TurnFailed
+	})
+	if !othersActive {
+		return v.FailRun(v.Draft(), turn.Member, reason, text+v.failureLimitSuffix())
+	}
+
+	// Keep the failure in its turn until the others have ended.
+	if turn.State != tracking.TurnFailed {
+		return v.FailTurn(turn, reason, textWithoutID)
+	}
+	return Step{}
 }
 
-// tolerates reports whether the run goes on after the turn t has failed for reason. That requires room under
-// MaxFailures. It never does after a failed canary (first wave), for a member that was excluded during its turn (Budget
-// 0), or outside fleets for one that lost its new binary after acceptance.
-func (v *View) tolerates(t tracking.Turn, reason string) bool {
-	switch {
-	case v.wave().Number <= 1, !v.belowMaxFailures(), t.Budget == 0:
+// tolerates reports whether the run goes on after turn has failed for reason.
+func (v *View) tolerates(turn tracking.Turn, reason string) bool {
+	if v.wave().Number <= 1 {
+		return false // a failed canary always aborts the run
+	}
+	if !v.belowMaxFailures() {
 		return false
-	case reason == reasons.NoWayBack, reason == reasons.LeaderFailed: // the member still runs the faulty release
-		return false
-	case !v.Fleet && v.reverted(t.Member) != nil:
-		return false
-	case reason == reasons.MemberTimeout, reason == reasons.RemovedByTheCluster: // the member might still restart
-		return v.Fleet
+	}
+	if turn.Budget == 0 {
+		return false // the member was excluded during its turn
+	}
+	if !v.Fleet && v.reverted(turn.Member) != nil {
+		return false // the member has lost its new binary after acceptance
+	}
+
+	switch reason {
+	case reasons.NoWayBack, reasons.LeaderFailed:
+		return false // the member still runs the faulty release
+	case reasons.MemberTimeout, reasons.RemovedByTheCluster:
+		return v.Fleet // the member might still restart
 	}
 	return true
 }
@@ -61,43 +80,52 @@ func (v *View) belowMaxFailures() bool { return len(v.wave().Failed) < v.rollout
 // failureLimitSuffix returns a clause for a failure message that explains why --max-failures does not cover the
 // failure. It returns "" if the run tolerates no failures, or if the limit is not the cause.
 func (v *View) failureLimitSuffix() string {
-	switch most := v.rollout().MaxFailures; {
-	case most == 0:
+	maxFailures := v.rollout().MaxFailures
+	switch {
+	case maxFailures == 0:
+		return ""
 	case v.wave().Number <= 1:
 		return "; a failed canary always aborts the run"
 	case !v.belowMaxFailures():
-		return fmt.Sprintf("; that is more than max-failures %d allows", most)
+		return fmt.Sprintf("; that is more than max-failures %d allows", maxFailures)
 	}
 	return ""
 }
 
-// tolerate returns the step that records the failure f, and continues the run without its member.
-func (v *View) tolerate(f tracking.Failure) Step {
+// tolerate returns the step that records failure, and continues the run without its member.
+func (v *View) tolerate(failure tracking.Failure) Step {
 	text := fmt.Sprintf("failure %d of %d tolerated; the run goes on without it: %s",
-		len(v.wave().Failed)+1, v.rollout().MaxFailures, f.Text)
-	s := v.dropTurn(f.Member, "member.tolerated", text)
-	v.noteFailure(&s.Run, f)
-	return s
+		len(v.wave().Failed)+1, v.rollout().MaxFailures, failure.Text)
+
+	step := v.dropTurn(failure.Member, "member.tolerated", text)
+	v.noteFailure(&step.Run, failure)
+	return step
 }
 
-// noteFailure adds f to the failures of r, which is a draft of the run. It truncates or drops the text to keep the
-// record small.
-func (v *View) noteFailure(r *tracking.Run, f tracking.Failure) {
-	if r.Wave.Of != r.ID {
-		r.Wave = v.wave()
+// noteFailure adds failure to the failures of run, which is a draft.
+func (v *View) noteFailure(run *tracking.Run, failure tracking.Failure) {
+	if run.Wave.Of != run.ID { // left over from another run
+		run.Wave = v.wave()
 	}
-	f.Text = strings.ToValidUTF8(f.Text[:min(len(f.Text), maxFailureText)], "")
-	if len(r.Wave.Failed) >= maxNamed {
-		f.Text = ""
+
+	// Drop or truncate the text, to keep the record small.
+	if len(run.Wave.Failed) >= maxNamed {
+		failure.Text = ""
+	} else {
+		truncated := failure.Text[:min(len(failure.Text), maxFailureText)]
+		failure.Text = strings.ToValidUTF8(truncated, "")
 	}
-	r.Wave.Failed = append(slices.Clip(r.Wave.Failed), f)
+
+	run.Wave.Failed = append(slices.Clip(run.Wave.Failed), failure)
 }
 
 // failure returns the tolerated failure of member in this run, or nil if there is none.
 func (v *View) failure(member string) *tracking.Failure {
 	failed := v.wave().Failed
-	if i := slices.IndexFunc(failed, func(f tracking.Failure) bool { return f.Member == member }); i >= 0 {
-		return &failed[i]
+	for i := range failed {
+		if failed[i].Member == member {
+			return &failed[i]
+		}
 	}
 	return nil
 }
@@ -127,32 +155,40 @@ func (v *View) inTurnOrFailed() map[string]bool {
 func (v *View) hasFatalFailure() bool {
 	failures := len(v.wave().Failed)
 	deferred := 0
-	for _, t := range v.Run.Turns {
-		if t.State != tracking.TurnFailed || v.failure(t.Member) != nil {
+	for _, turn := range v.Run.Turns {
+		// A failure that is recorded already has been counted.
+		if turn.State != tracking.TurnFailed || v.failure(turn.Member) != nil {
 			continue
 		}
-		if v.mayDefer(t, deferred) {
+		if v.mayDefer(turn, deferred) {
 			deferred++
 			continue
 		}
-		if failures++; failures > v.rollout().MaxFailures || !v.tolerates(t, t.Reason) {
+
+		failures++
+		if failures > v.rollout().MaxFailures || !v.tolerates(turn, turn.Reason) {
 			return true
 		}
 	}
 	return false
 }
 
-// noteOtherFailures adds the failed turns of r, except that of member, to r.Wave.Failed. It returns a clause that names
-// all other failed members, or "" if there are none.
-func (v *View) noteOtherFailures(r *tracking.Run, member string) string {
-	for _, t := range r.Turns {
-		if t.State == tracking.TurnFailed && t.Member != member && v.failure(t.Member) == nil {
-			v.noteFailure(r, tracking.Failure{Member: t.Member, Reason: t.Reason, Text: t.Text})
+// noteOtherFailures adds the failed turns of run, except that of member, to run.Wave.Failed. It returns a clause that
+// names all other failed members, or "" if there are none.
+func (v *View) noteOtherFailures(run *tracking.Run, member string) string {
+	for _, turn := range run.Turns {
+		otherFailed := turn.State == tracking.TurnFailed && turn.Member != member
+		if otherFailed && v.failure(turn.Member) == nil {
+			v.noteFailure(run, tracking.Failure{Member: turn.Member, Reason: turn.Reason, Text: turn.Text})
 		}
 	}
-	ids := slices.DeleteFunc(failedMembers(r.Wave), func(id string) bool { return id == member })
-	if r.Wave.Of != r.ID || len(ids) == 0 {
+	if run.Wave.Of != run.ID {
+		return "" // any failures are those of another run
+	}
+
+	others := slices.DeleteFunc(failedMembers(run.Wave), func(id string) bool { return id == member })
+	if len(others) == 0 {
 		return ""
 	}
-	return "; also failed: " + list(ids, " ")
+	return "; also failed: " + list(others, " ")
 }

@@ -31,18 +31,26 @@ const sharedStoreTimeout = 2 * time.Minute
 
 // serves reports whether a fleet member can be relied on to serve clients: it sends heartbeats, is ready, can read the
 // shared data, and is neither drained, on trial nor catching up. It needs the reports.
-func (v *View) serves(m cluster.Member) bool {
-	id := string(m.ID)
-	r := v.Reports[id]
-	if id == v.Holder() {
+func (v *View) serves(member cluster.Member) bool {
+	id := string(member.ID)
+	if id == v.Holder() || !v.isHealthy(member) {
 		return false
 	}
-	if id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working &&
-		v.runningVersion(id) != v.Run.Archive.Version {
-		return false // its heartbeats may return before the report of its new process
+
+	// The heartbeats of a member that vanished in its turn may return before the report of its new process.
+	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working
+	if lostInThisRun && v.runningVersion(id) != v.Run.Archive.Version {
+		return false
 	}
-	return v.isHealthy(m) && r.Boot != "" && !r.Presence.Unready && !v.tooOld(v.runningVersion(id)) &&
-		!v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
+
+	report := v.Reports[id]
+	if report.Boot == "" || report.Presence.Unready {
+		return false
+	}
+	if v.tooOld(v.runningVersion(id)) {
+		return false
+	}
+	return !v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }
 
 // fleetSkipTimeout returns how long to wait for a fleet member that makes no progress. That is SkipTimeout, or more in
@@ -51,30 +59,48 @@ func (v *View) fleetSkipTimeout() time.Duration {
 	return max(SkipTimeout, time.Duration(len(v.Members))*10*time.Millisecond)
 }
 
-// skipReason returns why the run skips the fleet member m for now, or "" if m may get a turn.
-func (v *View) skipReason(m cluster.Member) string {
-	id := string(m.ID)
-	r, c := v.Reports[id], v.checkResult(id)
+// skipReason returns why the run skips a fleet member for now, or "" if it may get a turn.
+func (v *View) skipReason(member cluster.Member) string {
+	id := string(member.ID)
+	report := v.Reports[id]
 	switch {
 	case id == v.Holder():
 		return "is drained"
-	case !v.isHealthy(m):
+	case !v.isHealthy(member):
 		return "does not answer"
-	case r.Presence.Hung:
+	case report.Presence.Hung:
 		return "hangs"
 	case slices.Contains(v.Run.Stalled, id):
 		return "made no progress in its turn"
-	case v.rollbackMismatch(id, r) != "", v.lacksTarget(id):
+	case v.rollbackMismatch(id, report) != "", v.lacksTarget(id):
 		return "does not keep " + v.Run.Archive.Version
 	case v.isStranded(id):
 		return "is stranded on " + v.runningVersion(id)
-	case v.unready(id) && (c != nil || !slices.Contains(v.Run.Joined, id)), c != nil && c.Check == checkReady:
-		return "is not ready" // the run waits only for a member that has just joined, since it may be warming up
-	case c != nil || v.Local.WaitedFor[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id):
+	}
+
+	// A member that has run its checks needs only to be ready. Any other failed check counts toward MaxFailures.
+	if checked := v.checkResult(id); checked != nil {
+		if v.unready(id) || checked.Check == checkReady {
+			return "is not ready"
+		}
 		return ""
-	case v.unready(id):
+	}
+
+	// The run waits a limited time for the checks. If the member is not ready, it waits only for one that has just
+	// joined, since that may be warming up.
+	unready := v.unready(id)
+	if unready && !slices.Contains(v.Run.Joined, id) {
 		return "is not ready"
-	case v.FetchesByWave() && !v.Holds(r):
+	}
+	if v.Local.WaitedFor[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id) {
+		return ""
+	}
+
+	// The time is up.
+	switch {
+	case unready:
+		return "is not ready"
+	case v.FetchesByWave() && !v.Holds(report):
 		return "could not fetch the release"
 	}
 	return "did not finish its checks in time"
@@ -82,8 +108,8 @@ func (v *View) skipReason(m cluster.Member) string {
 
 // lacksTarget reports whether a member's checks found that it neither has the rollback target nor can fetch it.
 func (v *View) lacksTarget(id string) bool {
-	c := v.checkResult(id)
-	return c != nil && LacksTarget(c.Reason)
+	checked := v.checkResult(id)
+	return checked != nil && LacksTarget(checked.Reason)
 }
 
 // checkReady is the ID of the check that asks the application whether it is ready.
@@ -95,60 +121,92 @@ func (v *View) unready(id string) bool {
 	return v.Reports[id].Presence.Unready && !v.Local.ReadinessWaived && !v.tooOld(v.runningVersion(id))
 }
 
-// grantInFleet grants the next turns in a fleet, skipping members that cannot take one, or ends the run. It waits a
-// limited time for the checks of the planned members before the first turn, and for those of all others before the
-// leader's turn.
+// grantInFleet grants the next turns in a fleet, skipping members that cannot take one, or ends the run.
 func (v *View) grantInFleet() Step {
-	var last *cluster.Member
-	done := 0
-	all := v.Participants()
+	participants := v.Participants()
 	engaged := v.inTurnOrFailed()
-	awaited := false
-	due := make([]string, 0, len(all))
-	skipped := []string(nil)
-	for i, m := range all {
-		switch id, c := string(m.ID), v.checkResult(string(m.ID)); {
+
+	// Sort the members by how far they are.
+	var (
+		due       = make([]string, 0, len(participants)) // followers that have passed their checks
+		dueLeader *cluster.Member                        // the leader, if it has passed its checks
+		skipped   []string
+		done      int
+		unchecked int
+	)
+	for i, member := range participants {
+		id := string(member.ID)
+		checked := v.checkResult(id)
+		switch {
 		case engaged[id]:
+			continue
 		case v.reachedTarget(id):
 			done++
-		case v.skipReason(m) != "":
+		case v.skipReason(member) != "":
 			skipped = append(skipped, id)
-		case c == nil && v.FetchesByWave():
-			awaited = true
-		case c == nil && noTurnGranted(&v.Run) && v.Local.CoordinatedFor < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id):
-			return Step{Wait: v.fleetSkipTimeout() - max(v.Local.WaitedFor[id], v.Local.CoordinatedFor)}
-		case c == nil:
-			awaited = true
-		case c.Text != "":
-			return v.checkFailed(id, *c, v.countUpgraded(all))
-		case m.Leader:
-			last = &all[i]
+		case checked == nil && v.delaysFirstTurn(id):
+			waited := max(v.Local.WaitedFor[id], v.Local.CoordinatedFor)
+			return Step{Wait: v.fleetSkipTimeout() - waited}
+		case checked == nil:
+			unchecked++
+		case checked.Text != "":
+			return v.checkFailed(id, *checked, v.countUpgraded(participants))
+		case member.Leader:
+			dueLeader = &participants[i]
 		default:
 			due = append(due, id)
 		}
 	}
-	if w := v.holdForSkipped(skipped); w != nil {
-		return v.waitForAdmission(w)
+
+	if wait := v.holdForSkipped(skipped); wait != nil {
+		return v.waitForAdmission(wait)
 	}
-	// A leader that does not serve need not go last, because its outage may be blocking the other turns.
-	if last != nil && (len(due) == 0 && !awaited || len(due) > 0 && !v.serves(*last)) {
-		due = append(due, string(last.ID))
-	}
-	switch {
-	case len(due) == 0 && awaited:
-		return Step{Wait: time.Second}
-	case len(due) == 0 && done == 0 && len(engaged) == 0:
-		if !slices.ContainsFunc(v.healthyIDs(), func(id string) bool { return !v.lacksTarget(id) }) {
-			return v.failNotReady(v.Self, reasons.NoPrevious, v.checkResult(v.Self).Text, 0)
+
+	// The leader goes last, after a limited wait for the checks of all others. One that does not serve need not go
+	// last, because its outage may be blocking the other turns.
+	if dueLeader != nil {
+		isLast := len(due) == 0 && unchecked == 0
+		mayBlockOthers := len(due) > 0 && !v.serves(*dueLeader)
+		if isLast || mayBlockOthers {
+			due = append(due, string(dueLeader.ID))
 		}
-		return v.waitForAdmission(&tracking.Waiting{
-			Gate: GateAdmission, Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can be upgraded: " + v.describeSkipped(),
-			Do: "fix the cause; the upgrade then continues automatically",
-		})
-	case len(due) == 0:
-		return v.finish(done)
 	}
-	return v.grantFetched(due, done, len(all))
+
+	switch {
+	case len(due) > 0:
+		return v.grantFetched(due, done, len(participants))
+	case unchecked > 0:
+		return Step{Wait: time.Second}
+	case done == 0 && len(engaged) == 0:
+		return v.handleAllSkipped()
+	}
+	return v.finish(done)
+}
+
+// delaysFirstTurn reports whether a fleet's first turn still waits for the checks of member id. It waits a limited time
+// for the planned members, unless they fetch the release only shortly before their turns.
+func (v *View) delaysFirstTurn(id string) bool {
+	if v.FetchesByWave() || !noTurnGranted(&v.Run) {
+		return false
+	}
+	return v.Local.CoordinatedFor < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id)
+}
+
+// handleAllSkipped returns the coordinator's step when a run has skipped every member of a fleet. It waits for one to
+// recover, unless none can get the rollback target.
+func (v *View) handleAllSkipped() Step {
+	mayGetTarget := func(id string) bool { return !v.lacksTarget(id) }
+	if !slices.ContainsFunc(v.healthyIDs(), mayGetTarget) {
+		return v.failNotReady(v.Self, reasons.NoPrevious, v.checkResult(v.Self).Text, 0)
+	}
+
+	return v.waitForAdmission(&tracking.Waiting{
+		Gate:    GateAdmission,
+		Reason:  reasons.ServerNotReady,
+		Member:  v.Self,
+		Message: "no member can be upgraded: " + v.describeSkipped(),
+		Do:      "fix the cause; the upgrade then continues automatically",
+	})
 }
 
 // reachedTarget reports whether a member is done with the run, and runs the run's target version.
@@ -156,91 +214,161 @@ func (v *View) reachedTarget(id string) bool {
 	return v.Finished(id) && v.rollbackMismatch(id, v.Reports[id]) == ""
 }
 
-// endStuckFleetTurn ends the turn t of a fleet member if it will not complete, and otherwise returns the zero Step. A
-// member without a permission to restart is skipped. One that vanishes after the permission has failed, unless a
-// rollback continues without it.
-func (v View) endStuckFleetTurn(t tracking.Turn) Step {
-	_, member := v.MemberOf(t.Member)
-	stands := v.Local.InStateFor[t.Member]
-	switch t.State {
-	case tracking.Restarting, tracking.Rejoining:
-		if v.Run.Wish == tracking.Cancel && v.Replaceable() {
-			return writeRun(v.Abandon(v.Run.CancelledBy, "no member is serving"))
-		}
-		if left, ok := v.lostMemberTimeLeft(t); ok && left == 0 {
-			return v.endLostTurn(t)
-		}
-		if !member && stands >= t.Confirm { // a live member would have rolled back by now
-			return v.handleFailedTurn(t, reasons.Vanished,
-				fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, and was evicted; the release may have crashed it", t.Member, v.RunVersion()))
-		}
-	case tracking.Accepted:
-		if !member || v.unreachableInTurn(t) || stands >= SkipTimeout {
-			return v.dropTurn(t.Member, "member.abandoned", "was accepted, then stopped reporting; no longer waited for")
-		}
+// endStuckFleetTurn ends the turn of a fleet member if it will not complete, and otherwise returns the zero Step.
+func (v View) endStuckFleetTurn(turn tracking.Turn) Step {
+	switch turn.State {
 	case tracking.Granted, tracking.Claimed, tracking.Prepared:
-		switch {
-		case !member || v.unreachableInTurn(t):
-			return v.dropTurn(t.Member, "member.revoked", "skipped: it does not answer")
-		case v.Reports[t.Member].Presence.Hung && len(v.Run.Stalled) < maxListed:
-			return v.revokeStalledTurn(t, "it hangs")
-		case v.Run.Fleet.Halted != "":
-			return v.dropTurn(t.Member, "member.revoked", "turn revoked: the fleet is halted")
-		case stands < SkipTimeout, t.State == tracking.Granted && stands < v.fleetSkipTimeout():
-		case v.unready(t.Member):
-			return v.dropTurn(t.Member, "member.revoked", "skipped: it is not ready")
-		case v.restartRefused(t) && !v.alreadyOutOfService(t.Member) && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn):
-			return v.dropTurn(t.Member, "member.revoked", "turn revoked: a member that is not serving goes first")
-		case len(v.Run.Stalled) >= maxListed: // the list is full, so let the turn time out
-		case t.State == tracking.Granted, stands >= t.Budget/2 && v.waitOf(t.Member) == nil:
-			return v.revokeStalledTurn(t, fmt.Sprintf("it has been %s for %s", describeState(t.State), formatDuration(stands)))
+		return v.skipStuckMember(turn)
+	case tracking.Restarting, tracking.Rejoining:
+		return v.endStuckRestart(turn)
+	case tracking.Accepted:
+		_, listed := v.MemberOf(turn.Member)
+		overdue := v.Local.InStateFor[turn.Member] >= SkipTimeout
+		if !listed || overdue || v.unreachableInTurn(turn) {
+			return v.dropTurn(turn.Member, "member.abandoned",
+				"was accepted, then stopped reporting; no longer waited for")
 		}
 	}
 	return Step{}
 }
 
-// downUntilItsTurn reports whether m is out of service, and awaits a turn that may restore its service. Such a member
-// goes ahead of one whose restart the availability limits block.
-func (v *View) downUntilItsTurn(m cluster.Member) bool {
-	id := string(m.ID)
-	c := v.checkResult(id)
-	return v.alreadyOutOfService(id) && c != nil && c.Text == "" && v.skipReason(m) == "" && !v.reachedTarget(id) &&
-		v.Run.Turn(id) == nil && v.failure(id) == nil
+// skipStuckMember revokes a fleet member's turn that has no permission to restart, if it will not complete. Otherwise
+// it returns the zero Step.
+func (v *View) skipStuckMember(turn tracking.Turn) Step {
+	id := turn.Member
+	_, listed := v.MemberOf(id)
+	stalledListFull := len(v.Run.Stalled) >= maxListed
+	switch {
+	case !listed || v.unreachableInTurn(turn):
+		return v.dropTurn(id, "member.revoked", "skipped: it does not answer")
+	case v.Reports[id].Presence.Hung && !stalledListFull:
+		return v.revokeStalledTurn(turn, "it hangs")
+	case v.Run.Fleet.Halted != "":
+		return v.dropTurn(id, "member.revoked", "turn revoked: the fleet is halted")
+	}
+
+	// The remaining reasons apply only after a while. In a large fleet, a member learns of its grant later.
+	inStateFor := v.Local.InStateFor[id]
+	patience := SkipTimeout
+	if turn.State == tracking.Granted {
+		patience = v.fleetSkipTimeout()
+	}
+	if inStateFor < patience {
+		return Step{}
+	}
+
+	if v.unready(id) {
+		return v.dropTurn(id, "member.revoked", "skipped: it is not ready")
+	}
+
+	blockedByLimits := v.restartRefused(turn) && !v.alreadyOutOfService(id)
+	if blockedByLimits && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn) {
+		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")
+	}
+
+	if stalledListFull {
+		return Step{} // let the turn time out
+	}
+	unclaimed := turn.State == tracking.Granted
+	slowWithoutReason := inStateFor >= turn.Budget/2 && v.waitOf(id) == nil
+	if unclaimed || slowWithoutReason {
+		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), formatDuration(inStateFor))
+		return v.revokeStalledTurn(turn, why)
+	}
+	return Step{}
+}
+
+// endStuckRestart ends a fleet member's turn that has its permission to restart, if it will not complete. Otherwise it
+// returns the zero Step.
+func (v *View) endStuckRestart(turn tracking.Turn) Step {
+	if v.Run.Wish == tracking.Cancel && v.Replaceable() {
+		return writeRun(v.Abandon(v.Run.CancelledBy, "no member is serving"))
+	}
+
+	// A rollback may continue without a member that has vanished.
+	if left, lost := v.lostMemberTimeLeft(turn); lost && left == 0 {
+		return v.endLostTurn(turn)
+	}
+
+	// Otherwise such a member has failed once it is evicted, and a live one would have rolled back.
+	_, listed := v.MemberOf(turn.Member)
+	trialTimedOut := v.Local.InStateFor[turn.Member] >= turn.Confirm
+	if !listed && trialTimedOut {
+		text := fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, and was evicted; "+
+			"the release may have crashed it", turn.Member, v.RunVersion())
+		return v.handleFailedTurn(turn, reasons.Vanished, text)
+	}
+	return Step{}
+}
+
+// downUntilItsTurn reports whether member is out of service, and awaits a turn that may restore its service. Such a
+// member goes ahead of one whose restart the availability limits block.
+func (v *View) downUntilItsTurn(member cluster.Member) bool {
+	id := string(member.ID)
+	if !v.alreadyOutOfService(id) {
+		return false
+	}
+
+	checked := v.checkResult(id)
+	passedChecks := checked != nil && checked.Text == ""
+	if !passedChecks || v.skipReason(member) != "" {
+		return false
+	}
+
+	hasHadTurn := v.reachedTarget(id) || v.Run.Turn(id) != nil || v.failure(id) != nil
+	return !hasHadTurn
 }
 
 // revokeStalledTurn revokes the turn t, and bars its member from further turns in this run.
 func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
-	s := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
-	s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
-	return s
+	step := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
+	step.Run.Stalled = append(slices.Clone(step.Run.Stalled), t.Member)
+	return step
 }
 
 // LeaveFleet returns the write with which the local member releases its turn or catch-up slot before it leaves the
 // fleet, or the zero Step if it has neither.
-//
-// If the new binary has been unhealthy for a while, the turn fails instead. Platforms shut such servers down gracefully
-// and replace them, which would otherwise let a bad release spread through the fleet.
 func (v View) LeaveFleet() Step {
-	t := v.Run.Turn(v.Self)
-	e := v.Reports[v.Self].Rejoin
-	switch {
-	case t == nil && slices.Contains(v.Run.Fleet.CatchingUp, v.Self):
-		return writeRun(v.withoutSlot(v.Self))
-	case t == nil || t.State == tracking.TurnFailed || v.Run.Status != tracking.Working:
+	turn := v.Run.Turn(v.Self)
+	if turn == nil {
+		if slices.Contains(v.Run.Fleet.CatchingUp, v.Self) {
+			return writeRun(v.withoutSlot(v.Self))
+		}
 		return Step{}
-	case v.reportOwnFailure(*t).Do != ActNothing: // only this member knows of the failure
-		return v.reportOwnFailure(*t)
-	case t.State == tracking.Rejoining && v.hasRejoinReport(*t) && e.Trouble != "" && v.Local.InStateFor[v.Self] >= SkipTimeout:
-		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, e.Trouble))
 	}
-	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", describeState(t.State)))
+	if turn.State == tracking.TurnFailed || v.Run.Status != tracking.Working {
+		return Step{}
+	}
+
+	// Do not take away a failure that only this member knows of.
+	if step := v.reportOwnFailure(*turn); step.Do != ActNothing {
+		return step
+	}
+
+	// If the new binary has been unhealthy for a while, the turn fails instead. Platforms shut such servers down
+	// gracefully and replace them, which would otherwise let a bad release spread through the fleet.
+	if turn.State == tracking.Rejoining && v.hasRejoinReport(*turn) {
+		trouble := v.Reports[v.Self].Rejoin.Trouble
+		if trouble != "" && v.Local.InStateFor[v.Self] >= SkipTimeout {
+			text := fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, trouble)
+			return v.FailTurn(*turn, reasons.Vanished, text)
+		}
+	}
+	return v.dropTurn(v.Self, "member.discarded", "leaves the fleet; it was "+describeState(turn.State))
 }
 
-// stagedInFleet reports whether enough fleet members have the archive: all healthy ones, or half of them if no other
-// has obtained it for a while. The rest keep fetching it.
+// stagedInFleet reports whether enough fleet members have the archive. The rest keep fetching it.
 func (v *View) stagedInFleet() bool {
 	answering, holding := v.countHolders()
-	return holding > 0 && (holding == answering || 2*holding >= answering && v.Local.WaitedFor[""] >= SkipTimeout)
+	if holding == 0 {
+		return false
+	}
+	if holding == answering {
+		return true
+	}
+
+	// Half of them are enough if no other has obtained it for a while.
+	return 2*holding >= answering && v.Local.WaitedFor[""] >= SkipTimeout
 }
 
 // countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
@@ -250,7 +378,9 @@ func (v *View) countHolders() (answering, holding int) {
 		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
 			continue
 		}
-		if answering++; v.Holds(v.Reports[id]) {
+
+		answering++
+		if v.Holds(v.Reports[id]) {
 			holding++
 		}
 	}
@@ -259,18 +389,20 @@ func (v *View) countHolders() (answering, holding int) {
 
 // describeSkipped lists the members that the run has skipped, with the reasons.
 func (v *View) describeSkipped() string {
-	var all []string
-	for _, m := range v.Participants() {
-		if id := string(m.ID); !v.reachedTarget(id) && v.failure(id) == nil {
-			all = append(all, id+" "+v.skipReason(m))
+	var clauses []string
+	for _, member := range v.Participants() {
+		id := string(member.ID)
+		if !v.reachedTarget(id) && v.failure(id) == nil {
+			clauses = append(clauses, id+" "+v.skipReason(member))
 		}
 	}
+
 	for _, id := range v.Run.Left {
-		if _, back := v.MemberOf(id); !back {
-			all = append(all, id+" has left")
+		if _, returned := v.MemberOf(id); !returned {
+			clauses = append(clauses, id+" has left")
 		}
 	}
-	return list(all, ", ")
+	return list(clauses, ", ")
 }
 
 // memberIDsWhere returns the IDs of the members for which ok reports true.

@@ -25,40 +25,52 @@ const slotPoll = 2 * time.Second
 // CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs
 // an older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
 func (v *View) CatchUpKind() (kind string) {
-	f := v.Run.Fleet
 	own := v.Local.Version
-	switch to := f.Target.Version; {
-	case to == "" || to == own || v.isRejected(to) || v.tooOld(to):
+	target := v.Run.Fleet.Target.Version
+	if target == "" || target == own {
 		return ""
-	case own == f.Undone:
+	}
+	if v.isRejected(target) || v.tooOld(target) {
+		return "" // no member may install the target any more
+	}
+
+	if own == v.Run.Fleet.Undone {
 		return tracking.KindRollback
-	case v.precedes(own, to):
+	}
+	if v.precedes(own, target) {
 		return tracking.KindUpgrade
-	case v.unfinished(own) && v.Local.Previous != "" && v.retraction(own) == nil: // an operator has installed it again
-	case v.rejectedOnRecord(own):
+	}
+
+	// The member is not behind. It leaves a release that was rolled back, unless an operator has installed it again.
+	installedAgain := v.unfinished(own) && v.Local.Previous != "" && v.retraction(own) == nil
+	if !installedAgain && v.rejectedOnRecord(own) {
 		return tracking.KindRollback
 	}
 	return ""
 }
 
-// targetTerms returns the rules of the run that set the fleet's target. They are zero if an older library version
-// finished that run. Members that install the target version later, outside any run, obey the same rules.
+// targetTerms returns the rules of the run that set the fleet's target. Members that install the target version later,
+// outside any run, obey the same rules.
 func (v *View) targetTerms() tracking.Terms {
-	if f := v.Run.Fleet; f.Terms.Of == f.SetBy {
-		return f.Terms
+	fleet := &v.Run.Fleet
+	if fleet.Terms.Of != fleet.SetBy {
+		return tracking.Terms{} // an older library version finished that run
 	}
-	return tracking.Terms{}
+	return fleet.Terms
 }
 
 // SharedBake returns the ID of the run that set the fleet's target version, the length of its bake time (the monitoring
 // period after an upgrade), and how much of that remains. A member that installed the version late is monitored for the
 // remainder. All are zero if there is no bake time, or the local member does not run the target.
 func (v *View) SharedBake() (run string, length, left time.Duration) {
-	t := v.targetTerms()
-	if t.BakeEnds.IsZero() || v.Local.Version != v.Run.Fleet.Target.Version {
+	terms := v.targetTerms()
+	if terms.BakeEnds.IsZero() || v.Local.Version != v.Run.Fleet.Target.Version {
 		return "", 0, 0
 	}
-	return t.Chain, t.Rules.BakeTime, min(t.BakeEnds.Sub(v.Now), t.Rules.BakeTime) // the clocks may differ
+
+	length = terms.Rules.BakeTime
+	left = min(terms.BakeEnds.Sub(v.Now), length) // the clocks may differ
+	return terms.Chain, length, left
 }
 
 // TargetWaivesReadiness reports whether the run that set the fleet's target skipped the readiness check. Members that
@@ -70,111 +82,178 @@ func (v *View) TargetWaivesReadiness() bool { return slices.Contains(v.Run.Fleet
 func (v *View) outOfService() bool { return v.Outdated() != "" || v.Local.Presence.Unready }
 
 // catchesUpInRun reports whether the local member installs the fleet's target even though an upgrade is in progress. An
-// outdated member does, because it cannot serve, and a run may take hours or be paused. It gets no turn meanwhile,
-// since it has not passed its checks.
+// outdated member does, because it cannot serve, and a run may take hours or be paused.
 func (v *View) catchesUpInRun() bool {
-	c := v.checkResult(v.Self)
-	return v.Outdated() != "" && v.CatchUpKind() == tracking.KindUpgrade && v.Run.Kind != tracking.KindRollback &&
-		v.Run.Turn(v.Self) == nil && v.TurnResult(v.Self) == nil && (c == nil || c.Text != "")
+	if v.Outdated() == "" || v.CatchUpKind() != tracking.KindUpgrade {
+		return false
+	}
+	if v.Run.Kind == tracking.KindRollback {
+		return false
+	}
+
+	// The run must not replace the binary too. A member that has not passed its checks gets no turn meanwhile.
+	if v.Run.Turn(v.Self) != nil || v.TurnResult(v.Self) != nil {
+		return false
+	}
+	checked := v.checkResult(v.Self)
+	passedChecks := checked != nil && checked.Text == ""
+	return !passedChecks
 }
 
 // MayCatchUp reports whether the local member is behind the fleet's target, and the record allows it to install the
-// target on its own. During a run, a serving member gets a turn instead.
+// target on its own.
 func (v *View) MayCatchUp() bool {
-	r := v.Run
-	return v.CatchUpKind() != "" && !v.Local.OnTrial && !v.Rewound && !r.GoesBack() && r.Fleet.Halted == "" &&
-		(r.Status != tracking.Working || v.catchesUpInRun())
+	if v.CatchUpKind() == "" || v.Local.OnTrial {
+		return false
+	}
+
+	lostCommits := v.Rewound || v.Run.Fleet.Halted != ""
+	if lostCommits || v.Run.GoesBack() {
+		return false
+	}
+
+	// During a run, a serving member gets a turn instead.
+	if v.Run.Status == tracking.Working {
+		return v.catchesUpInRun()
+	}
+	return true
 }
 
 // CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an
 // estimate from heartbeats, because followers do not read the other reports. PermitCatchUp makes the exact check.
 func (v *View) CatchUpDelayReason() string {
-	slots := v.slots()
-	others := memberIDsWhere(v.Members, func(id string) bool {
-		return id != v.Self && id != v.Holder() && v.Healthy(id) && !slices.Contains(slots, id)
-	})
-	rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
+	// A new process would pass for the return from the drain.
+	holder := v.Holder()
+	if holder == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot {
+		return "it is drained"
+	}
+
+	// A member that is out of service waits for no other.
+	if v.Outdated() != "" {
+		return ""
+	}
+	if v.Local.Presence.Unready {
+		rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
+		if rollsBack || v.TargetWaivesReadiness() {
+			return ""
+		}
+		return "it waits until it is ready"
+	}
 
 	// A reservation may last for hours, so only its holder waits for it.
-	waitsForRestart := v.Run.Restart.InProgress() && (v.Holder() == "" || v.Holder() == v.Self)
-
-	switch {
-	case v.Holder() == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot: // a new process would pass for its return
-		return "it is drained"
-	case v.Local.Committing:
-		return "it waits until its Committed hook returns"
-	case v.Outdated() != "", v.Local.Presence.Unready && (rollsBack || v.TargetWaivesReadiness()):
-	case v.Local.Presence.Unready:
-		return "it waits until it is ready"
-	case waitsForRestart:
+	reservedForOther := holder != "" && holder != v.Self
+	if v.Run.Restart.InProgress() && !reservedForOther {
 		return "it waits for the rolling restart"
-	case len(slots) >= MaxCatchingUp && !slices.Contains(slots, v.Self):
+	}
+
+	slots := v.slots()
+	if len(slots) >= MaxCatchingUp && !slices.Contains(slots, v.Self) {
 		return "it waits for the members that are catching up"
-	case len(others) < v.MinAvailable:
+	}
+
+	othersUp := memberIDsWhere(v.Members, func(id string) bool {
+		mayStop := id == v.Self || id == holder || slices.Contains(slots, id)
+		return !mayStop && v.Healthy(id)
+	})
+	if len(othersUp) < v.MinAvailable {
 		return "too few servers would be up during its restart"
 	}
 	return ""
 }
 
 // PermitCatchUp returns an error if the local member may not restart now to install its fleet's target version outside
-// a run. A serving member must be in the queue Fleet.CatchingUp, and enough others must stay available, with those
-// ahead of it counted as down. It needs the reports of all members.
+// a run. It needs the reports of all members.
 func (v View) PermitCatchUp() error {
-	place := slices.Index(v.Run.Fleet.CatchingUp, v.Self)
-	switch _, member := v.MemberOf(v.Self); {
-	case !member || !v.MayCatchUp() || place < 0 && !v.outOfService():
-		return errors.New("the fleet has changed meanwhile")
-	case v.outOfService():
-		return nil
+	const changed = "the fleet has changed meanwhile"
+
+	if _, listed := v.MemberOf(v.Self); !listed || !v.MayCatchUp() {
+		return errors.New(changed)
 	}
-	// Members with later slots wait for this one. The plan is dropped, because AllowOutage applied only to the run.
+	if v.outOfService() {
+		return nil // its restart costs nothing
+	}
+
+	// A serving member must be in the queue. Those ahead of it count as down, and those behind wait for it.
+	place := slices.Index(v.Run.Fleet.CatchingUp, v.Self)
+	if place < 0 {
+		return errors.New(changed)
+	}
 	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place]
+
+	// Apply the limits of the run that set the target. The plan is dropped, because AllowOutage applied only to the
+	// run.
 	v.Run.Rules = v.targetTerms().Rules
 	v.Run.By = ""
 	v.Plan = tracking.Plan{}
-	if w := v.checkLimits("", v.Self); w != nil {
-		return errors.New(w.Message)
+	if wait := v.checkLimits("", v.Self); wait != nil {
+		return errors.New(wait.Message)
 	}
 	return nil
 }
 
-// catchUp returns the local member's next step toward the fleet's target version. A serving member first takes one of
-// the limited slots, and frees it after its trial. The leader also frees expired slots.
+// catchUp returns the local member's next step toward the fleet's target version. The leader also frees expired slots.
 func (v *View) catchUp() Step {
 	slots := v.slots()
-	holds := slices.Contains(slots, v.Self)
-	may := v.Local.CanCatchUp && v.MayCatchUp() && v.CatchUpDelayReason() == ""
-	may = may && v.Local.Busy.Reason == ""
-	switch {
-	case holds && !v.Local.OnTrial && (!may || v.outOfService()):
-		r := v.withoutSlot(v.Self)
-		if v.Local.Version == v.Run.Fleet.Target.Version {
-			r.Add(v.Now, v.Self, "member.caught-up", "runs the target version, "+v.Local.Version)
+	holdsSlot := slices.Contains(slots, v.Self)
+	able := v.Local.CanCatchUp && v.Local.Busy.Reason == ""
+	mayBegin := able && v.MayCatchUp() && v.CatchUpDelayReason() == ""
+
+	// A member keeps its slot during its trial. Otherwise it frees one that it cannot use or does not need.
+	if holdsSlot && !v.Local.OnTrial {
+		if !mayBegin || v.outOfService() {
+			return v.freeOwnSlot()
 		}
-		return writeRun(r)
-	case v.expiredSlot() != "":
-		r := v.withoutSlot(v.expiredSlot())
-		r.Add(v.Now, v.expiredSlot(), "member.note", "stopped sending heartbeats while it caught up; its slot is freed")
-		return writeRun(r)
-	case may && (holds || v.outOfService()):
-		return Step{Do: ActCatchUp}
-	case may:
-		r := v.Draft()
-		r.Fleet.CatchingUp = append(slots, v.Self)
-		return writeRun(r)
-	case v.Local.CanCatchUp, v.Leads() && len(slots) > 0:
+	}
+
+	if id := v.expiredSlot(); id != "" {
+		run := v.withoutSlot(id)
+		run.Add(v.Now, id, "member.note", "stopped sending heartbeats while it caught up; its slot is freed")
+		return writeRun(run)
+	}
+
+	if mayBegin {
+		if holdsSlot || v.outOfService() {
+			return Step{Do: ActCatchUp}
+		}
+
+		// A serving member first takes one of the limited slots.
+		run := v.Draft()
+		run.Fleet.CatchingUp = append(slots, v.Self)
+		return writeRun(run)
+	}
+
+	watchesSlots := v.Leads() && len(slots) > 0
+	if v.Local.CanCatchUp || watchesSlots {
 		return Step{Wait: slotPoll}
 	}
 	return Step{}
 }
 
+// freeOwnSlot returns the step that frees the local member's slot, and notes if the member has caught up.
+func (v *View) freeOwnSlot() Step {
+	run := v.withoutSlot(v.Self)
+	if v.Local.Version == v.Run.Fleet.Target.Version {
+		run.Add(v.Now, v.Self, "member.caught-up", "runs the target version, "+v.Local.Version)
+	}
+	return writeRun(run)
+}
+
 // expiredSlot returns a member whose slot, its permission to restart into the fleet's target version outside a run, the
-// leader should revoke, or "" if there is none. Such a member has missed its heartbeats for its whole ConfirmTimeout,
-// so it is dead or has rolled back. Older library versions report no such timeout, and keep their slots until they are
-// evicted.
+// leader should revoke, or "" if there is none.
 func (v *View) expiredSlot() string {
+	if !v.Leads() {
+		return ""
+	}
+
 	for _, id := range v.slots() {
-		if limit := v.Reports[id].Presence.Confirm; v.Leads() && limit > 0 && v.Local.AbsentFor[id] >= limit {
+		// Older library versions report no ConfirmTimeout, and keep their slots until they are evicted.
+		confirmTimeout := v.Reports[id].Presence.Confirm
+		if confirmTimeout <= 0 {
+			continue
+		}
+
+		// A member that has missed its heartbeats for that long is dead or has rolled back.
+		if v.Local.AbsentFor[id] >= confirmTimeout {
 			return id
 		}
 	}
@@ -185,50 +264,70 @@ func (v *View) expiredSlot() string {
 // order to catch up with the fleet's target version.
 func (v *View) slots() []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Fleet.CatchingUp), func(id string) bool {
-		_, member := v.MemberOf(id)
-		return !member
+		_, listed := v.MemberOf(id)
+		return !listed
 	})
 }
 
 // withoutSlot returns a copy of the run in which member no longer holds a slot, one of the few permissions to restart
 // into the fleet's target version outside a run, so that another late member can take it.
 func (v *View) withoutSlot(member string) tracking.Run {
-	r := v.Draft()
-	r.Waiting = v.Run.Waiting
-	r.Fleet.CatchingUp = slices.DeleteFunc(slices.Clone(r.Fleet.CatchingUp), func(id string) bool { return id == member })
-	return r
+	run := v.Draft()
+	run.Waiting = v.Run.Waiting
+
+	holders := slices.Clone(run.Fleet.CatchingUp)
+	run.Fleet.CatchingUp = slices.DeleteFunc(holders, func(id string) bool { return id == member })
+	return run
 }
 
-// nextInFleet returns the next step of a fleet member. It first handles lost database commits, announces its own
-// irreversible migration, forbids or allows a local rollback depending on whether the previous binary can read the
-// shared data, and updates its report. It then calls next for its step in the run. If there is none, it works toward
-// the fleet's target version.
+// nextInFleet returns the next step of a fleet member. It attends to the duties that only such a member has, before and
+// after it calls next for its step in the run.
 func (v View) nextInFleet(next func() Step) Step {
-	if s := v.repairRecord(); s.Do != ActNothing {
-		return s
+	// Handle lost database commits before acting on the record.
+	if step := v.repairRecord(); step.Do != ActNothing {
+		return step
 	}
-	if _, member := v.MemberOf(v.Self); !member {
+	if _, listed := v.MemberOf(v.Self); !listed {
 		return Step{Wait: slotPoll} // the member rejoins automatically
 	}
+
+	// Announce the local binary's irreversible migration.
 	if v.Local.IrreversibleUnshared {
-		if s := v.ShareIrreversible(); s.Do != ActNothing {
-			return s
+		if step := v.ShareIrreversible(); step.Do != ActNothing {
+			return step
 		}
 	}
-	switch l := &v.Local; {
-	case v.tooOld(l.Fallback) && !v.tooOld(l.Version): // not on an outdated member: the limit may be retracted
+
+	// Forbid a local rollback if the previous binary cannot read the shared data. An outdated member does not, because
+	// the limit may be retracted.
+	if v.tooOld(v.Local.Fallback) && !v.tooOld(v.Local.Version) {
 		return Step{Do: ActForbidRollback}
-	case l.BarredVersion != "" && !v.tooOld(l.BarredVersion) && len(v.Run.Fleet.Retracted) > 0 && l.Version != v.Run.Fleet.Oldest:
+	}
+	if v.rollbackBanRetracted() {
 		return Step{Do: ActAllowRollback}
 	}
-	if own := v.Reports[v.Self]; own.Boot != v.Boot || own.Presence != v.Local.Presence {
+
+	if report := v.Reports[v.Self]; report.Boot != v.Boot || report.Presence != v.Local.Presence {
 		return Step{Do: ActReport}
 	}
-	s := next()
-	if s.Do == ActNothing {
-		wait := s.Wait
-		s = v.catchUp()
-		s.Wait = Soonest(s.Wait, wait)
+
+	runStep := next()
+	if runStep.Do != ActNothing {
+		return runStep
 	}
-	return s
+
+	// The run needs nothing, so work toward the fleet's target version.
+	step := v.catchUp()
+	step.Wait = Soonest(step.Wait, runStep.Wait)
+	return step
+}
+
+// rollbackBanRetracted reports whether the local journal bars the previous binary, although that can read the shared
+// data again after an operator's retraction.
+func (v *View) rollbackBanRetracted() bool {
+	barred := v.Local.BarredVersion
+	if barred == "" || v.tooOld(barred) {
+		return false
+	}
+	return len(v.Run.Fleet.Retracted) > 0 && v.Local.Version != v.Run.Fleet.Oldest
 }

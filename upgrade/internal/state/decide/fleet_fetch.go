@@ -34,8 +34,12 @@ const (
 //
 //go:noinline
 func (v *View) FetchesByWave() bool {
-	r := v.Run
-	return v.Fleet && r.Fetch.Of != "" && r.Fetch.Of == r.ID && (UnderWay(&r) || r.Status == tracking.Failed)
+	run := &v.Run
+	chosenForRun := run.Fetch.Of != "" && run.Fetch.Of == run.ID
+	if !v.Fleet || !chosenForRun {
+		return false
+	}
+	return UnderWay(run) || run.Status == tracking.Failed
 }
 
 // CannotFetchByWave returns why a release must be staged on all members up front, or "" if they can fetch it by wave.
@@ -44,10 +48,13 @@ func (v *View) CannotFetchByWave() string {
 	if !v.Fleet {
 		return "only a fleet can fetch by wave"
 	}
-	for _, m := range v.Members {
-		id := string(m.ID)
-		if r := v.Reports[id]; id != v.Self && r.Boot != "" && !supports(r, features.FetchByWave) {
-			return id + " runs " + r.Version + ", which cannot fetch by wave"
+
+	for _, member := range v.Members {
+		id := string(member.ID)
+		report := v.Reports[id]
+		hasReported := report.Boot != ""
+		if id != v.Self && hasReported && !supports(report, FeatureFetchByWave) {
+			return id + " runs " + report.Version + ", which cannot fetch by wave"
 		}
 	}
 	return ""
@@ -60,118 +67,164 @@ func (v *View) StagedInStore() *tracking.Run {
 	if !v.FetchesByWave() || v.Run.Status != tracking.Staging {
 		return nil
 	}
-	r := v.Draft()
-	r.Status = tracking.Staged
-	r.Phase = ""
-	r.Staged = v.Now
-	r.Add(v.Now, "", "run.staged", fmt.Sprintf("staged %s in the fleet's store, members fetch it by wave; %s",
-		Title(r.Archive), signedBy(r.Archive)))
-	return &r
+
+	run := v.Draft()
+	run.Status = tracking.Staged
+	run.Phase = ""
+	run.Staged = v.Now
+
+	text := fmt.Sprintf("staged %s in the fleet's store, members fetch it by wave; %s",
+		Title(run.Archive), signedBy(run.Archive))
+	run.Add(v.Now, "", "run.staged", text)
+	return &run
 }
 
 // defersFetch reports whether the local member must await the leader's admission before it fetches and checks the
-// release. A member that has begun continues. No member waits under a leader without the feature, which is recognized
-// by not updating Fetch.Takeover.
+// release.
 func (v *View) defersFetch() bool {
-	r := v.Run
-	return v.FetchesByWave() && r.Fetch.Takeover == r.Takeover && !slices.Contains(r.Fetch.Members, v.Self) &&
-		r.Turn(v.Self) == nil && v.Local.VerifiedSums != r.Archive.Sums && !v.Local.ArchiveMissing
+	if !v.FetchesByWave() {
+		return false
+	}
+
+	// A leader without the feature does not update Fetch.Takeover, and would admit no member.
+	run := &v.Run
+	if run.Fetch.Takeover != run.Takeover {
+		return false
+	}
+
+	if slices.Contains(run.Fetch.Members, v.Self) {
+		return false // admitted
+	}
+
+	// A member that has begun continues.
+	hasBegun := run.Turn(v.Self) != nil || v.Local.VerifiedSums == run.Archive.Sums || v.Local.ArchiveMissing
+	return !hasBegun
 }
 
-// fetchWindow returns how many members may download the release at a time, if they do so shortly before their turns. At
-// first only the canaries (the first wave) may, so that they do not share the bandwidth. The full limit applies once
-// one of them has restarted, or the run is held up.
+// fetchWindow returns how many members may download the release at a time, if they do so shortly before their turns.
 func (v *View) fetchWindow() int {
-	window := max(minFetchWindow, len(v.Members)/fetchShare)
-	turns := v.Run.Turns
-	rejoins := slices.ContainsFunc(turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
+	fullWindow := max(minFetchWindow, len(v.Members)/fetchShare)
+
+	// The full limit applies once a canary has restarted, or the run is held up.
+	wave := v.wave()
+	onTrial := slices.ContainsFunc(v.Run.Turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
+	canaryRestarted := onTrial || wave.Ended > 0 || wave.Number > 1
 	heldUp := v.Run.Waiting != nil || v.Local.CoordinatedFor >= v.fleetSkipTimeout()
-	if w := v.wave(); rejoins || w.Number > 1 || w.Ended > 0 || heldUp {
-		return window
+	if canaryRestarted || heldUp {
+		return fullWindow
 	}
-	return min(window, rollout.Size(v.rollout(), 1, len(v.Members))-len(turns))
+
+	// Until then only the canaries (the first wave) may download, so that they do not share the bandwidth.
+	canaries := rollout.Size(v.rollout(), 1, len(v.Members))
+	return min(fullWindow, canaries-len(v.Run.Turns))
 }
 
 // upcoming returns the members whose turn is still to come, in the order of those turns.
 func (v *View) upcoming() []string {
-	var ids, leader []string
 	engaged := v.inTurnOrFailed()
-	for _, m := range v.Participants() {
-		switch id := string(m.ID); {
-		case engaged[id] || v.reachedTarget(id) || v.skipReason(m) != "":
-		case m.Leader:
+
+	var followers []string
+	var leader []string // at most one
+	for _, member := range v.Participants() {
+		id := string(member.ID)
+		if engaged[id] || v.reachedTarget(id) || v.skipReason(member) != "" {
+			continue
+		}
+
+		if member.Leader {
 			leader = []string{id}
-		default:
-			ids = append(ids, id)
+		} else {
+			followers = append(followers, id)
 		}
 	}
-	return append(v.byZone(v.deferredLast(ids)), leader...)
+
+	ordered := v.byZone(v.deferredLast(followers))
+	return append(ordered, leader...)
 }
 
-// admitFetches returns the step that lets the next members download the release, or the zero Step if none is due. It
-// waits until a quarter of the window is free, since each write may conflict with those of the turns.
+// admitFetches returns the step that lets the next members download the release, or the zero Step if none is due.
 func (v *View) admitFetches() Step {
 	if !v.FetchesByWave() || v.Run.Wish != tracking.Go || v.Run.Fleet.Halted != "" {
 		return Step{}
 	}
+
+	// Wait until a quarter of the window is free, since each write may conflict with those of the turns.
 	window := v.fetchWindow()
 	admitted := v.Run.Fetch.Members
-	if busy := len(slices.DeleteFunc(slices.Clone(admitted), v.doneFetching)); window-busy < max(1, window/4) {
+	fetching := slices.DeleteFunc(slices.Clone(admitted), v.doneFetching)
+	free := window - len(fetching)
+	if free < max(1, window/4) {
 		return Step{}
 	}
+
+	// Fill the window with the next unchecked members. One that is narrowed to the first wave admits none beyond it.
+	firstWaveOnly := window < minFetchWindow
 	var next []string
 	for i, id := range v.upcoming() {
-		if len(next) == window || window < minFetchWindow && i == window { // admit no member beyond the first wave
+		beyondFirstWave := firstWaveOnly && i == window
+		if beyondFirstWave || len(next) == window {
 			break
 		}
 		if v.checkResult(id) == nil {
 			next = append(next, id)
 		}
 	}
-	if !slices.ContainsFunc(next, func(id string) bool { return !slices.Contains(admitted, id) }) {
+
+	notYetAdmitted := func(id string) bool { return !slices.Contains(admitted, id) }
+	if !slices.ContainsFunc(next, notYetAdmitted) {
 		return Step{}
 	}
-	r := v.Draft()
-	r.Waiting = v.Run.Waiting
-	r.Fetch.Members = next
-	return writeRun(r)
+
+	run := v.Draft()
+	run.Waiting = v.Run.Waiting
+	run.Fetch.Members = next
+	return writeRun(run)
 }
 
 // doneFetching reports whether a member that was allowed to download the release no longer counts toward the limit on
 // concurrent downloads: it has reported its checks, has left the fleet, or is skipped.
 func (v *View) doneFetching(id string) bool {
-	m, member := v.MemberOf(id)
-	return !member || !v.AwaitsCheck(id) || v.skipReason(m) != ""
+	member, listed := v.MemberOf(id)
+	return !listed || !v.AwaitsCheck(id) || v.skipReason(member) != ""
 }
 
 // grantFetched grants turns to the members in due, which have downloaded and checked the release. If members download
-// it only shortly before their turns, it roughly preserves the planned order: no member overtakes fetchWindow members
-// that are still downloading, or one such member of an earlier zone. done and all count the finished members and all
-// participants.
+// it only shortly before their turns, it roughly preserves the planned order. done and all count the finished members
+// and all participants.
 func (v *View) grantFetched(due []string, done, all int) Step {
 	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
 	}
-	upcoming := slices.DeleteFunc(v.upcoming(), v.isLeader)
+
+	followers := slices.DeleteFunc(v.upcoming(), v.isLeader)
 	window := v.fetchWindow()
-	var ready, awaited []string
-	for _, id := range upcoming {
-		if len(awaited) > 0 && (len(awaited) >= window || v.rollout().ByZone && v.zoneOf(id) != v.zoneOf(awaited[0])) {
-			break
+
+	var ready, fetching []string
+	for _, id := range followers {
+		// No member overtakes a whole window of members that are still downloading, or one of an earlier zone.
+		if len(fetching) > 0 {
+			laterZone := v.rollout().ByZone && v.zoneOf(id) != v.zoneOf(fetching[0])
+			if laterZone || len(fetching) >= window {
+				break
+			}
 		}
+
 		if v.checkResult(id) == nil {
-			awaited = append(awaited, id)
+			fetching = append(fetching, id)
 		} else {
 			ready = append(ready, id)
 		}
 	}
-	return v.grantAmong(ready, len(upcoming)-len(ready), done, all)
+
+	notReady := len(followers) - len(ready)
+	return v.grantAmong(ready, notReady, done, all)
 }
 
 // downloads reports whether a member's download of the release has neither succeeded nor failed yet.
 func (v *View) downloads(id string) bool {
-	r := v.Reports[id]
-	return !v.Holds(r) && (r.Lacks == nil || r.Lacks.Run != v.Run.ID)
+	report := v.Reports[id]
+	failed := report.Lacks != nil && report.Lacks.Run == v.Run.ID
+	return !v.Holds(report) && !failed
 }
 
 // fetchLimit returns how long the run waits for the download and checks of a member that was admitted to fetch the
@@ -189,29 +242,48 @@ func (v *View) awaitsDownload(id string) bool {
 	return v.FetchesByWave() && v.Local.WaitedFor[id] < v.fetchLimit(id)
 }
 
-// observeFetches updates the timers of the members that are admitted to fetch the release. A download may be queued
-// behind others, so its timer restarts whenever the number of unchecked members reaches a new low. It restarts one last
-// time when the download succeeds or fails. An expired timer is kept, so that its member is not admitted again.
+// observeFetches updates the timers of the members that are admitted to fetch the release.
 func (t *Timers) observeFetches(now time.Time, v *View) {
-	if unchecked := len(memberIDsWhere(v.Members, v.AwaitsCheck)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
+	unchecked := len(memberIDsWhere(v.Members, v.AwaitsCheck))
+	if t.fewestOf != v.Run.ID || unchecked < t.fewest {
 		t.fewest = unchecked
 		t.fewestOf = v.Run.ID
 	}
-	// A timer restarts when its value changes. The value is queued during a download, and the run's ID afterwards.
+
+	// A timer restarts when its value changes. A download may be queued behind others, so its value changes whenever
+	// the number of unchecked members reaches a new low. It changes one last time when the download succeeds or fails.
+	duringDownload := fmt.Sprint(v.Run.ID, " ", t.fewest)
+	afterDownload := v.Run.ID
+
 	admitted := v.Run.Fetch.Members
-	queued := fmt.Sprint(v.Run.ID, " ", t.fewest)
-	maps.DeleteFunc(t.waits, func(id string, w stopwatch) bool {
-		keeps := strings.HasPrefix(w.value, v.Run.ID) && v.AwaitsCheck(id) &&
-			(now.Sub(w.since) >= v.fetchLimit(id) || slices.Contains(admitted, id))
-		return id != "" && !keeps
+	expired := func(id string, timer stopwatch) bool { return now.Sub(timer.since) >= v.fetchLimit(id) }
+
+	// Delete the timers of members that are not awaited any more.
+	maps.DeleteFunc(t.waits, func(id string, timer stopwatch) bool {
+		if id == "" {
+			return false // the run's own wait
+		}
+
+		ofThisRun := strings.HasPrefix(timer.value, v.Run.ID)
+		if !ofThisRun || !v.AwaitsCheck(id) {
+			return true
+		}
+
+		// An expired timer is kept, so that its member is not admitted again.
+		return !expired(id, timer) && !slices.Contains(admitted, id)
 	})
+
 	for _, id := range admitted {
-		switch w, timed := t.waits[id]; {
-		case !v.AwaitsCheck(id), w.value == v.Run.ID:
+		timer, timed := t.waits[id]
+		if !v.AwaitsCheck(id) || timer.value == afterDownload {
+			continue
+		}
+
+		switch {
 		case !v.downloads(id):
-			t.waits.track(now, id, v.Run.ID)
-		case !timed || now.Sub(w.since) < v.fetchLimit(id):
-			t.waits.track(now, id, queued)
+			t.waits.track(now, id, afterDownload)
+		case !timed || !expired(id, timer):
+			t.waits.track(now, id, duringDownload)
 		}
 	}
 }

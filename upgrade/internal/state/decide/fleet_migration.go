@@ -15,54 +15,72 @@ import (
 // retracted.
 func (v *View) ShareIrreversible() Step {
 	own := v.Local.Version
-	limits := v.limitHistory()
-	at := len(limits)
-	for at > 0 && v.precedes(own, limits[at-1]) { // this limit must survive the retraction of a higher one
-		at--
-	}
-	if !v.Fleet || at == 0 || own == limits[at-1] || v.retraction(own) != nil {
+	if !v.Fleet || v.retraction(own) != nil {
 		return Step{}
 	}
-	r, limits := v.Draft(), slices.Insert(limits, at, own)
-	f := &r.Fleet
-	f.Oldest = limits[len(limits)-1]
-	f.Limits = limits[max(0, len(limits)-maxPast):]
-	f.Retracted = withoutRetraction(f.Retracted, own)
-	r.Waiting = v.Run.Waiting
-	r.Add(v.Now, v.Self, "member.note", "binaries older than "+own+" cannot read the shared data any more")
-	return writeRun(r)
+
+	// Find the limit's place in the history. It goes below any higher ones, since it must survive their retraction.
+	history := v.limitHistory()
+	place := len(history)
+	for place > 0 && v.precedes(own, history[place-1]) {
+		place--
+	}
+	if place == 0 {
+		return Step{} // the permanent limit is higher
+	}
+	if history[place-1] == own {
+		return Step{} // recorded already
+	}
+	history = slices.Insert(history, place, own)
+
+	run := v.Draft()
+	run.Waiting = v.Run.Waiting
+	run.Fleet.Oldest = history[len(history)-1]
+	run.Fleet.Limits = history[max(0, len(history)-maxPast):]
+	run.Fleet.Retracted = withoutRetraction(run.Fleet.Retracted, own)
+	run.Add(v.Now, v.Self, "member.note", "binaries older than "+own+" cannot read the shared data any more")
+	return writeRun(run)
 }
 
 // limitHistory returns a copy of the successive minimum versions for the fleet's shared data, oldest first. The first
-// entry is permanent. Each later one comes from a migration (NoWayBack) that an operator can still retract. The history
-// starts over if anything else has changed the minimum.
+// entry is permanent. Each later one comes from a migration (NoWayBack) that an operator can still retract.
 func (v *View) limitHistory() []string {
-	f := v.Run.Fleet
-	if n := len(f.Limits); n == 0 || f.Limits[n-1] != f.Oldest {
-		return []string{f.Oldest}
+	history := v.Run.Fleet.Limits
+	minimum := v.Run.Fleet.Oldest
+
+	// The history starts over if anything else has changed the minimum.
+	if len(history) == 0 || history[len(history)-1] != minimum {
+		return []string{minimum}
 	}
-	return slices.Clone(f.Limits)
+	return slices.Clone(history)
 }
 
-// NoteCommit records an operator's commit of version in r: the version is no longer rejected, and in a fleet no older
+// NoteCommit records an operator's commit of version in run: the version is no longer rejected, and in a fleet no older
 // binary may use the shared data again.
-func (v View) NoteCommit(r *tracking.Run, version string) {
-	clearRejection(r, version)
+func (v View) NoteCommit(run *tracking.Run, version string) {
+	clearRejection(run, version)
 	if !v.Fleet {
 		return
 	}
-	f := &r.Fleet
-	limits := v.limitHistory()
-	f.Before = (tracking.Archive{})
-	f.Terms.BakeEnds = (time.Time{})
-	switch {
-	case !v.tooOld(version):
-		f.Oldest = version
-		f.Limits = nil
-	case !v.precedes(version, limits[0]): // the NoWayBack of a newer release can still be retracted
-		later := slices.DeleteFunc(limits, func(limit string) bool { return !v.precedes(version, limit) })
-		f.Limits = slices.Insert(later, 0, version)
+
+	// A commit ends the bake time, and leaves no version to roll back to.
+	fleet := &run.Fleet
+	fleet.Before = tracking.Archive{}
+	fleet.Terms.BakeEnds = time.Time{}
+
+	if !v.tooOld(version) {
+		fleet.Oldest = version
+		fleet.Limits = nil
+		return
 	}
+
+	// A newer release has raised the minimum. Its NoWayBack can still be retracted, but no further than to version.
+	history := v.limitHistory()
+	if v.precedes(version, history[0]) {
+		return // the permanent limit is higher already
+	}
+	higher := slices.DeleteFunc(history, func(limit string) bool { return !v.precedes(version, limit) })
+	fleet.Limits = slices.Insert(higher, 0, version)
 }
 
 // upToDateMember returns a member that is ready and may use the shared data; "" if there is none. It needs the reports.
@@ -78,80 +96,125 @@ func (v *View) upToDateMember() string {
 // outageAfterMigration reports whether members are too old for the shared data, and no newer one serves. It needs the
 // reports.
 func (v *View) outageAfterMigration() bool {
-	return v.Run.Fleet.Oldest != "" && v.upToDateMember() == "" &&
-		slices.ContainsFunc(v.reportingIDs(), func(id string) bool { return v.tooOld(v.runningVersion(id)) })
+	if v.Run.Fleet.Oldest == "" || v.upToDateMember() != "" {
+		return false
+	}
+
+	outdated := func(id string) bool { return v.tooOld(v.runningVersion(id)) }
+	return slices.ContainsFunc(v.reportingIDs(), outdated)
 }
 
 // Replaceable reports whether a fixed release may replace the upgrade in progress. It may if a migration has left no
 // member serving, and the run is paused or waits for a restarted member. It needs the reports.
 func (v *View) Replaceable() bool {
-	r := v.Run
-	restarted := func(t tracking.Turn) bool {
-		return t.State == tracking.Rejoining || isRestarting(t) && !v.Healthy(t.Member)
+	run := &v.Run
+	if run.Kind == tracking.KindRollback {
+		return false
 	}
-	waits := slices.ContainsFunc(r.Turns, restarted) || Paused(&r) != nil && len(r.Turns) == 0
-	return waits && r.Kind != tracking.KindRollback && (!r.GoesBack() || v.tooOld(r.Back.To)) && v.outageAfterMigration()
+	if run.GoesBack() && !v.tooOld(run.Back.To) {
+		return false // the queued rollback can still read the shared data
+	}
+
+	awaitsRestarted := slices.ContainsFunc(run.Turns, func(turn tracking.Turn) bool {
+		downInRestart := turn.State == tracking.Restarting && !v.Healthy(turn.Member)
+		return downInRestart || turn.State == tracking.Rejoining
+	})
+	pausedBetweenTurns := Paused(run) != nil && len(run.Turns) == 0
+	if !awaitsRestarted && !pausedBetweenTurns {
+		return false
+	}
+	return v.outageAfterMigration()
 }
 
 // Abandon returns the run cancelled immediately, without waiting for active turns. why is included in its final
 // message.
 func (v *View) Abandon(by, why string) tracking.Run {
-	r := v.Draft()
-	r.Wish = tracking.Cancel
-	r.CancelledBy = by
-	r.Back = tracking.Back{}
-	return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(by)+" without waiting for any member: "+why).Run
+	run := v.Draft()
+	run.Wish = tracking.Cancel
+	run.CancelledBy = by
+	run.Back = tracking.Back{} // no queued rollback follows
+
+	text := "cancelled" + By(by) + " without waiting for any member: " + why
+	return v.FailRun(run, "", reasons.Cancelled, text).Run
 }
 
 // DeclareUnchanged returns the run after an operator has declared that the failed migration of version has not changed
 // the schema. That lifts the version's ban on older binaries (NoWayBack), so that they may serve again, and cancels an
 // upgrade to it. The result is nil if the declaration is on record already.
 func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
-	if !v.Run.Committed.IsZero() { // older library versions do not record a commit in Limits
+	// Older library versions do not record a commit in Limits.
+	if !v.Run.Committed.IsZero() {
 		v.NoteCommit(&v.Run, commonVersion(&v.Run))
 	}
-	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable, Remedy: "install a fixed release"}
-	limits := v.limitHistory()
-	oldest := v.Run.Fleet.Oldest
-	switch serving := v.upToDateMember(); {
-	case version != oldest && v.retraction(version) != nil:
+
+	if version != v.Run.Fleet.Oldest && v.retraction(version) != nil {
 		return nil, nil
-	case !v.Fleet:
-		refusal.Message = "this server is not in a fleet, so NoWayBack applies only to its own data"
-	case oldest == "":
-		refusal.Message = "no release has called NoWayBack in this fleet"
-		refusal.Remedy = "look at the status"
-	case version != oldest:
-		refusal.Message = fmt.Sprintf("the shared data need %s or later, which is not %.100q", oldest, version)
-		refusal.Remedy = "name " + oldest + ", if that release has left the schema unchanged"
-	case len(limits) < 2:
-		refusal.Message = oldest + " was committed, or has an earlier version of the library, which records no previous limit"
-	case serving != "":
-		refusal.Member, refusal.Message = serving, fmt.Sprintf("%s is serving with %s, and may rely on its schema", serving, v.runningVersion(serving))
-		refusal.Remedy = "finish the upgrade; or stop the members that run " + oldest + " or later, and try again"
 	}
-	if refusal.Message != "" {
-		return nil, refusal
+	if err := v.checkRetractable(version); err != nil {
+		return nil, err
 	}
-	r := v.Draft()
-	r.Waiting = v.Run.Waiting
+
+	run := v.Draft()
+	run.Waiting = v.Run.Waiting
 	if v.installs(version) {
-		r = v.Abandon(by, "the schema is declared unchanged")
-		r.SetNote(tracking.RunNote{Of: r.ID, By: by, Cancel: true, Note: note})
+		run = v.Abandon(by, "the schema is declared unchanged")
+		run.SetNote(tracking.RunNote{Of: run.ID, By: by, Cancel: true, Note: note})
 	}
-	f, others := &r.Fleet, withoutRetraction(r.Fleet.Retracted, version)
-	f.Oldest = limits[len(limits)-2]
-	f.Limits = limits[:len(limits)-1]
-	f.Retracted = append(others[max(0, len(others)-maxPast+1):], tracking.Retraction{Version: version, By: by, At: v.Now})
-	if to := v.ranBefore(version); to != "" && to != version {
-		f.Outcomes = withOutcome(Outcomes(&r), tracking.Outcome{Version: version, At: v.Now, BackTo: to})
+
+	// The previous limit applies again.
+	fleet := &run.Fleet
+	history := v.limitHistory()
+	fleet.Limits = history[:len(history)-1]
+	fleet.Oldest = fleet.Limits[len(fleet.Limits)-1]
+
+	// Remember the retraction, and at most maxPast in all.
+	others := withoutRetraction(fleet.Retracted, version)
+	excess := max(0, len(others)+1-maxPast)
+	fleet.Retracted = append(others[excess:], tracking.Retraction{Version: version, By: by, At: v.Now})
+
+	// The release counts as rolled back.
+	if before := v.ranBefore(version); before != "" && before != version {
+		rolledBack := tracking.Outcome{Version: version, At: v.Now, BackTo: before}
+		fleet.Outcomes = withOutcome(Outcomes(&run), rolledBack)
 	}
+
 	text := fmt.Sprintf("schema declared unchanged%s: the NoWayBack of %s no longer holds", By(by), version)
 	if note.Reason != "" {
 		text += "; reason: " + note.Reason
 	}
-	r.Add(v.Now, "", "fleet.schema-unchanged", text)
-	return &r, nil
+	run.Add(v.Now, "", "fleet.schema-unchanged", text)
+	return &run, nil
+}
+
+// checkRetractable returns a refusal unless an operator may retract the NoWayBack of version.
+func (v *View) checkRetractable(version string) error {
+	minimum := v.Run.Fleet.Oldest
+	serving := v.upToDateMember()
+
+	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable}
+	switch {
+	case !v.Fleet:
+		refusal.Message = "this server is not in a fleet, so NoWayBack applies only to its own data"
+		refusal.Remedy = "install a fixed release"
+	case minimum == "":
+		refusal.Message = "no release has called NoWayBack in this fleet"
+		refusal.Remedy = "look at the status"
+	case version != minimum:
+		refusal.Message = fmt.Sprintf("the shared data need %s or later, which is not %.100q", minimum, version)
+		refusal.Remedy = "name " + minimum + ", if that release has left the schema unchanged"
+	case len(v.limitHistory()) < 2:
+		refusal.Message = minimum + " was committed, or has an earlier version of the library, " +
+			"which records no previous limit"
+		refusal.Remedy = "install a fixed release"
+	case serving != "":
+		refusal.Member = serving
+		refusal.Message = fmt.Sprintf("%s is serving with %s, and may rely on its schema",
+			serving, v.runningVersion(serving))
+		refusal.Remedy = "finish the upgrade; or stop the members that run " + minimum + " or later, and try again"
+	default:
+		return nil
+	}
+	return refusal
 }
 
 // installs reports whether an upgrade to version is in progress.
@@ -162,9 +225,14 @@ func (v *View) installs(version string) bool {
 // retraction returns an operator's declaration that the migration of version left the schema unchanged, which lets
 // older binaries serve again. It returns nil if there is none, or if version is being installed again.
 func (v *View) retraction(version string) *tracking.Retraction {
-	for i, r := range v.Run.Fleet.Retracted {
-		if r.Version == version && !v.installs(version) {
-			return &v.Run.Fleet.Retracted[i]
+	if v.installs(version) {
+		return nil
+	}
+
+	retracted := v.Run.Fleet.Retracted
+	for i := range retracted {
+		if retracted[i].Version == version {
+			return &retracted[i]
 		}
 	}
 	return nil
@@ -179,19 +247,30 @@ func withoutRetraction(all []tracking.Retraction, version string) []tracking.Ret
 // rolled back or its migration was retracted.
 func (v *View) MayMigrate() error {
 	version := v.Local.Version
-	run := v.Run
-	leaves := run.GoesBack() && run.Archive.Version == version ||
-		run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version
-	if leaves && v.ShareIrreversible().Do != ActNothing {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "abort the migration",
-			Message: version + " may not migrate while it is being rolled back"}
+	run := &v.Run
+
+	// During a rollback, refuse only a migration that would set a new limit.
+	rollbackQueued := run.GoesBack() && run.Archive.Version == version
+	rollbackRunning := run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version
+	beingRolledBack := rollbackQueued || rollbackRunning
+	if beingRolledBack && v.ShareIrreversible().Do != ActNothing {
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.RunInProgress,
+			Message: version + " may not migrate while it is being rolled back",
+			Remedy:  "abort the migration",
+		}
 	}
-	r := v.retraction(version)
-	if r == nil {
-		return nil
+
+	if retraction := v.retraction(version); retraction != nil {
+		message := fmt.Sprintf("%s may not migrate: the schema was declared unchanged%s at %s, "+
+			"and older binaries serve again", version, By(retraction.By), retraction.At.Format(time.RFC3339))
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.SchemaUnchanged,
+			Message: message,
+			Remedy:  "abort the migration; install a fixed release, or this one again",
+		}
 	}
-	return &api.Refusal{Kind: api.Conflict, Reason: reasons.SchemaUnchanged,
-		Message: fmt.Sprintf("%s may not migrate: the schema was declared unchanged%s at %s, and older binaries serve again",
-			version, By(r.By), r.At.Format(time.RFC3339)),
-		Remedy: "abort the migration; install a fixed release, or this one again"}
+	return nil
 }

@@ -20,103 +20,169 @@ func (v *View) usable(version string) bool {
 // unfinished reports whether an upgrade to version has begun since the last finished run. Some members may then run
 // version although the fleet never adopted it.
 func (v *View) unfinished(version string) bool {
-	r := v.Run // older library versions do not add the current run to Unfinished
-	return slices.Contains(r.Fleet.Unfinished, version) ||
-		r.Kind != tracking.KindRollback && version == r.Archive.Version && !r.Started.IsZero() && !finished(&r)
+	run := &v.Run
+	if slices.Contains(run.Fleet.Unfinished, version) {
+		return true
+	}
+
+	// Older library versions do not add the current run to Unfinished.
+	upgradesToVersion := run.Kind != tracking.KindRollback && run.Archive.Version == version
+	return upgradesToVersion && !run.Started.IsZero() && !finished(run)
 }
 
 // latestUsableTarget returns the most recent version that the fleet has adopted and may still run, because it was
-// neither rolled back nor ruled out by a commit, or "" if there is none. The destination of a rollback that the
-// database has lost takes precedence over the recorded versions.
+// neither rolled back nor ruled out by a commit, or "" if there is none.
 func (v *View) latestUsableTarget() string {
+	// The destination of a rollback that the database has lost takes precedence over the recorded versions.
 	if to := v.lostRollback().BackTo; to != "" && v.usable(to) {
 		return to
 	}
-	for _, version := range []string{v.Run.Fleet.Target.Version, v.Run.Fleet.Before.Version} {
-		if v.usable(version) {
-			return version
-		}
+
+	if target := v.Run.Fleet.Target.Version; v.usable(target) {
+		return target
+	}
+	if before := v.Run.Fleet.Before.Version; v.usable(before) {
+		return before
 	}
 	return ""
 }
 
 // ranBefore returns the version that a fleet ran before the upgrade to release began, which a rollback of release
-// restores. That is the fleet's target version, unless all members ran another one, for example from new images. It
-// skips versions that were rolled back or that a commit has ruled out, and returns "" if none is left.
+// restores. It skips versions that were rolled back or that a commit has ruled out, and returns "" if none is left.
 func (v *View) ranBefore(release string) string {
-	last := Before(v.Run.Ran, release)
-	if v.Fleet && last != "" && release != v.Run.Fleet.Target.Version && v.usable(last) {
-		return last
+	// All members may have run a version other than the fleet's target, for example from new images.
+	if v.Fleet && release != v.Run.Fleet.Target.Version {
+		ranOnAll := Before(v.Run.Ran, release)
+		if ranOnAll != "" && v.usable(ranOnAll) {
+			return ranOnAll
+		}
 	}
 	return v.latestUsableTarget()
 }
 
-// RanAtStart returns the history of versions that ran on all members (Run.Ran) for an upgrade that begins now. Members
-// of a fleet that have missed their heartbeats do not count, since they may be replaced machines. The version that all
-// members run now is appended, so that a rollback returns to it. A version from an unfinished upgrade is appended only
-// if the unreachable members run it too.
+// RanAtStart returns the history of versions that ran on all members (Run.Ran) for an upgrade that begins now. In a
+// fleet, the version that all members run now is appended, so that a rollback returns to it.
 func (v *View) RanAtStart() []string {
-	if all := v.sharedVersion(v.reportingIDs()); v.Fleet && (!v.unfinished(all) || v.sharedVersion(v.participantIDs()) != "") {
-		return v.historyWith(all)
+	if !v.Fleet {
+		return v.Run.Ran
 	}
-	return v.Run.Ran
+
+	// Members that have missed their heartbeats do not count, since they may be replaced machines.
+	current := v.sharedVersion(v.reportingIDs())
+
+	// A version from an unfinished upgrade is appended only if the unreachable members run it too.
+	if v.unfinished(current) && v.sharedVersion(v.participantIDs()) == "" {
+		return v.Run.Ran
+	}
+	return v.historyWith(current)
 }
 
 // recordedTarget returns the version to which a fleet would roll back between runs, according to the record, or "" if
-// there is none. Normally that is the version before the fleet's current target. If members run a release beyond that
-// target, it is the version before that release. If the target was already rolled back, it is the latest good version.
+// there is none.
 func (v *View) recordedTarget() string {
-	f := v.Run.Fleet
+	// If members run a release beyond the fleet's target, a rollback undoes that release.
 	if release, before := v.aheadOfTarget(); release != "" {
 		return before
 	}
-	if good := v.latestUsableTarget(); good != f.Target.Version || v.lostRollback().Version != "" {
+
+	// If the target was already rolled back, it is the latest good version.
+	good := v.latestUsableTarget()
+	if good != v.Run.Fleet.Target.Version || v.lostRollback().Version != "" {
 		return good
 	}
-	if !v.usable(f.Before.Version) {
+
+	// Normally it is the version before the target.
+	before := v.Run.Fleet.Before.Version
+	if !v.usable(before) {
 		return ""
 	}
-	return f.Before.Version
+	return before
 }
 
 // aheadOfTarget returns a release that members run beyond the fleet's target, and the version that ran before it. A
 // rollback undoes that release instead of the target. release is "" if there is none.
 //
-// The release may come from an unfinished run, or from a run that the record has lost. A version that came with a
-// machine image counts only if it is rejected, or all members run it.
+// The release may come from an unfinished run, or from a run that the record has lost.
 func (v *View) aheadOfTarget() (release, before string) {
-	r := v.Run
-	target := cmp.Or(v.lostRollback().BackTo, r.Fleet.Target.Version)
-	settled := finished(&r) && r.Kind != tracking.KindRollback
+	target := cmp.Or(v.lostRollback().BackTo, v.Run.Fleet.Target.Version)
 	if target == "" {
 		return "", ""
 	}
-	all := v.sharedVersion(v.reportingIDs())
-	for _, m := range v.Members {
-		runs := v.runningVersion(string(m.ID))
-		previous := v.previousVersion(string(m.ID))
-		last := v.Reports[string(m.ID)].Last
-		switch {
-		case runs == "" || runs == target || runs == release:
-		case !settled && v.unfinished(runs):
-			return runs, v.ranBefore(runs) // also on a member that has missed its heartbeats since
-		case !v.isHealthy(m) || v.precedes(runs, target) || v.precedes(runs, release):
-		case !settled && (v.isRejected(runs) || last != nil && last.Version == runs):
-			release = runs
-			before = previous
-		case slices.Contains(r.Fleet.Past, runs) && settled: // an upgrade to an older version has skipped the member
-		case previous != "" && !v.precedes(previous, target), runs == all && v.precedes(target, runs):
-			release = runs
-			before = previous
+
+	settled := v.upgradeFinished()
+	runByAll := v.sharedVersion(v.reportingIDs())
+	for _, member := range v.Members {
+		id := string(member.ID)
+		running := v.runningVersion(id)
+		if running == "" || running == target || running == release {
+			continue
+		}
+
+		// An unfinished upgrade counts even on a member that has missed its heartbeats since.
+		if !settled && v.unfinished(running) {
+			return running, v.ranBefore(running)
+		}
+
+		// Otherwise take the newest release that a healthy member has moved on to.
+		if !v.isHealthy(member) || v.precedes(running, target) || v.precedes(running, release) {
+			continue
+		}
+		if v.movedBeyondTarget(id, target, runByAll) {
+			release = running
+			before = v.previousVersion(id)
 		}
 	}
+
 	// Fall back to the fleet's latest good version if the member's previous binary is unsuitable for the whole fleet.
-	lacks := func(id string) bool { return !slices.Contains(v.versionsOn(id), before) }
-	if before == "" || v.precedes(before, target) || !v.usable(before) ||
-		findOutcome(r.Fleet.Outcomes, before).Version == "" && slices.ContainsFunc(v.reportingIDs(), lacks) {
+	if !v.suitsWholeFleet(before, target) {
 		before = v.latestUsableTarget()
 	}
 	return release, before
+}
+
+// upgradeFinished reports whether the last run was an upgrade that completed successfully.
+func (v *View) upgradeFinished() bool {
+	return finished(&v.Run) && v.Run.Kind != tracking.KindRollback
+}
+
+// movedBeyondTarget reports whether member id, whose version is neither target nor older, runs a release that a
+// rollback should undo. runByAll is the version that all reporting members run, or "".
+func (v *View) movedBeyondTarget(id, target, runByAll string) bool {
+	running := v.runningVersion(id)
+	if v.upgradeFinished() {
+		if slices.Contains(v.Run.Fleet.Past, running) {
+			return false // an upgrade to an older version has skipped the member
+		}
+	} else {
+		lastTurn := v.Reports[id].Last
+		installedInTurn := lastTurn != nil && lastTurn.Version == running
+		if installedInTurn || v.isRejected(running) {
+			return true
+		}
+	}
+
+	// The member was upgraded from the target or a later version, in a run that the record may have lost.
+	if previous := v.previousVersion(id); previous != "" && !v.precedes(previous, target) {
+		return true
+	}
+
+	// A version that came with a machine image, and is not rejected, counts only if all members run it.
+	return running == runByAll && v.precedes(target, running)
+}
+
+// suitsWholeFleet reports whether all members of a fleet with the version target can roll back to previous, the version
+// that one of them keeps.
+func (v *View) suitsWholeFleet(previous, target string) bool {
+	if previous == "" || v.precedes(previous, target) || !v.usable(previous) {
+		return false
+	}
+
+	// The fleet must have installed that version, or else every member must have it.
+	if findOutcome(v.Run.Fleet.Outcomes, previous).Version != "" {
+		return true
+	}
+	lacksIt := func(id string) bool { return !slices.Contains(v.versionsOn(id), previous) }
+	return !slices.ContainsFunc(v.reportingIDs(), lacksIt)
 }
 
 // previousVersion returns the version that a member keeps for a rollback, or "" if it has reported none.
@@ -140,27 +206,39 @@ func ArchiveOf(r *tracking.Run, version string) tracking.Archive {
 // WithArchive returns r with Archive set to the archive that members may have to fetch. This matters only for a
 // rollback, whose record names no archive.
 func WithArchive(r tracking.Run) tracking.Run {
-	if r.Kind == tracking.KindRollback && r.Status == tracking.Working {
-		if a := ArchiveOf(&r, r.Archive.Version); a.Digest != "" {
-			r.Archive = a
-		}
+	if r.Kind != tracking.KindRollback || r.Status != tracking.Working {
+		return r
+	}
+
+	if stored := ArchiveOf(&r, r.Archive.Version); stored.Digest != "" {
+		r.Archive = stored
 	}
 	return r
 }
 
 // mayFetch reports whether a member can try to roll back to version by downloading the fleet's archive.
 func (v *View) mayFetch(id, version string) bool {
-	return ArchiveOf(&v.Run, version).Digest != "" && (id == v.Self || v.Supports(id, features.FleetRollback))
+	if ArchiveOf(&v.Run, version).Digest == "" {
+		return false
+	}
+	return id == v.Self || v.Supports(id, FeatureFleetRollback)
 }
 
-// awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive. In a
-// large fleet that takes longer than SkipTimeout. A member whose download fails reports that in Report.Lacks.
+// awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive.
 func (v *View) awaitsRollbackFetch(id string) bool {
-	r := v.Run
-	lack := v.Reports[id].Lacks
-	return r.Kind == tracking.KindRollback && v.mayFetch(id, r.Archive.Version) &&
-		!slices.Contains(v.versionsOn(id), r.Archive.Version) && (lack == nil || lack.Run != r.ID) &&
-		v.Local.WaitedFor[id] < v.Plan.Rules.MemberTimeout/4
+	target := v.Run.Archive.Version
+	if v.Run.Kind != tracking.KindRollback || !v.mayFetch(id, target) {
+		return false
+	}
+	if slices.Contains(v.versionsOn(id), target) {
+		return false // it needs no download
+	}
+	if lack := v.Reports[id].Lacks; lack != nil && lack.Run == v.Run.ID {
+		return false // its download has failed
+	}
+
+	// In a large fleet, the download takes longer than SkipTimeout.
+	return v.Local.WaitedFor[id] < v.Plan.Rules.MemberTimeout/4
 }
 
 // unattended reports whether the requester name by identifies a fleet's automatic rollback during the bake time. No
@@ -169,67 +247,101 @@ func (v *View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 
 // exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in
 // its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
-func (v *View) exemptFromMaxDown() (n int) {
+func (v *View) exemptFromMaxDown() int {
 	unattended := v.unattended(v.Run.By)
-	lost := v.wave().Lost
+	vanished := v.wave().Lost
+
+	exempt := 0
 	for _, id := range v.outage().order {
-		untouched := v.TurnResult(id) == nil && v.failure(id) == nil
-		if !v.Healthy(id) && v.Run.Turn(id) == nil && (id == lost || unattended && untouched) {
-			n++
+		if v.Healthy(id) || v.Run.Turn(id) != nil {
+			continue
+		}
+
+		hadNoTurn := v.TurnResult(id) == nil && v.failure(id) == nil
+		switch {
+		case id == vanished:
+			exempt++
+		case unattended && hadNoTurn:
+			exempt++
 		}
 	}
-	return n
+	return exempt
 }
 
-// lostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of t, which has missed its
-// heartbeats since its restart. In total it waits as long as a start may take. ok is false for any other turn, and for
-// a member that an operator has excluded.
-func (v *View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) {
-	back := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
-	if !v.Fleet || !back || !isRestarting(t) || v.Healthy(t.Member) || t.Budget == 0 || v.mayStillRestart(t) {
+// lostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of turn, which has missed its
+// heartbeats since its restart. ok is false for any other turn.
+func (v *View) lostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
+	rollsBack := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
+	if !v.Fleet || !rollsBack {
 		return 0, false
 	}
-	absent := v.Local.AbsentFor[t.Member]
-	if w := v.waitOf(t.Member); w != nil && !v.Leads() { // an estimate for the status: only the leader watches it
-		absent = max(absent, v.Now.Sub(w.Since))
+
+	id := turn.Member
+	lost := isRestarting(turn) && !v.Healthy(id) && !v.mayStillRestart(turn)
+	excluded := turn.Budget == 0 // by an operator
+	if !lost || excluded {
+		return 0, false
 	}
-	left = min(v.turnEnds(t).Sub(v.Now), max(t.Confirm, SkipTimeout)-absent)
-	if _, member := v.MemberOf(t.Member); !member {
-		left = min(left, t.Confirm-v.Local.InStateFor[t.Member])
+
+	// Only the leader times the absence. Other members estimate it for the status.
+	absentFor := v.Local.AbsentFor[id]
+	if wait := v.waitOf(id); wait != nil && !v.Leads() {
+		absentFor = max(absentFor, v.Now.Sub(wait.Since))
+	}
+
+	// Wait as long as a start may take, but not beyond the turn's timeout.
+	startTime := max(turn.Confirm, SkipTimeout)
+	left = min(startTime-absentFor, v.turnEnds(turn).Sub(v.Now))
+
+	// An evicted member is awaited only until its trial would have timed out.
+	if _, listed := v.MemberOf(id); !listed {
+		left = min(left, turn.Confirm-v.Local.InStateFor[id])
 	}
 	return max(left, 0), true
 }
 
 // endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. The rollback
-// continues without one such member. A second one counts as a failure unless the first serves again, because the
-// rollback target may be crashing them.
-func (v *View) endLostTurn(t tracking.Turn) Step {
-	w := v.wave()
-	first, member := v.MemberOf(w.Lost)
-	if returned := member && v.serves(first); w.Lost != "" && w.Lost != t.Member && !returned {
-		return v.handleFailedTurn(t, reasons.Vanished, fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
-			"as %s did before; that binary may have crashed them", t.Member, v.RunVersion(), w.Lost))
+// continues without one such member.
+func (v *View) endLostTurn(turn tracking.Turn) Step {
+	wave := v.wave()
+
+	// A second one counts as a failure unless the first serves again, because the rollback target may be crashing them.
+	if wave.Lost != "" && wave.Lost != turn.Member {
+		first, listed := v.MemberOf(wave.Lost)
+		if !listed || !v.serves(first) {
+			text := fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
+				"as %s did before; that binary may have crashed them", turn.Member, v.RunVersion(), wave.Lost)
+			return v.handleFailedTurn(turn, reasons.Vanished, text)
+		}
 	}
-	s := v.dropTurn(t.Member, "member.abandoned", "stopped sending heartbeats after its restart; no longer waited for")
+
+	step := v.dropTurn(turn.Member, "member.abandoned",
+		"stopped sending heartbeats after its restart; no longer waited for")
 	if v.Run.Kind == tracking.KindRollback {
-		w.Lost = t.Member
-		s.Run.Wave = w
+		wave.Lost = turn.Member
+		step.Run.Wave = wave
 	}
-	return s
+	return step
 }
 
 // OlderLibraryWarning returns sentences that warn of the limitations of binaries without features.FleetRollback, or "" if
 // the fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
 func (v *View) OlderLibraryWarning(staged string) string {
+	if !v.Fleet {
+		return ""
+	}
+
 	earlier := memberIDsWhere(v.Members, func(id string) bool {
-		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, features.FleetRollback)
+		hasReported := v.Reports[id].Boot != ""
+		return id != v.Self && hasReported && !v.Supports(id, FeatureFleetRollback)
 	})
 	if staged != "" {
 		earlier = slices.Insert(earlier, 0, "release "+staged)
 	}
-	if !v.Fleet || len(earlier) == 0 {
+	if len(earlier) == 0 {
 		return ""
 	}
+
 	return ". Built with an earlier version of the library: " + list(earlier, ", ") + ". " +
 		"Such a binary rolls back only to a binary that it keeps, chooses the rollback target by what members keep, " +
 		"cuts no hanging requests, stays the leader when it hangs, and cannot recover from a failed migration"

@@ -24,9 +24,14 @@ func (v *View) precedes(a, b string) bool {
 	if order, ok := version.Compare(a, b); ok {
 		return order < 0
 	}
-	i := slices.Index(v.Run.Fleet.Past, a)
-	j := slices.Index(v.Run.Fleet.Past, b)
-	return i >= 0 && (j < 0 || i < j)
+
+	// Past lists the replaced versions, oldest first. A version that it lacks counts as newer than all of them.
+	indexA := slices.Index(v.Run.Fleet.Past, a)
+	indexB := slices.Index(v.Run.Fleet.Past, b)
+	if indexA < 0 {
+		return false
+	}
+	return indexB < 0 || indexA < indexB
 }
 
 // tooOld reports whether version is too old to use the fleet's shared data, because a migration or a commit has raised
@@ -35,23 +40,30 @@ func (v *View) tooOld(version string) bool { return v.precedes(version, v.Run.Fl
 
 // Outdated returns why the local member's version must not serve clients of the fleet, or "" if it may.
 func (v *View) Outdated() string {
-	switch f, own := v.Run.Fleet, v.Local.Version; {
+	own := v.Local.Version
+	fleet := &v.Run.Fleet
+	switch {
 	case v.tooOld(own):
-		return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, own, f.Oldest)
+		return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, own, fleet.Oldest)
 	case v.Local.Withheld && v.CatchUpKind() != "":
-		return fmt.Sprintf("%s runs %s, and stays out of service until it runs %s", v.Self, own, f.Target.Version)
+		return fmt.Sprintf("%s runs %s, and stays out of service until it runs %s", v.Self, own, fleet.Target.Version)
 	}
 	return ""
 }
 
 // Unreadable returns a refusal if the rollback target to cannot read the fleet's shared data, and otherwise nil.
 func (v *View) Unreadable(to string) error {
-	if reversal.Decide(reversal.Facts{reversal.Migrated: v.tooOld(to)}, reversal.OnRequest).Allows() {
+	facts := reversal.Facts{reversal.Migrated: v.tooOld(to)}
+	if reversal.Decide(facts, reversal.OnRequest).Allows() {
 		return nil
 	}
-	return &api.Refusal{Kind: api.NotReady, Reason: reasons.DataNotReadable,
+
+	return &api.Refusal{
+		Kind:    api.NotReady,
+		Reason:  reasons.DataNotReadable,
 		Message: fmt.Sprintf("%s cannot read the shared data any more, according to %s", to, v.Run.Fleet.Oldest),
-		Remedy:  "build a newer release instead, and install that"}
+		Remedy:  "build a newer release instead, and install that",
+	}
 }
 
 // Unshared reports whether the fleet's record still lets version use the shared data, because no announced migration
@@ -59,27 +71,32 @@ func (v *View) Unreadable(to string) error {
 // fleet.
 func (v *View) Unshared(version string) bool { return !v.tooOld(version) }
 
-// noteGrant updates the fleet's version history f when a turn is granted to a member that runs version from. An upgrade
-// records its release as begun (Unfinished), and from as replaced (Past). A rollback marks the fleet's target as rolled
-// back (Undone).
-func (v *View) noteGrant(f *tracking.FleetState, from string) {
-	switch {
-	case v.Run.Kind != tracking.KindRollback:
-		f.Unfinished = withPast(f.Unfinished, v.RunVersion())
-		f.Past = withPast(f.Past, from)
-		if f.Undone == v.RunVersion() && f.Undone != f.Target.Version {
-			f.Undone = "" // the release is being reinstalled, even if this run does not finish
+// noteGrant updates the version history in fleet when a turn is granted to a member that runs version from.
+func (v *View) noteGrant(fleet *tracking.FleetState, from string) {
+	// A rollback of the fleet's target stops catch-ups to that version, even if the rollback does not finish.
+	if v.Run.Kind == tracking.KindRollback {
+		if v.Run.From == fleet.Target.Version {
+			fleet.Undone = v.Run.From
 		}
-	case v.Run.From == f.Target.Version: // stop catch-ups to this version, even if the rollback does not finish
-		f.Undone = v.Run.From
+		return
+	}
+
+	// An upgrade records its release as begun, and the member's version as replaced.
+	release := v.RunVersion()
+	fleet.Unfinished = withPast(fleet.Unfinished, release)
+	fleet.Past = withPast(fleet.Past, from)
+
+	// A release that was rolled back is being reinstalled, even if this run does not finish.
+	if fleet.Undone == release && release != fleet.Target.Version {
+		fleet.Undone = ""
 	}
 }
 
-// noteHealthy lowers the minimum version for the shared data in f to the run's release, once that has proved healthy on
-// a member. An operator who installs a release below the minimum is assumed to know better.
-func (v *View) noteHealthy(f *tracking.FleetState) {
+// noteHealthy lowers the minimum version for the shared data in fleet to the run's release, once that has proved
+// healthy on a member. An operator who installs a release below the minimum is assumed to know better.
+func (v *View) noteHealthy(fleet *tracking.FleetState) {
 	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.RunVersion()) {
-		f.Oldest = v.RunVersion()
+		fleet.Oldest = v.RunVersion()
 	}
 }
 
@@ -88,93 +105,152 @@ func withPast(past []string, version string) []string {
 	if version == "" || slices.Contains(past, version) {
 		return past
 	}
-	return append(slices.Clone(past[max(0, len(past)-maxPast+1):]), version)
+
+	excess := max(0, len(past)+1-maxPast)
+	return append(slices.Clone(past[excess:]), version)
 }
 
-// setTarget makes the release of the finished run r the fleet's target version, and updates the rollback target.
-// Members that join or return later install the target on their own, under the rules of r (Terms).
-func (v *View) setTarget(r *tracking.Run) {
-	f := &r.Fleet
-	was := r.Fleet.Target
-	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
-	f.Terms = (tracking.Terms{Of: r.ID, Chain: r.Chain(), Rules: r.Rules})
-	if r.Rules.BakeTime > 0 {
-		f.Terms.BakeEnds = v.Now.Add(r.Rules.BakeTime)
+// setTarget makes the release of the finished run the fleet's target version, and updates the rollback target. run is a
+// draft.
+func (v *View) setTarget(run *tracking.Run) {
+	// Store the rejected versions, since some follow only from the fields that change here.
+	run.Rejected = v.Rejected()
+	fleet := &run.Fleet
+	fleet.Undone = ""
+	fleet.Unfinished = nil
+
+	// Members that join or return later install the target on their own, under the rules of this run.
+	fleet.SetBy = run.ID
+	fleet.Skip = run.Overrides
+	fleet.Terms = tracking.Terms{Of: run.ID, Chain: run.Chain(), Rules: run.Rules}
+	if run.Rules.BakeTime > 0 {
+		fleet.Terms.BakeEnds = v.Now.Add(run.Rules.BakeTime)
 	}
-	clearRejection(r, r.Archive.Version)
-	f.LastGood = ArchiveOf(&v.Run, LastGood(&v.Run))
-	switch to := r.Archive.Version; {
-	case r.Kind != tracking.KindRollback:
-		f.Target, f.Past = r.Archive, withPast(f.Past, was.Version)
-		if before := v.ranBefore(to); before != "" && before != to && before != was.Version {
-			f.Before = ArchiveOf(&v.Run, before)
-			f.Before.Product = r.Archive.Product
-			f.Before.Version = before
-		} else if was.Version != to && !v.isRejected(was.Version) {
-			f.Before = was
-		} else if f.Before.Version == to {
-			f.Before = tracking.Archive{}
+
+	clearRejection(run, run.Archive.Version)
+	fleet.LastGood = ArchiveOf(&v.Run, LastGood(&v.Run))
+	if run.Kind == tracking.KindRollback {
+		setTargetAfterRollback(run)
+	} else {
+		v.setTargetAfterUpgrade(run)
+	}
+	v.noteHealthy(fleet)
+
+	// The target no longer counts as replaced.
+	isTarget := func(past string) bool { return past == fleet.Target.Version }
+	fleet.Past = slices.DeleteFunc(slices.Clone(fleet.Past), isTarget)
+}
+
+// setTargetAfterUpgrade is the part of setTarget for an upgrade.
+func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
+	fleet := &run.Fleet
+	oldTarget := fleet.Target
+	fleet.Target = run.Archive
+	fleet.Past = withPast(fleet.Past, oldTarget.Version)
+
+	// Choose the version that a rollback of the release restores.
+	release := run.Archive.Version
+	before := v.ranBefore(release)
+	switch {
+	case before != "" && before != release && before != oldTarget.Version:
+		// The members ran something other than the old target. The fleet may have no archive of that version.
+		fleet.Before = ArchiveOf(&v.Run, before)
+		fleet.Before.Product = run.Archive.Product
+		fleet.Before.Version = before
+	case oldTarget.Version != release && !v.isRejected(oldTarget.Version):
+		fleet.Before = oldTarget
+	case fleet.Before.Version == release:
+		fleet.Before = tracking.Archive{} // a release is not its own rollback target
+	}
+}
+
+// setTargetAfterRollback is the part of setTarget for a rollback.
+func setTargetAfterRollback(run *tracking.Run) {
+	fleet := &run.Fleet
+	restored := run.Archive.Version
+
+	// The target stays if the rollback undid an upgrade that had stopped halfway.
+	if restored != fleet.Target.Version {
+		// Prefer a stored archive, because the record of a rollback names none.
+		switch restored {
+		case fleet.Before.Version:
+			fleet.Target = fleet.Before
+		case fleet.LastGood.Version:
+			fleet.Target = fleet.LastGood
+		default:
+			fleet.Target = run.Archive
 		}
-	case to == was.Version: // the rollback undid an upgrade that had stopped halfway
-	case to == f.Before.Version:
-		f.Target = f.Before
-		f.Before = tracking.Archive{}
-	case to == f.LastGood.Version:
-		f.Target = f.LastGood
-		f.Before = tracking.Archive{}
-	default:
-		f.Target = r.Archive
-		f.Before = tracking.Archive{}
+		fleet.Before = tracking.Archive{}
 	}
-	if r.Kind == tracking.KindRollback && r.From != f.Target.Version {
-		f.Undone = r.From
+
+	if run.From != fleet.Target.Version {
+		fleet.Undone = run.From
 	}
-	v.noteHealthy(f)
-	f.Past = slices.DeleteFunc(slices.Clone(f.Past), func(past string) bool { return past == f.Target.Version })
 }
 
 // StoresOnly reports whether an uploaded archive of version should only be put in the fleet's store, for members that
-// catch up or roll back, rather than staged for an upgrade. That is so if it is the fleet's current or previous
-// version, and a member would refuse it as a downgrade: counter, its release number, is below the lowest that the
-// member accepts (Floor). ownFloor is that limit for the local member.
+// catch up or roll back, rather than staged for an upgrade. counter is its release number, and ownFloor the lowest one
+// that the local member accepts.
 func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
-	if !v.Fleet || UnderWay(&v.Run) || v.Run.GoesBack() || v.WithStored(tracking.Archive{Version: version}) == nil {
+	if !v.Fleet || UnderWay(&v.Run) || v.Run.GoesBack() {
 		return false
 	}
-	return counter < ownFloor || v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
+
+	// It must be the fleet's current or previous version.
+	if v.WithStored(tracking.Archive{Version: version}) == nil {
+		return false
+	}
+
+	// Some member must be going to refuse it as a downgrade.
+	if counter < ownFloor {
+		return true
+	}
+	return v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
 }
 
-// WithStored returns a copy of the run that records a, an archive supplied by an operator, for the fleet's target
-// version or the version before it, so that members can download it to catch up or roll back. It returns nil if a has
-// another version, or one that was rolled back or that a commit has ruled out.
-func (v *View) WithStored(a tracking.Archive) *tracking.Run {
-	r := v.Draft()
-	f := &r.Fleet
-	known := append([]string{Before(r.Ran, f.Target.Version)}, f.Past[:min(len(f.Past), 1)]...)
-	i := slices.IndexFunc(known, func(k string) bool { return version.Same(k, a.Version) })
-	r.Waiting = v.Run.Waiting
-	switch {
-	case a.Version == "":
+// WithStored returns a copy of the run that records archive, which an operator has supplied, for the fleet's target
+// version or the version before it, so that members can download it to catch up or roll back. It returns nil if archive
+// has another version, or one that was rolled back or that a commit has ruled out.
+func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
+	if archive.Version == "" {
 		return nil
-	case version.Same(a.Version, f.Target.Version):
-		a.Version = f.Target.Version // as its binary spells it
-		f.Target = a
-	case version.Same(a.Version, f.Before.Version):
-		a.Version = f.Before.Version
-		f.Before = a
-	case version.Same(a.Version, LastGood(&r)):
-		a.Version = r.LastGood
-		f.LastGood = a
-	case f.Before.Version == "" && i >= 0: // older library versions do not record the fleet's first version
-		a.Version = known[i]
-		f.Before = a
+	}
+
+	run := v.Draft()
+	run.Waiting = v.Run.Waiting
+	fleet := &run.Fleet
+
+	// Find the archive's place. It takes the version that is on record, which is how its binary spells it.
+	switch {
+	case version.Same(archive.Version, fleet.Target.Version):
+		archive.Version = fleet.Target.Version
+		fleet.Target = archive
+	case version.Same(archive.Version, fleet.Before.Version):
+		archive.Version = fleet.Before.Version
+		fleet.Before = archive
+	case version.Same(archive.Version, LastGood(&run)):
+		archive.Version = run.LastGood
+		fleet.LastGood = archive
+	case fleet.Before.Version == "":
+		// Older library versions do not record the fleet's first version, so look for it in the histories.
+		candidates := []string{Before(run.Ran, fleet.Target.Version)}
+		if len(fleet.Past) > 0 {
+			candidates = append(candidates, fleet.Past[0])
+		}
+		i := slices.IndexFunc(candidates, func(known string) bool { return version.Same(known, archive.Version) })
+		if i < 0 {
+			return nil
+		}
+		archive.Version = candidates[i]
+		fleet.Before = archive
 	default:
 		return nil
 	}
-	if !v.usable(a.Version) {
+
+	if !v.usable(archive.Version) {
 		return nil
 	}
-	return &r
+	return &run
 }
 
 // NeededArchives returns the digests of the archives that a member of a fleet may still have to fetch.
@@ -186,7 +262,8 @@ func NeededArchives(r *tracking.Run) []string {
 // Halt records in r that the local member has detected lost database commits, which stops all restarts until an
 // operator resumes.
 func (v *View) Halt(r *tracking.Run) {
-	r.Fleet.Halted = "the record has lost commits, as " + cmp.Or(v.Self, "a member") + " has detected"
+	witness := cmp.Or(v.Self, "a member")
+	r.Fleet.Halted = "the record has lost commits, as " + witness + " has detected"
 	r.Fleet.HaltedAt = v.Now
 	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; no member restarts until an operator resumes")
 }
@@ -197,8 +274,11 @@ func (v *View) halted() *tracking.Waiting {
 		return nil
 	}
 	return &tracking.Waiting{
-		Reason: reasons.CommitsLost, Since: v.Run.Fleet.HaltedAt, Message: v.Run.Fleet.Halted + "; no member is upgraded or catches up",
-		Do: "check that the status shows the run and versions that you expect, and repeat any lost commands; then resume",
+		Reason:  reasons.CommitsLost,
+		Since:   v.Run.Fleet.HaltedAt,
+		Message: v.Run.Fleet.Halted + "; no member is upgraded or catches up",
+		Do: "check that the status shows the run and versions that you expect, and repeat any lost commands; " +
+			"then resume",
 	}
 }
 
@@ -207,14 +287,21 @@ func (v *View) StatusFleet() *api.StatusFleet {
 	if !v.Fleet {
 		return nil
 	}
-	f := v.Run.Fleet
-	s := &api.StatusFleet{Target: f.Target.Version, Oldest: f.Oldest, MinAvailable: v.MinAvailable,
-		CatchingUp: append([]string{}, v.slots()...), LostRollback: v.DueRollback().Version}
-	if v.isRejected(s.Target) {
-		s.Target = ""
+
+	fleet := &v.Run.Fleet
+	status := &api.StatusFleet{
+		Oldest:       fleet.Oldest,
+		MinAvailable: v.MinAvailable,
+		CatchingUp:   append([]string{}, v.slots()...), // never nil
+		LostRollback: v.DueRollback().Version,
 	}
-	if len(v.limitHistory()) > 1 && v.outageAfterMigration() {
-		s.Migration = f.Oldest
+	if !v.isRejected(fleet.Target.Version) {
+		status.Target = fleet.Target.Version
 	}
-	return s
+
+	retractable := len(v.limitHistory()) > 1
+	if retractable && v.outageAfterMigration() {
+		status.Migration = fleet.Oldest
+	}
+	return status
 }

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -16,30 +15,44 @@ import (
 
 // StatusWaves returns the waves section of the status, or nil if the run has no rollout settings or has not begun.
 func (v *View) StatusWaves() *api.Waves {
-	if v.rollout() == (tracking.Rollout{}) || v.Run.Started.IsZero() || v.Run.Status == tracking.None {
+	if v.rollout() == (tracking.Rollout{}) {
 		return nil
 	}
+	if v.Run.Started.IsZero() || v.Run.Status == tracking.None {
+		return nil
+	}
+
+	wave := v.wave()
+	working := v.Run.Status == tracking.Working
+
+	// Before the first wave, checks may be missing, so it is too early to tell whether members go one at a time.
 	serial := ""
-	w := v.wave()
-	if v.InWaves() && v.Run.Status == tracking.Working && w.Number > 0 { // earlier, checks may be missing
+	if working && v.InWaves() && wave.Number > 0 {
 		serial = v.serialReason()
 	}
-	f := v.forecast(v.Run.Rules, w, v.due(), serial)
-	f.Failed = failedMembers(w)
-	if v.Run.Status != tracking.Working {
-		f.Left = 0
+
+	waves := v.forecast(v.Run.Rules, wave, v.due(), serial)
+	waves.Failed = failedMembers(wave)
+	if !working {
+		waves.Left = 0
 	}
-	return f
+	return waves
 }
 
 // due returns the members whose turn is still to come, or in flight.
 func (v *View) due() []string {
 	engaged := v.inTurnOrFailed()
 	return memberIDsWhere(v.Participants(), func(id string) bool {
-		if t := v.Run.Turn(id); engaged[id] {
-			return t != nil && t.State != tracking.Accepted && t.State != tracking.TurnFailed
+		if engaged[id] {
+			turn := v.Run.Turn(id)
+			return turn != nil && turn.State != tracking.Accepted && turn.State != tracking.TurnFailed
 		}
-		return v.Run.Status != tracking.Finished && !v.Finished(id) && (!v.Fleet || v.Healthy(id))
+		if v.Run.Status == tracking.Finished || v.Finished(id) {
+			return false
+		}
+
+		skipped := v.Fleet && !v.Healthy(id)
+		return !skipped
 	})
 }
 
@@ -49,112 +62,208 @@ func (v *View) PlanWaves(rules tracking.Rules, due []string, serial string) *api
 	if rules.Rollout == (tracking.Rollout{}) {
 		return nil
 	}
-	due = slices.DeleteFunc(slices.Clone(due), func(id string) bool { return v.Fleet && !v.Healthy(id) })
+
+	skipped := func(id string) bool { return v.Fleet && !v.Healthy(id) }
+	due = slices.DeleteFunc(slices.Clone(due), skipped)
 	return v.forecast(rules, tracking.Wave{}, due, serial)
 }
 
-// forecast predicts the wave sizes, concurrency and remaining time of a run that has reached wave w. due lists the
+// forecast predicts the wave sizes, concurrency and remaining time of a run that has reached wave. due lists the
 // remaining members, including those with an active turn. serial, if not empty, is the reason why members must go one
 // at a time. The result is shown in plans and in the status.
-func (v *View) forecast(rules tracking.Rules, w tracking.Wave, due []string, serial string) *api.Waves {
-	r := rules.Rollout
-	all := len(v.Participants())
-	f := &api.Waves{Rollout: r, Sizes: []int{}, Current: w.Number}
-	var others, voters, leaders int
-	zones := map[string]int{}
+func (v *View) forecast(rules tracking.Rules, wave tracking.Wave, due []string, serial string) *api.Waves {
+	settings := rules.Rollout
+	remaining := v.groupRemaining(due)
+	waves := &api.Waves{Rollout: settings, Current: wave.Number}
+
+	concurrency, limitedBy := v.maxConcurrent(rules)
+	if serial != "" && settings.Waves != "" {
+		concurrency = 1
+		waves.Notes = append(waves.Notes, "one member at a time: "+serial)
+	}
+
+	// The leader follows the other members, in a wave of its own.
+	coming := v.predictWaves(settings, wave, remaining, concurrency)
+	waves.Sizes = append(v.pastWaveSizes(settings, wave), coming.sizes...)
+	for range remaining.leaders {
+		waves.Sizes = append(waves.Sizes, 1)
+	}
+	waves.AtOnce = min(concurrency, max(coming.largestGroup, len(v.Run.Turns)))
+
+	// Explain what slows the run down.
+	if serial == "" && coming.largestGroup > concurrency {
+		waves.Notes = append(waves.Notes, fmt.Sprintf("at most %d at a time: %s", concurrency, limitedBy))
+	}
+	if serial == "" && remaining.voters > 0 && settings.Waves != "" {
+		waves.Notes = append(waves.Notes, "voters are upgraded one at a time, after the other members")
+	}
+	if withoutZone := remaining.zones[""]; settings.ByZone && withoutZone > 0 {
+		subject := humanize.Count(withoutZone, "member has", "members have")
+		waves.Notes = append(waves.Notes, subject+" no zone; members without a zone count as one zone")
+	}
+
+	// A round takes as long as one turn. Voters and the leader need one each, and a change of zone may split one.
+	rounds := coming.rounds + remaining.voters + remaining.leaders
+	if settings.ByZone && waves.AtOnce > 1 {
+		rounds += max(0, len(remaining.zones)-1)
+	}
+	waves.Left = time.Duration(rounds) * v.turnTime(rules)
+	return waves
+}
+
+// remainingMembers counts the members that a run has yet to upgrade, by how they are scheduled.
+type remainingMembers struct {
+	leaders int            // the leader, if it has no turn yet
+	voters  int            // members that the quorum depends on, which go one at a time
+	others  int            // members that may go together
+	zones   map[string]int // the others, by zone
+}
+
+// groupRemaining counts the members in due.
+func (v *View) groupRemaining(due []string) remainingMembers {
+	remaining := remainingMembers{zones: map[string]int{}}
 	for _, id := range due {
 		switch {
 		case v.isLeader(id) && v.Run.Turn(id) == nil:
-			leaders++
+			remaining.leaders++
 		case v.holdsQuorum(id):
-			voters++
+			remaining.voters++
 		default:
-			others++
-			zones[v.zoneOf(id)]++
+			remaining.others++
+			remaining.zones[v.zoneOf(id)]++
 		}
 	}
-	width, why := v.maxConcurrent(rules)
-	if serial != "" && r.Waves != "" {
-		width = 1
-		f.Notes = append(f.Notes, "one member at a time: "+serial)
+	return remaining
+}
+
+// pastWaveSizes estimates the sizes of the waves before current. The result is never nil.
+func (v *View) pastWaveSizes(settings tracking.Rollout, current tracking.Wave) []int {
+	participants := len(v.Participants())
+
+	// Distribute the members whose turns were in those waves.
+	left := v.countUpgraded(v.Members) + len(current.Failed) - current.Ended
+	sizes := []int{}
+	for number := 1; number < current.Number; number++ {
+		planned := rollout.Size(settings, number, participants)
+		size := max(1, min(planned, left))
+		sizes = append(sizes, size)
+		left -= size
 	}
-	had := v.countUpgraded(v.Members) + len(w.Failed) - w.Ended // members whose turns were in earlier waves
-	for number := 1; number < w.Number; number++ {
-		size := max(1, min(rollout.Size(r, number, all), had))
-		f.Sizes = append(f.Sizes, size)
-		had = had - size
-	}
-	rounds := voters + leaders
-	largest := 1
-	for number, left := max(w.Number, 1), others+voters; left > 0 || number == w.Number; number++ {
-		size := rollout.Size(r, number, all)
+	return sizes
+}
+
+// A wavePrediction describes the current wave and those that follow, without the leader's.
+type wavePrediction struct {
+	sizes        []int
+	rounds       int // batches of concurrent turns, not counting the turns of voters
+	largestGroup int // the most members of one wave that could go together, and at least 1
+}
+
+// predictWaves distributes the remaining members over the current wave and those that follow. At most concurrency turns
+// are active at a time.
+func (v *View) predictWaves(
+	settings tracking.Rollout, current tracking.Wave, remaining remainingMembers, concurrency int,
+) wavePrediction {
+	participants := len(v.Participants())
+	prediction := wavePrediction{largestGroup: 1}
+
+	// The current wave is listed even if no member is left for it.
+	left := remaining.others + remaining.voters
+	for number := max(current.Number, 1); left > 0 || number == current.Number; number++ {
+		planned := rollout.Size(settings, number, participants)
 		ended := 0
-		if number == w.Number {
-			size = w.Size
-			ended = w.Ended
+		if number == current.Number {
+			planned = current.Size
+			ended = current.Ended
 		}
-		size = max(0, min(size-ended, left))
-		together := min(size, max(0, left-voters))
-		rounds = rounds + (together+width-1)/width
-		largest = max(largest, together)
-		f.Sizes = append(f.Sizes, ended+size)
-		left = left - size
+		turns := max(0, min(planned-ended, left))
+		prediction.sizes = append(prediction.sizes, ended+turns)
+
+		// Voters come last, so the wave takes the other members first.
+		othersLeft := max(0, left-remaining.voters)
+		group := min(turns, othersLeft)
+		prediction.rounds += (group + concurrency - 1) / concurrency // rounded up
+		prediction.largestGroup = max(prediction.largestGroup, group)
+
+		left -= turns
 	}
-	f.Sizes = append(f.Sizes, slices.Repeat([]int{1}, leaders)...)
-	f.AtOnce = min(width, max(largest, len(v.Run.Turns)))
-	if largest > width && serial == "" {
-		f.Notes = append(f.Notes, fmt.Sprintf("at most %d at a time: %s", width, why))
-	}
-	if voters > 0 && r.Waves != "" && serial == "" {
-		f.Notes = append(f.Notes, "voters are upgraded one at a time, after the other members")
-	}
-	if r.ByZone && zones[""] > 0 {
-		f.Notes = append(f.Notes, humanize.Count(zones[""], "member has", "members have")+" no zone; members without a zone count as one zone")
-	}
-	if r.ByZone && f.AtOnce > 1 {
-		rounds += max(0, len(zones)-1)
-	}
-	f.Left = time.Duration(rounds) * v.turnTime(rules)
-	return f
+	return prediction
 }
 
 // maxConcurrent returns how many concurrent turns the limits allow, given the members that are healthy now. why names
 // the tightest limit.
-func (v *View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string) {
-	down := len(memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }))
-	spare := math.MaxInt
-	least := v.MinAvailable
-	if i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter }); i >= 0 && !v.Fleet {
-		least = v.Members[i].MinAvailable
+func (v *View) maxConcurrent(rules tracking.Rules) (turns int, why string) {
+	downWithoutTurn := func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }
+	down := len(memberIDsWhere(v.Members, downWithoutTurn))
+
+	// Outside fleets, the voters carry the minimum.
+	minAvailable := v.MinAvailable
+	firstVoter := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter })
+	if !v.Fleet && firstVoter >= 0 {
+		minAvailable = v.Members[firstVoter].MinAvailable
 	}
-	if voters, _ := v.Voters(); v.quorumless() && !rules.AllowOutage {
-		spare = voters - down - least
+
+	byMinAvailable := math.MaxInt
+	if v.quorumless() && !rules.AllowOutage {
+		voters, _ := v.Voters()
+		byMinAvailable = voters - down - minAvailable
 	}
-	allowed := rollout.MaxDown(rules.Rollout, len(v.Members)) - down
-	switch maxConcurrent = min(rollout.MaxInFlight, spare, allowed); maxConcurrent {
-	case allowed:
+	byMaxDown := rollout.MaxDown(rules.Rollout, len(v.Members)) - down
+
+	tightest := min(byMaxDown, byMinAvailable, rollout.MaxInFlight)
+	switch tightest {
+	case byMaxDown:
 		why = "max-down is " + rules.Rollout.MaxDown
 		if down > 0 {
 			why += ", and " + humanize.Count(down, "member does", "members do") + " not answer"
 		}
-	case spare:
-		why = fmt.Sprintf("%d servers must stay available", least)
+	case byMinAvailable:
+		why = fmt.Sprintf("%d servers must stay available", minAvailable)
 	default:
 		why = "a run cannot upgrade more members at once"
 	}
-	return max(1, maxConcurrent), why
+	return max(1, tightest), why
 }
 
 // turnTime estimates the duration of a turn: the mean of this run's turns, or else of the members' last turns, and at
 // least MinHealthy.
 func (v *View) turnTime(rules tracking.Rules) time.Duration {
-	var sum, turns [2]time.Duration // index 0 is for this run, 1 for earlier runs
-	for _, m := range v.Members {
-		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID {
-			sum[0], turns[0] = sum[0]+w.Took, turns[0]+1
-		} else if w != nil {
-			sum[1], turns[1] = sum[1]+w.Took, turns[1]+1
+	var thisRun, earlierRuns meanDuration
+	for _, member := range v.Members {
+		lastTurn := v.Reports[string(member.ID)].Last
+		if lastTurn == nil {
+			continue
+		}
+
+		if lastTurn.Run == v.Run.ID {
+			thisRun.add(lastTurn.Took)
+		} else {
+			earlierRuns.add(lastTurn.Took)
 		}
 	}
-	return max(cmp.Or(sum[0]/max(1, turns[0]), sum[1]/max(1, turns[1])), rules.MinHealthy)
+
+	estimate := thisRun.value()
+	if estimate == 0 {
+		estimate = earlierRuns.value()
+	}
+	return max(estimate, rules.MinHealthy)
+}
+
+// A meanDuration accumulates durations for their mean.
+type meanDuration struct {
+	sum   time.Duration
+	count int
+}
+
+func (m *meanDuration) add(d time.Duration) {
+	m.sum += d
+	m.count++
+}
+
+// value returns the mean, or 0 if nothing was added.
+func (m *meanDuration) value() time.Duration {
+	if m.count == 0 {
+		return 0
+	}
+	return m.sum / time.Duration(m.count)
 }

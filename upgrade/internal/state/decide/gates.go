@@ -23,32 +23,46 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.checkLimits(GateAdmission, member)
 	}
-	// A member that has stalled is up, whatever the membership reports. It counts as down only for the quorum.
-	mayPass := v.Run.Kind == tracking.KindRollback || v.stalled(member)
+
+	// A member that has stalled is up, whatever the membership reports. It counts as down only for the quorum, in a
+	// rollback or if member has stalled too.
+	ignoresStalled := v.Run.Kind == tracking.KindRollback || v.stalled(member)
 	unhealthy := slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
-		return v.Run.Turn(id) != nil || mayPass && v.stalled(id)
-	})
-	who := nameMembers(unhealthy)
-	if len(unhealthy) == 0 && !v.Healthy(member) && !v.stalled(member) {
-		unhealthy = []string{member}
-		who = "it"
-	}
-	if len(unhealthy) > 0 {
-		return &tracking.Waiting{
-			Gate: GateAdmission, Reason: reasons.MemberUnhealthy, Member: member, Because: unhealthy[:min(len(unhealthy), namedAll)],
-			Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gatedVerb(), who),
-			Do:      "bring it back; the upgrade then continues automatically",
+		if v.Run.Turn(id) != nil {
+			return true // the limits count it as down
 		}
+		return ignoresStalled && v.stalled(id)
+	})
+	if len(unhealthy) > 0 {
+		return v.unhealthyAtAdmission(member, unhealthy, nameMembers(unhealthy))
+	}
+
+	if !v.Healthy(member) && !v.stalled(member) {
+		return v.unhealthyAtAdmission(member, []string{member}, "it")
 	}
 	return v.checkLimits(GateAdmission, member)
 }
 
+// unhealthyAtAdmission returns the wait reason for member, which gets no turn because of the members in unhealthy. The
+// message calls them who.
+func (v *View) unhealthyAtAdmission(member string, unhealthy []string, who string) *tracking.Waiting {
+	return &tracking.Waiting{
+		Gate:    GateAdmission,
+		Reason:  reasons.MemberUnhealthy,
+		Member:  member,
+		Because: unhealthy[:min(len(unhealthy), namedAll)],
+		Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gatedVerb(), who),
+		Do:      "bring it back; the upgrade then continues automatically",
+	}
+}
+
 // gatedVerb returns the verb for messages about a gate: "upgraded", "restarted" or "allowed to stop".
 func (v *View) gatedVerb() string {
-	switch r := v.Run.Restart; {
-	case !r.InProgress(), v.Run.Status == tracking.Working:
+	restart := v.Run.Restart
+	switch {
+	case !restart.InProgress() || v.Run.Status == tracking.Working:
 		return "upgraded"
-	case r.Drain:
+	case restart.Drain:
 		return "allowed to stop"
 	}
 	return "restarted"
@@ -66,125 +80,201 @@ func (v *View) unhealthyExcept(member string) []string {
 }
 
 // quorumWithout returns a wait reason if restarting member would cost the cluster its quorum or minimum availability,
-// and otherwise nil. A standalone server always passes, because its outage was announced. An outage that the operator
-// has allowed passes too, but outside fleets only while no other member is down.
+// and otherwise nil.
 func (v *View) quorumWithout(gate, member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
 	}
 	if v.Standalone() {
-		return nil
+		return nil // its outage was announced
 	}
+
 	err := cluster.SafeToStop(v.Members, cluster.MemberID(member))
-	if err == nil || v.Plan.Rules.AllowOutage && len(v.unhealthyExcept(member)) == 0 {
+	if err == nil {
 		return nil
 	}
+
+	// An outage that the operator has allowed passes too, but only while no other member is down.
 	unhealthy := v.unhealthyExcept(member)
-	w := &tracking.Waiting{
-		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Message: err.Error(), Because: unhealthy[:min(len(unhealthy), namedAll)],
-		Do: "bring the other members back; the upgrade then continues automatically",
+	if v.Plan.Rules.AllowOutage && len(unhealthy) == 0 {
+		return nil
 	}
-	if len(w.Because) == 0 && len(v.Plan.Forgotten) > 0 {
-		w.Do += "; or, if your clients can wait while " + member + " restarts, retry" + forgetFlags(v.Plan.Forgotten) + " --allow-outage"
+
+	remedy := "bring the other members back; the upgrade then continues automatically"
+	if len(unhealthy) == 0 && len(v.Plan.Forgotten) > 0 { // only excluded members are missing
+		retry := "retry" + forgetFlags(v.Plan.Forgotten) + " --allow-outage"
+		remedy += "; or, if your clients can wait while " + member + " restarts, " + retry
 	}
-	return w
+	return &tracking.Waiting{
+		Gate:    gate,
+		Reason:  reasons.QuorumAtRisk,
+		Member:  member,
+		Because: unhealthy[:min(len(unhealthy), namedAll)],
+		Message: err.Error(),
+		Do:      remedy,
+	}
 }
 
-// preRestartGate answers the restart request in t from the current state of the cluster. It permits the restart, or
+// preRestartGate answers the restart request in turn from the current state of the cluster. It permits the restart, or
 // records why the member must wait.
-func (v *View) preRestartGate(t tracking.Turn) Step {
+func (v *View) preRestartGate(turn tracking.Turn) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{} // the member releases its turn itself
 	}
-	text := "restarting into " + v.TargetVersion(t.Member)
-	if v.isLeader(t.Member) && !v.Standalone() {
-		if w := v.waitOf(t.Member); w != nil && w.Reason == reasons.HandOverRefused {
-			// Keep the more specific reason; two would overwrite each other forever.
+
+	// The leader transfers leadership before it restarts, if that is possible.
+	asLeader := v.isLeader(turn.Member) && !v.Standalone()
+	if asLeader {
+		// Keep the more specific reason of a failed transfer; two would overwrite each other forever.
+		if wait := v.waitOf(turn.Member); wait != nil && wait.Reason == reasons.HandOverRefused {
 			return Step{Wait: v.nextTurnDeadline()}
 		}
-		if !v.mayRestartAsLeader(t) {
+		if !v.mayRestartAsLeader(turn) {
 			return v.recordWait(&tracking.Waiting{
-				Gate: GatePreRestart, Reason: reasons.LeaderGoesLast, Member: t.Member,
-				Message: t.Member + " is the leader; it restarts after another member takes over",
+				Gate:    GatePreRestart,
+				Reason:  reasons.LeaderGoesLast,
+				Member:  turn.Member,
+				Message: turn.Member + " is the leader; it restarts after another member takes over",
 				Do:      "nothing; it transfers leadership automatically",
 			})
 		}
+	}
+
+	if wait := v.checkLimits(GatePreRestart, turn.Member); wait != nil {
+		return v.recordWait(wait)
+	}
+
+	text := "restarting into " + v.TargetVersion(turn.Member)
+	if asLeader {
 		text += " while it is the leader: leadership cannot be transferred here"
 	}
-	if w := v.checkLimits(GatePreRestart, t.Member); w != nil {
-		return v.recordWait(w)
-	}
-	return v.TurnStep(t.Member, tracking.Restarting, text, func(n *tracking.Turn) {
-		n.Answer = n.Asked
-		n.To = ""
+	return v.TurnStep(turn.Member, tracking.Restarting, text, func(next *tracking.Turn) {
+		next.Answer = next.Asked // this is the permission
+		next.To = ""
 	})
 }
 
-// mayRestartAsLeader reports whether the member of t may restart without transferring leadership, because the backend
-// does not support that or there is no other voter. All other members must be done. Only the leader itself knows, so
-// the result is false on other members.
-//
-// A fleet's leader waits neither for an unreachable successor nor for skipped members.
-func (v *View) mayRestartAsLeader(t tracking.Turn) bool {
-	if v.Fleet {
-		return t.Member == v.Self && (v.Local.TransferUnsupported || len(v.successors(t.Member)) == 0)
+// mayRestartAsLeader reports whether the member of turn may restart without transferring leadership, because the
+// backend does not support that or there is no other voter. Only the leader itself knows, so the result is false on
+// other members.
+func (v *View) mayRestartAsLeader(turn tracking.Turn) bool {
+	if turn.Member != v.Self {
+		return false
 	}
-	onlyVoter := !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != t.Member })
-	return t.Member == v.Self && (v.Local.TransferUnsupported || onlyVoter) && v.othersDone(t.Member)
+
+	// A fleet's leader waits neither for an unreachable successor nor for skipped members.
+	if v.Fleet {
+		return v.Local.TransferUnsupported || len(v.successors(v.Self)) == 0
+	}
+
+	// Any other leader restarts only after all other members.
+	isOtherVoter := func(m cluster.Member) bool { return m.Voter && string(m.ID) != v.Self }
+	cannotTransfer := v.Local.TransferUnsupported || !slices.ContainsFunc(v.Members, isOtherVoter)
+	return cannotTransfer && v.othersDone(v.Self)
 }
 
 // reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.
 const reportOverdue = 10 * time.Second
 
-// healthGate accepts the restarted member of t once its new process has been continuously healthy for MinHealthy. Until
-// then, it records what the turn waits for. It fails the turn if the member runs the wrong binary.
-func (v *View) healthGate(t tracking.Turn) Step {
-	e := v.Reports[t.Member].Rejoin
-	switch {
-	case !v.hasRejoinReport(t):
+// healthGate accepts the restarted member of turn once its new process has been continuously healthy for MinHealthy.
+// Until then, it records what the turn waits for. It fails the turn if the member runs the wrong binary.
+func (v *View) healthGate(turn tracking.Turn) Step {
+	if !v.hasRejoinReport(turn) {
 		return Step{Wait: v.nextTurnDeadline()}
-	case !v.Healthy(t.Member):
-		return v.recordWait(&tracking.Waiting{
-			Gate: GateHealth, Reason: reasons.NotBackYet, Member: t.Member,
-			Message: t.Member + " restarted, and then stopped answering",
-			Do:      "look at the log of " + t.Member,
-		})
-	case e.Boot == t.OldBoot || e.Program != t.Digest:
-		return v.handleFailedTurn(t, reasons.WrongDigest,
-			fmt.Sprintf("%s restarted, but is not running the binary that this run installs", t.Member))
-	case e.Trouble != "":
-		return v.recordWait(&tracking.Waiting{
-			Gate: GateHealth, Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
-			Do: "look at the log of " + t.Member,
-		})
-	case !e.AnalyzedUntil.IsZero() && (t.Canary || e.Awaits != "" || v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy):
-		return v.recordWait(analysisWait(t, e))
-	case e.Soaking && !v.Fleet && v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy+reportOverdue:
-		return v.recordWait(unconfirmedWait(t.Member, "has not reported the end of its trial, and may be stuck"))
-	case v.Local.HealthyFor[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
-		return v.recordWait(&tracking.Waiting{
-			Gate: GateHealth, Reason: reasons.Soaking, Member: t.Member,
-			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", t.Member, formatDuration(v.Plan.Rules.MinHealthy)),
-			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.HealthyFor[t.Member]), Owner: "when it is accepted, if it stays healthy",
-			Do: "nothing",
-		})
-	case v.Local.Unconfirmed[t.Member] != "":
-		return v.recordWait(unconfirmedWait(t.Member, v.Local.Unconfirmed[t.Member]))
 	}
-	healthy := v.Plan.Rules.MinHealthy
-	result := ""
-	if a := v.analysisOf(t.Member); a != nil {
-		healthy = max(healthy, v.Local.HealthyFor[t.Member].Truncate(time.Second))
-		if a.Verdict == tracking.VerdictDegraded {
-			result = " by its health checks, but " + a.Version + " " + a.Text
-		} else if a.Verdict != tracking.VerdictPending {
-			result = "; " + a.Version + " " + a.Text
+
+	id := turn.Member
+	if !v.Healthy(id) {
+		return v.recordWait(&tracking.Waiting{
+			Gate:    GateHealth,
+			Reason:  reasons.NotBackYet,
+			Member:  id,
+			Message: id + " restarted, and then stopped answering",
+			Do:      "look at the log of " + id,
+		})
+	}
+
+	rejoin := v.Reports[id].Rejoin
+	if rejoin.Boot == turn.OldBoot || rejoin.Program != turn.Digest {
+		text := id + " restarted, but is not running the binary that this run installs"
+		return v.handleFailedTurn(turn, reasons.WrongDigest, text)
+	}
+	if rejoin.Trouble != "" {
+		return v.recordWait(&tracking.Waiting{
+			Gate:    GateHealth,
+			Reason:  rejoin.Reason,
+			Member:  id,
+			Message: id + " " + rejoin.Trouble,
+			Do:      "look at the log of " + id,
+		})
+	}
+
+	if wait := v.healthyTrialWait(turn, rejoin); wait != nil {
+		return v.recordWait(wait)
+	}
+
+	step := v.TurnStep(id, tracking.Accepted, v.acceptanceText(id), nil)
+	v.noteHealthy(&step.Run.Fleet)
+	v.endInWave(&step.Run)
+	return step
+}
+
+// healthyTrialWait returns why the trial in turn continues although its binary is healthy, or nil if it has passed.
+func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting {
+	id := turn.Member
+	minHealthy := v.Plan.Rules.MinHealthy
+	healthyFor := v.Local.HealthyFor[id]
+	healthyLongEnough := healthyFor >= minHealthy
+
+	// Canary analysis may prolong the trial. In an ordinary turn, it is named only once MinHealthy has passed.
+	analyzing := !rejoin.AnalyzedUntil.IsZero()
+	namesAnalysis := turn.Canary || rejoin.Awaits != "" || healthyLongEnough
+	if analyzing && namesAnalysis {
+		return analysisWait(turn, rejoin)
+	}
+
+	// Both the coordinator and the member must have seen the binary healthy for long enough.
+	if rejoin.Soaking && !v.Fleet && healthyFor >= minHealthy+reportOverdue {
+		return unconfirmedWait(id, "has not reported the end of its trial, and may be stuck")
+	}
+	if rejoin.Soaking || !healthyLongEnough {
+		return &tracking.Waiting{
+			Gate:    GateHealth,
+			Reason:  reasons.Soaking,
+			Member:  id,
+			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", id, formatDuration(minHealthy)),
+			Until:   v.Now.Add(minHealthy - healthyFor),
+			Owner:   "when it is accepted, if it stays healthy",
+			Do:      "nothing",
 		}
 	}
-	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was healthy for "+formatDuration(healthy)+result, nil)
-	v.noteHealthy(&s.Run.Fleet)
-	v.endInWave(&s.Run)
-	return s
+
+	// The member was just asked to confirm its progress, and did not.
+	if why := v.Local.Unconfirmed[id]; why != "" {
+		return unconfirmedWait(id, why)
+	}
+	return nil
+}
+
+// acceptanceText returns the transcript line for a member that has passed its trial, with any canary verdict.
+func (v *View) acceptanceText(id string) string {
+	const prefix = "accepted, was healthy for "
+
+	result := v.analysisOf(id)
+	if result == nil {
+		return prefix + formatDuration(v.Plan.Rules.MinHealthy)
+	}
+
+	// The analysis may have prolonged the trial.
+	healthyFor := max(v.Plan.Rules.MinHealthy, v.Local.HealthyFor[id].Truncate(time.Second))
+	text := prefix + formatDuration(healthyFor)
+	switch result.Verdict {
+	case tracking.VerdictPending:
+		return text
+	case tracking.VerdictDegraded:
+		return text + " by its health checks, but " + result.Version + " " + result.Text
+	}
+	return text + "; " + result.Version + " " + result.Text
 }
 
 // Healthy reports whether the membership lists id as healthy. The local member counts as healthy if it is listed, unless
@@ -200,9 +290,13 @@ func (v *View) isHealthy(m cluster.Member) bool {
 	return m.Healthy || isSelfInService
 }
 
-// hasRejoinReport reports whether the new process of the member of t has reported its health for this attempt. The
-// comparisons rule out a report left from an earlier run, attempt or process.
-func (v *View) hasRejoinReport(t tracking.Turn) bool {
-	e := v.Reports[t.Member].Rejoin
-	return e != nil && e.Run == v.Run.ID && e.Attempt == t.Attempt && e.Boot == t.NewBoot
+// hasRejoinReport reports whether the new process of the member of turn has reported its health for this attempt.
+func (v *View) hasRejoinReport(turn tracking.Turn) bool {
+	rejoin := v.Reports[turn.Member].Rejoin
+	if rejoin == nil {
+		return false
+	}
+
+	// Rule out a report left from an earlier run, attempt or process.
+	return rejoin.Run == v.Run.ID && rejoin.Attempt == turn.Attempt && rejoin.Boot == turn.NewBoot
 }

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,9 +14,9 @@ import (
 
 // Before returns the last entry of the version history ran that differs from version, or "" if there is none.
 func Before(ran []string, version string) string {
-	for _, v := range slices.Backward(ran) {
-		if v != version {
-			return v
+	for _, entry := range slices.Backward(ran) {
+		if entry != version {
+			return entry
 		}
 	}
 	return ""
@@ -29,59 +28,81 @@ func (v *View) TargetFromHistory() string {
 	if to := v.recordedTarget(); to != "" {
 		return to
 	}
-	all := v.sharedVersion(v.reportingIDs())
-	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version && v.AnyRuns(v.RunVersion()) {
-		return v.versionBeforeRun() // the upgraded members may be unreachable now
+
+	// An upgrade that has failed halfway is undone, even if the upgraded members are unreachable now.
+	runByAll := v.sharedVersion(v.reportingIDs())
+	upgradeFailed := v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed
+	if upgradeFailed && runByAll != v.Run.Archive.Version && v.AnyRuns(v.RunVersion()) {
+		return v.versionBeforeRun()
 	}
-	if all != "" {
-		return v.commonVersionBefore(all)
+	if runByAll != "" {
+		return v.commonVersionBefore(runByAll)
 	}
+
 	// After a finished run, a fleet counts as running its target version, even if some members run others.
 	if target := v.Run.Fleet.Target.Version; target != "" && finished(&v.Run) {
 		return v.commonVersionBefore(target)
 	}
-	if now := v.settledVersion(); now != "" {
-		return v.commonVersionBefore(now)
-	}
-	return v.commonVersionBefore("")
+
+	// The versions are mixed. If none counts as the current one, the target is the last that ran on all members.
+	return v.commonVersionBefore(v.settledVersion())
 }
 
 // UpgradeFrom returns the starting version of an upgrade to version to, which a later rollback restores. If no version
 // is known to have run on all members, it returns the local version.
 func (v *View) UpgradeFrom(to string) string {
-	if all := v.sharedVersion(v.reportingIDs()); all != "" {
-		return all
+	if runByAll := v.sharedVersion(v.reportingIDs()); runByAll != "" {
+		return runByAll
 	}
-	return cmp.Or(v.commonVersionBefore(to), v.Local.Version)
+	if before := v.commonVersionBefore(to); before != "" {
+		return before
+	}
+	return v.Local.Version
 }
 
 // settledVersion returns the version that a cluster with mixed versions counts as running, in order to choose a
 // rollback target. That is the last version that ran on all members, provided that any member on another version was
-// manually downgraded or missed the upgrade. Otherwise it returns "". A member that a partial upgrade has reached is
-// recognized by still keeping that version.
+// manually downgraded or missed the upgrade. Otherwise it returns "".
 func (v *View) settledVersion() string {
-	last := v.commonVersionBefore("")
+	common := v.commonVersionBefore("")
+	if common == "" {
+		return ""
+	}
+
 	for _, id := range v.reportingIDs() {
-		has := v.versionsOn(id)
-		switch {
-		case last == "" || len(has) == 0:
+		versions := v.versionsOn(id)
+		if len(versions) == 0 {
 			return ""
-		case has[0] == last:
-		case !v.older(has[0], last), slices.Contains(has, last) && !v.missedUpgrade(id, last):
+		}
+
+		running := versions[0]
+		if running == common {
+			continue
+		}
+		if !v.older(running, common) {
+			return ""
+		}
+
+		// A member that a partial upgrade has reached is recognized by still keeping the common version.
+		if slices.Contains(versions, common) && !v.missedUpgrade(id, common) {
 			return ""
 		}
 	}
-	return last
+	return common
 }
 
 // missedUpgrade reports whether another member was upgraded to version after the last turn of member id, which may
-// still keep version from an earlier attempt. It is false if id missed a rollback. It compares the turns' start times,
-// so the clocks must differ by less than the time between two runs.
+// still keep version from an earlier attempt.
 func (v *View) missedUpgrade(id, version string) bool {
 	own := v.Reports[id].Last
-	if own == nil || own.Began.IsZero() || v.isRejected(v.runningVersion(id)) {
+	if own == nil || own.Began.IsZero() {
 		return false
 	}
+	if v.isRejected(v.runningVersion(id)) {
+		return false // it has missed a rollback instead
+	}
+
+	// This compares the turns' start times, so the clocks must differ by less than the time between two runs.
 	return v.anyMember(func(other string) bool {
 		turn := v.Reports[other].Last
 		installed := turn != nil && turn.State == tracking.Done && turn.Version == version
@@ -89,63 +110,87 @@ func (v *View) missedUpgrade(id, version string) bool {
 	})
 }
 
-// older reports whether version runs is older than last, according to the history or to the version strings.
-func (v *View) older(runs, last string) bool {
-	if runs == Before(v.Run.Ran, last) {
+// older reports whether version a is older than b, according to the history or to the version strings.
+func (v *View) older(a, b string) bool {
+	if a == Before(v.Run.Ran, b) {
 		return true
 	}
-	order, ok := version.Compare(runs, last)
+
+	order, ok := version.Compare(a, b)
 	return ok && order < 0
 }
 
 // historyWith returns the new value of Run.Ran, the last two versions that ran on all members, once all members run
 // version.
 func (v *View) historyWith(version string) []string {
-	if n := len(v.Run.Ran); version == "" || n > 0 && v.Run.Ran[n-1] == version {
-		return v.Run.Ran
+	history := v.Run.Ran
+	alreadyLast := len(history) > 0 && history[len(history)-1] == version
+	if version == "" || alreadyLast {
+		return history
 	}
-	if r := v.Run; v.Fleet && r.Kind == tracking.KindRollback && r.From == Before(r.Ran, version) {
-		return []string{r.From, version} // ignore versions that came with machine images
+
+	// A fleet's rollback ignores versions that came with machine images.
+	fleetRollback := v.Fleet && v.Run.Kind == tracking.KindRollback
+	if fleetRollback && v.Run.From == Before(history, version) {
+		return []string{v.Run.From, version}
 	}
-	before := v.commonVersionBefore(version)
-	if release, previous := v.aheadOfTarget(); release == version && previous != "" {
-		before = previous
+
+	// A release beyond a fleet's target follows the version that it has replaced.
+	if release, before := v.aheadOfTarget(); release == version && before != "" {
+		return []string{before, version}
 	}
-	if before != "" {
+
+	if before := v.commonVersionBefore(version); before != "" {
 		return []string{before, version}
 	}
 	return []string{version}
 }
 
-// commonVersionBefore returns the version to roll back to from the version now: the last other one that ran on all
+// commonVersionBefore returns the version to roll back to from the version current: the last other one that ran on all
 // members, if some member still has it and it was not rolled back. Failing that, it returns the version that most
 // members run or keep, or "".
-func (v *View) commonVersionBefore(now string) string {
-	have := map[string]int{} // number of members that run or keep each version
-	var versions []string    // in order of first appearance
+func (v *View) commonVersionBefore(current string) string {
+	holders := map[string]int{} // number of members that run or keep each version
+	var candidates []string     // in order of first appearance
 	for _, id := range v.healthyIDs() {
 		for _, version := range v.versionsOn(id) {
-			if have[version]++; have[version] == 1 {
-				versions = append(versions, version)
+			if holders[version] == 0 {
+				candidates = append(candidates, version)
 			}
+			holders[version]++
 		}
 	}
-	f := v.Run.Fleet
-	versions = slices.DeleteFunc(versions, func(version string) bool {
-		later := f.Target.Version != "" && version != f.Target.Version && !slices.Contains(f.Past, version) &&
-			!v.precedes(version, f.Target.Version) // it came with an image, or with an upgrade that has not finished
-		return later && findOutcome(f.Outcomes, version).Version == "" || v.isRejected(version)
+	candidates = slices.DeleteFunc(candidates, func(version string) bool {
+		return v.neverAdoptedByFleet(version) || v.isRejected(version)
 	})
-	if last := Before(slices.DeleteFunc(slices.Clone(v.Run.Ran), v.isRejected), now); slices.Contains(versions, last) {
-		return last
+
+	history := slices.DeleteFunc(slices.Clone(v.Run.Ran), v.isRejected)
+	if ranOnAll := Before(history, current); slices.Contains(candidates, ranOnAll) {
+		return ranOnAll
 	}
-	best := ""
-	for _, version := range versions {
-		if version != now && have[version] > have[best] {
-			best = version
+
+	// The history is incomplete, or no member has that version any more.
+	mostHeld := ""
+	for _, version := range candidates {
+		if version != current && holders[version] > holders[mostHeld] {
+			mostHeld = version
 		}
 	}
-	return best
+	return mostHeld
+}
+
+// neverAdoptedByFleet reports whether version is beyond a fleet's target, and has never been its target. It then came
+// with a machine image, or with an upgrade that has not finished.
+func (v *View) neverAdoptedByFleet(version string) bool {
+	fleet := &v.Run.Fleet
+	target := fleet.Target.Version
+	if target == "" || version == target {
+		return false
+	}
+	if slices.Contains(fleet.Past, version) || v.precedes(version, target) {
+		return false
+	}
+	return findOutcome(fleet.Outcomes, version).Version == ""
 }
 
 // participantIDs returns the IDs of the members that take part in the run.
@@ -154,8 +199,9 @@ func (v *View) participantIDs() []string { return memberIDs(v.Participants()) }
 // healthyIDs returns the ID of the local member, followed by those of the other healthy participants.
 func (v *View) healthyIDs() []string {
 	ids := []string{v.Self}
-	for _, m := range v.Participants() {
-		if id := string(m.ID); id != v.Self && m.Healthy {
+	for _, member := range v.Participants() {
+		id := string(member.ID)
+		if id != v.Self && member.Healthy {
 			ids = append(ids, id)
 		}
 	}
@@ -164,7 +210,8 @@ func (v *View) healthyIDs() []string {
 
 // reportingIDs returns the IDs of the local member and of the healthy participants that have reported their version.
 func (v *View) reportingIDs() []string {
-	return slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return id != v.Self && v.Reports[id].Version == "" })
+	unreported := func(id string) bool { return id != v.Self && v.Reports[id].Version == "" }
+	return slices.DeleteFunc(v.healthyIDs(), unreported)
 }
 
 // AnyOffTarget reports whether a healthy member runs a version other than the one that the current run installs.
@@ -172,13 +219,15 @@ func (v *View) AnyOffTarget() bool { return v.sharedVersion(v.reportingIDs()) !=
 
 // versionsOn returns the versions that a member reports having: the running one, then those kept for a rollback.
 func (v *View) versionsOn(id string) []string {
-	r := v.Reports[id]
-	if id == v.Self {
-		r.Version = v.Local.Version
-		r.Previous = v.Local.Previous
+	report := v.Reports[id]
+	if id == v.Self { // the local report may be outdated
+		report.Version = v.Local.Version
+		report.Previous = v.Local.Previous
 	}
-	all := Union(nil, append([]string{r.Version, r.Previous}, r.Keeps...))
-	return slices.DeleteFunc(all, func(version string) bool { return version == "" })
+
+	listed := append([]string{report.Version, report.Previous}, report.Keeps...)
+	distinct := Union(nil, listed)
+	return slices.DeleteFunc(distinct, func(version string) bool { return version == "" })
 }
 
 // sharedVersion returns the version that the local member and all of ids run, or "" if they differ or one is unknown.
@@ -192,24 +241,29 @@ func (v *View) sharedVersion(ids []string) string {
 	return version
 }
 
-// rollbackMismatch returns a message if the rollback would leave member id, whose report is r, on a version other than
-// the target. Otherwise it returns "". This can happen with older library versions, which roll back to whichever binary
-// they replaced.
-func (v *View) rollbackMismatch(id string, r tracking.Report) string {
+// rollbackMismatch returns a message if the rollback would leave member id, which has written report, on a version
+// other than the target. Otherwise it returns "". This can happen with older library versions, which roll back to
+// whichever binary they replaced.
+func (v *View) rollbackMismatch(id string, report tracking.Report) string {
 	if v.Run.Kind != tracking.KindRollback {
 		return ""
 	}
-	to := r.Version
-	c := r.Checked
-	switch {
-	case v.isFinished(r):
-	case c == nil || c.Run != v.Run.ID:
-		return "" // the member has not run its checks yet
-	default:
-		to = cmp.Or(c.Version, to)
+
+	// Until the member is done, its checks tell which version it will install.
+	outcome := report.Version
+	if !v.isFinished(report) {
+		checked := report.Checked
+		if checked == nil || checked.Run != v.Run.ID {
+			return "" // the member has not run its checks yet
+		}
+		if checked.Version != "" {
+			outcome = checked.Version
+		}
 	}
-	if to == v.Run.Archive.Version || to == "" {
+
+	target := v.Run.Archive.Version
+	if outcome == "" || outcome == target {
 		return ""
 	}
-	return fmt.Sprintf("%s would end up running %s instead of %s", id, to, v.Run.Archive.Version)
+	return fmt.Sprintf("%s would end up running %s instead of %s", id, outcome, target)
 }

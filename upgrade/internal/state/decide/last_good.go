@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -20,7 +19,7 @@ func LastGood(r *tracking.Run) string {
 	return r.LastGood
 }
 
-// lastGoodArchive returns a fleet's archive of that version, or the zero Archive.
+// lastGoodArchive returns a fleet's archive of the last good version, or the zero Archive.
 func lastGoodArchive(r *tracking.Run) tracking.Archive {
 	if a := r.Fleet.LastGood; a.Version == LastGood(r) {
 		return a
@@ -31,23 +30,30 @@ func lastGoodArchive(r *tracking.Run) tracking.Archive {
 // ranLast returns the last version that ran on all members, or "" if none is known.
 func ranLast(r *tracking.Run) string { return Before(r.Ran, "") }
 
-// KeepLastGood notes the last good version in the upgrade r, if one of alarms is about the release that r replaces. It
-// reports whether that has changed r.
-func KeepLastGood(r *tracking.Run, alarms []api.Alarm) bool {
-	replaced := ranLast(r)
-	isNews := replaced != r.Unhealthy && replaced != r.Archive.Version
-	if r.Kind == tracking.KindRollback || !isNews || !situation.AlarmOn(alarms, replaced) {
+// KeepLastGood notes the last good version in the upgrade run, if one of alarms is about the release that run replaces.
+// It reports whether that has changed run.
+func KeepLastGood(run *tracking.Run, alarms []api.Alarm) bool {
+	replaced := ranLast(run)
+	if run.Kind == tracking.KindRollback || !situation.AlarmOn(alarms, replaced) {
 		return false
 	}
 
-	before := Before(r.Ran, replaced)
-	if before == "" || slices.Contains(r.Rejected, before) {
+	alreadyNoted := replaced == run.Unhealthy
+	reinstalls := replaced == run.Archive.Version
+	if alreadyNoted || reinstalls {
 		return false
 	}
-	if before != r.Unhealthy {
-		r.LastGood = before
+
+	before := Before(run.Ran, replaced)
+	if before == "" || slices.Contains(run.Rejected, before) {
+		return false
 	}
-	r.Unhealthy = replaced
+
+	// After several unhealthy releases in a row, the version before the first one stays.
+	if before != run.Unhealthy {
+		run.LastGood = before
+	}
+	run.Unhealthy = replaced
 	return true
 }
 
@@ -57,12 +63,18 @@ func (v *View) carryLastGood(next *tracking.Run) {
 	if next.LastGood != "" || !old.Committed.IsZero() {
 		return
 	}
+
 	next.LastGood = LastGood(old)
-	next.Unhealthy = cmp.Or(next.Unhealthy, old.Unhealthy)
+	if next.Unhealthy == "" {
+		next.Unhealthy = old.Unhealthy
+	}
+	if next.LastGood != "" {
+		return
+	}
 
 	// If the target of a rollback turns out to be bad, the release that it has replaced may be the last that worked.
 	leftGoodRelease := finished(old) && OperatorLeaves(old, old.From) && old.Troubled != old.ID
-	if next.LastGood == "" && leftGoodRelease && Alarmed(old, old.Archive.Version) {
+	if leftGoodRelease && Alarmed(old, old.Archive.Version) {
 		next.LastGood = old.From
 		next.Unhealthy = old.Archive.Version
 	}
@@ -70,48 +82,66 @@ func (v *View) carryLastGood(next *tracking.Run) {
 
 // updateLastGood returns the leader's step that sets or clears Run.LastGood, or the zero Step.
 func (v *View) updateLastGood() Step {
+	// The release that is being replaced may raise its alarm only during the run.
 	if v.Run.Status == tracking.Working && len(v.Run.Alarms) > 0 {
-		if r := v.draftKeepingWait(); KeepLastGood(r, RunAlarms(r)) {
-			return writeRun(*r)
+		run := v.draftKeepingWait()
+		changed := KeepLastGood(run, RunAlarms(run))
+		if changed {
+			return writeRun(*run)
 		}
 	}
+
 	if LastGood(&v.Run) == "" || !v.provedHealthy() {
 		return Step{}
 	}
 
-	r := v.Draft()
-	r.Add(v.Now, "", "run.note", v.RunVersion()+" is healthy, so "+r.LastGood+" is no longer kept")
-	r.LastGood = ""
-	return writeRun(r)
+	run := v.Draft()
+	run.Add(v.Now, "", "run.note", v.RunVersion()+" is healthy, so "+run.LastGood+" is no longer kept")
+	run.LastGood = ""
+	return writeRun(run)
 }
 
-// provedHealthy reports whether the release of this run has ended its observation on all members without an alarm. If its
-// predecessor had clients, it must also have served them.
+// provedHealthy reports whether the release of this run has ended its observation on all members without an alarm.
 func (v *View) provedHealthy() bool {
-	r := &v.Run
-	hadAlarm := len(storedAlarms(r)) > 0 || r.Analyzed().Held
-	if !finished(r) || !HasAnalysis(r) || hadAlarm || ranLast(r) == r.Unhealthy {
+	run := &v.Run
+	if !finished(run) || !HasAnalysis(run) {
+		return false
+	}
+
+	release := ranLast(run)
+	hadAlarm := len(storedAlarms(run)) > 0 || run.Analyzed().Held
+	if hadAlarm || release == run.Unhealthy {
 		return false
 	}
 
 	hadClients := false
 	for _, id := range v.participantIDs() {
 		report := v.Reports[id]
-		if !v.Healthy(id) || report.Observed == report.Boot || v.runningVersion(id) != ranLast(r) {
+		stillObserved := report.Observed == report.Boot
+		if stillObserved || !v.Healthy(id) || v.runningVersion(id) != release {
 			return false
 		}
-		if a := v.analysisOf(id); a != nil && a.Before.Requests > 0 {
+		if result := v.analysisOf(id); result != nil && result.Before.Requests > 0 {
 			hadClients = true
 		}
 	}
 
 	count := v.countVerdicts(v.analysisOf)
-	return len(count.degraded) == 0 && (count.judged > 0 || !hadClients)
+	if len(count.degraded) > 0 {
+		return false
+	}
+
+	// If its predecessor had clients, the release must also have served them.
+	return !hadClients || count.judged > 0
 }
 
-// ObservedBoot returns the value of Report.Observed for the local member.
+// ObservedBoot returns the value of Report.Observed for the local member: the ID of its process while its binary is on
+// trial or observed, and otherwise "".
 func (v *View) ObservedBoot() string {
-	if LastGood(&v.Run) != "" && (v.Local.OnTrial || v.Local.Observed) {
+	if LastGood(&v.Run) == "" {
+		return "" // the leader needs the value only to decide when to drop the last good version
+	}
+	if v.Local.OnTrial || v.Local.Observed {
 		return v.Boot
 	}
 	return ""
@@ -120,8 +150,8 @@ func (v *View) ObservedBoot() string {
 // keptLastGood returns the last good version if a rollback can name it, and otherwise "".
 func (v *View) keptLastGood() string {
 	good := LastGood(&v.Run)
-	able := func(id string) bool { return v.mayRollBack(id, good, v.irreversible(id)) }
-	if good == "" || !v.anyMember(able) {
+	canRestore := func(id string) bool { return v.mayRollBack(id, good, v.irreversible(id)) }
+	if good == "" || !v.anyMember(canRestore) {
 		return ""
 	}
 	return good

@@ -1,9 +1,9 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -27,9 +27,9 @@ func (v *View) MustTransferLeadership(t tracking.Turn) bool {
 	return v.Leads() && !v.Standalone() && !v.mayRestartAsLeader(t)
 }
 
-// transferLeadership returns the leader's next step in transferring leadership: it records a successor in its turn t,
+// transferLeadership returns the leader's next step in transferring leadership: it records a successor in its turn,
 // requests the transfer, or waits. At this point the new binary is prepared, and clients are not drained.
-func (v *View) transferLeadership(t tracking.Turn) Step {
+func (v *View) transferLeadership(turn tracking.Turn) Step {
 	if v.Local.TransferUnsupported {
 		// This member became the leader during its turn, and the backend cannot transfer leadership.
 		return v.dropTurn(v.Self, "member.discarded", "released its turn: it is the leader, and goes last")
@@ -37,74 +37,123 @@ func (v *View) transferLeadership(t tracking.Turn) Step {
 	if v.hasFatalFailure() || v.lateFailure() != nil {
 		return Step{} // Coordinate ends the run
 	}
-	if v.AwaitsLeader(t) && !v.needsSuccessor(t) {
+	if v.AwaitsLeader(turn) && !v.needsSuccessor(turn) {
 		return Step{} // Coordinate records what the turn waits for, ends that wait, or holds the run
 	}
-	to := v.successors(t.Member)
-	switch {
-	case len(to) == 0:
+
+	candidates := v.successors(turn.Member)
+	if len(candidates) == 0 {
 		return v.recordWait(&tracking.Waiting{
-			Reason: reasons.HandOverRefused, Member: v.Self,
+			Reason:  reasons.HandOverRefused,
+			Member:  v.Self,
 			Message: v.Self + " is the leader, and no other healthy voter can take over",
 			Do:      "bring another voter back, or repair it; the upgrade then continues automatically",
 		})
-	case v.Local.TransferRetryIn > 0 && v.Local.TransferError != "":
-		s := v.recordWait(&tracking.Waiting{
-			Reason: reasons.HandOverRefused, Member: v.Self,
-			Message: fmt.Sprintf("%s is the leader, and could not transfer leadership: %s", v.Self, v.Local.TransferError),
-			Do:      "nothing; it retries, with another member if there is one",
-		})
-		if s.Do == ActNothing {
-			s.Wait = Soonest(s.Wait, v.Local.TransferRetryIn)
-		}
-		return s
-	case v.Local.TransferRetryIn > 0:
-		return Step{Wait: v.Local.TransferRetryIn}
 	}
-	next := to[v.Local.TransferAttempts%len(to)]
-	if v.AwaitsLeader(t) {
-		// The quorum must outlast a successor that crashes, and an earlier crash must be known.
-		if w := cmp.Or(v.laggingVoterWait(GatePreRestart, v.Self), v.quorumWithout(GatePreRestart, next)); w != nil {
-			w.Member = v.Self
-			return v.recordWait(w)
+	if v.Local.TransferRetryIn > 0 {
+		return v.awaitTransferRetry()
+	}
+
+	// Each attempt tries the next candidate.
+	successor := candidates[v.Local.TransferAttempts%len(candidates)]
+	if v.AwaitsLeader(turn) {
+		if wait := v.unsafeForLeaderTrial(successor); wait != nil {
+			wait.Member = v.Self // it is the local turn that waits
+			return v.recordWait(wait)
 		}
 	}
-	if t.To == next {
-		return Step{Do: ActTransferLeadership, To: next}
+
+	// The successor is recorded before the transfer is requested.
+	if turn.To != successor {
+		return v.recordSuccessor(turn, successor)
 	}
-	s := v.TurnStep(v.Self, tracking.Prepared, "hands over leadership to "+next, func(n *tracking.Turn) {
-		n.To = next
-		n.Since = t.Since
-		n.Handovers++
-	})
-	s.Run.Log[len(s.Run.Log)-1].Type = "leader.hands-over"
-	return s
+	return Step{Do: ActTransferLeadership, To: successor}
 }
 
-// successors returns the members that can take over leadership from the member from. Upgraded members come first, so
-// that leadership need not move again. Members excluded from the run are returned only if there are no others.
+// awaitTransferRetry returns the leader's step in the pause after an attempt to transfer leadership. It records the
+// error of that attempt, if there was one.
+func (v *View) awaitTransferRetry() Step {
+	if v.Local.TransferError == "" {
+		return Step{Wait: v.Local.TransferRetryIn}
+	}
+
+	step := v.recordWait(&tracking.Waiting{
+		Reason:  reasons.HandOverRefused,
+		Member:  v.Self,
+		Message: fmt.Sprintf("%s is the leader, and could not transfer leadership: %s", v.Self, v.Local.TransferError),
+		Do:      "nothing; it retries, with another member if there is one",
+	})
+	if step.Do == ActNothing {
+		step.Wait = Soonest(step.Wait, v.Local.TransferRetryIn)
+	}
+	return step
+}
+
+// unsafeForLeaderTrial returns why successor must not begin its trial as the leader yet, or nil if it may.
+func (v *View) unsafeForLeaderTrial(successor string) *tracking.Waiting {
+	// An earlier crash must be known.
+	if wait := v.laggingVoterWait(GatePreRestart, v.Self); wait != nil {
+		return wait
+	}
+
+	// The quorum must outlast a successor that crashes.
+	return v.quorumWithout(GatePreRestart, successor)
+}
+
+// recordSuccessor returns the step that writes successor into the leader's turn.
+func (v *View) recordSuccessor(turn tracking.Turn, successor string) Step {
+	step := v.TurnStep(v.Self, tracking.Prepared, "hands over leadership to "+successor, func(next *tracking.Turn) {
+		next.To = successor
+		next.Since = turn.Since // the state has not changed
+		next.Handovers++
+	})
+
+	// TurnStep has named its transcript line after the state.
+	line := &step.Run.Log[len(step.Run.Log)-1]
+	line.Type = "leader.hands-over"
+	return step
+}
+
+// successors returns the members that can take over leadership from the member from, in order of preference.
 func (v *View) successors(from string) []string {
-	var done, others []string
-	for _, m := range v.Participants() {
-		id := string(m.ID)
-		switch {
-		case id == from || !m.Voter || !m.Healthy || v.Run.Turn(id) != nil || v.Reports[id].Presence.Hung:
-		case v.UnfitToLead(id):
-		case v.Finished(id):
-			done = append(done, id)
-		default:
+	var upgraded, others []string
+	for _, member := range v.Participants() {
+		id := string(member.ID)
+		if id == from || v.Run.Turn(id) != nil || !v.canTakeOverLeadership(member) {
+			continue
+		}
+
+		if v.Finished(id) {
+			upgraded = append(upgraded, id)
+		} else {
 			others = append(others, id)
 		}
 	}
-	if len(done)+len(others) > 0 {
-		return append(done, others...)
+
+	// Upgraded members come first, so that leadership need not move again.
+	if len(upgraded) > 0 || len(others) > 0 {
+		return append(upgraded, others...)
 	}
+
+	// Members excluded from the run are the last resort.
+	var excluded []string
 	for _, id := range v.Plan.Forgotten {
-		if m, _ := v.MemberOf(id); id != from && m.Voter && m.Healthy && !v.Reports[id].Presence.Hung && !v.UnfitToLead(id) {
-			others = append(others, id)
+		member, _ := v.MemberOf(id)
+		if id != from && v.canTakeOverLeadership(member) {
+			excluded = append(excluded, id)
 		}
 	}
-	return others
+	return excluded
+}
+
+// canTakeOverLeadership reports whether member is a healthy voter that neither hangs nor is unfit to lead.
+func (v *View) canTakeOverLeadership(member cluster.Member) bool {
+	if !member.Voter || !member.Healthy {
+		return false
+	}
+
+	id := string(member.ID)
+	return !v.Reports[id].Presence.Hung && !v.UnfitToLead(id)
 }
 
 // HasTurn reports whether member has a turn in the run r, or in its rolling restart or drain. Such a member is about to

@@ -30,33 +30,42 @@ func (v *View) AwaitsLeader(t tracking.Turn) bool {
 	return beforeRestart(t) && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
 }
 
-// beginLeaderTrial marks the newly granted turn of member in r, if member is the last voter, so that it keeps its old
+// beginLeaderTrial marks the newly granted turn of member in run, if member is the last voter, so that it keeps its old
 // binary until the new one has passed a trial as the leader.
-func (v *View) beginLeaderTrial(r *tracking.Run, member string) {
-	switch {
-	case v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member):
-	case v.Supports(member, features.Watch):
-		r.Turn(member).LeaderTrial = v.Run.Takeover
-	default:
-		why := "the last voter " + member + " has an earlier version of the library"
-		r.Add(v.Now, member, LineWarning, noLeaderTrial(v.RunVersion(), why))
+func (v *View) beginLeaderTrial(run *tracking.Run, member string) {
+	if v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member) {
+		return
 	}
+
+	if !v.Supports(member, FeatureWatch) {
+		why := "the last voter " + member + " has an earlier version of the library"
+		run.Add(v.Now, member, LineWarning, noLeaderTrial(v.RunVersion(), why))
+		return
+	}
+	run.Turn(member).LeaderTrial = v.Run.Takeover
 }
 
-// isLastVoter reports whether member is the only one of two or more voters that is not upgraded yet. It then keeps the
-// old binary while the new one is tested as the leader, so the others must support that test (features.Watch).
+// isLastVoter reports whether member is the only one of two or more voters that is not upgraded yet.
 func (v *View) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
 	}
+
 	voters := 0
-	for _, m := range v.Participants() {
-		switch id := string(m.ID); {
-		case !m.Voter || v.failure(id) != nil:
-		case id != member && !(v.Supports(id, features.Watch) && v.Finished(id)):
+	for _, participant := range v.Participants() {
+		id := string(participant.ID)
+		if !participant.Voter || v.failure(id) != nil {
+			continue
+		}
+
+		voters++
+		if id == member {
+			continue
+		}
+
+		// The new binary is tested as the leader on another voter, which must support that test.
+		if !v.Finished(id) || !v.Supports(id, FeatureWatch) {
 			return false
-		default:
-			voters++
 		}
 	}
 	return voters >= 2
@@ -70,135 +79,211 @@ func noLeaderTrial(version, why string) string {
 // leaderTrialAhead reports whether the run has yet to test the new binary in the leader's role, which adds to the
 // estimate of the remaining time.
 func (v *View) leaderTrialAhead() bool {
+	if slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) {
+		return true
+	}
+	if v.Run.Status != tracking.Working || !HasLeaderTrial(&v.Run) {
+		return false
+	}
+	if v.Fleet || v.HasNoSecondVoter() {
+		return false
+	}
+
+	// The leader goes last, so the trial takes place in its turn.
 	leader := v.leader()
-	return slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) ||
-		v.Run.Status == tracking.Working && HasLeaderTrial(&v.Run) && !v.Fleet && !v.HasNoSecondVoter() &&
-			v.Supports(leader, features.Watch) && !v.Finished(leader)
+	return v.Supports(leader, FeatureWatch) && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator
-// changes. It stamps the waiting turn in r with the new coordinator's number (Takeover). Older library versions omit
-// this, so the wait lapses under a leader that would never end it.
-func (v *View) carryLeaderTrial(r *tracking.Run) {
-	for i, t := range r.Turns {
-		if v.AwaitsLeader(t) {
-			r.Turns[i].LeaderTrial = r.Takeover
-			r.Turns[i].To = ""
-			if t.Member == v.Self && t.State == tracking.Prepared && v.Run.Leader != v.Self {
-				r.Turns[i].Returns++
-			}
+// changes. run is the draft with which the local member takes over.
+func (v *View) carryLeaderTrial(run *tracking.Run) {
+	for i := range run.Turns {
+		turn := &run.Turns[i]
+		if !v.AwaitsLeader(*turn) {
+			continue
+		}
+
+		// Stamp the turn with the new coordinator's number. Older library versions omit this, so the wait lapses under
+		// a leader that would never end it.
+		turn.LeaderTrial = run.Takeover
+		turn.To = ""
+
+		// Count how often leadership comes back to the last voter.
+		regainedLeadership := turn.Member == v.Self && v.Run.Leader != v.Self
+		if regainedLeadership && turn.State == tracking.Prepared {
+			turn.Returns++
 		}
 	}
 }
 
-// needsSuccessor reports whether the local member, the leader, should transfer leadership for the trial that its turn t
-// waits for. It should not if the coordinator has something else to record first, or the trial is over.
-func (v *View) needsSuccessor(t tracking.Turn) bool {
-	pending := v.Run.Boot != v.Boot || v.alarmHolds() || v.updateAnalysis().Do != ActNothing
-	over := v.rollbackBlocker() != "" || t.Snapshot != "" || !HasLeaderTrial(&v.Run) || v.keepsReturning(t)
-	return !pending && !over
+// needsSuccessor reports whether the local member, the leader, should transfer leadership for the trial that its turn
+// waits for.
+func (v *View) needsSuccessor(turn tracking.Turn) bool {
+	// The coordinator may have something else to record first: its takeover, a hold, or a verdict.
+	if v.Run.Boot != v.Boot || v.alarmHolds() || v.updateAnalysis().Do != ActNothing {
+		return false
+	}
+
+	// There may be no trial.
+	if !HasLeaderTrial(&v.Run) || v.rollbackBlocker() != "" {
+		return false
+	}
+
+	trialOver := turn.Snapshot != "" || v.keepsReturning(turn)
+	return !trialOver
 }
 
-// skipsForReturns reports whether a step from the turn was to the turn is ends the leader's trial without a verdict,
+// skipsForReturns reports whether a step from the turn was to the turn next ends the leader's trial without a verdict,
 // because leadership keeps coming back.
-func (v *View) skipsForReturns(was, is tracking.Turn) bool {
-	inTrial := func(t tracking.Turn) bool { return v.AwaitsLeader(t) && t.Snapshot == "" }
-	return was.Returns >= limits.MaxLeadershipReturns && inTrial(was) && (is.LeaderTrial == 0 || is.Snapshot != "")
+func (v *View) skipsForReturns(was, next tracking.Turn) bool {
+	wasInTrial := v.AwaitsLeader(was) && was.Snapshot == ""
+	leavesTrial := next.LeaderTrial == 0 || next.Snapshot != ""
+	return wasInTrial && leavesTrial && was.Returns >= limits.MaxLeadershipReturns
 }
 
 // keepsReturning reports whether leadership has come back so often to the member of t, in this turn or before an
 // operator resumed the run, that the leader's trial gets no further election.
 func (v *View) keepsReturning(t tracking.Turn) bool {
-	return t.Returns >= limits.MaxLeadershipReturns || v.heldBefore(true)
+	const asLeader = true
+	return t.Returns >= limits.MaxLeadershipReturns || v.heldBefore(asLeader)
 }
 
-// judgeLeader returns the coordinator's step for the turn t, which waits for the trials of the new binary. The step
-// ends a trial, skips it, or records the wait. ok is false if the turn should be handled as usual. A degraded leader
-// passes only once its alarm has paused the run (Held).
-func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
-	own := v.Local.LeaderTrial
-	alarm := v.Run.Analyzed()
-	switch barred := v.rollbackBlocker(); {
-	case v.Run.Wish == tracking.Cancel:
+// judgeLeader returns the coordinator's step for a turn that waits for the trials of the new binary. The step ends a
+// trial, skips it, or records the wait. handled is false if the turn should be treated as usual.
+func (v *View) judgeLeader(turn tracking.Turn) (step Step, handled bool) {
+	if v.Run.Wish == tracking.Cancel {
 		return Step{}, false
-	case barred != "":
-		return v.skipLeaderTrial(t, "a rollback is not possible on "+barred), true
-	case t.State != tracking.Prepared:
-		return Step{}, false
-	case t.Snapshot != "":
-		return v.judgeSnapshot(t), true
-	case !HasLeaderTrial(&v.Run):
-		return v.beginSnapshotTrial(v.Draft(), t), true
-	case t.Member == v.Self && v.keepsReturning(t):
-		return v.judgeReturns(t), true
-	case t.Member == v.Self:
-		return Step{}, false
-	case !v.Finished(v.Self):
-		return v.skipLeaderTrial(t, v.Self+" is the leader, and was not upgraded"), true
-	case own == nil:
-	case own.Verdict == tracking.VerdictPassed, own.Verdict == tracking.VerdictNotJudged,
-		own.Verdict == tracking.VerdictDegraded && alarm.Held:
-		r := v.Draft()
-		r.Add(v.Now, v.Self, "leader.accepted", "accepted as the leader; "+own.Version+" "+own.Text)
-		return v.beginSnapshotTrial(r, t), true
 	}
-	return v.waitForTrial(t, v.Self+" is on trial as the leader"), true
+	if blocker := v.rollbackBlocker(); blocker != "" {
+		return v.skipLeaderTrial(turn, "a rollback is not possible on "+blocker), true
+	}
+	if turn.State != tracking.Prepared {
+		return Step{}, false
+	}
+
+	// The snapshot trial follows the leader's trial, if there is one.
+	if turn.Snapshot != "" {
+		return v.judgeSnapshot(turn), true
+	}
+	if !HasLeaderTrial(&v.Run) {
+		return v.beginSnapshotTrial(v.Draft(), turn), true
+	}
+
+	// While the last voter itself leads, it has yet to transfer leadership.
+	if turn.Member == v.Self {
+		if v.keepsReturning(turn) {
+			return v.judgeReturns(turn), true
+		}
+		return Step{}, false
+	}
+
+	// Otherwise the local member is the leader on trial.
+	if !v.Finished(v.Self) {
+		return v.skipLeaderTrial(turn, v.Self+" is the leader, and was not upgraded"), true
+	}
+	if !v.passedOwnLeaderTrial() {
+		return v.waitForTrial(turn, v.Self+" is on trial as the leader"), true
+	}
+
+	result := v.Local.LeaderTrial
+	run := v.Draft()
+	run.Add(v.Now, v.Self, "leader.accepted", "accepted as the leader; "+result.Version+" "+result.Text)
+	return v.beginSnapshotTrial(run, turn), true
 }
 
-// judgeReturns ends the leader's trial after leadership has kept coming back to the member of t. It holds the run if an
-// upgraded leader has crashed or failed requests meanwhile, and otherwise skips the trial.
-func (v *View) judgeReturns(t tracking.Turn) Step {
-	for _, id := range memberIDs(v.Participants()) {
-		crashed := v.standing(id).Run == v.Run.ID && v.standing(id).LeaderCrashes > 0
-		if (crashed || v.Reports[id].LostLeadership == v.Run.ID) && !v.heldBefore(true) {
-			return v.holdFinally(id, true, "was failing when it lost leadership, which keeps returning to "+t.Member)
+// passedOwnLeaderTrial reports whether the local member's trial as the leader has ended with a verdict that lets the
+// run continue.
+func (v *View) passedOwnLeaderTrial() bool {
+	result := v.Local.LeaderTrial
+	if result == nil {
+		return false
+	}
+
+	switch result.Verdict {
+	case tracking.VerdictPassed, tracking.VerdictNotJudged:
+		return true
+	case tracking.VerdictDegraded:
+		// A degraded leader passes only once its alarm has paused the run.
+		return v.Run.Analyzed().Held
+	}
+	return false
+}
+
+// judgeReturns ends the leader's trial after leadership has kept coming back to the member of turn.
+func (v *View) judgeReturns(turn tracking.Turn) Step {
+	const asLeader = true
+
+	// Hold the run, only once, if an upgraded leader has crashed or failed requests meanwhile.
+	if !v.heldBefore(asLeader) {
+		for _, id := range v.participantIDs() {
+			standing := v.standing(id)
+			crashed := standing.Run == v.Run.ID && standing.LeaderCrashes > 0
+			failedRequests := v.Reports[id].LostLeadership == v.Run.ID
+			if crashed || failedRequests {
+				text := "was failing when it lost leadership, which keeps returning to " + turn.Member
+				return v.holdFinally(id, asLeader, text)
+			}
 		}
 	}
+
+	// Such a failure may not have been reported yet.
 	mayBeUnreported := len(v.unhealthyExcept("")) > 0 || v.laggingVoterWait(GatePreRestart, v.Self) != nil
 	if mayBeUnreported || v.Local.CoordinatedFor < limits.LeaderReportWait {
-		return v.waitForTrial(t, "the last leader reports its result")
+		return v.waitForTrial(turn, "the last leader reports its result")
 	}
-	r := v.Draft()
-	r.Add(v.Now, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), "leadership keeps returning to "+t.Member))
-	return v.beginSnapshotTrial(r, t)
+
+	// Skip the trial.
+	run := v.Draft()
+	warning := noLeaderTrial(v.RunVersion(), "leadership keeps returning to "+turn.Member)
+	run.Add(v.Now, turn.Member, LineWarning, warning)
+	return v.beginSnapshotTrial(run, turn)
 }
 
 // waitForTrial records that the turn t waits while the given condition lasts.
 func (v *View) waitForTrial(t tracking.Turn, while string) Step {
 	return v.recordWait(&tracking.Waiting{
-		Gate: GatePreRestart, Reason: reasons.LeaderOnTrial, Member: t.Member,
-		Message: fmt.Sprintf("%s stays on %s while %s", t.Member, t.From, while), Do: "nothing",
+		Gate:    GatePreRestart,
+		Reason:  reasons.LeaderOnTrial,
+		Member:  t.Member,
+		Message: fmt.Sprintf("%s stays on %s while %s", t.Member, t.From, while),
+		Do:      "nothing",
 	})
 }
 
-// endWait returns the step that writes r, a draft of the run, and lets the last voter continue with its timeout reset.
-func endWait(r tracking.Run, member string) Step {
-	if next := r.Turn(member); next != nil {
-		next.LeaderTrial = 0
-		next.Snapshot = ""
-		next.Waiting = nil
-		if next.Budget > 0 {
-			next.Budget = r.Rules.MemberTimeout
-		}
+// endWait returns the step that writes the draft run, and lets member, the last voter, continue with its timeout reset.
+func endWait(run tracking.Run, member string) Step {
+	turn := run.Turn(member)
+	if turn == nil {
+		return writeRun(run)
 	}
-	return writeRun(r)
+
+	turn.LeaderTrial = 0
+	turn.Snapshot = ""
+	turn.Waiting = nil
+	if turn.Budget > 0 { // 0 marks a member that was excluded
+		turn.Budget = run.Rules.MemberTimeout
+	}
+	return writeRun(run)
 }
 
 // skipLeaderTrial lets the last voter continue its turn t without waiting for the new binary to be tested as the
 // leader, and adds a warning with the reason why.
 func (v *View) skipLeaderTrial(t tracking.Turn, why string) Step {
-	r := v.Draft()
-	r.Add(v.Now, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
-	return endWait(r, t.Member)
+	run := v.Draft()
+	run.Add(v.Now, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
+	return endWait(run, t.Member)
 }
 
-// upgradeAtOnce ends any wait of member, the last voter, because its old binary cannot follow the new leader. A
-// rollback would lose what that leader has written, so none may happen automatically.
+// upgradeAtOnce ends any wait of member, the last voter, because its old binary cannot follow the new leader.
 func (v *View) upgradeAtOnce(member, why string) Step {
-	r := v.Draft()
-	r.NoRollback, r.NoRollbackOf = why, r.Chain()
-	r.Add(v.Now, member, LineWarning, v.RunVersion()+" has no further trial, because "+why+"; automatic rollback is off")
-	return endWait(r, member)
+	// A rollback would lose what that leader has written, so none may happen automatically.
+	run := v.Draft()
+	run.NoRollback = why
+	run.NoRollbackOf = run.Chain()
+
+	warning := v.RunVersion() + " has no further trial, because " + why + "; automatic rollback is off"
+	run.Add(v.Now, member, LineWarning, warning)
+	return endWait(run, member)
 }
 
 // RollbackBar returns why no member may roll back the upgrade r automatically, or "".
@@ -214,54 +299,64 @@ func (v *View) rollbackBlocker() string {
 	if why := RollbackBar(&v.Run); why != "" {
 		return "any member: " + why
 	}
-	for _, m := range v.Participants() {
-		if why := v.standing(string(m.ID)).NoRollback; why != "" {
-			return string(m.ID) + ": " + why
+
+	for _, member := range v.Participants() {
+		id := string(member.ID)
+		if why := v.standing(id).NoRollback; why != "" {
+			return id + ": " + why
 		}
 	}
 	return ""
 }
 
-// leaderFailure returns the failure of the new binary as the leader; nil if it has not failed. It has failed if a
-// member reports that, or if upgraded leaders have crashed limits.MaxLeaderCrashesInRun times in total during this run.
+// leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
 func (v *View) leaderFailure() *tracking.Failure {
 	if v.Fleet {
 		return nil
 	}
-	var crashed []string
-	crashes := 0
+
 	hint := ""
 	if v.HadUnknownExits(v.Run.ID) {
 		hint = observation.IntendedExitHint("an exit had an unknown cause")
 	}
-	for _, m := range v.Participants() {
-		id := string(m.ID)
-		switch s := v.standing(id); {
-		case s.Run != v.Run.ID:
+
+	// It has failed if any member reports that.
+	var crashedOn []string
+	crashes := 0
+	for _, member := range v.Participants() {
+		id := string(member.ID)
+		standing := v.standing(id)
+		if standing.Run != v.Run.ID {
+			continue
+		}
+
+		switch {
 		case v.snapshotOf(id) == SnapshotCrashed:
-			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
-				Text: fmt.Sprintf("failed the snapshot trial: %s %s%s", v.RunVersion(), s.LeaderFailure, hint)}
-		case s.LeaderFailure != "":
-			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
-				Text: fmt.Sprintf("did not work as the leader: %s %s", v.RunVersion(), s.LeaderFailure)}
-		case s.LeaderCrashes > 0:
-			crashed = append(crashed, id)
-			crashes = crashes + s.LeaderCrashes
+			text := fmt.Sprintf("failed the snapshot trial: %s %s%s", v.RunVersion(), standing.LeaderFailure, hint)
+			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
+		case standing.LeaderFailure != "":
+			text := fmt.Sprintf("did not work as the leader: %s %s", v.RunVersion(), standing.LeaderFailure)
+			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
+		case standing.LeaderCrashes > 0:
+			crashedOn = append(crashedOn, id)
+			crashes += standing.LeaderCrashes
 		}
 	}
+
+	// It has also failed if upgraded leaders have crashed too often in total during this run.
 	if crashes < limits.MaxLeaderCrashesInRun {
 		return nil
 	}
-	return &tracking.Failure{Member: crashed[0], Reason: reasons.LeaderFailed,
-		Text: fmt.Sprintf("did not work as the leader: %s crashed %d times, on %s%s",
-			v.RunVersion(), crashes, list(crashed, " and "), hint)}
+	text := fmt.Sprintf("did not work as the leader: %s crashed %d times, on %s%s",
+		v.RunVersion(), crashes, list(crashedOn, " and "), hint)
+	return &tracking.Failure{Member: crashedOn[0], Reason: reasons.LeaderFailed, Text: text}
 }
 
 // HadUnknownExits reports whether exits of unknown cause have counted against the new binary as the leader, or in a
 // snapshot, during the run with that ID. They may have been intended, so no member bars the release for them.
 func (v *View) HadUnknownExits(run string) bool {
-	for _, r := range v.Reports {
-		if r.UnknownExits == run {
+	for _, report := range v.Reports {
+		if report.UnknownExits == run {
 			return true
 		}
 	}
@@ -273,40 +368,55 @@ func (v *View) leaderHasFailed() bool { return v.failedLeader() != "" }
 
 // failedLeader returns the member on which the new binary failed as the leader, or "" if the run has recorded none.
 func (v *View) failedLeader() string {
-	i := slices.IndexFunc(v.Run.Turns, func(t tracking.Turn) bool { return t.Reason == reasons.LeaderFailed })
-	if i < 0 {
-		return ""
+	for _, turn := range v.Run.Turns {
+		if turn.Reason == reasons.LeaderFailed {
+			return turn.Member
+		}
 	}
-	return v.Run.Turns[i].Member
+	return ""
 }
 
-// undoFailedLeader queues a rollback of all members in r, and stores the evidence, if r is about to fail because the
-// new binary failed as the leader. It returns a clause for the final message, or "" if that is not the cause.
-func (v *View) undoFailedLeader(r *tracking.Run) string {
+// undoFailedLeader queues a rollback of all members in run, and stores the evidence, if run is about to fail because
+// the new binary failed as the leader. It returns a clause for the final message, or "" if that is not the cause.
+func (v *View) undoFailedLeader(run *tracking.Run) string {
 	leader := v.failedLeader()
-	if leader == "" || r.Wish == tracking.Cancel {
+	if leader == "" || run.Wish == tracking.Cancel {
 		return ""
 	}
-	if a := v.analysisOf(leader); a != nil && a.Verdict == tracking.VerdictFailed {
-		r.Analysis = r.Analyzed()
-		r.Analysis.Evidence = withoutSeries(a)
+
+	if result := v.analysisOf(leader); result != nil && result.Verdict == tracking.VerdictFailed {
+		run.Analysis = run.Analyzed()
+		run.Analysis.Evidence = withoutSeries(result)
 	}
-	to := v.versionBeforeRun()
-	if barred := v.rollbackBlocker(); barred != "" || to == "" {
-		return "; it is not rolled back: " + cmp.Or(RollbackBar(r), barred, "no earlier version ran on all members")
+
+	blocker := v.rollbackBlocker()
+	target := v.versionBeforeRun()
+	if blocker != "" || target == "" {
+		why := cmp.Or(RollbackBar(run), blocker, "no earlier version ran on all members")
+		return "; it is not rolled back: " + why
 	}
-	rules := r.Rules
-	failed := "failed as the leader"
-	if v.snapshotOf(leader) == SnapshotCrashed {
-		failed = "crashed in a snapshot"
-	}
+
+	// The rollback has the rules of the upgrade, but neither pauses nor has a bake time.
+	rules := run.Rules
 	rules.PauseAfter = 0
 	rules.BakeTime = 0
-	r.Back = tracking.Back{
-		Of: r.ID, Run: LeaderRollback(r.ID), To: to, Plan: r.Plan, Rules: rules, Forgotten: r.Forgotten,
-		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s %s on %s)", ByAnalysis, v.RunVersion(), failed, leader),
+
+	cause := "failed as the leader"
+	if v.snapshotOf(leader) == SnapshotCrashed {
+		cause = "crashed in a snapshot"
 	}
-	return "; all members roll back to " + to
+
+	run.Back = tracking.Back{
+		Of:        run.ID,
+		Run:       LeaderRollback(run.ID),
+		To:        target,
+		Plan:      run.Plan,
+		Rules:     rules,
+		Forgotten: run.Forgotten,
+		Overrides: run.Overrides,
+		By:        fmt.Sprintf("%s (%s %s on %s)", ByAnalysis, v.RunVersion(), cause, leader),
+	}
+	return "; all members roll back to " + target
 }
 
 // LeaderRollback returns the ID of the rollback that follows if a leader fails in the run with that ID. The ID is a

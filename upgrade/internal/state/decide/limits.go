@@ -1,10 +1,10 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -28,21 +28,35 @@ func (v *View) outage() outage {
 	if v.outageCache != nil && v.outageCache.down != nil {
 		return *v.outageCache
 	}
-	o := outage{down: map[string]bool{}}
-	for _, m := range v.Members {
-		id := string(m.ID)
-		if v.Fleet && v.serves(m) || !v.Fleet && v.isHealthy(m) && !v.OnTrial(id) {
+
+	out := outage{down: map[string]bool{}}
+	for _, member := range v.Members {
+		if v.countsAsInService(member) {
 			continue
 		}
-		o.down[id], o.order = true, append(o.order, id)
-		if v.OnTrial(id) && v.isHealthy(m) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
-			o.mayRestart = append(o.mayRestart, id)
+
+		id := string(member.ID)
+		out.down[id] = true
+		out.order = append(out.order, id)
+
+		upOnTrial := v.OnTrial(id) && v.isHealthy(member)
+		if upOnTrial || slices.Contains(v.Run.Fleet.CatchingUp, id) {
+			out.mayRestart = append(out.mayRestart, id)
 		}
 	}
+
 	if v.outageCache != nil {
-		*v.outageCache = o
+		*v.outageCache = out
 	}
-	return o
+	return out
+}
+
+// countsAsInService reports whether the availability limits may rely on member, regardless of turns.
+func (v *View) countsAsInService(member cluster.Member) bool {
+	if v.Fleet {
+		return v.serves(member)
+	}
+	return v.isHealthy(member) && !v.OnTrial(string(member.ID))
 }
 
 // isRestarting reports whether the member of t has a permission to restart, or has used it and is not accepted yet.
@@ -50,103 +64,138 @@ func isRestarting(t tracking.Turn) bool {
 	return t.State == tracking.Restarting || t.State == tracking.Rejoining
 }
 
-// competingTurns returns the other turns that count as down when member is at gate. At the admission gate, all do. At
-// the pre-restart gate, restarting turns do, and so do prepared turns that were granted earlier.
-//
-// That priority prevents a livelock: a refused member undoes its drain and lets its next permission lapse, and if the
-// other member were permitted in that gap, the two would alternate forever.
-func (v *View) competingTurns(gate, member string) (turns []tracking.Turn) {
-	earlier := true
-	for _, t := range v.Run.Turns {
-		if t.Member == member {
-			earlier = false
-			continue
-		}
-		first := earlier && t.State == tracking.Prepared && (t.Waiting == nil || t.Waiting.Gate == GatePreRestart) && !v.isLeader(t.Member)
-		if gate != GatePreRestart || isRestarting(t) || first {
-			turns = append(turns, t)
+// competingTurns returns the other turns that count as down when member is at gate.
+func (v *View) competingTurns(gate, member string) []tracking.Turn {
+	var competing []tracking.Turn
+	grantedEarlier := true // turns are listed in the order of their grants
+	for _, turn := range v.Run.Turns {
+		switch {
+		case turn.Member == member:
+			grantedEarlier = false
+		case gate != GatePreRestart:
+			// At the admission gate, all turns count.
+			competing = append(competing, turn)
+		case isRestarting(turn):
+			competing = append(competing, turn)
+		case grantedEarlier && v.queuesForRestart(&turn):
+			// This priority prevents a livelock: a refused member undoes its drain and lets its next permission lapse,
+			// and if the other member were permitted in that gap, the two would alternate forever.
+			competing = append(competing, turn)
 		}
 	}
-	return turns
+	return competing
+}
+
+// queuesForRestart reports whether turn is prepared, and needs nothing but to pass the pre-restart gate.
+func (v *View) queuesForRestart(turn *tracking.Turn) bool {
+	waitsElsewhere := turn.Waiting != nil && turn.Waiting.Gate != GatePreRestart
+	return turn.State == tracking.Prepared && !waitsElsewhere && !v.isLeader(turn.Member)
 }
 
 // othersDown returns how many other members count as down when member is at gate, and the IDs of up to maxNamed of
-// them. Those are the members that are out of service, and those whose turns are about to take them out. gate is the
-// checkpoint before a turn is granted, or the one before a restart.
-func (v *View) othersDown(gate, member string) (n int, named []string) {
-	o := v.outage()
-	if n = len(o.order); o.down[member] {
-		n--
+// them. gate is the checkpoint before a turn is granted, or the one before a restart.
+func (v *View) othersDown(gate, member string) (count int, named []string) {
+	// Count the members that are out of service.
+	out := v.outage()
+	count = len(out.order)
+	if out.down[member] {
+		count--
 	}
-	named = slices.DeleteFunc(slices.Clone(o.order[:min(len(o.order), maxNamed+1)]), func(id string) bool { return id == member })
-	for _, t := range v.competingTurns(gate, member) {
-		if !o.down[t.Member] {
-			n = n + 1
-			named = append(named, t.Member)
+
+	// Take one name more than needed, in case member is among them.
+	first := slices.Clone(out.order[:min(len(out.order), maxNamed+1)])
+	named = slices.DeleteFunc(first, func(id string) bool { return id == member })
+
+	// Add those whose turns are about to take them out.
+	for _, turn := range v.competingTurns(gate, member) {
+		if !out.down[turn.Member] {
+			count++
+			named = append(named, turn.Member)
 		}
 	}
-	return n, named[:min(len(named), maxNamed)]
+	return count, named[:min(len(named), maxNamed)]
 }
 
 // alreadyOutOfService reports whether a member of a fleet is out of service already, so that its restart costs nothing.
 func (v *View) alreadyOutOfService(member string) bool {
-	return v.Fleet && (v.Reports[member].Presence.Unready || v.tooOld(v.runningVersion(member)))
+	if !v.Fleet {
+		return false
+	}
+	return v.Reports[member].Presence.Unready || v.tooOld(v.runningVersion(member))
 }
 
 // checkLimits returns the wait reason of the first availability limit that keeps member from passing gate, or nil if
 // none does. gate is the checkpoint before a turn is granted, or the one before a restart.
 func (v *View) checkLimits(gate, member string) *tracking.Waiting {
-	for _, limit := range []func(gate, member string) *tracking.Waiting{
-		v.quorumWithout, v.quorumWithOtherTurns, v.tooManyDown, v.otherZone, v.laggingVoterWait,
-	} {
-		if w := limit(gate, member); w != nil {
-			return v.blameHolder(w)
+	checks := []func(gate, member string) *tracking.Waiting{
+		v.quorumWithout,
+		v.quorumWithOtherTurns,
+		v.tooManyDown,
+		v.otherZone,
+		v.laggingVoterWait,
+	}
+	for _, check := range checks {
+		if wait := check(gate, member); wait != nil {
+			return v.blameHolder(wait)
 		}
 	}
 	return nil
 }
 
-// tooFewWithout returns a wait reason if fewer than least servers would serve while member restarts, and otherwise nil.
-// servers is their total number.
-func (v *View) tooFewWithout(gate, member string, servers, least int) *tracking.Waiting {
+// tooFewWithout returns a wait reason if fewer than required servers would serve while member restarts, and otherwise
+// nil. servers is their total number.
+func (v *View) tooFewWithout(gate, member string, servers, required int) *tracking.Waiting {
 	if v.Plan.Rules.AllowOutage || v.alreadyOutOfService(member) {
 		return nil
 	}
+
 	down, named := v.othersDown(gate, member)
-	left := servers - 1 - down
-	if left >= least {
+	up := servers - down - 1 // without member
+	if up >= required {
 		return nil
 	}
-	w := &tracking.Waiting{
-		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Because: named,
-		Message: fmt.Sprintf("%d of %d servers would be up while %s restarts; %d are required", left, servers, member, least),
+
+	message := fmt.Sprintf("%d of %d servers would be up while %s restarts; %d are required",
+		up, servers, member, required)
+	if down > 0 {
+		message += "; not serving: " + listOf(named, down, " ")
+	}
+	return &tracking.Waiting{
+		Gate:    gate,
+		Reason:  reasons.QuorumAtRisk,
+		Member:  member,
+		Because: named,
+		Message: message,
 		Do:      "bring a server back, or add one; the upgrade then continues automatically",
 	}
-	if down > 0 {
-		w.Message += "; not serving: " + listOf(named, down, " ")
-	}
-	return w
 }
 
 // quorumWithOtherTurns returns a wait reason if the voter member cannot restart alongside the other active turns, and
 // otherwise nil. quorumWithout does not cover this, because it sees those members as healthy, and caps MinAvailable at
 // a majority.
 func (v *View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
-	m, _ := v.MemberOf(member)
-	if v.Fleet || !m.Voter || len(v.competingTurns(gate, member)) == 0 {
+	entry, _ := v.MemberOf(member)
+	if v.Fleet || !entry.Voter || len(v.competingTurns(gate, member)) == 0 {
 		return nil
 	}
-	if m.MinAvailable > 0 {
+
+	// Voters that need no quorum may restart together, as long as their configured minimum holds.
+	if entry.MinAvailable > 0 {
 		voters, _ := v.Voters()
-		return v.tooFewWithout(gate, member, voters, m.MinAvailable)
+		return v.tooFewWithout(gate, member, voters, entry.MinAvailable)
 	}
+
 	rival := v.competingVoter(member)
 	if rival == "" {
 		return nil
 	}
 	return &tracking.Waiting{
-		Gate: gate, Reason: reasons.OtherInFlight, Member: member, Because: []string{rival},
-		Message: fmt.Sprintf("%s and %s are both voters now, and restart one after the other", rival, member), Do: "nothing",
+		Gate:    gate,
+		Reason:  reasons.OtherInFlight,
+		Member:  member,
+		Because: []string{rival},
+		Message: fmt.Sprintf("%s and %s are both voters now, and restart one after the other", rival, member),
+		Do:      "nothing",
 	}
 }
 
@@ -157,9 +206,10 @@ func (v *View) competingVoter(member string) string {
 	if !v.holdsQuorum(member) {
 		return ""
 	}
-	for _, t := range v.competingTurns(GatePreRestart, member) {
-		if v.holdsQuorum(t.Member) {
-			return t.Member
+
+	for _, turn := range v.competingTurns(GatePreRestart, member) {
+		if v.holdsQuorum(turn.Member) {
+			return turn.Member
 		}
 	}
 	return ""
@@ -170,37 +220,62 @@ func (v *View) tooManyDown(gate, member string) *tracking.Waiting {
 	if v.rollout().MaxDown == "" || v.alreadyOutOfService(member) {
 		return nil
 	}
-	most := rollout.MaxDown(v.rollout(), len(v.Members))
+
+	maxDown := rollout.MaxDown(v.rollout(), len(v.Members))
 	down, named := v.othersDown(gate, member)
-	if down < most || down-v.exemptFromMaxDown() < most {
+	if down < maxDown {
 		return nil
 	}
+
+	// A rollback does not wait for every unreachable member.
+	if down-v.exemptFromMaxDown() < maxDown {
+		return nil
+	}
+
+	message := fmt.Sprintf("%d of %d servers would be down while %s restarts, and max-down is %d; not serving: %s",
+		down+1, len(v.Members), member, maxDown, listOf(named, down, " "))
 	return &tracking.Waiting{
-		Gate: gate, Reason: reasons.TooManyDown, Member: member, Because: named,
-		Message: fmt.Sprintf("%d of %d servers would be down while %s restarts, and max-down is %d; not serving: %s",
-			down+1, len(v.Members), member, most, listOf(named, down, " ")),
-		Do: "bring a server back, and the upgrade continues; or cancel it, and start again with a larger --max-down",
+		Gate:    gate,
+		Reason:  reasons.TooManyDown,
+		Member:  member,
+		Because: named,
+		Message: message,
+		Do: "bring a server back, and the upgrade continues; " +
+			"or cancel it, and start again with a larger --max-down",
 	}
 }
 
-// WithinMaxDown returns a refusal if so many members are unreachable that a run with r could grant no turn, or if an
-// automatic run would skip too many. by is the requester of the run.
-func (v *View) WithinMaxDown(r tracking.Rollout, by string) error {
-	if v.unattended(by) || v.outageAfterMigration() {
-		return nil
+// WithinMaxDown returns a refusal if so many members are unreachable that a run with settings could grant no turn, or
+// if an automatic run would skip too many. by is the requester of the run.
+func (v *View) WithinMaxDown(settings tracking.Rollout, by string) error {
+	if v.unattended(by) {
+		return nil // no operator is present to relax the limit
 	}
+	if v.outageAfterMigration() {
+		return nil // no member serves anyway
+	}
+
 	if v.Fleet && by == ByPolicy {
-		if err := v.checkSkipLimit(r); err != nil {
+		if err := v.checkSkipLimit(settings); err != nil {
 			return err
 		}
 	}
+
+	maxDown := rollout.MaxDown(settings, len(v.Members))
 	unreachable := memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) })
-	if most := rollout.MaxDown(r, len(v.Members)); len(unreachable) >= most {
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyDown, Member: unreachable[0],
-			Message: fmt.Sprintf("max-down is %d, so no member could restart; no answer from %s", most, list(unreachable, " ")),
-			Remedy:  "bring a server back; or upgrade or roll back with a larger --max-down"}
+	if len(unreachable) < maxDown {
+		return nil
 	}
-	return nil
+
+	message := fmt.Sprintf("max-down is %d, so no member could restart; no answer from %s",
+		maxDown, list(unreachable, " "))
+	return &api.Refusal{
+		Kind:    api.NotReady,
+		Reason:  reasons.TooManyDown,
+		Member:  unreachable[0],
+		Message: message,
+		Remedy:  "bring a server back; or upgrade or roll back with a larger --max-down",
+	}
 }
 
 // otherZone enforces Rollout.ByZone. It returns a wait reason if a member of another zone has a competing turn or may
@@ -209,30 +284,41 @@ func (v *View) otherZone(gate, member string) *tracking.Waiting {
 	if !v.rollout().ByZone {
 		return nil
 	}
-	own := v.zoneOf(member)
-	others := slices.Clone(v.outage().mayRestart)
-	for _, t := range v.competingTurns(gate, member) {
-		others = append(others, t.Member)
+
+	mayRestart := slices.Clone(v.outage().mayRestart)
+	for _, turn := range v.competingTurns(gate, member) {
+		mayRestart = append(mayRestart, turn.Member)
 	}
-	for _, id := range others {
-		if zone := v.zoneOf(id); zone != own && id != member {
-			return &tracking.Waiting{
-				Gate: gate, Reason: reasons.OtherZone, Member: member, Because: []string{id},
-				Message: fmt.Sprintf("%s waits while %s, which is in another zone, is being upgraded", member, id), Do: "nothing",
-			}
+
+	ownZone := v.zoneOf(member)
+	for _, id := range mayRestart {
+		if id == member || v.zoneOf(id) == ownZone {
+			continue
+		}
+		return &tracking.Waiting{
+			Gate:    gate,
+			Reason:  reasons.OtherZone,
+			Member:  member,
+			Because: []string{id},
+			Message: fmt.Sprintf("%s waits while %s, which is in another zone, is being upgraded", member, id),
+			Do:      "nothing",
 		}
 	}
 	return nil
 }
 
-// zoneOf returns the zone of a member. If no report has it, as after an eviction, the zone recorded in its turn is
-// used.
+// zoneOf returns the zone of a member, or "" if it has none.
 func (v *View) zoneOf(id string) string {
 	if id == v.Self && v.Local.Zone != "" { // the local report may not be written yet
 		return v.Local.Zone
 	}
-	if t := v.Run.Turn(id); t != nil {
-		return cmp.Or(v.Reports[id].Zone, t.Zone)
+	if zone := v.Reports[id].Zone; zone != "" {
+		return zone
 	}
-	return v.Reports[id].Zone
+
+	// If no report has it, as after an eviction, use the zone that is recorded in the member's turn.
+	if turn := v.Run.Turn(id); turn != nil {
+		return turn.Zone
+	}
+	return ""
 }
