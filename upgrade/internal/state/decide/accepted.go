@@ -119,7 +119,7 @@ const (
 	rankNoVerdict = iota
 	rankPassed
 	rankDegraded        // for a reason that is not new
-	rankNewFinding      // degraded for a new reason, but no worse than before the run
+	rankNewFinding      // degraded for a new reason, but only in comparison with the last good version
 	rankWorseThanBefore // degraded for a new reason that can hold the run
 	rankFailed
 )

@@ -70,9 +70,8 @@ func (v *View) WithDueAlarms() *View {
 		step := update()
 
 		// Ignore a step that changes nothing, whose run is zero, and one that ends an alarm.
-		before := len(RunAlarms(&due.Run))
-		after := len(RunAlarms(&step.Run))
-		if after > 0 && after >= before {
+		alarms := len(RunAlarms(&step.Run))
+		if alarms > 0 && alarms >= len(RunAlarms(&due.Run)) {
 			due.Run = step.Run
 		}
 	}

@@ -34,8 +34,8 @@ func (v View) Coordinate() Step {
 		v = v.WithDown(v.Holder())
 	}
 
-	// Take over only a run that needs a coordinator. While nothing is staged, members without this library would
-	// receive log entries that they do not understand.
+	// Take over only a run that needs a coordinator. A takeover while nothing is staged would send members without this
+	// library log entries that they do not understand.
 	if v.Run.Status != tracking.Staging && v.Run.Status != tracking.Working {
 		return v.coordinateAtRest()
 	}

@@ -201,7 +201,7 @@ func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
 		return false
 	}
 
-	// Some member must be going to refuse it as a downgrade.
+	// Store it only if some member would refuse it as a downgrade.
 	if counter < ownFloor {
 		return true
 	}

@@ -24,8 +24,8 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 		return v.checkLimits(GateAdmission, member)
 	}
 
-	// A member that has stalled is up, whatever the membership reports. It counts as down only for the quorum, in a
-	// rollback or if member has stalled too.
+	// A member that has stalled is up, whatever the membership reports. In a rollback, or if member has stalled too,
+	// it counts as down only for the quorum.
 	ignoresStalled := v.Run.Kind == tracking.KindRollback || v.stalled(member)
 	unhealthy := slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
 		if v.Run.Turn(id) != nil {
@@ -277,8 +277,8 @@ func (v *View) acceptanceText(id string) string {
 	return text + "; " + result.Version + " " + result.Text
 }
 
-// Healthy reports whether the membership lists id as healthy. The local member counts as healthy if it is listed, unless
-// it was marked as down for its drain.
+// Healthy reports whether the membership lists id as healthy. The local member counts as healthy if it is listed,
+// unless it was marked as down for its drain.
 func (v View) Healthy(id string) bool {
 	m, found := v.MemberOf(id)
 	return found && v.isHealthy(m)
