@@ -127,6 +127,9 @@ func (v *View) CatchUpDelayReason() string {
 	if holder == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot {
 		return "it is drained"
 	}
+	if v.Local.Committing {
+		return "it waits until its Committed hook returns"
+	}
 
 	// A member that is out of service waits for no other.
 	if v.Outdated() != "" {

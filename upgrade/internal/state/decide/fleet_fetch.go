@@ -53,7 +53,7 @@ func (v *View) CannotFetchByWave() string {
 		id := string(member.ID)
 		report := v.Reports[id]
 		hasReported := report.Boot != ""
-		if id != v.Self && hasReported && !supports(report, FeatureFetchByWave) {
+		if id != v.Self && hasReported && !supports(report, features.FetchByWave) {
 			return id + " runs " + report.Version + ", which cannot fetch by wave"
 		}
 	}

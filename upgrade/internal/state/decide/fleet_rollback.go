@@ -221,7 +221,7 @@ func (v *View) mayFetch(id, version string) bool {
 	if ArchiveOf(&v.Run, version).Digest == "" {
 		return false
 	}
-	return id == v.Self || v.Supports(id, FeatureFleetRollback)
+	return id == v.Self || v.Supports(id, features.FleetRollback)
 }
 
 // awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive.
@@ -333,7 +333,7 @@ func (v *View) OlderLibraryWarning(staged string) string {
 
 	earlier := memberIDsWhere(v.Members, func(id string) bool {
 		hasReported := v.Reports[id].Boot != ""
-		return id != v.Self && hasReported && !v.Supports(id, FeatureFleetRollback)
+		return id != v.Self && hasReported && !v.Supports(id, features.FleetRollback)
 	})
 	if staged != "" {
 		earlier = slices.Insert(earlier, 0, "release "+staged)

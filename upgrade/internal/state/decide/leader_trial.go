@@ -37,7 +37,7 @@ func (v *View) beginLeaderTrial(run *tracking.Run, member string) {
 		return
 	}
 
-	if !v.Supports(member, FeatureWatch) {
+	if !v.Supports(member, features.Watch) {
 		why := "the last voter " + member + " has an earlier version of the library"
 		run.Add(v.Now, member, LineWarning, noLeaderTrial(v.RunVersion(), why))
 		return
@@ -64,7 +64,7 @@ func (v *View) isLastVoter(member string) bool {
 		}
 
 		// The new binary is tested as the leader on another voter, which must support that test.
-		if !v.Finished(id) || !v.Supports(id, FeatureWatch) {
+		if !v.Finished(id) || !v.Supports(id, features.Watch) {
 			return false
 		}
 	}
@@ -91,7 +91,7 @@ func (v *View) leaderTrialAhead() bool {
 
 	// The leader goes last, so the trial takes place in its turn.
 	leader := v.leader()
-	return v.Supports(leader, FeatureWatch) && !v.Finished(leader)
+	return v.Supports(leader, features.Watch) && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator

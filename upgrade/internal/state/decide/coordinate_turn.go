@@ -1,0 +1,240 @@
+package decide
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// This file has the coordinator's steps for one active turn. The gates that the turn passes are in gates.go.
+//
+// On cancellation, a grant is revoked, a prepared binary is removed, and a restart that has begun is completed. A
+// standalone server that is still draining returns its permission. The coordinator does not wait for an unhealthy new
+// binary: it drops that turn, and the last transcript line lists each member's version.
+
+// budgetRewrite is how often a turn's remaining time is written to the record, for the next coordinator.
+const budgetRewrite = time.Minute
+
+// unreachableAfter is how long a member may be unreachable in its turn before the record mentions it.
+const unreachableAfter = 3 * time.Second
+
+// reasonGrace is how long the coordinator waits for a member that restarted with the wrong binary to report why, and to
+// be seen as healthy. Otherwise the run would fail with a less useful reason, such as a timeout.
+const reasonGrace = 3 * time.Second
+
+// coordinateTurn returns the coordinator's step for an active turn. It handles failures and timeouts first, and then
+// advances the turn according to its state.
+func (v View) coordinateTurn(turn tracking.Turn) Step {
+	if turn.State == tracking.TurnFailed {
+		if left := v.reasonGraceLeft(turn); left > 0 && !v.Healthy(turn.Member) {
+			return Step{Wait: left}
+		}
+		return v.handleFailedTurn(turn, turn.Reason, turn.Member+" "+turn.Text)
+	}
+
+	// A turn can be revoked only before its permission to restart.
+	revocable := !isRestarting(turn) && turn.State != tracking.Accepted
+	if revocable && v.hasFatalFailure() {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: another member has failed")
+	}
+	if revocable && v.alarmHolds() { // the turn would time out in the pause
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm")
+	}
+
+	spent := v.Local.Spent[turn.Member]
+	if spent >= turn.Budget {
+		return v.timeOutTurn(turn)
+	}
+
+	// Save the remaining time for the next coordinator.
+	if spent >= budgetRewrite {
+		run := v.Draft()
+		run.Waiting = v.Run.Waiting
+		run.Turn(turn.Member).Budget -= spent
+		return writeRun(run)
+	}
+
+	if wait := v.unreachableWait(turn); wait != nil {
+		return v.recordWait(wait)
+	}
+	if v.AwaitsLeader(turn) {
+		if step, handled := v.judgeLeader(turn); handled {
+			return step
+		}
+	}
+
+	switch turn.State {
+	case tracking.Granted:
+		return v.coordinateGranted(turn)
+	case tracking.Prepared:
+		if hasOpenRequest(turn) {
+			return v.preRestartGate(turn)
+		}
+	case tracking.Rejoining:
+		return v.coordinateRejoining(turn)
+	case tracking.Accepted:
+		return v.coordinateAccepted(turn)
+	}
+	return Step{}
+}
+
+// timeOutTurn returns the coordinator's step for a turn that has no time left.
+func (v *View) timeOutTurn(turn tracking.Turn) Step {
+	// No member may restart after the run has been declared failed.
+	if v.mayStillRestart(turn) {
+		return Step{Wait: v.Plan.Rules.RestartLease}
+	}
+
+	// The member may be about to report a more useful reason.
+	if left := v.reasonGraceLeft(turn); left > 0 {
+		return Step{Wait: left}
+	}
+
+	state := describeState(turn.State)
+	if turn.Budget == 0 { // set by EndTurns
+		text := fmt.Sprintf("%s was %s when it was excluded", turn.Member, state)
+		return v.handleFailedTurn(turn, reasons.MemberTimeout, text)
+	}
+
+	text := fmt.Sprintf("%s was %s when its timeout of %v expired", turn.Member, state, v.Plan.Rules.MemberTimeout)
+	return v.handleFailedTurn(turn, reasons.MemberTimeout, text+waitSuffix(v.waitOf(turn.Member)))
+}
+
+// coordinateGranted revokes a turn that its member has not claimed, if the run is cancelled or the member unreachable.
+func (v *View) coordinateGranted(turn tracking.Turn) Step {
+	if v.Run.Wish == tracking.Cancel {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked")
+	}
+
+	// Nothing has changed on the member yet, and without a turn it can be excluded.
+	if v.unreachableInTurn(turn) {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it does not answer")
+	}
+	return Step{}
+}
+
+// coordinateRejoining passes a turn whose new binary is on trial to the health gate, unless the run no longer waits for
+// that trial.
+func (v *View) coordinateRejoining(turn tracking.Turn) Step {
+	if !v.hasRejoinReport(turn) {
+		return v.healthGate(turn)
+	}
+
+	rejoin := v.Reports[turn.Member].Rejoin
+	cancelled := v.Run.Wish == tracking.Cancel
+	var why string
+	switch {
+	case cancelled && rejoin.Trouble != "":
+		// A cancellation does not wait for a binary that may never become healthy.
+		why = ", and " + rejoin.Trouble + "; no longer waited for"
+	case v.Run.GoesBack():
+		why = "; not waited for, because all members are rolling back"
+	case cancelled && !rejoin.AnalyzedUntil.IsZero():
+		why = "; its canary analysis is no longer waited for"
+	default:
+		return v.healthGate(turn)
+	}
+	return v.dropTurn(turn.Member, "member.abandoned", "runs "+v.TargetVersion(turn.Member)+why)
+}
+
+// coordinateAccepted removes an accepted turn once its member has reported the result of this attempt.
+func (v *View) coordinateAccepted(turn tracking.Turn) Step {
+	result := v.TurnResult(turn.Member)
+	if result == nil || result.Attempt != turn.Attempt {
+		return Step{}
+	}
+
+	text := fmt.Sprintf("%s in %s", result.Version, formatDuration(result.Took))
+	if result.Away > 0 {
+		text += ", not reachable for " + formatDuration(result.Away)
+	}
+	return v.dropTurn(turn.Member, "member.done", text)
+}
+
+// reasonGraceLeft returns how much longer to wait for the member of t to report why it restarted with the wrong binary.
+// It returns 0 if that has not happened, or the time is up.
+func (v *View) reasonGraceLeft(t tracking.Turn) time.Duration {
+	elapsed, hasWrongBinary := v.Local.WrongBinaryFor[t.Member]
+	if !hasWrongBinary {
+		return 0
+	}
+	return max(0, reasonGrace-elapsed)
+}
+
+// unreachableWait returns the wait reason for a member that has become unreachable in its turn. It returns nil if the
+// member is reachable or only briefly down, as in a restart.
+func (v *View) unreachableWait(turn tracking.Turn) *tracking.Waiting {
+	if turn.State == tracking.Granted {
+		return nil // such a turn is revoked instead
+	}
+	if v.hasRejoinReport(turn) {
+		return nil // the health gate records this wait
+	}
+	if v.recentlyRequested(turn) || v.stopping(turn) || !v.unreachableInTurn(turn) {
+		return nil
+	}
+
+	return &tracking.Waiting{
+		Reason:  reasons.NotBackYet,
+		Member:  turn.Member,
+		Message: fmt.Sprintf("%s is %s, and does not answer", turn.Member, describeState(turn.State)),
+		Do:      "look at the log of " + turn.Member,
+	}
+}
+
+// unreachableInTurn reports whether the member of turn is unhealthy, and the turn has not advanced for
+// unreachableAfter.
+func (v *View) unreachableInTurn(turn tracking.Turn) bool {
+	if v.Healthy(turn.Member) || v.Local.InStateFor[turn.Member] <= unreachableAfter {
+		return false
+	}
+
+	// A member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take
+	// its turn.
+	exempt := v.stalled(turn.Member) && !isRestarting(turn)
+	return !exempt
+}
+
+// hasOpenRequest reports whether t holds a request for permission to restart that the coordinator has not answered.
+func hasOpenRequest(t tracking.Turn) bool {
+	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer
+}
+
+// recentlyRequested reports whether the member of t has an unanswered restart request that is younger than
+// RestartLease. Such a member counts as reachable, because health probes may use the port that its drain has closed.
+func (v *View) recentlyRequested(t tracking.Turn) bool {
+	return hasOpenRequest(t) && v.Local.RequestedFor[t.Member] < v.Plan.Rules.RestartLease
+}
+
+// mayStillRestart reports whether the member of t may hold an unexpired permission to restart. Its turn must not time
+// out yet, because the turn, and not the lease, keeps two members from restarting at once.
+func (v *View) mayStillRestart(t tracking.Turn) bool {
+	return t.State == tracking.Restarting && v.Local.InStateFor[t.Member] < v.Plan.Rules.RestartLease
+}
+
+// nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
+func (v *View) nextTurnDeadline() time.Duration {
+	const overdue = time.Millisecond // for a deadline that has passed, since 0 means that there is none
+
+	var next time.Duration
+	for _, turn := range v.Run.Turns {
+		// The turn times out, or its remaining time is due to be saved.
+		budgetLeft := min(turn.Budget, budgetRewrite) - v.Local.Spent[turn.Member]
+		next = Soonest(next, max(budgetLeft, overdue))
+		if turn.State != tracking.Rejoining {
+			continue
+		}
+
+		// The new binary has been healthy for MinHealthy. After that, the turn may wait only for the member's report.
+		soakLeft := v.Plan.Rules.MinHealthy - v.Local.HealthyFor[turn.Member]
+		rejoin := v.Reports[turn.Member].Rejoin
+		prolonged := rejoin != nil && rejoin.Soaking
+		reportDecides := v.Fleet || prolonged
+		if soakLeft > 0 || !reportDecides {
+			next = Soonest(next, max(soakLeft, overdue))
+		}
+	}
+	return next
+}
