@@ -29,99 +29,146 @@ const MaxAttempts = 3
 // memberStep returns the local member's next step as a participant: updating its report, cleaning up, fetching the
 // release, running its checks, or advancing its turn. It acts only on permissions that are stored in the run.
 func (v View) memberStep() Step {
-	r := v.Run
-	own := v.Reports[v.Self]
-	t := r.Turn(v.Self)
-	staleDetails := own.Addr != v.Local.Addr || t == nil && own.Previous != v.Local.Previous
-	if r.Removed.IsZero() && (own.Boot != v.Boot || v.releaseUnreported(own) || staleDetails) {
+	turn := v.Run.Turn(v.Self)
+	hasTurn := turn != nil
+	working := v.Run.Status == tracking.Working
+
+	if v.Run.Removed.IsZero() && v.ownReportIsStale(hasTurn) {
 		return Step{Do: ActReport}
 	}
-	if t == nil && v.Local.NeedsCleanup {
+	if !hasTurn && v.Local.NeedsCleanup {
 		return Step{Do: ActCleanUp}
 	}
-	if t != nil && r.Status == tracking.Working {
-		// Record a failed restart or a rollback before any other work.
-		if s := v.reportOwnFailure(*t); s.Do != ActNothing {
-			return s
+
+	// Record a failed restart or a rollback before any other work.
+	if hasTurn && working {
+		if step := v.reportOwnFailure(*turn); step.Do != ActNothing {
+			return step
 		}
 	}
-	switch r.Status {
-	case tracking.Staging, tracking.Staged, tracking.Working:
-		switch {
-		case !v.needsRelease(t), v.defersFetch():
-		case !v.Local.Fetching:
+
+	if UnderWay(&v.Run) && v.needsRelease(turn) && !v.defersFetch() {
+		if !v.Local.Fetching {
 			return Step{Do: ActFetchRelease}
-		case t == nil || v.Run.Wish != tracking.Cancel:
-			return Step{} // wait for the download
+		}
+		// Wait for the download, unless that would delay the end of a cancelled turn.
+		turnCancelled := hasTurn && v.Run.Wish == tracking.Cancel
+		if !turnCancelled {
+			return Step{}
 		}
 	}
-	if v.Local.StaleBlobs && t == nil {
+
+	// Delete the files that are no longer needed.
+	if v.Local.StaleBlobs && !hasTurn {
 		return Step{Do: ActSweep}
 	}
 	if v.mustFinalize() {
 		return Step{Do: ActDeletePrevious}
 	}
-	if r.Status != tracking.Working {
+
+	// The remaining steps need a run in progress.
+	if !working {
 		return Step{}
 	}
-	if v.Local.Escaped && RollbackBar(&r) == "" {
-		return v.upgradeAtOnce(v.Self, v.Self+" crashes on a log entry with "+r.From)
+	if v.Local.Escaped && RollbackBar(&v.Run) == "" {
+		// The old binary cannot apply a log entry that the new one has applied, so a rollback would crash again.
+		return v.upgradeAtOnce(v.Self, v.Self+" crashes on a log entry with "+v.Run.From)
 	}
-	if t != nil {
-		return v.advanceTurn(*t)
+	if hasTurn {
+		return v.advanceTurn(*turn)
 	}
-	switch unchecked := v.checkResult(v.Self) == nil && v.TurnResult(v.Self) == nil; {
-	case unchecked && v.Local.Trial != nil:
-		return v.withholdCheck(*v.Local.Trial)
-	case unchecked && v.Fleet && v.unready(v.Self): // it may still be warming up, and its check would fail
-	case unchecked && v.Local.CatchingUp && v.catchesUpInRun(): // a check would allow a turn meanwhile
-	case unchecked && v.defersFetch():
-	case unchecked:
-		return Step{Do: ActCheck}
-	case v.waitsForTrialOf(v.Self):
-		return writeRun(v.Draft()) // the trial has ended, so clear the wait reason
-	}
-	return Step{}
+	return v.stepWithoutTurn()
 }
 
-// needsRelease reports whether the local member, whose turn t may be nil, still has to fetch or verify the release. A
-// member that already runs the release does not, because the new binary may no longer trust the keys that signed it.
-func (v *View) needsRelease(t *tracking.Turn) bool {
+// ownReportIsStale reports whether the local member's report is out of date about its process, its copy of the release,
+// its address or, outside its turn, its previous binary.
+func (v *View) ownReportIsStale(hasTurn bool) bool {
+	report := v.Reports[v.Self]
+	if report.Boot != v.Boot || report.Addr != v.Local.Addr {
+		return true
+	}
+	if !hasTurn && report.Previous != v.Local.Previous {
+		return true
+	}
+	return v.releaseUnreported(report)
+}
+
+// stepWithoutTurn returns the local member's step in a working run in which it has no active turn. Its only duty then
+// is to check its prerequisites, once.
+func (v *View) stepWithoutTurn() Step {
+	checked := v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil
+	if checked {
+		if v.waitsForTrialOf(v.Self) {
+			return writeRun(v.Draft()) // the trial has ended, so clear the wait reason
+		}
+		return Step{}
+	}
+
+	if v.Local.Trial != nil {
+		return v.withholdCheck(*v.Local.Trial)
+	}
+	if v.Fleet && v.unready(v.Self) {
+		// The member may still be warming up, and its check would fail.
+		return Step{}
+	}
+	if v.Local.CatchingUp && v.catchesUpInRun() {
+		// A passed check would allow a turn while the member catches up.
+		return Step{}
+	}
+	if v.defersFetch() {
+		return Step{}
+	}
+	return Step{Do: ActCheck}
+}
+
+// needsRelease reports whether the local member, whose turn may be nil, still has to fetch or verify the release.
+func (v *View) needsRelease(turn *tracking.Turn) bool {
 	if v.Run.Kind == tracking.KindRollback && !v.Local.NeedsRollbackArchive {
 		return false
 	}
-	if v.Local.VerifiedSums == WithArchive(v.Run).Archive.Sums || v.TurnResult(v.Self) != nil {
-		return false
+	if v.Local.VerifiedSums == WithArchive(v.Run).Archive.Sums {
+		return false // it has the release
 	}
-	if l := v.Local.FetchFailure; l != nil && l.Refused && t == nil {
-		return false // this member has refused the release
+	if v.TurnResult(v.Self) != nil {
+		return false // it has had its turn
 	}
-	if t == nil {
-		return true
+
+	if turn == nil {
+		refused := v.Local.FetchFailure != nil && v.Local.FetchFailure.Refused
+		return !refused
 	}
-	switch t.State {
+	switch turn.State {
 	case tracking.Rejoining, tracking.Accepted, tracking.TurnFailed:
 		return false // this turn installs nothing more
 	}
-	return t.Digest != v.Local.Digest
+
+	// A member that already runs the release does not verify it again, because the new binary may no longer trust the
+	// keys that signed it.
+	return turn.Digest != v.Local.Digest
 }
 
 // releaseUnreported reports whether own, the local member's report, is out of date about whether the member has the
 // release, or why it does not.
 func (v *View) releaseUnreported(own tracking.Report) bool {
-	if v.Local.VerifiedSums != "" && v.Local.VerifiedSums == v.Run.Archive.Sums {
-		return own.Holds != v.Local.VerifiedSums || own.HoldsFor != v.Run.ID || own.Lacks != nil
+	hasRelease := v.Local.VerifiedSums != "" && v.Local.VerifiedSums == v.Run.Archive.Sums
+	if hasRelease {
+		return !v.Holds(own) || own.Lacks != nil
 	}
 	if v.Local.ArchiveMissing && v.Holds(own) {
 		return true
 	}
-	was := own.Lacks
-	is := v.Local.FetchFailure
-	if was != nil && was.Run != v.Run.ID {
-		was = nil
+
+	// The member lacks the release, so the report must have the current cause, if there is one.
+	current := v.Local.FetchFailure
+	reported := own.Lacks
+	if reported == nil || reported.Run != v.Run.ID {
+		return current != nil
+	}
+	if current == nil {
+		return true
 	}
 	// Ignore the text, which may change with every attempt.
-	return (was == nil) != (is == nil) || was != nil && (was.Reason != is.Reason || was.Refused != is.Refused)
+	return reported.Reason != current.Reason || reported.Refused != current.Refused
 }
 
 // Holds reports whether the member that wrote r has verified and stored the release for this run. A copy reported for
@@ -141,28 +188,53 @@ const LineWarning = "member.warning"
 // the history and the Ended hook repeat it: see tracking.CutWork.
 const LineCut = "member.cut"
 
-// reportOwnFailure fails the local member's turn t for a cause that only this member knows: its binary was rolled back,
+// reportOwnFailure fails the local member's turn for a cause that only this member knows: its binary was rolled back,
 // cannot be rolled back, was replaced manually, or could not be restarted. Otherwise it returns the zero Step.
-func (v *View) reportOwnFailure(t tracking.Turn) Step {
-	runsTarget := t.Digest == v.Local.Digest
+func (v *View) reportOwnFailure(turn tracking.Turn) Step {
+	if turn.State == tracking.TurnFailed {
+		return Step{}
+	}
+
+	// A deferred member was rolled back in its first turn, which must not fail the second one. Preparing that turn
+	// resets the journal.
+	rolledBack := v.Local.RollbackReason != ""
+	unprepared := turn.State == tracking.Granted || turn.State == tracking.Claimed
+	if rolledBack && unprepared && v.deferred(v.Self) {
+		return Step{}
+	}
+
+	runsTarget := turn.Digest == v.Local.Digest
+	if runsTarget {
+		if v.Local.CannotRollBack != "" && turn.State != tracking.Accepted {
+			text := fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.CannotRollBack)
+			return v.FailTurn(turn, reasons.NoWayBack, text)
+		}
+		return Step{}
+	}
+
 	switch {
-	case t.State == tracking.TurnFailed:
-	case v.Local.RollbackReason != "" && v.deferred(v.Self) && (t.State == tracking.Granted || t.State == tracking.Claimed):
-		// The rollback belongs to the member's first turn. Preparing the second one resets the journal.
-	case v.Local.RollbackReason != "" && !runsTarget:
-		what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.RollbackReason)
-		s := v.FailTurn(t, reasons.PutBack, "put back "+what) // commands expect a line to begin with its type
-		s.Run.Log[len(s.Run.Log)-1].Type, s.Run.Turn(t.Member).Text = LineRolledBack, "rolled back to "+what
-		v.noteVerdict(&s.Run)
-		return s
-	case v.Local.CannotRollBack != "" && runsTarget && t.State != tracking.Accepted:
-		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.CannotRollBack))
-	case v.Local.InstalledManually && !runsTarget:
-		return v.FailTurn(t, reasons.WrongDigest, v.manualInstallText())
-	case v.Local.RestartError != "" && !runsTarget:
-		return v.FailTurn(t, reasons.RestartFailed, "could not be restarted: "+v.Local.RestartError)
+	case rolledBack:
+		return v.failRolledBackTurn(turn)
+	case v.Local.InstalledManually:
+		return v.FailTurn(turn, reasons.WrongDigest, v.manualInstallText())
+	case v.Local.RestartError != "":
+		return v.FailTurn(turn, reasons.RestartFailed, "could not be restarted: "+v.Local.RestartError)
 	}
 	return Step{}
+}
+
+// failRolledBackTurn returns the step that fails the local member's turn, because it has rolled back locally.
+func (v *View) failRolledBackTurn(turn tracking.Turn) Step {
+	what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.RollbackReason)
+
+	// Commands expect a transcript line to begin with its type, so the line and the turn have different texts.
+	step := v.FailTurn(turn, reasons.PutBack, "put back "+what)
+	run := &step.Run
+	run.Log[len(run.Log)-1].Type = LineRolledBack
+	run.Turn(turn.Member).Text = "rolled back to " + what
+
+	v.noteVerdict(run)
+	return step
 }
 
 // manualInstallText returns the failure message, to follow the member's ID, for a binary that was replaced manually
@@ -171,76 +243,46 @@ func (v *View) manualInstallText() string {
 	return "runs " + v.Local.Version + ", which was installed manually during this run and is left in place"
 }
 
-// advanceTurn returns the local member's next step in its own turn t, according to the turn's state.
-func (v *View) advanceTurn(t tracking.Turn) Step {
-	runsTarget := t.Digest == v.Local.Digest
-	cancelled := v.Run.Wish == tracking.Cancel
-	switch t.State {
-	case tracking.Granted:
-		if cancelled {
-			return Step{} // the coordinator revokes the grant
-		}
-		if f := v.failure(v.Self); f != nil { // an older leader ignores tolerated failures, and grants another turn
-			return v.FailTurn(t, f.Reason, cmp.Or(f.Text, "has failed in this run before"))
-		}
-		return v.TurnStep(v.Self, tracking.Claimed, "began its turn", func(n *tracking.Turn) {
-			n.OldBoot = v.Boot
-			n.From = v.Local.Version
-			if runsTarget {
-				n.OldBoot = "" // the new binary was installed manually, so this process is the one to judge
-			}
+// advanceTurn returns the local member's next step in its own turn, according to the turn's state.
+func (v *View) advanceTurn(turn tracking.Turn) Step {
+	// Once the new binary runs, the member rejoins, however far the old process had taken the turn.
+	beforePermission := turn.State == tracking.Claimed || turn.State == tracking.Prepared
+	awaitsNewBinary := beforePermission || turn.State == tracking.Restarting
+	if awaitsNewBinary && turn.Digest == v.Local.Digest {
+		return v.reportRejoining(turn)
+	}
+
+	// A busy application can postpone the turn until the restart is permitted.
+	mayPostpone := beforePermission && turn.OldBoot == v.Boot && v.Run.Wish != tracking.Cancel
+	if mayPostpone && v.Local.Busy.Reason != "" {
+		return v.postponeTurn(turn)
+	}
+	if mayPostpone && v.keptWhileBusy() {
+		// The application is idle again, so clear the wait and the extended timeout.
+		return v.TurnStep(v.Self, turn.State, "continues its turn", func(next *tracking.Turn) {
+			next.Budget = min(next.Budget, v.Run.Rules.MemberTimeout)
 		})
-	case tracking.Claimed, tracking.Prepared, tracking.Restarting:
-		if runsTarget {
-			return v.TurnStep(v.Self, tracking.Rejoining, "rejoining, runs "+v.TargetVersion(v.Self), func(n *tracking.Turn) {
-				n.NewBoot = v.Boot
-				n.Asked = ""
-				n.Answer = ""
-				n.Left = cmp.Or(t.Left, t.Since)
-				n.Back = v.Now
-			})
-		}
 	}
-	if (t.State == tracking.Claimed || t.State == tracking.Prepared) && t.OldBoot == v.Boot && !cancelled {
-		if v.Local.Busy.Reason != "" {
-			return v.postponeTurn(t)
-		} else if v.keptWhileBusy() {
-			return v.TurnStep(v.Self, t.State, "continues its turn", func(n *tracking.Turn) {
-				n.Budget = min(n.Budget, v.Run.Rules.MemberTimeout)
-			})
-		}
-	}
-	switch t.State {
+
+	switch turn.State {
+	case tracking.Granted:
+		return v.grantedStep(turn)
 	case tracking.Claimed:
-		switch {
-		case cancelled:
-			return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
-		case t.OldBoot != v.Boot:
-			return v.RetryTurn(t, "the process exited before the new binary was installed")
-		case v.Local.Committing:
-			return v.waitForCommitHook()
-		case v.Local.NotReadyReason != "":
-			return v.waitUntilReady()
-		}
-		return Step{Do: ActPrepare}
+		return v.claimedStep(turn)
 	case tracking.Prepared:
-		return v.preparedStep(t)
+		return v.preparedStep(turn)
 	case tracking.Restarting:
-		permitted := t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.LeaseExpired
-		switch {
-		case t.OldBoot != v.Boot:
-			return v.RetryTurn(t, "came back as "+v.Local.Version+": the process exited before the new binary was installed")
-		case permitted && !v.MustTransferLeadership(t) && v.competingVoter(v.Self) == "":
-			return Step{Do: ActInstallAndRestart}
-		}
-		return v.ReturnPermission(t)
+		return v.restartingStep(turn)
 	case tracking.Rejoining:
-		return v.rejoiningStep(t)
+		return v.rejoiningStep(turn)
 	case tracking.Accepted:
-		if w := v.TurnResult(v.Self); w == nil || w.Attempt != t.Attempt {
+		// The coordinator removes the turn once the member has reported the result of this attempt.
+		result := v.TurnResult(v.Self)
+		if result == nil || result.Attempt != turn.Attempt {
 			return Step{Do: ActReport}
 		}
-	case tracking.TurnFailed: // the turn stays in the run until the others have ended
+	case tracking.TurnFailed:
+		// The turn stays in the run until the others have ended. Serve clients meanwhile.
 		if v.Local.Drained && len(v.Run.Turns) > 1 {
 			return Step{Do: ActUndrain}
 		}
@@ -248,77 +290,135 @@ func (v *View) advanceTurn(t tracking.Turn) Step {
 	return Step{}
 }
 
-// restartRefused reports whether the pre-restart gate is currently refusing the restart request in t. That gate is the
-// coordinator's last check that the cluster can spare the member.
-func (v *View) restartRefused(t tracking.Turn) bool {
-	w := v.waitOf(t.Member)
-	return t.Asked != "" && w != nil && w.Gate == GatePreRestart
-}
-
-// ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared
-// state, and the transcript explains why.
-func (v *View) ReturnPermission(t tracking.Turn) Step {
-	why := "it was granted for an earlier request" // by another process, or before the drain was undone
-	switch {
-	case v.MustTransferLeadership(t):
-		why = "this member became the leader"
-	case v.Local.LeaseExpired:
-		why = "it was requested too long ago"
-	case v.competingVoter(t.Member) != "":
-		why = v.competingVoter(t.Member) + " is restarting, and is also a voter"
+// grantedStep returns the local member's step once the coordinator has granted its turn: it claims the turn.
+func (v *View) grantedStep(turn tracking.Turn) Step {
+	if v.Run.Wish == tracking.Cancel {
+		return Step{} // the coordinator revokes the grant
 	}
-	return v.TurnStep(v.Self, tracking.Prepared, "did not use its permission to restart: "+why+"; requesting it again", func(n *tracking.Turn) {
-		n.Asked = ""
-		n.Answer = ""
+
+	// An older leader ignores tolerated failures, and grants a failed member another turn.
+	if failure := v.failure(v.Self); failure != nil {
+		return v.FailTurn(turn, failure.Reason, cmp.Or(failure.Text, "has failed in this run before"))
+	}
+
+	oldBoot := v.Boot
+	if turn.Digest == v.Local.Digest {
+		oldBoot = "" // the new binary was installed manually, so this process is the one to judge
+	}
+	return v.TurnStep(v.Self, tracking.Claimed, "began its turn", func(next *tracking.Turn) {
+		next.OldBoot = oldBoot
+		next.From = v.Local.Version
 	})
 }
 
-// preparedStep returns the local member's step once the new binary is written next to the old one. The member transfers
-// leadership if necessary, drains its clients, and requests its restart.
-//
-// Clients never wait for a gate. The member undoes the drain while the pre-restart gate refuses. It also does so if its
-// request goes unanswered for answerTimeout, and asks again once a coordinator answers.
-func (v *View) preparedStep(t tracking.Turn) Step {
+// claimedStep returns the local member's step in a turn that it has claimed: it prepares the new binary.
+func (v *View) claimedStep(turn tracking.Turn) Step {
 	switch {
-	case v.Local.MayCrashAgain: // preparing again would forget the crashes
-		return Step{Wait: time.Second}
-	case t.OldBoot != v.Boot:
-		return v.RetryTurn(t, "the process exited before the new binary was installed")
 	case v.Run.Wish == tracking.Cancel:
 		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
-	case v.MustTransferLeadership(t) && v.Local.Drained:
-		return Step{Do: ActUndrain} // this member was elected after draining, and a transfer may take long
-	case v.MustTransferLeadership(t):
-		return v.transferLeadership(t)
-	case v.Local.Drained && v.unanswered(t) && v.Local.RequestAge >= v.answerTimeout():
-		return Step{Do: ActUndrain, Wait: backoff.Delay(v.Local.UnansweredRequests, baseAnswerTimeout, time.Minute)}
-	case !v.Standalone() && v.Run.Boot == v.Boot && !v.Leads():
-		// This member has given up leadership, but no successor has taken over in the record yet. If none does,
-		// leadership returns here.
-		return Step{Wait: v.pollInterval()}
-	case v.AwaitsLeader(t) && !v.Leads() && v.Local.Drained:
-		return Step{Do: ActUndrain}
-	case v.AwaitsLeader(t) && !v.Leads():
-		return Step{}
-	case v.Local.GraceLeft > 0:
-		return Step{Wait: v.Local.GraceLeft}
-	case v.restartRefused(t), v.competingVoter(v.Self) != "":
-		// Serve clients while the restart is blocked. Once the obstacle is gone, the coordinator answers the old
-		// request, and this member drains and asks again.
+	case turn.OldBoot != v.Boot:
+		return v.RetryTurn(turn, "the process exited before the new binary was installed")
+	case v.Local.NotReadyReason != "":
+		return v.waitUntilReady()
+	}
+	return Step{Do: ActPrepare}
+}
+
+// preparedStep returns the local member's step once the new binary is written next to the old one. The member transfers
+// leadership if necessary, drains its clients, and requests its restart. Clients never wait for a gate, so the member
+// undoes the drain whenever the restart is delayed.
+func (v *View) preparedStep(turn tracking.Turn) Step {
+	if v.Local.MayCrashAgain {
+		// Preparing again would forget the crashes.
+		return Step{Wait: time.Second}
+	}
+	if turn.OldBoot != v.Boot {
+		return v.RetryTurn(turn, "the process exited before the new binary was installed")
+	}
+	if v.Run.Wish == tracking.Cancel {
+		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
+	}
+
+	if v.MustTransferLeadership(turn) {
 		if v.Local.Drained {
+			// This member was elected after draining, and a transfer may take long.
 			return Step{Do: ActUndrain}
 		}
-		return Step{}
-	case !v.Local.Drained && v.Local.RequestRetryIn > 0:
-		return Step{Wait: v.Local.RequestRetryIn}
-	case !v.Local.Drained && v.Local.UnansweredNonce != "" && t.Asked == v.Local.UnansweredNonce && t.Answer == "":
-		return Step{} // wait for a late answer, which shows that a coordinator is active again
-	case !v.Local.Drained && v.Local.NotReadyReason != "":
-		return v.waitUntilReady()
-	case !v.Local.Drained || v.Local.Nonce == "" || t.Asked != v.Local.Nonce || v.Local.LeaseExpired:
+		return v.transferLeadership(turn)
+	}
+
+	// No coordinator has answered in time. Serve clients, and ask again once one does.
+	timedOut := v.unanswered(turn) && v.Local.RequestAge >= v.answerTimeout()
+	if v.Local.Drained && timedOut {
+		retryIn := backoff.Delay(v.Local.UnansweredRequests, baseAnswerTimeout, time.Minute)
+		return Step{Do: ActUndrain, Wait: retryIn}
+	}
+
+	// This member has given up leadership, but no successor has taken over in the record yet. If none does, leadership
+	// returns here.
+	coordinatorOnRecord := v.Run.Boot == v.Boot
+	if coordinatorOnRecord && !v.Leads() && !v.Standalone() {
+		return Step{Wait: v.pollInterval()}
+	}
+
+	// The last voter restarts only after the new binary has passed its trial as the leader.
+	if v.AwaitsLeader(turn) && !v.Leads() {
+		return v.serveWhileDelayed()
+	}
+	if v.Local.GraceLeft > 0 {
+		return Step{Wait: v.Local.GraceLeft}
+	}
+
+	// The restart is blocked. Once the obstacle is gone, the coordinator answers the old request, and this member
+	// drains and asks again.
+	if v.restartRefused(turn) || v.competingVoter(v.Self) != "" {
+		return v.serveWhileDelayed()
+	}
+
+	if !v.Local.Drained {
+		return v.drainAndRequestRestart(turn)
+	}
+	requested := v.Local.Nonce != "" && turn.Asked == v.Local.Nonce
+	if !requested || v.Local.LeaseExpired {
 		return Step{Do: ActRequestRestart}
 	}
-	return Step{Wait: max(v.answerTimeout()-v.Local.RequestAge, time.Millisecond)} // wait for the coordinator
+
+	// Wait for the coordinator's answer.
+	return Step{Wait: max(v.answerTimeout()-v.Local.RequestAge, time.Millisecond)}
+}
+
+// serveWhileDelayed returns the step of a member whose restart has to wait: it undoes its drain, if there is one.
+func (v *View) serveWhileDelayed() Step {
+	if v.Local.Drained {
+		return Step{Do: ActUndrain}
+	}
+	return Step{}
+}
+
+// drainAndRequestRestart returns the step of a prepared member that still serves clients. It drains them and requests
+// its restart, unless an earlier request went unanswered or the application is not ready.
+func (v *View) drainAndRequestRestart(turn tracking.Turn) Step {
+	if v.Local.RequestRetryIn > 0 {
+		return Step{Wait: v.Local.RequestRetryIn}
+	}
+
+	// Wait for a late answer to the last request, which shows that a coordinator is active again.
+	oldRequestOnRecord := v.Local.UnansweredNonce != "" && turn.Asked == v.Local.UnansweredNonce
+	if oldRequestOnRecord && turn.Answer == "" {
+		return Step{}
+	}
+
+	if v.Local.NotReadyReason != "" {
+		return v.waitUntilReady()
+	}
+	return Step{Do: ActRequestRestart}
+}
+
+// restartRefused reports whether the pre-restart gate is currently refusing the restart request in turn. That gate is
+// the coordinator's last check that the cluster can spare the member.
+func (v *View) restartRefused(turn tracking.Turn) bool {
+	wait := v.waitOf(turn.Member)
+	return turn.Asked != "" && wait != nil && wait.Gate == GatePreRestart
 }
 
 // baseAnswerTimeout is how long a drained member initially waits for the answer to its restart request. A working
@@ -336,48 +436,125 @@ func (v *View) unanswered(t tracking.Turn) bool {
 	return v.Local.Nonce != "" && t.Asked == v.Local.Nonce && t.Answer == ""
 }
 
-// RetryTurn returns the step that starts the turn t over after an exit of the process has interrupted it. After
-// MaxAttempts, the turn fails instead.
-func (v *View) RetryTurn(t tracking.Turn, why string) Step {
-	if t.Attempt >= MaxAttempts {
-		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
+// restartingStep returns the step of a member that has a permission to restart, and still runs the old binary. It
+// installs the new binary and restarts, if the permission can still be used.
+func (v *View) restartingStep(turn tracking.Turn) Step {
+	if turn.OldBoot != v.Boot {
+		why := "came back as " + v.Local.Version + ": the process exited before the new binary was installed"
+		return v.RetryTurn(turn, why)
 	}
-	return v.TurnStep(v.Self, tracking.Claimed, why+"; retrying", func(n *tracking.Turn) {
-		n.OldBoot = v.Boot
-		n.Asked = ""
-		n.Answer = ""
-		n.Left = time.Time{}
-		n.Attempt++
+
+	// A permission is valid only for the pending request of this process, and only until its lease expires.
+	answersOwnRequest := v.Local.Nonce != "" && turn.Answer == v.Local.Nonce
+	if !answersOwnRequest || v.Local.LeaseExpired {
+		return v.ReturnPermission(turn)
+	}
+
+	// Since the permission, this member may have been elected, or another voter may have begun to restart.
+	if v.MustTransferLeadership(turn) || v.competingVoter(v.Self) != "" {
+		return v.ReturnPermission(turn)
+	}
+	return Step{Do: ActInstallAndRestart}
+}
+
+// ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared
+// state, and the transcript explains why.
+func (v *View) ReturnPermission(turn tracking.Turn) Step {
+	var why string
+	switch {
+	case v.MustTransferLeadership(turn):
+		why = "this member became the leader"
+	case v.Local.LeaseExpired:
+		why = "it was requested too long ago"
+	case v.competingVoter(turn.Member) != "":
+		why = v.competingVoter(turn.Member) + " is restarting, and is also a voter"
+	default:
+		why = "it was granted for an earlier request" // by another process, or before the drain was undone
+	}
+
+	text := "did not use its permission to restart: " + why + "; requesting it again"
+	return v.TurnStep(v.Self, tracking.Prepared, text, func(next *tracking.Turn) {
+		next.Asked = ""
+		next.Answer = ""
+	})
+}
+
+// RetryTurn returns the step that starts the turn over after an exit of the process has interrupted it. After
+// MaxAttempts, the turn fails instead.
+func (v *View) RetryTurn(turn tracking.Turn, why string) Step {
+	if turn.Attempt >= MaxAttempts {
+		return v.FailTurn(turn, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, turn.Attempt))
+	}
+	return v.TurnStep(v.Self, tracking.Claimed, why+"; retrying", func(next *tracking.Turn) {
+		next.OldBoot = v.Boot
+		next.Asked = ""
+		next.Answer = ""
+		next.Left = time.Time{}
+		next.Attempt++
+	})
+}
+
+// reportRejoining returns the step with which the new binary announces itself in the local member's turn.
+func (v *View) reportRejoining(turn tracking.Turn) Step {
+	text := "rejoining, runs " + v.TargetVersion(v.Self)
+	return v.TurnStep(v.Self, tracking.Rejoining, text, func(next *tracking.Turn) {
+		next.NewBoot = v.Boot
+		next.Asked = ""
+		next.Answer = ""
+		next.Left = cmp.Or(turn.Left, turn.Since)
+		next.Back = v.Now
 	})
 }
 
 // rejoiningStep returns the local member's step after its restart: it keeps its health report current for the
 // coordinator, or fails the turn if the wrong binary is running.
-func (v *View) rejoiningStep(t tracking.Turn) Step {
-	if t.Digest != v.Local.Digest {
-		return v.FailTurn(t, reasons.WrongDigest,
-			"runs "+v.Local.Version+" again, not the binary that this run installs")
+func (v *View) rejoiningStep(turn tracking.Turn) Step {
+	if turn.Digest != v.Local.Digest {
+		text := "runs " + v.Local.Version + " again, not the binary that this run installs"
+		return v.FailTurn(turn, reasons.WrongDigest, text)
 	}
-	if t.NewBoot != v.Boot {
-		return v.TurnStep(v.Self, tracking.Rejoining, "rejoining after another restart", func(n *tracking.Turn) { n.NewBoot = v.Boot })
+	if turn.NewBoot != v.Boot {
+		return v.TurnStep(v.Self, tracking.Rejoining, "rejoining after another restart", func(next *tracking.Turn) {
+			next.NewBoot = v.Boot
+		})
 	}
-	if seen := v.Reports[v.Self].Rejoin; v.Local.Rejoin != nil && (seen == nil || *seen != *v.Local.Rejoin) {
-		return Step{Do: ActReport}
+
+	if health := v.Local.Rejoin; health != nil {
+		reported := v.Reports[v.Self].Rejoin
+		if reported == nil || *reported != *health {
+			return Step{Do: ActReport}
+		}
+		if health.Trouble == "" {
+			// Check that the binary stays healthy.
+			return Step{Wait: Soonest(v.healthPollInterval(), v.Local.SoakLeft)}
+		}
 	}
-	if e := v.Local.Rejoin; e != nil && e.Trouble == "" {
-		return Step{Wait: Soonest(v.healthPollInterval(), v.Local.SoakLeft)} // check that it stays healthy
-	}
-	// Poll often at first, so that a quick start is not delayed, and then back off.
-	return Step{Wait: min(max(v.Local.InStateFor[t.Member]/20, 50*time.Millisecond), time.Second)}
+
+	// The binary is not healthy yet. Poll often at first, so that a quick start is not delayed, and then back off.
+	interval := max(v.Local.InStateFor[turn.Member]/20, 50*time.Millisecond)
+	return Step{Wait: min(interval, time.Second)}
 }
 
-// SameTurn reports whether a step that the local member chose for its turn from v is still valid for the newer run r.
+// SameTurn reports whether a step that the local member chose for its turn from v is still valid for the run newer.
 // That is so if only other turns, or informational fields, have changed. The member can then repeat a conflicting write
 // without deciding again.
-func (v *View) SameTurn(r *tracking.Run) bool {
-	was := v.Run.Turn(v.Self)
-	is := r.Turn(v.Self)
-	return was != nil && is != nil && r.ID == v.Run.ID && r.Status == v.Run.Status &&
-		(r.Wish == tracking.Cancel) == (v.Run.Wish == tracking.Cancel) && is.Began.Equal(was.Began) &&
-		is.State == was.State && is.Attempt == was.Attempt && is.OldBoot == was.OldBoot && is.Asked == was.Asked && is.Answer == was.Answer
+func (v *View) SameTurn(newer *tracking.Run) bool {
+	before := v.Run.Turn(v.Self)
+	after := newer.Turn(v.Self)
+	if before == nil || after == nil {
+		return false
+	}
+
+	if newer.ID != v.Run.ID || newer.Status != v.Run.Status {
+		return false
+	}
+	wasCancelled := v.Run.Wish == tracking.Cancel
+	isCancelled := newer.Wish == tracking.Cancel
+	if wasCancelled != isCancelled {
+		return false
+	}
+
+	sameAttempt := after.Began.Equal(before.Began) && after.Attempt == before.Attempt && after.OldBoot == before.OldBoot
+	sameRequest := after.Asked == before.Asked && after.Answer == before.Answer
+	return sameAttempt && sameRequest && after.State == before.State
 }

@@ -14,17 +14,24 @@ import (
 
 // Automatic reports whether an upgrade that the update policy started is in progress, and not cancelled.
 func (v *View) Automatic() bool {
-	r := v.Run
-	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && r.By == ByPolicy && r.Wish != tracking.Cancel
+	run := &v.Run
+	inProgress := run.Status == tracking.Working && run.Wish != tracking.Cancel
+	return inProgress && run.Kind != tracking.KindRollback && run.By == ByPolicy
 }
 
 // Permits reports whether the step s grants a member its turn, or permits its restart. An automatic upgrade confirms
 // that it is still wanted before it takes such a step.
 func (v *View) Permits(s Step) bool {
-	return slices.ContainsFunc(s.Run.Turns, func(t tracking.Turn) bool {
-		was := v.Run.Turn(t.Member)
-		return was == nil || t.State == tracking.Restarting && was.State != t.State
-	})
+	for _, turn := range s.Run.Turns {
+		before := v.Run.Turn(turn.Member)
+		if before == nil {
+			return true // the step grants this turn
+		}
+		if turn.State == tracking.Restarting && before.State != tracking.Restarting {
+			return true
+		}
+	}
+	return false
 }
 
 // Overruled reports whether this automatic upgrade was already paused once for reason, such as a withdrawn release. It
@@ -36,7 +43,8 @@ func (v *View) Overruled(reason string) bool {
 // WithoutObjection returns a copy of Run.Objections, the reasons for which automatic updates have paused the run,
 // without the given reason. The run can then be paused for that reason again.
 func (v *View) WithoutObjection(reason string) []string {
-	return slices.DeleteFunc(slices.Clone(v.Run.Objections), func(o string) bool { return o == v.Run.ID+" "+reason })
+	objection := v.Run.ID + " " + reason
+	return slices.DeleteFunc(slices.Clone(v.Run.Objections), func(other string) bool { return other == objection })
 }
 
 // Object stops an automatic upgrade that is no longer wanted for the reason why, such as a withdrawn release. It
@@ -45,35 +53,48 @@ func (v *View) WithoutObjection(reason string) []string {
 // A run that has changed no member is cancelled. Any other is paused, and the turns that have no permission to restart
 // are revoked. A run continues if no restart is left, or if NoWayBack has made the release necessary.
 func (v *View) Object(why tracking.Waiting) *tracking.Run {
-	if !v.Automatic() || v.Overruled(why.Reason) || v.migrated() ||
-		!slices.ContainsFunc(v.Participants(), v.awaitsRestart) {
+	if !v.Automatic() || v.Overruled(why.Reason) {
 		return nil
 	}
-	r := v.Draft()
-	begun := slices.DeleteFunc(slices.Clone(r.Turns), beforeRestart)
-	if len(begun) == 0 && v.countUpgraded(v.Members) == 0 && len(v.wave().Failed)+len(r.Analyzed().Deferred) == 0 {
-		r.Wish = tracking.Cancel
-		r.CancelledBy = ByPolicy
-		r.SetNote(tracking.RunNote{Of: r.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
-		r.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
-		return &r
+	if v.migrated() {
+		return nil // the remaining members need the release too
 	}
-	for _, t := range r.Turns {
-		if beforeRestart(t) {
-			r.Add(v.Now, t.Member, "member.revoked", "turn revoked: the run is paused")
+	if !slices.ContainsFunc(v.Participants(), v.awaitsRestart) {
+		return nil // nothing is left to prevent
+	}
+
+	run := v.Draft()
+	permitted := slices.DeleteFunc(slices.Clone(run.Turns), beforeRestart)
+	anyFailed := len(v.wave().Failed) > 0 || len(run.Analyzed().Deferred) > 0
+	untouched := len(permitted) == 0 && !anyFailed && v.countUpgraded(v.Members) == 0
+	if untouched {
+		run.Wish = tracking.Cancel
+		run.CancelledBy = ByPolicy
+		run.SetNote(tracking.RunNote{Of: run.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
+		run.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
+		return &run
+	}
+
+	// Revoke the turns that have no permission to restart.
+	for _, turn := range run.Turns {
+		if beforeRestart(turn) {
+			run.Add(v.Now, turn.Member, "member.revoked", "turn revoked: the run is paused")
 		}
 	}
-	if v.pausedForAlarm() { // this pause outlasts the alarm, and its end overrules nothing
-		r.Analysis.Held = false
+	run.Turns = permitted
+
+	// Pause the run. An existing pause keeps its author, unless an alarm has caused it.
+	if v.pausedForAlarm() {
+		run.Analysis.Held = false // the new pause outlasts the alarm, and its end overrules nothing
 	}
-	if r.Wish != tracking.Pause || v.pausedForAlarm() {
-		r.Wish = tracking.Pause
-		r.PausedBy = ByPolicy
-		r.PausedAt = v.Now
+	if run.Wish != tracking.Pause || v.pausedForAlarm() {
+		run.Wish = tracking.Pause
+		run.PausedBy = ByPolicy
+		run.PausedAt = v.Now
 	}
-	r.Turns, r.Objections = begun, append(slices.Clone(r.Objections), r.ID+" "+why.Reason)
-	r.Add(v.Now, "", "run.paused", "paused"+By(ByPolicy)+": "+why.Message)
-	return &r
+	run.Objections = append(slices.Clone(run.Objections), run.ID+" "+why.Reason)
+	run.Add(v.Now, "", "run.paused", "paused"+By(ByPolicy)+": "+why.Message)
+	return &run
 }
 
 // beforeRestart reports whether the member of t has no permission to restart yet.
@@ -83,30 +104,41 @@ func beforeRestart(t tracking.Turn) bool {
 
 // awaitsRestart reports whether the run has yet to permit the restart of m.
 func (v *View) awaitsRestart(m cluster.Member) bool {
-	if t := v.Run.Turn(string(m.ID)); t != nil {
-		return beforeRestart(*t)
+	id := string(m.ID)
+	if turn := v.Run.Turn(id); turn != nil {
+		return beforeRestart(*turn)
 	}
-	return !v.Finished(string(m.ID)) && v.failure(string(m.ID)) == nil && (m.Healthy || !v.Fleet)
+	if v.Fleet && !m.Healthy {
+		return false // a fleet skips it
+	}
+	return !v.Finished(id) && v.failure(id) == nil
 }
 
 // migrated reports whether the release of the run has declared an irreversible data migration (NoWayBack). Outside a
 // fleet it needs the reports.
 func (v *View) migrated() bool {
+	if v.tooOld(v.Run.From) {
+		return true
+	}
+
 	release := v.RunVersion()
-	return v.tooOld(v.Run.From) ||
-		v.anyMember(func(id string) bool { return v.irreversible(id) && v.runningVersion(id) == release })
+	return v.anyMember(func(id string) bool {
+		return v.irreversible(id) && v.runningVersion(id) == release
+	})
 }
 
 // resumeMigrated resumes a run that the update policy has paused, if the release has since made an irreversible
 // migration, because the remaining members then need it too. Otherwise it returns the zero Step.
 func (v *View) resumeMigrated() Step {
-	if v.Run.Wish != tracking.Pause || v.Run.PausedBy != ByPolicy || !v.migrated() {
+	pausedByPolicy := v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByPolicy
+	if !pausedByPolicy || !v.migrated() {
 		return Step{}
 	}
-	r := v.Draft()
-	r.Wish = tracking.Go
-	r.PausedBy = ""
-	r.PausedAt = time.Time{}
-	r.Add(v.Now, "", "run.resumed", "resumed"+By(ByPolicy)+": "+v.RunVersion()+" has called NoWayBack")
-	return writeRun(r)
+
+	run := v.Draft()
+	run.Wish = tracking.Go
+	run.PausedBy = ""
+	run.PausedAt = time.Time{}
+	run.Add(v.Now, "", "run.resumed", "resumed"+By(ByPolicy)+": "+v.RunVersion()+" has called NoWayBack")
+	return writeRun(run)
 }

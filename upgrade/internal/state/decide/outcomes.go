@@ -25,15 +25,21 @@ const ByMemory = "the fleet's members"
 // MergeOutcomes merges two lists that record whether each release was installed or rolled back, such as the database's
 // list and a member's copy. It keeps the latest entry for each of up to maxOutcomes versions, oldest first.
 func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
-	all := slices.Concat(a, b)
-	stable.Sort(all, func(x, y tracking.Outcome) int {
+	newestFirst := slices.Concat(a, b)
+	stable.Sort(newestFirst, func(x, y tracking.Outcome) int {
 		return cmp.Or(y.At.Compare(x.At), cmp.Compare(x.Version, y.Version))
 	})
-	for _, o := range all {
-		if len(merged) < maxOutcomes && findOutcome(merged, o.Version).Version == "" {
-			merged = append(merged, o)
+
+	for _, outcome := range newestFirst {
+		if len(merged) == maxOutcomes {
+			break
+		}
+		superseded := findOutcome(merged, outcome.Version).Version != ""
+		if !superseded {
+			merged = append(merged, outcome)
 		}
 	}
+
 	slices.Reverse(merged)
 	return merged
 }
@@ -49,23 +55,35 @@ func findOutcome(all []tracking.Outcome, version string) tracking.Outcome {
 }
 
 func sameOutcome(a, b tracking.Outcome) bool {
-	return a.Version == b.Version && a.At.Equal(b.At) && a.BackTo == b.BackTo && a.Automatic == b.Automatic
+	sameChange := a.Version == b.Version && a.BackTo == b.BackTo
+	return sameChange && a.At.Equal(b.At) && a.Automatic == b.Automatic
 }
 
-// ownOutcomes returns the entries that the run r adds to a fleet's history of releases: the version that it has begun
-// to roll back, the one that it has installed, and the one that was committed. They are derived from r, because older
+// ownOutcomes returns the entries that run adds to a fleet's history of releases: the version that it has begun to roll
+// back, the one that it has installed, and the one that was committed. They are derived from the run, because older
 // library versions do not add them to FleetState.Outcomes.
-func ownOutcomes(r *tracking.Run) (all []tracking.Outcome) {
-	to := r.Archive.Version
-	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !noTurnGranted(r)) {
-		automatic := IsAutomatic(r.By) && (r.CancelledBy == "" || IsAutomatic(r.CancelledBy))
-		all = append(all, tracking.Outcome{Version: r.From, At: r.Started, BackTo: to, Automatic: automatic})
+func ownOutcomes(run *tracking.Run) (all []tracking.Outcome) {
+	target := run.Archive.Version
+
+	leavesRelease := run.Kind == tracking.KindRollback && run.From != "" && run.From != target
+	begun := finished(run) || !noTurnGranted(run)
+	if leavesRelease && begun {
+		cancelledByOperator := run.CancelledBy != "" && !IsAutomatic(run.CancelledBy)
+		all = append(all, tracking.Outcome{
+			Version:   run.From,
+			At:        run.Started,
+			BackTo:    target,
+			Automatic: IsAutomatic(run.By) && !cancelledByOperator,
+		})
 	}
-	if finished(r) && to != "" {
-		all = append(all, tracking.Outcome{Version: to, At: r.Ended})
+
+	if finished(run) && target != "" {
+		all = append(all, tracking.Outcome{Version: target, At: run.Ended})
 	}
-	if kept := commonVersion(r); !r.Committed.IsZero() && kept != "" {
-		all = append(all, tracking.Outcome{Version: kept, At: r.Committed})
+
+	committed := commonVersion(run)
+	if !run.Committed.IsZero() && committed != "" {
+		all = append(all, tracking.Outcome{Version: committed, At: run.Committed})
 	}
 	return all
 }
@@ -80,48 +98,73 @@ func Outcomes(r *tracking.Run) []tracking.Outcome {
 // merges the lists of both, and appends the outcomes that next itself adds.
 func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
 	all := MergeOutcomes(next.Fleet.Outcomes, Outcomes(&old))
+
 	known := ownOutcomes(&old)
-	for _, o := range ownOutcomes(&next) {
-		if !slices.ContainsFunc(known, func(k tracking.Outcome) bool { return sameOutcome(k, o) }) {
-			all = withOutcome(all, o)
+	for _, outcome := range ownOutcomes(&next) {
+		isKnown := slices.ContainsFunc(known, func(other tracking.Outcome) bool { return sameOutcome(other, outcome) })
+		if !isKnown {
+			all = withOutcome(all, outcome)
 		}
 	}
 	return all
 }
 
-// withOutcome adds the installation or rollback o to the history all as its latest entry. It advances the time of o if
-// necessary, because this member's clock may be behind that of others.
-func withOutcome(all []tracking.Outcome, o tracking.Outcome) []tracking.Outcome {
-	if n := len(all); n > 0 && !o.At.After(all[n-1].At) {
-		o.At = all[n-1].At.Add(time.Millisecond)
+// withOutcome adds an installation or rollback to the history all as its latest entry.
+func withOutcome(all []tracking.Outcome, outcome tracking.Outcome) []tracking.Outcome {
+	// Advance the time if necessary, because this member's clock may be behind that of others.
+	if len(all) > 0 {
+		latest := all[len(all)-1].At
+		if !outcome.At.After(latest) {
+			outcome.At = latest.Add(time.Millisecond)
+		}
 	}
-	return MergeOutcomes(all, []tracking.Outcome{o})
+	return MergeOutcomes(all, []tracking.Outcome{outcome})
 }
 
 // rollbackLost reports whether version was rolled back, but a failover or restore of the fleet's database has erased
 // that rollback. It then appears only in Fleet.Outcomes, which members restore from their local copies.
 func (v *View) rollbackLost(version string) bool {
-	return findOutcome(v.Run.Fleet.Outcomes, version).BackTo != "" && !v.rejectedOnRecord(version) &&
-		findOutcome(Outcomes(&v.Run), version).BackTo != ""
+	remembered := findOutcome(v.Run.Fleet.Outcomes, version).BackTo != ""
+	if !remembered || v.rejectedOnRecord(version) {
+		return false
+	}
+
+	// The current run may have installed the version again.
+	return findOutcome(Outcomes(&v.Run), version).BackTo != ""
 }
 
 // lostRollback returns the fleet's latest change if it is a rollback that the database has lost, and otherwise the zero
 // Outcome. The next rollback repeats it, rather than going one version further.
 func (v *View) lostRollback() tracking.Outcome {
-	r := v.Run
-	all := v.Run.Fleet.Outcomes
-	for i, o := range slices.Backward(all) {
-		if o.BackTo == "" {
-			continue
-		}
-		later := slices.ContainsFunc(all[i+1:], func(k tracking.Outcome) bool { return k.Version != o.BackTo })
-		repeated := finished(&r) && (r.Ended.After(o.At) || r.Kind == tracking.KindRollback && r.Archive.Version == o.BackTo)
-		if !later && !repeated && v.rollbackLost(o.Version) {
-			return o
-		}
-		break
+	history := v.Run.Fleet.Outcomes
+	i := len(history) - 1
+	for i >= 0 && history[i].BackTo == "" {
+		i--
 	}
-	return tracking.Outcome{}
+	if i < 0 {
+		return tracking.Outcome{} // nothing was rolled back
+	}
+	rollback := history[i]
+
+	// The rollback is the latest change only if nothing but its own target was installed since.
+	for _, later := range history[i+1:] {
+		if later.Version != rollback.BackTo {
+			return tracking.Outcome{}
+		}
+	}
+
+	// A finished run supersedes the rollback if it has repeated it, or has ended after it.
+	if run := &v.Run; finished(run) {
+		repeated := run.Kind == tracking.KindRollback && run.Archive.Version == rollback.BackTo
+		if repeated || run.Ended.After(rollback.At) {
+			return tracking.Outcome{}
+		}
+	}
+
+	if !v.rollbackLost(rollback.Version) {
+		return tracking.Outcome{}
+	}
+	return rollback
 }
 
 // TargetRolledBack reports whether the fleet's recorded target version was in fact rolled back, and a failover or
@@ -132,63 +175,91 @@ func (v *View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Targe
 // repeat to correct the fleet's target version. It returns the zero Outcome if there is none. It needs the reports of
 // all members.
 func (v *View) DueRollback() tracking.Outcome {
-	r := v.Run
+	run := &v.Run
 	lost := v.lostRollback()
-	switch {
-	case lost.Version == "", lost.BackTo == r.Fleet.Target.Version, r.Status == tracking.Working, r.GoesBack():
-	case r.Kind == tracking.KindRollback && r.From == lost.Version: // the rollback is recorded, but unfinished
-	case !v.tooOld(lost.BackTo) && v.rollbackTarget() == lost.BackTo && v.VersionUndoneBy(lost.BackTo) == lost.Version:
-		return lost
+	if lost.Version == "" || lost.BackTo == run.Fleet.Target.Version {
+		return tracking.Outcome{} // the target is correct
 	}
-	return tracking.Outcome{}
+	if run.Status == tracking.Working || run.GoesBack() {
+		return tracking.Outcome{} // a run is about to set the target
+	}
+	if run.Kind == tracking.KindRollback && run.From == lost.Version {
+		return tracking.Outcome{} // the rollback is recorded, but unfinished
+	}
+
+	// The rollback is due only if a request would now do the same again.
+	if v.tooOld(lost.BackTo) {
+		return tracking.Outcome{}
+	}
+	if v.rollbackTarget() != lost.BackTo || v.VersionUndoneBy(lost.BackTo) != lost.Version {
+		return tracking.Outcome{}
+	}
+	return lost
 }
 
 // repairRecord returns the step that responds to lost database commits, or the zero Step if there are none. It halts
 // the fleet if the run was rewound, restores the outcomes from the local journal, and removes a run that would
 // reinstall a rolled-back release.
 func (v View) repairRecord() Step {
-	known := Outcomes(&v.Run)
-	all := MergeOutcomes(known, v.Local.Outcomes)
-	if !v.Rewound && slices.EqualFunc(all, known, sameOutcome) {
+	recorded := Outcomes(&v.Run)
+	merged := MergeOutcomes(recorded, v.Local.Outcomes)
+	if !v.Rewound && slices.EqualFunc(merged, recorded, sameOutcome) {
 		return Step{}
 	}
-	r := v.Draft()
-	r.Fleet.Outcomes = all
+
+	run := v.Draft()
+	run.Fleet.Outcomes = merged
 	if v.Rewound {
-		v.Halt(&r)
+		v.Halt(&run)
 	} else {
-		r.Waiting = v.Run.Waiting
+		run.Waiting = v.Run.Waiting
 	}
-	for _, o := range all {
-		if o.BackTo == "" || findOutcome(known, o.Version).At.Equal(o.At) {
+
+	// Note each rollback that only the journal remembered.
+	for _, outcome := range merged {
+		isRollback := outcome.BackTo != ""
+		if !isRollback || findOutcome(recorded, outcome.Version).At.Equal(outcome.At) {
 			continue
 		}
-		text := fmt.Sprintf("%s was rolled back to %s, and is not installed again unless it is named", o.Version, o.BackTo)
-		r.Add(v.Now, v.Self, "member.note", text)
-		if wouldUndo(&r, o) {
-			v.Run = r
-			r = v.RemoveRestored(text)
+
+		text := fmt.Sprintf("%s was rolled back to %s, and is not installed again unless it is named",
+			outcome.Version, outcome.BackTo)
+		run.Add(v.Now, v.Self, "member.note", text)
+		if wouldUndo(&run, outcome) {
+			v.Run = run // RemoveRestored must see the changes so far
+			run = v.RemoveRestored(text)
 		}
 	}
-	return writeRun(r)
+	return writeRun(run)
 }
 
-// wouldUndo reports whether r, or a retry of it, would reinstall the release that o rolled back, although no operator
-// has requested that release since. Such a run can reappear when the database is restored, and is then removed.
-func wouldUndo(r *tracking.Run, o tracking.Outcome) bool {
-	installs := r.Archive.Version == o.Version || r.GoesBack() && r.Back.To == o.Version
-	named := r.By != ByPolicy && !IsAutomatic(r.By) && len(r.Log) > 0 && cmp.Or(r.Staged, r.Log[0].At).After(o.At)
-	return installs && !named && r.Status != tracking.None && r.Status != tracking.Finished
+// wouldUndo reports whether run, or a retry of it, would reinstall the release that rollback has removed, although no
+// operator has requested that release since. Such a run can reappear when the database is restored, and is then
+// removed.
+func wouldUndo(run *tracking.Run, rollback tracking.Outcome) bool {
+	if run.Status == tracking.None || run.Status == tracking.Finished {
+		return false
+	}
+
+	if ByOperator(run) && len(run.Log) > 0 {
+		requestedAt := cmp.Or(run.Staged, run.Log[0].At)
+		if requestedAt.After(rollback.At) {
+			return false // an operator has asked for it since
+		}
+	}
+
+	queuesRelease := run.GoesBack() && run.Back.To == rollback.Version
+	return run.Archive.Version == rollback.Version || queuesRelease
 }
 
 // RemoveRestored returns the run ended and removed, without waiting for its turns, so that it cannot be started or
 // retried. It is for a run that reappeared when the database lost commits, and would reinstall a release that members
 // remember rolling back.
 func (v View) RemoveRestored(why string) tracking.Run {
-	if r := &v.Run; UnderWay(r) {
-		r.Reason = reasons.RecordRestored
-		r.Ended = v.Now
-		r.FinalState = "failed: " + why
+	if UnderWay(&v.Run) {
+		v.Run.Reason = reasons.RecordRestored
+		v.Run.Ended = v.Now
+		v.Run.FinalState = "failed: " + why
 	}
 	v.Run.CancelledBy = cmp.Or(v.Run.CancelledBy, ByMemory)
 	return v.Tombstone(ByMemory).Run

@@ -9,7 +9,8 @@ import (
 // countUpgraded returns how many of members have completed their turn in this run.
 func (v *View) countUpgraded(members []cluster.Member) (n int) {
 	for _, m := range members {
-		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID && w.State == tracking.Done {
+		result := v.Reports[string(m.ID)].Last
+		if result != nil && result.Run == v.Run.ID && result.State == tracking.Done {
 			n++
 		}
 	}
@@ -22,11 +23,14 @@ func (v *View) pauseAfter(n int) Step {
 	if len(v.Run.Turns) > 0 {
 		return Step{}
 	}
-	r := v.Draft()
-	r.Wish = tracking.Pause
-	r.PausedBy = r.By
-	r.PausedAt = v.Now
-	r.Rules.PauseAfter = 0
-	r.Add(v.Now, "", "run.paused", "paused after "+humanize.Count(n, "member", "members")+", as requested at the start"+By(r.By))
-	return writeRun(r)
+
+	run := v.Draft()
+	run.Wish = tracking.Pause
+	run.PausedBy = run.By
+	run.PausedAt = v.Now
+	run.Rules.PauseAfter = 0
+
+	upgraded := humanize.Count(n, "member", "members")
+	run.Add(v.Now, "", "run.paused", "paused after "+upgraded+", as requested at the start"+By(run.By))
+	return writeRun(run)
 }

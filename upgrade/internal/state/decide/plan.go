@@ -24,9 +24,13 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 		}
 		return 0
 	}
+
 	return stable.Sorted(slices.Values(v.Members), func(a, b cluster.Member) int {
-		if by := rank(a) - rank(b); by != 0 || !r.ByZone || v.needsExclusiveTurn(string(a.ID)) {
-			return by
+		if rank(a) != rank(b) {
+			return rank(a) - rank(b)
+		}
+		if !r.ByZone || v.needsExclusiveTurn(string(a.ID)) {
+			return 0
 		}
 		return strings.Compare(v.zoneOf(string(a.ID)), v.zoneOf(string(b.ID)))
 	})
@@ -35,10 +39,6 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 // OrderReason explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed
 // means that leadership cannot be transferred.
 func (v *View) OrderReason(m cluster.Member, first, fixed bool) string {
-	var voters, needed int
-	if first { // count the voters once, not for each member
-		voters, needed = v.Voters()
-	}
 	switch {
 	case v.Standalone():
 		return "it is alone"
@@ -48,77 +48,115 @@ func (v *View) OrderReason(m cluster.Member, first, fixed bool) string {
 		return "is the leader, so it goes last"
 	case !m.Voter:
 		return "is a non-voter, so it goes first"
-	case first && voters > needed && v.quorumless():
-		return fmt.Sprintf("not leading; %d of %d servers must be up", needed, voters)
-	case first && voters > needed:
-		return fmt.Sprintf("not leading; needs %d voters, has %d", needed, voters)
+	case !first: // count the voters once, not for each member
+		return "not leading"
 	}
-	return "not leading"
+
+	voters, needed := v.Voters()
+	if voters <= needed {
+		return "not leading"
+	}
+	if v.quorumless() {
+		return fmt.Sprintf("not leading; %d of %d servers must be up", needed, voters)
+	}
+	return fmt.Sprintf("not leading; needs %d voters, has %d", needed, voters)
 }
 
 // ClientImpact returns sentences for the plan that describe how the given turns affect clients. atOnce is the number of
 // concurrent restarts, method names the restart method, and fixed means that leadership cannot be transferred.
 func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
-	var ids []string
-	has := map[string]bool{}
-	var away time.Duration
-	for _, s := range turns {
-		ids = append(ids, s.Member)
-		has[s.Member] = true
-		if w := v.Reports[s.Member].Last; w != nil {
-			away = max(away, w.Away)
+	restarts := map[string]bool{}
+	for _, turn := range turns {
+		restarts[turn.Member] = true
+	}
+	impact := []string{v.describeAPIDowntime(turns, atOnce, method)}
+
+	// The restart of an indispensable member is an outage, which makes the lesser effects irrelevant.
+	indispensable := slices.DeleteFunc(v.indispensable(), func(id string) bool { return !restarts[id] })
+	if len(indispensable) > 0 {
+		for _, id := range indispensable[:min(len(indispensable), maxNamed)] {
+			impact = append(impact, v.describeRestartOutage(id))
 		}
+		return append(impact, "this requires --allow-outage")
 	}
-	first := namesOrCount(ids) + ", one at a time: a member's API is unavailable while it restarts (" + method + ")"
-	if atOnce > 1 {
-		first = fmt.Sprintf("%s, up to %d at a time: a member's API is unavailable while it restarts (%s)", namesOrCount(ids), atOnce, method)
-	}
-	if away > 0 {
-		first += ", " + formatDuration(away) + " at most last time"
-	}
-	costs := []string{first}
-	lost := slices.DeleteFunc(v.indispensable(), func(id string) bool { return !has[id] })
-	for _, id := range lost[:min(len(lost), maxNamed)] {
-		text := "no writes from " + id + "'s exit to its return"
-		if v.quorumless() {
-			text = "too few servers from " + id + "'s exit to its return"
-		}
-		if w := v.Reports[id].Last; w != nil && w.Away > 0 {
-			text += ", " + formatDuration(w.Away) + " last time"
-		}
-		costs = append(costs, text)
-	}
+
+	// Without a quorum, writes do not need the leader.
 	leader := v.leader()
-	switch {
-	case len(lost) > 0:
-		return append(costs, "this requires --allow-outage")
-	case !has[leader], v.quorumless(): // the leader does not restart, or writes do not need it
-	case fixed:
-		costs = append(costs, leader+" cannot transfer leadership: no writes from its exit until a new leader is elected or it is back")
-	default:
-		costs = append(costs, "writes pause once, when "+leader+" transfers leadership")
+	if restarts[leader] && !v.quorumless() {
+		if fixed {
+			impact = append(impact, leader+" cannot transfer leadership: "+
+				"no writes from its exit until a new leader is elected or it is back")
+		} else {
+			impact = append(impact, "writes pause once, when "+leader+" transfers leadership")
+		}
 	}
-	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && has[string(m.ID)] }) {
-		return costs
+
+	restartsVoter := slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
+		return m.Voter && restarts[string(m.ID)]
+	})
+	if restartsVoter {
+		impact = append(impact, v.describeFaultTolerance(atOnce))
 	}
-	voters, needed := v.Voters()
-	spare := voters - needed
+	return impact
+}
+
+// describeAPIDowntime returns the sentence that names the members that restart, and how long the slowest of them was
+// unavailable in its last turn.
+func (v *View) describeAPIDowntime(turns []api.PlanStep, atOnce int, method string) string {
+	var ids []string
+	var longest time.Duration
+	for _, turn := range turns {
+		ids = append(ids, turn.Member)
+		if last := v.Reports[turn.Member].Last; last != nil {
+			longest = max(longest, last.Away)
+		}
+	}
+
+	pace := "one at a time"
+	if atOnce > 1 {
+		pace = fmt.Sprintf("up to %d at a time", atOnce)
+	}
+
+	text := fmt.Sprintf("%s, %s: a member's API is unavailable while it restarts (%s)", namesOrCount(ids), pace, method)
+	if longest > 0 {
+		text += ", " + formatDuration(longest) + " at most last time"
+	}
+	return text
+}
+
+// describeRestartOutage returns the sentence about the outage during the restart of the indispensable member id.
+func (v *View) describeRestartOutage(id string) string {
+	text := "no writes from " + id + "'s exit to its return"
+	if v.quorumless() {
+		text = "too few servers from " + id + "'s exit to its return"
+	}
+
+	if last := v.Reports[id].Last; last != nil && last.Away > 0 {
+		text += ", " + formatDuration(last.Away) + " last time"
+	}
+	return text
+}
+
+// describeFaultTolerance returns the sentence that states how many more members may fail while voters restart. atOnce
+// is the number of concurrent restarts, which does not apply to the voters of a quorum.
+func (v *View) describeFaultTolerance(atOnce int) string {
+	restarting := 1
 	during := "a voter restarts"
-	left := spare - 1
 	switch {
 	case atOnce > 1 && v.quorumless():
+		restarting = atOnce
 		during = fmt.Sprintf("%d servers restart", atOnce)
-		left = spare - atOnce
 	case v.Fleet:
 		during = "a server restarts"
 	}
-	text := fmt.Sprintf("while %s, the cluster tolerates the failure of %d more", during, left)
-	switch {
-	case left > 0:
-	case v.quorumless():
-		text = "while " + during + ", no other failure is tolerated: too few would be up until one is back"
-	default:
-		text = "while " + during + ", no other failure is tolerated: writes would stop until one is back"
+
+	voters, needed := v.Voters()
+	spare := voters - needed - restarting
+	if spare > 0 {
+		return fmt.Sprintf("while %s, the cluster tolerates the failure of %d more", during, spare)
 	}
-	return append(costs, text)
+	if v.quorumless() {
+		return "while " + during + ", no other failure is tolerated: too few would be up until one is back"
+	}
+	return "while " + during + ", no other failure is tolerated: writes would stop until one is back"
 }

@@ -28,33 +28,61 @@ const (
 //   - pollInterval is how often it checks meanwhile whether it has become the leader, or 0 if it cannot.
 //   - debounce is how long it batches changes that do not concern it.
 func (v *View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
-	n := len(v.Members)
-	if n <= LargeCluster && !v.Fleet {
+	members := len(v.Members)
+	if members <= LargeCluster && !v.Fleet {
 		return 0, 0, 0
 	}
-	if m, _ := v.MemberOf(v.Self); m.Voter {
+
+	if v.isIdle(s) {
+		idleFor = min(time.Duration(max(members, LargeCluster))*idleShare, idleMax)
+	}
+	if self, _ := v.MemberOf(v.Self); self.Voter {
 		pollInterval = v.pollInterval() // only voters can become the leader
 	}
-	debounce = time.Duration(n) * debounceShare
-	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() && !v.Local.OnTrial &&
-		v.Run.Turn(v.Self) == nil && (v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil || v.Fleet && v.Reports[v.Self].Boot == v.Boot)
-	if v.Run.Status != tracking.Working && len(v.Run.Fleet.CatchingUp) > 0 { // each late member swaps the run twice
-		idle = s.Do == ActNothing && !v.Leads() && !v.Local.OnTrial && v.CatchUpKind() == "" && v.Reports[v.Self].Boot == v.Boot
-	}
-	for _, t := range v.Run.Turns {
-		idle = idle && t.To != v.Self // this member may be about to become the leader
-	}
-	if idle {
-		idleFor = min(time.Duration(max(n, LargeCluster))*idleShare, idleMax)
-	}
+	debounce = time.Duration(members) * debounceShare
 	return idleFor, pollInterval, debounce
+}
+
+// isIdle reports whether the local member, after step, only waits while others change the run, so that it need not
+// read those changes.
+func (v *View) isIdle(step Step) bool {
+	if step.Do != ActNothing || v.Leads() || v.Local.OnTrial {
+		return false
+	}
+	for _, turn := range v.Run.Turns {
+		if turn.To == v.Self {
+			return false // this member may be about to become the leader
+		}
+	}
+
+	reported := v.Reports[v.Self].Boot == v.Boot
+	if v.Run.Status != tracking.Working {
+		// Without a run in progress, only catching up causes many changes: each late member swaps the run twice.
+		othersCatchUp := len(v.Run.Fleet.CatchingUp) > 0 && v.CatchUpKind() == ""
+		return othersCatchUp && reported
+	}
+
+	if v.Run.Turn(v.Self) != nil {
+		return false
+	}
+	if v.Fleet && reported {
+		return true
+	}
+	// The member waits for its grant, or has had its turn.
+	return v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil
 }
 
 // PollsRestart reports whether the local member reads the run at each step of a rolling restart. A fleet's store
 // reports changes only with heartbeats, which is too slow for a member that has drained.
 func (v *View) PollsRestart() bool {
-	r := v.Run.Restart
-	return r.InProgress() && r.Turn != nil && (r.Turn.Member == v.Self || v.Fleet && v.Leads())
+	restart := v.Run.Restart
+	if !restart.InProgress() || restart.Turn == nil {
+		return false
+	}
+	if restart.Turn.Member == v.Self {
+		return true
+	}
+	return v.Fleet && v.Leads()
 }
 
 // UnderWay reports whether r is staging, staged or in progress. Only then do members keep their reports up to date.
@@ -66,23 +94,37 @@ func UnderWay(r *tracking.Run) bool {
 // returns 0 if no polling is needed. The interval is half a second, and grows in clusters of more than ten members,
 // where polling costs more.
 func (v *View) pollInterval() time.Duration {
-	r := v.Run
-	goesOn := r.Status == tracking.Staging || r.Status == tracking.Working ||
-		// After such a failure, the leader still has to start the rollback or remove the run.
-		r.Status == tracking.Failed && (r.GoesBack() || r.Wish == tracking.Cancel)
-	goesOn = goesOn || r.Status == tracking.Staged && v.Local.Standing.Stalled // a stalled store signals no change
-	if !goesOn || v.Standalone() && v.Leads() && !v.Fleet {
+	if !v.runNeedsPolling() {
 		return 0
 	}
-	for _, t := range v.Run.Turns {
-		if t.To == v.Self && t.State == tracking.Prepared {
+	if v.Standalone() && v.Leads() && !v.Fleet {
+		return 0 // there is no other member to watch
+	}
+
+	for _, turn := range v.Run.Turns {
+		if turn.To == v.Self && turn.State == tracking.Prepared {
 			return 20 * time.Millisecond // this member is about to become the leader
 		}
 	}
-	if v.Fleet { // a fleet's backend answers from memory
-		return 500 * time.Millisecond
+	if v.Fleet {
+		return 500 * time.Millisecond // a fleet's backend answers from memory
 	}
 	return max(500*time.Millisecond, time.Duration(len(v.Members))*50*time.Millisecond)
+}
+
+// runNeedsPolling reports whether the run is in a state in which work can become due without a notification from the
+// record.
+func (v *View) runNeedsPolling() bool {
+	switch v.Run.Status {
+	case tracking.Staging, tracking.Working:
+		return true
+	case tracking.Staged:
+		return v.Local.Standing.Stalled // a stalled store signals no change
+	case tracking.Failed:
+		// After such a failure, the leader still has to start the rollback or remove the run.
+		return v.Run.GoesBack() || v.Run.Wish == tracking.Cancel
+	}
+	return false
 }
 
 // healthPollInterval returns how often a healthy member checks that it is still healthy.
@@ -95,8 +137,11 @@ func (v *View) healthPollInterval() time.Duration {
 
 // Soonest returns the shorter of two waits, where 0 means no deadline.
 func Soonest(a, b time.Duration) time.Duration {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 {
 		return b
 	}
-	return a
+	if b == 0 {
+		return a
+	}
+	return min(a, b)
 }

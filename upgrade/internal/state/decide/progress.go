@@ -46,32 +46,52 @@ func (v *View) stalled(id string) bool { return v.standing(id).Stalled }
 // Witnesses returns the other members that must confirm that they are applying the log before the step s is taken.
 // transfer reports whether s leads to a leadership transfer.
 func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
-	if v.Fleet || v.Run.Status != tracking.Working || s.Do == ActSwap && s.Run.ID != v.Run.ID {
+	replacesRun := s.Do == ActSwap && s.Run.ID != v.Run.ID
+	if v.Fleet || v.Run.Status != tracking.Working || replacesRun {
 		return nil, false
 	}
+
+	// Find out what the step does to the turns.
+	transfer = s.Do == ActTransferLeadership
+	restartsVoter := false
 	var accepted []string
-	transfer, restart := s.Do == ActTransferLeadership, false
-	for _, t := range s.Run.Turns {
-		was := cmp.Or(v.Run.Turn(t.Member), &tracking.Turn{})
-		transfer = transfer || t.To != "" && t.To != was.To
-		switch {
-		case v.skipsForReturns(*was, t):
-			restart = true // the last leader may have crashed, and not have reported that yet
-		case t.State == was.State, v.Run.Kind == tracking.KindRollback:
-		case t.State == tracking.Accepted:
-			accepted = append(accepted, t.Member)
-		case t.State == tracking.Granted, t.State == tracking.Restarting:
-			restart = restart || v.holdsQuorum(t.Member)
+	for _, turn := range s.Run.Turns {
+		before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
+		if turn.To != "" && turn.To != before.To {
+			transfer = true
+		}
+		if v.skipsForReturns(*before, turn) {
+			restartsVoter = true // the last leader may have crashed, and not have reported that yet
+			continue
+		}
+		if turn.State == before.State || v.Run.Kind == tracking.KindRollback {
+			continue
+		}
+
+		switch turn.State {
+		case tracking.Accepted:
+			accepted = append(accepted, turn.Member)
+		case tracking.Granted, tracking.Restarting:
+			if v.holdsQuorum(turn.Member) {
+				restartsVoter = true
+			}
 		}
 	}
-	if !transfer && !restart && len(accepted) == 0 {
+	reliesOnVoters := transfer || restartsVoter
+	if !reliesOnVoters && len(accepted) == 0 {
 		return nil, false
 	}
-	for _, m := range v.Members {
-		id := string(m.ID)
-		asked := slices.Contains(accepted, id) || (transfer || restart) && m.Voter && s.Run.Turn(id) == nil
-		if asked && id != v.Self && m.Healthy && v.Supports(id, features.Watch) {
-			members = append(members, m)
+
+	// Ask the members that the step accepts, and the voters that it relies on, if they are able to answer.
+	for _, member := range v.Members {
+		id := string(member.ID)
+		if id == v.Self || !member.Healthy {
+			continue
+		}
+		reliedOn := reliesOnVoters && member.Voter && s.Run.Turn(id) == nil
+		isWitness := reliedOn || slices.Contains(accepted, id)
+		if isWitness && v.Supports(id, FeatureWatch) {
+			members = append(members, member)
 		}
 	}
 	return members, transfer
@@ -84,11 +104,15 @@ func (v *View) ReliedOn(s Step) (members []cluster.Member) {
 		return nil
 	}
 
-	takesVoterDown := slices.ContainsFunc(s.Run.Turns, func(t tracking.Turn) bool {
-		was := cmp.Or(v.Run.Turn(t.Member), &tracking.Turn{})
-		passesGate := t.State != was.State && (t.State == tracking.Granted || t.State == tracking.Restarting)
+	takesVoterDown := slices.ContainsFunc(s.Run.Turns, func(turn tracking.Turn) bool {
+		if turn.State != tracking.Granted && turn.State != tracking.Restarting {
+			return false
+		}
+		if before := v.Run.Turn(turn.Member); before != nil && before.State == turn.State {
+			return false // the turn has passed its gate in an earlier step
+		}
 		// Without a quorum there may be hundreds of voters, which are too many to ask at every step.
-		return passesGate && (v.holdsQuorum(t.Member) || len(v.Members) <= LargeCluster)
+		return v.holdsQuorum(turn.Member) || len(v.Members) <= LargeCluster
 	})
 	if !takesVoterDown {
 		return nil
@@ -96,7 +120,9 @@ func (v *View) ReliedOn(s Step) (members []cluster.Member) {
 
 	// Excluded members are not asked, so that an operator can get past one whose engine has ended for good.
 	for _, m := range v.Participants() {
-		if id := string(m.ID); m.Voter && m.Healthy && id != v.Self && s.Run.Turn(id) == nil {
+		id := string(m.ID)
+		otherHealthyVoter := m.Voter && m.Healthy && id != v.Self
+		if otherHealthyVoter && s.Run.Turn(id) == nil {
 			members = append(members, m)
 		}
 	}
@@ -115,19 +141,33 @@ func (v *View) lagReason(id string) string {
 const HasStalled = "has stopped applying the log"
 
 // laggingVoterWait returns a wait reason if another voter's lack of progress keeps member from passing gate in an
-// upgrade, and otherwise nil. A member that has stalled itself may restart, since it is of no use as it is.
+// upgrade, and otherwise nil.
 func (v *View) laggingVoterWait(gate, member string) *tracking.Waiting {
-	if v.Run.Kind == tracking.KindRollback || !v.holdsQuorum(member) || v.stalled(member) {
+	if v.Run.Kind == tracking.KindRollback || !v.holdsQuorum(member) {
 		return nil
 	}
-	for _, m := range v.Members {
-		id := string(m.ID)
-		if !m.Voter || !m.Healthy || id == member || id == v.Self || v.lagReason(id) == "" {
+	if v.stalled(member) {
+		return nil // it may restart, since it is of no use as it is
+	}
+
+	for _, voter := range v.Members {
+		id := string(voter.ID)
+		if !voter.Voter || !voter.Healthy {
 			continue
 		}
-		return &tracking.Waiting{
-			Gate: gate, Reason: reasons.NoProgress, Member: member, Because: []string{id},
-			Message: member + " is not " + v.gatedVerb() + " while " + id + " " + v.lagReason(id), Do: restartOrRollBack(id),
+		if id == member || id == v.Self {
+			continue
+		}
+
+		if lag := v.lagReason(id); lag != "" {
+			return &tracking.Waiting{
+				Gate:    gate,
+				Reason:  reasons.NoProgress,
+				Member:  member,
+				Because: []string{id},
+				Message: member + " is not " + v.gatedVerb() + " while " + id + " " + lag,
+				Do:      restartOrRollBack(id),
+			}
 		}
 	}
 	return nil
@@ -136,8 +176,11 @@ func (v *View) laggingVoterWait(gate, member string) *tracking.Waiting {
 // unconfirmedWait returns the wait reason at the health gate for a member that has not confirmed its progress.
 func unconfirmedWait(member, why string) *tracking.Waiting {
 	return &tracking.Waiting{
-		Gate: GateHealth, Reason: reasons.NoProgress, Member: member, Message: member + " " + why,
-		Do: "look at the log of " + member,
+		Gate:    GateHealth,
+		Reason:  reasons.NoProgress,
+		Member:  member,
+		Message: member + " " + why,
+		Do:      "look at the log of " + member,
 	}
 }
 
@@ -146,20 +189,28 @@ func restartOrRollBack(id string) string {
 	return "look at the log of " + id + "; restart it, and the upgrade continues; or roll back"
 }
 
-// byFitness sorts due, the members that await a turn, by the condition of their replicas. A stalled member goes first,
-// since the others wait for it. So does the member whose failure has caused the rollback in progress. A damaged one goes
-// last, since it cannot be compared with the others.
+// byFitness sorts due, the members that await a turn, by the condition of their replicas.
 func (v *View) byFitness(due []string) []string {
-	rank := func(id string) int {
-		switch s := v.standing(id); {
-		case s.Stalled, s.LeaderFailure != "" && v.Run.ID == LeaderRollback(s.Run):
-			return -1
-		case s.Damaged != "" && v.holdsQuorum(id):
-			return 1
-		}
-		return 0
+	if v.Fleet {
+		return due
 	}
-	if v.Fleet || !slices.ContainsFunc(due, func(id string) bool { return rank(id) != 0 }) {
+
+	const first, unchanged, last = -1, 0, 1
+	rank := func(id string) int {
+		standing := v.standing(id)
+		if standing.Stalled {
+			return first // the others wait for it
+		}
+		if standing.LeaderFailure != "" && v.Run.ID == LeaderRollback(standing.Run) {
+			return first // its failure has caused the rollback in progress
+		}
+		if standing.Damaged != "" && v.holdsQuorum(id) {
+			return last // it cannot be compared with the others
+		}
+		return unchanged
+	}
+
+	if !slices.ContainsFunc(due, func(id string) bool { return rank(id) != unchanged }) {
 		return due
 	}
 	return stable.Sorted(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })

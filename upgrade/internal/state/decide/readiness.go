@@ -15,8 +15,10 @@ func (v *View) waitUntilReady() Step {
 	if w := v.waitOf(v.Self); w != nil && w.Reason == reasons.ServerNotReady {
 		return Step{Wait: time.Second}
 	}
+
 	return v.recordWait(&tracking.Waiting{
-		Reason: reasons.ServerNotReady, Member: v.Self,
+		Reason:  reasons.ServerNotReady,
+		Member:  v.Self,
 		Message: fmt.Sprintf("%s is not upgraded while it is not ready: %s", v.Self, v.Local.NotReadyReason),
 		Do:      "fix the reported error; the upgrade then continues automatically",
 	})

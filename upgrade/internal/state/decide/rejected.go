@@ -22,31 +22,44 @@ func (v *View) isRejected(version string) bool {
 // not reinstalled since. Unlike isRejected, it ignores rollbacks that the database has lost and only the members
 // remember, which must not cause another rollback.
 func (v View) rejectedOnRecord(version string) bool {
-	r := &v.Run
-	f := &v.Run.Fleet
-	rollback := r.Kind == tracking.KindRollback
-	switch {
-	case version == "", version == r.Archive.Version && finished(r) && v.retraction(version) == nil:
+	if version == "" {
 		return false
-	case version == f.Undone, v.retraction(version) != nil, rollback && version == r.From && finished(r):
+	}
+	if v.retraction(version) != nil {
 		return true
 	}
-	return slices.Contains(r.Rejected, version)
+
+	// The current run is newer than the stored marks, so its result comes first.
+	run := &v.Run
+	if finished(run) && version == run.Archive.Version {
+		return false
+	}
+	if finished(run) && run.Kind == tracking.KindRollback && version == run.From {
+		return true
+	}
+	return version == run.Fleet.Undone || slices.Contains(run.Rejected, version)
 }
 
 // Rejected returns the rolled-back versions to store in Run.Rejected of the run that replaces the current one. The list
 // keeps later rollbacks, and members that catch up, from returning to those versions.
 func (v *View) Rejected() (all []string) {
-	r := v.Run
-	for _, version := range append(slices.Clone(r.Rejected), r.Fleet.Undone, r.From) {
+	run := &v.Run
+	candidates := append(slices.Clone(run.Rejected), run.Fleet.Undone, run.From)
+	for _, version := range candidates {
 		if v.rejectedOnRecord(version) {
 			all = withPast(all, version)
 		}
 	}
-	if r.Kind == tracking.KindRollback && r.From != r.Archive.Version && v.AnyRuns(r.Archive.Version) {
-		all = withPast(all, r.From) // also if the rollback has stopped half-way
+
+	// A rollback rejects the release that it leaves even if it has stopped half-way.
+	leavesRelease := run.Kind == tracking.KindRollback && run.From != run.Archive.Version
+	if leavesRelease && v.AnyRuns(run.Archive.Version) {
+		all = withPast(all, run.From)
 	}
-	if target := r.Fleet.Target.Version; r.ID == r.Fleet.SetBy && !v.AnyRuns(target) && v.rolledBackLocally(target) {
+
+	// The members of a fleet may have rolled back locally from the target that this run has set.
+	target := run.Fleet.Target.Version
+	if run.ID == run.Fleet.SetBy && !v.AnyRuns(target) && v.rolledBackLocally(target) {
 		all = withPast(all, target)
 	}
 	return all
@@ -70,9 +83,12 @@ func (v *View) rolledBackLocally(version string) bool {
 // anyPeer reports whether ok is true for the self-description (api.PeerReport) of any fleet member. Fleet members store
 // it as JSON in the record, because they need not reach each other.
 func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
-	for _, r := range v.Reports {
+	for _, report := range v.Reports {
 		var peer api.PeerReport
-		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && ok(peer) {
+		if err := json.Unmarshal([]byte(report.Presence.Peer), &peer); err != nil {
+			continue
+		}
+		if ok(peer) {
 			return true
 		}
 	}
@@ -89,22 +105,40 @@ func (v *View) explicitTargets(usual string) (all []string) {
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
 		return nil
 	}
-	unreachable := v.Fleet && usual != "" && !v.anyHas(usual)
+
+	usualUnobtainable := v.Fleet && usual != "" && !v.anyHas(usual)
 	for _, id := range v.reportingIDs() {
 		for _, version := range v.versionsOn(id) {
-			if version == v.runningVersion(id) || version == usual || slices.Contains(all, version) || v.retraction(version) != nil {
+			if version == v.runningVersion(id) || version == usual {
 				continue
 			}
-			byImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)
-			offered := version == LastGood(&v.Run) || version == v.leftByRollback()
-			byImages = byImages && v.precedes(usual, version)
-			if offered || v.isRejected(version) || unreachable || byImages {
+			if slices.Contains(all, version) || v.retraction(version) != nil {
+				continue
+			}
+			if usualUnobtainable || v.isTargetByName(version, usual) {
 				all = append(all, version)
 			}
 		}
 	}
-	if good := lastGoodArchive(&v.Run).Version; good != "" && good != usual { // all machines may have been replaced
+
+	// The last good release needs no member that keeps it, since all machines may have been replaced.
+	if good := lastGoodArchive(&v.Run).Version; good != "" && good != usual {
 		all = Union(all, []string{good})
 	}
 	return all
+}
+
+// isTargetByName reports whether an operator may name version, which a member keeps, in place of usual, the default
+// rollback target.
+func (v *View) isTargetByName(version, usual string) bool {
+	if version == LastGood(&v.Run) || version == v.leftByRollback() {
+		return true
+	}
+	if v.isRejected(version) {
+		return true
+	}
+
+	// Machine images can bring a newer version to a whole fleet without a run.
+	cameWithImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)
+	return cameWithImages && v.precedes(usual, version)
 }

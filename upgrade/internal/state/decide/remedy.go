@@ -12,15 +12,22 @@ func (v View) remedyFor(member, reason string) string {
 	if reason == reasons.Cancelled {
 		return ""
 	}
-	if reason == reasons.MemberTimeout && v.irreversible(member) && v.runningVersion(member) == v.Run.Archive.Version {
-		reason = reasons.NoWayBack // a retry would spread the release
+
+	// A retry would spread a release that has timed out, and cannot be rolled back.
+	migrated := v.irreversible(member) && v.runningVersion(member) == v.Run.Archive.Version
+	if reason == reasons.MemberTimeout && migrated {
+		reason = reasons.NoWayBack
 	}
-	started := &v.Run.Started
-	if v.Run.Status == tracking.Staging {
-		started = nil
+
+	status := &api.StatusRun{
+		Reason:       &reason,
+		FailedMember: &member,
+		FailedCheck:  NilIfEmpty(v.failedCheck(member)),
 	}
-	return situation.Remedy(&api.StatusRun{Reason: &reason, FailedMember: &member,
-		FailedCheck: NilIfEmpty(v.failedCheck(member)), StartedAt: started})
+	if v.Run.Status != tracking.Staging {
+		status.StartedAt = &v.Run.Started
+	}
+	return situation.Remedy(status)
 }
 
 // failedCheck returns the ID of the prerequisite check that member failed, or "" if it failed none or several.

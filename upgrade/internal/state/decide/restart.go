@@ -26,132 +26,216 @@ import (
 // nextInRestart returns the local member's next step in the rolling restart: first for its own turn, then as the
 // coordinator.
 func (v *View) nextInRestart() Step {
-	r := v.Run.Restart
-	if _, member := v.MemberOf(v.Self); !member {
+	restart := v.Run.Restart
+	if _, isMember := v.MemberOf(v.Self); !isMember {
 		return Step{Wait: slotPoll}
 	}
 
 	// An older library version may start a run despite the restart. A reservation outlasts that, and a rollback.
 	overtaken := v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound
-	if overtaken && r.Wish != tracking.Cancel && v.Holder() == "" {
+	if overtaken && restart.Wish != tracking.Cancel && v.Holder() == "" {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
-	if r.Drain && r.Wish == tracking.Cancel { // an older library version only marks a drain as cancelled
-		return v.CancelRestart(r.CancelledBy)
+	// An older library version only marks a drain as cancelled.
+	if restart.Drain && restart.Wish == tracking.Cancel {
+		return v.CancelRestart(restart.CancelledBy)
 	}
 
-	var s Step
-	if r.Turn != nil && r.Turn.Member == v.Self && !v.Local.Restart.BeforeStart {
-		s = v.ownRestart(*r.Turn)
+	var own Step
+	hasTurn := restart.Turn != nil && restart.Turn.Member == v.Self
+	if hasTurn && !v.Local.Restart.BeforeStart {
+		own = v.ownRestart(*restart.Turn)
 	}
-	if s.Do == ActNothing {
-		wait := s.Wait
-		s = v.coordinateRestart()
-		s.Wait = Soonest(wait, v.healthPollInterval())
-		if v.Fleet && v.Leads() && v.Holder() == "" {
-			s.Wait = min(s.Wait, 200*time.Millisecond) // a drained member may be waiting
-		}
+	if own.Do != ActNothing {
+		return own
 	}
-	return s
+
+	step := v.coordinateRestart()
+	step.Wait = Soonest(own.Wait, v.healthPollInterval())
+	if v.Fleet && v.Leads() && v.Holder() == "" {
+		step.Wait = min(step.Wait, 200*time.Millisecond) // a drained member may be waiting
+	}
+	return step
 }
 
 // Restarting returns a refusal while a rolling restart or a drain is in progress, and nil otherwise.
 func (v *View) Restarting() error {
-	r := v.Run.Restart
-	if !r.InProgress() {
+	restart := v.Run.Restart
+	if !restart.InProgress() {
 		return nil
 	}
-	if r.Drain {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress, Member: situation.DrainedMember(r),
-			Message: fmt.Sprintf("a drain of %s%s is in progress", situation.DrainedMember(r), By(r.By)),
-			Remedy:  "wait until that member has restarted, or end the drain with cancel"}
+
+	if restart.Drain {
+		member := situation.DrainedMember(restart)
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.RestartInProgress,
+			Member:  member,
+			Message: fmt.Sprintf("a drain of %s%s is in progress", member, By(restart.By)),
+			Remedy:  "wait until that member has restarted, or end the drain with cancel",
+		}
 	}
-	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
-		Message: fmt.Sprintf("a rolling restart%s is in progress (%d of %d done)", By(r.By), r.Done, r.Total),
-		Remedy:  "wait until it has ended, or cancel it"}
+	return &api.Refusal{
+		Kind:   api.Conflict,
+		Reason: reasons.RestartInProgress,
+		Message: fmt.Sprintf("a rolling restart%s is in progress (%d of %d done)",
+			By(restart.By), restart.Done, restart.Total),
+		Remedy: "wait until it has ended, or cancel it",
+	}
 }
 
-// BeginRestart returns the run with the restart r in progress, or a refusal if the record or the membership rule it
-// out.
-func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
-	switch run := v.Run; {
-	case r.AllowDowngrade && !r.Installed:
-		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
-			Message: "a plain restart cannot downgrade", Remedy: "use --allow-downgrade only with --installed"}
-	case r.Stagger < 0:
-		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
-			Message: "the stagger is negative", Remedy: "give a duration such as 5m, or none"}
-	case r.Installed && v.Fleet:
-		return nil, &api.Refusal{Kind: api.Unsupported, Reason: reasons.NotPackaged,
-			Message: "a fleet takes its version from its record, and cannot restart into installed files",
-			Remedy:  "upgrade with a signed archive, or replace the members"}
-	case run.Restart.InProgress():
-		return nil, v.Restarting()
-	case run.Status == tracking.Working, run.Status == tracking.Staging, run.GoesBack():
-		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
-			Message: "run " + run.ID + " is in progress", Remedy: "wait until it has ended, or cancel it"}
-	case run.Fleet.Halted != "" || v.Rewound:
-		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.CommitsLost,
-			Message: "the fleet is halted, because its database has lost commits", Remedy: "check the status, and resume"}
-	case len(v.slots()) > 0:
-		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.OnTrial, Member: v.slots()[0],
-			Message: v.slots()[0] + " is installing the fleet's version", Remedy: "wait until its trial has ended"}
-	case len(v.Duplicates()) > 0: // one would pass for the new process of the other
-		return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: v.Duplicates()[0],
-			Message: "several servers have the ID " + v.Duplicates()[0], Remedy: situation.SeparateDuplicates}
-	case len(r.Named) > maxListed:
-		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
-			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(r.Named), maxListed),
-			Remedy:  "name fewer, or none to restart all"}
-	}
-	if err := v.requireMembers(r.Named); err != nil {
+// BeginRestart returns the run with restart in progress, or a refusal if the record or the membership rule it out.
+func (v View) BeginRestart(restart tracking.Restart) (*tracking.Run, error) {
+	if err := v.checkRestartOptions(&restart); err != nil {
 		return nil, err
 	}
-	r.Status = tracking.Working
-	r.Started = v.Now
-	r.Pending = r.Named
-	r.Total = len(r.Named)
-	if len(r.Named) == 0 {
-		v.fillPending(&r)
+	if err := v.checkRestartConflicts(); err != nil {
+		return nil, err
 	}
-	needed := slices.ContainsFunc(v.indispensable(), func(id string) bool { return slices.Contains(r.Pending, id) })
-	if needed || v.Fleet {
-		if err := v.Startable(Launch{StartOptions: api.StartOptions{AllowOutage: r.Rules.AllowOutage}}); err != nil {
+	if len(restart.Named) > maxListed {
+		return nil, &api.Refusal{
+			Kind:    api.Invalid,
+			Reason:  reasons.BadRequest,
+			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(restart.Named), maxListed),
+			Remedy:  "name fewer, or none to restart all",
+		}
+	}
+	if err := v.requireMembers(restart.Named); err != nil {
+		return nil, err
+	}
+
+	// Restart the named members, or else all.
+	restart.Status = tracking.Working
+	restart.Started = v.Now
+	restart.Pending = restart.Named
+	restart.Total = len(restart.Named)
+	if len(restart.Named) == 0 {
+		v.fillPending(&restart)
+	}
+
+	// A restart that may cause an outage has to meet the same conditions as an upgrade.
+	risksQuorum := slices.ContainsFunc(v.indispensable(), func(id string) bool {
+		return slices.Contains(restart.Pending, id)
+	})
+	if risksQuorum || v.Fleet {
+		launch := Launch{StartOptions: api.StartOptions{AllowOutage: restart.Rules.AllowOutage}}
+		if err := v.Startable(launch); err != nil {
 			return nil, err
 		}
 	}
-	r.Series = situation.NextSeries(v.Run.Restart, r.ID)
-	if r.Installed {
+
+	restart.Series = situation.NextSeries(v.Run.Restart, restart.ID)
+	if restart.Installed {
 		v.Run.Superseded = v.Run.ID
 	}
-	v.Run.Restart = &r
+	v.Run.Restart = &restart
 	return &v.Run, nil
+}
+
+// checkRestartOptions returns a refusal if the options of restart are invalid, or unsupported in this cluster.
+func (v *View) checkRestartOptions(restart *tracking.Restart) error {
+	if restart.AllowDowngrade && !restart.Installed {
+		return &api.Refusal{
+			Kind:    api.Invalid,
+			Reason:  reasons.BadRequest,
+			Message: "a plain restart cannot downgrade",
+			Remedy:  "use --allow-downgrade only with --installed",
+		}
+	}
+	if restart.Stagger < 0 {
+		return &api.Refusal{
+			Kind:    api.Invalid,
+			Reason:  reasons.BadRequest,
+			Message: "the stagger is negative",
+			Remedy:  "give a duration such as 5m, or none",
+		}
+	}
+	if restart.Installed && v.Fleet {
+		return &api.Refusal{
+			Kind:    api.Unsupported,
+			Reason:  reasons.NotPackaged,
+			Message: "a fleet takes its version from its record, and cannot restart into installed files",
+			Remedy:  "upgrade with a signed archive, or replace the members",
+		}
+	}
+	return nil
+}
+
+// checkRestartConflicts returns a refusal if other work, or the state of the cluster, rules out a rolling restart now.
+func (v *View) checkRestartConflicts() error {
+	run := &v.Run
+	if run.Restart.InProgress() {
+		return v.Restarting()
+	}
+	if run.Status == tracking.Working || run.Status == tracking.Staging || run.GoesBack() {
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.RunInProgress,
+			Message: "run " + run.ID + " is in progress",
+			Remedy:  "wait until it has ended, or cancel it",
+		}
+	}
+	if run.Fleet.Halted != "" || v.Rewound {
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.CommitsLost,
+			Message: "the fleet is halted, because its database has lost commits",
+			Remedy:  "check the status, and resume",
+		}
+	}
+
+	if catchingUp := v.slots(); len(catchingUp) > 0 {
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.OnTrial,
+			Member:  catchingUp[0],
+			Message: catchingUp[0] + " is installing the fleet's version",
+			Remedy:  "wait until its trial has ended",
+		}
+	}
+
+	// Of two servers with one ID, one would pass for the new process of the other.
+	if duplicates := v.Duplicates(); len(duplicates) > 0 {
+		return &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  reasons.MemberUnhealthy,
+			Member:  duplicates[0],
+			Message: "several servers have the ID " + duplicates[0],
+			Remedy:  situation.SeparateDuplicates,
+		}
+	}
+	return nil
 }
 
 // requireMembers returns a refusal if one of ids is not a member.
 func (v *View) requireMembers(ids []string) error {
 	for _, id := range ids {
 		if _, found := v.MemberOf(id); !found {
-			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember,
+			return &api.Refusal{
+				Kind:    api.Invalid,
+				Reason:  reasons.NoSuchMember,
 				Message: fmt.Sprintf("there is no member %.300q", id),
-				Remedy:  "the members are: " + nameMembers(memberIDs(v.Members))}
+				Remedy:  "the members are: " + nameMembers(memberIDs(v.Members)),
+			}
 		}
 	}
 	return nil
 }
 
-// fillPending refills r.Pending, which is bounded, with the members whose IDs sort after the cursor r.After, and
-// advances the cursor. r.Pending lists the members that a rolling restart has yet to restart, and the bound keeps the
-// record small. An empty cursor afterwards means that no more members follow.
-func (v *View) fillPending(r *tracking.Restart) {
-	rest := memberIDsWhere(v.Members, func(id string) bool { return id > r.After })
-	r.Total = max(r.Total, r.Done+len(r.Pending)+len(rest))
-	n := min(len(rest), maxListed-len(r.Pending))
-	r.Pending = append(r.Pending, rest[:n]...)
-	if n == len(rest) {
-		r.After = ""
-	} else if n > 0 {
-		r.After = rest[n-1]
+// fillPending refills restart.Pending, the members that have yet to restart, with those whose IDs sort after the cursor
+// restart.After. The list is bounded, to keep the record small.
+func (v *View) fillPending(restart *tracking.Restart) {
+	unlisted := memberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
+	restart.Total = max(restart.Total, restart.Done+len(restart.Pending)+len(unlisted))
+
+	added := unlisted[:min(len(unlisted), maxListed-len(restart.Pending))]
+	restart.Pending = append(restart.Pending, added...)
+
+	// Advance the cursor. An empty one means that no more members follow.
+	if len(added) == len(unlisted) {
+		restart.After = ""
+	} else if len(added) > 0 {
+		restart.After = added[len(added)-1]
 	}
 }
 
@@ -159,27 +243,32 @@ func (v *View) fillPending(r *tracking.Restart) {
 //
 //go:noinline
 func (v View) editRestart(edit func(*tracking.Restart)) Step {
-	r := *v.Run.Restart
-	r.Pending = slices.Clone(r.Pending)
-	if r.Turn != nil {
-		turn := *r.Turn
-		r.Turn = &turn
+	restart := *v.Run.Restart
+	restart.Pending = slices.Clone(restart.Pending)
+	if restart.Turn != nil {
+		turn := *restart.Turn
+		restart.Turn = &turn
 	}
-	edit(&r)
-	v.Run.Restart = &r
+
+	edit(&restart)
+	v.Run.Restart = &restart
 	return Step{Do: ActRestartSwap, Run: v.Run}
 }
 
 // CancelRestart returns the step that cancels the rolling restart or drain. If a member already has permission to
 // restart itself, the step only prevents further turns.
 func (v View) CancelRestart(by string) Step {
-	s := v.editRestart(func(r *tracking.Restart) { r.Wish, r.CancelledBy = tracking.Cancel, by })
-	v.Run = s.Run
+	marked := v.editRestart(func(r *tracking.Restart) {
+		r.Wish = tracking.Cancel
+		r.CancelledBy = by
+	})
+	v.Run = marked.Run // the steps below build on that change
+
 	if v.Run.Restart.Drain {
 		return v.cancelDrain()
 	}
 	if Permitted(v.Run.Restart.Turn) {
-		return s
+		return marked
 	}
 	v.Run.Restart.Turn = nil
 	return v.endRestart(reasons.Cancelled, "", "")
@@ -188,18 +277,27 @@ func (v View) CancelRestart(by string) Step {
 // OverruleBusyInRestart returns the run with a rolling restart that no longer waits for busy members. It returns nil
 // unless the restart is waiting for one.
 func (v *View) OverruleBusyInRestart() *tracking.Run {
-	r := v.Run.Restart
-	if !r.InProgress() || r.Turn == nil || r.Turn.Waiting == nil || r.Turn.Waiting.Reason != reasons.MemberBusy {
+	restart := v.Run.Restart
+	if !restart.InProgress() || restart.Turn == nil {
 		return nil
 	}
-	s := v.editRestart(func(r *tracking.Restart) { r.Overrides = Union(r.Overrides, []string{api.CheckBusy}) })
-	return &s.Run
+	if wait := restart.Turn.Waiting; wait == nil || wait.Reason != reasons.MemberBusy {
+		return nil
+	}
+
+	step := v.editRestart(func(r *tracking.Restart) {
+		r.Overrides = Union(r.Overrides, []string{api.CheckBusy})
+	})
+	return &step.Run
 }
 
 // Permitted reports whether the leader has permitted the member of t to restart in a rolling restart, so that the turn
 // can no longer simply be revoked. t may be nil.
 func Permitted(t *tracking.Turn) bool {
-	return t != nil && (isRestarting(*t) || t.State == tracking.Accepted)
+	if t == nil {
+		return false
+	}
+	return isRestarting(*t) || t.State == tracking.Accepted
 }
 
 // endRestart returns the step that ends the rolling restart and records its result. An empty reason means success.
@@ -207,42 +305,64 @@ func (v *View) endRestart(reason, cause, remedy string) Step {
 	if v.Run.Restart.Drain {
 		return v.endDrain(reason, cause, remedy)
 	}
-	return v.editRestart(func(r *tracking.Restart) {
-		r.Status = tracking.Finished
-		r.Ended = v.Now
-		r.Waiting = nil
-		r.Reason = reason
-		r.Do = remedy
-		r.Result = fmt.Sprintf("restarted %d of %s", r.Done-r.Skipped, humanize.Count(r.Total, "member", "members"))
-		if r.Skipped > 0 {
-			r.Result += fmt.Sprintf("; %d already ran the installed file", r.Skipped)
+
+	return v.editRestart(func(restart *tracking.Restart) {
+		restart.Ended = v.Now
+		restart.Waiting = nil
+		restart.Reason = reason
+		restart.Do = remedy
+
+		total := humanize.Count(restart.Total, "member", "members")
+		restart.Result = fmt.Sprintf("restarted %d of %s", restart.Done-restart.Skipped, total)
+		if restart.Skipped > 0 {
+			restart.Result += fmt.Sprintf("; %d already ran the installed file", restart.Skipped)
 		}
-		if reason == "" {
-			if r.Done < r.Total {
-				r.Result += "; the rest have left or were evicted, so restart any that return"
-			}
+
+		if reason != "" {
+			v.markRestartFailed(restart, cause)
 			return
 		}
-		r.Status = tracking.Failed
-		if r.Installed && Permitted(r.Turn) && (r.Turn.OldBoot != v.Boot || reason == reasons.RestartFailed) {
-			r.Do = situation.PackageAdvice(r.Turn.Member, r.Turn.From, r.NoWayBack == r.Turn.Digest, r.Turn.Member == v.Self)
-		}
-		untouched := slices.DeleteFunc(slices.Clone(r.Pending), func(id string) bool {
-			return r.Turn != nil && r.Turn.Member == id
-		})
-		if r.After != "" {
-			untouched = append(untouched, memberIDsWhere(v.Members, func(id string) bool { return id > r.After })...)
-		}
-		if len(untouched) > 0 {
-			r.Result += "; not restarted: " + nameMembers(untouched)
-		}
-		if cause != "" {
-			r.Result = cause + "; " + r.Result
-		}
-		if r.Wish == tracking.Cancel {
-			r.Reason, r.Result = reasons.Cancelled, "cancelled"+By(r.CancelledBy)+"; "+r.Result
+		restart.Status = tracking.Finished
+		if restart.Done < restart.Total {
+			restart.Result += "; the rest have left or were evicted, so restart any that return"
 		}
 	})
+}
+
+// markRestartFailed completes the result of a restart that has ended early for restart.Reason. cause describes the
+// failure, and may be "".
+func (v *View) markRestartFailed(restart *tracking.Restart, cause string) {
+	restart.Status = tracking.Failed
+	turn := restart.Turn
+
+	// The installed package may be at fault if a member was permitted to start it.
+	if restart.Installed && Permitted(turn) {
+		isOldProcess := turn.OldBoot == v.Boot
+		if !isOldProcess || restart.Reason == reasons.RestartFailed {
+			irreversible := restart.NoWayBack == turn.Digest
+			isLocal := turn.Member == v.Self
+			restart.Do = situation.PackageAdvice(turn.Member, turn.From, irreversible, isLocal)
+		}
+	}
+
+	untouched := slices.DeleteFunc(slices.Clone(restart.Pending), func(id string) bool {
+		return turn != nil && turn.Member == id
+	})
+	if restart.After != "" {
+		unlisted := memberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
+		untouched = append(untouched, unlisted...)
+	}
+	if len(untouched) > 0 {
+		restart.Result += "; not restarted: " + nameMembers(untouched)
+	}
+
+	if cause != "" {
+		restart.Result = cause + "; " + restart.Result
+	}
+	if restart.Wish == tracking.Cancel {
+		restart.Reason = reasons.Cancelled
+		restart.Result = "cancelled" + By(restart.CancelledBy) + "; " + restart.Result
+	}
 }
 
 // sameWait reports whether a and b, which may be nil, describe the same wait. It ignores messages, because a hook may
@@ -259,10 +379,12 @@ func (v *View) NoteRestartCut(id, text string) *tracking.Run {
 	if v.Run.Restart == nil || v.Run.Restart.ID != id {
 		return nil
 	}
-	s := v.editRestart(func(r *tracking.Restart) {
-		lines := tracking.Run{ID: id, Cut: r.Cut}
-		lines.Add(v.Now, v.Self, LineCut, text)
-		r.Cut = lines.Cut
+
+	step := v.editRestart(func(r *tracking.Restart) {
+		// Run.Add maintains the list of aborted work, so a scratch run does that for the restart.
+		scratch := tracking.Run{ID: id, Cut: r.Cut}
+		scratch.Add(v.Now, v.Self, LineCut, text)
+		r.Cut = scratch.Cut
 	})
-	return &s.Run
+	return &step.Run
 }

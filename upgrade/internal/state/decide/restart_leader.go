@@ -1,9 +1,9 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
@@ -12,54 +12,94 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// coordinateRestart returns the leader's next step in a rolling restart. Followers only enforce the timeouts, doubled,
-// in case the leader has an older library version that ignores the restart.
+// coordinateRestart returns the leader's next step in a rolling restart. Followers only enforce the timeouts.
 func (v *View) coordinateRestart() Step {
 	if v.Holder() != "" {
 		return v.awaitHolder()
 	}
 
-	r := v.Run.Restart
-	t := r.Turn
-	limit := r.Rules.MemberTimeout
-	switch {
-	case r.Drain && (t == nil || t.State != tracking.Granted):
-		limit = drainPatience
-	case Permitted(t) && r.Wish == tracking.Cancel && !v.Healthy(t.Member):
-		limit = r.Rules.RestartLease
-	case Permitted(t):
-		limit = r.Rules.RestartLease + t.Confirm
-	case t != nil:
-		limit += t.Budget
-	}
-	switch elapsed := v.Local.Restart.Elapsed; {
-	case elapsed >= 2*limit, elapsed >= limit && v.Leads():
+	elapsed := v.Local.Restart.Elapsed
+	timeout := v.restartTimeout()
+	if elapsed >= 2*timeout {
+		// Any member may end the restart now: the leader may have an older library version, which ignores it.
 		return v.restartTimedOut()
-	case !v.Leads():
+	}
+	if !v.Leads() {
 		return Step{}
-	case r.Drain && !v.anyMember(func(id string) bool { return id == situation.DrainedMember(r) }):
-		return v.WithdrawDrain("the member has left")
-	case t == nil:
+	}
+	if elapsed >= timeout {
+		return v.restartTimedOut()
+	}
+
+	restart := v.Run.Restart
+	if restart.Drain {
+		drained := situation.DrainedMember(restart)
+		if !v.anyMember(func(id string) bool { return id == drained }) {
+			return v.WithdrawDrain("the member has left")
+		}
+	}
+
+	if restart.Turn == nil {
 		return v.grantRestart()
 	}
-	switch _, member := v.MemberOf(t.Member); {
-	case t.State == tracking.Accepted && v.Healthy(t.Member):
-		return v.editRestart(finishTurn)
-	case Permitted(t):
-	case !member || v.unableToRestart(t.Member), t.State == tracking.Prepared && v.mustTransfer(t.Member):
-		return v.revokeRestart()
-	case t.State == tracking.Prepared && v.viewForRestartGates(t.Member).checkLimits(GatePreRestart, t.Member) != nil:
-		return v.revokeRestart() // the admission gate then reports the cause
-	case t.State == tracking.Prepared && !r.Drain: // in a drain, the caller's request passes this gate
-		return v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Answer = t.Asked })
+	return v.coordinateRestartTurn(restart.Turn)
+}
+
+// restartTimeout returns how long the rolling restart may stay in its current state.
+func (v *View) restartTimeout() time.Duration {
+	restart := v.Run.Restart
+	turn := restart.Turn
+	granted := turn != nil && turn.State == tracking.Granted
+	if restart.Drain && !granted {
+		return drainPatience
 	}
-	return v.restartWaits(v.turnWait(*t))
+
+	if turn == nil {
+		return restart.Rules.MemberTimeout
+	}
+	if !Permitted(turn) {
+		return restart.Rules.MemberTimeout + turn.Budget // the budget is the time that its application may stay busy
+	}
+	if restart.Wish == tracking.Cancel && !v.Healthy(turn.Member) {
+		return restart.Rules.RestartLease // a cancelled restart only waits until the permission has expired
+	}
+	return restart.Rules.RestartLease + turn.Confirm
+}
+
+// coordinateRestartTurn returns the leader's step for the active turn of a rolling restart.
+func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
+	if turn.State == tracking.Accepted && v.Healthy(turn.Member) {
+		return v.editRestart(finishTurn)
+	}
+	if Permitted(turn) {
+		// The member may be restarting, so its turn cannot be revoked.
+		return v.restartWaits(v.turnWait(*turn))
+	}
+
+	_, isMember := v.MemberOf(turn.Member)
+	if !isMember || v.unableToRestart(turn.Member) {
+		return v.revokeRestart()
+	}
+
+	// A prepared member has drained, and waits at the pre-restart gate.
+	if turn.State == tracking.Prepared {
+		if v.mustTransfer(turn.Member) {
+			return v.revokeRestart()
+		}
+		if v.viewForRestartGates(turn.Member).checkLimits(GatePreRestart, turn.Member) != nil {
+			return v.revokeRestart() // the admission gate then reports the cause
+		}
+		if !v.Run.Restart.Drain { // in a drain, the caller's request passes this gate
+			return v.moveRestart(tracking.Restarting, func(next *tracking.Turn) { next.Answer = next.Asked })
+		}
+	}
+	return v.restartWaits(v.turnWait(*turn))
 }
 
 // finishTurn counts the member that has the turn of r as done.
 func finishTurn(r *tracking.Restart) {
 	r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { return id == r.Turn.Member })
-	r.Done = r.Done + 1
+	r.Done++
 	r.Turn = nil
 	r.Waiting = nil
 }
@@ -68,13 +108,20 @@ func finishTurn(r *tracking.Restart) {
 // that an upgrade's availability checks (gates) can decide whether member may restart. That member counts as healthy,
 // since the restart may fix it.
 func (v View) viewForRestartGates(member string) *View {
-	r := v.Run.Restart
-	v.Run = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}
-	v.Plan = tracking.Plan{Rules: r.Rules}
-	if !v.Fleet {
-		v.Reports, v.Members = v.Local.Restart.Replies, slices.Clone(v.Members) // reports are current only in a run
-		for i, m := range v.Members {
-			v.Members[i].Healthy = m.Healthy || string(m.ID) == member
+	restart := v.Run.Restart
+	v.Run = tracking.Run{Rules: restart.Rules, Fleet: v.Run.Fleet, Restart: restart}
+	v.Plan = tracking.Plan{Rules: restart.Rules}
+	if v.Fleet {
+		return &v
+	}
+
+	// Outside fleets, the stored reports are current only during a run.
+	v.Reports = v.Local.Restart.Replies
+
+	v.Members = slices.Clone(v.Members)
+	for i := range v.Members {
+		if string(v.Members[i].ID) == member {
+			v.Members[i].Healthy = true
 		}
 	}
 	return &v
@@ -82,82 +129,129 @@ func (v View) viewForRestartGates(member string) *View {
 
 // unableToRestart reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
 func (v *View) unableToRestart(id string) bool {
-	return v.Fleet && (!v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, features.Restart))
+	if !v.Fleet {
+		return false
+	}
+	return !v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, FeatureRestart)
 }
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.
-// The leader goes last, unless the others are waiting for it to become healthy, or its turn only confirms that it
-// runs its installed file.
-func (v View) nextToRestart() (member string, w *tracking.Waiting) {
+func (v View) nextToRestart() (member string, wait *tracking.Waiting) {
 	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.unableToRestart)
+
+	// The leader goes last, unless its turn only confirms that it runs its installed file.
 	if i := slices.Index(due, v.Self); i >= 0 && !v.Local.Restart.UpToDate {
-		due = append(slices.Delete(due, i, i+1), v.Self)
+		due = slices.Delete(due, i, i+1)
+		due = append(due, v.Self)
 	}
+
 	v.outageCache = &outage{}
 	for _, id := range due {
-		if id == v.Self && w != nil && !slices.Contains(w.Because, id) {
+		// The leader overtakes a refused member only if that member is waiting for it to become healthy.
+		overtakes := id == v.Self && wait != nil
+		if overtakes && !slices.Contains(wait.Because, v.Self) {
 			break
 		}
+
 		refusal := v.viewForRestartGates(id).admissionGate(id)
 		if refusal == nil {
 			return id, nil
 		}
-		w = cmp.Or(w, refusal)
+		if wait == nil {
+			wait = refusal
+		}
 	}
-	return "", w
+	return "", wait
 }
 
 // grantRestart returns the leader's step between the turns of a rolling restart. It refreshes the pending members,
 // grants the next turn, records a wait, or ends the restart.
 func (v *View) grantRestart() Step {
-	r := v.Run.Restart
-	if s := v.editRestart(func(r *tracking.Restart) {
-		r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { _, found := v.MemberOf(id); return !found })
-		if r.After != "" {
-			v.fillPending(r)
-		}
-	}); !slices.Equal(s.Run.Restart.Pending, r.Pending) {
-		return s
+	restart := v.Run.Restart
+	refresh := v.editRestart(v.refreshPending)
+	if !slices.Equal(refresh.Run.Restart.Pending, restart.Pending) {
+		return refresh
 	}
-	switch next, w := v.nextToRestart(); {
-	case len(r.Pending) == 0 && r.Done < len(r.Named):
-		return v.endRestart(reasons.NoSuchMember, "a named member has left before its turn",
-			"check the status, and restart that member if it returns")
-	case len(r.Pending) == 0:
-		return v.endRestart("", "", "")
-	case r.Wish == tracking.Cancel:
+
+	if len(restart.Pending) == 0 {
+		if restart.Done < len(restart.Named) {
+			return v.endRestart(reasons.NoSuchMember, "a named member has left before its turn",
+				"check the status, and restart that member if it returns")
+		}
+		return v.endRestart("", "", "") // success
+	}
+	if restart.Wish == tracking.Cancel {
 		return v.endRestart(reasons.Cancelled, "", "")
-	case v.Local.Restart.StaggerLeft > 0:
-		return v.restartWaits(&tracking.Waiting{Reason: reasons.Staggering,
-			Message: "it leaves " + formatDuration(r.Stagger) + " between members", Do: "nothing",
-			Until: v.Now.Add(v.Local.Restart.StaggerLeft), Owner: "--stagger"})
-	case w != nil:
-		w.Do = "fix the members that are down or not ready, and the restart continues; or cancel it"
-		return v.restartWaits(w)
-	case next != "":
-		return v.editRestart(func(r *tracking.Restart) {
-			r.Waiting = nil
-			r.Turn = &tracking.Turn{Member: next, State: tracking.Granted, Began: v.Now, Since: v.Now}
+	}
+
+	if left := v.Local.Restart.StaggerLeft; left > 0 {
+		return v.restartWaits(&tracking.Waiting{
+			Reason:  reasons.Staggering,
+			Message: "it leaves " + formatDuration(restart.Stagger) + " between members",
+			Do:      "nothing",
+			Until:   v.Now.Add(left),
+			Owner:   "--stagger",
 		})
 	}
-	w := &tracking.Waiting{Reason: reasons.MemberUnhealthy, Member: r.Pending[0],
-		Message: nameMembers(r.Pending) + " cannot take a turn (unreachable, hung, or with an earlier version)",
-		Do:      "check " + nameMembers(r.Pending) + "; a process that is still running there has the old settings"}
-	if v.Local.Restart.Elapsed < v.fleetSkipTimeout() {
-		return v.restartWaits(w)
+
+	next, refusal := v.nextToRestart()
+	if refusal != nil {
+		refusal.Do = "fix the members that are down or not ready, and the restart continues; or cancel it"
+		return v.restartWaits(refusal)
 	}
-	return v.endRestart(w.Reason, w.Message, w.Do)
+	if next == "" {
+		return v.awaitUnableMembers()
+	}
+	return v.editRestart(func(r *tracking.Restart) {
+		r.Waiting = nil
+		r.Turn = &tracking.Turn{Member: next, State: tracking.Granted, Began: v.Now, Since: v.Now}
+	})
+}
+
+// refreshPending removes the members that have left the cluster from restart.Pending, and refills that list.
+func (v *View) refreshPending(restart *tracking.Restart) {
+	restart.Pending = slices.DeleteFunc(restart.Pending, func(id string) bool {
+		_, isMember := v.MemberOf(id)
+		return !isMember
+	})
+	if restart.After != "" {
+		v.fillPending(restart)
+	}
+}
+
+// awaitUnableMembers returns the leader's step if no pending member of a fleet can take a turn. The rolling restart
+// waits for them, and fails after fleetSkipTimeout.
+func (v *View) awaitUnableMembers() Step {
+	pending := v.Run.Restart.Pending
+	names := nameMembers(pending)
+	wait := &tracking.Waiting{
+		Reason:  reasons.MemberUnhealthy,
+		Member:  pending[0],
+		Message: names + " cannot take a turn (unreachable, hung, or with an earlier version)",
+		Do:      "check " + names + "; a process that is still running there has the old settings",
+	}
+
+	if v.Local.Restart.Elapsed < v.fleetSkipTimeout() {
+		return v.restartWaits(wait)
+	}
+	return v.endRestart(wait.Reason, wait.Message, wait.Do)
 }
 
 // revokeRestart returns the step that removes the current turn of the rolling restart. Its member stays pending.
 func (v *View) revokeRestart() Step {
-	return v.editRestart(func(r *tracking.Restart) { r.Turn, r.Waiting = nil, nil })
+	return v.editRestart(func(r *tracking.Restart) {
+		r.Turn = nil
+		r.Waiting = nil
+	})
 }
 
 // moveRestart returns the step that moves the rolling restart's turn to state, and applies edit to it.
 func (v *View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step {
 	return v.editRestart(func(r *tracking.Restart) {
-		r.Turn.State, r.Turn.Since, r.Turn.Waiting, r.Waiting = state, v.Now, nil, nil
+		r.Waiting = nil
+		r.Turn.State = state
+		r.Turn.Since = v.Now
+		r.Turn.Waiting = nil
 		edit(r.Turn)
 	})
 }
@@ -174,17 +268,22 @@ func (v *View) restartWaits(w *tracking.Waiting) Step {
 	return v.editRestart(func(r *tracking.Restart) { r.Waiting = w })
 }
 
-// turnWait returns what the turn t waits for, as the leader sees it; nil if it is making progress.
-func (v *View) turnWait(t tracking.Turn) *tracking.Waiting {
-	if v.Healthy(t.Member) || v.Local.Restart.Elapsed < unreachableAfter {
-		return t.Waiting
+// turnWait returns what turn waits for, as the leader sees it; nil if it is making progress.
+func (v *View) turnWait(turn tracking.Turn) *tracking.Waiting {
+	if v.Healthy(turn.Member) || v.Local.Restart.Elapsed < unreachableAfter {
+		return turn.Waiting
 	}
-	w := &tracking.Waiting{Reason: reasons.NotBackYet, Member: t.Member, Message: t.Member + " does not answer",
-		Do: "look at the log of " + t.Member}
-	if reportsObstacle(&t) {
-		w.Message = t.Member + " is unhealthy; its last report: " + t.Waiting.Message
+
+	message := turn.Member + " does not answer"
+	if reportsObstacle(&turn) {
+		message = turn.Member + " is unhealthy; its last report: " + turn.Waiting.Message
 	}
-	return w
+	return &tracking.Waiting{
+		Reason:  reasons.NotBackYet,
+		Member:  turn.Member,
+		Message: message,
+		Do:      "look at the log of " + turn.Member,
+	}
 }
 
 // reportsObstacle reports whether the member of t has said what is wrong. The wait for a Stop hook does not count,
@@ -196,26 +295,31 @@ func reportsObstacle(t *tracking.Turn) bool {
 // restartTimedOut returns the step that fails the rolling restart after a timeout, with a description of what it waited
 // for.
 func (v *View) restartTimedOut() Step {
-	r := v.Run.Restart
+	restart := v.Run.Restart
 	elapsed := formatDuration(v.Local.Restart.Elapsed)
-	if r.Drain { // a caller that is still waiting asks again
-		return v.WithdrawDrain("it made no progress for " + elapsed + waitSuffix(r.Waiting))
+	if restart.Drain {
+		// A caller that is still waiting asks again.
+		return v.WithdrawDrain("it made no progress for " + elapsed + waitSuffix(restart.Waiting))
 	}
-	if !Permitted(r.Turn) {
-		return v.endRestart(reasons.MemberTimeout, "the restart made no progress for "+elapsed+waitSuffix(r.Waiting),
-			"check the status and the logs of the members, fix the cause, and run restart again")
+	if !Permitted(restart.Turn) {
+		cause := "the restart made no progress for " + elapsed + waitSuffix(restart.Waiting)
+		remedy := "check the status and the logs of the members, fix the cause, and run restart again"
+		return v.endRestart(reasons.MemberTimeout, cause, remedy)
 	}
-	t := *r.Turn
-	state := "it answers, but no new process has stayed ready"
-	w := v.turnWait(t)
+
+	// A member was permitted to restart, and has not recovered.
+	turn := restart.Turn
+	var state string
 	switch {
-	case reportsObstacle(&t):
-		state = w.Message
-	case !v.Healthy(t.Member):
-		state = t.Member + " is down"
+	case reportsObstacle(turn):
+		state = v.turnWait(*turn).Message
+	case !v.Healthy(turn.Member):
+		state = turn.Member + " is down"
+	default:
+		state = "it answers, but no new process has stayed ready"
 	}
-	return v.endRestart(reasons.MemberTimeout,
-		fmt.Sprintf("%s did not recover from its restart within %s: %s", t.Member, elapsed, state), fixSettings(t.Member))
+	cause := fmt.Sprintf("%s did not recover from its restart within %s: %s", turn.Member, elapsed, state)
+	return v.endRestart(reasons.MemberTimeout, cause, fixSettings(turn.Member))
 }
 
 // fixSettings returns the advice for a member that did not recover from a rolling restart.
@@ -230,15 +334,24 @@ func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
 	if v.Fleet || !v.Leads() || !v.Run.Restart.InProgress() {
 		return nil
 	}
-	was := v.Run.Restart.Turn
-	is := cmp.Or(s.Run.Restart, v.Run.Restart).Turn
-	grants, permits := was == nil && is != nil, !Permitted(was) && Permitted(is)
+
+	before := v.Run.Restart.Turn
+	after := before
+	if s.Run.Restart != nil {
+		after = s.Run.Restart.Turn
+	}
+	grants := before == nil && after != nil
+	permits := !Permitted(before) && Permitted(after)
 	transfers := s.Do == ActTransferLeadership && v.Run.Turn(v.Self) == nil // a rollback's turn has its own witnesses
 	if !grants && !permits && !transfers {
 		return nil
 	}
+
 	for _, m := range v.Members {
-		if id := string(m.ID); m.Voter && m.Healthy && id != v.Self && (was == nil || id != was.Member) {
+		id := string(m.ID)
+		otherHealthyVoter := m.Voter && m.Healthy && id != v.Self
+		hasTurn := before != nil && before.Member == id
+		if otherHealthyVoter && !hasTurn {
 			members = append(members, m)
 		}
 	}

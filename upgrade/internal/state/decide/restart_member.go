@@ -45,199 +45,301 @@ type InstalledFile struct{ Digest, Version string }
 const CancelGrace = 10 * time.Second
 
 // mustUndrain reports whether the local member should accept clients again, because the rolling restart for which it
-// has drained them will not follow soon: its request (Nonce) was cancelled, revoked or not answered in time, or it has
-// to transfer leadership first. A member in a drain keeps no client waiting, so it stays drained while it has the turn.
+// has drained them will not follow soon.
 func (v *View) mustUndrain() bool {
-	r := v.Run.Restart
-	l := v.Local.Restart
-	if l.DrainedFor != "" {
-		return !r.InProgress() || r.ID != l.DrainedFor || r.Turn == nil
+	restart := v.Run.Restart
+	local := &v.Local.Restart
+
+	// A member in a drain keeps no client waiting, so it stays drained while it has the turn.
+	if local.DrainedFor != "" {
+		return !restart.InProgress() || restart.ID != local.DrainedFor || restart.Turn == nil
 	}
-	if l.Nonce == "" {
-		return false
+	if local.Nonce == "" {
+		return false // the member has not drained
 	}
-	if !r.InProgress() || r.Turn == nil || r.Turn.Asked != l.Nonce || r.Wish == tracking.Cancel {
+
+	if !restart.InProgress() || restart.Wish == tracking.Cancel {
 		return true
 	}
-	unanswered := r.Turn.State == tracking.Prepared && l.RequestAge >= backoff.Delay(r.Turn.Attempt, baseAnswerTimeout, time.Hour)
-	return unanswered || l.RequestAge >= r.Rules.RestartLease || v.mustTransfer(v.Self)
-}
-
-// ownRestart returns the local member's next step in its turn t of a rolling restart. A request that was withdrawn
-// stays on record until the leader answers it, so clients are not drained again while no leader listens.
-func (v *View) ownRestart(t tracking.Turn) Step {
-	l := v.Local.Restart
-	cancelled := v.Run.Restart.Wish == tracking.Cancel
-	switch {
-	case l.NoWayBack != "" && l.NoWayBack != v.Run.Restart.NoWayBack:
-		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = l.NoWayBack })
-	case l.Failure != nil && v.Holder() == "":
-		return v.endRestart(l.Failure.Reason, l.Failure.Message, l.Failure.Do)
-	case t.State == tracking.Granted:
-		return v.beforeDrain(t)
-	case v.Run.Restart.Drain:
-		return v.ownDrain(t)
-	case t.State == tracking.Prepared:
-		return Step{Wait: 100 * time.Millisecond}
-	case t.OldBoot != v.Boot:
-		return v.afterRestart(t)
-	case l.Nonce != "":
-		return Step{Do: ActRestart}
-	case cancelled:
-		return v.revokeRestart()
-	case t.Attempt >= MaxAttempts:
-		return v.endRestart(reasons.RestartFailed, v.Self+" keeps running: its permission to restart lapsed repeatedly",
-			"make sure that the leader is stable and reaches the record; then run restart again")
+	turn := restart.Turn
+	if turn == nil || turn.Asked != local.Nonce {
+		return true // the turn was revoked
 	}
-	return v.moveRestart(tracking.Granted, func(t *tracking.Turn) { t.Attempt, t.Asked, t.Answer = t.Attempt+1, "", "" })
+
+	answerTimeout := backoff.Delay(turn.Attempt, baseAnswerTimeout, time.Hour)
+	if turn.State == tracking.Prepared && local.RequestAge >= answerTimeout {
+		return true // no leader has answered in time
+	}
+	if local.RequestAge >= restart.Rules.RestartLease {
+		return true // a permission could no longer be used
+	}
+	return v.mustTransfer(v.Self)
 }
 
-// beforeDrain returns the local member's step in its granted turn t of a rolling restart. It waits while the
-// application is busy, transfers leadership if necessary, and then drains and requests the restart.
-func (v *View) beforeDrain(t tracking.Turn) Step {
+// ownRestart returns the local member's next step in its turn of a rolling restart.
+func (v *View) ownRestart(turn tracking.Turn) Step {
+	restart := v.Run.Restart
+	local := &v.Local.Restart
+
+	// First record what only this member knows.
+	if local.NoWayBack != "" && local.NoWayBack != restart.NoWayBack {
+		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = local.NoWayBack })
+	}
+	if failure := local.Failure; failure != nil && v.Holder() == "" {
+		return v.endRestart(failure.Reason, failure.Message, failure.Do)
+	}
+
+	if turn.State == tracking.Granted {
+		return v.beforeDrain(turn)
+	}
+	if restart.Drain {
+		return v.ownDrain(turn)
+	}
+	if turn.State == tracking.Prepared {
+		// Even a request that was withdrawn stays on record until the leader answers it, so clients are not drained
+		// again while no leader listens.
+		return Step{Wait: 100 * time.Millisecond}
+	}
+
+	// The leader has permitted the restart.
+	if turn.OldBoot != v.Boot {
+		return v.afterRestart(turn)
+	}
+	if local.Nonce != "" {
+		return Step{Do: ActRestart}
+	}
+
+	// The permission is for a request that this process has withdrawn, so the turn ends or starts over.
+	if restart.Wish == tracking.Cancel {
+		return v.revokeRestart()
+	}
+	if turn.Attempt >= MaxAttempts {
+		cause := v.Self + " keeps running: its permission to restart lapsed repeatedly"
+		remedy := "make sure that the leader is stable and reaches the record; then run restart again"
+		return v.endRestart(reasons.RestartFailed, cause, remedy)
+	}
+	return v.moveRestart(tracking.Granted, func(next *tracking.Turn) {
+		next.Attempt++
+		next.Asked = ""
+		next.Answer = ""
+	})
+}
+
+// beforeDrain returns the local member's step in its granted turn of a rolling restart. It waits while the application
+// is busy, transfers leadership if necessary, and then drains and requests the restart.
+func (v *View) beforeDrain(turn tracking.Turn) Step {
+	// The leader goes last, and this member may have been elected since its grant.
 	if v.Leads() {
 		if next, _ := v.nextToRestart(); next != v.Self {
 			return v.revokeRestart()
 		}
 	}
-	switch l := v.Local; {
-	case l.Restart.Obstacle != nil:
-		return v.reportWait(t, l.Restart.Obstacle)
-	case v.Run.Restart.Installed && l.Restart.File.Digest == l.Digest:
-		return v.editRestart(func(r *tracking.Restart) { finishTurn(r); r.Skipped++ })
-	case l.Committing:
-		return v.reportWait(t, v.commitWait())
-	case v.leader() == "":
-		return Step{Wait: 50 * time.Millisecond}
-	case v.mustTransfer(v.Self):
-		return v.transferInRestart(t)
-	case l.Restart.WarningLeft > 0:
-		return v.awaitLoadBalancers(t)
+
+	local := &v.Local.Restart
+	if local.Obstacle != nil {
+		return v.reportWait(turn, local.Obstacle)
+	}
+	if v.Run.Restart.Installed && local.File.Digest == v.Local.Digest {
+		// This process already runs the installed file.
+		return v.editRestart(func(r *tracking.Restart) {
+			finishTurn(r)
+			r.Skipped++
+		})
+	}
+
+	if v.leader() == "" {
+		return Step{Wait: 50 * time.Millisecond} // no leader could answer a request
+	}
+	if v.mustTransfer(v.Self) {
+		return v.transferInRestart(turn)
+	}
+	if local.WarningLeft > 0 {
+		return v.awaitLoadBalancers(turn)
 	}
 	return Step{Do: ActRestartAsk}
 }
 
-// transferInRestart returns the local member's next step in giving up leadership during its turn t of a rolling restart.
-func (v *View) transferInRestart(t tracking.Turn) Step {
+// transferInRestart returns the local member's next step in giving up leadership during its turn of a rolling restart.
+func (v *View) transferInRestart(turn tracking.Turn) Step {
 	if v.Local.TransferRetryIn > 0 && v.Local.TransferError == "" {
 		return Step{Wait: v.Local.TransferRetryIn}
 	}
 
-	to := v.restartSuccessors()
-	if len(to) > 0 && v.Local.TransferRetryIn == 0 {
-		return Step{Do: ActTransferLeadership, To: to[v.Local.TransferAttempts%len(to)]}
+	// Each attempt tries the next successor.
+	successors := v.restartSuccessors()
+	if len(successors) > 0 && v.Local.TransferRetryIn == 0 {
+		return Step{Do: ActTransferLeadership, To: successors[v.Local.TransferAttempts%len(successors)]}
 	}
-	return v.reportWait(t, &tracking.Waiting{Reason: reasons.HandOverRefused, Member: v.Self,
-		Message: v.Self + " cannot transfer leadership: " + cmp.Or(v.Local.TransferError, "no other voter is fit to lead"),
-		Do:      "check the other voters; it retries automatically"})
+
+	why := cmp.Or(v.Local.TransferError, "no other voter is fit to lead")
+	return v.reportWait(turn, &tracking.Waiting{
+		Reason:  reasons.HandOverRefused,
+		Member:  v.Self,
+		Message: v.Self + " cannot transfer leadership: " + why,
+		Do:      "check the other voters; it retries automatically",
+	})
 }
 
 // mustTransfer reports whether member is the local one, and has to transfer leadership before it restarts.
 func (v *View) mustTransfer(member string) bool {
-	if member != v.Self || !v.Leads() || v.Local.TransferUnsupported {
+	if member != v.Self || !v.Leads() {
 		return false
 	}
-	return !v.HasNoSecondVoter() && (!v.Fleet || len(v.restartSuccessors()) > 0)
+	if v.Local.TransferUnsupported || v.HasNoSecondVoter() {
+		return false
+	}
+	if v.Fleet {
+		// A fleet's leader does not wait for a successor to appear.
+		return len(v.restartSuccessors()) > 0
+	}
+	return true
 }
 
 // restartSuccessors returns the members that can take over leadership in a rolling restart. Beside a reservation,
-// others may restart too: one that is catching up is left out, and one with a turn in a rollback is the last resort
-// until it has its permission.
+// others may restart too, which makes them poor successors.
 func (v *View) restartSuccessors() []string {
-	all := slices.DeleteFunc(v.viewForRestartGates(v.Self).successors(v.Self), func(id string) bool {
+	candidates := v.viewForRestartGates(v.Self).successors(v.Self)
+	able := slices.DeleteFunc(candidates, func(id string) bool {
 		return v.unableToRestart(id) || slices.Contains(v.Run.Fleet.CatchingUp, id)
 	})
 
-	withoutTurn := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return v.Run.Turn(id) != nil })
+	withoutTurn := slices.DeleteFunc(slices.Clone(able), func(id string) bool { return v.Run.Turn(id) != nil })
 	if len(withoutTurn) > 0 {
 		return withoutTurn
 	}
-	return slices.DeleteFunc(all, func(id string) bool { return isRestarting(*v.Run.Turn(id)) })
+
+	// A member with a turn in a rollback is the last resort, until it has its permission.
+	return slices.DeleteFunc(able, func(id string) bool { return isRestarting(*v.Run.Turn(id)) })
 }
 
 // AskRestart returns the run with the drained local member's request for permission to restart. It returns nil if the
 // member has lost its turn in the rolling restart id. limit is how long the member may take from the permission until
 // it is done.
 func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
-	r := v.Run.Restart
-	if !r.InProgress() || r.ID != id || r.Turn == nil || r.Turn.Member != v.Self || r.Turn.State != tracking.Granted {
+	restart := v.Run.Restart
+	if !restart.InProgress() || restart.ID != id {
 		return nil
 	}
-	s := v.moveRestart(tracking.Prepared, func(t *tracking.Turn) {
-		t.Asked = nonce
-		t.OldBoot = v.Boot
-		t.Digest = v.Local.Digest
-		t.Confirm = limit
-		if r.Installed {
-			t.Digest = v.Local.Restart.File.Digest
-			t.From = v.Local.Version
+	turn := restart.Turn
+	if turn == nil || turn.Member != v.Self || turn.State != tracking.Granted {
+		return nil
+	}
+
+	step := v.moveRestart(tracking.Prepared, func(next *tracking.Turn) {
+		next.Asked = nonce
+		next.OldBoot = v.Boot
+		next.Confirm = limit
+
+		// Record which binary the new process must run.
+		if restart.Installed {
+			next.Digest = v.Local.Restart.File.Digest
+			next.From = v.Local.Version
+		} else {
+			next.Digest = v.Local.Digest
 		}
 	})
-	return &s.Run
+	return &step.Run
 }
 
 // NoteRestartStop returns the run with w, the wait for the local member's Stop hook, in the turn that was permitted for
 // the request nonce. It returns nil if there is no such turn, or it already has that wait.
 func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run {
-	r := v.Run.Restart
-	if !r.InProgress() || r.Turn == nil || r.Turn.Answer != nonce || r.Turn.Waiting != nil {
+	restart := v.Run.Restart
+	if !restart.InProgress() || restart.Turn == nil {
 		return nil
 	}
-	s := v.editRestart(func(r *tracking.Restart) { r.Turn.Waiting, r.Waiting = w, w })
-	return &s.Run
+	if restart.Turn.Answer != nonce || restart.Turn.Waiting != nil {
+		return nil
+	}
+
+	step := v.editRestart(func(r *tracking.Restart) {
+		r.Turn.Waiting = w
+		r.Waiting = w
+	})
+	return &step.Run
 }
 
-// afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn t, and marks
-// the turn as accepted once it has stayed ready. A wrong binary or repeated exits fail a restart, but not a drain: a
-// patch may have installed a package, and a failure would free the reservation.
-func (v *View) afterRestart(t tracking.Turn) Step {
-	mayFail := !v.Run.Restart.Drain
-	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
+// afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn, and marks the
+// turn as accepted once it has stayed ready.
+func (v *View) afterRestart(turn tracking.Turn) Step {
+	restart := v.Run.Restart
+	local := &v.Local.Restart
 
-	switch l := v.Local.Restart; {
-	case mayFail && t.Digest != v.Local.Digest && !runsFleetTarget:
-		return v.endRestart(reasons.WrongDigest, v.Self+" started another binary, of version "+v.Local.Version,
-			"find out who has replaced the file on "+v.Self+", and check the status")
-	case t.NewBoot == "":
-		return v.moveRestart(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot, t.Attempt = v.Boot, 1 })
-	case mayFail && t.NewBoot != v.Boot && t.Attempt >= MaxAttempts:
-		return v.endRestart(reasons.RestartFailed,
-			fmt.Sprintf("%s exited %d times after its restart", v.Self, t.Attempt), fixSettings(v.Self))
-	case t.NewBoot != v.Boot:
-		return v.moveRestart(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot, t.Attempt = v.Boot, t.Attempt+1 })
-	case t.State == tracking.Accepted:
-		return Step{}
-	case l.Confirmed && !l.Standby:
-		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
-	case 2*l.Replayed > t.Confirm && t.Confirm < v.Run.Restart.Rules.MemberTimeout:
-		return v.editRestart(func(r *tracking.Restart) { r.Turn.Confirm = min(2*t.Confirm, r.Rules.MemberTimeout) })
-	case v.GivesUpRestart() && !l.Standby: // otherwise the old process reports, once it has taken over
-		return v.endRestart(reasons.Cancelled, l.Obstacle.Message, fixSettings(v.Self))
+	// A wrong binary or repeated exits fail a restart, but not a drain: a patch may have installed a package, and a
+	// failure would free the reservation.
+	mayFail := !restart.Drain
+
+	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
+	if mayFail && turn.Digest != v.Local.Digest && !runsFleetTarget {
+		cause := v.Self + " started another binary, of version " + v.Local.Version
+		remedy := "find out who has replaced the file on " + v.Self + ", and check the status"
+		return v.endRestart(reasons.WrongDigest, cause, remedy)
 	}
-	s := v.reportWait(t, v.Local.Restart.Obstacle)
-	s.Wait = 250 * time.Millisecond
-	return s
+
+	// Announce this process. From here on, Attempt counts the processes that have started.
+	if turn.NewBoot == "" {
+		return v.moveRestart(tracking.Rejoining, func(next *tracking.Turn) {
+			next.NewBoot = v.Boot
+			next.Attempt = 1
+		})
+	}
+	if turn.NewBoot != v.Boot {
+		if mayFail && turn.Attempt >= MaxAttempts {
+			cause := fmt.Sprintf("%s exited %d times after its restart", v.Self, turn.Attempt)
+			return v.endRestart(reasons.RestartFailed, cause, fixSettings(v.Self))
+		}
+		return v.moveRestart(tracking.Rejoining, func(next *tracking.Turn) {
+			next.NewBoot = v.Boot
+			next.Attempt++
+		})
+	}
+
+	if turn.State == tracking.Accepted {
+		return Step{} // the leader ends the turn
+	}
+	if local.Confirmed && !local.Standby {
+		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
+	}
+
+	// A replay that still advances doubles the time limit when half of it is used, up to MemberTimeout.
+	if 2*local.Replayed > turn.Confirm && turn.Confirm < restart.Rules.MemberTimeout {
+		return v.editRestart(func(r *tracking.Restart) {
+			r.Turn.Confirm = min(2*turn.Confirm, r.Rules.MemberTimeout)
+		})
+	}
+
+	// An old process on standby reports the failure itself, once it has taken over.
+	if v.GivesUpRestart() && !local.Standby {
+		return v.endRestart(reasons.Cancelled, local.Obstacle.Message, fixSettings(v.Self))
+	}
+
+	step := v.reportWait(turn, local.Obstacle)
+	step.Wait = 250 * time.Millisecond
+	return step
 }
 
 // GivesUpRestart reports whether to stop waiting for the new local process of a rolling restart: the restart is
 // cancelled, and the process is still not ready after CancelGrace.
 func (v *View) GivesUpRestart() bool {
-	l := v.Local.Restart
-	return v.Run.Restart.Wish == tracking.Cancel && l.Obstacle != nil && l.Elapsed >= CancelGrace
+	local := &v.Local.Restart
+	return v.Run.Restart.Wish == tracking.Cancel && local.Obstacle != nil && local.Elapsed >= CancelGrace
 }
 
-// reportWait returns the step that records the wait reason w, which may be nil, in the local member's turn t of a
-// rolling restart. The leader copies it into the restart.
-func (v *View) reportWait(t tracking.Turn, w *tracking.Waiting) Step {
-	if sameWait(t.Waiting, w) {
+// reportWait returns the step that records the reason wait, which may be nil, in the local member's turn of a rolling
+// restart. The leader copies it into the restart.
+func (v *View) reportWait(turn tracking.Turn, wait *tracking.Waiting) Step {
+	if sameWait(turn.Waiting, wait) {
 		return Step{}
 	}
+
+	var dated *tracking.Waiting
+	if wait != nil {
+		copied := *wait
+		copied.Since = v.Now
+		dated = &copied
+	}
 	return v.editRestart(func(r *tracking.Restart) {
-		r.Turn.Waiting = nil
+		r.Turn.Waiting = dated
 		r.Turn.Budget = v.Local.Restart.BusyLimit
-		if w != nil {
-			dated := *w
-			dated.Since, r.Turn.Waiting = v.Now, &dated
-		}
 	})
 }

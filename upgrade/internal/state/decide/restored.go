@@ -15,17 +15,19 @@ func (v *View) restored() bool { return v.Local.RunEndedInJournal && UnderWay(&v
 // member that notices does this, because the coordinator may be a new machine or have an older library version. The
 // message lists no versions, since the reports are as old as the run.
 func (v *View) endRestored() Step {
-	r := v.Draft()
-	r.Status = tracking.Failed
-	r.Phase = ""
-	r.Reason = reasons.RecordRestored
-	r.Ended = v.Now
-	r.Turns = nil
-	r.Wish = tracking.Go
-	r.Back = tracking.Back{}
-	r.LastState = fmt.Sprintf("run %s reappeared when a backup of the record was restored; "+
-		"the journal of %s shows that it had ended, so it does not continue", r.ID, v.Self)
-	r.FinalState = "failed: " + r.LastState + ". Next: check what each member runs; then remove this run with unstage."
-	r.Add(v.Now, v.Self, "run.failed", r.FinalState)
-	return writeRun(r)
+	run := v.Draft()
+	run.Status = tracking.Failed
+	run.Phase = ""
+	run.Reason = reasons.RecordRestored
+	run.Ended = v.Now
+	run.Turns = nil
+	run.Wish = tracking.Go
+	run.Back = tracking.Back{}
+
+	run.LastState = fmt.Sprintf("run %s reappeared when a backup of the record was restored; "+
+		"the journal of %s shows that it had ended, so it does not continue", run.ID, v.Self)
+	run.FinalState = "failed: " + run.LastState +
+		". Next: check what each member runs; then remove this run with unstage."
+	run.Add(v.Now, v.Self, "run.failed", run.FinalState)
+	return writeRun(run)
 }

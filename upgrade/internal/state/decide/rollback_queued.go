@@ -21,72 +21,109 @@ import (
 //     leader. If no such member is left, all upgraded members have already rolled back.
 //   - The request applies only to its own run, so it lapses if an older library version stages another release first.
 
-// QueueRollback returns the current run, cancelled and with the rollback b queued to follow it. It returns a refusal if
-// there is no usable rollback target.
-func (v *View) QueueRollback(b tracking.Back) (tracking.Run, error) {
-	r := v.Draft()
-	r.Waiting = v.Run.Waiting
-	b.To = v.versionBeforeRun()
-	if b.To == "" {
-		return r, &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious,
-			Message: "there is nothing to roll back to: no version is known to have run on all members before " + r.Archive.Version,
-			Remedy:  "cancel the run; then install a release that brings all members to one version"}
+// QueueRollback returns the current run, cancelled and with the rollback request queued to follow it. It returns a
+// refusal if there is no usable rollback target.
+func (v *View) QueueRollback(request tracking.Back) (tracking.Run, error) {
+	run := v.Draft()
+	run.Waiting = v.Run.Waiting
+
+	target := v.versionBeforeRun()
+	if target == "" {
+		return run, &api.Refusal{
+			Kind:   api.NotReady,
+			Reason: reasons.NoPrevious,
+			Message: "there is nothing to roll back to: no version is known to have run on all members before " +
+				run.Archive.Version,
+			Remedy: "cancel the run; then install a release that brings all members to one version",
+		}
 	}
-	if err := v.Unreadable(b.To); err != nil {
-		return r, err
+	if err := v.Unreadable(target); err != nil {
+		return run, err
 	}
-	b.Of = r.ID
-	r.Back = b
-	if r.Wish != tracking.Cancel {
-		r.Wish = tracking.Cancel
-		r.CancelledBy = b.By
+
+	request.To = target
+	request.Of = run.ID
+	run.Back = request
+	if run.Wish != tracking.Cancel {
+		run.Wish = tracking.Cancel
+		run.CancelledBy = request.By
 	}
-	r.Add(v.Now, "", "run.cancelling", fmt.Sprintf("cancelling%s; no further member is upgraded, then all roll back to %s", By(b.By), b.To))
-	return r, nil
+
+	text := fmt.Sprintf("cancelling%s; no further member is upgraded, then all roll back to %s", By(request.By), target)
+	run.Add(v.Now, "", "run.cancelling", text)
+	return run, nil
 }
 
 // versionBeforeRun returns the last version that ran on all members before the current run, or "" if none is known.
 func (v *View) versionBeforeRun() string {
-	to := v.Run.Archive.Version
-	if before := v.ranBefore(to); before != "" {
+	release := v.Run.Archive.Version
+	if before := v.ranBefore(release); before != "" {
 		return before
 	}
-	if all := v.sharedVersion(v.reportingIDs()); all != "" && all != to && !v.isRejected(all) {
-		return all // the history omits a version that a cancelled run installed on all members
+
+	// The history omits a version that a cancelled run installed on all members.
+	shared := v.sharedVersion(v.reportingIDs())
+	if shared != "" && shared != release && !v.isRejected(shared) {
+		return shared
 	}
-	if n := len(v.Run.Ran); n > 0 && v.Run.Ran[n-1] == to {
-		return to // the run installs another build of the same version
+
+	history := v.Run.Ran
+	if len(history) > 0 && history[len(history)-1] == release {
+		return release // the run installs another build of the same version
 	}
-	return v.commonVersionBefore(to)
+	return v.commonVersionBefore(release)
 }
 
-// startQueuedRollback returns the step that replaces the ended run with the rollback queued in Run.Back. If no member
-// was upgraded, the rollback finishes immediately.
+// startQueuedRollback returns the step that replaces the ended run with the rollback queued in Run.Back.
 func (v *View) startQueuedRollback() Step {
-	old := v.Run
-	b := v.Run.Back
-	r := tracking.Run{
-		Takeover: old.Takeover, Leader: old.Leader, Boot: old.Boot, Rev: old.Rev, Extra: old.Extra, Ran: old.Ran, Fleet: old.Fleet,
-		ID: b.Run, Kind: tracking.KindRollback, Status: tracking.Working, RollbackOf: old.Chain(), From: old.Archive.Version,
-		Archive: tracking.Archive{Product: old.Archive.Product, Version: b.To},
-		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now, Notes: old.Notes,
-		Rejected: v.Rejected(), Restart: v.Reservation(),
+	old := &v.Run
+	request := &v.Run.Back
+	rollback := tracking.Run{
+		ID:         request.Run,
+		Kind:       tracking.KindRollback,
+		Status:     tracking.Working,
+		Started:    v.Now,
+		RollbackOf: old.Chain(),
+		From:       old.Archive.Version,
+		Archive:    tracking.Archive{Product: old.Archive.Product, Version: request.To},
+
+		// The options of the request.
+		By:        request.By,
+		Plan:      request.Plan,
+		Rules:     request.Rules,
+		Forgotten: request.Forgotten,
+		Overrides: request.Overrides,
+
+		// The state that outlasts a run.
+		Takeover: old.Takeover,
+		Leader:   old.Leader,
+		Boot:     old.Boot,
+		Rev:      old.Rev,
+		Extra:    old.Extra,
+		Ran:      old.Ran,
+		Fleet:    old.Fleet,
+		Notes:    old.Notes,
+		Rejected: v.Rejected(),
+		Restart:  v.Reservation(),
 	}
-	v.NoteTrouble(&r, v.Alarms(nil))
+	v.NoteTrouble(&rollback, v.Alarms(nil))
+
 	if !v.cancelledBeforeAnyChange() {
-		r.Add(v.Now, "", "run.started", StartLine(&r))
-		return writeRun(r)
+		rollback.Add(v.Now, "", "run.started", StartLine(&rollback))
+		return writeRun(rollback)
 	}
-	r.Status = tracking.Finished
-	r.Phase = PhaseUntouched
-	r.Ended = v.Now
-	r.LastState = "done"
-	r.FinalState = "finished: cancelled before any member was upgraded: all run " + b.To
+
+	// No member was upgraded, so the rollback finishes immediately.
+	rollback.Status = tracking.Finished
+	rollback.Phase = PhaseUntouched
+	rollback.Ended = v.Now
+	rollback.LastState = "done"
+	rollback.FinalState = "finished: cancelled before any member was upgraded: all run " + request.To
 	if v.Standalone() {
-		r.FinalState = "finished: cancelled before the server was upgraded: it runs " + b.To
+		rollback.FinalState = "finished: cancelled before the server was upgraded: it runs " + request.To
 	}
-	r.Add(v.Now, "", "run.finished", r.FinalState)
-	return writeRun(r)
+	rollback.Add(v.Now, "", "run.finished", rollback.FinalState)
+	return writeRun(rollback)
 }
 
 // PhaseUntouched is the phase of a rollback that had nothing to undo.
@@ -95,14 +132,21 @@ const PhaseUntouched = "untouched"
 // cancelledBeforeAnyChange reports whether the run was cancelled before any member installed its binary. It is false on
 // followers, which do not read the other reports.
 func (v *View) cancelledBeforeAnyChange() bool {
-	r := v.Run
-	if r.Reason != reasons.Cancelled || r.Back.To == r.Archive.Version || !v.Leads() {
+	run := &v.Run
+	if run.Reason != reasons.Cancelled || !v.Leads() {
 		return false
 	}
+	if run.Back.To == run.Archive.Version {
+		return false // the reported versions cannot tell two builds of one version apart
+	}
+
 	for _, m := range v.Participants() {
 		id := string(m.ID)
+		if v.Reports[id].Version != run.Back.To {
+			return false
+		}
 		// In a retry, an unreachable member may not have reported the effect of the earlier runs.
-		if v.Reports[id].Version != r.Back.To || r.RetryOf != "" && !v.Healthy(id) {
+		if run.RetryOf != "" && !v.Healthy(id) {
 			return false
 		}
 	}
@@ -119,6 +163,7 @@ func StartLine(r *tracking.Run) string {
 		verb = "rollback of " + r.RollbackOf + " started"
 	}
 	text := fmt.Sprintf("%s%s: %s -> %s, plan %s", verb, By(r.By), r.From, r.Archive.Version, r.Plan)
+
 	if len(r.Overrides) > 0 {
 		text += ", without " + strings.Join(r.Overrides, " ")
 	}
@@ -137,6 +182,7 @@ func StartLine(r *tracking.Run) string {
 	if n := r.Rules.PauseAfter; n > 0 {
 		text += ", until " + humanize.Count(n, "member is", "members are") + " upgraded"
 	}
+
 	if why := r.Note().Reason; why != "" { // older library versions show the transcript, but not the note
 		text += "; reason: " + why
 	}

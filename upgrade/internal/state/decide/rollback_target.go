@@ -25,24 +25,44 @@ import (
 //     release that stopped halfway, the version before is still kept, and an operator can name it.
 
 // LeadsForward reports whether a rollback to version to would actually move forward: to the release that the recorded
-// rollback undid, or to one that is newer than the members run. Undoing the recorded upgrade never counts, whatever the
-// version numbers are.
+// rollback undid, or to one that is newer than the members run.
 func (v *View) LeadsForward(to string) bool {
-	r := v.Run
-	back := r.Kind == tracking.KindRollback
-	switch lost := v.lostRollback(); {
-	case to == "", r.GoesBack(), r.Status == tracking.Working, back && to == r.Archive.Version:
+	run := &v.Run
+	isRollback := run.Kind == tracking.KindRollback
+	if to == "" || run.GoesBack() || run.Status == tracking.Working {
 		return false
-	case to == lost.BackTo && v.precedes(to, lost.Version) && v.AnyRuns(to): // also if old images have joined since
-		return false
-	case to == r.From && (back || !r.Started.IsZero() && v.AnyRuns(v.RunVersion())):
-		return back
 	}
+	if isRollback && to == run.Archive.Version {
+		return false // it continues the recorded rollback
+	}
+
+	// Repeating a lost rollback never counts, even if machines with old images have joined since.
+	lost := v.lostRollback()
+	if to == lost.BackTo && v.precedes(to, lost.Version) && v.AnyRuns(to) {
+		return false
+	}
+
+	// Undoing the recorded run reverses its direction, whatever the version numbers are.
+	if to == run.From {
+		if isRollback {
+			return true
+		}
+		if !run.Started.IsZero() && v.AnyRuns(v.RunVersion()) {
+			return false
+		}
+	}
+
+	// Otherwise the target must be newer than some member's version, and older than none.
 	newer := false
 	for _, m := range v.Members {
-		if order, ok := version.Compare(to, v.runningVersion(string(m.ID))); ok && order < 0 {
+		order, ordered := version.Compare(to, v.runningVersion(string(m.ID)))
+		if !ordered {
+			continue
+		}
+		if order < 0 {
 			return false
-		} else if ok && order > 0 {
+		}
+		if order > 0 {
 			newer = true
 		}
 	}
@@ -52,62 +72,107 @@ func (v *View) LeadsForward(to string) bool {
 // RollbackPlan returns what a rollback would do now: its target, the members that would roll back, and those that
 // cannot. Both the status and the rollback itself are built from this result, so they cannot disagree.
 func (v *View) RollbackPlan() api.StatusRollback {
-	r := v.Run
-	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
-	w.ByName = v.explicitTargets(w.To)
-	w.LastGood = v.keptLastGood()
-	w.Unhealthy = r.Unhealthy
-	if slices.Contains(w.ByName, v.NamedTarget) {
-		w.To = v.NamedTarget
+	run := &v.Run
+	usual := v.rollbackTarget()
+	plan := api.StatusRollback{
+		To:        usual,
+		ByName:    v.explicitTargets(usual),
+		LastGood:  v.keptLastGood(),
+		Unhealthy: run.Unhealthy,
+		Members:   []string{},
+		Cannot:    []string{},
 	}
-	if w.To == "" {
-		return w
+	if slices.Contains(plan.ByName, v.NamedTarget) {
+		plan.To = v.NamedTarget
 	}
-	rebuilt := v.Local.Rebuilt && v.sharedVersion(v.reportingIDs()) == w.To
+	if plan.To == "" {
+		return plan
+	}
+
+	rebuilt := v.Local.Rebuilt && v.sharedVersion(v.reportingIDs()) == plan.To
 	for _, m := range v.Members {
 		id := string(m.ID)
-		switch {
-		case slices.Contains(r.Forgotten, id) && (r.Status == tracking.Working || !v.Healthy(id)):
-		case v.runningVersion(id) == "":
-		case v.runningVersion(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
-		case v.mayRollBack(id, w.To, false):
-			w.Members = append(w.Members, id)
-		default:
-			w.Cannot = append(w.Cannot, id)
+		if !v.takesPartInRollback(id, plan.To, rebuilt) {
+			continue
+		}
+		if v.mayRollBack(id, plan.To, ignoreMigration) {
+			plan.Members = append(plan.Members, id)
+		} else {
+			plan.Cannot = append(plan.Cannot, id)
 		}
 	}
-	if len(w.Cannot) > 0 && v.neverRanOnAll(w.To) && w.To != v.recordedTarget() && !slices.Contains(w.ByName, w.To) {
-		return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: w.ByName}
+
+	// A version that is left over from an unfinished release is no target if some members lack it.
+	if len(plan.Cannot) > 0 && v.neverRanOnAll(plan.To) {
+		chosen := plan.To == v.recordedTarget() || slices.Contains(plan.ByName, plan.To)
+		if !chosen {
+			return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: plan.ByName}
+		}
 	}
-	w.Further = r.Kind == tracking.KindRollback && r.Status == tracking.Finished && !v.AnyOffTarget()
-	return w
+
+	plan.Further = run.Kind == tracking.KindRollback && run.Status == tracking.Finished && !v.AnyOffTarget()
+	return plan
+}
+
+// takesPartInRollback reports whether a rollback to version to has to replace the binary of member id. rebuilt means
+// that the target is another build of the version that all members run.
+func (v *View) takesPartInRollback(id, to string, rebuilt bool) bool {
+	// An excluded member counts again once the run has ended and the member is healthy.
+	if slices.Contains(v.Run.Forgotten, id) {
+		if v.Run.Status == tracking.Working || !v.Healthy(id) {
+			return false
+		}
+	}
+
+	running := v.runningVersion(id)
+	if running == "" {
+		return false
+	}
+	if running != to {
+		return true
+	}
+
+	// The member runs the target version, but possibly the wrong build of it.
+	if !rebuilt {
+		return false
+	}
+	rolledBack := v.Run.Kind == tracking.KindRollback && v.Finished(id)
+	return !rolledBack
 }
 
 // PossibleRollback returns the result of RollbackPlan, with members that made an irreversible migration listed as
 // unable to roll back. If no member is left, the result has no target.
 func (v *View) PossibleRollback() api.StatusRollback {
-	w := v.RollbackPlan()
-	able := func(id string) bool { return v.mayRollBack(id, w.To, v.irreversible(id)) }
-	barred := slices.DeleteFunc(slices.Clone(w.Members), able)
-	w.Members = slices.DeleteFunc(w.Members, func(id string) bool { return !able(id) })
-	w.Cannot = append(w.Cannot, barred...)
+	plan := v.RollbackPlan()
 
-	if len(barred) > 0 && len(w.Members) == 0 || v.tooOld(w.To) && len(w.Cannot) > 0 {
-		w.To = ""
-		w.Further = false
+	able := func(id string) bool { return v.mayRollBack(id, plan.To, v.irreversible(id)) }
+	migrated := slices.DeleteFunc(slices.Clone(plan.Members), able)
+	plan.Members = slices.DeleteFunc(plan.Members, func(id string) bool { return !able(id) })
+	plan.Cannot = append(plan.Cannot, migrated...)
+
+	allMigrated := len(migrated) > 0 && len(plan.Members) == 0
+	targetTooOld := len(plan.Cannot) > 0 && v.tooOld(plan.To)
+	if allMigrated || targetTooOld {
+		plan.To = ""
+		plan.Further = false
 	}
-	return w
+	return plan
 }
+
+// ignoreMigration makes mayRollBack disregard a member's own call of NoWayBack.
+const ignoreMigration = false
 
 // mayRollBack reports whether the record permits the rollback of a member to the version to. migrated adds the member's
 // own call of NoWayBack to the facts.
 func (v *View) mayRollBack(id, to string, migrated bool) bool {
 	inTurn := v.Run.Turn(id) != nil // its report is incomplete then
 	available := inTurn || slices.Contains(v.versionsOn(id), to) || v.mayFetch(id, to)
-	return reversal.Decide(reversal.Facts{
+
+	facts := reversal.Facts{
 		reversal.NoTarget: !available,
 		reversal.Migrated: migrated || v.tooOld(to),
-	}, reversal.OnRequest).Allows()
+	}
+	return reversal.Decide(facts, reversal.OnRequest).Allows()
 }
 
 // irreversible reports whether the binary of a member has forbidden a rollback by calling NoWayBack. It is false in a
@@ -116,38 +181,55 @@ func (v *View) irreversible(id string) bool {
 	if id == v.Self {
 		return v.Local.Irreversible
 	}
-	return v.Reports[id].NoWayBack != "" && v.Reports[id].NoWayBack == v.Reports[id].Boot
+	report := v.Reports[id]
+	return report.NoWayBack != "" && report.NoWayBack == report.Boot
 }
 
 // rollbackTarget returns the version that a rollback restores by default, or "" if there is none. The record may come
 // from a backup, so a recorded version counts only while a member runs or keeps it. A fleet detects an old record in
 // another way, and follows its recorded targets.
 func (v *View) rollbackTarget() string {
-	r := v.Run
-	back := r.Kind == tracking.KindRollback
-	switch {
-	case v.Committed():
+	if v.Committed() {
 		return ""
-	case r.GoesBack():
-		return r.Back.To
-	case r.Status == tracking.Working && back, v.ResumesRollback():
-		return r.Archive.Version
-	case r.Status == tracking.Working:
+	}
+
+	// A rollback that is queued, in progress or failed keeps its target.
+	run := &v.Run
+	isRollback := run.Kind == tracking.KindRollback
+	working := run.Status == tracking.Working
+	if run.GoesBack() {
+		return run.Back.To
+	}
+	rollingBack := working && isRollback
+	if rollingBack || v.ResumesRollback() {
+		return run.Archive.Version
+	}
+
+	if working {
 		return v.versionBeforeRun()
-	case r.Status == tracking.Finished && back && !v.AnyOffTarget():
-		if to := v.TargetFromHistory(); to != r.From { // a repeated rollback does not undo itself
-			return to
+	}
+
+	if isRollback && run.Status == tracking.Finished {
+		if !v.AnyOffTarget() {
+			// All members have rolled back, so the next rollback goes one version further.
+			further := v.TargetFromHistory()
+			if further == run.From {
+				return "" // a repeated rollback does not undo itself
+			}
+			return further
 		}
-		return ""
-	case r.Status == tracking.Finished && back && v.anyHas(r.Archive.Version) && !v.rollbackLost(r.Archive.Version):
-		_, before := v.aheadOfTarget()
-		return cmp.Or(before, r.Archive.Version) // for the members that are not there yet
+		if v.anyHas(run.Archive.Version) && !v.rollbackLost(run.Archive.Version) {
+			// Some members are not at the target yet.
+			_, before := v.aheadOfTarget()
+			return cmp.Or(before, run.Archive.Version)
+		}
 	}
-	to := v.TargetFromHistory()
-	if to == "" && v.Local.Rebuilt {
-		return v.Local.Previous
+
+	target := v.TargetFromHistory()
+	if target == "" && v.Local.Rebuilt {
+		return v.Local.Previous // another build of the running version
 	}
-	return to
+	return target
 }
 
 // ResumesRollback reports whether a new rollback request would continue the failed rollback in the record.
@@ -159,14 +241,20 @@ func (v *View) ResumesRollback() bool {
 // is false if there are none.
 func (v *View) AllOnTarget(without []string) bool {
 	rest := slices.DeleteFunc(v.reportingIDs(), func(id string) bool { return slices.Contains(without, id) })
-	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runningVersion(id) != v.Run.Archive.Version })
+	for _, id := range rest {
+		if v.runningVersion(id) != v.Run.Archive.Version {
+			return false
+		}
+	}
+	return len(rest) > 0
 }
 
 // neverRanOnAll reports whether version is missing from an up-to-date history of the versions that ran on all members.
-// Such a version is left over from a release that stopped half-way. It is no rollback target if some members lack it.
+// Such a version is left over from a release that stopped half-way.
 func (v *View) neverRanOnAll(version string) bool {
-	ran := v.Run.Ran
-	return len(ran) > 0 && ran[len(ran)-1] == v.sharedVersion(v.reportingIDs()) && !slices.Contains(ran, version)
+	history := v.Run.Ran
+	upToDate := len(history) > 0 && history[len(history)-1] == v.sharedVersion(v.reportingIDs())
+	return upToDate && !slices.Contains(history, version)
 }
 
 // runningVersion returns the version that a member reports running, or "" if it has not reported one.
@@ -181,31 +269,38 @@ func (v *View) runningVersion(id string) string {
 
 // anyHas reports whether a member runs or keeps version, or the fleet has its archive.
 func (v *View) anyHas(version string) bool {
-	return ArchiveOf(&v.Run, version).Digest != "" ||
-		v.anyMember(func(id string) bool { return slices.Contains(v.versionsOn(id), version) })
+	if ArchiveOf(&v.Run, version).Digest != "" {
+		return true
+	}
+	return v.anyMember(func(id string) bool { return slices.Contains(v.versionsOn(id), version) })
 }
 
-// VersionUndoneBy returns the version that a rollback to version to would replace. It prefers a release that members
-// run beyond the fleet's target, then the fleet's recorded versions, then the last run's release, and then any other
-// running version.
+// VersionUndoneBy returns the version that a rollback to version to would replace.
 func (v *View) VersionUndoneBy(to string) string {
-	ahead, _ := v.aheadOfTarget()
-	switch f, lost := v.Run.Fleet, v.lostRollback(); {
-	case ahead != "" && ahead != to:
+	// Prefer a release that members run beyond the fleet's target.
+	if ahead, _ := v.aheadOfTarget(); ahead != "" && ahead != to {
 		return ahead
-	case lost.Version != "" && lost.BackTo == to:
-		return lost.Version
-	case f.Target.Version != "" && f.Target.Version != to: // whatever the members run
-		return f.Target.Version
-	case f.Undone != "" && f.Undone != to:
-		return f.Undone
 	}
-	if brought := v.RunVersion(); brought != to && !v.Run.Started.IsZero() && v.AnyRuns(brought) {
-		return brought
+
+	// The fleet's recorded versions come next, whatever the members run.
+	if lost := v.lostRollback(); lost.Version != "" && lost.BackTo == to {
+		return lost.Version
+	}
+	if target := v.Run.Fleet.Target.Version; target != "" && target != to {
+		return target
+	}
+	if undone := v.Run.Fleet.Undone; undone != "" && undone != to {
+		return undone
+	}
+
+	// Otherwise take the release of the last run, or any other running version.
+	release := v.RunVersion()
+	if release != to && !v.Run.Started.IsZero() && v.AnyRuns(release) {
+		return release
 	}
 	for _, id := range v.reportingIDs() {
-		if version := v.runningVersion(id); version != to {
-			return version
+		if running := v.runningVersion(id); running != to {
+			return running
 		}
 	}
 	return to
@@ -214,21 +309,37 @@ func (v *View) VersionUndoneBy(to string) string {
 // KnownObstacle returns a refusal if a member's report shows that it cannot roll back to version to, and otherwise nil.
 // If checked is set, a check that the member failed in the recorded rollback counts too.
 func (v *View) KnownObstacle(id, to string, checked bool) *api.Refusal {
-	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: MissingTargetRemedy(id, to),
-		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runningVersion(id), to)}
-	if v.irreversible(id) && v.runningVersion(id) != to {
-		refusal.Reason = reasons.DataNotReadable
-		refusal.Remedy = "install a fixed release"
-		refusal.Message = fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data", id, to, v.runningVersion(id))
-		return refusal
+	running := v.runningVersion(id)
+	if v.irreversible(id) && running != to {
+		return &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  reasons.DataNotReadable,
+			Member:  id,
+			Message: fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data", id, to, running),
+			Remedy:  "install a fixed release",
+		}
 	}
-	if v.runningVersion(id) != "" && !slices.Contains(v.versionsOn(id), to) && !v.mayFetch(id, to) {
-		return refusal
+
+	if running != "" && !slices.Contains(v.versionsOn(id), to) && !v.mayFetch(id, to) {
+		return &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  reasons.NoPrevious,
+			Member:  id,
+			Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, running, to),
+			Remedy:  MissingTargetRemedy(id, to),
+		}
 	}
-	if c := v.checkResult(id); checked && c != nil && c.Text != "" && v.Run.Kind == tracking.KindRollback {
-		refusal.Reason = c.Reason
-		refusal.Message = c.Text
-		return refusal
+
+	check := v.checkResult(id)
+	checkFailed := check != nil && check.Text != ""
+	if checked && checkFailed && v.Run.Kind == tracking.KindRollback {
+		return &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  check.Reason,
+			Member:  id,
+			Message: check.Text,
+			Remedy:  MissingTargetRemedy(id, to),
+		}
 	}
 	return nil
 }
@@ -243,48 +354,68 @@ func MissingTargetRemedy(id, to string) string {
 // unable to roll back, and without lists the members that the operator excludes. A reachable member may be excluded
 // only if it cannot roll back, and still counts toward the quorum.
 func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) error {
-	if v.Fleet { // a fleet automatically skips members that lack the target
-		for _, refusal := range cannot {
-			if LacksTarget(refusal.Reason) {
-				without = Union(without, []string{refusal.Member})
-			}
-		}
-	}
-	var stay, lacking, why []string
-	var first *api.Refusal
+	// A fleet automatically skips members that lack the target.
+	excluded := without
+	var unable []string
 	for _, refusal := range cannot {
-		stay = append(stay, refusal.Member)
-		if first == nil && !slices.Contains(without, refusal.Member) {
-			first = refusal
+		unable = append(unable, refusal.Member)
+		if v.Fleet && LacksTarget(refusal.Reason) {
+			excluded = Union(excluded, []string{refusal.Member})
 		}
 	}
-	others := len(v.Without(slices.Concat(stay, without)).Members) > 0
-	if first == nil && !others && len(cannot) > 0 {
-		return cannot[0] // no member would roll back
-	}
-	if first == nil {
-		if v.Fleet && len(without) > 0 { // whether these accept the archive shows only after they have fetched it
-			to := v.RollbackPlan().To
-			stay = append(stay, memberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })...)
+	anyRollsBack := len(v.Without(slices.Concat(unable, excluded)).Members) > 0
+
+	// A member that cannot roll back blocks the rollback, unless it is excluded.
+	var blocking []*api.Refusal
+	for _, refusal := range cannot {
+		if !slices.Contains(excluded, refusal.Member) {
+			blocking = append(blocking, refusal)
 		}
-		return v.CheckExcludable(slices.DeleteFunc(slices.Clone(without), func(id string) bool { return slices.Contains(stay, id) }))
 	}
+	if len(blocking) > 0 {
+		return refuseBlockedRollback(blocking, excluded, anyRollsBack)
+	}
+	if len(cannot) > 0 && !anyRollsBack {
+		return cannot[0]
+	}
+
+	// Fleet members without the target may be excluded too: whether they accept its archive shows only after they have
+	// fetched it.
+	justified := unable
+	if v.Fleet && len(excluded) > 0 {
+		to := v.RollbackPlan().To
+		lacking := memberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
+		justified = slices.Concat(unable, lacking)
+	}
+
+	// All other exclusions follow the rules of an upgrade.
+	others := slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
+	return v.CheckExcludable(others)
+}
+
+// refuseBlockedRollback combines blocking, the refusals of members that cannot roll back and are not excluded, into
+// one. If anyRollsBack is set, the remedy offers to exclude those that lack the target.
+func refuseBlockedRollback(blocking []*api.Refusal, excluded []string, anyRollsBack bool) *api.Refusal {
+	first := blocking[0]
 	if !LacksTarget(first.Reason) {
 		return first
 	}
-	for _, refusal := range cannot {
-		if LacksTarget(refusal.Reason) && !slices.Contains(without, refusal.Member) {
+
+	var lacking, messages []string
+	for _, refusal := range blocking {
+		if LacksTarget(refusal.Reason) {
 			lacking = append(lacking, refusal.Member)
-			why = append(why, refusal.Message)
+			messages = append(messages, refusal.Message)
 		}
 	}
-	all := *first
-	all.Message = strings.Join(why, "; ")
-	if others {
-		all.Remedy = fmt.Sprintf("%s; or roll back without %s: rollback%s", first.Remedy,
-			strings.Join(lacking, " and "), forgetFlags(slices.Concat(without, lacking)))
+
+	combined := *first
+	combined.Message = strings.Join(messages, "; ")
+	if anyRollsBack {
+		combined.Remedy = fmt.Sprintf("%s; or roll back without %s: rollback%s",
+			first.Remedy, strings.Join(lacking, " and "), forgetFlags(slices.Concat(excluded, lacking)))
 	}
-	return &all
+	return &combined
 }
 
 // LacksTarget reports whether the reason code means that a member has no binary to roll back to.
@@ -296,9 +427,11 @@ func LacksTarget(reason string) bool {
 // voters, and otherwise "". That voter can transfer leadership only to an excluded member.
 func (v *View) OnlyVoter(without []string) string {
 	rest := v.Without(without)
-	if n, _ := rest.Voters(); n != 1 || v.HasNoSecondVoter() {
+	voters, _ := rest.Voters()
+	if voters != 1 || v.HasNoSecondVoter() {
 		return ""
 	}
+
 	for _, m := range rest.Members {
 		if m.Voter {
 			return string(m.ID)
@@ -312,8 +445,9 @@ func (v *View) OnlyVoter(without []string) string {
 func (v *View) Staying(r *tracking.Run) []string {
 	var all []string
 	for _, id := range r.Forgotten {
-		if version := v.runningVersion(id); v.Healthy(id) && version != "" && version != r.Archive.Version {
-			all = append(all, id+" stays on "+version)
+		running := v.runningVersion(id)
+		if v.Healthy(id) && running != "" && running != r.Archive.Version {
+			all = append(all, id+" stays on "+running)
 		}
 	}
 	return all

@@ -18,14 +18,18 @@ func ByOperator(r *tracking.Run) bool { return !IsAutomatic(r.By) && r.By != ByP
 
 // OperatorLeaves reports whether r is an operator's rollback from the release running, and undoes no earlier rollback.
 func OperatorLeaves(r *tracking.Run, running string) bool {
-	return r.Kind == tracking.KindRollback && ByOperator(r) && r.From == running && !goesForward(r)
+	operatorsRollback := r.Kind == tracking.KindRollback && ByOperator(r)
+	return operatorsRollback && r.From == running && !goesForward(r)
 }
 
 // goesForward reports whether the rollback r restores a release that is newer than the one it leaves.
 func goesForward(r *tracking.Run) bool {
-	if order, ordered := version.Compare(r.Archive.Version, r.From); ordered && order != 0 {
+	order, ordered := version.Compare(r.Archive.Version, r.From)
+	if ordered && order != 0 {
 		return order > 0
 	}
+
+	// The version numbers do not tell, but a rejected target was left by an earlier rollback.
 	return slices.Contains(r.Rejected, r.Archive.Version)
 }
 
@@ -33,37 +37,44 @@ func goesForward(r *tracking.Run) bool {
 // have reached some of them since.
 func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r) != r.Archive.Version }
 
-// NoteTrouble records in the new rollback r what is known against the release that it leaves. The alarms themselves end
+// NoteTrouble records in a new rollback what is known against the release that it leaves. The alarms themselves end
 // while the members roll back.
-func (v *View) NoteTrouble(r *tracking.Run, alarms []api.Alarm) {
+func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 	old := &v.Run
-	retries := r.RetryOf != "" && r.RetryOf == old.ID
-	upgradeFailed := old.Kind != tracking.KindRollback && old.Reason != "" && old.Reason != reasons.Cancelled
-	troubled := upgradeFailed && old.Archive.Version == r.From
-	damaged := false
-	if retries {
+
+	// A retry inherits the marks of the earlier attempt. Any other rollback may follow a failed upgrade.
+	var troubled, damaged bool
+	if rollback.RetryOf != "" && rollback.RetryOf == old.ID {
 		troubled = old.Troubled == old.ID
 		damaged = old.Damaged == old.ID
+	} else {
+		upgradeFailed := old.Kind != tracking.KindRollback && old.Reason != "" && old.Reason != reasons.Cancelled
+		troubled = upgradeFailed && old.Archive.Version == rollback.From
 	}
 
-	left := []string{r.From}
-	if undoesFinished(r) {
-		left = append(left, ranLast(r))
+	// An alarm about any release that the rollback leaves counts too.
+	left := []string{rollback.From}
+	if undoesFinished(rollback) {
+		left = append(left, ranLast(rollback))
 	}
 	for _, release := range left {
-		troubled = troubled || slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Version == release })
-		damaged = damaged || hasReplicaAlarm(old, release)
+		if slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Version == release }) {
+			troubled = true
+		}
+		if hasReplicaAlarm(old, release) {
+			damaged = true
+		}
 	}
 
-	if old.NoRollback != "" && old.NoRollbackOf == r.RollbackOf {
-		r.NoRollback = old.NoRollback
-		r.NoRollbackOf = old.NoRollbackOf
+	if old.NoRollback != "" && old.NoRollbackOf == rollback.RollbackOf {
+		rollback.NoRollback = old.NoRollback
+		rollback.NoRollbackOf = old.NoRollbackOf
 	}
 	if troubled {
-		r.Troubled = r.ID
+		rollback.Troubled = rollback.ID
 	}
 	if damaged {
-		r.Damaged = r.ID
+		rollback.Damaged = rollback.ID
 	}
 }
 
@@ -77,27 +88,33 @@ func hasReplicaAlarm(r *tracking.Run, version string) bool {
 // ComparesAfterLocalRollback is like ComparesReplicas, for the local member if it has left the version from without a
 // run. from is "" if it has not.
 func (v *View) ComparesAfterLocalRollback(from string) bool {
-	r := &v.Run
 	if from == "" || v.Fleet || v.Standalone() {
 		return false
 	}
-	if r.Kind == tracking.KindRollback {
-		return r.From == from && v.ComparesReplicas() && r.Status != tracking.Finished
+
+	run := &v.Run
+	if run.Kind == tracking.KindRollback {
+		return run.From == from && v.ComparesReplicas() && run.Status != tracking.Finished
 	}
-	return finished(r) && r.Archive.Version == from && Judges(r) && !hasReplicaAlarm(r, from)
+	ranOnAll := finished(run) && run.Archive.Version == from
+	return ranOnAll && Judges(run) && !hasReplicaAlarm(run, from)
 }
 
 // ComparesReplicas reports whether the run is a rollback whose members compare their state with that of the newer
-// version. That version is a reference if it ran on all members, or if the target is known to mishandle its entries. It
-// is none if its replicas have raised an alarm.
+// version.
 func (v *View) ComparesReplicas() bool {
-	r := &v.Run
-	if r.Kind != tracking.KindRollback || v.Fleet || v.Standalone() {
+	run := &v.Run
+	if run.Kind != tracking.KindRollback || v.Fleet || v.Standalone() {
 		return false
 	}
-	targetMishandles := r.NoRollback != "" && r.NoRollbackOf == r.RollbackOf
-	isReference := undoesFinished(r) || targetMishandles
-	return isReference && r.Damaged != r.ID && !goesForward(r)
+	if run.Damaged == run.ID {
+		return false // the replicas of the newer version have raised an alarm
+	}
+
+	// The newer version is a reference if it ran on all members, or if the target is known to mishandle its entries.
+	targetMishandles := run.NoRollback != "" && run.NoRollbackOf == run.RollbackOf
+	isReference := undoesFinished(run) || targetMishandles
+	return isReference && !goesForward(run)
 }
 
 // mayHoldRollback reports whether the alarm a may pause the rollback in progress.
@@ -141,19 +158,19 @@ func (v *View) failFinishedRollback() Step {
 	if v.Run.Kind != tracking.KindRollback || v.Run.Status != tracking.Finished {
 		return Step{}
 	}
-	f := v.lateFailure()
-	if f == nil {
+	failure := v.lateFailure()
+	if failure == nil {
 		return Step{}
 	}
 	if v.toleratesLateFailure() {
-		return v.tolerate(*f)
+		return v.tolerate(*failure)
 	}
 
-	r := v.Draft()
+	run := v.Draft()
 	if !v.Fleet {
-		r.Ran = []string{r.Archive.Version, r.From} // as after a rollback that has stopped halfway
+		run.Ran = []string{run.Archive.Version, run.From} // as after a rollback that has stopped halfway
 	}
-	return v.FailRun(r, f.Member, f.Reason, f.Member+" "+f.Text)
+	return v.FailRun(run, failure.Member, failure.Reason, failure.Member+" "+failure.Text)
 }
 
 // awaitedVerdict returns the result of a member whose requests have only failed since this rollback, or nil.

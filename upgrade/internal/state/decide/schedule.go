@@ -28,8 +28,11 @@ func (v *View) Participants() []cluster.Member {
 	if v.Run.Status == tracking.Staging || v.Run.Status == tracking.Staged { // there is no plan yet
 		excluded = v.Run.Forgotten
 	}
-	if len(excluded) > 0 && (v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed) {
-		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy) // members that have returned count again
+
+	// After the run, members that have returned count again.
+	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed
+	if ended && len(excluded) > 0 {
+		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy)
 	}
 	return v.Without(excluded).Members
 }
@@ -37,7 +40,9 @@ func (v *View) Participants() []cluster.Member {
 // Without returns a copy of v whose membership lacks the excluded members.
 func (v View) Without(excluded []string) View {
 	if len(excluded) > 0 {
-		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool { return slices.Contains(excluded, string(m.ID)) })
+		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
+			return slices.Contains(excluded, string(m.ID))
+		})
 	}
 	return v
 }
@@ -46,65 +51,86 @@ func (v View) Without(excluded []string) View {
 // zero Step if none has. A member that leaves before its turn is skipped. Outside fleets, one that leaves during its
 // turn fails the run, because it might still restart.
 func (v *View) trackMembership() Step {
-	judge := View.endRemovedTurn
+	endTurn := View.endRemovedTurn
 	if v.Fleet {
-		judge = View.endStuckFleetTurn
+		endTurn = View.endStuckFleetTurn
 	}
-	if s := v.eachTurn(judge); s.Do != ActNothing {
-		return s
+	if step := v.eachTurn(endTurn); step.Do != ActNothing {
+		return step
 	}
-	switch {
-	case len(v.Plan.Members) == 0, v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed:
-		return Step{} // too many to list; granting turns does not depend on these lists
-	case (v.AsPlanned || v.PlannedMembers()) && len(v.Run.Joined) == len(v.Run.Left):
-		return Step{} // unchanged; this avoids another scan of a large cluster
+
+	// There may be too many members or changes to list. Granting turns does not depend on these lists.
+	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed
+	if len(v.Plan.Members) == 0 || listsFull {
+		return Step{}
 	}
+
+	// Avoid another scan of a large cluster if nothing has changed.
+	asPlanned := v.AsPlanned || v.PlannedMembers()
+	if asPlanned && len(v.Run.Joined) == len(v.Run.Left) {
+		return Step{}
+	}
+	return v.recordJoinOrLeave()
+}
+
+// recordJoinOrLeave returns the step that records one member that has joined or left, or the zero Step if the run
+// already lists them all.
+func (v *View) recordJoinOrLeave() Step {
 	known := slices.Concat(v.Plan.Members, v.Run.Joined)
-	missing := make(map[string]bool, len(known))
+	unseen := make(map[string]bool, len(known))
 	for _, id := range known {
-		missing[id] = true
+		unseen[id] = true
 	}
+
+	// A member that the run does not know has joined.
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if !missing[id] {
-			r := v.Draft()
-			r.Joined = append(slices.Clone(r.Joined), id)
-			r.Add(v.Now, id, "member.joined", "joined the cluster; it is added to this run")
-			return writeRun(r)
+		if !unseen[id] {
+			run := v.Draft()
+			run.Joined = append(slices.Clone(run.Joined), id)
+			run.Add(v.Now, id, "member.joined", "joined the cluster; it is added to this run")
+			return writeRun(run)
 		}
-		delete(missing, id)
+		delete(unseen, id)
 	}
+
+	// Those that remain unseen have left, which may already be on record.
 	for _, id := range slices.Concat(v.Run.Left, v.Plan.Forgotten) {
-		delete(missing, id)
+		delete(unseen, id)
 	}
-	if i := slices.IndexFunc(known, func(id string) bool { return missing[id] }); i >= 0 {
-		r := v.Draft()
-		r.Left = append(slices.Clone(r.Left), known[i])
-		r.Add(v.Now, known[i], "member.left", "left the cluster; it is skipped")
-		return writeRun(r)
+	for _, id := range known {
+		if unseen[id] {
+			run := v.Draft()
+			run.Left = append(slices.Clone(run.Left), id)
+			run.Add(v.Now, id, "member.left", "left the cluster; it is skipped")
+			return writeRun(run)
+		}
 	}
 	return Step{}
 }
 
-// endRemovedTurn revokes or fails the turn t if its member was removed from the cluster. Otherwise it returns the zero
-// Step.
-func (v View) endRemovedTurn(t tracking.Turn) Step {
-	switch _, found := v.MemberOf(t.Member); {
-	case found:
-		return Step{}
-	case t.State == tracking.Granted:
-		return v.dropTurn(t.Member, "member.revoked", "turn revoked: it was removed from the cluster")
-	case t.State == tracking.TurnFailed && v.InWaves(): // keep the original failure reason
+// endRemovedTurn revokes or fails turn if its member was removed from the cluster. Otherwise it returns the zero Step.
+func (v View) endRemovedTurn(turn tracking.Turn) Step {
+	if _, isMember := v.MemberOf(turn.Member); isMember {
 		return Step{}
 	}
-	return v.handleFailedTurn(t, reasons.RemovedByTheCluster,
-		fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, describeState(t.State)))
+	if turn.State == tracking.Granted {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it was removed from the cluster")
+	}
+	if turn.State == tracking.TurnFailed && v.InWaves() {
+		return Step{} // keep the original failure reason
+	}
+
+	text := fmt.Sprintf("%s was %s when it was removed from the cluster", turn.Member, describeState(turn.State))
+	return v.handleFailedTurn(turn, reasons.RemovedByTheCluster, text)
 }
 
 // PlannedMembers reports whether the cluster has exactly the members that the plan listed at the start of the run, so
 // that no arrival or departure needs to be recorded.
 func (v *View) PlannedMembers() bool {
-	return slices.EqualFunc(v.Plan.Members, v.Members, func(id string, m cluster.Member) bool { return id == string(m.ID) })
+	return slices.EqualFunc(v.Plan.Members, v.Members, func(id string, m cluster.Member) bool {
+		return id == string(m.ID)
+	})
 }
 
 // Finished reports whether member is done with this run: it had its turn, or
@@ -115,21 +141,30 @@ func (v *View) Finished(member string) bool {
 	return v.isFinished(v.Reports[member])
 }
 
-// isFinished reports whether the member that wrote r has completed its turn in this run, or already runs the target
-// binary.
-func (v *View) isFinished(r tracking.Report) bool {
-	if w := r.Last; w != nil && w.Run == v.Run.ID && w.Program == r.Program {
-		return true // if the binary was replaced since, the member reports that in another turn
+// isFinished reports whether the member that wrote report has completed its turn in this run, or already runs the
+// target binary.
+func (v *View) isFinished(report tracking.Report) bool {
+	// The result of a turn counts only for the binary that it installed. If that was replaced since, the member
+	// reports so in another turn.
+	result := report.Last
+	if result != nil && result.Run == v.Run.ID && result.Program == report.Program {
+		return true
 	}
-	c := r.Checked
-	return c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target == r.Program
+
+	check := report.Checked
+	passed := check != nil && check.Run == v.Run.ID && check.Text == ""
+	return passed && check.Target == report.Program
 }
 
 // othersDone reports whether every participant except member is done, or has failed.
 func (v *View) othersDone(member string) bool {
-	return !slices.ContainsFunc(v.Participants(), func(m cluster.Member) bool {
-		return string(m.ID) != member && !v.Finished(string(m.ID)) && v.failure(string(m.ID)) == nil
-	})
+	for _, other := range v.Participants() {
+		id := string(other.ID)
+		if id != member && !v.Finished(id) && v.failure(id) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // grant returns the step that grants the next turns, or ends the run if no member is left. Non-voters go first, and the
@@ -138,41 +173,55 @@ func (v *View) grant() Step {
 	if v.Fleet {
 		return v.grantInFleet()
 	}
-	var due, last []string
+
+	participants := v.Participants()
+	inTurnOrFailed := v.inTurnOrFailed()
+	var due, dueLeader []string
 	done := 0
-	all := v.Participants()
-	engaged := v.inTurnOrFailed()
+
+	// Collect the members that await a turn: the non-voters in the first pass, and the voters in the second.
 	for _, voters := range []bool{false, true} {
-		for _, m := range all {
-			id := string(m.ID)
-			if m.Voter != voters || engaged[id] {
+		for _, member := range participants {
+			id := string(member.ID)
+			if member.Voter != voters || inTurnOrFailed[id] {
 				continue
 			}
-			r := v.Reports[id]
-			lost := v.rollbackMismatch(id, r)
-			switch c := r.Checked; {
-			case lost != "" && (c == nil || c.Text == ""):
-				return v.failNotReady(id, reasons.NoPrevious, lost, done)
-			case v.isFinished(r):
+
+			report := v.Reports[id]
+			check := report.Checked
+			checkFailed := check != nil && check.Text != ""
+			if mismatch := v.rollbackMismatch(id, report); mismatch != "" && !checkFailed {
+				return v.failNotReady(id, reasons.NoPrevious, mismatch, done)
+			}
+			if v.isFinished(report) {
 				done++
-			case c == nil || c.Run != v.Run.ID:
-				return v.waitForCheck(m) // no member is changed before all have passed their checks
-			case c.Text != "":
-				return v.checkFailed(id, *c, done)
-			case m.Leader:
-				last = []string{id}
-			default:
+				continue
+			}
+
+			// No member is changed before all have passed their checks.
+			if check == nil || check.Run != v.Run.ID {
+				return v.waitForCheck(member)
+			}
+			if checkFailed {
+				return v.checkFailed(id, *check, done)
+			}
+
+			if member.Leader {
+				dueLeader = []string{id}
+			} else {
 				due = append(due, id)
 			}
 		}
 	}
-	if len(due) == 0 {
-		due = last
+
+	// The leader gets its turn only when no other member is due.
+	if len(due) > 0 {
+		return v.grantAmong(due, 0, done, len(participants))
 	}
-	if len(due) == 0 {
-		return v.finish(done)
+	if len(dueLeader) > 0 {
+		return v.grantAmong(dueLeader, 0, done, len(participants))
 	}
-	return v.grantAmong(due, 0, done, len(all))
+	return v.finish(done)
 }
 
 // checkFailed handles the failed prerequisite check c of member id: it tolerates the failure if MaxFailures allows, and
@@ -206,7 +255,8 @@ func OrWithout(verb string, excluded ...string) string {
 	if len(excluded) > 1 {
 		are = " are"
 	}
-	return "; or, if " + strings.Join(excluded, " and ") + are + " permanently removed, " + verb + forgetFlags(excluded)
+	names := strings.Join(excluded, " and ")
+	return "; or, if " + names + are + " permanently removed, " + verb + forgetFlags(excluded)
 }
 
 // forgetFlags returns the shell-quoted --forget flags that exclude the given members.
@@ -217,32 +267,36 @@ func forgetFlags(excluded []string) (flags string) {
 	return flags
 }
 
-// waitForAdmission records w as the reason why no turn can be granted, and fails the run once the wait has lasted for
-// MemberTimeout. A new coordinator, or a pause, restarts that timer.
-func (v *View) waitForAdmission(w *tracking.Waiting) Step {
-	if len(v.Run.Turns) > 0 { // the end of an active turn may remove the obstacle
-		return Step{}
+// waitForAdmission records wait as the reason why no turn can be granted, and fails the run once the wait has lasted
+// for MemberTimeout. A new coordinator, or a pause, restarts that timer.
+func (v *View) waitForAdmission(wait *tracking.Waiting) Step {
+	if len(v.Run.Turns) > 0 {
+		return Step{} // the end of an active turn may remove the obstacle
 	}
-	who := w.Member
-	limit := v.Plan.Rules.MemberTimeout
-	left := limit
-	if len(w.Because) > 0 {
-		who = w.Because[0]
+
+	blamed := wait.Member
+	if len(wait.Because) > 0 {
+		blamed = wait.Because[0]
 	}
-	if old := v.Run.Waiting; old != nil && old.Gate == w.Gate {
+
+	// The timer keeps running for as long as the run waits at this gate, even if the reason changes.
+	timeout := v.Plan.Rules.MemberTimeout
+	left := timeout
+	if recorded := v.Run.Waiting; recorded != nil && recorded.Gate == wait.Gate {
 		left -= v.Local.WaitedFor[""]
 	}
-	if left > 0 {
-		w.Until = v.Now.Add(left)
-		w.Owner = "the run's timeout for " + who
-		if w.Reason == reasons.MemberUnhealthy {
-			w.Do += orRetryWithout(who)
-		}
-		s := v.recordWait(w)
-		s.Wait = Soonest(s.Wait, left)
-		return s
+	if left <= 0 {
+		return v.FailRun(v.Draft(), blamed, wait.Reason, fmt.Sprintf("%s, for %v", wait.Message, timeout))
 	}
-	return v.FailRun(v.Draft(), who, w.Reason, fmt.Sprintf("%s, for %v", w.Message, limit))
+
+	wait.Until = v.Now.Add(left)
+	wait.Owner = "the run's timeout for " + blamed
+	if wait.Reason == reasons.MemberUnhealthy {
+		wait.Do += orRetryWithout(blamed)
+	}
+	step := v.recordWait(wait)
+	step.Wait = Soonest(step.Wait, left)
+	return step
 }
 
 // AwaitsCheck reports whether member has yet to report its prerequisite checks for this run.
@@ -252,32 +306,44 @@ func (v *View) AwaitsCheck(member string) bool {
 
 // waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
 func (v *View) waitForCheck(m cluster.Member) Step {
-	id := string(m.ID)
-	left := v.Plan.Rules.MemberTimeout - v.Local.WaitedFor[id]
-	switch {
-	case len(v.Run.Turns) > 0:
+	if len(v.Run.Turns) > 0 {
 		return Step{}
-	case left <= 0 && v.OnTrial(id):
-		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
-			fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, v.Plan.Rules.MemberTimeout))
-	case left <= 0:
-		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
-			fmt.Sprintf("%s has not reported within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
-	case !v.Healthy(id) && v.OnTrial(id): // the binary on trial may be the cause
-		w := trialWait(id, v.Reports[id].Version)
-		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's timeout for "+id
-		w.Message += "; it is not healthy, or does not answer"
-		w.Do = "wait for the end of its trial, or bring it back" + orRetryWithout(id)
-		return v.recordWait(w)
-	case !v.Healthy(id):
-		return v.recordWait(&tracking.Waiting{
-			Gate: GateAdmission, Reason: reasons.MemberUnhealthy, Member: id, Because: []string{id},
-			Message: id + " does not answer, and has not been checked",
-			Until:   v.Now.Add(left), Owner: "the run's timeout for " + id,
-			Do: "bring it back; the upgrade then continues automatically" + orRetryWithout(id),
-		})
 	}
-	return Step{Wait: left}
+
+	id := string(m.ID)
+	timeout := v.Plan.Rules.MemberTimeout
+	left := timeout - v.Local.WaitedFor[id]
+	if left <= 0 {
+		text := fmt.Sprintf("%s has not reported within %v whether it is ready", id, timeout)
+		if v.OnTrial(id) {
+			text = fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, timeout)
+		}
+		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed, text)
+	}
+	if v.Healthy(id) {
+		return Step{Wait: left}
+	}
+
+	// The member is unhealthy, so tell the operator what the run waits for.
+	var wait *tracking.Waiting
+	if v.OnTrial(id) {
+		// The binary on trial may be the cause.
+		wait = trialWait(id, v.Reports[id].Version)
+		wait.Message += "; it is not healthy, or does not answer"
+		wait.Do = "wait for the end of its trial, or bring it back" + orRetryWithout(id)
+	} else {
+		wait = &tracking.Waiting{
+			Gate:    GateAdmission,
+			Reason:  reasons.MemberUnhealthy,
+			Member:  id,
+			Message: id + " does not answer, and has not been checked",
+			Do:      "bring it back; the upgrade then continues automatically" + orRetryWithout(id),
+		}
+	}
+	wait.Because = []string{id}
+	wait.Until = v.Now.Add(left)
+	wait.Owner = "the run's timeout for " + id
+	return v.recordWait(wait)
 }
 
 // noTurnGranted reports whether no member has had a turn in r.
@@ -286,51 +352,81 @@ func noTurnGranted(r *tracking.Run) bool { return len(r.Turns) == 0 && r.LastMem
 // finish returns the step that ends the run with a summary, once no member is due and the active turns have ended. done
 // is the number of members that have the release. If that is zero and a member has failed, the run fails.
 func (v *View) finish(done int) Step {
-	failed := v.wave().Failed
 	if len(v.Run.Turns) > 0 {
 		return Step{}
 	}
-	if done == 0 && len(failed) > 0 {
-		return v.FailRun(v.Draft(), failed[0].Member, failed[0].Reason, failed[0].Member+" "+failed[0].Text)
+	if failed := v.wave().Failed; done == 0 && len(failed) > 0 {
+		first := failed[0]
+		return v.FailRun(v.Draft(), first.Member, first.Reason, first.Member+" "+first.Text)
 	}
-	r := v.Draft()
-	r.Wave.Next = nil
-	r.Status, r.Phase, r.Ended, r.Archive.Version = tracking.Finished, "", v.Now, v.RunVersion()
-	on := namesOrCount(memberIDsWhere(v.Participants(), v.reachedTarget))
+
+	run := v.Draft()
+	run.Status = tracking.Finished
+	run.Phase = ""
+	run.Ended = v.Now
+	run.Wave.Next = nil
+	run.Archive.Version = v.RunVersion()
 	if v.Fleet {
-		v.setTarget(&r)
+		v.setTarget(&run)
 	}
-	r.FinalState = fmt.Sprintf("finished: %s on %s in %s", Title(r.Archive), on, formatDuration(v.Now.Sub(r.Started)))
-	if r.Kind == tracking.KindRollback {
-		r.FinalState += fmt.Sprintf(" (rolled back from %s)", r.From)
+	run.Ran = v.historyWith(run.Archive.Version)
+
+	run.LastState = "done"
+	run.FinalState = v.describeFinishedRun(&run) + v.describeMissingMembers()
+	run.Add(v.Now, "", "run.finished", run.FinalState)
+	return writeRun(run)
+}
+
+// describeFinishedRun returns the part of the final message that states what the finished run has installed, and where.
+func (v *View) describeFinishedRun(run *tracking.Run) string {
+	isRollback := run.Kind == tracking.KindRollback
+	members := namesOrCount(memberIDsWhere(v.Participants(), v.reachedTarget))
+	took := formatDuration(v.Now.Sub(run.Started))
+
+	text := fmt.Sprintf("finished: %s on %s in %s", Title(run.Archive), members, took)
+	if isRollback {
+		text += fmt.Sprintf(" (rolled back from %s)", run.From)
 	}
 	if len(v.Plan.Forgotten) > 0 {
-		r.FinalState += ", without " + strings.Join(v.Plan.Forgotten, " ")
+		text += ", without " + strings.Join(v.Plan.Forgotten, " ")
 	}
-	if staying := v.Staying(&r); len(staying) > 0 {
-		r.FinalState += "; " + strings.Join(staying, ", ")
+	if staying := v.Staying(run); len(staying) > 0 {
+		text += "; " + strings.Join(staying, ", ")
 	}
-	r.LastState, r.Ran = "done", v.historyWith(r.Archive.Version)
-	switch {
-	case !noTurnGranted(&r), r.Kind == tracking.KindRollback && v.Fleet && v.AnyRuns(r.From):
-	case r.Kind == tracking.KindRollback: // the upgraded members had already rolled back locally
-		r.FinalState += "; no member ran " + r.From + " by then"
-	default:
-		r.FinalState += "; it was already running there, nothing was replaced"
+	if !noTurnGranted(run) {
+		return text
 	}
-	if len(failed) > 0 {
-		r.FinalState += "; failed: " + list(failedMembers(v.wave()), " ")
+
+	// Explain why no member had a turn.
+	if !isRollback {
+		return text + "; it was already running there, nothing was replaced"
 	}
+	if v.Fleet && v.AnyRuns(run.From) {
+		return text // the members that still run the release were skipped
+	}
+	return text + "; no member ran " + run.From + " by then" // they had already rolled back locally
+}
+
+// describeMissingMembers returns the clauses of a finished run's final message that name the failed, skipped and
+// unreachable members, or "" if there are none.
+func (v *View) describeMissingMembers() string {
+	text := ""
+	if wave := v.wave(); len(wave.Failed) > 0 {
+		text += "; failed: " + list(failedMembers(wave), " ")
+	}
+	if v.Fleet {
+		if skipped := v.describeSkipped(); skipped != "" {
+			text += "; skipped: " + skipped
+		}
+	}
+
+	// Name the members that became unreachable after their turns.
 	down := v.unhealthyExcept("")
 	if v.Fleet {
 		down = slices.DeleteFunc(down, func(id string) bool { return !v.reachedTarget(id) })
-		if skipped := v.describeSkipped(); skipped != "" {
-			r.FinalState += "; skipped: " + skipped
-		}
 	}
-	if len(down) > 0 { // these members became unreachable after their turns
-		r.FinalState += "; no answer from " + nameMembers(down) + " now"
+	if len(down) > 0 {
+		text += "; no answer from " + nameMembers(down) + " now"
 	}
-	r.Add(v.Now, "", "run.finished", r.FinalState)
-	return writeRun(r)
+	return text
 }

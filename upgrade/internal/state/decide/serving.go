@@ -13,9 +13,17 @@ import (
 // notServing returns the reason why m serves no clients, as far as the record shows; "" if it does.
 func (v *View) notServing(m cluster.Member) string {
 	id := string(m.ID)
-	switch r, t := v.Reports[id], v.Run.Turn(id); {
-	case t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining && !m.Healthy):
-		return reasons.NotBackYet
+	report := v.Reports[id]
+	turn := v.Run.Turn(id)
+
+	if turn != nil {
+		startingUp := turn.State == tracking.Rejoining && !m.Healthy
+		if turn.State == tracking.Restarting || startingUp {
+			return reasons.NotBackYet
+		}
+	}
+
+	switch {
 	case v.stalled(id) && UnderWay(&v.Run):
 		return reasons.NoProgress
 	case !m.Healthy:
@@ -24,12 +32,23 @@ func (v *View) notServing(m cluster.Member) string {
 		return reasons.Drained
 	case v.tooOld(v.runningVersion(id)):
 		return reasons.Outdated
-	case r.Presence.Hung:
+	case report.Presence.Hung:
 		return reasons.NotRunning
-	case t != nil && v.hasRejoinReport(*t) && r.Rejoin.Trouble != "" && r.Rejoin.Reason != reasons.JournalNotWritable:
-		return r.Rejoin.Reason
-	case r.Presence.Unready, v.Fleet && r.Boot == "",
-		t != nil && v.waitOf(id) != nil && v.waitOf(id).Reason == reasons.ServerNotReady:
+	}
+
+	// During its turn, a member reports its own trouble. An unwritable journal does not affect clients.
+	if turn != nil {
+		troubled := v.hasRejoinReport(*turn) && report.Rejoin.Trouble != ""
+		if troubled && report.Rejoin.Reason != reasons.JournalNotWritable {
+			return report.Rejoin.Reason
+		}
+		if wait := v.waitOf(id); wait != nil && wait.Reason == reasons.ServerNotReady {
+			return reasons.ServerNotReady
+		}
+	}
+
+	neverReported := v.Fleet && report.Boot == ""
+	if report.Presence.Unready || neverReported {
 		return reasons.ServerNotReady
 	}
 	return ""
@@ -37,18 +56,31 @@ func (v *View) notServing(m cluster.Member) string {
 
 // MembersServing returns the check that counts the serving members of a fleet, and warns if too few serve.
 func (v *View) MembersServing() api.Check {
-	s := api.Status{Fleet: v.StatusFleet()}
+	status := api.Status{Fleet: v.StatusFleet()}
 	for _, m := range v.Members {
-		s.Members = append(s.Members, api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)})
+		member := api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)}
+		status.Members = append(status.Members, member)
 	}
-	count := situation.CountServing(&s)
-	k := api.Check{ID: api.CheckServing, Severity: api.Warning, Skippable: true, Result: api.Pass, At: v.Now,
-		Title: count.String() + ".", Seen: count.Why, Why: "a member can send heartbeats and still refuse its clients"}
-	if count.Count < max(count.Needed, len(v.healthyIDs())) { // members-healthy reports those that do not respond
-		k.Result = api.Fail
-		k.Fix.Text = "run status for the next steps"
+	serving := situation.CountServing(&status)
+
+	check := api.Check{
+		ID:        api.CheckServing,
+		Severity:  api.Warning,
+		Skippable: true,
+		Result:    api.Pass,
+		At:        v.Now,
+		Title:     serving.String() + ".",
+		Seen:      serving.Why,
+		Why:       "a member can send heartbeats and still refuse its clients",
 	}
-	return k
+
+	// Only healthy members are expected to serve, since members-healthy reports those that do not respond.
+	expected := max(serving.Needed, len(v.healthyIDs()))
+	if serving.Count < expected {
+		check.Result = api.Fail
+		check.Fix.Text = "run status for the next steps"
+	}
+	return check
 }
 
 // CostOfStop describes the outage that begins if the local member stops now, or returns "" if the others can spare it.
@@ -61,11 +93,13 @@ func (v *View) CostOfStop() string {
 	var down []string
 	left := 0
 	for _, m := range v.Members {
-		switch id := string(m.ID); {
-		case !m.Voter, id == v.Self:
-		case m.Healthy && id != v.Holder():
+		id := string(m.ID)
+		if !m.Voter || id == v.Self {
+			continue
+		}
+		if m.Healthy && id != v.Holder() {
 			left++
-		default:
+		} else {
 			down = append(down, id)
 		}
 	}

@@ -34,16 +34,24 @@ func (v *View) checkMemberLimit() error {
 	if len(v.Members) <= MaxMembers {
 		return nil
 	}
-	return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyMembers,
+	return &api.Refusal{
+		Kind:    api.NotReady,
+		Reason:  reasons.TooManyMembers,
 		Message: fmt.Sprintf("there are %d members, but a run supports at most %d", len(v.Members), MaxMembers),
-		Remedy:  "split them into several fleets, each with its own name"}
+		Remedy:  "split them into several fleets, each with its own name",
+	}
 }
 
 // PlanMembers returns the member IDs to store in the plan. It returns nil if the list is large and no binary in the run
 // needs it. This library version grants turns without the list.
 func (v *View) PlanMembers() (ids []string) {
 	size := v.idBytes()
-	if v.Fleet && size > planOfFleet || size > planAtMost || size > planOfCluster && v.allKnowWaves(v.checkResult(v.Self)) {
+	switch {
+	case size > planAtMost:
+		return nil
+	case size > planOfFleet && v.Fleet:
+		return nil
+	case size > planOfCluster && v.allKnowWaves(v.checkResult(v.Self)):
 		return nil
 	}
 	return memberIDs(v.Members)
@@ -52,13 +60,18 @@ func (v *View) PlanMembers() (ids []string) {
 // Plannable returns a refusal if the member IDs do not fit in the stored plan, although a binary with an older library
 // version needs them there. own is the local member's check result, which describes the new binary.
 func (v *View) Plannable(own tracking.Checked) error {
-	if size := v.idBytes(); !v.Fleet && size > planAtMost && !v.allKnowWaves(&own) {
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyMembers,
-			Message: fmt.Sprintf("the IDs of the %d members take %d bytes; the run includes a binary without wave support, whose limit is %d",
-				len(v.Members), size, planAtMost),
-			Remedy: "first install a release that supports waves by other means, or split the cluster"}
+	size := v.idBytes()
+	if v.Fleet || size <= planAtMost || v.allKnowWaves(&own) {
+		return nil
 	}
-	return nil
+
+	return &api.Refusal{
+		Kind:   api.NotReady,
+		Reason: reasons.TooManyMembers,
+		Message: fmt.Sprintf("the IDs of the %d members take %d bytes; "+
+			"the run includes a binary without wave support, whose limit is %d", len(v.Members), size, planAtMost),
+		Remedy: "first install a release that supports waves by other means, or split the cluster",
+	}
 }
 
 // idBytes returns the approximate size of all member IDs as a JSON list.
@@ -73,8 +86,11 @@ func (v *View) idBytes() (size int) {
 // local check result. Wave support (upgrading in batches) identifies the library versions that need no member list in
 // the plan.
 func (v *View) allKnowWaves(own *tracking.Checked) bool {
-	return own != nil && own.Waves &&
-		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), features.Waves) })
+	if own == nil || !own.Waves {
+		return false
+	}
+	lacksWaves := func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), FeatureWaves) }
+	return !slices.ContainsFunc(v.Members, lacksWaves)
 }
 
 // list joins up to maxNamed items, followed by "and N more" for the rest.
@@ -112,19 +128,21 @@ func memberIDs(members []cluster.Member) []string {
 
 // describeVersions lists each member's reported version or, in a large cluster, the number of members on each version.
 func (v *View) describeVersions() string {
-	var all []string
+	var entries []string
+	if len(v.Members) <= namedAll {
+		for _, m := range v.Members {
+			id := string(m.ID)
+			entries = append(entries, id+" "+v.describeVersion(id))
+		}
+		return strings.Join(entries, ", ")
+	}
+
 	count := map[string]int{}
 	for _, m := range v.Members {
-		version := v.describeVersion(string(m.ID))
-		if count[version]++; len(v.Members) <= namedAll {
-			all = append(all, string(m.ID)+" "+version)
-		}
-	}
-	if len(v.Members) <= namedAll {
-		return strings.Join(all, ", ")
+		count[v.describeVersion(string(m.ID))]++
 	}
 	for _, version := range slices.Sorted(maps.Keys(count)) {
-		all = append(all, fmt.Sprintf("%d on %s", count[version], version))
+		entries = append(entries, fmt.Sprintf("%d on %s", count[version], version))
 	}
-	return list(all, ", ")
+	return list(entries, ", ")
 }

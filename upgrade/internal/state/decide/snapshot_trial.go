@@ -41,11 +41,14 @@ func (v *View) snapshotOf(id string) SnapshotOutcome {
 
 // trialsUnreported reports whether ReportTrials would change the local member's report.
 func (v *View) trialsUnreported() bool {
-	was := v.Reports[v.Self]
-	is := was
-	v.ReportTrials(&is)
-	snapshotIsNew := is.Snapshot != was.Snapshot || is.SnapshotOf != was.SnapshotOf
-	return snapshotIsNew || is.LostLeadership != was.LostLeadership || is.UnknownExits != was.UnknownExits
+	reported := v.Reports[v.Self]
+	current := reported
+	v.ReportTrials(&current)
+
+	if current.Snapshot != reported.Snapshot || current.SnapshotOf != reported.SnapshotOf {
+		return true
+	}
+	return current.LostLeadership != reported.LostLeadership || current.UnknownExits != reported.UnknownExits
 }
 
 // ReportTrials adds to r, the local member's report, its results in the trials that the last voter waits for.
@@ -64,40 +67,65 @@ func (v *View) ReportTrials(r *tracking.Report) {
 
 // SnapshotDue reports whether the local member must now take the snapshot of the trial.
 func (v *View) SnapshotDue() bool {
-	asks := func(t tracking.Turn) bool { return v.AwaitsLeader(t) && t.Snapshot == v.Self }
-	return slices.ContainsFunc(v.Run.Turns, asks) && v.Run.Wish != tracking.Cancel && v.snapshotOf(v.Self) == ""
+	chosen := slices.ContainsFunc(v.Run.Turns, func(turn tracking.Turn) bool {
+		return v.AwaitsLeader(turn) && turn.Snapshot == v.Self
+	})
+	return chosen && v.Run.Wish != tracking.Cancel && v.snapshotOf(v.Self) == ""
 }
 
-// beginSnapshotTrial chooses the follower that takes the snapshot while the turn t waits, or ends the wait if there is
-// no such trial. r is a draft of the run, which is written unless the trial has to wait for other members.
-func (v *View) beginSnapshotTrial(r tracking.Run, t tracking.Turn) Step {
-	if !v.Local.Snapshots || slices.Contains(r.Overrides, api.CheckSnapshotTrial) {
-		return endWait(r, t.Member)
+// beginSnapshotTrial chooses the follower that takes the snapshot while turn waits, or ends the wait if there is no
+// such trial. run is a draft, which is written unless the trial has to wait for other members.
+func (v *View) beginSnapshotTrial(run tracking.Run, turn tracking.Turn) Step {
+	if !v.Local.Snapshots || slices.Contains(run.Overrides, api.CheckSnapshotTrial) {
+		return endWait(run, turn.Member)
 	}
-	able := memberIDsWhere(v.Participants(), func(id string) bool {
-		m, _ := v.MemberOf(id)
-		return m.Voter && !m.Leader && v.Finished(id) && v.Supports(id, features.Snapshot) && v.standing(id).Damaged == ""
-	})
-	follower := ""
-	for _, id := range able {
-		if follower == "" && v.Healthy(id) && !v.stalled(id) && cluster.SafeToStop(v.Members, cluster.MemberID(id)) == nil {
-			follower = id
+
+	candidates := memberIDsWhere(v.Participants(), v.canTakeTrialSnapshot)
+	if follower := v.chooseSnapshotFollower(candidates); follower != "" {
+		run.Turn(turn.Member).Snapshot = follower
+		return writeRun(run)
+	}
+
+	// A candidate may become available when the unhealthy members return.
+	if len(candidates) > 0 && len(v.unhealthyExcept("")) > 0 {
+		return v.waitForTrial(turn, "no follower can be spared for a snapshot")
+	}
+
+	warning := v.noSnapshotTrial("no upgraded follower is fit for it, and can be spared")
+	run.Add(v.Now, turn.Member, LineWarning, warning)
+	return endWait(run, turn.Member)
+}
+
+// canTakeTrialSnapshot reports whether member id is an upgraded voting follower that supports the snapshot trial, and
+// whose replica is not damaged.
+func (v *View) canTakeTrialSnapshot(id string) bool {
+	member, _ := v.MemberOf(id)
+	if !member.Voter || member.Leader {
+		return false
+	}
+	return v.Finished(id) && v.Supports(id, FeatureSnapshot) && v.standing(id).Damaged == ""
+}
+
+// chooseSnapshotFollower returns the member that takes the snapshot of the trial, or "" if none of candidates can do
+// so now.
+func (v *View) chooseSnapshotFollower(candidates []string) string {
+	// A run that was held, and is resumed, keeps the member that has already reported an outcome.
+	for _, member := range slices.Backward(v.Participants()) {
+		if id := string(member.ID); v.snapshotOf(id) != "" {
+			return id
 		}
 	}
-	for _, id := range memberIDs(v.Participants()) {
-		if v.snapshotOf(id) != "" { // the run was held, and is resumed
-			follower = id
+
+	// The snapshot may crash the follower, so the cluster must be able to spare it.
+	for _, id := range candidates {
+		if !v.Healthy(id) || v.stalled(id) {
+			continue
+		}
+		if cluster.SafeToStop(v.Members, cluster.MemberID(id)) == nil {
+			return id
 		}
 	}
-	switch {
-	case follower != "":
-		r.Turn(t.Member).Snapshot = follower
-		return writeRun(r)
-	case len(able) > 0 && len(v.unhealthyExcept("")) > 0:
-		return v.waitForTrial(t, "no follower can be spared for a snapshot")
-	}
-	r.Add(v.Now, t.Member, LineWarning, v.noSnapshotTrial("no upgraded follower is fit for it, and can be spared"))
-	return endWait(r, t.Member)
+	return ""
 }
 
 // noSnapshotTrial returns the message that the snapshot code of the new version is not tested, for the reason why.
@@ -105,40 +133,65 @@ func (v *View) noSnapshotTrial(why string) string {
 	return "the snapshot code of " + v.RunVersion() + " was not tried, because " + why
 }
 
-// judgeSnapshot returns the coordinator's step for the turn t, which waits for the outcome of the snapshot trial.
-func (v *View) judgeSnapshot(t tracking.Turn) Step {
-	r := v.Draft()
-	id := t.Snapshot
-	switch outcome := v.snapshotOf(id); {
-	case !slices.Contains(memberIDs(v.Participants()), id):
-		return v.beginSnapshotTrial(r, t)
-	case outcome == "" && !v.Healthy(id):
-		return v.recordWait(&tracking.Waiting{
-			Gate: GatePreRestart, Reason: reasons.MemberUnhealthy, Member: t.Member, Because: []string{id},
-			Message: t.Member + " stays on " + t.From + " until " + id + ", which is not healthy, has tried a snapshot",
-			Do:      "start " + id + " if it is down",
-		})
-	case outcome == "", outcome == SnapshotCrashed: // noteLateFailure handles a crash
-		return v.waitForTrial(t, id+" takes a snapshot")
-	case outcome == SnapshotTaken:
-		r.Add(v.Now, id, LineSnapshot, "took a snapshot with "+v.RunVersion())
-	case outcome == SnapshotFailed && !v.heldBefore(false):
-		return v.holdFinally(id, false, "could not write a snapshot; the member's log has the error")
-	case outcome == SnapshotFailed:
-		r.Add(v.Now, id, LineWarning, v.RunVersion()+" could not write a snapshot")
-	case outcome == SnapshotSlow:
-		r.Add(v.Now, id, LineWarning, "its snapshot with "+v.RunVersion()+" is slow, and is no longer waited for")
-	case outcome == SnapshotOldDiffers:
-		r.NoRollback, r.NoRollbackOf = t.Member+" computes another state from the log with "+t.From, r.Chain()
-		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial(r.NoRollback)+"; automatic rollback is off")
-	case outcome == SnapshotNewDiffers && !v.heldBefore(false):
-		return v.holdFinally(id, false, "found that the upgraded members have different states")
-	case outcome == SnapshotNewDiffers, outcome == SnapshotUnverified:
-		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial("the checksums were not found equal; see the log of "+id))
-	default:
-		r.Add(v.Now, id, LineWarning, v.noSnapshotTrial("the snapshot was refused; see the log of "+id))
+// judgeSnapshot returns the coordinator's step for turn, which waits for the outcome of the snapshot trial.
+func (v *View) judgeSnapshot(turn tracking.Turn) Step {
+	follower := turn.Snapshot
+	if !slices.Contains(memberIDs(v.Participants()), follower) {
+		// The follower has left or was excluded, so choose another.
+		return v.beginSnapshotTrial(v.Draft(), turn)
 	}
-	return endWait(r, t.Member)
+
+	outcome := v.snapshotOf(follower)
+	if outcome == "" && !v.Healthy(follower) {
+		return v.recordWait(&tracking.Waiting{
+			Gate:    GatePreRestart,
+			Reason:  reasons.MemberUnhealthy,
+			Member:  turn.Member,
+			Because: []string{follower},
+			Message: turn.Member + " stays on " + turn.From + " until " + follower +
+				", which is not healthy, has tried a snapshot",
+			Do: "start " + follower + " if it is down",
+		})
+	}
+	if outcome == "" || outcome == SnapshotCrashed { // noteLateFailure handles a crash
+		return v.waitForTrial(turn, follower+" takes a snapshot")
+	}
+
+	// A bad outcome holds the run once. If an operator resumes it, only a warning remains.
+	const asLeader = false
+	if outcome == SnapshotFailed && !v.heldBefore(asLeader) {
+		return v.holdFinally(follower, asLeader, "could not write a snapshot; the member's log has the error")
+	}
+	if outcome == SnapshotNewDiffers && !v.heldBefore(asLeader) {
+		return v.holdFinally(follower, asLeader, "found that the upgraded members have different states")
+	}
+	return v.endSnapshotTrial(turn, outcome)
+}
+
+// endSnapshotTrial returns the step that adds the outcome of the snapshot trial to the transcript, and lets turn
+// continue.
+func (v *View) endSnapshotTrial(turn tracking.Turn, outcome SnapshotOutcome) Step {
+	run := v.Draft()
+	follower := turn.Snapshot
+	warn := func(text string) { run.Add(v.Now, follower, LineWarning, text) }
+
+	switch outcome {
+	case SnapshotTaken:
+		run.Add(v.Now, follower, LineSnapshot, "took a snapshot with "+v.RunVersion())
+	case SnapshotFailed:
+		warn(v.RunVersion() + " could not write a snapshot")
+	case SnapshotSlow:
+		warn("its snapshot with " + v.RunVersion() + " is slow, and is no longer waited for")
+	case SnapshotOldDiffers:
+		run.NoRollback = turn.Member + " computes another state from the log with " + turn.From
+		run.NoRollbackOf = run.Chain()
+		warn(v.noSnapshotTrial(run.NoRollback) + "; automatic rollback is off")
+	case SnapshotNewDiffers, SnapshotUnverified:
+		warn(v.noSnapshotTrial("the checksums were not found equal; see the log of " + follower))
+	default:
+		warn(v.noSnapshotTrial("the snapshot was refused; see the log of " + follower))
+	}
+	return endWait(run, turn.Member)
 }
 
 // Proven reports whether version, which the upgrade chain has installed here, has run on all members according to r.
@@ -153,34 +206,56 @@ func Proven(r *tracking.Run, chain, version string) bool {
 // FollowsRelease reports whether the local member, in its turn of an upgrade, is about to follow an upgraded leader with
 // its old binary, or already does.
 func (v *View) FollowsRelease() bool {
-	t := v.Run.Turn(v.Self)
-	return t != nil && v.Run.Kind != tracking.KindRollback && beforeRestart(*t) && (t.To != "" || v.AwaitsLeader(*t))
+	turn := v.Run.Turn(v.Self)
+	if turn == nil || v.Run.Kind == tracking.KindRollback || !beforeRestart(*turn) {
+		return false
+	}
+	transfersLeadership := turn.To != ""
+	return transfersLeadership || v.AwaitsLeader(*turn)
 }
 
 // StillFollows reports whether the local member is judged as an old follower of an upgraded leader. chain is the last
-// upgrade in which FollowsRelease was true. The role outlasts the turn, until the member leads or a rollback begins.
+// upgrade in which FollowsRelease was true.
 func (v *View) StillFollows(chain string) bool {
-	return chain != "" && chain == v.Run.Chain() && HasAnalysis(&v.Run) && !v.Run.GoesBack() && (v.FollowsRelease() || !v.Leads())
+	if chain == "" || chain != v.Run.Chain() || !HasAnalysis(&v.Run) {
+		return false
+	}
+
+	// The role outlasts the turn, until a rollback begins or the member leads.
+	if v.Run.GoesBack() {
+		return false
+	}
+	return v.FollowsRelease() || !v.Leads()
 }
 
 // TrialStage names the part of the run that renews the time for which snapshots are refused, or returns "".
 func (v *View) TrialStage() string {
-	switch i := slices.IndexFunc(v.Run.Turns, v.AwaitsLeader); {
-	case v.Run.GoesBack(), v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Working:
+	rollingBack := v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Working
+	if rollingBack || v.Run.GoesBack() {
 		return "rollback"
-	case i < 0:
-		return ""
-	case v.Run.Turns[i].Snapshot != "":
-		return "snapshot"
 	}
-	return "leader"
+
+	for _, turn := range v.Run.Turns {
+		if !v.AwaitsLeader(turn) {
+			continue
+		}
+		if turn.Snapshot != "" {
+			return "snapshot"
+		}
+		return "leader"
+	}
+	return ""
 }
 
 // LeftOnOldVersion reports whether an upgrade is paused or has ended halfway, and has not reached the local member. Any
 // election can then give it an upgraded leader.
 func (v *View) LeftOnOldVersion() bool {
-	r := &v.Run
-	stopped := !r.Started.IsZero() && (r.Wish == tracking.Pause || r.Reason != "")
-	isOld := v.Local.Version == r.From && r.From != r.Archive.Version
-	return stopped && isOld && HasAnalysis(r)
+	run := &v.Run
+	if run.Started.IsZero() || !HasAnalysis(run) {
+		return false
+	}
+
+	stopped := run.Wish == tracking.Pause || run.Reason != ""
+	runsOldVersion := v.Local.Version == run.From && run.From != run.Archive.Version
+	return stopped && runsOldVersion
 }

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -19,42 +18,60 @@ import (
 
 // MembersHealthy returns the check that all members are reachable. A failure blocks a run, except in a fleet.
 func (v *View) MembersHealthy() api.Check {
-	k := api.Check{ID: api.CheckMembers, Severity: api.Blocker, Result: api.Pass, Title: "All members answer.",
-		Why: "a run starts only when every member answers: taking another one down could cause an outage"}
-	if unhealthy := v.unhealthyExcept(v.Self); len(unhealthy) > 0 {
-		k.Result = api.Fail
-		k.Title = strings.Join(unhealthy, " ") + " does not answer."
-		k.Seen = "no answer within the last second"
-		it := "it"
-		if len(unhealthy) > 1 {
-			k.Title = nameMembers(unhealthy) + " do not answer."
-			it = "them"
-		}
-		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("continue without "+it+":", unhealthy...)}
+	check := api.Check{
+		ID:       api.CheckMembers,
+		Severity: api.Blocker,
+		Result:   api.Pass,
+		Title:    "All members answer.",
+		Why:      "a run starts only when every member answers: taking another one down could cause an outage",
 	}
 	if v.Fleet {
-		k.Severity = api.Warning
-		k.Skippable = true
-		k.Why = "a member that has missed its heartbeats is skipped, and catches up when it returns"
-		if k.Result == api.Fail {
-			k.Seen = "no heartbeat"
-			k.Fix = api.Fix{Text: "nothing, if enough other members are serving"}
-		}
+		check.Severity = api.Warning
+		check.Skippable = true
+		check.Why = "a member that has missed its heartbeats is skipped, and catches up when it returns"
 	}
-	return k
+
+	unhealthy := v.unhealthyExcept(v.Self)
+	if len(unhealthy) == 0 {
+		return check
+	}
+
+	check.Result = api.Fail
+	check.Title = unhealthy[0] + " does not answer."
+	pronoun := "it"
+	if len(unhealthy) > 1 {
+		check.Title = nameMembers(unhealthy) + " do not answer."
+		pronoun = "them"
+	}
+
+	if v.Fleet {
+		check.Seen = "no heartbeat"
+		check.Fix.Text = "nothing, if enough other members are serving"
+	} else {
+		check.Seen = "no answer within the last second"
+		check.Fix.Text = "bring " + pronoun + " back" + OrWithout("continue without "+pronoun+":", unhealthy...)
+	}
+	return check
 }
 
 // LeaderKnown returns the check that the cluster has a leader.
 func (v *View) LeaderKnown() api.Check {
-	k := api.Check{ID: api.CheckLeader, Severity: api.Blocker, Result: api.Pass, Why: "the leader coordinates the restarts, and restarts last"}
-	if leader := v.leader(); leader != "" {
-		k.Title = leader + " is the leader."
-		return k
+	check := api.Check{
+		ID:       api.CheckLeader,
+		Severity: api.Blocker,
+		Result:   api.Pass,
+		Why:      "the leader coordinates the restarts, and restarts last",
 	}
-	k.Result = api.Fail
-	k.Title = "No leader is known."
-	k.Fix = api.Fix{Text: "wait until the election is over, and check again; if it does not end, make sure that enough voters are up"}
-	return k
+	if leader := v.leader(); leader != "" {
+		check.Title = leader + " is the leader."
+		return check
+	}
+
+	check.Result = api.Fail
+	check.Title = "No leader is known."
+	check.Fix.Text = "wait until the election is over, and check again; " +
+		"if it does not end, make sure that enough voters are up"
+	return check
 }
 
 // leader returns the ID of the leader, or "" if none is known.
@@ -72,65 +89,82 @@ func (v *View) leader() string {
 // skipped.
 func (v *View) QuorumChecks(allowed bool) []api.Check {
 	voters, needed := v.Voters()
-	k := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass,
-		Title: fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters),
-		Why:   "without a quorum the cluster accepts no writes"}
-	risk := v.indispensable()
-	alike := v.quorumless()
-	if alike {
-		k.Title = fmt.Sprintf("%d of %d servers must be up; any one can restart safely.", needed, voters)
-		k.Why = "with fewer than the configured minimum, the cluster cannot serve its clients"
+	quorumless := v.quorumless()
+
+	check := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass}
+	if quorumless {
+		check.Title = fmt.Sprintf("%d of %d servers must be up; any one can restart safely.", needed, voters)
+		check.Why = "with fewer than the configured minimum, the cluster cannot serve its clients"
+	} else {
+		check.Title = fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters)
+		check.Why = "without a quorum the cluster accepts no writes"
 	}
-	if risk == nil {
-		return []api.Check{k}
+
+	indispensable := v.indispensable()
+	if len(indispensable) == 0 {
+		return []api.Check{check}
 	}
-	k.Title = fmt.Sprintf("Writes are unavailable while %s restarts.", list(risk, " or "))
-	k.Seen = fmt.Sprintf("%s, and %d of them are needed", humanize.Count(voters, "voter", "voters"), needed)
-	k.Fix = api.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"}
-	switch {
-	case alike:
-		k.Title = fmt.Sprintf("Too few servers are up while %s restarts.", list(risk, " or "))
-		k.Seen = fmt.Sprintf("%s, and %d of them must be up", humanize.Count(voters, "server", "servers"), needed)
-		k.Fix = api.Fix{Text: "add a server; or allow the outage (--allow-outage) if your clients can wait until each of them is back"}
-	case voters == 2:
-		k.ID = api.CheckTwoVoters
-	}
-	k.Result = api.Fail
+
+	check.Result = api.Fail
 	if allowed {
-		k.Result = api.Skipped
+		check.Result = api.Skipped
 	}
-	return []api.Check{k}
+
+	const orAllowOutage = "; or allow the outage (--allow-outage) if your clients can wait until each of them is back"
+	names := list(indispensable, " or ")
+	if quorumless {
+		check.Title = fmt.Sprintf("Too few servers are up while %s restarts.", names)
+		check.Seen = fmt.Sprintf("%s, and %d of them must be up", humanize.Count(voters, "server", "servers"), needed)
+		check.Fix.Text = "add a server" + orAllowOutage
+		return []api.Check{check}
+	}
+
+	check.Title = fmt.Sprintf("Writes are unavailable while %s restarts.", names)
+	check.Seen = fmt.Sprintf("%s, and %d of them are needed", humanize.Count(voters, "voter", "voters"), needed)
+	check.Fix.Text = "add a voter" + orAllowOutage
+	if voters == 2 {
+		check.ID = api.CheckTwoVoters
+	}
+	return []api.Check{check}
 }
 
-// indispensable returns the members without which there would be no quorum.
+// indispensable returns the members without which there would be no quorum, even if all others are healthy.
 func (v *View) indispensable() []string {
+	// The members of a fleet are interchangeable, so either all are indispensable or none is.
 	if v.Fleet {
-		return memberIDsWhere(v.Members, func(string) bool { return len(v.Members) <= v.MinAvailable })
+		if len(v.Members) <= v.MinAvailable {
+			return memberIDs(v.Members)
+		}
+		return nil
 	}
-	members := slices.Clone(v.Members)
-	for i := range members {
-		members[i].Healthy = true
+
+	allHealthy := slices.Clone(v.Members)
+	for i := range allHealthy {
+		allHealthy[i].Healthy = true
 	}
-	var risk []string
-	safe := safeToStop(members)
-	for _, m := range members {
-		if safe(m) != nil {
-			risk = append(risk, string(m.ID))
+
+	var ids []string
+	checkStop := safeToStop(allHealthy)
+	for _, m := range allHealthy {
+		if checkStop(m) != nil {
+			ids = append(ids, string(m.ID))
 		}
 	}
-	return risk
+	return ids
 }
 
 // safeToStop returns a function that calls cluster.SafeToStop for one of members. It caches the result by voter status
 // and health, so the error may name an equivalent member.
 func safeToStop(members []cluster.Member) func(cluster.Member) error {
-	answers := map[[2]bool]error{}
+	type kind struct{ voter, healthy bool }
+	cache := map[kind]error{}
+
 	return func(m cluster.Member) error {
-		kind := [2]bool{m.Voter, m.Healthy}
-		if _, asked := answers[kind]; !asked {
-			answers[kind] = cluster.SafeToStop(members, m.ID)
+		key := kind{voter: m.Voter, healthy: m.Healthy}
+		if _, cached := cache[key]; !cached {
+			cache[key] = cluster.SafeToStop(members, m.ID)
 		}
-		return answers[kind]
+		return cache[key]
 	}
 }
 
@@ -150,8 +184,11 @@ func (v *View) Voters() (all, needed int) {
 // quorumless reports whether each voter serves clients independently, so that a configured minimum, rather than a
 // quorum, determines how many must be up.
 func (v *View) quorumless() bool {
+	if v.Fleet {
+		return true
+	}
 	voters, _ := v.Voters()
-	return v.Fleet || voters > 0 && !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 })
+	return voters > 0 && !slices.ContainsFunc(v.Members, v.neededForQuorum)
 }
 
 // HasNoSecondVoter reports whether the cluster has fewer than two voters, so that leadership cannot move.
@@ -179,97 +216,155 @@ func (l Launch) ApplyTo(p *tracking.Plan) {
 	p.Rules.PauseAfter = l.PauseAfter
 	p.Rules.RestoreData = l.RestoreData
 	p.Rules.BakeTime = max(l.BakeTime, 0)
+
 	if l.AllowOutage || len(l.Forget) > 0 || l.RestoreData {
-		h := sha256.New()
-		json.NewEncoder(h).Encode([]any{p.ID, p.Forgotten, p.Rules})
-		p.ID = hex.EncodeToString(h.Sum(nil))[:8]
+		hash := sha256.New()
+		json.NewEncoder(hash).Encode([]any{p.ID, p.Forgotten, p.Rules})
+		p.ID = hex.EncodeToString(hash.Sum(nil))[:8]
 	}
 }
 
-// Startable returns a refusal if the state of the cluster does not allow the run l. Outside fleets, all members must be
-// reachable or excluded, and each must be able to restart without an outage, unless the operator allows one. With two
-// voters, neither can.
-func (v *View) Startable(l Launch) error {
-	if l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback {
-		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // CheckRollbackExclusions checks these
+// Startable returns a refusal if the state of the cluster does not allow the launch. Outside fleets, all members must
+// be reachable or excluded, and each must be able to restart without an outage, unless the operator allows one. With
+// two voters, neither can.
+func (v *View) Startable(launch Launch) error {
+	// A rollback may also exclude healthy members. CheckRollbackExclusions checks those.
+	excluded := launch.Forget
+	retriesRollback := launch.Retry && v.Run.Kind == tracking.KindRollback
+	if launch.Rollback || retriesRollback {
+		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy)
 	}
-	if err := cmp.Or(v.checkMemberLimit(), v.CheckExcludable(l.Forget)); err != nil {
+
+	if err := v.checkMemberLimit(); err != nil {
+		return err
+	}
+	if err := v.CheckExcludable(excluded); err != nil {
 		return err
 	}
 	if v.Fleet {
-		return v.startableFleet(l)
+		return v.startableFleet(launch)
 	}
-	members := slices.Clone(v.Members)
+
 	var down []string
-	for i, m := range members {
-		excluded := slices.Contains(l.Forget, string(m.ID))
-		if !m.Healthy && string(m.ID) != v.Self && !excluded {
-			down = append(down, string(m.ID))
+	for _, m := range v.Members {
+		id := string(m.ID)
+		if !m.Healthy && id != v.Self && !slices.Contains(excluded, id) {
+			down = append(down, id)
 		}
-		members[i].Healthy = !excluded
 	}
 	if len(down) > 0 {
-		refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0],
+		return &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  reasons.MemberUnhealthy,
+			Member:  down[0],
 			Message: nameMembers(down) + " does not answer; a run begins only when all members do",
-			Remedy:  "bring it back, or remove it from the cluster"}
-		switch {
-		case l.Rollback:
-			refusal.Remedy += OrWithout("rollback", down...)
-		case l.Retry:
-			refusal.Remedy += OrWithout("retry", down...)
-		default:
-			refusal.Remedy += OrWithout("start", down...)
+			Remedy:  "bring it back, or remove it from the cluster" + OrWithout(launch.command(), down...),
 		}
-		return refusal
 	}
-	if l.AllowOutage || v.Standalone() {
+
+	if launch.AllowOutage || v.Standalone() {
 		return nil
 	}
-	safe := safeToStop(members)
+	return v.checkEachCanRestart(excluded)
+}
+
+// command returns the name of the command that requests l.
+func (l Launch) command() string {
+	switch {
+	case l.Rollback:
+		return "rollback"
+	case l.Retry:
+		return "retry"
+	}
+	return "start"
+}
+
+// checkEachCanRestart returns a refusal if the restart of any one member would cause an outage. It assumes that the
+// excluded members are down, and all others are up.
+func (v *View) checkEachCanRestart(excluded []string) error {
+	members := slices.Clone(v.Members)
+	for i, m := range members {
+		members[i].Healthy = !slices.Contains(excluded, string(m.ID))
+	}
+
+	checkStop := safeToStop(members)
 	for _, m := range members {
-		err := safe(m)
+		if !m.Healthy {
+			continue // an excluded member does not restart
+		}
+
+		err := checkStop(m)
 		var risk *cluster.QuorumError
-		switch {
-		case !errors.As(err, &risk) || !m.Healthy:
-		case v.quorumless():
-			return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: string(m.ID), Err: err,
-				Message: fmt.Sprintf("too few servers would be up while %s restarts: %d of %d, but %d are required", m.ID, risk.Left, risk.Voters, risk.Quorum),
-				Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
-		case risk.Voters == 2:
-			return &api.Refusal{Kind: api.NotReady, Reason: reasons.TwoVoters,
-				Message: "a cluster of two voters needs both for a quorum: writes would be unavailable while either restarts",
-				Remedy:  "add a voter; or allow the outage (--allow-outage) if your clients can wait for two restarts"}
-		default:
-			return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: string(m.ID), Err: err,
-				Message: "writes would be unavailable while " + string(m.ID) + " restarts",
-				Remedy:  "bring back or add a voter; or allow the outage (--allow-outage) if your clients can wait"}
+		if errors.As(err, &risk) {
+			return v.refuseOutageAtStart(string(m.ID), risk, err)
 		}
 	}
 	return nil
 }
 
+// refuseOutageAtStart returns the refusal of a run in which the restart of member would cause an outage. risk is the
+// quorum error in err.
+func (v *View) refuseOutageAtStart(member string, risk *cluster.QuorumError, err error) *api.Refusal {
+	if v.quorumless() {
+		return &api.Refusal{
+			Kind:   api.NotReady,
+			Reason: reasons.QuorumAtRisk,
+			Member: member,
+			Err:    err,
+			Message: fmt.Sprintf("too few servers would be up while %s restarts: %d of %d, but %d are required",
+				member, risk.Left, risk.Voters, risk.Quorum),
+			Remedy: "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait",
+		}
+	}
+	if risk.Voters == 2 {
+		return &api.Refusal{
+			Kind:   api.NotReady,
+			Reason: reasons.TwoVoters,
+			Message: "a cluster of two voters needs both for a quorum: " +
+				"writes would be unavailable while either restarts",
+			Remedy: "add a voter; or allow the outage (--allow-outage) if your clients can wait for two restarts",
+		}
+	}
+	return &api.Refusal{
+		Kind:    api.NotReady,
+		Reason:  reasons.QuorumAtRisk,
+		Member:  member,
+		Err:     err,
+		Message: "writes would be unavailable while " + member + " restarts",
+		Remedy:  "bring back or add a voter; or allow the outage (--allow-outage) if your clients can wait",
+	}
+}
+
 // startableFleet returns a refusal if too few fleet members are up for any of them to restart.
-func (v *View) startableFleet(l Launch) error {
+func (v *View) startableFleet(launch Launch) error {
 	up := len(memberIDsWhere(v.Members, v.Healthy))
-	if v.unattended(l.By) && up < len(v.Members) {
+	if v.unattended(launch.By) && up < len(v.Members) {
 		return nil // the gates wait for the eviction, after which fewer may have to serve
 	}
-	if l.AllowOutage || up > v.MinAvailable || v.outageAfterMigration() {
+	if launch.AllowOutage || up > v.MinAvailable || v.outageAfterMigration() {
 		return nil
 	}
-	return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk,
-		Message: fmt.Sprintf("too few servers would be up while one restarts: %d of %d, but %d are required", up-1, len(v.Members), v.MinAvailable),
-		Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
+
+	return &api.Refusal{
+		Kind:   api.NotReady,
+		Reason: reasons.QuorumAtRisk,
+		Message: fmt.Sprintf("too few servers would be up while one restarts: %d of %d, but %d are required",
+			up-1, len(v.Members), v.MinAvailable),
+		Remedy: "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait",
+	}
 }
 
 // CheckExcludableInRun returns a refusal if the given members cannot be excluded from the run in progress.
 func (v *View) CheckExcludableInRun(excluded []string) error {
 	for _, id := range excluded {
-		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
-			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
-				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, describeState(t.State)),
-				Remedy: "wait until it is back or times out, " +
-					"or cancel the run; then retry without it"}
+		if turn := v.Run.Turn(id); turn != nil && v.Healthy(id) {
+			return &api.Refusal{
+				Kind:    api.Conflict,
+				Reason:  reasons.InItsTurn,
+				Member:  id,
+				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, describeState(turn.State)),
+				Remedy:  "wait until it is back or times out, or cancel the run; then retry without it",
+			}
 		}
 	}
 	return v.CheckExcludable(excluded)
@@ -295,7 +390,8 @@ func (v *View) ExcludeMembers(excluded []string, outage bool, by string) trackin
 	next := v.Draft()
 	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)
 	if len(excluded) > 0 {
-		next.Add(v.Now, excluded[0], "member.forgotten", strings.Join(excluded, " ")+" excluded"+By(by)+"; no longer waited for")
+		text := strings.Join(excluded, " ") + " excluded" + By(by) + "; no longer waited for"
+		next.Add(v.Now, excluded[0], "member.forgotten", text)
 	}
 	if outage {
 		next.Rules.AllowOutage = true
@@ -307,15 +403,27 @@ func (v *View) ExcludeMembers(excluded []string, outage bool, by string) trackin
 // CheckExcludable returns a refusal if a member in forget cannot be excluded, because it is reachable or unknown.
 func (v *View) CheckExcludable(forget []string) error {
 	for _, id := range forget {
-		m, found := v.MemberOf(id)
-		switch {
-		case found && v.isHealthy(m):
-			return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotGone, Member: id,
-				Message: id + " answers; only a member that is permanently removed, or cannot join a rollback, can be excluded",
-				Remedy:  "retry without excluding it"}
-		case !found && !slices.Contains(v.Plan.Members, id):
-			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember, Member: id,
-				Message: "there is no member " + id, Remedy: "the members are: " + nameMembers(memberIDs(v.Members))}
+		member, found := v.MemberOf(id)
+		if found && v.isHealthy(member) {
+			return &api.Refusal{
+				Kind:   api.Conflict,
+				Reason: reasons.NotGone,
+				Member: id,
+				Message: id + " answers; only a member that is permanently removed, " +
+					"or cannot join a rollback, can be excluded",
+				Remedy: "retry without excluding it",
+			}
+		}
+
+		// A member that has left the cluster can still be excluded if the plan lists it.
+		if !found && !slices.Contains(v.Plan.Members, id) {
+			return &api.Refusal{
+				Kind:    api.Invalid,
+				Reason:  reasons.NoSuchMember,
+				Member:  id,
+				Message: "there is no member " + id,
+				Remedy:  "the members are: " + nameMembers(memberIDs(v.Members)),
+			}
 		}
 	}
 	return nil

@@ -13,8 +13,10 @@ import (
 
 // PhaseOf returns the phase that refines the status of r, such as "paused" or "cancelling".
 func PhaseOf(r *tracking.Run) string {
+	cancelled := r.Wish == tracking.Cancel
+	workingOrFailed := r.Status == tracking.Working || r.Status == tracking.Failed
 	switch {
-	case r.Wish == tracking.Cancel && (r.Status == tracking.Working || r.Status == tracking.Failed), r.GoesBack():
+	case cancelled && workingOrFailed, r.GoesBack():
 		return "cancelling"
 	case r.Wish == tracking.Pause && r.Status == tracking.Working:
 		return "paused"
@@ -36,112 +38,224 @@ func Paused(r *tracking.Run) *api.StatusPaused {
 
 // StatusRun returns the section of the status that describes the run.
 func (v *View) StatusRun() *api.StatusRun {
-	r := v.Run
-	s := &api.StatusRun{
-		ID: r.ID, Kind: r.Kind, Plan: r.Plan, From: r.From, To: v.RunVersion(),
-		Archive: r.Archive.Digest, ArchiveSize: r.Archive.Size, SignedBy: append([]string{}, r.Archive.SignedBy...),
-		Unsigned: r.Archive.Unsigned, Expires: someTime(r.Archive.Expires), Overrides: append([]string{}, r.Overrides...), StartedBy: r.By,
-		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: NilIfEmpty(r.RetryOf),
-		RollbackOf: NilIfEmpty(r.RollbackOf), Note: r.Note(), RestoreData: r.Rules.RestoreData, Cut: r.CutWork(),
-		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
-		Reason: NilIfEmpty(r.Reason), FailedMember: NilIfEmpty(r.FailedMember), BackTo: NilIfEmpty(v.PossibleRollback().To),
-		NoRollback: RollbackBar(&r),
+	run := &v.Run
+	status := &api.StatusRun{
+		ID:         run.ID,
+		Kind:       run.Kind,
+		Plan:       run.Plan,
+		From:       run.From,
+		To:         v.RunVersion(),
+		RetryOf:    NilIfEmpty(run.RetryOf),
+		RollbackOf: NilIfEmpty(run.RollbackOf),
+
+		// The release.
+		Archive:     run.Archive.Digest,
+		ArchiveSize: run.Archive.Size,
+		SignedBy:    append([]string{}, run.Archive.SignedBy...),
+		Unsigned:    run.Archive.Unsigned,
+		Expires:     someTime(run.Archive.Expires),
+
+		// The request.
+		StartedBy:   run.By,
+		Note:        run.Note(),
+		Overrides:   append([]string{}, run.Overrides...),
+		Forgotten:   append([]string{}, run.Forgotten...),
+		AllowOutage: run.Rules.AllowOutage,
+		RestoreData: run.Rules.RestoreData,
+
+		// The progress.
+		StartedAt:    someTime(run.Started),
+		FinishedAt:   someTime(run.Ended),
+		Reason:       NilIfEmpty(run.Reason),
+		FailedMember: NilIfEmpty(run.FailedMember),
+		Cut:          run.CutWork(),
+		BackTo:       NilIfEmpty(v.PossibleRollback().To),
+		NoRollback:   RollbackBar(run),
 	}
 	if v.Committed() {
-		s.CommittedAt = someTime(r.Committed)
-		s.CommittedBy = r.CommittedBy
+		status.CommittedAt = someTime(run.Committed)
+		status.CommittedBy = run.CommittedBy
 	}
-	if r.GoesBack() {
-		s.GoesBack = &api.StatusBack{Run: r.Back.Run, To: r.Back.To, By: r.Back.By}
+	if run.GoesBack() {
+		status.GoesBack = &api.StatusBack{Run: run.Back.Run, To: run.Back.To, By: run.Back.By}
 	}
+
 	switch {
-	case r.Reason == reasons.Cancelled:
-		s.Result = NilIfEmpty("cancelled")
-	case finished(&r):
-		s.Result = NilIfEmpty("finished")
-	case r.Status == tracking.Failed, r.Reason != "":
-		s.Result, s.FailedCheck, s.Message = NilIfEmpty("failed"), NilIfEmpty(v.failedCheck(r.FailedMember)), r.LastState
-		s.FailedNextUpgrade = slices.Contains(v.Reports[r.FailedMember].FailedNextUpgrade, r.Archive.Version)
+	case run.Reason == reasons.Cancelled:
+		status.Result = NilIfEmpty("cancelled")
+	case finished(run):
+		status.Result = NilIfEmpty("finished")
+	case run.Status == tracking.Failed, run.Reason != "":
+		status.Result = NilIfEmpty("failed")
+		status.FailedCheck = NilIfEmpty(v.failedCheck(run.FailedMember))
+		status.Message = run.LastState
+		status.FailedNextUpgrade = slices.Contains(v.Reports[run.FailedMember].FailedNextUpgrade, run.Archive.Version)
 	}
-	return s
+	return status
 }
 
 // StatusMember returns the status of m: its version, health and progress in the run.
 func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
-	r := v.Run
-	rep := v.Reports[id]
-	s := api.StatusMember{
-		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
-		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
-		Previous: NilIfEmpty(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
-		OnTrial: v.OnTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone, ProgramPath: rep.ProgramPath,
+	status := v.memberCondition(m)
+
+	wait := v.waitOf(id)
+	if wait == nil {
+		wait = v.Run.Waiting
 	}
-	s.Turn, s.NotServing, s.NoWayBack = v.statusTurn(id), v.notServing(m), v.irreversible(id)
-	if v.Fleet && s.Behind == "" && s.Expected != "" && v.lacksTarget(id) { // it has not tried to catch up yet
-		s.Behind = rep.Checked.Text
+	if wait != nil && !m.Healthy && slices.Contains(wait.Because, id) {
+		status.Ill = someTime(wait.Since)
 	}
-	if UnderWay(&r) { // at other times reports are not written
-		s.Damaged = v.standing(id).Damaged
-		if n := crashesIn(v.Reports[id]); n > 0 {
-			s.Observation = &api.StatusBake{Version: v.runningVersion(id), Crashes: n}
-		}
+
+	// Show the most recent source of the member's progress.
+	turn := v.Run.Turn(id)
+	failure := v.failure(id)
+	result := v.TurnResult(id)
+	switch {
+	case turn != nil:
+		v.showActiveTurn(&status, turn)
+	case v.Run.Status == tracking.Failed && v.Run.FailedMember == id:
+		status.State = string(tracking.TurnFailed)
+		setMemberReason(&status, v.Run.Reason, v.Run.LastState)
+	case failure != nil:
+		status.State = string(tracking.TurnFailed)
+		setMemberReason(&status, failure.Reason, failure.Text)
+	case result != nil:
+		showTurnResult(&status, result)
+		return status // it waits for nothing any more
+	default:
+		v.showMemberWithoutTurn(&status, m)
 	}
-	if v.Fleet && s.Role == "voter" {
-		s.Role = "member"
-	}
-	if id == v.Self {
-		s.Version = v.Local.Version
-		s.Program = v.Local.Digest
-		s.Boot = v.Boot
-		s.Zone = v.Local.Zone
-	}
-	w := cmp.Or(v.waitOf(id), r.Waiting)
-	if w != nil && !m.Healthy && slices.Contains(w.Because, id) {
-		s.Ill = someTime(w.Since)
-	}
-	switch t, last := r.Turn(id), v.TurnResult(id); {
-	case t != nil:
-		s.State, s.Since, s.Attempt = string(t.State), someTime(t.Since), t.Attempt
-		s.Reason, s.Message = NilIfEmpty(t.Reason), NilIfEmpty(t.Text)
-		s.NewBoot = t.OldBoot != "" && s.Boot != t.OldBoot
-		s.Until, s.PutBackAt = someTime(v.turnDeadline(*t)), someTime(v.autoRollbackAt(*t))
-		if t.State == tracking.Accepted {
-			s.State = string(tracking.Rejoining)
-		}
-	case r.Status == tracking.Failed && r.FailedMember == id:
-		s.State, s.Reason, s.Message = string(tracking.TurnFailed), NilIfEmpty(r.Reason), NilIfEmpty(r.LastState)
-	case v.failure(id) != nil:
-		f := v.failure(id)
-		s.State, s.Reason, s.Message = string(tracking.TurnFailed), NilIfEmpty(f.Reason), NilIfEmpty(f.Text)
-	case last != nil:
-		s.State, s.Attempt, s.Reason, s.Message = string(last.State), last.Attempt, NilIfEmpty(last.Reason), NilIfEmpty(last.Text)
-		s.Took, s.Away, s.NewBoot = last.Took.Seconds(), last.Away.Seconds(), true
-		return s
-	case slices.Contains(r.Forgotten, id):
-		s.State, s.Reason, s.Message = string(tracking.Skipped), NilIfEmpty(reasons.Forgotten),
-			NilIfEmpty("declared permanently removed by an operator")
-		if m.Healthy {
-			s.Message = NilIfEmpty("excluded by an operator")
-		}
-	case v.atTarget(id, s.Program):
-		s.State = string(tracking.Skipped)
-	case v.Fleet && r.Status == tracking.Finished: // the member was skipped, or joined later
-		s.State = string(tracking.Skipped)
-	case rep.Lacks != nil && rep.Lacks.Run == r.ID:
-		s.Reason, s.Message = NilIfEmpty(rep.Lacks.Reason), NilIfEmpty(rep.Lacks.Text)
-	case v.FetchesByWave() && !s.Holds && (r.Status == tracking.Staging || r.Status == tracking.Staged):
-		s.Reason, s.Message = NilIfEmpty(v.pendingReason(m)), NilIfEmpty("fetches it during the upgrade")
-	case r.Status == tracking.Staged || r.Status == tracking.Working:
-		s.Reason = NilIfEmpty(v.pendingReason(m))
-	}
+
+	// A busy application replaces any other reason. Other waits only fill a gap.
 	if busy := v.busyWait(id); busy != nil {
-		s.Reason, s.Message, s.Until = NilIfEmpty(busy.Reason), NilIfEmpty(rep.Busy.Reason), someTime(busy.Until)
+		setMemberReason(&status, busy.Reason, v.Reports[id].Busy.Reason)
+		status.Until = someTime(busy.Until)
 	}
-	if w != nil && w.Member == id && s.Reason == nil {
-		s.Reason, s.Message = NilIfEmpty(w.Reason), NilIfEmpty(w.Message)
+	if wait != nil && wait.Member == id && status.Reason == nil {
+		setMemberReason(&status, wait.Reason, wait.Message)
 	}
-	return s
+	return status
+}
+
+// memberCondition returns the status of m with its version and health, and with the state "pending".
+func (v *View) memberCondition(m cluster.Member) api.StatusMember {
+	id := string(m.ID)
+	report := v.Reports[id]
+	status := api.StatusMember{
+		ID:          id,
+		URL:         m.Addr,
+		Role:        roleOf(m, len(v.Members)),
+		Zone:        report.Zone,
+		Healthy:     m.Healthy,
+		NotServing:  v.notServing(m),
+		State:       string(tracking.Pending),
+		Turn:        v.statusTurn(id),
+		Version:     report.Version,
+		Program:     report.Program,
+		ProgramPath: report.ProgramPath,
+		Boot:        report.Boot,
+		Previous:    NilIfEmpty(report.Previous),
+		Revoked:     report.Revoked,
+		Holds:       v.Holds(report),
+		Expected:    v.Drift(id),
+		Behind:      report.Presence.Behind,
+		OnTrial:     v.OnTrial(id) && v.Run.Turn(id) == nil,
+		NoWayBack:   v.irreversible(id),
+	}
+
+	// The local member's own knowledge is newer than its report.
+	if id == v.Self {
+		status.Version = v.Local.Version
+		status.Program = v.Local.Digest
+		status.Boot = v.Boot
+		status.Zone = v.Local.Zone
+	}
+
+	if v.Fleet {
+		if status.Role == "voter" {
+			status.Role = "member"
+		}
+		// A member that has not tried to catch up yet may have found the obstacle in its checks.
+		if status.Expected != "" && status.Behind == "" && v.lacksTarget(id) {
+			status.Behind = report.Checked.Text
+		}
+	}
+
+	// Reports are kept up to date only while a run is under way.
+	if UnderWay(&v.Run) {
+		status.Damaged = v.standing(id).Damaged
+		if crashes := crashesIn(report); crashes > 0 {
+			status.Observation = &api.StatusBake{Version: v.runningVersion(id), Crashes: crashes}
+		}
+	}
+	return status
+}
+
+// showActiveTurn adds a member's active turn to its status.
+func (v *View) showActiveTurn(status *api.StatusMember, turn *tracking.Turn) {
+	status.State = string(turn.State)
+	if turn.State == tracking.Accepted {
+		status.State = string(tracking.Rejoining)
+	}
+	setMemberReason(status, turn.Reason, turn.Text)
+
+	status.Since = someTime(turn.Since)
+	status.Attempt = turn.Attempt
+	status.NewBoot = turn.OldBoot != "" && status.Boot != turn.OldBoot
+	status.Until = someTime(v.turnDeadline(*turn))
+	status.PutBackAt = someTime(v.autoRollbackAt(*turn))
+}
+
+// showTurnResult adds the result of a member's ended turn to its status.
+func showTurnResult(status *api.StatusMember, result *tracking.LastWord) {
+	status.State = string(result.State)
+	setMemberReason(status, result.Reason, result.Text)
+
+	status.Attempt = result.Attempt
+	status.Took = result.Took.Seconds()
+	status.Away = result.Away.Seconds()
+	status.NewBoot = true
+}
+
+// showMemberWithoutTurn adds to the status of m why it has had no turn: it is skipped, or still pending.
+func (v *View) showMemberWithoutTurn(status *api.StatusMember, m cluster.Member) {
+	id := string(m.ID)
+	run := &v.Run
+
+	if slices.Contains(run.Forgotten, id) {
+		message := "declared permanently removed by an operator"
+		if m.Healthy {
+			message = "excluded by an operator"
+		}
+		status.State = string(tracking.Skipped)
+		setMemberReason(status, reasons.Forgotten, message)
+		return
+	}
+
+	// A fleet's run finishes without the members that it has skipped, or that joined later.
+	missedRun := v.Fleet && run.Status == tracking.Finished
+	if missedRun || v.atTarget(id, status.Program) {
+		status.State = string(tracking.Skipped)
+		return
+	}
+
+	lacks := v.Reports[id].Lacks
+	beforeStart := run.Status == tracking.Staging || run.Status == tracking.Staged
+	switch {
+	case lacks != nil && lacks.Run == run.ID:
+		setMemberReason(status, lacks.Reason, lacks.Text)
+	case beforeStart && v.FetchesByWave() && !status.Holds:
+		setMemberReason(status, v.pendingReason(m), "fetches it during the upgrade")
+	case run.Status == tracking.Staged || run.Status == tracking.Working:
+		status.Reason = NilIfEmpty(v.pendingReason(m))
+	}
+}
+
+// setMemberReason sets the reason code and the message of status. Either may be "".
+func setMemberReason(status *api.StatusMember, reason, message string) {
+	status.Reason = NilIfEmpty(reason)
+	status.Message = NilIfEmpty(message)
 }
 
 // atTarget reports whether member id, whose binary has the given digest, needed no turn because it already ran the
@@ -150,8 +264,9 @@ func (v *View) atTarget(id, digest string) bool {
 	if v.Run.Phase == PhaseUntouched {
 		return true // such a rollback runs no checks
 	}
-	c := v.checkResult(id)
-	if c == nil || c.Target == "" || c.Target != digest {
+
+	check := v.checkResult(id)
+	if check == nil || check.Target == "" || check.Target != digest {
 		return false
 	}
 	return v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed
@@ -159,27 +274,36 @@ func (v *View) atTarget(id, digest string) bool {
 
 // Waiting returns what the run is waiting for, with the earliest deadline that applies, or nil if it is not waiting.
 func (v *View) Waiting() *tracking.Waiting {
-	w := cmp.Or(v.halted(), v.Run.WaitsFor())
-	if w == nil {
+	wait := v.halted()
+	if wait == nil {
+		wait = v.Run.WaitsFor()
+	}
+	if wait == nil {
 		return nil
 	}
-	t := v.Run.Turn(w.Member)
-	if t == nil {
-		return w
+	turn := v.Run.Turn(wait.Member)
+	if turn == nil {
+		return wait
 	}
-	shown := *w
-	if left, ok := v.lostMemberTimeLeft(*t); ok {
+
+	// The turn may end before the recorded deadline. The record must not change, so a copy shows that.
+	shown := *wait
+	if left, ok := v.lostMemberTimeLeft(*turn); ok {
 		shown.Until = v.Now.Add(left)
-		shown.Owner = "when the rollback stops waiting for " + t.Member
+		shown.Owner = "when the rollback stops waiting for " + turn.Member
 		return &shown
 	}
-	back := v.autoRollbackAt(*t)
-	if back.IsZero() || !w.Until.IsZero() && !back.Before(w.Until) {
-		return w
+
+	rollbackAt := v.autoRollbackAt(*turn)
+	if rollbackAt.IsZero() {
+		return wait
 	}
-	shown.Until = back
-	shown.Owner = rollbackDeadlineText(t.From)
-	return &shown
+	if wait.Until.IsZero() || rollbackAt.Before(wait.Until) {
+		shown.Until = rollbackAt
+		shown.Owner = rollbackDeadlineText(turn.From)
+		return &shown
+	}
+	return wait
 }
 
 // rollbackDeadlineText describes what happens at the deadline of a trial. from is the previous version, or "" if that
@@ -188,64 +312,74 @@ func rollbackDeadlineText(from string) string {
 	return "when " + cmp.Or(from, "the previous version") + " is restored, unless the new version is healthy"
 }
 
-// autoRollbackAt returns when the member of t rolls back automatically unless its new binary is healthy. It returns the
-// zero time if the deadline is unknown or has passed, or no rollback is possible.
-func (v *View) autoRollbackAt(t tracking.Turn) time.Time {
-	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Standalone() // no other member can report the restart
-	if !leaves && !isRestarting(t) || v.stopping(t) {
+// autoRollbackAt returns when the member of turn rolls back automatically unless its new binary is healthy. It returns
+// the zero time if the deadline is unknown or has passed, or no rollback is possible.
+func (v *View) autoRollbackAt(turn tracking.Turn) time.Time {
+	// A standalone server counts as restarting from its request on, since no other member can report the restart.
+	restartsAlone := turn.State == tracking.Prepared && turn.Asked != "" && v.Standalone()
+	restarting := restartsAlone || isRestarting(turn)
+	if !restarting || v.stopping(turn) {
 		return time.Time{}
 	}
-	rollbackForbidden := v.tooOld(t.From) || v.irreversible(t.Member) && v.runningVersion(t.Member) != t.From
-	if rollbackForbidden {
+
+	migrated := v.irreversible(turn.Member) && v.runningVersion(turn.Member) != turn.From
+	if migrated || v.tooOld(turn.From) {
+		return time.Time{} // a rollback is forbidden
+	}
+
+	deadline := v.trialDeadline(turn)
+	if !deadline.After(v.Now) {
 		return time.Time{}
 	}
-	if at := v.trialDeadline(t); at.After(v.Now) {
-		return at
-	}
-	return time.Time{}
+	return deadline
 }
 
-// turnDeadline returns the next deadline of t for the status: its timeout, or the automatic rollback if that comes
+// turnDeadline returns the next deadline of turn for the status: its timeout, or the automatic rollback if that comes
 // first.
-func (v *View) turnDeadline(t tracking.Turn) time.Time {
-	if left, ok := v.lostMemberTimeLeft(t); ok {
+func (v *View) turnDeadline(turn tracking.Turn) time.Time {
+	if left, ok := v.lostMemberTimeLeft(turn); ok {
 		return v.Now.Add(left)
 	}
-	end := v.turnEnds(t)
-	if back := v.autoRollbackAt(t); !back.IsZero() && back.Before(end) {
-		return back
+
+	timeoutAt := v.turnEnds(turn)
+	rollbackAt := v.autoRollbackAt(turn)
+	if !rollbackAt.IsZero() && rollbackAt.Before(timeoutAt) {
+		return rollbackAt
 	}
-	return end
+	return timeoutAt
 }
 
-// turnEnds returns when the turn t times out. Only the coordinator, which runs the timer, knows exactly. Other members
-// compute it from the start of the turn, bounded by the recorded budget. That is off by about a minute at most if the
-// record was unreachable for a while.
-func (v *View) turnEnds(t tracking.Turn) time.Time {
-	late := v.Now.Add(t.Budget)
-	if v.Leads() || t.Began.IsZero() {
-		return late.Add(-v.Local.Spent[t.Member])
+// turnEnds returns when turn times out. Only the coordinator, which runs the timer, knows exactly.
+func (v *View) turnEnds(turn tracking.Turn) time.Time {
+	latest := v.Now.Add(turn.Budget)
+	if v.Leads() || turn.Began.IsZero() {
+		return latest.Add(-v.Local.Spent[turn.Member])
 	}
-	due := t.Began.Add(v.Plan.Rules.MemberTimeout)
-	if due.After(late) {
-		return late
+
+	// Other members compute it from the start of the turn, bounded by the recorded budget. That is off by about a
+	// minute at most if the record was unreachable for a while.
+	estimate := turn.Began.Add(v.Plan.Rules.MemberTimeout)
+	earliest := latest.Add(-budgetRewrite - time.Second)
+	if estimate.After(latest) {
+		return latest
 	}
-	if early := late.Add(-budgetRewrite - time.Second); due.Before(early) {
-		return early
+	if estimate.Before(earliest) {
+		return earliest
 	}
-	return due
+	return estimate
 }
 
 // pendingReason returns the reason code for why m has no turn yet, or "" if there is no particular reason.
 func (v *View) pendingReason(m cluster.Member) (reason string) {
-	switch r := v.Run; {
-	case r.Wish == tracking.Cancel:
+	working := v.Run.Status == tracking.Working
+	switch {
+	case v.Run.Wish == tracking.Cancel:
 		return reasons.CancelPending
 	case m.Leader && !v.Standalone():
 		return reasons.LeaderGoesLast
-	case r.Status == tracking.Working && r.Wish == tracking.Pause:
+	case working && v.Run.Wish == tracking.Pause:
 		return reasons.Paused
-	case r.Status == tracking.Working && len(r.Turns) > 0:
+	case working && len(v.Run.Turns) > 0:
 		return reasons.OtherInFlight
 	}
 	return ""
@@ -262,10 +396,10 @@ func describeState(state tracking.State) string {
 	return string(state)
 }
 
-// roleOf returns the role of m for the status. of is the number of members in the cluster.
-func roleOf(m cluster.Member, of int) string {
+// roleOf returns the role of m for the status.
+func roleOf(m cluster.Member, clusterSize int) string {
 	switch {
-	case of == 1:
+	case clusterSize == 1:
 		return "single"
 	case m.Leader:
 		return "leader"
@@ -278,39 +412,54 @@ func roleOf(m cluster.Member, of int) string {
 // Actions returns the commands that an operator can use in the state of r. kept means that a commit would delete a
 // binary, and moves that a new rollback would change a member.
 func Actions(r *tracking.Run, kept, moves bool) []string {
-	if r.Wish == tracking.Cancel && r.Status != tracking.None || r.GoesBack() {
-		return []string{}
+	actions := []string{}
+	cancelling := r.Wish == tracking.Cancel && r.Status != tracking.None
+	if cancelling || r.GoesBack() {
+		return actions
 	}
-	back := r.Kind == tracking.KindRollback
-	all := []string{}
-	add := func(ok bool, verbs ...string) {
-		if ok {
-			all = append(all, verbs...)
-		}
+
+	paused := r.Wish == tracking.Pause
+	if r.Fleet.Halted != "" && !paused {
+		actions = append(actions, "resume")
 	}
-	add(r.Fleet.Halted != "" && r.Wish != tracking.Pause, "resume")
+
+	// The command that moves the run on comes first.
+	var mayRollBack, mayCommit bool
 	switch r.Status {
 	case tracking.None:
-		add(true, "stage")
-		add(moves, "rollback")
-		add(kept, "commit")
-		return all
+		actions = append(actions, "stage")
+		mayRollBack = moves
+		mayCommit = kept
 	case tracking.Staged:
-		add(true, "start")
-		add(moves, "rollback")
+		actions = append(actions, "start")
+		mayRollBack = moves
 	case tracking.Working:
-		add(r.Wish == tracking.Pause, "resume")
-		add(r.Wish != tracking.Pause, "pause")
+		if paused {
+			actions = append(actions, "resume")
+		} else {
+			actions = append(actions, "pause")
+		}
 	case tracking.Failed:
-		add(r.Reason != reasons.RecordRestored, "retry")
-		add(moves, "rollback")
+		if r.Reason != reasons.RecordRestored {
+			actions = append(actions, "retry")
+		}
+		mayRollBack = moves
 	case tracking.Finished:
-		asBefore := back && !r.Ended.IsZero() && noTurnGranted(r) // the rollback had nothing left to undo
-		add(moves, "rollback")
-		add(kept && !asBefore, "commit")
+		undidNothing := r.Kind == tracking.KindRollback && !r.Ended.IsZero() && noTurnGranted(r)
+		mayRollBack = moves
+		mayCommit = kept && !undidNothing
 	}
-	add(true, "unstage")
-	return all
+
+	if mayRollBack {
+		actions = append(actions, "rollback")
+	}
+	if mayCommit {
+		actions = append(actions, "commit")
+	}
+	if r.Status != tracking.None {
+		actions = append(actions, "unstage")
+	}
+	return actions
 }
 
 // NilIfEmpty returns a pointer to s, or nil if s is empty.
@@ -333,6 +482,7 @@ func someTime(t time.Time) *time.Time {
 // in a process that the turn does not know. The coordinator then waits briefly for the member to report the cause, such
 // as a local rollback.
 func (v *View) RestartedWithWrongBinary(t tracking.Turn, r tracking.Report) bool {
-	left := t.State == tracking.Restarting || t.State == tracking.Rejoining || t.State == tracking.TurnFailed
-	return left && r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot && r.Program != t.Digest
+	mayHaveRestarted := isRestarting(t) || t.State == tracking.TurnFailed
+	unknownProcess := r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot
+	return mayHaveRestarted && unknownProcess && r.Program != t.Digest
 }

@@ -78,21 +78,22 @@ func (v *View) Draft() tracking.Run {
 // TurnStep returns the step that moves the turn of member to state, and adds text to the transcript. If edit is not
 // nil, it makes further changes to the turn.
 func (v *View) TurnStep(member string, state tracking.State, text string, edit func(*tracking.Turn)) Step {
-	r := v.Draft()
-	t := r.Turn(member)
-	t.State = state
-	t.Since = v.Now
-	t.Text = text
-	t.Reason = ""
-	t.Waiting = nil
+	run := v.Draft()
+	turn := run.Turn(member)
+	turn.State = state
+	turn.Since = v.Now
+	turn.Text = text
+	turn.Reason = ""
+	turn.Waiting = nil
 	if edit != nil {
-		edit(t)
+		edit(turn)
 	}
-	r.LastMember = member
-	r.LastAddr = t.Addr
-	r.LastState = text
-	r.Add(v.Now, member, "member."+string(state), text)
-	return writeRun(r)
+
+	run.LastMember = member
+	run.LastAddr = turn.Addr
+	run.LastState = text
+	run.Add(v.Now, member, "member."+string(state), text)
+	return writeRun(run)
 }
 
 // dropTurn returns the step that removes the turn of member, and adds a transcript line of type typ.
@@ -110,36 +111,43 @@ func (v *View) FailTurn(t tracking.Turn, reason, text string) Step {
 }
 
 // FailRun returns the step that ends the run as failed or cancelled, with a summary of the members' versions and advice
-// for the operator. r is a draft of the run, and member is the member at fault, if any.
+// for the operator. run is a draft, and member is the member at fault, if any.
 //
 // If a cancelled run fails for another reason, the record keeps that reason, because it shows whether a member may
 // still restart.
-func (v *View) FailRun(r tracking.Run, member, reason, text string) Step {
-	next := v.remedyFor(member, reason)
+func (v *View) FailRun(run tracking.Run, member, reason, text string) Step {
+	remedy := v.remedyFor(member, reason)
+	if run.Wish == tracking.Cancel && reason != reasons.Cancelled {
+		text = "cancelled" + By(run.CancelledBy) + "; " + text
+		remedy = "" // the archive is removed at once
+	}
+
+	// Collect the rest of the message while the draft still has its turns. This also records the other failures in
+	// the draft, and queues a rollback if the release has failed as the leader.
 	trials := v.stillOnTrial()
-	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // no advice: the archive is removed at once
-		text = "cancelled" + By(r.CancelledBy) + "; " + text
-		next = ""
+	otherFailures := v.noteOtherFailures(&run, member)
+	leaderRollback := v.undoFailedLeader(&run)
+
+	run.Status = tracking.Failed
+	run.Phase = ""
+	run.Reason = reason
+	run.FailedMember = member
+	run.Ended = v.Now
+	run.Turns = nil
+	run.Waiting = nil
+	run.Wave.Next = nil
+	run.LastState = text
+
+	summary := fmt.Sprintf("%s%s%s%s. Now: %s.", text, otherFailures, leaderRollback, trials, v.describeVersions())
+	if run.Wish != tracking.Cancel && reason != reasons.Cancelled {
+		summary = "failed: " + summary
 	}
-	others := v.noteOtherFailures(&r, member) + v.undoFailedLeader(&r)
-	r.Status = tracking.Failed
-	r.Phase = ""
-	r.Reason = reason
-	r.FailedMember = member
-	r.Ended = v.Now
-	r.Turns = nil
-	r.Waiting = nil
-	r.Wave.Next = nil
-	r.FinalState = fmt.Sprintf("%s%s%s. Now: %s.", text, others, trials, v.describeVersions())
-	if r.Wish != tracking.Cancel && reason != reasons.Cancelled {
-		r.FinalState = "failed: " + r.FinalState
+	if remedy != "" {
+		summary += " Next: " + remedy + "."
 	}
-	if next != "" {
-		r.FinalState += " Next: " + next + "."
-	}
-	r.LastState = text
-	r.Add(v.Now, member, "run.failed", r.FinalState)
-	return writeRun(r)
+	run.FinalState = summary
+	run.Add(v.Now, member, "run.failed", summary)
+	return writeRun(run)
 }
 
 // Changes reports whether r differs from v.Run in a way that can affect a decision. It ignores the transcript, and the
@@ -158,9 +166,11 @@ func essentials(r tracking.Run) tracking.Run {
 	r.LastMember = ""
 	r.LastAddr = ""
 	r.LastState = ""
+	r.Fleet.Trail = nil
+
+	// Rebuild the turns, because the caller's run shares them.
 	turns := r.Turns
 	r.Turns = nil
-	r.Fleet.Trail = nil
 	for _, t := range turns {
 		t.Since = time.Time{}
 		t.Text = ""

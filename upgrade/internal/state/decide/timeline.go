@@ -13,57 +13,84 @@ const maxTimed = 1000
 
 // statusTurn returns the times of a member's turn in this run; nil if it has had none, or they are not known.
 func (v *View) statusTurn(id string) *api.StatusTurn {
-	if t := v.Run.Turn(id); t != nil {
-		s := &api.StatusTurn{Began: t.Began, Left: t.Left, Back: t.Back}
-		switch t.State {
-		case tracking.Restarting:
-			s.Left = cmp.Or(t.Left, t.Since)
-			s.Back = time.Time{}
-		case tracking.TurnFailed:
-			if logged := v.loggedTurn(id); logged != nil {
-				return logged
-			}
-			s.Ended = t.Since
-		}
-		return s
+	if turn := v.Run.Turn(id); turn != nil {
+		return v.activeTurnTimes(turn)
 	}
 	if len(v.Members) > maxTimed {
 		return nil
 	}
-	if w := v.TurnResult(id); w != nil && !w.Began.IsZero() {
-		return &api.StatusTurn{Began: w.Began, Left: w.Left, Back: w.Back, Ended: w.Began.Add(w.Took)}
+
+	result := v.TurnResult(id)
+	if result == nil || result.Began.IsZero() {
+		return v.loggedTurn(id)
 	}
-	return v.loggedTurn(id)
+	return &api.StatusTurn{
+		Began: result.Began,
+		Left:  result.Left,
+		Back:  result.Back,
+		Ended: result.Began.Add(result.Took),
+	}
+}
+
+// activeTurnTimes returns the times of a turn that is still in the run.
+func (v *View) activeTurnTimes(turn *tracking.Turn) *api.StatusTurn {
+	times := &api.StatusTurn{Began: turn.Began, Left: turn.Left, Back: turn.Back}
+	switch turn.State {
+	case tracking.Restarting:
+		times.Left = cmp.Or(turn.Left, turn.Since)
+		times.Back = time.Time{}
+	case tracking.TurnFailed:
+		if logged := v.loggedTurn(turn.Member); logged != nil {
+			return logged
+		}
+		times.Ended = turn.Since
+	}
+	return times
 }
 
 // loggedTurn reconstructs the times of a member's ended turn from the transcript, or returns nil if the grant is no
 // longer there. Failed turns and older library versions leave no times in the report.
-func (v *View) loggedTurn(id string) (s *api.StatusTurn) {
-	for _, l := range v.Run.Log {
-		switch {
-		case l.Member != id:
-		case l.Type == "member.granted":
-			s = &api.StatusTurn{Began: l.At, Ended: l.At}
-		case s == nil:
-		case l.Type == "member.restarting":
-			s.Left = l.At
-			s.Ended = l.At
-		case l.Type == "member.rejoining" && s.Back.IsZero():
-			if s.Left.IsZero() { // a standalone server logs no permission
-				s.Left = s.Ended
+func (v *View) loggedTurn(id string) *api.StatusTurn {
+	var times *api.StatusTurn
+	for _, line := range v.Run.Log {
+		if line.Member != id {
+			continue
+		}
+		if line.Type == "member.granted" {
+			times = &api.StatusTurn{Began: line.At, Ended: line.At}
+			continue
+		}
+		if times == nil {
+			continue
+		}
+
+		// Ended follows the last line that shows progress.
+		switch line.Type {
+		case "member.restarting":
+			times.Left = line.At
+			times.Ended = line.At
+		case "member.rejoining":
+			if times.Back.IsZero() { // only the first return counts
+				times.Back = line.At
+				if times.Left.IsZero() {
+					times.Left = times.Ended // a standalone server logs no permission
+				}
 			}
-			s.Back = l.At
-			s.Ended = l.At
-		case l.Type == "member.discarded", l.Type == LineBusy:
-			s = nil
-		case l.Type != "member.data" && l.Type != "member.note" && l.Type != LineWarning && l.Type != LineCut:
-			s.Ended = l.At
+			times.Ended = line.At
+		case "member.discarded", LineBusy:
+			times = nil // the member has released its turn
+		case "member.data", "member.note", LineWarning, LineCut:
+			// These lines are only remarks.
+		default:
+			times.Ended = line.At
 		}
 	}
-	if s != nil && v.Run.FailedMember == id && v.Run.Ended.After(s.Ended) {
-		s.Ended = v.Run.Ended
+
+	// A turn that has failed the run lasted until the run ended.
+	if times != nil && v.Run.FailedMember == id && v.Run.Ended.After(times.Ended) {
+		times.Ended = v.Run.Ended
 	}
-	return s
+	return times
 }
 
 // TimeLeft estimates the remaining duration of the run, excluding pauses and waits. It returns 0 if the run is not in
@@ -72,23 +99,29 @@ func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 	if v.Run.Status != tracking.Working || v.Run.Wish == tracking.Cancel {
 		return 0
 	}
-	turn := v.turnTime(v.Run.Rules)
-	var left, spent, analyzed time.Duration
+
+	// Count the remaining turns in full.
+	perTurn := v.turnTime(v.Run.Rules)
+	var left time.Duration
 	if waves != nil {
 		left = waves.Left
 	} else {
-		left = turn * time.Duration(len(v.due()))
+		left = perTurn * time.Duration(len(v.due()))
 	}
-	if v.leaderTrialAhead() { // a lower bound: like a canary's trial, it takes longer under traffic
-		left += v.Run.Rules.MinHealthy
+	if v.leaderTrialAhead() {
+		left += v.Run.Rules.MinHealthy // a lower bound: like a canary's trial, it takes longer under traffic
 	}
-	for _, t := range v.Run.Turns {
-		if t.State != tracking.Accepted && t.State != tracking.TurnFailed {
-			spent = max(spent, min(turn, v.Now.Sub(t.Began)))
+
+	// Correct that for the active turns: part of their time is spent, and canary analysis may outlast the rest.
+	var spent, analysisLeft time.Duration
+	for _, turn := range v.Run.Turns {
+		if turn.State != tracking.Accepted && turn.State != tracking.TurnFailed {
+			spent = max(spent, min(perTurn, v.Now.Sub(turn.Began)))
 		}
-		if t.State == tracking.Rejoining && v.hasRejoinReport(t) {
-			analyzed = max(analyzed, v.Reports[t.Member].Rejoin.AnalyzedUntil.Sub(v.Now))
+		if turn.State == tracking.Rejoining && v.hasRejoinReport(turn) {
+			analysisLeft = max(analysisLeft, v.Reports[turn.Member].Rejoin.AnalyzedUntil.Sub(v.Now))
 		}
 	}
-	return max(0, left-spent) + max(0, analyzed-(turn-spent))
+	overrun := max(0, analysisLeft-(perTurn-spent))
+	return max(0, left-spent) + overrun
 }

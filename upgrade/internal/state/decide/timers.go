@@ -15,9 +15,15 @@ import (
 //
 // The zero value is ready. Timers are not safe for concurrent use.
 type Timers struct {
-	spent, healthy, requests, inState, waits, wrongBinary, absent stopwatches // see LocalTimers
-
-	led stopwatches // has one entry
+	// See LocalTimers for the meaning of each.
+	spent       stopwatches // Spent
+	inState     stopwatches // InStateFor
+	requests    stopwatches // RequestedFor
+	healthy     stopwatches // HealthyFor
+	wrongBinary stopwatches // WrongBinaryFor
+	absent      stopwatches // AbsentFor
+	waits       stopwatches // WaitedFor
+	led         stopwatches // CoordinatedFor, under the key ""
 
 	fewest   int    // lowest number of unchecked members so far, in a run that fetches by wave
 	fewestOf string // ID of that run
@@ -33,25 +39,37 @@ func (t *Timers) Interrupt() { t.interrupted = true }
 // Observe updates the timers from v, which was read at now, and sets the durations of v.Local.
 func (t *Timers) Observe(now time.Time, v *View) {
 	if t.interrupted {
-		outage := now.Sub(t.lastRead)
-		t.spent.skip(outage)
-		t.waits.skip(outage)
-		t.led.skip(outage)
-		if v.Fleet { // a fleet skips members based on these timers
-			t.inState.skip(outage)
-			t.absent.skip(outage)
-		}
-		clear(t.healthy) // health was not observed meanwhile
+		t.skipOutage(now.Sub(t.lastRead), v)
 	}
 	t.lastRead = now
 	t.interrupted = false
+
 	t.observeTurns(now, v)
 	t.observeWaits(now, v)
 	t.observeAbsent(now, v)
-	l := &v.Local
-	l.Spent, l.HealthyFor, l.WrongBinaryFor = t.spent.read(now), t.healthy.read(now), t.wrongBinary.read(now)
-	l.RequestedFor, l.InStateFor, l.WaitedFor = t.requests.read(now), t.inState.read(now), t.waits.read(now)
-	l.CoordinatedFor, l.AbsentFor = t.led.read(now)[""], t.absent.read(now)
+
+	v.Local.LocalTimers = LocalTimers{
+		Spent:          t.spent.read(now),
+		InStateFor:     t.inState.read(now),
+		RequestedFor:   t.requests.read(now),
+		HealthyFor:     t.healthy.read(now),
+		WrongBinaryFor: t.wrongBinary.read(now),
+		AbsentFor:      t.absent.read(now),
+		WaitedFor:      t.waits.read(now),
+		CoordinatedFor: t.led.read(now)[""],
+	}
+}
+
+// skipOutage keeps a time in which the record was not observed from counting toward the timeouts.
+func (t *Timers) skipOutage(outage time.Duration, v *View) {
+	t.spent.skip(outage)
+	t.waits.skip(outage)
+	t.led.skip(outage)
+	if v.Fleet { // a fleet skips members based on these timers
+		t.inState.skip(outage)
+		t.absent.skip(outage)
+	}
+	clear(t.healthy) // health was not observed meanwhile
 }
 
 // observeAbsent times the missed heartbeats of fleet members that are catching up or restarting.
@@ -63,6 +81,7 @@ func (t *Timers) observeAbsent(now time.Time, v *View) {
 		}
 	}
 	absent = slices.DeleteFunc(absent, v.Healthy)
+
 	for _, id := range absent {
 		t.absent.track(now, id, id)
 	}
@@ -73,26 +92,34 @@ func (t *Timers) observeAbsent(now time.Time, v *View) {
 func (t *Timers) observeTurns(now time.Time, v *View) {
 	for _, turn := range v.Run.Turns {
 		id := turn.Member
-		report := v.Reports[turn.Member]
+		report := v.Reports[id]
+
+		// Each stopwatch restarts when one of the given values changes.
 		t.spent.track(now, id, fmt.Sprint(v.Run.ID, turn.Attempt, turn.Budget, turn.LeaderTrial != 0))
 		t.requests.track(now, id, turn.Asked)
 		t.inState.track(now, id, fmt.Sprint(v.Run.ID, turn.State, turn.Since.UnixNano()))
+
 		if v.RestartedWithWrongBinary(turn, report) {
 			t.wrongBinary.track(now, id, report.Boot)
 		} else {
 			delete(t.wrongBinary, id)
 		}
-		if turn.State == tracking.Rejoining && v.Healthy(id) && v.hasRejoinReport(turn) && report.Rejoin.Trouble == "" {
+
+		rejoined := turn.State == tracking.Rejoining && v.Healthy(id) && v.hasRejoinReport(turn)
+		if rejoined && report.Rejoin.Trouble == "" {
 			t.healthy.track(now, id, report.Rejoin.Boot)
 		} else {
 			delete(t.healthy, id)
 		}
 	}
+
 	for id := range t.spent {
 		if v.Run.Turn(id) == nil {
-			for _, s := range []stopwatches{t.spent, t.healthy, t.wrongBinary, t.requests, t.inState} {
-				delete(s, id)
-			}
+			delete(t.spent, id)
+			delete(t.requests, id)
+			delete(t.inState, id)
+			delete(t.wrongBinary, id)
+			delete(t.healthy, id)
 		}
 	}
 }
@@ -100,25 +127,33 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 // observeWaits updates the coordinator's timers for staging, gates and outstanding checks. A pause resets them. The key
 // "" times the run's own wait, and each member ID the wait for that member's checks.
 func (t *Timers) observeWaits(now time.Time, v *View) {
+	// A fleet's staging makes progress whenever the number of members with the release changes.
 	if v.Fleet && v.Leads() && v.Run.Status == tracking.Staging {
 		_, holding := v.countHolders()
 		t.waits.track(now, "", fmt.Sprint(v.Run.ID, holding))
 		return
 	}
-	if !v.Leads() || v.Run.Status != tracking.Working || v.Run.Fleet.Halted != "" || v.Run.Wish == tracking.Pause {
+
+	coordinates := v.Leads() && v.Run.Status == tracking.Working
+	suspended := v.Run.Fleet.Halted != "" || v.Run.Wish == tracking.Pause
+	if !coordinates || suspended {
 		clear(t.waits)
 		clear(t.led)
 		return
 	}
 	t.led.track(now, "", v.Run.ID)
-	if w := v.Run.Waiting; w != nil {
-		t.waits.track(now, "", fmt.Sprint(v.Run.ID, w.Gate, w.Since.UnixNano()))
+
+	// Time the run's own wait.
+	if wait := v.Run.Waiting; wait != nil {
+		t.waits.track(now, "", fmt.Sprint(v.Run.ID, wait.Gate, wait.Since.UnixNano()))
 	} else {
 		delete(t.waits, "")
 	}
+
+	// Time the outstanding checks of the current members.
 	maps.DeleteFunc(t.waits, func(id string, _ stopwatch) bool {
-		_, member := v.MemberOf(id)
-		return !member && id != ""
+		_, isMember := v.MemberOf(id)
+		return !isMember && id != ""
 	})
 	if v.FetchesByWave() {
 		t.observeFetches(now, v)
@@ -149,14 +184,14 @@ func (s *stopwatches) track(now time.Time, id, value string) {
 	if *s == nil {
 		*s = stopwatches{}
 	}
-	(*s)[id] = stopwatch{value, now}
+	(*s)[id] = stopwatch{value: value, since: now}
 }
 
 // skip subtracts d from the elapsed time of every stopwatch. This keeps an outage of the record from counting toward
 // timeouts.
 func (s stopwatches) skip(d time.Duration) {
 	for id, w := range s {
-		s[id] = stopwatch{w.value, w.since.Add(d)}
+		s[id] = stopwatch{value: w.value, since: w.since.Add(d)}
 	}
 }
 

@@ -6,15 +6,19 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// trialDeadline returns the time by which the new binary of t must be healthy. It prefers the deadline that the new
-// process reports to the limit that the old one recorded, and returns the zero time if there is neither.
-func (v *View) trialDeadline(t tracking.Turn) time.Time {
-	e := v.Reports[t.Member].Rejoin
-	switch {
-	case e != nil && e.Run == v.Run.ID && t.NewBoot != "" && e.Boot == t.NewBoot && !e.PutBackAt.IsZero():
-		return e.PutBackAt
-	case t.Confirm == 0:
+// trialDeadline returns the time by which the new binary of turn must be healthy, or the zero time if that is unknown.
+func (v *View) trialDeadline(turn tracking.Turn) time.Time {
+	// Prefer the deadline that the new process reports.
+	if health := v.Reports[turn.Member].Rejoin; health != nil {
+		fromNewProcess := health.Run == v.Run.ID && turn.NewBoot != "" && health.Boot == turn.NewBoot
+		if fromNewProcess && !health.PutBackAt.IsZero() {
+			return health.PutBackAt
+		}
+	}
+
+	// Otherwise use the limit that the old process recorded.
+	if turn.Confirm == 0 {
 		return time.Time{}
 	}
-	return t.Since.Add(t.Confirm)
+	return turn.Since.Add(turn.Confirm)
 }

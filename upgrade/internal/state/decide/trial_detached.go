@@ -37,9 +37,17 @@ type Trial struct {
 // progress, or was removed from the cluster. A member whose new binary is still on trial must then decide the trial on
 // its own.
 func (v *View) LostTurn() bool {
-	_, member := v.MemberOf(v.Self)
-	t := v.Run.Turn(v.Self)
-	return v.Run.Status != tracking.Working || t == nil || t.State == tracking.TurnFailed && v.InWaves() || !member && len(v.Members) > 0
+	turn := v.Run.Turn(v.Self)
+	if v.Run.Status != tracking.Working || turn == nil {
+		return true
+	}
+	if turn.State == tracking.TurnFailed && v.InWaves() {
+		return true // the run may continue without this member
+	}
+
+	// An empty membership is not evidence of a removal.
+	_, isMember := v.MemberOf(v.Self)
+	return !isMember && len(v.Members) > 0
 }
 
 // Verdict returns the step that ends a trial which no coordinator judges any more, or the zero Step if it continues. A
@@ -67,44 +75,52 @@ func (v *View) TrialBoot() string {
 // Withholds reports whether the local member, if on trial, must not report that it has passed its checks for run. The
 // report would let the coordinator grant a turn while this member may still roll back.
 func (v *View) Withholds(run string) bool {
-	return run == v.Run.ID && v.Run.Status == tracking.Working && v.Run.Wish != tracking.Cancel && v.Run.Turn(v.Self) == nil
+	grantsTurns := v.Run.Status == tracking.Working && v.Run.Wish != tracking.Cancel
+	return run == v.Run.ID && grantsTurns && v.Run.Turn(v.Self) == nil
 }
 
 // withholdCheck returns the step of a member that is still on trial from an earlier run, in place of reporting its
 // checks. It makes the new run wait, unless that run is a rollback that replaces the binary on trial.
-func (v *View) withholdCheck(t Trial) Step {
+func (v *View) withholdCheck(trial Trial) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{}
 	}
+
 	// A rollback ends the trial once the checks show that it replaces this binary.
-	if c := t.Checked; v.Run.Kind == tracking.KindRollback {
+	if v.Run.Kind == tracking.KindRollback {
 		switch {
-		case c == nil:
+		case trial.Checked == nil:
 			return Step{Do: ActCheck}
-		case c.Text != "": // the run fails, and the trial goes on
+		case trial.Checked.Text != "": // the run fails, and the trial goes on
 			return Step{Do: ActReport}
-		case c.Target != v.Local.Digest:
+		case trial.Checked.Target != v.Local.Digest:
 			return Step{Do: ActEndTrial}
 		}
 	}
-	// Record the wait here, because an older coordinator would not. Do not replace another reason, whose author would
-	// only write it again.
-	if v.Run.Waiting != nil || v.Fleet { // a fleet continues without this member
-		return Step{}
+
+	if v.Fleet {
+		return Step{} // a fleet continues without this member
 	}
-	w := trialWait(v.Self, v.Local.Version)
-	if !t.RollbackAt.IsZero() {
-		w.Until, w.Owner = t.RollbackAt, rollbackDeadlineText("")
+	if v.Run.Waiting != nil {
+		return Step{} // do not replace another reason, whose author would only write it again
 	}
-	return v.recordWait(w)
+
+	// Record the wait here, because an older coordinator would not.
+	wait := trialWait(v.Self, v.Local.Version)
+	if !trial.RollbackAt.IsZero() {
+		wait.Until = trial.RollbackAt
+		wait.Owner = rollbackDeadlineText("")
+	}
+	return v.recordWait(wait)
 }
 
 // trialWait returns the wait reason for a member that is still on trial with version from an earlier run.
 func trialWait(member, version string) *tracking.Waiting {
 	return &tracking.Waiting{
-		Reason: reasons.OnTrial, Member: member,
-		Message: fmt.Sprintf("%s is still on trial with %s from an earlier run, and may restart automatically; no member is upgraded until the trial ends",
-			member, version),
+		Reason: reasons.OnTrial,
+		Member: member,
+		Message: fmt.Sprintf("%s is still on trial with %s from an earlier run, and may restart automatically; "+
+			"no member is upgraded until the trial ends", member, version),
 		Do: "nothing; the run continues when that binary passes its trial or is rolled back",
 	}
 }
@@ -125,33 +141,47 @@ func (v *View) OnTrial(member string) bool {
 }
 
 // stillOnTrial returns sentences for the run's final message that name the members still on trial, or "" if there are
-// none. Each begins with ". ". A member that has not returned from its restart "may be" on trial.
-func (v *View) stillOnTrial() (text string) {
-	members := 0
-	say := func(member, is string) {
-		if members++; members <= maxTrialsNamed {
-			text += fmt.Sprintf(". At the end of the run %s %s on trial, which ends automatically", member, is)
+// none. Each begins with ". ".
+func (v *View) stillOnTrial() string {
+	text := ""
+	count := 0
+	mention := func(member, verb string) {
+		count++
+		if count <= maxTrialsNamed {
+			text += fmt.Sprintf(". At the end of the run %s %s on trial, which ends automatically", member, verb)
 		}
 	}
+
+	// Members without a turn may be on trial from an earlier run.
 	for _, m := range v.Members {
 		if id := string(m.ID); v.OnTrial(id) && v.Run.Turn(id) == nil {
-			say(id, "is still")
+			mention(id, "is still")
 		}
 	}
-	for _, t := range v.Run.Turns {
-		_, member := v.MemberOf(t.Member)
+
+	for _, turn := range v.Run.Turns {
+		_, isMember := v.MemberOf(turn.Member)
+		leftFleet := v.Fleet && !isMember
+		if turn.State == tracking.TurnFailed || leftFleet {
+			continue
+		}
+
+		rejoining := turn.State == tracking.Rejoining
+		removedOnTrial := rejoining && !isMember
+		newProcessUnreported := rejoining && v.Reports[turn.Member].Boot != turn.NewBoot
 		switch {
-		case t.State == tracking.TurnFailed, v.Fleet && !member:
-		case v.OnTrial(t.Member), !member && t.State == tracking.Rejoining:
-			say(t.Member, "is still")
-		case t.State == tracking.Restarting, t.State == tracking.Rejoining && v.Reports[t.Member].Boot != t.NewBoot:
-			say(t.Member, "may be")
+		case v.OnTrial(turn.Member) || removedOnTrial:
+			mention(turn.Member, "is still")
+		case turn.State == tracking.Restarting || newProcessUnreported: // it has not returned from its restart
+			mention(turn.Member, "may be")
 		}
 	}
-	if members > maxTrialsNamed {
-		text += fmt.Sprintf(". The same may apply to %d more", members-maxTrialsNamed)
+
+	if count > maxTrialsNamed {
+		text += fmt.Sprintf(". The same may apply to %d more", count-maxTrialsNamed)
 	}
 	return text
 }
 
+// maxTrialsNamed is the number of members on trial that a run's final message names.
 const maxTrialsNamed = 3

@@ -28,30 +28,42 @@ type LeaderPlan struct {
 // Describe returns the sentences for an upgrade plan that state how the new version is tested before the last voter is
 // upgraded, and what is not tested.
 func (p LeaderPlan) Describe(v *View) []string {
-	why := p.whyNoWait(v)
-	var all []string
+	whyNoWait := p.whyNoWait(v)
+
+	// The trial as the leader.
+	var sentences []string
 	switch {
-	case why != "":
-		all = append(all, noLeaderTrial(p.To, why))
+	case whyNoWait != "":
+		sentences = append(sentences, noLeaderTrial(p.To, whyNoWait))
 	case slices.Contains(p.Skip, api.CheckLeaderTrial):
-		all = append(all, noLeaderTrial(p.To, "that trial is skipped"))
+		sentences = append(sentences, noLeaderTrial(p.To, "that trial is skipped"))
 	case v.leader() == "":
-		all = append(all, "no leader is known, so it is not known whether "+p.To+" has a trial as the leader")
+		sentences = append(sentences,
+			"no leader is known, so it is not known whether "+p.To+" has a trial as the leader")
 	default:
-		all = append(all, "the last voter is upgraded only after "+p.To+" has passed a trial as the leader", p.length())
+		sentences = append(sentences,
+			"the last voter is upgraded only after "+p.To+" has passed a trial as the leader",
+			p.length())
 	}
+
+	// The snapshot trial needs a third voter, beside the leader and the last one.
 	if p.Snapshots {
 		voters, _ := v.Voters()
-		trial := "before the last voter is upgraded, one follower takes a snapshot with " + p.To
-		if why != "" || voters < 3 || p.EarlierSnapshot || slices.Contains(p.Skip, api.CheckSnapshotTrial) {
-			trial = "the snapshot code of " + p.To + " is not tried"
+		possible := whyNoWait == "" && voters >= 3 && !p.EarlierSnapshot
+		trial := "the snapshot code of " + p.To + " is not tried"
+		if possible && !slices.Contains(p.Skip, api.CheckSnapshotTrial) {
+			trial = "before the last voter is upgraded, one follower takes a snapshot with " + p.To
 		}
-		all = append(all, trial, "upgraded members refuse snapshots during the run, including backups through raft.Snapshot")
+		sentences = append(sentences,
+			trial,
+			"upgraded members refuse snapshots during the run, including backups through raft.Snapshot")
 	}
+
 	if p.NoChecksum {
-		all = append(all, "the application offers no checksum, so a replica that computes a wrong state goes unnoticed")
+		sentences = append(sentences,
+			"the application offers no checksum, so a replica that computes a wrong state goes unnoticed")
 	}
-	return all
+	return sentences
 }
 
 // length returns the sentence that states how long a good release is on trial as the leader.
@@ -69,7 +81,8 @@ func (p LeaderPlan) length() string {
 
 // whyNoWait returns why the last voter waits for no trial at all, or "".
 func (p LeaderPlan) whyNoWait(v *View) string {
-	switch leader := v.leader(); {
+	leader := v.leader()
+	switch {
 	case slices.Contains(p.Skip, api.CheckCanary):
 		return "canary analysis is skipped"
 	case p.Fixed:

@@ -16,8 +16,8 @@ func (v *View) RunVersion() string {
 		return v.Run.Archive.Version
 	}
 	for _, m := range v.Members {
-		if w := v.TurnResult(string(m.ID)); w != nil && w.State == tracking.Done {
-			return w.Version
+		if result := v.TurnResult(string(m.ID)); result != nil && result.State == tracking.Done {
+			return result.Version
 		}
 	}
 	return ""

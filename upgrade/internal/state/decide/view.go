@@ -65,7 +65,9 @@ func (v *View) Standalone() bool { return len(v.Members) == 1 }
 
 // MemberOf returns the member with the given ID, and whether it exists.
 func (v *View) MemberOf(id string) (cluster.Member, bool) {
-	i, found := slices.BinarySearchFunc(v.Members, id, func(m cluster.Member, id string) int { return strings.Compare(string(m.ID), id) })
+	i, found := slices.BinarySearchFunc(v.Members, id, func(m cluster.Member, id string) int {
+		return strings.Compare(string(m.ID), id)
+	})
 	if !found {
 		return cluster.Member{}, false
 	}
@@ -96,44 +98,51 @@ func (v *View) Addr(member string) string {
 
 // TurnResult returns the result that member has reported for its turn in this run, or nil if there is none.
 func (v *View) TurnResult(member string) *tracking.LastWord {
-	w := v.Reports[member].Last
-	if w == nil || w.Run != v.Run.ID {
+	result := v.Reports[member].Last
+	if result == nil || result.Run != v.Run.ID {
 		return nil
 	}
-	return w
+	return result
 }
 
 // checkResult returns the result of the prerequisite checks of member for this run, or nil if it has reported none.
 func (v *View) checkResult(member string) *tracking.Checked {
-	c := v.Reports[member].Checked
-	if c == nil || c.Run != v.Run.ID {
+	check := v.Reports[member].Checked
+	if check == nil || check.Run != v.Run.ID {
 		return nil
 	}
-	return c
+	return check
 }
 
 // describeVersion returns the version of a member for a message, with a remark if the information may be out of date.
 func (v *View) describeVersion(id string) string {
-	r := v.Reports[id]
-	switch {
-	case id == v.Self:
+	if id == v.Self {
 		return v.Local.Version
-	case r.Version == "":
-		return "?"
-	case v.reportPredatesRollback(id):
-		return cmp.Or(v.Run.Turn(id).From, r.Previous, "?") // the member may keep several previous binaries
-	case !v.Healthy(id):
-		return r.Version + " (last known; it does not answer)"
-	case r.HoldsFor != v.Run.ID && v.TurnResult(id) == nil && v.checkResult(id) == nil && !v.FetchesByWave():
-		return r.Version + " (last known)"
 	}
-	return r.Version
+
+	report := v.Reports[id]
+	if report.Version == "" {
+		return "?"
+	}
+	if v.reportPredatesRollback(id) {
+		// Prefer the version in the turn, because the member may keep several previous binaries.
+		return cmp.Or(v.Run.Turn(id).From, report.Previous, "?")
+	}
+	if !v.Healthy(id) {
+		return report.Version + " (last known; it does not answer)"
+	}
+
+	reportedInRun := report.HoldsFor == v.Run.ID || v.TurnResult(id) != nil || v.checkResult(id) != nil
+	if !reportedInRun && !v.FetchesByWave() {
+		return report.Version + " (last known)"
+	}
+	return report.Version
 }
 
 // reportPredatesRollback reports whether the turn of member shows a local rollback, while its report still describes
 // the binary that was rolled back.
 func (v *View) reportPredatesRollback(member string) bool {
-	t := v.Run.Turn(member)
-	return t != nil && t.State == tracking.TurnFailed && t.Reason == reasons.PutBack &&
-		v.Reports[member].Program == t.Digest
+	turn := v.Run.Turn(member)
+	rolledBack := turn != nil && turn.State == tracking.TurnFailed && turn.Reason == reasons.PutBack
+	return rolledBack && v.Reports[member].Program == turn.Digest
 }

@@ -18,40 +18,63 @@ func (v *View) waitOf(member string) *tracking.Waiting {
 	return nil
 }
 
-// recordWait returns the step that records w as the reason why the run is waiting. If w is already recorded, the step
-// only waits.
-//
-// With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever, and a
-// member could miss that its restart was refused.
-func (v *View) recordWait(w *tracking.Waiting) Step {
-	r := v.Draft()
-	old := v.Run.Waiting
-	t := r.Turn(w.Member)
-	inTurn := t != nil && len(r.Turns) > 1
-	if inTurn || t != nil && old == nil {
-		old = v.waitOf(w.Member)
+// recordWait returns the step that records wait as the reason why the run is waiting. If it is already recorded, the
+// step only waits.
+func (v *View) recordWait(wait *tracking.Waiting) Step {
+	run := v.Draft()
+	turn := run.Turn(wait.Member)
+
+	// With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever,
+	// and a member could miss that its restart was refused.
+	storeInTurn := turn != nil && len(run.Turns) > 1
+
+	// A turn that is now the only one may still hold the reason that it stored earlier.
+	recorded := v.Run.Waiting
+	mayBeInTurn := turn != nil && recorded == nil
+	if storeInTurn || mayBeInTurn {
+		recorded = v.waitOf(wait.Member)
 	}
-	if old != nil && old.Gate == w.Gate && old.Reason == w.Reason && old.Member == w.Member && old.Message == w.Message &&
-		(w.Until.IsZero() || !old.Until.IsZero()) {
+	if repeatsWait(recorded, wait) {
 		return Step{Wait: v.nextTurnDeadline()}
 	}
-	w.Since = v.Now
-	if t != nil && w.Until.IsZero() {
-		w.Until = v.Now.Add(t.Budget - v.Local.Spent[w.Member])
-		w.Owner = "the run's timeout for " + w.Member
+
+	wait.Since = v.Now
+	if continuesWait(recorded, wait) {
+		wait.Since = recorded.Since
 	}
-	if old != nil && old.Gate == w.Gate && (old.Reason == w.Reason || w.Gate == GateAdmission) {
-		w.Since = old.Since
+	if turn != nil && wait.Until.IsZero() {
+		wait.Until = v.Now.Add(turn.Budget - v.Local.Spent[wait.Member])
+		wait.Owner = "the run's timeout for " + wait.Member
 	}
-	switch {
-	case inTurn:
-		t.Waiting = w
-	case t != nil:
-		t.Waiting, r.Waiting = nil, w
-	default:
-		r.Waiting = w
+
+	if storeInTurn {
+		turn.Waiting = wait
+		return writeRun(run)
 	}
-	return writeRun(r)
+	if turn != nil {
+		turn.Waiting = nil
+	}
+	run.Waiting = wait
+	return writeRun(run)
+}
+
+// repeatsWait reports whether wait adds nothing to recorded, which may be nil.
+func repeatsWait(recorded, wait *tracking.Waiting) bool {
+	if recorded == nil {
+		return false
+	}
+	sameCause := recorded.Gate == wait.Gate && recorded.Reason == wait.Reason && recorded.Member == wait.Member
+	addsDeadline := recorded.Until.IsZero() && !wait.Until.IsZero()
+	return sameCause && recorded.Message == wait.Message && !addsDeadline
+}
+
+// continuesWait reports whether wait keeps the start time of recorded, which may be nil.
+func continuesWait(recorded, wait *tracking.Waiting) bool {
+	if recorded == nil || recorded.Gate != wait.Gate {
+		return false
+	}
+	// At the admission gate, a changing reason must not restart the run's timeout.
+	return recorded.Reason == wait.Reason || wait.Gate == GateAdmission
 }
 
 // StopRenewal is how often a member records in its turn that its Stop hook is still running. It also resets Turn.Since

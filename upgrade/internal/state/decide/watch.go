@@ -43,81 +43,120 @@ func Observes(r *tracking.Run) bool {
 // progress, or its rollback is queued or in progress. Upgraded members use it to decide what their crashes cause.
 func Continues(r tracking.Run, chain string) bool {
 	working := r.Status == tracking.Working
-	return r.Chain() == chain && (working || r.GoesBack()) || r.RollbackOf == chain && working
+	if working && r.RollbackOf == chain {
+		return true
+	}
+	active := working || r.GoesBack()
+	return active && r.Chain() == chain
 }
 
 // AcceptedTurn returns the local member's turn if the coordinator has accepted its new binary, so that the member can
 // report success. It returns nil otherwise, and if that binary has since been rolled back or replaced.
 func (v *View) AcceptedTurn() *tracking.Turn {
-	t := v.Run.Turn(v.Self)
-	replaced := v.Local.RollbackReason != "" || v.Local.InstalledManually
-	if t == nil || t.State != tracking.Accepted || replaced && t.Digest != v.Local.Digest {
+	turn := v.Run.Turn(v.Self)
+	if turn == nil || turn.State != tracking.Accepted {
 		return nil
 	}
-	return t
+
+	replaced := v.Local.RollbackReason != "" || v.Local.InstalledManually
+	if replaced && turn.Digest != v.Local.Digest {
+		return nil
+	}
+	return turn
 }
 
 // LostBinary returns the failed turn result that the local member must report if its new binary was rolled back or
 // replaced after it was done with the run. It returns nil otherwise, and once that is reported.
 func (v *View) LostBinary() *tracking.LastWord {
-	r := v.Run
-	last := v.TurnResult(v.Self)
-	c := v.checkResult(v.Self)
-	watched := r.Status == tracking.Working
-	if r.Kind == tracking.KindRollback {
-		watched = v.Local.Returned && last != nil
+	result, ok := v.watchedResult()
+	if !ok || result.State == tracking.TurnFailed {
+		return nil
+	}
+	if result.Program == v.Local.Digest {
+		return nil // the binary is still running
+	}
+
+	var reason, text string
+	switch {
+	case v.Local.Returned:
+		reason = reasons.PutBack
+		text = fmt.Sprintf("returned to %s: %s %s", v.Local.Version, result.Version, v.Local.RollbackReason)
+	case v.Local.RollbackReason != "":
+		reason = reasons.PutBack
+		text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, result.Version, v.Local.RollbackReason)
+	case v.Local.InstalledManually:
+		reason = reasons.WrongDigest
+		text = v.manualInstallText()
+	default:
+		return nil // a new machine under the same name, which gets a turn
+	}
+
+	failed := result
+	failed.State = tracking.TurnFailed
+	failed.Reason = reason
+	failed.Text = text
+	return &failed
+}
+
+// watchedResult returns the result with which the local member was done with the run. ok is false if it is not done,
+// has already failed, or the run no longer watches it.
+func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
+	reported := v.TurnResult(v.Self)
+
+	// An upgrade watches its members until it ends. A rollback, even a finished one, only watches for their return.
+	watched := v.Run.Status == tracking.Working
+	if v.Run.Kind == tracking.KindRollback {
+		watched = v.Local.Returned && reported != nil
 	}
 	if !watched || v.failure(v.Self) != nil {
-		return nil
+		return tracking.LastWord{}, false
 	}
+
 	// Once its result is reported, an accepted turn counts as ended: the coordinator may remove it at any moment.
-	if t := r.Turn(v.Self); t != nil && (t.State != tracking.Accepted || last == nil) {
-		return nil
+	if turn := v.Run.Turn(v.Self); turn != nil {
+		ended := turn.State == tracking.Accepted && reported != nil
+		if !ended {
+			return tracking.LastWord{}, false
+		}
 	}
-	var w tracking.LastWord
-	switch {
-	case last != nil:
-		w = *last
-	case c != nil && v.Local.RollbackReason != "" && !v.deferred(v.Self): // an earlier run has upgraded it
-		w = tracking.LastWord{Run: r.ID, Version: v.TargetVersion(v.Self), Program: c.Target}
-	default:
-		return nil
+	if reported != nil {
+		return *reported, true
 	}
-	switch {
-	case w.State == tracking.TurnFailed, w.Program == v.Local.Digest:
-		return nil
-	case v.Local.Returned:
-		w.Reason = reasons.PutBack
-		w.Text = fmt.Sprintf("returned to %s: %s %s", v.Local.Version, w.Version, v.Local.RollbackReason)
-	case v.Local.RollbackReason != "":
-		w.Reason = reasons.PutBack
-		w.Text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.RollbackReason)
-	case v.Local.InstalledManually:
-		w.Reason, w.Text = reasons.WrongDigest, v.manualInstallText()
-	default: // a new machine under the same name, which gets a turn
-		return nil
+
+	// A member that has rolled back without a turn in this run was upgraded by an earlier one.
+	check := v.checkResult(v.Self)
+	if check != nil && v.Local.RollbackReason != "" && !v.deferred(v.Self) {
+		return tracking.LastWord{Run: v.Run.ID, Version: v.TargetVersion(v.Self), Program: check.Target}, true
 	}
-	w.State = tracking.TurnFailed
-	return &w
+	return tracking.LastWord{}, false
 }
 
 // reverted returns the failure of a member whose new binary was rolled back or replaced after its turn, or nil if it
 // was not.
 func (v *View) reverted(id string) *tracking.Failure {
-	switch w := v.TurnResult(id); {
-	case w == nil:
-	case w.State == tracking.TurnFailed:
-		return &tracking.Failure{Member: id, Reason: w.Reason, Text: w.Text}
-	case v.Run.Kind == tracking.KindRollback:
-	case !v.Finished(id) && !v.Fleet && !v.Supports(id, features.Watch): // older library versions report no cause
-		f := &tracking.Failure{Member: id, Reason: reasons.WrongDigest,
-			Text: fmt.Sprintf("runs %s, which replaced %s after its trial", v.runningVersion(id), w.Version)}
-		if v.runningVersion(id) == v.Run.From {
-			f.Reason, f.Text = reasons.PutBack, fmt.Sprintf("rolled back to %s after the trial of %s", v.runningVersion(id), w.Version)
-		}
-		return f
+	result := v.TurnResult(id)
+	if result == nil {
+		return nil
 	}
-	return nil
+	if result.State == tracking.TurnFailed {
+		return &tracking.Failure{Member: id, Reason: result.Reason, Text: result.Text}
+	}
+	if v.Run.Kind == tracking.KindRollback || v.Finished(id) {
+		return nil
+	}
+
+	// The member runs another binary than its turn installed. Only older library versions report no cause for that, so
+	// the cause is inferred from the version.
+	if v.Fleet || v.Supports(id, FeatureWatch) {
+		return nil
+	}
+	running := v.runningVersion(id)
+	if running == v.Run.From {
+		text := fmt.Sprintf("rolled back to %s after the trial of %s", running, result.Version)
+		return &tracking.Failure{Member: id, Reason: reasons.PutBack, Text: text}
+	}
+	text := fmt.Sprintf("runs %s, which replaced %s after its trial", running, result.Version)
+	return &tracking.Failure{Member: id, Reason: reasons.WrongDigest, Text: text}
 }
 
 // lateFailure returns a failure of an already accepted member that the run has not recorded yet, or nil if there is
@@ -126,36 +165,51 @@ func (v *View) lateFailure() *tracking.Failure {
 	if v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
 		return nil
 	}
-	if f := v.leaderFailure(); f != nil {
-		return f
+	if failure := v.leaderFailure(); failure != nil {
+		return failure
 	}
+
 	for _, m := range v.Participants() {
-		if f := v.reverted(string(m.ID)); f != nil && v.Run.Turn(f.Member) == nil && v.failure(f.Member) == nil {
-			return f
+		id := string(m.ID)
+		failure := v.reverted(id)
+		if failure == nil {
+			continue
+		}
+		recorded := v.Run.Turn(id) != nil || v.failure(id) != nil
+		if !recorded {
+			return failure
 		}
 	}
 	return nil
 }
 
 // noteLateFailure returns the step that records the failure of an already accepted member, or the zero Step if there is
-// none. Unless tolerated, the failure becomes a failed turn, so that leaders of every library version revoke the turns
-// that have not restarted, and end the run.
+// none.
 func (v View) noteLateFailure() Step {
-	f := v.lateFailure()
-	switch {
-	case f == nil:
+	failure := v.lateFailure()
+	if failure == nil {
 		return Step{}
-	case v.toleratesLateFailure():
-		return v.tolerate(*f)
 	}
-	if v.Run.Turn(f.Member) == nil {
-		last := cmp.Or(v.TurnResult(f.Member), &tracking.LastWord{})
+	if v.toleratesLateFailure() {
+		return v.tolerate(*failure)
+	}
+
+	// The failure becomes a failed turn, so that leaders of every library version revoke the turns that have not
+	// restarted, and end the run.
+	member := failure.Member
+	if v.Run.Turn(member) == nil {
+		result := cmp.Or(v.TurnResult(member), &tracking.LastWord{})
 		v.Run.Turns = append(slices.Clip(v.Run.Turns), tracking.Turn{
-			Member: f.Member, Addr: v.Addr(f.Member), Attempt: max(last.Attempt, 1), Began: v.Now,
-			Budget: v.Plan.Rules.MemberTimeout, Digest: last.Program, From: v.Run.From,
+			Member:  member,
+			Addr:    v.Addr(member),
+			Attempt: max(result.Attempt, 1),
+			Began:   v.Now,
+			Budget:  v.Plan.Rules.MemberTimeout,
+			Digest:  result.Program,
+			From:    v.Run.From,
 		})
 	}
-	return v.FailTurn(*v.Run.Turn(f.Member), f.Reason, f.Text)
+	return v.FailTurn(*v.Run.Turn(member), failure.Reason, failure.Text)
 }
 
 // toleratesLateFailure reports whether MaxFailures covers one more member that has lost its binary after acceptance.

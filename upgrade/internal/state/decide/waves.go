@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -70,20 +69,23 @@ func (v *View) isExclusive(m cluster.Member) bool { return m.Leader || v.neededF
 // its member leaves, frees its place.
 func (v *View) waveCapacity() int {
 	turns := v.Run.Turns
-	w := v.wave()
 	if !v.InWaves() {
 		return 1 - len(turns)
 	}
-	open := 0
-	for _, t := range turns {
-		switch {
-		case t.State == tracking.TurnFailed, v.needsExclusiveTurn(t.Member):
+
+	unfinished := 0
+	for _, turn := range turns {
+		if turn.State == tracking.TurnFailed || v.needsExclusiveTurn(turn.Member) {
 			return 0
-		case t.State != tracking.Accepted:
-			open++
+		}
+		if turn.State != tracking.Accepted {
+			unfinished++
 		}
 	}
-	return min(w.Size-w.Ended-open, rollout.MaxInFlight-len(turns))
+
+	wave := v.wave()
+	placesLeft := wave.Size - wave.Ended - unfinished
+	return min(placesLeft, rollout.MaxInFlight-len(turns))
 }
 
 // serialReason returns why the run must grant one turn at a time despite its waves, or "" if it need not. A binary
@@ -92,9 +94,13 @@ func (v *View) serialReason() string {
 	if why := v.RunsWithoutWaves(); why != "" {
 		return why
 	}
+
 	for _, m := range v.Participants() {
-		if c := v.checkResult(string(m.ID)); c != nil && c.Text == "" && !c.Waves {
-			return string(m.ID) + " changes from or to a binary that does not support waves"
+		id := string(m.ID)
+		check := v.checkResult(id)
+		passed := check != nil && check.Text == ""
+		if passed && !check.Waves {
+			return id + " changes from or to a binary that does not support waves"
 		}
 	}
 	return ""
@@ -104,14 +110,21 @@ func (v *View) serialReason() string {
 // if there is none.
 func (v *View) RunsWithoutWaves() string {
 	for _, m := range v.Participants() {
-		switch id, r := string(m.ID), v.Reports[string(m.ID)]; {
-		case id == v.Self, supports(r, features.Waves):
-		case v.Fleet && (!m.Healthy || r.Boot == ""): // it gets no turn
-		case r.Version == "":
-			return id + " has not reported its version"
-		default:
-			return id + " runs " + r.Version + ", which does not support waves"
+		id := string(m.ID)
+		report := v.Reports[id]
+		if id == v.Self || supports(report, FeatureWaves) {
+			continue
 		}
+
+		absent := !m.Healthy || report.Boot == ""
+		if v.Fleet && absent {
+			continue // it gets no turn
+		}
+
+		if report.Version == "" {
+			return id + " has not reported its version"
+		}
+		return id + " runs " + report.Version + ", which does not support waves"
 	}
 	return ""
 }
@@ -120,113 +133,178 @@ func (v *View) RunsWithoutWaves() string {
 // turn order. later is the number of members that follow those in due, done the number that are finished, and all the
 // total.
 func (v View) grantAmong(due []string, later, done, all int) Step {
-	if s := v.holdForAlarm(); s.Do != ActNothing {
-		return s
+	if step := v.holdForAlarm(); step.Do != ActNothing {
+		return step
 	}
-	most := rollout.MaxInFlight
-	serial := ""
-	if n := v.Run.Rules.PauseAfter; n > 0 {
-		most = n - v.countUpgraded(v.Participants())
-		if most <= 0 {
-			return v.pauseAfter(n)
+
+	// Limit the concurrent turns, so that none goes beyond a requested pause, and older binaries take turns singly.
+	maxTurns := rollout.MaxInFlight
+	if pauseAfter := v.Run.Rules.PauseAfter; pauseAfter > 0 {
+		maxTurns = pauseAfter - v.countUpgraded(v.Participants())
+		if maxTurns <= 0 {
+			return v.pauseAfter(pauseAfter)
 		}
 	}
+	whySerial := ""
 	if v.InWaves() {
-		serial = v.serialReason()
-		if serial != "" {
-			most = 1
-		}
+		whySerial = v.serialReason()
 	}
-	free, busy := v.withoutBusy(due)
-	due, later = v.byFitness(v.byZone(v.deferredLast(free))), later+len(due)-len(free)
-	due, extends := v.nextCanary(due)
-	var refused *tracking.Waiting
+	if whySerial != "" {
+		maxTurns = 1
+	}
+
+	// Put the members that are not busy in their final order.
+	free, busyWait := v.withoutBusy(due)
+	ordered := v.byFitness(v.byZone(v.deferredLast(free)))
+	candidates, extendsCanary := v.nextCanary(ordered)
+	busyCount := len(due) - len(free)
+	remaining := len(candidates) + busyCount + later
+
+	// Each grant replaces v.Run, so that the gate for the next candidate sees it.
+	var refusal *tracking.Waiting // the first one
+	var upcoming []string         // the candidates after the last grant
 	granted := false
-	through := 0
-	lines := v.Run.Lines
-	for i, id := range due {
-		inFlight := len(v.Run.Turns)
-		if inFlight > 0 && (inFlight >= most || v.waveCapacity() <= 0 || v.needsExclusiveTurn(id) || v.Run.Lines-lines >= maxLinesPerSwap) {
-			break
+	linesBefore := v.Run.Lines
+	for i, id := range candidates {
+		active := len(v.Run.Turns)
+		if active > 0 {
+			writeFull := v.Run.Lines-linesBefore >= maxLinesPerSwap
+			if active >= maxTurns || writeFull || !v.mayJoinActiveTurns(id) {
+				break
+			}
 		}
-		if refused != nil && (!v.Fleet || !v.outage().down[id]) { // a member that is already down may still pass
+
+		// After a refusal, only a fleet member that is already down may still pass.
+		if refusal != nil && !v.isDownInFleet(id) {
 			continue
 		}
-		if w := v.admissionGate(id); w != nil {
-			refused = cmp.Or(refused, w)
+		if wait := v.admissionGate(id); wait != nil {
+			if refusal == nil {
+				refusal = wait
+			}
 			continue
 		}
-		r := v.Draft()
-		if !granted && (!v.Fleet || noTurnGranted(&r) && r.RetryOf == "") { // later, new machines may run any version
-			r.Ran = v.historyWith(v.sharedVersion(v.participantIDs()))
+
+		run := v.Draft()
+		if !granted {
+			v.noteSharedVersion(&run)
 		}
-		if extends && !granted {
-			r.Wave.Size++
-			r.Add(v.Now, "", "wave.extended", "wave 1 goes on, since no member with client traffic has been judged yet")
+		if extendsCanary && !granted {
+			run.Wave.Size++
+			run.Add(v.Now, "", "wave.extended",
+				"wave 1 goes on, since no member with client traffic has been judged yet")
 		} else {
-			v.beginWave(&r, id, len(due)+later, all, serial)
+			v.beginWave(&run, id, remaining, all, whySerial)
 		}
-		v.grantTo(&r, id, done+inFlight+len(v.wave().Failed), all)
-		v.Run = r
+		v.grantTo(&run, id, done+active+len(v.wave().Failed), all)
+
+		v.Run = run
 		granted = true
-		through = i + 1
+		upcoming = candidates[i+1:]
 	}
+
 	switch {
 	case granted:
-		v.announce(&v.Run, due[through:])
+		v.announce(&v.Run, upcoming)
 		return writeRun(v.Run)
-	case refused != nil:
-		return v.waitForAdmission(refused)
-	case busy != nil && len(v.Run.Turns) == 0:
-		return v.recordWait(busy)
+	case refusal != nil:
+		return v.waitForAdmission(refusal)
+	case busyWait != nil && len(v.Run.Turns) == 0:
+		return v.recordWait(busyWait)
 	}
 	return Step{}
 }
 
-// beginWave starts the next wave in r with the member first, if the previous wave has ended. due is the number of
-// remaining members, all the total, and serial the result of serialReason.
-func (v *View) beginWave(r *tracking.Run, first string, due, all int, serial string) {
-	w := v.wave()
-	last := v.isLeader(first)
-	if v.rollout() == (tracking.Rollout{}) || len(r.Turns) > 0 || w.Ended < w.Size && !(last && w.Ended > 0) {
+// mayJoinActiveTurns reports whether the current wave lets member id have its turn beside the active ones.
+func (v *View) mayJoinActiveTurns(id string) bool {
+	return v.waveCapacity() > 0 && !v.needsExclusiveTurn(id)
+}
+
+// isDownInFleet reports whether id is a member of a fleet that already counts as down.
+func (v *View) isDownInFleet(id string) bool {
+	return v.Fleet && v.outage().down[id]
+}
+
+// noteSharedVersion adds the version that all participants run, if there is one, to the history of run, before a grant
+// changes that. A fleet does so only at the first grant of an upgrade: later, new machines may run any version.
+func (v *View) noteSharedVersion(run *tracking.Run) {
+	firstGrant := noTurnGranted(run) && run.RetryOf == ""
+	if v.Fleet && !firstGrant {
 		return
 	}
-	w.Number++
-	w.Size = rollout.Size(v.rollout(), w.Number, all)
-	w.Ended = 0
-	if last {
-		w.Size = 1
+	run.Ran = v.historyWith(v.sharedVersion(v.participantIDs()))
+}
+
+// beginWave starts the next wave in run with the member first, if the previous wave has ended. due is the number of
+// remaining members, all the total, and whySerial the result of serialReason.
+func (v *View) beginWave(run *tracking.Run, first string, due, all int, whySerial string) {
+	if v.rollout() == (tracking.Rollout{}) || len(run.Turns) > 0 {
+		return
 	}
-	r.Wave = w
+
+	// The leader does not join a wave in which others have had their turns, even if that wave has places left.
+	wave := v.wave()
+	isLeader := v.isLeader(first)
+	leaderNeedsOwnWave := isLeader && wave.Ended > 0
+	if wave.Ended < wave.Size && !leaderNeedsOwnWave {
+		return
+	}
+
+	wave.Number++
+	wave.Ended = 0
+	wave.Size = rollout.Size(v.rollout(), wave.Number, all)
+	if isLeader {
+		wave.Size = 1
+	}
+	run.Wave = wave
+
+	// Only a run with concurrent turns shows its waves in the transcript.
 	if !v.InWaves() {
 		return
 	}
-	text := fmt.Sprintf("wave %d: %s", w.Number, humanize.Count(min(w.Size, due), "member", "members"))
+	members := humanize.Count(min(wave.Size, due), "member", "members")
 	switch {
-	case last && !v.Standalone():
-		text = fmt.Sprintf("wave %d: the leader", w.Number)
-	case serial != "":
-		text += "; one at a time, since " + serial
-	case w.Number == 1:
-		text += ", the canary"
+	case isLeader && !v.Standalone():
+		members = "the leader"
+	case whySerial != "":
+		members += "; one at a time, since " + whySerial
+	case wave.Number == 1:
+		members += ", the canary"
 	}
-	r.Add(v.Now, "", "wave.started", text)
+	run.Add(v.Now, "", "wave.started", fmt.Sprintf("wave %d: %s", wave.Number, members))
 }
 
-// grantTo adds a turn for the member next to r. before is the number of members that went earlier, and all the total.
-func (v *View) grantTo(r *tracking.Run, next string, before, all int) {
+// grantTo adds a turn for member to run. before is the number of members that went earlier, and all the total.
+func (v *View) grantTo(run *tracking.Run, member string, before, all int) {
 	if v.Fleet {
-		v.noteGrant(&r.Fleet, v.runningVersion(next))
+		v.noteGrant(&run.Fleet, v.runningVersion(member))
 	}
-	r.Turns = append(r.Turns, tracking.Turn{
-		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
-		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checkResult(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
-		Canary: before+1 < all && v.Run.Kind != tracking.KindRollback && v.isCanary(*r), Yields: true,
+
+	position := before + 1
+	othersFollow := position < all
+	canary := othersFollow && v.Run.Kind != tracking.KindRollback && v.isCanary(*run)
+	run.Turns = append(run.Turns, tracking.Turn{
+		Member:  member,
+		Addr:    v.Addr(member),
+		Zone:    v.Reports[member].Zone,
+		State:   tracking.Granted,
+		Attempt: 1,
+		Since:   v.Now,
+		Began:   v.Now,
+		Budget:  v.Plan.Rules.MemberTimeout,
+		From:    v.Reports[member].Version,
+		Digest:  v.checkResult(member).Target,
+		Canary:  canary,
+		Yields:  true,
 	})
-	text := fmt.Sprintf("has its turn (%d of %d)", before+1, all)
-	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text
-	r.Add(v.Now, next, "member.granted", text)
-	v.beginLeaderTrial(r, next)
+
+	text := fmt.Sprintf("has its turn (%d of %d)", position, all)
+	run.LastMember = member
+	run.LastAddr = v.Addr(member)
+	run.LastState = text
+	run.Add(v.Now, member, "member.granted", text)
+
+	v.beginLeaderTrial(run, member)
 }
 
 // byZone sorts due by zone if Rollout.ByZone is set, beginning with the zone in progress. Members that need an
@@ -235,33 +313,39 @@ func (v *View) byZone(due []string) []string {
 	if !v.rollout().ByZone {
 		return due
 	}
-	begun := v.Reports[v.Run.LastMember].Zone
-	zones := map[string][]string{}
+
+	currentZone := v.Reports[v.Run.LastMember].Zone
 	if len(v.Run.Turns) > 0 {
-		begun = v.Run.Turns[0].Zone
+		currentZone = v.Run.Turns[0].Zone
 	}
+
 	exclusive := map[string]bool{}
 	for _, m := range v.Members {
 		if v.isExclusive(m) {
 			exclusive[string(m.ID)] = true
 		}
 	}
-	var names, last []string
+
+	// Group the members by zone, and keep their order within each.
+	inZone := map[string][]string{}
+	var otherZones, last []string
 	for _, id := range due {
 		if exclusive[id] {
 			last = append(last, id)
 			continue
 		}
+
 		zone := v.Reports[id].Zone
-		if zones[zone] == nil && zone != begun {
-			names = append(names, zone)
+		if inZone[zone] == nil && zone != currentZone {
+			otherZones = append(otherZones, zone)
 		}
-		zones[zone] = append(zones[zone], id)
+		inZone[zone] = append(inZone[zone], id)
 	}
-	stable.Sort(names, strings.Compare)
-	sorted := zones[begun]
-	for _, zone := range names {
-		sorted = append(sorted, zones[zone]...)
+
+	stable.Sort(otherZones, strings.Compare)
+	sorted := inZone[currentZone]
+	for _, zone := range otherZones {
+		sorted = append(sorted, inZone[zone]...)
 	}
 	return append(sorted, last...)
 }
@@ -275,9 +359,11 @@ const (
 
 // announce lists the first members of waiting in r.Wave.Next, so that in a large fleet they can poll for their grants.
 func (v View) announce(r *tracking.Run, waiting []string) {
-	if n := len(v.Members); v.Fleet && v.InWaves() && n > announceFrom {
-		r.Wave.Next = slices.Clone(waiting[:min(len(waiting), n/announceShare)])
+	if !v.Fleet || !v.InWaves() || len(v.Members) <= announceFrom {
+		return
 	}
+	count := min(len(waiting), len(v.Members)/announceShare)
+	r.Wave.Next = slices.Clone(waiting[:count])
 }
 
 // ComesNext reports whether the run lists the local member among those that will soon get a turn. Such a member polls
