@@ -132,7 +132,7 @@ func (v *View) unableToRestart(id string) bool {
 	if !v.Fleet {
 		return false
 	}
-	return !v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, FeatureRestart)
+	return !v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, features.Restart)
 }
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.

@@ -146,6 +146,9 @@ func (v *View) beforeDrain(turn tracking.Turn) Step {
 			r.Skipped++
 		})
 	}
+	if v.Local.Committing {
+		return v.reportWait(turn, v.commitWait())
+	}
 
 	if v.leader() == "" {
 		return Step{Wait: 50 * time.Millisecond} // no leader could answer a request

@@ -89,7 +89,7 @@ func (v *View) allKnowWaves(own *tracking.Checked) bool {
 	if own == nil || !own.Waves {
 		return false
 	}
-	lacksWaves := func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), FeatureWaves) }
+	lacksWaves := func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), features.Waves) }
 	return !slices.ContainsFunc(v.Members, lacksWaves)
 }
 

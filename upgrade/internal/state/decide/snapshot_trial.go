@@ -103,7 +103,7 @@ func (v *View) canTakeTrialSnapshot(id string) bool {
 	if !member.Voter || member.Leader {
 		return false
 	}
-	return v.Finished(id) && v.Supports(id, FeatureSnapshot) && v.standing(id).Damaged == ""
+	return v.Finished(id) && v.Supports(id, features.Snapshot) && v.standing(id).Damaged == ""
 }
 
 // chooseSnapshotFollower returns the member that takes the snapshot of the trial, or "" if none of candidates can do

@@ -179,3 +179,24 @@ func essentials(r tracking.Run) tracking.Run {
 	}
 	return r
 }
+
+// Tombstone returns the step that marks the run as removed by who. Its result and transcript remain readable.
+func (v *View) Tombstone(who string) Step {
+	run := v.Draft()
+	run.Archive.Version = v.RunVersion()
+
+	what := fmt.Sprintf("archive of %s and the record", Title(run.Archive))
+	if run.Kind == tracking.KindRollback {
+		what = "the record of the rollback to " + Title(run.Archive)
+	}
+	run.Add(v.Now, "", "run.removed", fmt.Sprintf("removed%s: %s. Now: %s", By(who), what, v.describeVersions()))
+
+	run.Status = tracking.None
+	run.Wish = tracking.Go
+	run.Phase = ""
+	run.Turns = nil
+	run.Removed = v.Now
+	run.Archive = tracking.Archive{Product: run.Archive.Product, Version: run.Archive.Version}
+	run.Back = tracking.Back{}
+	return writeRun(run)
+}

@@ -203,3 +203,12 @@ func (s stopwatches) read(now time.Time) map[string]time.Duration {
 	}
 	return elapsed
 }
+
+// RestartedWithWrongBinary reports whether the report r shows that the member of t has restarted with the wrong binary,
+// in a process that the turn does not know. The coordinator then waits briefly for the member to report the cause, such
+// as a local rollback.
+func (v *View) RestartedWithWrongBinary(t tracking.Turn, r tracking.Report) bool {
+	mayHaveRestarted := isRestarting(t) || t.State == tracking.TurnFailed
+	unknownProcess := r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot
+	return mayHaveRestarted && unknownProcess && r.Program != t.Digest
+}

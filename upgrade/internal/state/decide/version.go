@@ -25,3 +25,16 @@ func (v *View) RunVersion() string {
 
 // Title returns the product and version of a for messages, or only the product if the version is unknown.
 func Title(a tracking.Archive) string { return strings.TrimSpace(a.Product + " " + a.Version) }
+
+// AnyRuns reports whether a member is known to run that version.
+func (v *View) AnyRuns(version string) bool {
+	return version != "" && v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
+}
+
+// TargetVersion returns the version that this run installs on member.
+func (v *View) TargetVersion(member string) string {
+	if c := v.checkResult(member); c != nil && c.Version != "" {
+		return c.Version
+	}
+	return v.RunVersion()
+}

@@ -147,7 +147,7 @@ func (v *View) reverted(id string) *tracking.Failure {
 
 	// The member runs another binary than its turn installed. Only older library versions report no cause for that, so
 	// the cause is inferred from the version.
-	if v.Fleet || v.Supports(id, FeatureWatch) {
+	if v.Fleet || v.Supports(id, features.Watch) {
 		return nil
 	}
 	running := v.runningVersion(id)

@@ -112,7 +112,7 @@ func (v *View) RunsWithoutWaves() string {
 	for _, m := range v.Participants() {
 		id := string(m.ID)
 		report := v.Reports[id]
-		if id == v.Self || supports(report, FeatureWaves) {
+		if id == v.Self || supports(report, features.Waves) {
 			continue
 		}
 

@@ -90,7 +90,7 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 		}
 		reliedOn := reliesOnVoters && member.Voter && s.Run.Turn(id) == nil
 		isWitness := reliedOn || slices.Contains(accepted, id)
-		if isWitness && v.Supports(id, FeatureWatch) {
+		if isWitness && v.Supports(id, features.Watch) {
 			members = append(members, member)
 		}
 	}

@@ -12,19 +12,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// AnyRuns reports whether a member is known to run that version.
-func (v *View) AnyRuns(version string) bool {
-	return version != "" && v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
-}
-
-// TargetVersion returns the version that this run installs on member.
-func (v *View) TargetVersion(member string) string {
-	if c := v.checkResult(member); c != nil && c.Version != "" {
-		return c.Version
-	}
-	return v.RunVersion()
-}
-
 // Committable returns the previous versions that a commit would delete, separated by spaces. own is the local member's
 // previous version. It returns a refusal if a commit is not possible, for example while two versions run or a member is
 // on trial.
@@ -187,25 +174,4 @@ func CommitKey(r *tracking.Run) string {
 		return ""
 	}
 	return r.ID + " " + r.Committed.Format(time.RFC3339Nano)
-}
-
-// Tombstone returns the step that marks the run as removed by who. Its result and transcript remain readable.
-func (v *View) Tombstone(who string) Step {
-	run := v.Draft()
-	run.Archive.Version = v.RunVersion()
-
-	what := fmt.Sprintf("archive of %s and the record", Title(run.Archive))
-	if run.Kind == tracking.KindRollback {
-		what = "the record of the rollback to " + Title(run.Archive)
-	}
-	run.Add(v.Now, "", "run.removed", fmt.Sprintf("removed%s: %s. Now: %s", By(who), what, v.describeVersions()))
-
-	run.Status = tracking.None
-	run.Wish = tracking.Go
-	run.Phase = ""
-	run.Turns = nil
-	run.Removed = v.Now
-	run.Archive = tracking.Archive{Product: run.Archive.Product, Version: run.Archive.Version}
-	run.Back = tracking.Back{}
-	return writeRun(run)
 }

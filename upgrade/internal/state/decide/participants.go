@@ -1,0 +1,227 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kballard/go-shellquote"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// This file tracks who takes part in a run while members join, leave or are excluded.
+//
+// An operator can exclude members (--forget) at the upload, at the start, or during the run. They are written to the
+// plan, which coordinators of every library version obey, and count again after the run.
+
+// Participants returns the members that take part in the run: all current members, except those that an operator has
+// excluded.
+func (v *View) Participants() []cluster.Member {
+	excluded := v.Plan.Forgotten
+	if v.Run.Status == tracking.Staging || v.Run.Status == tracking.Staged { // there is no plan yet
+		excluded = v.Run.Forgotten
+	}
+
+	// After the run, members that have returned count again.
+	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed
+	if ended && len(excluded) > 0 {
+		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy)
+	}
+	return v.Without(excluded).Members
+}
+
+// Without returns a copy of v whose membership lacks the excluded members.
+func (v View) Without(excluded []string) View {
+	if len(excluded) > 0 {
+		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
+			return slices.Contains(excluded, string(m.ID))
+		})
+	}
+	return v
+}
+
+// trackMembership returns the step that records a member that has joined or left since the plan was written, or the
+// zero Step if none has. A member that leaves before its turn is skipped. Outside fleets, one that leaves during its
+// turn fails the run, because it might still restart.
+func (v *View) trackMembership() Step {
+	endTurn := View.endRemovedTurn
+	if v.Fleet {
+		endTurn = View.endStuckFleetTurn
+	}
+	if step := v.eachTurn(endTurn); step.Do != ActNothing {
+		return step
+	}
+
+	// There may be too many members or changes to list. Granting turns does not depend on these lists.
+	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed
+	if len(v.Plan.Members) == 0 || listsFull {
+		return Step{}
+	}
+
+	// Avoid another scan of a large cluster if nothing has changed.
+	asPlanned := v.AsPlanned || v.PlannedMembers()
+	if asPlanned && len(v.Run.Joined) == len(v.Run.Left) {
+		return Step{}
+	}
+	return v.recordJoinOrLeave()
+}
+
+// recordJoinOrLeave returns the step that records one member that has joined or left, or the zero Step if the run
+// already lists them all.
+func (v *View) recordJoinOrLeave() Step {
+	known := slices.Concat(v.Plan.Members, v.Run.Joined)
+	unseen := make(map[string]bool, len(known))
+	for _, id := range known {
+		unseen[id] = true
+	}
+
+	// A member that the run does not know has joined.
+	for _, m := range v.Members {
+		id := string(m.ID)
+		if !unseen[id] {
+			run := v.Draft()
+			run.Joined = append(slices.Clone(run.Joined), id)
+			run.Add(v.Now, id, "member.joined", "joined the cluster; it is added to this run")
+			return writeRun(run)
+		}
+		delete(unseen, id)
+	}
+
+	// Those that remain unseen have left, which may already be on record.
+	for _, id := range slices.Concat(v.Run.Left, v.Plan.Forgotten) {
+		delete(unseen, id)
+	}
+	for _, id := range known {
+		if unseen[id] {
+			run := v.Draft()
+			run.Left = append(slices.Clone(run.Left), id)
+			run.Add(v.Now, id, "member.left", "left the cluster; it is skipped")
+			return writeRun(run)
+		}
+	}
+	return Step{}
+}
+
+// endRemovedTurn revokes or fails turn if its member was removed from the cluster. Otherwise it returns the zero Step.
+func (v View) endRemovedTurn(turn tracking.Turn) Step {
+	if _, isMember := v.MemberOf(turn.Member); isMember {
+		return Step{}
+	}
+	if turn.State == tracking.Granted {
+		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it was removed from the cluster")
+	}
+	if turn.State == tracking.TurnFailed && v.InWaves() {
+		return Step{} // keep the original failure reason
+	}
+
+	text := fmt.Sprintf("%s was %s when it was removed from the cluster", turn.Member, describeState(turn.State))
+	return v.handleFailedTurn(turn, reasons.RemovedByTheCluster, text)
+}
+
+// PlannedMembers reports whether the cluster has exactly the members that the plan listed at the start of the run, so
+// that no arrival or departure needs to be recorded.
+func (v *View) PlannedMembers() bool {
+	return slices.EqualFunc(v.Plan.Members, v.Members, func(id string, m cluster.Member) bool {
+		return id == string(m.ID)
+	})
+}
+
+// CheckExcludable returns a refusal if a member in forget cannot be excluded, because it is reachable or unknown.
+func (v *View) CheckExcludable(forget []string) error {
+	for _, id := range forget {
+		member, found := v.MemberOf(id)
+		if found && v.isHealthy(member) {
+			return &api.Refusal{
+				Kind:   api.Conflict,
+				Reason: reasons.NotGone,
+				Member: id,
+				Message: id + " answers; only a member that is permanently removed, " +
+					"or cannot join a rollback, can be excluded",
+				Remedy: "retry without excluding it",
+			}
+		}
+
+		// A member that has left the cluster can still be excluded if the plan lists it.
+		if !found && !slices.Contains(v.Plan.Members, id) {
+			return &api.Refusal{
+				Kind:    api.Invalid,
+				Reason:  reasons.NoSuchMember,
+				Member:  id,
+				Message: "there is no member " + id,
+				Remedy:  "the members are: " + nameMembers(memberIDs(v.Members)),
+			}
+		}
+	}
+	return nil
+}
+
+// CheckExcludableInRun returns a refusal if the given members cannot be excluded from the run in progress.
+func (v *View) CheckExcludableInRun(excluded []string) error {
+	for _, id := range excluded {
+		if turn := v.Run.Turn(id); turn != nil && v.Healthy(id) {
+			return &api.Refusal{
+				Kind:    api.Conflict,
+				Reason:  reasons.InItsTurn,
+				Member:  id,
+				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, describeState(turn.State)),
+				Remedy:  "wait until it is back or times out, or cancel the run; then retry without it",
+			}
+		}
+	}
+	return v.CheckExcludable(excluded)
+}
+
+// ExcludeMembers returns the run with the given members excluded by the operator by. If outage is set, it also allows
+// an outage while one of the others restarts.
+func (v *View) ExcludeMembers(excluded []string, outage bool, by string) tracking.Run {
+	next := v.Draft()
+	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)
+	if len(excluded) > 0 {
+		text := strings.Join(excluded, " ") + " excluded" + By(by) + "; no longer waited for"
+		next.Add(v.Now, excluded[0], "member.forgotten", text)
+	}
+	if outage {
+		next.Rules.AllowOutage = true
+		next.Add(v.Now, "", "run.outage", "a write outage while a member restarts is allowed"+By(by))
+	}
+	return next
+}
+
+// EndTurns returns the run with the turns of the excluded members timed out. The run then fails, because those machines
+// might still restart, and a retry can continue without them. ends is false if none of them has a turn.
+func (v *View) EndTurns(excluded []string, by string) (next tracking.Run, ends bool) {
+	next = v.Draft()
+	for _, id := range excluded {
+		if t := next.Turn(id); t != nil && t.Budget > 0 {
+			t.Budget = 0
+			ends = true
+			next.Add(v.Now, id, "member.forgotten", id+" excluded during its turn"+By(by)+"; the run ends")
+		}
+	}
+	return next, ends
+}
+
+// orRetryWithout returns a clause that suggests retrying the run with member excluded.
+func orRetryWithout(member string) string { return OrWithout("retry", member) }
+
+// OrWithout returns a clause that suggests running the command verb with the given members excluded.
+func OrWithout(verb string, excluded ...string) string {
+	are := " is"
+	if len(excluded) > 1 {
+		are = " are"
+	}
+	names := strings.Join(excluded, " and ")
+	return "; or, if " + names + are + " permanently removed, " + verb + forgetFlags(excluded)
+}
+
+// forgetFlags returns the shell-quoted --forget flags that exclude the given members.
+func forgetFlags(excluded []string) (flags string) {
+	for _, id := range excluded {
+		flags += " --forget " + shellquote.Join(id)
+	}
+	return flags
+}

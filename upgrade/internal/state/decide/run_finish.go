@@ -1,0 +1,91 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// finish returns the step that ends the run with a summary, once no member is due and the active turns have ended. done
+// is the number of members that have the release. If that is zero and a member has failed, the run fails.
+func (v *View) finish(done int) Step {
+	if len(v.Run.Turns) > 0 {
+		return Step{}
+	}
+	if failed := v.wave().Failed; done == 0 && len(failed) > 0 {
+		first := failed[0]
+		return v.FailRun(v.Draft(), first.Member, first.Reason, first.Member+" "+first.Text)
+	}
+
+	run := v.Draft()
+	run.Status = tracking.Finished
+	run.Phase = ""
+	run.Ended = v.Now
+	run.Wave.Next = nil
+	run.Archive.Version = v.RunVersion()
+	if v.Fleet {
+		v.setTarget(&run)
+	}
+	run.Ran = v.historyWith(run.Archive.Version)
+
+	run.LastState = "done"
+	run.FinalState = v.describeFinishedRun(&run) + v.describeMissingMembers()
+	run.Add(v.Now, "", "run.finished", run.FinalState)
+	return writeRun(run)
+}
+
+// describeFinishedRun returns the part of the final message that states what the finished run has installed, and where.
+func (v *View) describeFinishedRun(run *tracking.Run) string {
+	isRollback := run.Kind == tracking.KindRollback
+	members := namesOrCount(memberIDsWhere(v.Participants(), v.reachedTarget))
+	took := formatDuration(v.Now.Sub(run.Started))
+
+	text := fmt.Sprintf("finished: %s on %s in %s", Title(run.Archive), members, took)
+	if isRollback {
+		text += fmt.Sprintf(" (rolled back from %s)", run.From)
+	}
+	if len(v.Plan.Forgotten) > 0 {
+		text += ", without " + strings.Join(v.Plan.Forgotten, " ")
+	}
+	if staying := v.Staying(run); len(staying) > 0 {
+		text += "; " + strings.Join(staying, ", ")
+	}
+	if !noTurnGranted(run) {
+		return text
+	}
+
+	// Explain why no member had a turn.
+	if !isRollback {
+		return text + "; it was already running there, nothing was replaced"
+	}
+	if v.Fleet && v.AnyRuns(run.From) {
+		return text // the members that still run the release were skipped
+	}
+	return text + "; no member ran " + run.From + " by then" // they had already rolled back locally
+}
+
+// describeMissingMembers returns the clauses of a finished run's final message that name the failed, skipped and
+// unreachable members, or "" if there are none.
+func (v *View) describeMissingMembers() string {
+	text := ""
+	if wave := v.wave(); len(wave.Failed) > 0 {
+		text += "; failed: " + list(failedMembers(wave), " ")
+	}
+	if v.Fleet {
+		if skipped := v.describeSkipped(); skipped != "" {
+			text += "; skipped: " + skipped
+		}
+	}
+
+	// Name the members that became unreachable after their turns.
+	down := v.unhealthyExcept("")
+	if v.Fleet {
+		down = slices.DeleteFunc(down, func(id string) bool { return !v.reachedTarget(id) })
+	}
+	if len(down) > 0 {
+		text += "; no answer from " + nameMembers(down) + " now"
+	}
+	return text
+}
