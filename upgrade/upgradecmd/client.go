@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"iter"
@@ -49,10 +48,12 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	if len(s.endpoints) == 0 {
 		return nil, usagef("no server is configured: pass --endpoint URL, or set %s", s.variable("ENDPOINTS"))
 	}
+
 	// Report an invalid address before the application tries to log in there.
 	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: s.endpoints}); err != nil {
 		return nil, usagef("%s", strings.TrimPrefix(err.Error(), newClientPrefix))
 	}
+
 	s.reporter.Doing("connecting to " + term.Clean(s.endpoints[0]))
 	config, err := s.clientConfig(ctx, s.options, Target{Endpoints: s.endpoints})
 	if err != nil {
@@ -62,6 +63,7 @@ func (s *session) connect(ctx context.Context) (client, error) {
 		config.Silent = s.reportSlowServer
 	}
 	config.Note = s.note()
+
 	c, err := httpapi.NewClient(config)
 	if err != nil {
 		return nil, err
@@ -93,9 +95,15 @@ func (s *session) begin(ctx context.Context, args []string, usage string) (clien
 	if err != nil {
 		return nil, api.Status{}, err
 	}
+
 	before, err := c.Status(ctx)
-	if n := s.cmd.Name(); err == nil && (n == "start" || n == "retry" || n == "latest" || n == "unstage") {
-		before, err = s.awaitRestart(ctx, c, before) // an upload waits in openUpload, once its archive is read
+	if err != nil {
+		return c, before, err
+	}
+
+	switch s.cmd.Name() {
+	case "start", "retry", "latest", "unstage": // an upload waits in openUpload, once its archive is read
+		before, err = s.awaitRestart(ctx, c, before)
 	}
 	return c, before, err
 }
@@ -110,25 +118,29 @@ func (t *tree) clientConfig(ctx context.Context, o options, target Target) (http
 		}
 		target.CAFile = o.caFile
 	}
+
 	if o.tokenFile != "" {
-		var err error
-		target.Token, err = readToken(o.tokenFile)
+		token, err := readToken(o.tokenFile)
 		if err != nil {
 			return config, err
 		}
-		config.Auth = httpapi.BearerAuth(target.Token)
+		target.Token = token
+		config.Auth = httpapi.BearerAuth(token)
 	}
-	if t.Connect != nil {
-		config, err := t.Connect(ctx, target)
-		if err != nil {
-			return config, loginError(err)
-		}
-		if config.CAFile == "" && supportsCAFile(config.HTTP) {
-			config.CAFile = o.caFile
-		}
+
+	if t.Connect == nil {
 		return config, nil
 	}
-	return config, nil
+
+	// The application's configuration replaces the default one. It learns of the flags through target.
+	custom, err := t.Connect(ctx, target)
+	if err != nil {
+		return custom, loginError(err)
+	}
+	if custom.CAFile == "" && supportsCAFile(custom.HTTP) {
+		custom.CAFile = o.caFile
+	}
+	return custom, nil
 }
 
 // supportsCAFile reports whether --ca-file can be applied to the transport of c. With any other transport, the
@@ -137,4 +149,10 @@ func supportsCAFile(c *http.Client) bool {
 	return c == nil || c.Transport == nil || certfile.Underlying(c.Transport) != nil
 }
 
-func deref(text *string) string { return *cmp.Or(text, new(string)) }
+// deref returns *text, or "" if text is nil.
+func deref(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
+}

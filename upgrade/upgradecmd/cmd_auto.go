@@ -49,59 +49,80 @@ The default bake time is the server's, or 1h. "status" explains delays.`)
 	f.Bool(retryFlag, false, "with install: retry a release twice, a day apart, after any automatic rollback")
 	_ = cmd.RegisterFlagCompletionFunc("only", cli.Fixed("patch", "minor", "major"))
 	cmd.ValidArgsFunction = cli.Fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
-	cmd.RunE = t.verb(false, runAuto)
+	cmd.RunE = t.verb(jsonDocument, runAuto)
 	return cmd
 }
 
 // runAuto implements the auto command. It sets the automatic update policy if args has a mode, and prints the policy in
 // effect.
 func runAuto(ctx context.Context, s *session, args []string) error {
-	p, err := policyFlags(s.cmd, s.runOptions)
-	switch {
-	case err != nil:
+	policy, err := policyFlags(s.cmd, s.runOptions)
+	if err != nil {
 		return err
-	case len(args) > 1, len(args) == 0 && p != api.FeedPolicy{}:
+	}
+	flagsWithoutMode := len(args) == 0 && policy != api.FeedPolicy{}
+	if len(args) > 1 || flagsWithoutMode {
 		return usagef("specify one of off, notify, download or install, and quote values that contain spaces")
 	}
+
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
-	if len(args) == 1 {
-		p.Mode = args[0]
-		if err := s.confirmPolicy(ctx, c, p); err != nil {
+
+	hasMode := len(args) == 1
+	if hasMode {
+		policy.Mode = args[0]
+		if err := s.setPolicy(ctx, c, policy); err != nil {
 			return err
 		}
-		s.onInterrupt("Whether the policy was set is not known.", "Check:  "+s.tree.hint(s.cmd, "auto"))
-		_, err = c.SetPolicy(ctx, p)
 	}
-	if no := asRefusal(err); no != nil && no.Reason == reasons.BadRequest {
-		return usagef("%s", term.Clean(no.Message))
-	}
+
+	// Print the policy that the server has now.
+	status, err := c.Status(ctx)
 	if err != nil {
 		return err
 	}
-	now, err := c.Status(ctx)
-	if err != nil {
-		return err
+	if status.Feed == nil {
+		return &api.Refusal{
+			Kind:    api.Unsupported,
+			Reason:  reasons.NoFeed,
+			Message: "this server has no feed configured",
+			Remedy:  "start it with the URL or directory of a feed",
+		}
 	}
-	if now.Feed == nil {
-		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server has no feed configured",
-			Remedy: "start it with the URL or directory of a feed"}
+	if hasMode && policy.Mode != api.AutoInstall {
+		s.warnOfUpgrade(&status)
 	}
-	if len(args) == 1 && p.Mode != api.AutoInstall {
-		s.warnOfUpgrade(&now)
-	}
-	s.document(now.Feed, func() []string { return screen.FeedLines(s.outView(0), now.Feed) })
+	s.document(status.Feed, func() []string { return screen.FeedLines(s.outView(0), status.Feed) })
 	return nil
+}
+
+// setPolicy replaces the server's automatic update policy, after any confirmation that this needs.
+func (s *session) setPolicy(ctx context.Context, c client, policy api.FeedPolicy) error {
+	if err := s.confirmPolicy(ctx, c, policy); err != nil {
+		return err
+	}
+
+	s.onInterrupt("Whether the policy was set is not known.", "Check:  "+s.tree.hint(s.cmd, "auto"))
+	_, err := c.SetPolicy(ctx, policy)
+	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.BadRequest {
+		// The policy comes from the command line, so the server has found a usage error.
+		return usagef("%s", term.Clean(refusal.Message))
+	}
+	return err
 }
 
 // warnOfUpgrade warns that an upgrade is still in progress, because turning automatic installation off does not cancel
 // it.
 func (s *session) warnOfUpgrade(now *api.Status) {
-	if now.Run == nil || situation.IsRollback(now.Run) || !situation.Working(now) || situation.Cancelling(now) {
+	if now.Run == nil || situation.IsRollback(now.Run) {
 		return
 	}
+	if !situation.Working(now) || situation.Cancelling(now) {
+		return
+	}
+
 	state := " continues"
 	if now.Paused != nil {
 		state = " is paused"
@@ -110,79 +131,125 @@ func (s *session) warnOfUpgrade(now *api.Status) {
 }
 
 // policyFlags builds an automatic update policy, without its mode, from the flags of the auto command.
-func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err error) {
-	p.Window, p.Only, p.Channel = flagText(cmd, "window"), flagText(cmd, "only"), flagText(cmd, "channel")
-	p.Window = cmp.Or(window.Normalize(p.Window), p.Window) // to compare it with the stored one
-	wariness, _ := cmd.Flags().GetFloat64("wariness")
-	if cmd.Flags().Changed("wariness") {
-		p.Wariness = &wariness
-		if !(wariness >= 0 && wariness <= 1) {
-			return p, usagef("--wariness is from 0 to 1")
-		}
+func policyFlags(cmd *cobra.Command, run rollout.Options) (api.FeedPolicy, error) {
+	policy := api.FeedPolicy{
+		Window:          flagText(cmd, "window"),
+		Only:            flagText(cmd, "only"),
+		Channel:         flagText(cmd, "channel"),
+		RetryRolledBack: flagBool(cmd, retryFlag),
+		BakeTime:        run.BakeTime,
+		Rollout:         run.Rollout,
 	}
-	p.RetryRolledBack, _ = cmd.Flags().GetBool(retryFlag)
-	p.BakeTime = run.BakeTime
-	p.Rollout = run.Rollout
-	p.MinAge, err = cli.FlagSpan(cmd, "min-age")
-	return p, err
+
+	// Normalize the window, to compare it with the stored one.
+	if normalized := window.Normalize(policy.Window); normalized != "" {
+		policy.Window = normalized
+	}
+
+	if cmd.Flags().Changed("wariness") {
+		wariness, _ := cmd.Flags().GetFloat64("wariness")
+		inRange := wariness >= 0 && wariness <= 1 // false for NaN
+		if !inRange {
+			return policy, usagef("--wariness is from 0 to 1")
+		}
+		policy.Wariness = &wariness
+	}
+
+	var err error
+	policy.MinAge, err = cli.FlagSpan(cmd, "min-age")
+	return policy, err
 }
 
 // confirmPolicy warns about the restrictions that next loosens or drops, and asks for confirmation on a terminal.
-// Turning automatic updates off is never held up.
 func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPolicy) error {
-	acts := func(p api.FeedPolicy) bool { return p.Mode == api.AutoDownload || p.Mode == api.AutoInstall }
-	now, err := c.Status(ctx)
-	if isConnection(err) && acts(next) {
+	status, err := c.Status(ctx)
+	if isConnection(err) && downloadsReleases(next) {
 		return err
-	} else if err != nil { // a caller may have permission to set the policy, but not to read it
+	}
+	if err != nil {
+		// A caller may have permission to set the policy, but not to read it.
 		s.warn("cannot read the current policy; its restrictions are replaced")
 	}
-	if now.Feed == nil || !acts(now.Feed.Policy) {
+	if status.Feed == nil || !downloadsReleases(status.Feed.Policy) {
 		return nil
 	}
-	var changes []string
-	from := restrictionsOf(now.Feed.Policy)
-	to := restrictionsOf(next)
-	for _, flag := range slices.Sorted(maps.Keys(from)) {
-		old := term.Quote(from[flag])
-		switch {
-		case !s.loosens(flag, from[flag], to[flag]):
-		case !s.cmd.Flags().Changed(flag) || to[flag] == "":
-			changes = append(changes, strings.TrimSuffix("drops --"+flag+" "+old, ` "true"`))
-		default:
-			changes = append(changes, "changes --"+flag+" from "+old+" to "+term.Quote(to[flag]))
-		}
-	}
-	if !slices.Contains([]string{"", "stable", now.Feed.Policy.Channel}, next.Channel) {
-		changes = append(changes, "adds --channel "+term.Quote(next.Channel))
-	}
-	if next.RetryRolledBack && !now.Feed.Policy.RetryRolledBack {
-		changes = append(changes, "adds --"+retryFlag)
-	}
-	if len(changes) > 0 {
-		s.warn("the new policy " + strings.Join(changes, "; ") + ". Omitted flags are reset to their defaults.")
-	}
-	if len(changes) == 0 || !acts(next) || !s.interactive() {
+
+	changes := s.loosenedRestrictions(status.Feed.Policy, next)
+	if len(changes) == 0 {
 		return nil
 	}
-	return s.confirm(ctx, confirmation{question: "Apply the new policy? [y/N] ",
-		ifDeclined: "repeat the command with the flags that you want to keep"})
+	s.warn("the new policy " + strings.Join(changes, "; ") + ". Omitted flags are reset to their defaults.")
+
+	// Turning automatic updates off is never held up, and neither is a script.
+	if !downloadsReleases(next) || !s.interactive() {
+		return nil
+	}
+	return s.confirm(ctx, confirmation{
+		question:   "Apply the new policy? [y/N] ",
+		ifDeclined: "repeat the command with the flags that you want to keep",
+	})
 }
 
-// restrictionsOf returns the settings of the automatic update policy p by flag name, with the documented defaults for
+// downloadsReleases reports whether policy lets the server download or install releases automatically.
+func downloadsReleases(policy api.FeedPolicy) bool {
+	return policy.Mode == api.AutoDownload || policy.Mode == api.AutoInstall
+}
+
+// loosenedRestrictions returns a phrase for each flag by which the policy next permits more than current.
+func (s *session) loosenedRestrictions(current, next api.FeedPolicy) []string {
+	var changes []string
+	from := restrictionsOf(current)
+	to := restrictionsOf(next)
+	for _, flag := range slices.Sorted(maps.Keys(from)) {
+		if !s.loosens(flag, from[flag], to[flag]) {
+			continue
+		}
+
+		old := term.Quote(from[flag])
+		hasNewValue := s.cmd.Flags().Changed(flag) && to[flag] != ""
+		if hasNewValue {
+			changes = append(changes, "changes --"+flag+" from "+old+" to "+term.Quote(to[flag]))
+		} else {
+			// A boolean flag is named without its value.
+			changes = append(changes, strings.TrimSuffix("drops --"+flag+" "+old, ` "true"`))
+		}
+	}
+
+	addsChannel := next.Channel != "" && next.Channel != "stable" && next.Channel != current.Channel
+	if addsChannel {
+		changes = append(changes, "adds --channel "+term.Quote(next.Channel))
+	}
+	if next.RetryRolledBack && !current.RetryRolledBack {
+		changes = append(changes, "adds --"+retryFlag)
+	}
+	return changes
+}
+
+// restrictionsOf returns the settings of an automatic update policy by flag name, with the documented defaults for
 // omitted ones. Two such maps are compared to warn if a new policy is less strict.
-func restrictionsOf(p api.FeedPolicy) map[string]string {
-	if p.Mode != api.AutoDownload {
-		p.MinAge = cmp.Or(p.MinAge, day)
+func restrictionsOf(policy api.FeedPolicy) map[string]string {
+	minAge := policy.MinAge
+	if minAge == 0 && policy.Mode != api.AutoDownload {
+		minAge = day
 	}
-	flags := map[string]string{"window": p.Window, "only": cmp.Or(p.Only, "minor"), "min-age": screen.SpanText(p.MinAge),
-		"bake-time": screen.SpanText(cmp.Or(p.BakeTime, limits.DefaultAutoBakeTime))}
-	if p.Wariness != nil {
-		flags["wariness"] = fmt.Sprint(*p.Wariness)
+	flags := map[string]string{
+		"window":    policy.Window,
+		"only":      cmp.Or(policy.Only, "minor"),
+		"min-age":   screen.SpanText(minAge),
+		"bake-time": screen.SpanText(cmp.Or(policy.BakeTime, limits.DefaultAutoBakeTime)),
 	}
-	for _, setting := range strings.Split(" "+rollout.Flags(p.Rollout), " --")[1:] {
+	if policy.Wariness != nil {
+		flags["wariness"] = fmt.Sprint(*policy.Wariness)
+	}
+
+	// Take the rollout's settings from its command line, such as "--waves 1,5 --fetch-by-wave".
+	settings := strings.Split(" "+rollout.Flags(policy.Rollout), " --")[1:]
+	for _, setting := range settings {
 		flag, value, _ := strings.Cut(setting, " ")
-		flags[flag] = cmp.Or(value, "true")
+		if value == "" { // a boolean flag
+			value = "true"
+		}
+		flags[flag] = value
 	}
 	return flags
 }

@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,7 @@ does not wait. If the migration changed nothing, --schema-unchanged VERSION lets
 older members serve again. This requires confirmation and is recorded.`)
 	cmd.Flags().String(unchangedFlag, "", "declare that this `VERSION` did not change the schema")
 	_ = cmd.RegisterFlagCompletionFunc(unchangedFlag, cobra.NoFileCompletions)
-	cmd.RunE = t.verb(true, runCancel)
+	cmd.RunE = t.verb(jsonLines, runCancel)
 	return cmd
 }
 
@@ -37,7 +38,7 @@ func (t *tree) unstage() *cobra.Command {
 		`Remove the archive and the upgrade record from every member, like "cancel".
 After a finished upgrade, this frees disk space and changes no member's version.`)
 	cmd.Aliases = []string{"remove"}
-	cmd.RunE = t.verb(true, runCancel)
+	cmd.RunE = t.verb(jsonLines, runCancel)
 	return cmd
 }
 
@@ -49,37 +50,44 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	s.reporter.Doing("")
+
 	if s.cmd.Flags().Changed(unchangedFlag) {
 		return s.declareUnchanged(ctx, c, &before)
 	}
 	if situation.CancelsRestart(before.RollingRestart, situation.Working(&before), before.Waiting) {
 		return s.cancelRestart(ctx, c, before)
 	}
-	if s.cmd.Name() == "cancel" && before.Status == string(tracking.Finished) && before.Run != nil {
+
+	finished := before.Status == string(tracking.Finished) && before.Run != nil
+	if finished && s.cmd.Name() == "cancel" {
 		return s.tooLateToCancel(&before)
 	}
 	if situation.PendingRollback(&before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(&before),
-			Remedy: "wait until the rollback has started, then cancel it"}
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.Cancelling,
+			Message: screen.PendingRollbackText(&before),
+			Remedy:  "wait until the rollback has started, then cancel it",
+		}
 	}
+
 	working := before.Status == string(tracking.Working) && before.Run != nil
 	if working {
-		s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
-		if err := s.confirmCancel(ctx, &before); err != nil {
-			return err
-		}
+		return s.cancelRun(ctx, c, before)
 	}
+	return s.removeArchive(ctx, c, &before)
+}
+
+// cancelRun cancels the upgrade or rollback in before, after confirmation, and waits for its end.
+func (s *session) cancelRun(ctx context.Context, c client, before api.Status) error {
+	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
+	if err := s.confirmCancel(ctx, &before); err != nil {
+		return err
+	}
+
 	s.onInterrupt("Whether it was removed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
-	if !working {
-		s.unused("no run is in progress, so the history gets no entry", "reason")
-		s.reporter.Doing("removing")
-		if err := c.Unstage(ctx); err != nil {
-			return err
-		}
-		s.done("removed", removedText(&before), nil)
-		return nil
-	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
+	// Cancel only once the watch is connected, so that it misses no event.
 	w.act = func(ctx context.Context, now api.Status) error {
 		if situation.Ended(&now) || w.gone(&now) {
 			return nil
@@ -87,6 +95,19 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return c.Unstage(ctx)
 	}
 	return w.toCancelled(ctx)
+}
+
+// removeArchive removes the archive and the record while no run is in progress.
+func (s *session) removeArchive(ctx context.Context, c client, before *api.Status) error {
+	s.onInterrupt("Whether it was removed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.unused("no run is in progress, so the history gets no entry", "reason")
+
+	s.reporter.Doing("removing")
+	if err := c.Unstage(ctx); err != nil {
+		return err
+	}
+	s.done("removed", removedText(before), nil)
+	return nil
 }
 
 // cancelRestart cancels the rolling restart or drain in before, and waits for its end.
@@ -115,9 +136,15 @@ func (s *session) tooLateToCancel(now *api.Status) error {
 	if situation.Allows(now, "rollback") {
 		next = "to roll back:  " + s.tree.hint(s.cmd, situation.RollbackCommand(now)...)
 	}
-	return &advised{&api.Refusal{Kind: api.Conflict, Reason: reasons.NotWorking, Remedy: seeStatus,
+
+	refusal := &api.Refusal{
+		Kind:   api.Conflict,
+		Reason: reasons.NotWorking,
 		Message: "the " + situation.Kind(now.Run) + " to " + screen.VersionText(now.Run.To) +
-			" has finished; there is nothing to cancel"}, next, true}
+			" has finished; there is nothing to cancel",
+		Remedy: seeStatus,
+	}
+	return &advised{Refusal: refusal, next: next, replacesRemedy: true}
 }
 
 // removedText returns the success message of the unstage command, given the status s from before it: that the archive
@@ -157,24 +184,29 @@ func cancelConsequences(s *api.Status) string {
 	if situation.Migration(s) != "" {
 		return "Cancelling waits for no member, and removes the archive. Older members stay out of service."
 	}
-	var leaving, done []string
+
+	var finishing, upgraded []string
 	for _, m := range s.Members {
 		switch tracking.State(m.State) {
 		case tracking.Restarting, tracking.Rejoining, tracking.Accepted:
-			leaving = append(leaving, term.Clean(m.ID))
+			finishing = append(finishing, term.Clean(m.ID))
 		case tracking.Done:
-			done = append(done, term.Clean(m.ID))
+			upgraded = append(upgraded, term.Clean(m.ID))
 		}
 	}
+	onNewVersion := slices.Concat(upgraded, finishing)
+
 	text := "Cancelling "
-	if len(leaving) > 0 {
-		text += "lets " + screen.CountOf(s, leaving) + " finish, "
+	if len(finishing) > 0 {
+		text += "lets " + screen.CountOf(s, finishing) + " finish, "
 	}
-	if keep := append(done, leaving...); len(keep) > 0 {
-		text += "keeps " + term.Clean(s.Run.To) + " on " + screen.CountOf(s, keep) + ", and "
+	if len(onNewVersion) > 0 {
+		text += "keeps " + term.Clean(s.Run.To) + " on " + screen.CountOf(s, onNewVersion) + ", and "
 	}
-	if len(leaving) > 0 {
-		return text + "removes the archive everywhere. A member rolls back only if its new binary does not become healthy."
+	text += "removes the archive everywhere."
+
+	if len(finishing) > 0 {
+		return text + " A member rolls back only if its new binary does not become healthy."
 	}
-	return text + "removes the archive everywhere. Nothing is rolled back."
+	return text + " Nothing is rolled back."
 }

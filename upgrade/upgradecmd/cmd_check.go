@@ -22,7 +22,7 @@ nothing is changed. Members with an older library are checked when the upgrade
 starts. Exits 3 if a check fails, and 6 if the archive is not trusted.`)
 	cmd.Flags().Bool("all", false, "also list passed checks, and every member if there are more than 20")
 	cmd.ValidArgsFunction = cli.CompleteArchive
-	cmd.RunE = t.verb(false, runCheck)
+	cmd.RunE = t.verb(jsonDocument, runCheck)
 	return cmd
 }
 
@@ -52,45 +52,57 @@ func requestReport[T any](ctx context.Context, s *session, args []string, doing 
 	if len(args) > 1 {
 		return report, "", usagef("one FILE at a time")
 	}
-	o := s.runOptions.ForCheck()
 	s.onInterrupt("Nothing was changed.")
+
 	var c client
-	o.Probe = len(args) == 0
-	if o.Probe {
+	opts := s.runOptions.ForCheck()
+	if len(args) == 0 {
 		c, err = s.connect(ctx)
-	} else {
-		var f *archiveFile
-		if f, c, _, err = s.openUpload(ctx, args[0]); err == nil {
-			f.Close()
-			o.Head, file = &f.Head, cli.FileWord(args[0])
+		if err != nil {
+			return report, "", err
 		}
+		opts.Probe = true
+	} else {
+		var upload *archiveFile
+		upload, c, _, err = s.openUpload(ctx, args[0])
+		if err != nil {
+			return report, "", err
+		}
+		upload.Close() // only its head is sent
+		opts.Head = &upload.Head
+		file = cli.FileWord(args[0])
 	}
-	if err != nil {
-		return report, file, err
-	}
+
 	s.reporter.Doing(doing)
-	report, err = ask(c, ctx, o)
+	report, err = ask(c, ctx, opts)
 	return report, file, err
 }
 
 // refusalOf summarizes failed checks as a refusal. A rejected archive takes precedence over other failures, and gets
 // the same reason code as it would when uploaded.
 func refusalOf(checks []api.Check) *api.Refusal {
-	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NotReady, Message: screen.NotReadyText(checks, false),
-		Checks: screen.Problems(checks)}
-	for _, c := range no.Checks {
-		if c.Result != api.Fail || c.Severity != api.Blocker {
+	refusal := &api.Refusal{
+		Kind:    api.NotReady,
+		Reason:  reasons.NotReady,
+		Message: screen.NotReadyText(checks, false),
+		Checks:  screen.Problems(checks),
+	}
+
+	for _, check := range refusal.Checks {
+		blocks := check.Result == api.Fail && check.Severity == api.Blocker
+		if !blocks {
 			continue
 		}
-		if reason := situation.ArchiveReason(c); reason != "" {
-			no.Kind = api.RefuseArchive(&archive.Error{Reason: reason}).Kind
-			no.Reason = reason
-			no.Remedy = c.Fix.Text
-			break
+
+		if reason := situation.ArchiveReason(check); reason != "" {
+			refusal.Kind = api.RefuseArchive(&archive.Error{Reason: reason}).Kind
+			refusal.Reason = reason
+			refusal.Remedy = check.Fix.Text
+			return refusal
 		}
-		if no.Remedy == "" {
-			no.Remedy = strings.TrimSpace(c.Fix.Text + " " + c.Fix.Command)
+		if refusal.Remedy == "" { // the first fix wins
+			refusal.Remedy = strings.TrimSpace(check.Fix.Text + " " + check.Fix.Command)
 		}
 	}
-	return no
+	return refusal
 }

@@ -19,7 +19,7 @@ func (t *tree) commit() *cobra.Command {
 		`Delete the previous binary, the data copies and any data set aside on every
 member. Rollback is no longer possible afterwards. The command lists what it
 deletes and asks for confirmation. Committing again has no effect.`)
-	cmd.RunE = t.verb(true, runCommit)
+	cmd.RunE = t.verb(jsonLines, runCommit)
 	return cmd
 }
 
@@ -31,74 +31,101 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if before.Status == string(tracking.Working) && before.Run != nil {
-		return s.advise(&api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
+		refusal := &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.NotFinished,
 			Message: "run " + term.ShortRun(before.Run.ID) + " is still running; only a finished run can be committed",
-			Remedy:  "wait until it has ended"}, &before)
+			Remedy:  "wait until it has ended",
+		}
+		return s.advise(refusal, &before)
 	}
+
+	// Committing again has no effect, and so needs no confirmation.
 	kept := screen.KeptOn(&before)
-	if before.Run == nil || before.Run.CommittedAt == nil {
+	alreadyCommitted := before.Run != nil && before.Run.CommittedAt != nil
+	if !alreadyCommitted {
 		if err := s.confirmCommit(ctx, before, kept); err != nil {
 			return err
 		}
 	}
+
 	s.onInterrupt("Whether it was committed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("committing")
 	if err := c.Commit(ctx); err != nil {
 		return s.advise(err, &before)
 	}
+
+	s.reportCommit(&before, kept)
+	return nil
+}
+
+// reportCommit prints what a commit has deleted. before is the status before the commit, and kept holds the previous
+// versions that were available then.
+func (s *session) reportCommit(before *api.Status, kept []screen.Keep) {
+	text := "rollback is no longer possible"
 	fields := map[string]any{}
 	if before.Run != nil {
 		fields["run"] = before.Run.ID
 	}
-	text := "rollback is no longer possible"
+
 	if len(kept) > 0 {
-		given := map[string][]string{}
-		for _, k := range kept {
-			given[k.Version] = k.Members
+		membersByVersion := map[string][]string{}
+		for _, previous := range kept {
+			membersByVersion[previous.Version] = previous.Members
 		}
-		fields["given_up"] = given
-		text = "rollback to " + screen.KeptList(&before, kept, " is no longer possible", ", to ", "")
+		fields["given_up"] = membersByVersion
+		text = "rollback to " + screen.KeptList(before, kept, " is no longer possible", ", to ", "")
 	}
-	if away := situation.Down(&before); len(away) > 0 && !situation.Single(&before) {
-		text += "; " + screen.NamesOf(&before, screen.Cleaned(away), " ") + " commits when it returns"
+
+	down := situation.Down(before)
+	if len(down) > 0 && !situation.Single(before) {
+		text += "; " + screen.NamesOf(before, screen.Cleaned(down), " ") + " commits when it returns"
 	}
+
 	s.done("committed", text, fields)
-	for _, file := range screen.DataFiles(s.outView(0), &before) {
+	for _, file := range screen.DataFiles(s.outView(0), before) {
 		s.done("removes", file, nil)
 	}
-	return nil
 }
 
 // confirmCommit asks the operator to confirm making an upgrade permanent, and lists the consequences. kept holds the
 // previous versions whose binaries would be deleted.
 func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []screen.Keep) error {
-	to := ""
-	means := "This deletes all previous binaries, although no member reports one."
+	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.Of(&before, before.ObservedAt)) })
+
+	required := "confirmation is required to commit, which rules out a rollback"
+	summary := "This deletes all previous binaries, although no member reports one."
 	if len(kept) > 0 {
-		to = " to " + kept[0].Version
-		means = "This deletes " + screen.KeptList(&before, kept, ", kept", "; ", " beside the binary") +
+		required += " to " + kept[0].Version
+		summary = "This deletes " + screen.KeptList(&before, kept, ", kept", "; ", " beside the binary") +
 			". Rollback will no longer be possible."
 	}
-	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.Of(&before, before.ObservedAt)) })
-	all := []string{means}
-	if way := before.Rollback; way != nil && way.LastGood != "" {
-		text := "It deletes " + term.Clean(way.LastGood) + ", the last good release."
-		all = append(all, text)
-		to += "\n" + text
+
+	var details []string
+	if before.Rollback != nil && before.Rollback.LastGood != "" {
+		details = append(details, "It deletes "+term.Clean(before.Rollback.LastGood)+", the last good release.")
 	}
-	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
-		all = append(all, "It ends the bake time.")
-		to = to + "\nIt ends the bake time."
+	if slices.ContainsFunc(before.Members, inBakeTime) {
+		details = append(details, "It ends the bake time.")
 	}
 	for _, file := range screen.DataFiles(s.outView(0), &before) {
-		all = append(all, "It removes "+file+".")
-		to = to + "\nIt removes " + file + "."
+		details = append(details, "It removes "+file+".")
+	}
+
+	// Without a terminal there is no prompt, so the error lists the details too.
+	for _, detail := range details {
+		required += "\n" + detail
 	}
 	return s.confirm(ctx, confirmation{
-		required:     "confirmation is required to commit, which rules out a rollback" + to,
+		required:     required,
 		to:           "To confirm without a terminal",
-		consequences: all,
+		consequences: append([]string{summary}, details...),
 		question:     "Commit? [y/N] ",
 		ifDeclined:   "to commit later:  " + s.tree.hint(s.cmd, "commit"),
 	})
+}
+
+// inBakeTime reports whether the member is within the bake time of its release.
+func inBakeTime(member api.StatusMember) bool {
+	return member.Bake != nil && !member.Bake.Until.IsZero()
 }

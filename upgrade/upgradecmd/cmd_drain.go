@@ -29,7 +29,7 @@ is healthy, or until "cancel" returns it to service.
 
 A standalone server, or one of two voters, requires --allow-outage.`)
 	cmd.ValidArgsFunction = t.completeMembers(func(m api.StatusMember) bool { return m.Healthy })
-	cmd.RunE = t.verb(true, runDrain)
+	cmd.RunE = t.verb(jsonLines, runDrain)
 	return cmd
 }
 
@@ -62,8 +62,11 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 	d.warn(&before)
 
 	name := term.Clean(opt.Member)
-	err = s.confirm(ctx, confirmation{required: "confirmation is required to drain " + name,
-		to: "To confirm without a terminal", question: "Drain " + name + "? [y/N] "})
+	err = s.confirm(ctx, confirmation{
+		required: "confirmation is required to drain " + name,
+		to:       "To confirm without a terminal",
+		question: "Drain " + name + "? [y/N] ",
+	})
 	if err != nil {
 		return err
 	}
@@ -95,7 +98,8 @@ type drain struct {
 // request asks once whether the member may be stopped.
 func (d *drain) request(ctx context.Context) error {
 	err := d.c.Drain(ctx, d.opt)
-	if err != nil && (isConnection(err) || ctx.Err() != nil) {
+	unanswered := isConnection(err) || ctx.Err() != nil
+	if err != nil && unanswered {
 		d.unsure = true
 	}
 
@@ -136,8 +140,9 @@ func drainWarnings(s *api.Status, member string) (texts []string) {
 		if m.ID == member && m.AtPath == api.AtPathOther {
 			texts = append(texts, "the file on "+member+" is not the running binary; its next start runs that file")
 		}
-		inBakeTime := m.Bake != nil && !m.Bake.Until.IsZero()
-		observed = observed || inBakeTime || m.Observation != nil
+		if inBakeTime(m) || m.Observation != nil {
+			observed = true
+		}
 	}
 
 	if observed && !situation.Working(s) {
@@ -162,7 +167,8 @@ func (d *drain) abandon(ctx context.Context) {
 	}
 
 	check := "Check:  " + d.s.tree.hint(d.s.cmd, "status")
-	switch err := d.withdraw(ctx); {
+	err := d.withdraw(ctx)
+	switch {
 	case err != nil:
 		lines = append(lines, "The drain could not be withdrawn. It ends automatically, unless it was already reserved.", check)
 	case d.reservedBefore():

@@ -13,7 +13,7 @@ func (t *tree) history() *cobra.Command {
 		`List the last 20 completed upgrades and rollbacks, newest first; "status" shows
 the one in progress. The name after "by" is the authenticated user. The local
 user and the reason are supplied by the client and are not verified.`)
-	cmd.RunE = t.verb(false, runHistory)
+	cmd.RunE = t.verb(jsonDocument, runHistory)
 	return cmd
 }
 

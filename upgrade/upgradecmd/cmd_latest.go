@@ -20,24 +20,29 @@ func (t *tree) available() *cobra.Command {
 		`Refresh the feed and list newer releases with their notes, and why and until
 when each is held back. Exits 0 whether or not there is a newer release, 3 if
 the feed is unusable, and 6 if it is untrusted or expired.`)
-	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
-		c, err := s.connectNoArgs(ctx, args, "available takes no arguments")
-		if err != nil {
-			return err
-		}
-		s.reporter.Doing("reading the feed")
-		f, err := c.Available(ctx)
-		if err != nil {
-			return err
-		}
-		s.document(f, func() []string { return screen.AvailableText(s.outView(0), f) })
-		if f.Problem != nil {
-			no := api.RefuseFeed(f.Problem)
-			return &ExitError{Code: codeOfRefusal(no), Err: no}
-		}
-		return nil
-	})
+	cmd.RunE = t.verb(jsonDocument, runAvailable)
 	return cmd
+}
+
+// runAvailable implements the available command, which has the server read its feed, and lists the newer releases.
+func runAvailable(ctx context.Context, s *session, args []string) error {
+	c, err := s.connectNoArgs(ctx, args, "available takes no arguments")
+	if err != nil {
+		return err
+	}
+
+	s.reporter.Doing("reading the feed")
+	feed, err := c.Available(ctx)
+	if err != nil {
+		return err
+	}
+
+	s.document(feed, func() []string { return screen.AvailableText(s.outView(0), feed) })
+	if feed.Problem != nil {
+		refusal := api.RefuseFeed(feed.Problem)
+		return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}
+	}
+	return nil
 }
 
 func (t *tree) latest() *cobra.Command {
@@ -47,7 +52,7 @@ rollouts, the minimum age and the maintenance window are ignored. A release that
 was rolled back here requires --version. Exits 0 if nothing is newer.`)
 	cmd.Flags().String("version", "", "install this version instead of the newest")
 	addAll(cmd)
-	cmd.RunE = t.verb(true, runLatest)
+	cmd.RunE = t.verb(jsonLines, runLatest)
 	return cmd
 }
 
@@ -58,36 +63,50 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+
+	// Have the server begin the download.
 	s.onInterrupt("A download may continue; nothing is started.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("reading the feed")
 	version := flagText(s.cmd, "version")
-	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.runOptions.Skip, Forget: s.runOptions.Forget,
-		FetchByWave: s.runOptions.Rollout.FetchByWave})
-	if no := asRefusal(err); no != nil && no.Reason == reasons.UpToDate && version == "" {
-		s.done("current", term.Clean(no.Message), nil)
+	download, err := c.Fetch(ctx, api.FetchOptions{
+		Version:     version,
+		Skip:        s.runOptions.Skip,
+		Forget:      s.runOptions.Forget,
+		FetchByWave: s.runOptions.Rollout.FetchByWave,
+	})
+	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.UpToDate && version == "" {
+		// That nothing is newer is a success, unless the operator has named a version.
+		s.done("current", term.Clean(refusal.Message), nil)
 		return nil
 	}
 	if err != nil {
 		return s.explainAlreadyStaged(ctx, c, err)
 	}
-	if d.Warning != "" {
-		s.warn(term.Clean(d.Warning))
+	if download.Warning != "" {
+		s.warn(term.Clean(download.Warning))
 	}
-	s.onInterrupt("The download continues, and is staged; nothing is started.", "Continue:  "+s.tree.hint(s.cmd, "latest"))
-	now, err := s.awaitDownload(ctx, c, d)
+
+	// Wait until the archive is staged.
+	s.onInterrupt("The download continues, and is staged; nothing is started.",
+		"Continue:  "+s.tree.hint(s.cmd, "latest"))
+	now, err := s.awaitDownload(ctx, c, download)
 	if err != nil {
 		return err
 	}
-	if now.Status != string(tracking.Staged) { // another caller has already started it
+	release := term.Clean(download.Version)
+
+	// If another caller has already started the upgrade, only watch it.
+	if now.Status != string(tracking.Staged) {
 		if err := s.checkRunning(&now); err != nil {
 			return err
 		}
 		s.warnBegun(&now)
-		s.done("running", "run "+term.ShortRun(now.Run.ID)+" of "+term.Clean(d.Version)+" has already started", nil)
+		s.done("running", "run "+term.ShortRun(now.Run.ID)+" of "+release+" has already started", nil)
 		return (&watch{s: s, c: c, last: now}).toEnd(ctx)
 	}
-	s.done("staged", term.Clean(d.Version)+" from the feed, "+term.SizeText(d.Size)+"; signature and digest checked",
-		map[string]any{"run": now.Run.ID, "digest": d.Digest, "version": d.Version})
+
+	s.done("staged", release+" from the feed, "+term.SizeText(download.Size)+"; signature and digest checked",
+		map[string]any{"run": now.Run.ID, "digest": download.Digest, "version": download.Version})
 	if err := s.checkFirst(ctx, c, nil); err != nil {
 		return err
 	}
@@ -97,39 +116,66 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 // downloadPoll is how often the status is read during a download, whose progress does not change the record.
 const downloadPoll = time.Second / 2
 
-// awaitDownload shows the progress of the download d, and returns the status once its archive is staged.
-func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownload) (api.Status, error) {
-	for shown := ""; ; {
+// awaitDownload shows the progress of the download wanted, and returns the status once its archive is staged.
+func (s *session) awaitDownload(ctx context.Context, c client, wanted api.FeedDownload) (api.Status, error) {
+	shown := ""
+	for {
 		now, err := c.Status(ctx)
 		if err != nil {
 			return now, err
 		}
-		ours := now.Run != nil && now.Run.Archive == d.Digest && !situation.Idle(now)
-		if ours && (now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)) {
+
+		runHasArchive := now.Run != nil && now.Run.Archive == wanted.Digest && !situation.Idle(now)
+		stagedOrStarted := now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)
+		if runHasArchive && stagedOrStarted {
 			return now, nil
 		}
-		text := shown
+
 		if now.Feed != nil && now.Feed.Download != nil {
-			switch on := now.Feed.Download; {
-			case on.Digest == d.Digest && on.Failed != nil:
-				return now, api.RefuseFeed(on.Failed)
-			case on.Digest == d.Digest && ours && on.Run == now.Run.ID:
+			current := now.Feed.Download
+			if current.Digest != wanted.Digest {
+				return now, downloadSuperseded(wanted.Version)
+			}
+			if current.Failed != nil {
+				return now, api.RefuseFeed(current.Failed)
+			}
+			if runHasArchive && current.Run == now.Run.ID {
 				return now, nil
-			case on.Digest != d.Digest || on.Run != "" && d.Run != "":
-				return now, &api.Refusal{Kind: api.Conflict, Reason: reasons.Downloading, Remedy: "check the status",
-					Message: "somebody has removed " + d.Version + ", or asked for another release"}
-			default:
-				d.Run = on.Run // the rest of the status may not show that run yet
-				// Round to tenths, because each new text becomes a line if there is no terminal.
-				text = term.Clean(on.Member+" downloads "+on.Version) + ", " + term.SizeOf(on.Received*10/max(on.Size, 1)*on.Size/10, on.Size)
+			}
+
+			// The download may name its run before the rest of the status shows it. If that run is missing at the
+			// next poll too, it has been removed.
+			if current.Run != "" && wanted.Run != "" {
+				return now, downloadSuperseded(wanted.Version)
+			}
+			wanted.Run = current.Run
+
+			if text := downloadProgress(current); text != shown {
+				shown = text
+				s.reporter.Doing(text)
 			}
 		}
-		if text != shown {
-			shown = text
-			s.reporter.Doing(text)
-		}
+
 		if err := wait.For(ctx, downloadPoll); err != nil {
 			return now, err
 		}
 	}
+}
+
+// downloadSuperseded returns the refusal for a download of version that another caller has undone or replaced.
+func downloadSuperseded(version string) error {
+	return &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.Downloading,
+		Message: "somebody has removed " + version + ", or asked for another release",
+		Remedy:  "check the status",
+	}
+}
+
+// downloadProgress describes how much of download has arrived.
+func downloadProgress(download *api.FeedDownload) string {
+	// Round to tenths, because each new text becomes a line if there is no terminal.
+	tenths := download.Received * 10 / max(download.Size, 1)
+	received := tenths * download.Size / 10
+	return term.Clean(download.Member+" downloads "+download.Version) + ", " + term.SizeOf(received, download.Size)
 }

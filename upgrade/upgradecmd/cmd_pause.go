@@ -17,7 +17,7 @@ func (t *tree) pause() *cobra.Command {
 	cmd := leaf("pause", "Pause the upgrade in progress",
 		`Members that have started upgrading finish, and no others start until "resume".
 The command returns once the pause is recorded. Pausing again has no effect.`)
-	cmd.RunE = t.verb(true, runPause)
+	cmd.RunE = t.verb(jsonLines, runPause)
 	return cmd
 }
 
@@ -28,7 +28,7 @@ commits. If an upgrade or restart waits for a busy member or a long request,
 stop waiting for those. The alarm of a release is overruled, also after the
 upgrade. That accepts only the findings that "status" shows; another one raises
 a new alarm. Otherwise the command has no effect.`)
-	cmd.RunE = t.verb(true, runResume)
+	cmd.RunE = t.verb(jsonLines, runResume)
 	return cmd
 }
 
@@ -37,11 +37,13 @@ func runPause(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	s.onInterrupt("Whether it was paused is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("pausing")
 	if err := c.Pause(ctx); err != nil {
 		return err
 	}
+
 	text := "no further member will start"
 	fields := map[string]any{}
 	if now, err := c.Status(ctx); err == nil && now.Run != nil { // the pause holds even if this fails
@@ -51,6 +53,7 @@ func runPause(ctx context.Context, s *session, args []string) error {
 			text = pausedText(&now, busy)
 		}
 	}
+
 	s.done("paused", text, fields)
 	s.printText(func(v term.View) []string { return []string{"Continue:  " + v.Hint("resume")} })
 	return nil
@@ -63,34 +66,51 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	s.onInterrupt("Whether it was resumed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("resuming")
 	if err := c.Resume(ctx); err != nil {
 		return err
 	}
+
+	// The request has succeeded, even if the status cannot be read.
 	text := "the upgrade continues"
 	fields := map[string]any{}
 	accepted := ""
-	if now, err := c.Status(ctx); err == nil && now.RollingRestart.InProgress() {
-		text = "the rolling restart continues"
-	} else if err == nil && now.Run != nil {
-		fields["run"] = now.Run.ID
-		accepted = acceptedFinding(&now)
-		text = "run " + term.ShortRun(now.Run.ID) + " continues"
-		if lastResume(&now) == "run.resumed" && !situation.Working(&now) {
-			text = "the alarm is overruled"
-		} else if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
-			text = "the fleet is no longer halted"
+	if now, err := c.Status(ctx); err == nil {
+		text = resumedText(&now)
+		if now.Run != nil && !now.RollingRestart.InProgress() {
+			fields["run"] = now.Run.ID
+			accepted = acceptedFinding(&now)
 		}
-	} else if err == nil && now.Fleet != nil {
-		text = "the fleet is no longer halted"
 	}
+
 	s.done("resumed", text, fields)
 	if accepted != "" {
-		s.printText(func(v term.View) []string { return term.Wrap("", "  ", "Accepted: "+term.Clean(accepted)+".", v.Width) })
+		sentence := "Accepted: " + term.Clean(accepted) + "."
+		s.printText(func(v term.View) []string { return term.Wrap("", "  ", sentence, v.Width) })
 	}
-	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+	s.printWatchHint()
 	return nil
+}
+
+// resumedText describes the effect of a resume request, given the status after it.
+func resumedText(now *api.Status) string {
+	if now.RollingRestart.InProgress() {
+		return "the rolling restart continues"
+	}
+	if now.Run != nil && lastResume(now) == "run.resumed" && !situation.Working(now) {
+		return "the alarm is overruled"
+	}
+
+	runContinues := now.Run != nil && now.Status == string(tracking.Working) && now.Paused == nil
+	if now.Fleet != nil && !runContinues {
+		return "the fleet is no longer halted"
+	}
+	if now.Run == nil {
+		return "the upgrade continues"
+	}
+	return "run " + term.ShortRun(now.Run.ID) + " continues"
 }
 
 // acceptedFinding describes the evidence of an alarm that was overruled, or returns "". It may have changed since the
@@ -109,11 +129,12 @@ func acceptedFinding(s *api.Status) string {
 // lastResume returns the type of the last resume event in the event log, or "" if the run has ended since. It shows whether
 // the resume command acted on one upgrade, or on a fleet that had halted all upgrades.
 func lastResume(s *api.Status) string {
-	for _, l := range slices.Backward(s.Transcript.Lines) {
-		if l.Type == "run.resumed" || l.Type == "fleet.resumed" {
-			return l.Type
-		} else if l.Type == "run.finished" || l.Type == "run.failed" { // it has ended right after it was resumed
-			break
+	for _, line := range slices.Backward(s.Transcript.Lines) {
+		switch line.Type {
+		case "run.resumed", "fleet.resumed":
+			return line.Type
+		case "run.finished", "run.failed": // it has ended right after it was resumed
+			return ""
 		}
 	}
 	return ""

@@ -17,7 +17,7 @@ impact on clients, and the rollback target. Nothing is changed. An upgrade with
 3 if a check fails, and 6 if the archive is not trusted.`)
 	addAll(cmd)
 	cmd.ValidArgsFunction = cli.CompleteArchive
-	cmd.RunE = t.verb(false, runPlan)
+	cmd.RunE = t.verb(jsonDocument, runPlan)
 	return cmd
 }
 

@@ -42,7 +42,7 @@ Run this command from the server's binary or, if that crashes at startup, from
 	cmd.Flags().String("program", "", "path of the server's binary, when running another copy")
 	cmd.Flags().String("to", "", "retained version to restore (default: the previous version)")
 	cmd.Flags().Bool(restoreFlag, false, "restore the pre-upgrade data and set the current data aside")
-	cmd.RunE = t.verb(true, runPutBack)
+	cmd.RunE = t.verb(jsonLines, runPutBack)
 	return cmd
 }
 
@@ -62,62 +62,90 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 	return s.doPutBack(ctx, p)
 }
 
-// doPutBack asks for confirmation, performs the local rollback p, and reports whether the server responds again.
-func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
-	defer p.Close()
-	path := p.Program
+// doPutBack asks for confirmation, performs the local rollback plan, and reports whether the server responds again.
+func (s *session) doPutBack(ctx context.Context, plan *putback.Plan) error {
+	defer plan.Close()
+	path := plan.Program
+
 	// A binary that has passed its trial should get a normal rollback if its server still responds.
-	if p.Accepted {
-		if err := s.mayReplaceAccepted(ctx, p); err != nil {
+	if plan.Accepted {
+		if err := s.mayReplaceAccepted(ctx, plan); err != nil {
 			return s.putBackError(path, err)
 		}
 	}
-	if err := s.confirmPutBack(ctx, p); err != nil {
+	if err := s.confirmPutBack(ctx, plan); err != nil {
 		return err
 	}
-	s.onInterrupt("Whether "+term.Clean(p.To)+" was restored is not known.", "Repeat the command to finish.")
-	s.reporter.Doing("ending " + term.Clean(p.From))
-	if p.Server != 0 { // a hangup must not leave the server suspended
+
+	s.onInterrupt("Whether "+term.Clean(plan.To)+" was restored is not known.", "Repeat the command to finish.")
+	s.reporter.Doing("ending " + term.Clean(plan.From))
+	if plan.Server != 0 {
+		// Ignore hangups, which must not leave the server suspended.
 		hangUps := make(chan os.Signal, 1)
 		signal.Notify(hangUps, syscall.SIGHUP)
 		defer signal.Stop(hangUps)
 	}
-	out, err := p.Do(ctx, whoAmI())
+	outcome, err := plan.Do(ctx, whoAmI())
 	if err != nil {
 		return s.putBackError(path, err)
 	}
-	answers := out.Server != 0 && out.Refused == "" && s.awaitAnswer(ctx, p)
-	s.reporter.Doing("")
-	fields := map[string]any{"program": p.Program, "from": p.From, "to": p.To, "starts": string(out.Starter), "process": max(out.Server, 0)}
-	if out.Kept != "" {
-		fields["kept"] = out.Kept
+
+	answers := false
+	if hasStarted(outcome) {
+		answers = s.awaitAnswer(ctx, plan)
 	}
-	if out.Data != nil {
-		fields["data"] = out.Data
-	}
-	word := "put back"
-	if p.DataOnly {
-		word = "restarted"
-	}
-	text := startedText(p, out)
-	silent := out.Server != 0 && out.Refused == "" && !answers
-	fields["answers"] = answers
-	if silent {
-		text = fmt.Sprintf("%s, but its %s does not answer; check its log, and restart it if it hangs",
-			term.Clean(p.To), processText(out.Server))
-	}
-	s.done(word, text, fields)
-	s.printText(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
-	if out.Refused != "" {
-		return &ExitError{Code: CodeNeedsHands, Err: errors.New(p.To + " does not start: " + out.Refused)}
-	}
-	if out.Server == 0 {
+	s.reportPutBack(plan, outcome, answers)
+
+	// The command succeeds only once the server answers.
+	switch {
+	case outcome.Refused != "":
+		return &ExitError{Code: CodeNeedsHands, Err: errors.New(plan.To + " does not start: " + outcome.Refused)}
+	case outcome.Server == 0:
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("the server has not been started")}
-	}
-	if silent {
+	case !answers:
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("the server does not answer")}
 	}
 	return nil
+}
+
+// hasStarted reports whether the server has a process after a local rollback, and has not refused to start.
+func hasStarted(outcome putback.Outcome) bool {
+	return outcome.Server != 0 && outcome.Refused == ""
+}
+
+// reportPutBack prints the outcome of a local rollback, and what to do next. answers is whether the server responds.
+func (s *session) reportPutBack(plan *putback.Plan, outcome putback.Outcome, answers bool) {
+	s.reporter.Doing("")
+
+	fields := map[string]any{
+		"program": plan.Program,
+		"from":    plan.From,
+		"to":      plan.To,
+		"starts":  string(outcome.Starter),
+		"process": max(outcome.Server, 0), // negative if the process is hidden from this user
+		"answers": answers,
+	}
+	if outcome.Kept != "" {
+		fields["kept"] = outcome.Kept
+	}
+	if outcome.Data != nil {
+		fields["data"] = outcome.Data
+	}
+
+	word := "put back"
+	if plan.DataOnly {
+		word = "restarted"
+	}
+	text := startedText(plan, outcome)
+	if hasStarted(outcome) && !answers {
+		text = fmt.Sprintf("%s, but its %s does not answer; check its log, and restart it if it hangs",
+			term.Clean(plan.To), processText(outcome.Server))
+	}
+
+	s.done(word, text, fields)
+	s.printText(func(v term.View) []string {
+		return append(s.afterPutBack(v, plan, outcome), s.dataAfterPutBack(v, plan, outcome)...)
+	})
 }
 
 // serverBinary returns the path of the server's binary, derived from --program or from this executable.
@@ -155,21 +183,26 @@ func (s *session) putBackError(path string, err error) error {
 }
 
 // putBackRemedy returns the advice for a refused local rollback.
-func (s *session) putBackRemedy(no *putback.Obstacle) string {
+func (s *session) putBackRemedy(obstacle *putback.Obstacle) string {
+	if kept := obstacle.Kept; len(kept) > 0 {
+		return "name the version to restore; kept: " + term.Clean(screen.AndList(kept)) + ":  " +
+			s.putBackAgain("--to", kept[0])
+	}
+
 	const manually = "stop the server, copy the binary of a fixed release over this one, and start it"
-	switch {
-	case len(no.Kept) > 0:
-		return "name the version to restore; kept: " + term.Clean(screen.AndList(no.Kept)) + ":  " + s.putBackAgain("--to", no.Kept[0])
-	case no.Reason == putback.NoWayBack, no.Reason == putback.Committed:
+	switch obstacle.Reason {
+	case putback.NoWayBack, putback.Committed:
 		return "install a fixed release; if the server does not respond, " + manually +
 			". An older binary needs a backup of its data"
-	case no.Reason == putback.Restored:
+	case putback.Restored:
 		return "nothing if the server is running; otherwise check its log. To go further back, name the version with --to"
-	case no.Reason == putback.NoCopy, no.Reason == putback.DataReplicated:
+	case putback.NoCopy, putback.DataReplicated:
 		return "roll back without --" + restoreFlag + ", or restore a backup"
-	case no.Reason == putback.NoPrevious:
+	case putback.NoPrevious:
 		return "install a release that works; if the server does not respond, " + manually
 	}
+
+	// Otherwise the operator may have the wrong machine or the wrong file.
 	remedy := "if another member hangs, run this command on its machine"
 	if len(s.endpoints) < 2 { // a standalone server
 		remedy = "check the server's log: no upgrade has changed this binary"
@@ -191,10 +224,12 @@ func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome
 		lines = screen.Row(v, "or",
 			"if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
 	}
+
 	// The rest concerns only a replaced binary that had passed its trial.
 	if !p.Accepted {
 		return lines
 	}
+
 	kept := from + " could not be kept"
 	if out.Kept != "" {
 		kept = from + " is kept as " + term.Clean(out.Kept)
@@ -222,43 +257,60 @@ func starterText(p *putback.Plan) string {
 	return "The server is not running; start it afterwards unless its supervisor does."
 }
 
-// confirmPutBack describes the local rollback p, and asks the operator to confirm it.
-func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
-	means := fmt.Sprintf("This restores %s in place of %s at %s.",
-		term.Clean(p.To), term.Clean(p.From), term.Clean(p.Program))
-	if p.Server != 0 {
-		means = fmt.Sprintf("This kills %s (process %d), aborting its requests, and restores %s at %s.",
-			term.Clean(p.From), p.Server, term.Clean(p.To), term.Clean(p.Program))
+// confirmPutBack describes the local rollback plan, and asks the operator to confirm it.
+func (s *session) confirmPutBack(ctx context.Context, plan *putback.Plan) error {
+	action := "roll back from " + term.Clean(plan.From) + " to " + term.Clean(plan.To)
+	if plan.DataOnly {
+		action = "restore the copy of the data"
 	}
-	whether := "roll back from " + term.Clean(p.From) + " to " + term.Clean(p.To)
-	if p.DataOnly {
-		means = term.Clean(p.To) + " stays at " + term.Clean(p.Program) + "."
-		whether = "restore the copy of the data"
-		if p.Server != 0 {
-			means += fmt.Sprintf(" Its process (%d) is killed, aborting its requests.", p.Server)
-		}
-	}
-	paragraphs := []string{means + " " + starterText(p)}
-	if p.Copy != nil {
-		text := screen.RestoreText("", *p.Copy)
+	required := "confirmation is required to " + action
+	paragraphs := []string{putBackEffect(plan) + " " + starterText(plan)}
+
+	if plan.Copy != nil {
+		text := screen.RestoreText("", *plan.Copy)
 		paragraphs = append(paragraphs, text)
-		whether = whether + "\n" + text
+		required += "\n" + text
 		s.printIfUnprompted(text)
 	}
-	if (p.Accepted || p.DataOnly) && s.inCluster(p) {
+
+	mayCostQuorum := plan.Accepted || plan.DataOnly
+	if mayCostQuorum && s.inCluster(plan) {
 		const warning = "warning: this server is a member of a cluster, and put-back does not check quorum. " +
 			"The other members stay as they are."
 		paragraphs = append(paragraphs, warning)
 		s.printIfUnprompted(warning)
 	}
+
 	return s.confirm(ctx, confirmation{
-		required:     "confirmation is required to " + whether,
+		required:     required,
 		to:           "To confirm without a terminal",
 		withYes:      s.putBackAgain("--yes"),
 		consequences: paragraphs,
 		question:     "Roll back? [y/N] ",
 		ifDeclined:   "to roll back later:  " + s.putBackAgain(),
 	})
+}
+
+// putBackEffect describes what the local rollback plan does to the server's binary and process.
+func putBackEffect(plan *putback.Plan) string {
+	from := term.Clean(plan.From)
+	to := term.Clean(plan.To)
+	path := term.Clean(plan.Program)
+	running := plan.Server != 0
+
+	if plan.DataOnly {
+		text := to + " stays at " + path + "."
+		if running {
+			text += fmt.Sprintf(" Its process (%d) is killed, aborting its requests.", plan.Server)
+		}
+		return text
+	}
+
+	if running {
+		return fmt.Sprintf("This kills %s (process %d), aborting its requests, and restores %s at %s.",
+			from, plan.Server, to, path)
+	}
+	return fmt.Sprintf("This restores %s in place of %s at %s.", to, from, path)
 }
 
 // startedText describes whether the previous binary is running after a local rollback, and which process started it.
@@ -277,12 +329,20 @@ func startedText(p *putback.Plan, out putback.Outcome) string {
 		}
 		return text
 	}
-	who := map[putback.Starter]string{
-		putback.Supervisor: "its supervisor has started it", putback.Watchdog: "the watchdog has started it",
-		putback.Parent: "it never stopped", putback.Command: "this command has started it",
-	}[out.Starter]
-	if out.Starter == putback.Supervisor && p.Name != "" {
-		who = term.Clean(p.Name) + " has started it"
+
+	var who string
+	switch out.Starter {
+	case putback.Supervisor:
+		who = "its supervisor has started it"
+		if p.Name != "" {
+			who = term.Clean(p.Name) + " has started it"
+		}
+	case putback.Watchdog:
+		who = "the watchdog has started it"
+	case putback.Parent:
+		who = "it never stopped"
+	case putback.Command:
+		who = "this command has started it"
 	}
 	return fmt.Sprintf("%s, %s: %s", to, processText(out.Server), who)
 }

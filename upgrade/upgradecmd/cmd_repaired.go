@@ -22,7 +22,7 @@ away, and let it rejoin the cluster, which sends it a fresh copy.
 Run this on the member's machine, as the server's user or root, from the
 server's binary. Any other copy requires --program.`)
 	cmd.Flags().String("program", "", "path of the server's binary, when running another copy")
-	cmd.RunE = t.verb(true, runRepaired)
+	cmd.RunE = t.verb(jsonLines, runRepaired)
 	return cmd
 }
 
@@ -32,17 +32,23 @@ func runRepaired(_ context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("repaired takes no arguments: run it on the machine of the damaged member")
 	}
+
 	path, err := s.serverBinary()
 	if err != nil {
 		return err
 	}
-	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Mode()&0o111 == 0) {
-		return usagef("%s is not an executable file: --program names the server's binary", term.Clean(path))
+	if info, err := os.Stat(path); err == nil {
+		executable := info.Mode().IsRegular() && info.Mode()&0o111 != 0
+		if !executable {
+			return usagef("%s is not an executable file: --program names the server's binary", term.Clean(path))
+		}
 	}
+
 	found, err := binfile.ClearDamage(binfile.Program{Path: path})
 	if err != nil {
 		return fmt.Errorf("the mark was not cleared: %w; run this command as the server's user or root", err)
 	}
+
 	text := "The replica of " + term.Clean(path) + " no longer counts as damaged."
 	if !found {
 		text = "Nothing changed: " + term.Clean(path) + " is not marked as damaged on this machine."

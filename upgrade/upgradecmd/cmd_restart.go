@@ -36,58 +36,81 @@ have PRODUCT_NO_UPGRADE set.`+"\n\n"+outageHelp)
 	cmd.Flags().String("stagger", "", "leave this `DURATION` between one member and the next, such as 5m")
 	_ = cmd.RegisterFlagCompletionFunc("stagger", cobra.NoFileCompletions)
 	cmd.ValidArgsFunction = t.completeMembers(func(m api.StatusMember) bool { return m.Healthy })
-	cmd.RunE = t.verb(true, runRestart)
+	cmd.RunE = t.verb(jsonLines, runRestart)
 	return cmd
 }
 
-func runRestart(ctx context.Context, s *session, members []string) error {
-	members = slices.Compact(slices.Sorted(slices.Values(members)))
-	opt := api.RestartOptions{Members: members, Skip: s.runOptions.Skip, AllowOutage: s.runOptions.AllowOutage,
-		Installed: flagBool(s.cmd, "installed"), AllowDowngrade: flagBool(s.cmd, "allow-downgrade")}
-	if opt.AllowDowngrade && !opt.Installed {
-		return usagef("--allow-downgrade needs --installed")
+// runRestart implements the restart command. After confirmation, it begins a rolling restart of the members named in
+// args, or of all, and with --watch waits for its end.
+func runRestart(ctx context.Context, s *session, args []string) error {
+	opts, err := s.restartOptions(args)
+	if err != nil {
+		return err
 	}
-	if s.cmd.Flags().Changed("stagger") {
-		stagger, err := cli.FlagSpan(s.cmd, "stagger")
-		if err != nil {
-			return err
-		}
-		if stagger == 0 { // typically an unset variable
-			return usagef("--stagger is empty; expected a duration such as 5m")
-		}
-		opt.Stagger = max(stagger, 0) // FlagSpan returns an explicit zero as -1
-	}
-
 	c, now, err := s.begin(ctx, nil, "")
 	if err != nil {
 		return err
 	}
+
 	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
-	then := "that member stays down"
-	if now.HandOver {
-		then = "its old process takes over"
-	}
 	if !now.Startable {
+		consequence := "that member stays down"
+		if now.HandOver {
+			consequence = "its old process takes over"
+		}
 		s.warn("the application has no Startable hook, so a bad setting shows only when the first member starts; " +
-			"the restart then stops, and " + then)
+			"the restart then stops, and " + consequence)
 	}
-	who := cmp.Or(term.Clean(strings.Join(members, ", ")), "all members")
-	if opt.Installed {
+
+	who := cmp.Or(term.Clean(strings.Join(opts.Members, ", ")), "all members")
+	if opts.Installed {
 		who += " into the installed file"
 	}
-	if err := s.confirm(ctx, confirmation{required: "confirmation is required to restart " + who,
-		to: "To confirm without a terminal", question: "Restart " + who + "? [y/N] "}); err != nil {
+	err = s.confirm(ctx, confirmation{
+		required: "confirmation is required to restart " + who,
+		to:       "To confirm without a terminal",
+		question: "Restart " + who + "? [y/N] ",
+	})
+	if err != nil {
 		return err
 	}
-	if err := s.requestRestart(ctx, c, &now, opt); err != nil {
+
+	if err := s.requestRestart(ctx, c, &now, opts); err != nil {
 		return err
 	}
 	s.done("restart", "of "+who+" has begun", map[string]any{"restart": now.RollingRestart.ID})
+
 	if flagBool(s.cmd, "watch") {
 		return s.watchRestart(ctx, c, now)
 	}
-	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+	s.printWatchHint()
 	return nil
+}
+
+// restartOptions validates the flags of the restart command, and returns the request to restart members.
+func (s *session) restartOptions(members []string) (api.RestartOptions, error) {
+	opts := api.RestartOptions{
+		Members:        slices.Compact(slices.Sorted(slices.Values(members))),
+		Skip:           s.runOptions.Skip,
+		AllowOutage:    s.runOptions.AllowOutage,
+		Installed:      flagBool(s.cmd, "installed"),
+		AllowDowngrade: flagBool(s.cmd, "allow-downgrade"),
+	}
+	if opts.AllowDowngrade && !opts.Installed {
+		return opts, usagef("--allow-downgrade needs --installed")
+	}
+
+	if s.cmd.Flags().Changed("stagger") {
+		stagger, err := cli.FlagSpan(s.cmd, "stagger")
+		if err != nil {
+			return opts, err
+		}
+		if stagger == 0 { // typically an unset variable
+			return opts, usagef("--stagger is empty; expected a duration such as 5m")
+		}
+		opts.Stagger = max(stagger, 0) // FlagSpan returns an explicit zero as -1
+	}
+	return opts, nil
 }
 
 // watchRestart prints the progress of the rolling restart in the status from until it ends, or until no member has
@@ -102,88 +125,137 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 func (s *session) followRestart(ctx context.Context, c client, now *api.Status) error {
 	kind := situation.RestartKind(now.RollingRestart)
 	s.reporter.Doing("watching the " + kind)
-	from := *now
+
+	// Print a line only if it differs from the previous one.
 	shown := ""
-	lost := time.Now()
 	say := func(word, text string) {
 		if text != shown {
 			shown = text
 			s.reporter.Line(tracking.Line{At: time.Now().UTC(), Type: word, Text: text})
 		}
 	}
-	for e, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &from}) {
-		if no := asRefusal(err); no != nil && no.Reason == httpapi.ReasonRunReplaced {
-			return s.replacedRestart(ctx, c, now, no)
-		} else if err != nil {
+
+	from := *now
+	lostAt := time.Now()
+	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &from}) {
+		if refusal := asRefusal(err); refusal != nil && refusal.Reason == httpapi.ReasonRunReplaced {
+			return s.replacedRestart(ctx, c, now, refusal)
+		}
+		if err != nil {
 			return err
 		}
-		if r := e.Status.RollingRestart; r != nil && r.ID == from.RollingRestart.ID {
-			*now = *e.Status
+		if restart := event.Status.RollingRestart; restart != nil && restart.ID == from.RollingRestart.ID {
+			*now = *event.Status
 		}
-		switch {
-		case e.Type == httpapi.EventLost:
-			lost = time.Now()
-			if no := noQuorum(e.Err); no != nil {
-				say("waiting", no.Message+"; "+no.Remedy)
-			}
-		case e.Type == httpapi.EventRetry && time.Since(lost) >= situation.MinStartTime+now.StopTimeout:
-			turn := cmp.Or(now.RollingRestart.Turn, &tracking.Turn{Member: now.ObservedBy})
-			no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Err: e.Err,
-				Message: turn.Member + " is down or unreachable, and no member reports the result of the restart",
-				Remedy:  "check the log of " + turn.Member + "; if it has exited, fix the cause and start it"}
-			if now.RollingRestart.Installed {
-				no.Remedy = packageAdvice(now)
-			}
-			if turn.Member != now.ObservedBy {
-				no.Message = now.ObservedBy + " stopped reporting the restart during the turn of " + turn.Member
-				no.Remedy = "check the logs of both, and ask another member for the status"
-			}
-			no = cmp.Or(noQuorum(e.Err), no)
-			say("waiting", no.Message+"; "+no.Remedy)
-			overdue := time.Since(lost) >= cmp.Or(turn.Confirm, 2*time.Minute)
-			if overdue && !s.liveness.sawExit() {
-				return &advised{no, s.tree.hint(s.cmd, "status"), false}
-			}
-		case e.Type == httpapi.EventStatus:
+
+		switch event.Type {
+		case httpapi.EventStatus:
 			text := situation.RestartProgress(now.RollingRestart)
 			if detail := situation.RestartFinding(now).Detail; detail != "" {
 				text += ": " + detail
 			}
 			say(kind, text)
+
+		case httpapi.EventLost:
+			lostAt = time.Now()
+			if refusal := noQuorum(event.Err); refusal != nil {
+				say("waiting", refusal.Message+"; "+refusal.Remedy)
+			}
+
+		case httpapi.EventRetry:
+			// An outage is expected for as long as a member may take to stop and start.
+			if time.Since(lostAt) < situation.MinStartTime+now.StopTimeout {
+				continue
+			}
+
+			turn := now.RollingRestart.Turn
+			if turn == nil {
+				turn = &tracking.Turn{Member: now.ObservedBy}
+			}
+			refusal := explainRestartOutage(now, turn.Member, event.Err)
+			say("waiting", refusal.Message+"; "+refusal.Remedy)
+
+			// If a local server has exited, the liveness check decides when to give up.
+			overdue := time.Since(lostAt) >= cmp.Or(turn.Confirm, 2*time.Minute)
+			if overdue && !s.liveness.sawExit() {
+				return &advised{Refusal: refusal, next: s.tree.hint(s.cmd, "status")}
+			}
 		}
 	}
-	s.setFinalStatus(*now)
-	r := now.RollingRestart
-	code := CodeFailed
-	result := "Result: " + situation.RestartFinding(now).Detail
-	if r.Installed && r.Status == tracking.Finished {
-		result += ". Now running: " + strings.Join(slices.Sorted(maps.Keys(now.Versions)), " and ")
+	return s.reportRestartResult(now)
+}
+
+// explainRestartOutage returns the refusal for a watch that has failed with err during the turn of member. last is the
+// last status that the watch has received.
+func explainRestartOutage(last *api.Status, member string, err error) *api.Refusal {
+	if refusal := noQuorum(err); refusal != nil {
+		return refusal
 	}
-	if r.Do != "" {
-		result += ". Next: " + r.Do
+
+	refusal := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Err: err}
+	if member != last.ObservedBy {
+		refusal.Message = last.ObservedBy + " stopped reporting the restart during the turn of " + member
+		refusal.Remedy = "check the logs of both, and ask another member for the status"
+		return refusal
+	}
+
+	refusal.Message = member + " is down or unreachable, and no member reports the result of the restart"
+	refusal.Remedy = "check the log of " + member + "; if it has exited, fix the cause and start it"
+	if last.RollingRestart.Installed {
+		refusal.Remedy = packageAdvice(last)
+	}
+	return refusal
+}
+
+// reportRestartResult prints how the rolling restart in final has ended. It returns nil only if that has succeeded.
+func (s *session) reportRestartResult(final *api.Status) error {
+	s.setFinalStatus(*final)
+	restart := final.RollingRestart
+	finished := restart.Status == tracking.Finished
+
+	result := "Result: " + situation.RestartFinding(final).Detail
+	if finished && restart.Installed {
+		versions := slices.Sorted(maps.Keys(final.Versions))
+		result += ". Now running: " + strings.Join(versions, " and ")
+	}
+	if restart.Do != "" {
+		result += ". Next: " + restart.Do
 	}
 	s.printText(func(v term.View) []string { return term.Wrap("", "  ", term.Clean(result), v.Width) })
-	if r.Status == tracking.Finished {
+	if finished {
 		return nil
-	} else if situation.DownAfterRestart(now) {
+	}
+
+	code := CodeFailed
+	switch {
+	case situation.DownAfterRestart(final):
 		code = CodeNeedsHands
-	} else if r.Reason == reasons.Cancelled {
+	case restart.Reason == reasons.Cancelled:
 		code = CodeCancelled
 	}
-	return &ExitError{code, &api.Refusal{Kind: api.Conflict, Reason: r.Reason, Message: r.Result, Remedy: r.Do}}
+	refusal := &api.Refusal{Kind: api.Conflict, Reason: restart.Reason, Message: restart.Result, Remedy: restart.Do}
+	return &ExitError{Code: code, Err: refusal}
 }
 
 // packageAdvice returns what to do if the member that has reported s does not return from a restart into its installed
-// file. On that member's machine, its upgrade directory shows whether the previous version is barred.
+// file.
 func packageAdvice(s *api.Status) string {
-	turn := cmp.Or(s.RollingRestart.Turn, &tracking.Turn{})
-	from := turn.From
-	reported := turn.Digest != "" && s.RollingRestart.NoWayBack == turn.Digest
+	turn := s.RollingRestart.Turn
+	if turn == nil {
+		turn = &tracking.Turn{}
+	}
+
+	previous := turn.From
 	for i := range s.Members {
-		if s.Members[i].ID == s.ObservedBy {
-			from = cmp.Or(from, s.Members[i].Version)
+		if previous == "" && s.Members[i].ID == s.ObservedBy {
+			previous = s.Members[i].Version
 		}
 	}
-	barred := reported || barrier.Barrier{Dir: s.Dir}.Check(from, "") != nil
-	return situation.PackageAdvice(s.ObservedBy, from, barred, false)
+
+	barred := turn.Digest != "" && s.RollingRestart.NoWayBack == turn.Digest
+	if !barred {
+		// On the member's own machine, its upgrade directory shows whether the previous version is barred.
+		barred = barrier.Barrier{Dir: s.Dir}.Check(previous, "") != nil
+	}
+	return situation.PackageAdvice(s.ObservedBy, previous, barred, false)
 }

@@ -3,6 +3,7 @@ package upgradecmd
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,7 @@ returns immediately unless --watch is set.
 
 `+outageHelp)
 	t.addWatchFlags(cmd)
-	cmd.RunE = t.verb(true, runRetry)
+	cmd.RunE = t.verb(jsonLines, runRetry)
 	return cmd
 }
 
@@ -32,12 +33,14 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := s.confirmReplaced(ctx, &before); err != nil {
 		return err
 	}
 	if err := s.checkNextStart(ctx, c, tracking.Failed); err != nil {
 		return err
 	}
+
 	return s.startFollowUp(ctx, c, before, followUp{
 		begin: func(ctx context.Context, c client) (string, error) {
 			return c.Retry(ctx, s.runOptions.ForRetry())
@@ -55,20 +58,22 @@ func (s *session) confirmReplaced(ctx context.Context, before *api.Status) error
 	if run == nil || before.Status != string(tracking.Failed) || deref(run.Reason) != reasons.WrongDigest {
 		return nil
 	}
-	for _, m := range before.Members {
-		if m.ID != deref(run.FailedMember) {
-			continue
-		}
-		id := term.Clean(m.ID)
-		now := screen.VersionOf(&m)
-		to := term.Clean(run.To)
-		return s.confirm(ctx, confirmation{
-			required:     fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, id, now),
-			to:           "To confirm without a terminal",
-			consequences: []string{fmt.Sprintf("%s runs %s, which was installed manually. A retry replaces it with %s.", id, now, to)},
-			question:     "Replace it? [y/N] ",
-			ifDeclined:   "to replace it later:  " + s.tree.hint(s.cmd, "retry"),
-		})
+
+	i := slices.IndexFunc(before.Members, func(m api.StatusMember) bool { return m.ID == deref(run.FailedMember) })
+	if i < 0 {
+		return nil
 	}
-	return nil
+	member := term.Clean(before.Members[i].ID)
+	installed := screen.VersionOf(&before.Members[i])
+	to := term.Clean(run.To)
+
+	return s.confirm(ctx, confirmation{
+		required: fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, member, installed),
+		to:       "To confirm without a terminal",
+		consequences: []string{
+			fmt.Sprintf("%s runs %s, which was installed manually. A retry replaces it with %s.", member, installed, to),
+		},
+		question:   "Replace it? [y/N] ",
+		ifDeclined: "to replace it later:  " + s.tree.hint(s.cmd, "retry"),
+	})
 }

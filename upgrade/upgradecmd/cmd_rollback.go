@@ -45,7 +45,7 @@ member accepts the request, and the command need not keep running.
 
 `+outageHelp)
 	t.addWatchFlags(cmd)
-	cmd.RunE = t.verb(true, runRollback)
+	cmd.RunE = t.verb(jsonLines, runRollback)
 	return cmd
 }
 
@@ -60,49 +60,78 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if s.onlyData(&before) {
 		return s.restoreOnly(ctx, &before)
 	}
+
 	before = withNamedTarget(before, s.runOptions.To)
 	if err := s.checkTarget(&before); err != nil {
 		return err
 	}
-	now := s.runOptions.Now
-	restore := s.runOptions.RestoreData
-	if now && restore {
+	if s.runOptions.Now && s.runOptions.RestoreData {
 		return usagef("--now and --%s cannot be combined: the data copy is not known during an upgrade", restoreFlag)
 	}
-	if situation.PendingRollback(&before) != nil || now && situation.RollbackCancels(&before) {
+
+	cancelsUpgrade := s.runOptions.Now && situation.RollbackCancels(&before)
+	if cancelsUpgrade || situation.PendingRollback(&before) != nil {
 		return s.rollbackNow(ctx, c, before)
 	}
-	if err := s.checkRunning(&before); err != nil && situation.IsRollback(before.Run) {
-		return err
+
+	// A rollback in progress cannot take other waves or limits any more.
+	if situation.IsRollback(before.Run) {
+		if err := s.checkRunning(&before); err != nil {
+			return err
+		}
 	}
+
 	to := s.runOptions.To
-	way := previewRollback(&before)
+	preview := previewRollback(&before)
 	if !s.nothingToAsk(&before) {
-		if err := cmp.Or(s.advise(rollbackConflict(&before), &before), s.requireNamedTarget(before.Rollback)); err != nil {
+		if err := rollbackConflict(&before); err != nil {
+			return s.advise(err, &before)
+		}
+		if err := s.requireNamedTarget(before.Rollback); err != nil {
 			return err
 		}
 		if err := s.confirmRollback(ctx, c, &before); err != nil {
 			return err
 		}
-		to = cmp.Or(to, situation.Target(&before)) // pin the target that the operator confirmed
+		if to == "" {
+			to = situation.Target(&before) // pin the target that the operator confirmed
+		}
 	}
+
 	return s.startFollowUp(ctx, c, before, followUp{
-		moves: way.moves,
+		moves: preview.moves,
 		begin: func(ctx context.Context, c client) (string, error) {
 			return s.requestRollback(ctx, c, &before, s.runOptions.ForRollback(to))
 		},
 		describe: func(run *api.StatusRun, of *string) {
-			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(&before) {
-				of = nil // unknown: a removed run may never have started, and retries refer to the first run
-			}
-			*run = api.StatusRun{ID: run.ID, Kind: tracking.KindRollback, From: run.To, To: run.From, RollbackOf: of}
-			if before.Rollback != nil && len(way.moves) > 0 {
-				run.From = way.moves[0].from
-				run.To = way.to
-			}
+			*run = describeRollback(run, of, &before, preview)
 		},
 		defaultRemedy: "after the fix:  " + s.rollbackHint(),
 	})
+}
+
+// describeRollback returns a description of the rollback that has just started. previous is the run in the status
+// before, but with the rollback's ID. previousID is its original ID, or nil.
+func describeRollback(previous *api.StatusRun, previousID *string, before *api.Status,
+	preview rollbackPreview) api.StatusRun {
+	rollback := api.StatusRun{ID: previous.ID, Kind: tracking.KindRollback, From: previous.To, To: previous.From}
+	if before.Rollback != nil && len(preview.moves) > 0 {
+		rollback.From = preview.moves[0].from
+		rollback.To = preview.to
+	}
+
+	// Name the run that is rolled back only if it is known.
+	switch {
+	case situation.Idle(*before):
+		// A removed run may never have started.
+	case previous.RetryOf != nil:
+		// Retries refer to the first run.
+	case before.Rollback != nil && !situation.Undoes(before):
+		// The last run has not started, or no member runs its version.
+	default:
+		rollback.RollbackOf = previousID
+	}
+	return rollback
 }
 
 // rollbackHint returns the command that repeats this rollback, with the target that the operator has named.
@@ -116,66 +145,102 @@ func (s *session) rollbackHint() string {
 // rollbackConflict returns a refusal if s shows that a rollback is impossible now, because of a run in progress, a
 // staged archive or a commit. It is checked first, so that the operator is not asked to confirm in vain.
 func rollbackConflict(s *api.Status) error {
-	no := &api.Refusal{Kind: api.Conflict}
-	switch run := s.Run; {
-	case run == nil, undoesHeldRollback(s):
+	run := s.Run
+	if run == nil || undoesHeldRollback(s) {
 		return nil
+	}
+
+	refusal := &api.Refusal{Kind: api.Conflict}
+	switch {
 	case s.Status == string(tracking.Working):
-		no.Reason, no.Message = reasons.RunInProgress,
-			"run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
+		refusal.Reason = reasons.RunInProgress
+		refusal.Message = "run " + term.ShortRun(run.ID) +
+			" is still running; it has to be cancelled before it can be rolled back"
 	case situation.Staged(s) && s.Rollback == nil: // older library versions refuse this
-		no.Reason, no.Message = reasons.AlreadyStaged,
-			"an archive is staged, "+screen.VersionText(run.To)+"; it blocks a rollback"
+		refusal.Reason = reasons.AlreadyStaged
+		refusal.Message = "an archive is staged, " + screen.VersionText(run.To) + "; it blocks a rollback"
 	case run.CommittedAt != nil:
-		no.Reason, no.Message = reasons.Committed,
-			"the version was committed"+screen.ByWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
+		refusal.Reason = reasons.Committed
+		refusal.Message = committedText(run)
 	default:
 		return nil
 	}
-	return no
+	return refusal
+}
+
+// committedText says who committed run, and when. The run must be committed.
+func committedText(run *api.StatusRun) string {
+	return "the version was committed" + screen.ByWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)
 }
 
 // confirmRollback describes what a rollback would do to the members and their data, and asks the operator to confirm
 // it. It refuses without asking if the status already shows that the rollback cannot succeed.
 func (s *session) confirmRollback(ctx context.Context, c client, before *api.Status) error {
 	// With --yes, leave these refusals to a server that supports them, since it runs all its checks first.
-	if err := cmp.Or(s.foreseenRefusal(before), s.lacksCopy(before)); err != nil && (!s.yes || before.Rollback == nil) {
-		return err
+	serverRefuses := s.yes && before.Rollback != nil
+	if !serverRefuses {
+		if err := s.foreseenRefusal(before); err != nil {
+			return err
+		}
+		if err := s.lacksCopy(before); err != nil {
+			return err
+		}
 	}
-	b := previewRollback(before)
-	where := ""
-	if len(b.moves) > 0 {
-		where = " from " + b.moves[0].from + " to " + b.moves[0].to
-	}
+
 	s.warnOfTarget(before)
-	doubtful := s.warnOfRestart(ctx, c)
-	means := b.text(before)
-	if situation.MayRestoreRejected(before) {
-		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than the running version.")
+	mayNotRestart := s.warnOfRestart(ctx, c)
+
+	preview := previewRollback(before)
+	consequences := s.rollbackConsequences(before, preview)
+	required := "confirmation is required to roll back"
+	if len(preview.moves) > 0 {
+		required += " from " + preview.moves[0].from + " to " + preview.moves[0].to
 	}
-	if flags := rollout.Flags(s.runOptions.Rollout); flags != "" {
-		means = append(means, "The rollback uses "+flags+".")
-	} else if situation.Large(before) {
-		means = append(means, "Without --waves members roll back one at a time, unless the server has a default.")
-	}
-	if situation.Staged(before) {
-		means = append(means, "The staged archive of "+screen.VersionText(before.Run.To)+" is removed.")
-	}
-	for _, text := range screen.FirstOf(s.outView(0), screen.RollbackData(before, situation.Target(before), s.runOptions.RestoreData)) {
-		where, means = where+"\n"+text, append(means, text)
+
+	// The effects on the data are shown in any case: in the prompt, in the error without a terminal, or with --yes.
+	dataEffects := screen.RollbackData(before, situation.Target(before), s.runOptions.RestoreData)
+	for _, text := range screen.FirstOf(s.outView(0), dataEffects) {
+		consequences = append(consequences, text)
+		required += "\n" + text
 		s.printIfUnprompted(text)
 	}
+
 	err := s.confirm(ctx, confirmation{
-		required:     "confirmation is required to roll back" + where,
+		required:     required,
 		to:           "To confirm without a terminal",
-		consequences: means,
+		consequences: consequences,
 		question:     "Roll back? [y/N] ",
 		ifDeclined:   "to roll back later:  " + s.rollbackHint(),
 	})
-	if err != nil || !doubtful {
+	if err != nil {
 		return err
 	}
-	return s.confirmRestart(ctx)
+
+	if mayNotRestart {
+		return s.confirmRestart(ctx)
+	}
+	return nil
+}
+
+// rollbackConsequences returns the paragraphs of the prompt that describe a rollback, except its effects on the data.
+func (s *session) rollbackConsequences(before *api.Status, preview rollbackPreview) []string {
+	paragraphs := preview.text(before)
+	if situation.MayRestoreRejected(before) {
+		paragraphs = append(paragraphs,
+			preview.to+" may be a release that was rolled back: it is not known to be older than the running version.")
+	}
+
+	if flags := rollout.Flags(s.runOptions.Rollout); flags != "" {
+		paragraphs = append(paragraphs, "The rollback uses "+flags+".")
+	} else if situation.Large(before) {
+		paragraphs = append(paragraphs,
+			"Without --waves members roll back one at a time, unless the server has a default.")
+	}
+
+	if situation.Staged(before) {
+		paragraphs = append(paragraphs, "The staged archive of "+screen.VersionText(before.Run.To)+" is removed.")
+	}
+	return paragraphs
 }
 
 // A rollbackPreview describes what a rollback would do to each member.
@@ -192,139 +257,197 @@ type move struct {
 	members  []string
 }
 
-// fields returns the JSON output for l, a group of members that roll back between the same two versions.
-func (l move) fields() map[string]any {
-	return map[string]any{"from": l.from, "to": l.to, "members": l.members}
+// fields returns the JSON output for m.
+func (m move) fields() map[string]any {
+	return map[string]any{"from": m.from, "to": m.to, "members": m.members}
 }
 
 // previewRollback groups the members of s for the confirmation prompt of a rollback: those that would change version,
 // those that already run the target, and those not known to have its binary.
 func previewRollback(s *api.Status) rollbackPreview {
-	b := rollbackPreview{to: term.Clean(situation.Target(s))}
-	gone := situation.Idle(*s)
-	var going map[string]bool
+	preview := rollbackPreview{to: term.Clean(situation.Target(s))}
+	var rollsBack map[string]bool
 	if s.Rollback != nil {
-		going = screen.SetOf(s.Rollback.Members)
+		rollsBack = screen.SetOf(s.Rollback.Members)
 	}
-	for _, m := range s.Members {
-		if situation.Excluded(s, &m) {
+
+	for _, member := range s.Members {
+		if situation.Excluded(s, &member) {
 			continue
 		}
-		id := term.Clean(m.ID)
-		now := screen.VersionOf(&m)
-		kept := term.Clean(deref(m.Previous))
-		onTarget := now == kept
-		// Older library versions do not report who would roll back, so infer it from the last run, if that has started.
-		// A rollback whose record was removed is undone like any other run.
-		if s.Run != nil && s.Run.StartedAt != nil && (!gone || s.Versions[s.Run.To] > 0) {
-			onTarget = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
-		}
-		if b.to != "" { // older library versions report no target
-			if onTarget = now == b.to; kept != b.to {
-				kept = ""
-			}
-		}
-		if s.Rollback != nil {
-			goes := going[m.ID]
-			if onTarget, kept = !goes && now == b.to, ""; goes {
-				kept = b.to
-			}
-		}
+		id := term.Clean(member.ID)
+		running := screen.VersionOf(&member)
+
+		var onTarget bool
+		var destination string // "" if the member is not known to have a binary to roll back to
 		switch {
-		case onTarget && m.Version != "":
-			b.onTarget = append(b.onTarget, id)
-		case kept == "":
-			b.noPrevious = append(b.noPrevious, id)
+		case s.Rollback == nil:
+			// Older library versions do not report who would roll back.
+			destination, onTarget = inferRollback(s, &member, preview.to)
+		case rollsBack[member.ID]:
+			destination = preview.to
 		default:
-			last := len(b.moves) - 1
-			if situation.Large(s) { // group by versions, regardless of the members' order
-				last = slices.IndexFunc(b.moves, func(l move) bool { return l.from == now && l.to == kept })
-			}
-			if last < 0 || b.moves[last].from != now || b.moves[last].to != kept {
-				last = len(b.moves)
-				b.moves = append(b.moves, move{from: now, to: kept})
-			}
-			b.moves[last].members = append(b.moves[last].members, id)
+			onTarget = running == preview.to
+		}
+
+		switch {
+		case onTarget && member.Version != "":
+			preview.onTarget = append(preview.onTarget, id)
+		case destination == "":
+			preview.noPrevious = append(preview.noPrevious, id)
+		default:
+			preview.moves = addMove(s, preview.moves, id, running, destination)
 		}
 	}
-	return b
+	return preview
+}
+
+// inferRollback works out what a rollback to target would do to member, for a status s that does not report it.
+// destination is the previous version that the member could restore, or "". onTarget means that it need not roll back.
+func inferRollback(s *api.Status, member *api.StatusMember, target string) (destination string, onTarget bool) {
+	running := screen.VersionOf(member)
+	previous := term.Clean(deref(member.Previous))
+	if target != "" {
+		if previous != target {
+			return "", running == target
+		}
+		return previous, running == target
+	}
+
+	// Older library versions report no target either, so infer it from the last run, if that has started.
+	if s.Run == nil || s.Run.StartedAt == nil {
+		return previous, running == previous
+	}
+	removed := situation.Idle(*s)
+	if removed && s.Versions[s.Run.To] <= 0 { // the run has left no trace
+		return previous, running == previous
+	}
+
+	// The members that a rollback has moved are on target. Any other run is undone, and so is a rollback whose record
+	// was removed.
+	movedByRun := running == term.Clean(s.Run.To)
+	if situation.IsRollback(s.Run) && !removed {
+		return previous, movedByRun
+	}
+	return previous, !movedByRun
+}
+
+// addMove adds the member id of the cluster s to a group in moves that has its versions, or else to a new group.
+func addMove(s *api.Status, moves []move, id, from, to string) []move {
+	matches := func(m move) bool { return m.from == from && m.to == to }
+
+	// A small cluster keeps the members' order, so only the last group may grow. A large one is grouped by versions.
+	group := len(moves) - 1
+	if situation.Large(s) {
+		group = slices.IndexFunc(moves, matches)
+	}
+
+	if group >= 0 && matches(moves[group]) {
+		moves[group].members = append(moves[group].members, id)
+		return moves
+	}
+	return append(moves, move{from: from, to: to, members: []string{id}})
 }
 
 // text describes the rollback for the confirmation prompt, as a list of paragraphs.
-func (b rollbackPreview) text(s *api.Status) []string {
+func (p rollbackPreview) text(s *api.Status) []string {
 	if situation.Large(s) {
-		return []string{b.summary(s)}
+		return []string{p.summary(s)}
 	}
+
 	var sentences []string
-	for _, l := range b.moves {
-		who := screen.AndList(l.members)
+	for _, group := range p.moves {
+		who := screen.AndList(group.members)
 		if situation.Single(s) {
 			who = "the server"
 		}
-		sentences = append(sentences, "This rolls "+who+" from "+l.from+" back to "+l.to+".")
+		sentences = append(sentences, "This rolls "+who+" from "+group.from+" back to "+group.to+".")
 	}
-	if len(sentences) > 0 && situation.Idle(*s) && situation.IsRollback(s.Run) && b.moves[0].from == term.Clean(s.Run.To) {
+
+	followsRollback := situation.Idle(*s) && situation.IsRollback(s.Run)
+	if followsRollback && len(p.moves) > 0 && p.moves[0].from == term.Clean(s.Run.To) {
 		sentences = append(sentences, "That undoes the last rollback.")
 	}
-	if len(b.onTarget) > 0 {
-		sentences = append(sentences, screen.AndList(b.onTarget)+screen.Verb(b.onTarget, " runs ", " run ")+oldVersion(b)+" already.")
+
+	if len(p.onTarget) > 0 {
+		runs := screen.Verb(p.onTarget, " runs ", " run ")
+		sentences = append(sentences, screen.AndList(p.onTarget)+runs+p.oldVersion()+" already.")
 	}
-	if s.Rollback != nil {
-		for _, m := range s.Members {
-			if slices.Contains(s.Rollback.Cannot, m.ID) {
-				sentences = append(sentences, term.Clean(m.ID)+" cannot roll back to "+b.to+", and stays on "+screen.VersionOf(&m)+".")
-			} else if slices.Contains(b.noPrevious, term.Clean(m.ID)) {
-				sentences = append(sentences, term.Clean(m.ID)+" has not reported its version.")
-			}
-		}
-	} else if len(b.noPrevious) > 0 && b.to != "" {
-		sentences = append(sentences, strings.Join(b.noPrevious, " ")+
-			screen.Verb(b.noPrevious, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
-	} else if len(b.noPrevious) > 0 {
-		sentences = append(sentences, strings.Join(b.noPrevious, " ")+
-			screen.Verb(b.noPrevious, " is", " are")+" not known to keep a previous binary.")
-	}
+
+	sentences = append(sentences, p.leftBehind(s)...)
 	return []string{strings.Join(sentences, " ")}
 }
 
+// leftBehind returns sentences about the members of s that cannot roll back, or may be unable to.
+func (p rollbackPreview) leftBehind(s *api.Status) []string {
+	if s.Rollback != nil {
+		var sentences []string
+		for _, member := range s.Members {
+			id := term.Clean(member.ID)
+			switch {
+			case slices.Contains(s.Rollback.Cannot, member.ID):
+				running := screen.VersionOf(&member)
+				sentences = append(sentences, id+" cannot roll back to "+p.to+", and stays on "+running+".")
+			case slices.Contains(p.noPrevious, id):
+				sentences = append(sentences, id+" has not reported its version.")
+			}
+		}
+		return sentences
+	}
+
+	// Older library versions do not report who cannot roll back.
+	if len(p.noPrevious) == 0 {
+		return nil
+	}
+	who := strings.Join(p.noPrevious, " ")
+	if p.to == "" {
+		return []string{who + screen.Verb(p.noPrevious, " is", " are") + " not known to keep a previous binary."}
+	}
+	lacks := screen.Verb(p.noPrevious, " neither runs nor keeps ", " neither run nor keep ")
+	return []string{who + lacks + p.to + ": it will be refused."}
+}
+
 // summary describes the rollback of a large cluster, with counts instead of names.
-func (b rollbackPreview) summary(s *api.Status) string {
-	var sentences, legs []string
-	for _, l := range b.moves {
-		legs = append(legs, screen.CountOf(s, l.members)+" from "+l.from+" back to "+l.to)
+func (p rollbackPreview) summary(s *api.Status) string {
+	var moves []string
+	for _, group := range p.moves {
+		moves = append(moves, screen.CountOf(s, group.members)+" from "+group.from+" back to "+group.to)
 	}
-	if len(legs) > 0 {
-		sentences = append(sentences, "This rolls "+screen.PartsOf(s, legs, ", ")+".")
+
+	var sentences []string
+	if len(moves) > 0 {
+		sentences = append(sentences, "This rolls "+screen.PartsOf(s, moves, ", ")+".")
 	}
-	if len(b.onTarget) > 0 {
-		sentences = append(sentences, screen.CountOf(s, b.onTarget)+screen.Verb(b.onTarget, " runs ", " run ")+oldVersion(b)+" already.")
+	if len(p.onTarget) > 0 {
+		runs := screen.Verb(p.onTarget, " runs ", " run ")
+		sentences = append(sentences, screen.CountOf(s, p.onTarget)+runs+p.oldVersion()+" already.")
 	}
-	if len(b.noPrevious) > 0 {
-		sentences = append(sentences, screen.Abridged(b.noPrevious)+screen.Verb(b.noPrevious, " is", " are")+
-			" not known to keep "+oldVersion(b)+", and cannot roll back.")
+	if len(p.noPrevious) > 0 {
+		sentences = append(sentences, screen.Abridged(p.noPrevious)+screen.Verb(p.noPrevious, " is", " are")+
+			" not known to keep "+p.oldVersion()+", and cannot roll back.")
 	}
 	return strings.Join(sentences, " ")
 }
 
-// oldVersion returns the version that the rollback b restores, or "the old version" if it is unknown or ambiguous.
-func oldVersion(b rollbackPreview) string {
-	to := b.to
-	for _, l := range b.moves {
-		if to != "" && to != l.to {
+// oldVersion returns the version that the rollback restores, or "the old version" if it is unknown or ambiguous.
+func (p rollbackPreview) oldVersion() string {
+	to := p.to
+	for _, group := range p.moves {
+		if to != "" && to != group.to {
 			return "the old version"
 		}
-		to = l.to
+		to = group.to
 	}
 	return cmp.Or(to, "the old version")
 }
 
 // movesText describes on one line which members roll back from and to which versions.
-func movesText(s *api.Status, way []move) string {
-	parts := make([]string, len(way))
-	for i, l := range way {
-		parts[i] = "from " + l.from + " to " + l.to
+func movesText(s *api.Status, moves []move) string {
+	parts := make([]string, len(moves))
+	for i, group := range moves {
+		parts[i] = "from " + group.from + " to " + group.to
 		if !situation.Single(s) {
-			parts[i] += " on " + screen.CountOf(s, l.members)
+			parts[i] += " on " + screen.CountOf(s, group.members)
 		}
 	}
 	return screen.PartsOf(s, parts, ", ")

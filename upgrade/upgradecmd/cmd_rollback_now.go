@@ -3,7 +3,6 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -19,43 +18,50 @@ import (
 // rollbackNow asks the server to cancel the upgrade in progress and then roll it back. The server performs both steps,
 // so the command need not keep running.
 func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) error {
-	if situation.PendingRollback(&before) == nil { // otherwise the rollback is already requested
-		if err := s.confirmRollbackNow(ctx, c, &before); err != nil {
-			return err
-		}
-	} else {
+	alreadyRequested := situation.PendingRollback(&before) != nil
+	if alreadyRequested {
 		s.warnRollbackPending()
+	} else if err := s.confirmRollbackNow(ctx, c, &before); err != nil {
+		return err
 	}
+
 	s.onInterrupt("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("cancelling")
-	o := s.runOptions.ForRollback(situation.Target(&before))
-	o.Now, o.RestoreData = true, false // also when joining a pending rollback without --now
-	id, err := c.Rollback(ctx, o)
-	var no *api.Refusal
-	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // the server is too old for --now
-		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), " +
-			"or cancel the upgrade, then roll back:  " +
-			s.tree.hint(s.cmd, "cancel"), true}
+	opts := s.runOptions.ForRollback(situation.Target(&before))
+	opts.Now = true // also when joining a pending rollback without --now
+	opts.RestoreData = false
+	id, err := c.Rollback(ctx, opts)
+	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.RunInProgress {
+		// The server is too old for --now.
+		next := "this member runs an earlier version: ask one that was upgraded (--endpoint URL), " +
+			"or cancel the upgrade, then roll back:  " + s.tree.hint(s.cmd, "cancel")
+		return &advised{Refusal: refusal, next: next, replacesRemedy: true}
 	}
 	if err != nil {
 		return s.advise(err, &before)
 	}
-	if id == before.Run.ID {
+	if id == before.Run.ID { // the server has created no new run
 		return s.reportNothingToRollBack(before)
 	}
-	back := &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
+
+	// Add the pending rollback to a copy of the run, preferably as the server reports it.
+	rollback := &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
 	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(&now) != nil {
-		back = now.Run.GoesBack
+		rollback = now.Run.GoesBack
 	}
 	run := *before.Run
-	run.GoesBack, before.Run = back, &run
-	s.done("back", screen.PendingRollbackText(&before), map[string]any{"run": id, "to": back.To, "cancels": run.ID})
+	run.GoesBack = rollback
+	before.Run = &run
+
+	s.done("back", screen.PendingRollbackText(&before), map[string]any{"run": id, "to": rollback.To, "cancels": run.ID})
 	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
 	if !flagBool(s.cmd, "watch") {
-		s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+		s.printWatchHint()
 		return nil
 	}
-	return (&watch{s: s, c: c, last: before, seq: before.Transcript.Total, wantsRollback: true}).toEnd(ctx)
+
+	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total, wantsRollback: true}
+	return w.toEnd(ctx)
 }
 
 // reportNothingToRollBack prints that no rollback is needed, because the run has ended and no member runs its version.
@@ -75,21 +81,25 @@ func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.
 	if err := s.foreseenRefusal(before); err != nil && !s.yes { // with --yes, the server refuses
 		return err
 	}
-	name := term.ShortRun(before.Run.ID)
-	to := cmp.Or(term.Clean(deref(before.Run.BackTo)), "the previous version")
-	pace := cmp.Or(screen.WithFlags(rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))), ", one at a time")
-	then := "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
-		term.Clean(before.Run.To) + " roll back to " + to + pace + "."
-	if situation.Single(before) {
-		then = "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
-	}
 	s.warnOfTarget(before)
 	s.warnOfRestart(ctx, c)
-	means := []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", then}
+
+	to := cmp.Or(term.Clean(deref(before.Run.BackTo)), "the previous version")
+	var effect string
+	if situation.Single(before) {
+		effect = "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
+	} else {
+		settings := rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))
+		pace := cmp.Or(screen.WithFlags(settings), ", one at a time")
+		effect = "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
+			term.Clean(before.Run.To) + " roll back to " + to + pace + "."
+	}
+
+	name := term.ShortRun(before.Run.ID)
 	return s.confirm(ctx, confirmation{
 		required:     "run " + name + " is running; confirmation is required to cancel it and roll back",
 		to:           "To confirm without a terminal",
-		consequences: means,
+		consequences: []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", effect},
 		question:     "Cancel it and roll back? [y/N] ",
 		ifDeclined:   "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
@@ -99,34 +109,49 @@ func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.
 // to elect a leader first.
 const beginPatience = time.Minute
 
-// toRollback waits for the rollback b to replace the watched run, whose last status is s, and watches it to its end. If
-// this command requested the rollback, it returns the rollback's result. Otherwise even a successful rollback yields an
-// error, because the watched upgrade failed or was cancelled.
-func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status) error {
-	for limit := time.Now().Add(beginPatience); s.Run == nil || s.Run.ID != b.Run; {
-		if s.Run != nil && s.Run.ID != w.runID() || time.Now().After(limit) {
-			if w.failure != nil {
-				return &ExitError{Code: CodeFailed, Err: w.failure}
-			}
-			w.s.printText(func(v term.View) []string { return stamped(v, &s, goneText(v, w.last, s, w.cancel)) })
-			return wasCancelled("the watched run was cancelled, and the rollback has not begun")
+// toRollback waits for rollback to replace the watched run, whose last status is given, and watches it to its end. It
+// returns nil only if this command requested the rollback, and that has succeeded.
+func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status api.Status) error {
+	deadline := time.Now().Add(beginPatience)
+	for status.Run == nil || status.Run.ID != rollback.Run {
+		replacedByOther := status.Run != nil && status.Run.ID != w.runID()
+		if replacedByOther || time.Now().After(deadline) {
+			return w.rollbackNotBegun(status)
 		}
-		if cause := wait.For(ctx, beginPatience/300); cause != nil {
-			return cause
-		}
-		now, err := w.c.Status(ctx)
-		if err == nil {
-			s = now
-		} else if ctx.Err() != nil || !isConnection(err) {
+
+		if err := wait.For(ctx, beginPatience/300); err != nil {
 			return err
 		}
+		now, err := w.c.Status(ctx)
+		if isConnection(err) && ctx.Err() == nil {
+			continue // the member may be restarting
+		}
+		if err != nil {
+			return err
+		}
+		status = now
 	}
-	err := (&watch{s: w.s, c: w.c, last: s}).toEnd(ctx)
-	if err != nil || w.wantsRollback {
+
+	rollbackWatch := &watch{s: w.s, c: w.c, last: status}
+	if err := rollbackWatch.toEnd(ctx); err != nil {
 		return err
 	}
+	if w.wantsRollback {
+		return nil
+	}
+
+	// The rollback has succeeded, but this command was watching the upgrade, which failed or was cancelled.
 	if w.failure != nil {
 		return &ExitError{Code: CodeFailed, Err: w.failure}
 	}
 	return wasCancelled("the watched run was cancelled and rolled back")
+}
+
+// rollbackNotBegun returns the error for a watched run that the announced rollback has not followed.
+func (w *watch) rollbackNotBegun(status api.Status) error {
+	if w.failure != nil {
+		return &ExitError{Code: CodeFailed, Err: w.failure}
+	}
+	w.s.printText(func(v term.View) []string { return stamped(v, &status, goneText(v, w.last, status, w.cancel)) })
+	return wasCancelled("the watched run was cancelled, and the rollback has not begun")
 }

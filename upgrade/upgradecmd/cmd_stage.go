@@ -3,7 +3,6 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -31,7 +30,7 @@ continues.
 A fleet only stores the archive of its target or rollback target, if that is
 too old to be installed by an upgrade.`)
 	cmd.ValidArgsFunction = cli.CompleteArchive
-	cmd.RunE = t.verb(true, runStage)
+	cmd.RunE = t.verb(jsonLines, runStage)
 	return cmd
 }
 
@@ -44,6 +43,7 @@ func runStage(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	defer file.Close()
+
 	if err := s.confirmReplaceStaged(ctx, c, file, &before); err != nil {
 		return err
 	}
@@ -51,63 +51,87 @@ func runStage(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	s.reporter.Doing("")
-	s.printText(func(v term.View) []string {
-		if staged.Stored || staged.Already && situation.Finished(&before) {
-			return nil
-		}
-		if isBeingInstalled(&before, staged) {
-			return []string{nextOfRun(v, &before)}
-		}
-		return []string{"Start it:  " + v.Hint("start")}
-	})
+	s.printText(func(v term.View) []string { return nextAfterStage(v, &before, staged) })
 	return nil
 }
 
-// openUpload opens the archive to upload, connects, and returns the archive, the client and the current status. It gets
-// the server's size limit before reading the file. If the server is unreachable and the file is invalid, it reports the
-// invalid file.
-func (s *session) openUpload(ctx context.Context, name string) (file *archiveFile, c client, before api.Status, err error) {
-	var unreached error
-	file = &archiveFile{name: name}
-	file.Archive, err = s.openArchive(ctx, name, func(size int64) error {
+// nextAfterStage returns the command to suggest after an upload, or nil if there is nothing to start or watch.
+func nextAfterStage(v term.View, before *api.Status, staged api.Staged) []string {
+	alreadyInstalled := staged.Already && situation.Finished(before)
+	if staged.Stored || alreadyInstalled {
+		return nil
+	}
+	if isBeingInstalled(before, staged) {
+		return []string{nextOfRun(v, before)}
+	}
+	return []string{"Start it:  " + v.Hint("start")}
+}
+
+// openUpload opens the archive to upload, connects, and returns the archive, the client and the current status.
+func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, client, api.Status, error) {
+	var (
+		c         client
+		before    api.Status
+		serverErr error
+	)
+	// Get the server's size limit before the file is read. An unreachable server does not stop the reading.
+	admit := func(size int64) error {
 		if c == nil {
-			c, before, unreached = s.begin(ctx, nil, "")
+			c, before, serverErr = s.begin(ctx, nil, "")
 		} else { // again after a download, without another login
-			before, unreached = c.Status(ctx)
+			before, serverErr = c.Status(ctx)
 		}
 		return checkSize(size, &before)
-	})
-	if err == nil && unreached == nil {
-		before, unreached = s.awaitRestart(ctx, c, before)
 	}
-	if err == nil && unreached != nil {
+
+	opened, fileErr := s.openArchive(ctx, name, admit)
+	file := &archiveFile{Archive: opened, name: name}
+	if fileErr != nil {
+		// An invalid file takes precedence over an unreachable server, unless the command was interrupted.
+		if serverErr != nil && ctx.Err() != nil {
+			return file, c, before, serverErr
+		}
+		return file, c, before, fileErr
+	}
+
+	if serverErr == nil {
+		before, serverErr = s.awaitRestart(ctx, c, before)
+	}
+	if serverErr != nil {
 		file.Close()
 	}
-	if unreached != nil && (err == nil || ctx.Err() != nil) {
-		err = unreached
-	}
-	return file, c, before, err
+	return file, c, before, serverErr
 }
 
 // isBeingInstalled reports whether the uploaded archive is the one that a run in progress is already installing.
 func isBeingInstalled(before *api.Status, staged api.Staged) bool {
-	return staged.Already && before.Status == string(tracking.Working) && before.Run != nil && before.Run.ID == staged.Run
+	inProgress := before.Status == string(tracking.Working) && before.Run != nil
+	return staged.Already && inProgress && before.Run.ID == staged.Run
 }
 
 // send uploads file with a progress display, waits until it is staged, and reports the result.
 func (s *session) send(ctx context.Context, c client, file *archiveFile, before api.Status) (api.Staged, error) {
 	s.onInterrupt("The upload is aborted, and the server discards it.")
-	to := cmp.Or(term.Clean(before.ObservedBy), "the server")
+	server := cmp.Or(term.Clean(before.ObservedBy), "the server")
 	began := time.Now()
+
+	// The body cancels the request if the upload stalls.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	body := newUploadBody(file, func(sent int64) { s.reporter.Sending(sent, file.Size, to) }, cancel)
+	showProgress := func(sent int64) { s.reporter.Sending(sent, file.Size, server) }
+	body := newUploadBody(file, showProgress, cancel)
 	defer body.stop()
-	s.reporter.Sending(0, file.Size, to)
+
+	showProgress(0)
 	staged, err := c.Stage(ctx, body, file.Size, httpapi.UploadOptions{
-		Digest: file.Digest, Skip: s.runOptions.Skip, Forget: s.runOptions.Forget, Replace: file.replaces,
-		FetchByWave: s.runOptions.Rollout.FetchByWave})
+		Digest:      file.Digest,
+		Skip:        s.runOptions.Skip,
+		Forget:      s.runOptions.Forget,
+		Replace:     file.replaces,
+		FetchByWave: s.runOptions.Rollout.FetchByWave,
+	})
 	if err != nil {
 		if cause := context.Cause(ctx); isStall(cause) {
 			return staged, cause
@@ -117,95 +141,134 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 		}
 		return staged, s.explainAlreadyStaged(ctx, c, err)
 	}
+
 	s.reporter.Doing("")
 	if file.replaces != "" {
 		s.done("replaced", notStartedText(&before), map[string]any{"run": file.replaces})
 	}
 	if body.sentAll() {
-		s.done("uploaded",
-			term.SizeText(file.Size)+" to "+to+" in "+term.TookText(body.took(began))+
-				", sha256 "+term.ShortDigest(string(file.Digest), 6, 4),
-			map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
+		text := term.SizeText(file.Size) + " to " + server + " in " + term.TookText(body.took(began)) +
+			", sha256 " + term.ShortDigest(string(file.Digest), 6, 4)
+		s.done("uploaded", text, map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
 	}
+	s.reportStaged(ctx, c, file, before, staged)
+	return staged, nil
+}
+
+// reportStaged prints what the server has done with the uploaded file, and which members have it. before is the status
+// before the upload.
+func (s *session) reportStaged(ctx context.Context, c client, file *archiveFile, before api.Status, staged api.Staged) {
 	version := staged.Release.Manifest.Version
 	if staged.Stored {
 		s.done("stored", term.Clean(version)+", for members that catch up or roll back; no upgrade is started",
 			map[string]any{"digest": file.Digest, "version": version})
-		return staged, nil
+		return
 	}
+
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(&before)
 	}
 	if !staged.FetchByWave {
 		s.unused("every member has fetched the archive; plan shows why", "fetch-by-wave")
 	}
+
+	// A fleet does not wait for every member, so ask which of them have the archive.
 	var lacking []api.StatusMember
-	if before.Fleet != nil && !staged.FetchByWave && !staged.Already { // a fleet does not wait for every member
-		if now, err := c.Status(ctx); err == nil && now.Status == string(tracking.Staged) {
+	if before.Fleet != nil && !staged.FetchByWave && !staged.Already {
+		now, err := c.Status(ctx)
+		if err == nil && now.Status == string(tracking.Staged) {
 			before.Members, lacking = splitByHolding(now.Members)
 		}
 	}
+
 	text := stagedText(&before, staged, s.runOptions.Forget)
 	if len(lacking) > 0 {
 		text += "; not on " + screen.MemberIDs(&before, lacking)
 	}
-	s.done("staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already,
-		"version": staged.Release.Manifest.Version})
-	return staged, nil
+	s.done("staged", text, map[string]any{
+		"run":     staged.Run,
+		"digest":  file.Digest,
+		"already": staged.Already,
+		"version": version,
+	})
 }
 
 // Time limits for finding out the result of an interrupted upload.
 const (
-	leftLimit = 3 * time.Second
-	leftAgain = 500 * time.Millisecond // the server may be just about to record it
+	uploadCheckTimeout = 3 * time.Second
+	uploadCheckPause   = 500 * time.Millisecond
 )
 
 // explainInterruptedUpload sets the interrupt message for an upload that was completely sent before Ctrl-C. It reads
 // the status, because the servers continue staging the archive if they have recorded it.
 func (s *session) explainInterruptedUpload(ctx context.Context, c client, file *archiveFile) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leftLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadCheckTimeout)
 	defer cancel()
-	hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
-	s.onInterrupt("Whether the archive was staged is not known.", "Check:  "+hint("status"))
+
+	// This message stands if the status cannot be read.
+	s.onInterrupt("Whether the archive was staged is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("checking the upload")
-	for again := false; ; again = true {
+
+	// Ask twice, because the server may be just about to record the archive.
+	for attempt := range 2 {
+		if attempt > 0 && wait.For(ctx, uploadCheckPause) != nil {
+			return
+		}
 		now, err := c.Status(ctx)
 		if err != nil {
 			return
 		}
-		status := tracking.Status(now.Status)
-		switch ours := now.Run != nil && now.Run.Archive == string(file.Digest); {
-		case ours && status == tracking.Staging:
-			s.onInterrupt("The whole archive was sent, and the members continue staging it.",
-				"Watch:  "+hint("status", "--watch"), "Remove it:  "+hint("unstage"))
-			return
-		case ours && status == tracking.Staged:
-			s.onInterrupt("The whole archive was sent, and it is staged.", "Start it:  "+hint("start"), "Remove it:  "+hint("unstage"))
-			return
-		case ours && status == tracking.Working:
-			s.onInterrupt("The upgrade to this archive continues.", "Watch it:  "+hint("status", "--watch"))
-			return
-		case again:
-			s.onInterrupt("The upload is aborted, and the server discards it.")
-			return
-		}
-		if wait.For(ctx, leftAgain) != nil {
+		if lines := s.recordedUploadLines(&now, file); lines != nil {
+			s.onInterrupt(lines...)
 			return
 		}
 	}
+	s.onInterrupt("The upload is aborted, and the server discards it.")
 }
 
-// stagedText describes the staged release and the members that verified it. It omits the members that staging does not
-// wait for: the excluded ones in forgotten and, in a fleet, unreachable ones.
-func stagedText(s *api.Status, staged api.Staged, forgotten []string) string {
-	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
-		return s.Fleet != nil && !m.Healthy || slices.Contains(forgotten, m.ID)
+// recordedUploadLines returns the interrupt message if now shows that the servers continue with file, or else nil.
+func (s *session) recordedUploadLines(now *api.Status, file *archiveFile) []string {
+	if now.Run == nil || now.Run.Archive != string(file.Digest) {
+		return nil
+	}
+
+	hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
+	switch tracking.Status(now.Status) {
+	case tracking.Staging:
+		return []string{
+			"The whole archive was sent, and the members continue staging it.",
+			"Watch:  " + hint("status", "--watch"),
+			"Remove it:  " + hint("unstage"),
+		}
+	case tracking.Staged:
+		return []string{
+			"The whole archive was sent, and it is staged.",
+			"Start it:  " + hint("start"),
+			"Remove it:  " + hint("unstage"),
+		}
+	case tracking.Working:
+		return []string{"The upgrade to this archive continues.", "Watch it:  " + hint("status", "--watch")}
+	}
+	return nil
+}
+
+// stagedText describes the staged release and the members that verified it. excluded holds the IDs from --forget.
+func stagedText(s *api.Status, staged api.Staged, excluded []string) string {
+	// Staging waits neither for excluded members, nor for the unreachable ones of a fleet.
+	verified := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
+		unreachableInFleet := s.Fleet != nil && !m.Healthy
+		return unreachableInFleet || slices.Contains(excluded, m.ID)
 	})
-	what := cmp.Or(term.Clean(staged.Release.Manifest.Version), term.ShortDigest(string(staged.Release.Archive), 6, 4))
+
+	what := term.Clean(staged.Release.Manifest.Version)
+	if what == "" {
+		what = term.ShortDigest(string(staged.Release.Archive), 6, 4)
+	}
 	signed := "signature and digest checked"
 	if staged.Release.Unsigned {
 		signed = "digest checked, NOT signed"
 	}
+
 	switch {
 	case isBeingInstalled(s, staged):
 		return what + " is what run " + term.ShortRun(staged.Run) + " installs; nothing was staged again"
@@ -218,9 +281,9 @@ func stagedText(s *api.Status, staged api.Staged, forgotten []string) string {
 	case situation.Single(s):
 		return what + "; " + signed
 	case staged.Release.Unsigned:
-		return "on " + screen.MemberIDs(s, there) + "; each checked the digest, NOT signed"
+		return "on " + screen.MemberIDs(s, verified) + "; each checked the digest, NOT signed"
 	}
-	return "on " + screen.MemberIDs(s, there) + "; each checked signature and digest"
+	return "on " + screen.MemberIDs(s, verified) + "; each checked signature and digest"
 }
 
 // splitByHolding separates the members that have the staged archive from those that do not.
@@ -239,20 +302,25 @@ func splitByHolding(members []api.StatusMember) (holding, lacking []api.StatusMe
 // that archive, it asks for confirmation. The server refuses the replacement if the run starts meanwhile.
 func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *archiveFile, before *api.Status) error {
 	run := before.Run
-	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.Digest) || situation.IsRollback(run) {
+	if run == nil || before.Status != string(tracking.Staged) {
+		return nil
+	}
+	if run.Archive == string(file.Digest) || situation.IsRollback(run) {
 		return nil
 	}
 	file.replaces = run.ID
+
 	// The server may know the operator by another name, which only causes an unnecessary prompt.
 	if run.StartedBy == "" || run.StartedBy == s.localUser() {
 		return nil
 	}
-	if !s.yes && !s.interactive() { // a script must not replace a release that another user is about to start
+	// A script must not replace a release that another user is about to start.
+	if !s.yes && !s.interactive() {
 		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
-	text := notStartedText(before)
+
 	return s.confirm(ctx, confirmation{
-		consequences: []string{text + "."},
+		consequences: []string{notStartedText(before) + "."},
 		question:     "Replace it? [y/N] ",
 		ifDeclined:   "the other archive stays staged; check it:  " + s.tree.hint(s.cmd, "status"),
 	})
@@ -266,24 +334,28 @@ func notStartedText(s *api.Status) string {
 // explainAlreadyStaged amends an AlreadyStaged refusal with who staged the other archive, and how to replace it. It
 // returns other errors unchanged.
 func (s *session) explainAlreadyStaged(ctx context.Context, c client, err error) error {
-	var no *api.Refusal
-	if ctx.Err() != nil || !errors.As(err, &no) || no.Reason != reasons.AlreadyStaged {
+	refusal := asRefusal(err)
+	if ctx.Err() != nil || refusal == nil || refusal.Reason != reasons.AlreadyStaged {
 		return err
 	}
-	now, seen := c.Status(ctx)
-	if seen != nil || now.Run == nil || situation.Idle(now) {
+	now, statusErr := c.Status(ctx)
+	if statusErr != nil || now.Run == nil || situation.Idle(now) {
 		return err
 	}
-	amended := *no
-	by := ""
+
+	amended := *refusal
+	amended.Message = screen.VersionText(now.Run.To) + " is staged already"
 	if now.Run.StartedBy != "" {
-		by = ", by " + term.Clean(now.Run.StartedBy)
+		amended.Message += ", by " + term.Clean(now.Run.StartedBy)
 	}
-	amended.Message = screen.VersionText(now.Run.To) + " is staged already" + by
-	if now.Status != string(tracking.Staged) {
-		return &advised{&amended, "that upgrade is in progress; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"), true}
+
+	var next string
+	if now.Status == string(tracking.Staged) {
+		amended.Message += ", and was not started"
+		repeat := s.tree.hint(s.cmd, s.words()...)
+		next = "replace it with this archive:  " + s.tree.hint(s.cmd, "unstage") + " && " + repeat
+	} else {
+		next = "that upgrade is in progress; watch it:  " + s.tree.hint(s.cmd, "status", "--watch")
 	}
-	amended.Message += ", and was not started"
-	return &advised{&amended,
-		"replace it with this archive:  " + s.tree.hint(s.cmd, "unstage") + " && " + s.tree.hint(s.cmd, s.words()...), true}
+	return &advised{Refusal: &amended, next: next, replacesRemedy: true}
 }

@@ -22,7 +22,7 @@ in progress has no effect.
 `+outageHelp)
 	cmd.Aliases = []string{"run"}
 	t.addWatchFlags(cmd)
-	cmd.RunE = t.verb(true, runStart)
+	cmd.RunE = t.verb(jsonLines, runStart)
 	return cmd
 }
 
@@ -36,58 +36,89 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := s.confirmStaged(ctx, c); err != nil {
 		return err
 	}
 	if err := s.checkNextStart(ctx, c, tracking.Staged); err != nil {
 		return err
 	}
+
 	if flagBool(s.cmd, "watch") {
 		return s.startAndWatch(ctx, c)
 	}
+
 	before, err := c.Status(ctx)
 	if err != nil {
 		return err
 	}
-	if situation.PendingRollback(&before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(&before),
-			Remedy: "wait until that is done, and then stage an archive again"}
-	}
-	if situation.Cancelling(&before) { // older library versions would report it as started
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling,
-			Message: "the " + situation.Kind(before.Run) + " is being cancelled",
-			Remedy:  "wait until it is cancelled, and then stage an archive again"}
+	if err := checkNotCancelling(&before); err != nil {
+		return err
 	}
 	if err := s.run(ctx, c, &before); err != nil {
 		return err
 	}
+
+	// The request also succeeds if the run had already started.
 	if s.reportExistingRun(&before) {
 		return nil
 	}
 	s.reportStarted(before)
-	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+	s.printWatchHint()
+	return nil
+}
+
+// checkNotCancelling returns a refusal if the run in status is being cancelled, with or without a rollback to follow.
+func checkNotCancelling(status *api.Status) error {
+	if situation.PendingRollback(status) != nil {
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.Cancelling,
+			Message: screen.PendingRollbackText(status),
+			Remedy:  "wait until that is done, and then stage an archive again",
+		}
+	}
+	if situation.Cancelling(status) { // older library versions would report it as started
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.Cancelling,
+			Message: "the " + situation.Kind(status.Run) + " is being cancelled",
+			Remedy:  "wait until it is cancelled, and then stage an archive again",
+		}
+	}
 	return nil
 }
 
 // reportExistingRun prints that nothing was started if the run was already finished or in progress, and reports whether
 // it was.
 func (s *session) reportExistingRun(before *api.Status) bool {
-	switch {
-	case before.Run == nil:
+	run := before.Run
+	if run == nil {
 		return false
-	case before.Status == string(tracking.Finished):
-		step := screen.Step{Word: "finished", Text: "already; nothing to start", Fields: map[string]any{"run": before.Run.ID}}
-		if situation.IsRollback(before.Run) && !s.json {
-			step.Word, step.Text = "unchanged", "the rollback to "+screen.VersionText(before.Run.To)+" has already finished"
+	}
+
+	switch tracking.Status(before.Status) {
+	case tracking.Finished:
+		word := "finished"
+		text := "already; nothing to start"
+		if situation.IsRollback(run) && !s.json {
+			word = "unchanged"
+			text = "the rollback to " + screen.VersionText(run.To) + " has already finished"
 		}
-		s.reporter.Done(step)
-	case before.Status == string(tracking.Working):
+		s.done(word, text, map[string]any{"run": run.ID})
+	case tracking.Working:
 		s.reportRunInProgress(*before)
 	default:
 		return false
 	}
+
 	s.warnBegun(before)
 	return true
+}
+
+// printWatchHint prints the command that watches what has just begun.
+func (s *session) printWatchHint() {
+	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 }
 
 // reportRunInProgress prints that the run was already in progress and is unaffected; start does not resume a paused

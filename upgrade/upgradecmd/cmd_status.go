@@ -40,8 +40,9 @@ With --exit-code:
 	cmd.Flags().String("member", "", "show this member only")
 	addAll(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("member", t.completeMembers(func(api.StatusMember) bool { return true }))
-	once := t.verb(false, runStatus)
-	watch := t.verb(true, watchStatus)
+
+	once := t.verb(jsonDocument, runStatus)
+	watch := t.verb(jsonLines, watchStatus)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if flagBool(cmd, "watch") {
 			return watch(cmd, args)
@@ -56,21 +57,42 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	v := s.outView(screen.Skew(status.ObservedAt, time.Now()))
-	v.Plain = v.Plain || !s.out.TTY
-	sit := situation.OfMember(&status, status.ObservedAt, flagText(s.cmd, "member"))
-	if id := flagText(s.cmd, "member"); id != "" {
-		all := len(status.Members)
-		status.Members = slices.DeleteFunc(status.Members, func(m api.StatusMember) bool { return m.ID != id })
-		if all > 0 && len(status.Members) == 0 {
-			return usagef("there is no member %s", term.Quote(id))
-		}
-		status.Transcript.Lines = slices.DeleteFunc(status.Transcript.Lines, func(l tracking.Line) bool { return l.Member != id })
+
+	view := s.outView(screen.Skew(status.ObservedAt, time.Now()))
+	if !s.out.TTY {
+		view.Plain = true
 	}
-	s.document(situation.Document{Status: status, Situation: sit}, func() []string { return screen.StatusText(v, &status, sit) })
-	if code := codeOfState(sit.State); flagBool(s.cmd, "exit-code") && code != CodeOK {
+
+	// Judge the whole status before --member removes the other members from it.
+	member := flagText(s.cmd, "member")
+	summary := situation.OfMember(&status, status.ObservedAt, member)
+	if member != "" {
+		if err := keepOnlyMember(&status, member); err != nil {
+			return err
+		}
+	}
+
+	document := situation.Document{Status: status, Situation: summary}
+	s.document(document, func() []string { return screen.StatusText(view, &status, summary) })
+
+	code := codeOfState(summary.State)
+	if flagBool(s.cmd, "exit-code") && code != CodeOK {
 		return &ExitError{Code: code}
 	}
+	return nil
+}
+
+// keepOnlyMember removes all members except id from status, with their lines in the event log. It returns a usage error
+// if status lists only other members.
+func keepOnlyMember(status *api.Status, id string) error {
+	listsMembers := len(status.Members) > 0
+	status.Members = slices.DeleteFunc(status.Members, func(m api.StatusMember) bool { return m.ID != id })
+	if listsMembers && len(status.Members) == 0 {
+		return usagef("there is no member %s", term.Quote(id))
+	}
+
+	aboutOther := func(line tracking.Line) bool { return line.Member != id }
+	status.Transcript.Lines = slices.DeleteFunc(status.Transcript.Lines, aboutOther)
 	return nil
 }
 
@@ -102,26 +124,31 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	switch {
-	case situation.Restarts(&status), situation.DownAfterRestart(&status), situation.RestartFailed(&status):
+
+	if situation.Restarts(&status) || situation.DownAfterRestart(&status) || situation.RestartFailed(&status) {
 		return s.watchRestart(ctx, c, status)
-	case status.Status == string(tracking.Working), status.Status == string(tracking.Staging), status.Status == string(tracking.Staged):
-		return (&watch{s: s, c: c, last: status}).toEnd(ctx)
+	}
+	w := &watch{s: s, c: c, last: status}
+	if situation.Working(&status) || situation.Staged(&status) {
+		return w.toEnd(ctx)
 	}
 
-	status, err = (&watch{s: s, c: c, last: status}).awaitVerdict(ctx, status)
+	// Nothing is in progress, but a finished rollback may still await its verdict.
+	status, err = w.awaitVerdict(ctx, status)
 	if err != nil {
 		return err
 	}
 	s.setFinalStatus(status)
-	sit := situation.Of(&status, status.ObservedAt)
-	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, sit) })
-	code := codeOfState(sit.State)
-	if !flagBool(s.cmd, "exit-code") { // the exit code reports the run's result
-		code = CodeOK
-		if situation.Ended(&status) {
-			code = codeOfState(situation.Outcome(&status))
-		}
+	summary := situation.Of(&status, status.ObservedAt)
+	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, summary) })
+
+	// The exit code reports the last run's result, or with --exit-code the present state.
+	code := CodeOK
+	switch {
+	case flagBool(s.cmd, "exit-code"):
+		code = codeOfState(summary.State)
+	case situation.Ended(&status):
+		code = codeOfState(situation.Outcome(&status))
 	}
 	if code != CodeOK {
 		return &ExitError{Code: code, Err: errors.New("the upgrade ended " + ExitName(code))}

@@ -44,19 +44,23 @@ func (t *tree) members(ctx context.Context, cmd *cobra.Command, word string, inc
 	if err != nil {
 		return nil
 	}
-	config.Retries = -1
+	config.Retries = -1 // no retries
+
 	c, err := httpapi.NewClient(config)
 	if err != nil {
 		return nil
 	}
-	s, err := c.Status(ctx)
+	status, err := c.Status(ctx)
 	if err != nil {
 		return nil
 	}
+
 	var names []string
-	for _, m := range s.Members {
-		if name := term.Clean(m.ID); name == m.ID && strings.HasPrefix(name, word) && include(m) {
-			names = append(names, name+"\t"+term.Clean(m.Role+" "+m.Version))
+	for _, member := range status.Members {
+		printable := term.Clean(member.ID) == member.ID
+		if printable && strings.HasPrefix(member.ID, word) && include(member) {
+			// The shell shows the text after the tab as a description.
+			names = append(names, member.ID+"\t"+term.Clean(member.Role+" "+member.Version))
 		}
 	}
 	return names
@@ -69,11 +73,12 @@ func completeGroup(cmd *cobra.Command, args []string, word string) ([]string, co
 	if len(args) > 0 || strings.ContainsAny(word, `/\`) {
 		return cli.CompleteArchive(cmd, args, word)
 	}
-	var names []string
+
 	files, err := os.ReadDir(".")
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+	var names []string
 	for _, f := range files {
 		if name := f.Name(); strings.HasPrefix(name, word) && cli.IsArchiveName(name) && !f.IsDir() {
 			names = append(names, name)

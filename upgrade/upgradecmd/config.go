@@ -82,6 +82,7 @@ func New(c Config) *cobra.Command {
 	if c.machine != nil {
 		t.Machine = *c.machine
 	}
+
 	group := t.group()
 	t.root = group
 	group.SetHelpFunc(t.help)
@@ -90,6 +91,7 @@ func New(c Config) *cobra.Command {
 	addGroup(group, "Recovery Commands:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(),
 		t.putBack(), t.repaired(), t.unstage())
 	addGroup(group, "Release Commands:", release.Commands(release.Config{Product: c.Product, Run: t.releaseVerb})...)
+
 	for _, cmd := range append([]*cobra.Command{group}, group.Commands()...) {
 		t.addRunFlags(cmd)
 	}

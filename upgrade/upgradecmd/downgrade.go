@@ -32,25 +32,32 @@ func (s *session) confirmOlder(ctx context.Context, checks []api.Check) error {
 // confirmStaged asks for confirmation, or warns, if the staged release is older than a member's version.
 func (s *session) confirmStaged(ctx context.Context, c client) error {
 	now, err := c.Status(ctx)
-	if err != nil || now.Run == nil || now.Status != string(tracking.Staged) || situation.IsRollback(now.Run) {
+	if err != nil {
 		return err
 	}
-	if slices.Contains(slices.Concat(s.runOptions.Skip, now.Run.Overrides), api.CheckOlder) {
+	run := now.Run
+	if run == nil || now.Status != string(tracking.Staged) || situation.IsRollback(run) {
 		return nil
 	}
-	for _, m := range now.Members {
-		order, ok := version.Compare(now.Run.To, m.Version)
-		if !ok || order >= 0 {
-			continue
-		}
-		older := fmt.Sprintf("%s is older than %s, which runs.", now.Run.To, m.Version)
-		if s.yes || !s.interactive() {
-			s.printText(func(term.View) []string { return []string{"warning: " + term.Clean(older)} })
-			return nil
-		}
-		return s.confirmDowngrade(ctx, older)
+	// The operator has already accepted a downgrade, with this command or when staging.
+	if slices.Contains(s.runOptions.Skip, api.CheckOlder) || slices.Contains(run.Overrides, api.CheckOlder) {
+		return nil
 	}
-	return nil
+
+	newer := slices.IndexFunc(now.Members, func(m api.StatusMember) bool {
+		order, ok := version.Compare(run.To, m.Version)
+		return ok && order < 0
+	})
+	if newer < 0 {
+		return nil
+	}
+
+	older := fmt.Sprintf("%s is older than %s, which runs.", run.To, now.Members[newer].Version)
+	if s.yes || !s.interactive() {
+		s.printText(func(term.View) []string { return []string{"warning: " + term.Clean(older)} })
+		return nil
+	}
+	return s.confirmDowngrade(ctx, older)
 }
 
 // confirmDowngrade asks the operator to confirm installing an older release. older is a sentence that compares the

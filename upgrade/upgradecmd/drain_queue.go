@@ -34,20 +34,27 @@ func (s *session) repeatWhile(ctx context.Context, reason string, request func(c
 	pause = min(max(pause, 250*time.Millisecond), 10*time.Second)
 
 	shown := ""
-	answered := time.Now()
+	answeredAt := time.Now()
 	for {
 		err := request(ctx)
-		no := asRefusal(err)
-		switch {
-		case no == nil, ctx.Err() != nil:
-			return err
-		case no.Reason == reason, no.Kind == api.Busy:
-			answered = time.Now()
-		case !isConnection(err), time.Since(answered) >= s.patience(unreachableLimit):
+		refusal := asRefusal(err)
+		if refusal == nil || ctx.Err() != nil {
 			return err
 		}
 
-		if text := describeWait(no); text != shown {
+		switch {
+		case refusal.Reason == reason, refusal.Kind == api.Busy:
+			answeredAt = time.Now()
+		case isConnection(err):
+			// The member may be restarting, so tolerate an outage for a while.
+			if time.Since(answeredAt) >= s.patience(unreachableLimit) {
+				return err
+			}
+		default:
+			return err
+		}
+
+		if text := describeWait(refusal); text != shown {
 			shown = text
 			s.reporter.Line(tracking.Line{At: time.Now().UTC(), Type: "waiting", Text: text})
 		}

@@ -19,82 +19,110 @@ import (
 // errorLines formats a command's error for stderr: what happened, its consequences, and what to do next.
 func (s *session) errorLines(ctx context.Context, code int, err error) []string {
 	v := s.errView(0)
-	s.mu.Lock()
-	leaving := s.interruptLines
-	s.mu.Unlock()
 	if ctx.Err() != nil {
-		lines := []string{stoppedText(ctx)}
-		if len(leaving) > 0 {
-			lines = append([]string{stoppedText(ctx) + " " + leaving[0]}, leaving[1:]...)
-		}
-		var last *api.Refusal
-		if errors.As(err, &last) && last.Kind == api.Unavailable {
-			lines = append(lines, screen.Row(v, "last", messageOf(last))...)
-			lines = append(lines, screen.Row(v, "do", remedyText(last))...)
-		}
-		return lines
+		return s.stoppedLines(ctx, v, err)
 	}
-	var (
-		usage   *usageError
-		unknown *unknownError
-		down    *serverDownError
-		start   *notStarted
-		advice  *advised
-		refusal *api.Refusal
-		bad     *archive.Error
-	)
-	if errors.As(err, &refusal) {
+
+	refusal := asRefusal(err)
+	if refusal != nil {
 		refusal.Checks = withoutSkipAdvice(refusal.Checks, s.runOptions.Skip)
 	}
+
+	var (
+		usage      *usageError
+		unknown    *unknownError
+		down       *serverDownError
+		start      *notStarted
+		badArchive *archive.Error
+	)
+	// The order matters, because some of these errors wrap a refusal.
 	switch {
 	case errors.As(err, &usage):
-		lines := strings.Split(usage.Text, "\n")
-		lines[0] = "usage: " + lines[0]
+		lines := strings.Split("usage: "+usage.Text, "\n")
 		return append(lines, "Help:  "+s.typed(s.cmd)+" --help")
+
 	case errors.As(err, &unknown):
 		lines := term.Wrap(v.Sign(false, ""), "  ", unknown.lines[0], v.Width)
 		return append(lines, unknown.lines[1:]...)
+
 	case errors.As(err, &down):
 		return down.lines(v)
+
 	case errors.As(err, &start):
 		lines := refusalLines(v, code, start.Refusal, "Nothing was changed on any member; the archive stays staged.")
 		lines = append(lines, screen.Row(v, "then", start.next(v.Hint))...)
 		return append(lines, screen.Row(v, "or", "remove the archive:  "+v.Hint("unstage"))...)
+
 	case refusal != nil && refusal.Reason == reasons.NotConfirmed:
 		lines := term.Wrap(v.Sign(false, ""), "  ", notDone(s.cmd.Name())+" Nothing was changed.", v.Width)
 		if refusal.Remedy != "" {
 			lines = append(lines, screen.Row(v, "do", refusal.Remedy)...)
 		}
 		return lines
-	case errors.As(err, &refusal):
-		left := ""
-		if code == CodeRefused {
-			left = "Nothing was changed."
-		}
-		shown := *refusal
-		if errors.As(err, &advice) && advice.instead {
-			shown.Remedy = ""
-		}
-		lines := refusalLines(v, code, &shown, left)
-		if advice != nil {
-			lines = append(lines, screen.Row(v, "then", advice.next)...)
-		}
-		if refusal.Reason == httpapi.ReasonUnreachable {
-			lines = append(lines, s.majorityLines(v)...)
-			if advice == nil {
-				lines = append(lines, "  or     if it hangs on a new version, on its machine:  "+v.Hint("put-back"))
-			}
-		}
-		return lines
-	case errors.As(err, &bad):
-		return archiveErrorLines(v, code, bad)
+
+	case refusal != nil:
+		return s.advisedRefusalLines(v, code, refusal, asAdvised(err))
+
+	case errors.As(err, &badArchive):
+		return archiveErrorLines(v, code, badArchive)
+
 	case isConnection(err):
 		lines := term.Wrap(v.Sign(false, "no answer: "), "  ", term.Clean(err.Error()), v.Width)
 		lines = append(lines, screen.Row(v, "tried", term.Clean(strings.Join(s.endpoints, " ")))...)
 		lines = append(lines, screen.Row(v, "do", seeServer)...)
-		return append(lines, "  or     if it hangs on a new version, on its machine:  "+v.Hint("put-back"))
+		return append(lines, ifItHangsLine(v))
 	}
 	return term.Wrap(v.Sign(false, "error: "), "  ", term.Clean(err.Error()), v.Width)
+}
+
+// stoppedLines formats the message of a command that a signal or --timeout has stopped, and that has returned err.
+func (s *session) stoppedLines(ctx context.Context, v term.View, err error) []string {
+	s.mu.Lock()
+	message := s.interruptLines
+	s.mu.Unlock()
+
+	lines := []string{stoppedText(ctx)}
+	if len(message) > 0 {
+		lines[0] += " " + message[0]
+		lines = append(lines, message[1:]...)
+	}
+
+	// If the command was waiting for an unavailable server, show its last failure.
+	if last := asRefusal(err); last != nil && last.Kind == api.Unavailable {
+		lines = append(lines, screen.Row(v, "last", messageOf(last))...)
+		lines = append(lines, screen.Row(v, "do", remedyText(last))...)
+	}
+	return lines
+}
+
+// advisedRefusalLines formats a refusal, followed by the commands to run next. advice may be nil.
+func (s *session) advisedRefusalLines(v term.View, code int, refusal *api.Refusal, advice *advised) []string {
+	state := ""
+	if code == CodeRefused {
+		state = "Nothing was changed."
+	}
+	shown := *refusal
+	if advice != nil && advice.replacesRemedy {
+		shown.Remedy = ""
+	}
+
+	lines := refusalLines(v, code, &shown, state)
+	if advice != nil {
+		lines = append(lines, screen.Row(v, "then", advice.next)...)
+	}
+
+	if refusal.Reason == httpapi.ReasonUnreachable {
+		lines = append(lines, s.majorityLines(v)...)
+		if advice == nil {
+			lines = append(lines, ifItHangsLine(v))
+		}
+	}
+	return lines
+}
+
+// ifItHangsLine suggests a local rollback for a server that does not respond.
+func ifItHangsLine(v term.View) string {
+	return "  or     if it hangs on a new version, on its machine:  " + v.Hint("put-back")
 }
 
 // majorityLines returns a hint that a running cluster member may not respond without a quorum. It returns nil for a
@@ -126,9 +154,9 @@ func stoppedText(ctx context.Context) string {
 	return "Stopped."
 }
 
-// refusalLines formats a server's refusal with its failed checks and remedy. left, if not empty, is a sentence about
+// refusalLines formats a server's refusal with its failed checks and remedy. state, if not empty, is a sentence about
 // the resulting state.
-func refusalLines(v term.View, code int, no *api.Refusal, left string) []string {
+func refusalLines(v term.View, code int, refusal *api.Refusal, state string) []string {
 	word := "refused"
 	switch code {
 	case CodeDenied:
@@ -136,56 +164,74 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 	case CodeUnknown:
 		word = "no answer"
 	}
-	text := strings.TrimSuffix(screen.ServerText(v, messageOf(no)), ".")
-	if no.Reason != "" {
-		text += " (" + term.Clean(no.Reason) + ")"
+
+	// The headline has the form "refused: MESSAGE (REASON). STATE".
+	headline := strings.TrimSuffix(screen.ServerText(v, messageOf(refusal)), ".")
+	if refusal.Reason != "" {
+		headline += " (" + term.Clean(refusal.Reason) + ")"
 	}
-	text += "."
-	if left != "" {
-		text += " " + left
+	headline += "."
+	if state != "" {
+		headline += " " + state
 	}
-	if !strings.HasPrefix(text, word) {
-		text = word + ": " + text
+	if !strings.HasPrefix(headline, word) {
+		headline = word + ": " + headline
 	}
-	lines := term.Wrap(v.Sign(false, ""), "  ", text, v.Width)
-	if no.Member != "" {
-		lines = append(lines, screen.Row(v, "member", term.Clean(no.Member))...)
+	lines := term.Wrap(v.Sign(false, ""), "  ", headline, v.Width)
+
+	if refusal.Member != "" {
+		lines = append(lines, screen.Row(v, "member", term.Clean(refusal.Member))...)
 	}
-	if !no.Until.IsZero() {
-		lines = append(lines, screen.Row(v, "until", v.Clock(no.Until))...)
+	if !refusal.Until.IsZero() {
+		lines = append(lines, screen.Row(v, "until", v.Clock(refusal.Until))...)
 	}
-	lines = append(lines, slices.DeleteFunc(screen.ProblemLines(v, no.Checks), func(line string) bool { return line == "" })...)
-	if no.Remedy != "" && no.Reason != reasons.NothingToCommit && !remedyRepeatsFix(no.Checks, no.Remedy) {
-		lines = append(lines, screen.Row(v, "do", screen.CommandsIn(v, screen.ServerText(v, remedyText(no))))...)
+	for _, line := range screen.ProblemLines(v, refusal.Checks) {
+		if line != "" {
+			lines = append(lines, line)
+		}
+	}
+
+	hasRemedy := refusal.Remedy != "" && refusal.Reason != reasons.NothingToCommit
+	if hasRemedy && !remedyRepeatsFix(refusal.Checks, refusal.Remedy) {
+		remedy := screen.ServerText(v, remedyText(refusal))
+		lines = append(lines, screen.Row(v, "do", screen.CommandsIn(v, remedy))...)
 	}
 	return lines
 }
 
 // messageOf returns the message of a refusal. For a connection failure, it appends the underlying error.
-func messageOf(no *api.Refusal) string {
-	silent := no.Reason == httpapi.ReasonUnreachable || no.Reason == httpapi.ReasonCertificate
-	switch {
-	case no.Err == nil || no.Message != "" && !silent:
-		return no.Message
-	case no.Message == "":
-		return no.Err.Error()
+func messageOf(refusal *api.Refusal) string {
+	if refusal.Err == nil {
+		return refusal.Message
 	}
-	return no.Message + ": " + no.Err.Error()
+	if refusal.Message == "" {
+		return refusal.Err.Error()
+	}
+
+	connectionFailed := refusal.Reason == httpapi.ReasonUnreachable || refusal.Reason == httpapi.ReasonCertificate
+	if connectionFailed {
+		return refusal.Message + ": " + refusal.Err.Error()
+	}
+	return refusal.Message
 }
 
 // remedyText returns a refusal's remedy in the commands' style, where a single sentence has no capital or full stop.
 // For credential and CA errors, it names the flags, which the server cannot know.
 func remedyText(no *api.Refusal) string {
-	text := term.Clean(no.Remedy)
 	if no.Reason == httpapi.ReasonUnauthenticated {
 		return "the token is wrong or has expired: give a new one with --token-file FILE"
 	}
 	if errors.As(no.Err, new(x509.UnknownAuthorityError)) {
 		return "pass the CA certificate file: --ca-file ca.pem"
 	}
-	one, whole := strings.CutSuffix(text, ".")
-	if whole && !strings.Contains(one, ". ") && len(one) > 1 && screen.IsUpper(one[0]) && !screen.IsUpper(one[1]) {
-		return strings.ToLower(one[:1]) + one[1:]
+
+	text := term.Clean(no.Remedy)
+	sentence, hasFullStop := strings.CutSuffix(text, ".")
+	oneSentence := hasFullStop && !strings.Contains(sentence, ". ")
+	// A second capital marks an acronym, which stays as it is.
+	capitalized := len(sentence) > 1 && screen.IsUpper(sentence[0]) && !screen.IsUpper(sentence[1])
+	if oneSentence && capitalized {
+		return strings.ToLower(sentence[:1]) + sentence[1:]
 	}
 	return text
 }
@@ -193,10 +239,11 @@ func remedyText(no *api.Refusal) string {
 // remedyRepeatsFix reports whether remedy only repeats the fix of one of the checks, and so need not be printed.
 func remedyRepeatsFix(checks []api.Check, remedy string) bool {
 	return slices.ContainsFunc(checks, func(c api.Check) bool {
-		rest, text := strings.CutPrefix(remedy, c.Fix.Text)
-		rest, command := strings.CutSuffix(rest, c.Fix.Command)
-		rest = strings.TrimSpace(rest)
-		return text && command && (rest == "" || rest == "Run:")
+		rest, startsWithText := strings.CutPrefix(remedy, c.Fix.Text)
+		between, endsWithCommand := strings.CutSuffix(rest, c.Fix.Command)
+		between = strings.TrimSpace(between)
+		addsNothing := between == "" || between == "Run:"
+		return startsWithText && endsWithCommand && addsNothing
 	})
 }
 
@@ -238,11 +285,17 @@ func notDone(command string) string {
 // An advised is a refusal plus the command line to run next, which a server cannot know.
 type advised struct {
 	*api.Refusal
-	next    string
-	instead bool // next replaces the remedy, which it would otherwise repeat
+	next           string
+	replacesRemedy bool // the remedy is not printed, because next would repeat it
 }
 
 func (e *advised) Unwrap() error { return e.Refusal }
+
+// asAdvised returns the advised refusal in err; nil if there is none.
+func asAdvised(err error) (advice *advised) {
+	errors.As(err, &advice)
+	return advice
+}
 
 // advise attaches the command that the operator should run next to a server's refusal. It returns other errors, and
 // refusals without such a command, unchanged. before is the status before the request.
@@ -255,6 +308,11 @@ func (s *session) advise(err error, before *api.Status) error {
 	if next.Command == nil {
 		return err
 	}
-	adds := no.Reason == reasons.PreviousChanged || no.Reason == reasons.NotFinished // the remedy has more to say
-	return &advised{no, term.Clean(next.Text) + ":  " + s.tree.hint(s.cmd, next.Command...), !adds}
+
+	remedySaysMore := no.Reason == reasons.PreviousChanged || no.Reason == reasons.NotFinished
+	return &advised{
+		Refusal:        no,
+		next:           term.Clean(next.Text) + ":  " + s.tree.hint(s.cmd, next.Command...),
+		replacesRemedy: !remedySaysMore,
+	}
 }

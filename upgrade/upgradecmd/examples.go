@@ -8,7 +8,7 @@ import (
 
 // examples returns typical command lines for a command; "" is the group itself.
 func examples(command string) []string {
-	if lines, ok := map[string][]string{
+	byCommand := map[string][]string{
 		"": {"./server-1.1.0.zip", "./server-1.1.0.zip --pause-after 1 --reason 'ticket 4711'",
 			"status --watch"},
 		"check": {"check ./server-1.1.0.zip", "check --all"},
@@ -36,7 +36,9 @@ func examples(command string) []string {
 		"pack":          {"pack --key release.key build/server", "pack --version 1.1.0 --counter 2 --out server-1.1.0.zip build"},
 		"sign":          {"sign --key release.key server-1.1.0.zip"},
 		"inspect":       {"inspect server-1.1.0.zip", "inspect --pub release.pub server-1.1.0.zip"},
-	}[command]; ok {
+	}
+
+	if lines, ok := byCommand[command]; ok {
 		return lines
 	}
 	return []string{command}

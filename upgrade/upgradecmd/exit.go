@@ -129,17 +129,9 @@ func (e *unknownError) Unwrap() error { return e.err }
 // codeOf returns the exit code for err. If ctx is done, its cause determines the code instead.
 func codeOf(ctx context.Context, err error) int {
 	if ctx.Err() != nil {
-		var sig *signalCause
-		var late *timeoutCause
-		switch cause := context.Cause(ctx); {
-		case errors.As(cause, &sig) && sig.sig == syscall.SIGTERM:
-			return CodeTerminate
-		case errors.As(cause, &late), errors.Is(cause, context.DeadlineExceeded):
-			return CodeTimeout
-		default:
-			return CodeInterrupt
-		}
+		return codeOfStop(ctx)
 	}
+
 	var (
 		exit    *ExitError
 		usage   *usageError
@@ -162,6 +154,21 @@ func codeOf(ctx context.Context, err error) int {
 		return CodeUnknown
 	}
 	return CodeError
+}
+
+// codeOfStop returns the exit code for a command whose context is done: CodeTerminate, CodeTimeout or CodeInterrupt.
+func codeOfStop(ctx context.Context) int {
+	cause := context.Cause(ctx)
+
+	var signal *signalCause
+	if errors.As(cause, &signal) && signal.sig == syscall.SIGTERM {
+		return CodeTerminate
+	}
+	var timeout *timeoutCause
+	if errors.As(cause, &timeout) || errors.Is(cause, context.DeadlineExceeded) {
+		return CodeTimeout
+	}
+	return CodeInterrupt
 }
 
 // codeOfKind returns the exit code for a kind of refusal.

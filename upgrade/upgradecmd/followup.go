@@ -3,8 +3,6 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
-	"errors"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -39,64 +37,91 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
 	id, err := next.begin(ctx, c)
-	if err = s.advise(err, &before); err != nil {
-		var led *advised
-		var no *api.Refusal
-		if !errors.As(err, &led) && errors.As(err, &no) && no.Remedy == "" {
-			amended := *no
-			amended.Remedy = next.defaultRemedy
-			return &amended
-		}
-		return err
+	if err != nil {
+		return withDefaultRemedy(s.advise(err, &before), next.defaultRemedy)
 	}
-	watches := flagBool(s.cmd, "watch")
-	if before.Run != nil && before.Run.ID == id { // another caller was first, or a response was lost
-		s.reportExcluded(ctx, c, next.excluded)
-		if watches && before.Status == string(tracking.Working) {
-			s.warnBegun(&before)
-			s.done("running", "run "+term.ShortRun(id)+" is in progress; nothing was started", nil)
-			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
-		}
-		if s.reportExistingRun(&before) {
-			if situation.Further(&before) {
-				s.printText(func(v term.View) []string { return furtherLines(v, &before) })
-			}
-			if !watches || !situation.IsRollback(before.Run) {
-				return nil
-			}
 
-			now, err := (&watch{s: s, c: c, last: before}).awaitVerdict(ctx, before)
-			return cmp.Or(err, alarmError(&now))
+	// The server may return the previous run, if another caller was first or a response was lost.
+	if before.Run != nil && before.Run.ID == id {
+		s.reportExcluded(ctx, c, next.excluded)
+		if situation.Working(&before) || situation.Finished(&before) {
+			return s.joinExistingRun(ctx, c, before)
 		}
 		if s.runOptions.Now {
 			return s.reportNothingToRollBack(before)
 		}
 	}
-	run := api.StatusRun{}
-	of := (*string)(nil)
+
+	// Derive a description of the new run from the previous one.
+	var run api.StatusRun
+	var previousID *string
 	if before.Run != nil {
 		run = *before.Run
-		of = &before.Run.ID
+		previousID = &before.Run.ID
 	}
 	run.ID = id
-	next.describe(&run, of)
-	if !watches {
-		run.StartedBy, run.Plan = "", "" // only the record has these
+	next.describe(&run, previousID)
+
+	if !flagBool(s.cmd, "watch") {
+		// Only the record has the new run's author and plan.
+		run.StartedBy = ""
+		run.Plan = ""
 		s.reportRun(&run, next.moves, &before)
-		s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+		s.printWatchHint()
 		return nil
 	}
+
 	// The record holds the new run by now. Nothing of it has been shown yet.
 	before.Run = &run
 	before.Status = string(tracking.Working)
 	w := &watch{s: s, c: c, last: before}
 	w.acted = func(now api.Status) {
-		if now.Run == nil || now.Run.ID != id {
-			now.Run = &run
+		started := &run
+		if now.Run != nil && now.Run.ID == id { // prefer the server's own description
+			started = now.Run
 		}
-		s.reportRun(now.Run, next.moves, &before)
+		s.reportRun(started, next.moves, &before)
 	}
 	return w.toEnd(ctx)
+}
+
+// withDefaultRemedy adds remedy to a refusal that has neither a remedy nor advice. It returns other errors unchanged.
+func withDefaultRemedy(err error, remedy string) error {
+	refusal := asRefusal(err)
+	if refusal == nil || refusal.Remedy != "" || asAdvised(err) != nil {
+		return err
+	}
+
+	amended := *refusal
+	amended.Remedy = remedy
+	return &amended
+}
+
+// joinExistingRun reports that nothing was started, because the run in before is in progress or has finished. With
+// --watch, it waits for the result of that run.
+func (s *session) joinExistingRun(ctx context.Context, c client, before api.Status) error {
+	watches := flagBool(s.cmd, "watch")
+	w := &watch{s: s, c: c, last: before}
+	if watches && situation.Working(&before) {
+		s.warnBegun(&before)
+		s.done("running", "run "+term.ShortRun(before.Run.ID)+" is in progress; nothing was started", nil)
+		return w.toEnd(ctx)
+	}
+
+	s.reportExistingRun(&before)
+	if situation.Further(&before) {
+		s.printText(func(v term.View) []string { return furtherLines(v, &before) })
+	}
+	if !watches || !situation.IsRollback(before.Run) {
+		return nil
+	}
+
+	// A finished rollback may still await its verdict.
+	now, err := w.awaitVerdict(ctx, before)
+	if err != nil {
+		return err
+	}
+	return alarmError(&now)
 }
 
 // reportExcluded prints that the run no longer waits for the excluded members, if the status confirms it.
@@ -105,10 +130,10 @@ func (s *session) reportExcluded(ctx context.Context, c client, excluded []strin
 		return
 	}
 	now, err := c.Status(ctx)
-	if err != nil || now.Run == nil ||
-		slices.ContainsFunc(excluded, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
+	if err != nil || now.Run == nil || !containsAll(now.Run.Forgotten, excluded) {
 		return
 	}
+
 	names := screen.NamesOf(&now, screen.Cleaned(excluded), ", ")
 	s.done("forgotten", names+"; the run no longer waits for it", map[string]any{"run": now.Run.ID, "forgotten": excluded})
 }
@@ -123,6 +148,7 @@ func (s *session) reportRun(run *api.StatusRun, moves []move, status *api.Status
 		fields["run"] = run.ID
 	}
 	text += screen.ByWhom(run.StartedBy)
+
 	if plan := cmp.Or(s.runOptions.Plan, run.Plan); plan != "" {
 		text += ", plan " + term.Clean(plan)
 	}
@@ -134,13 +160,15 @@ func (s *session) reportRun(run *api.StatusRun, moves []move, status *api.Status
 		text += ", retry of " + term.ShortRun(failed)
 		fields["retry_of"] = failed
 	}
+
 	if len(moves) > 0 {
-		legs := make([]map[string]any, len(moves))
-		for i, l := range moves {
-			legs[i] = l.fields()
+		moveFields := make([]map[string]any, len(moves))
+		for i, group := range moves {
+			moveFields[i] = group.fields()
 		}
 		text += ", back " + movesText(status, moves)
-		fields["back"] = legs
+		fields["back"] = moveFields
 	}
+
 	s.done("started", text+screen.WithFlags(s.runOptions.Rollout), fields)
 }

@@ -3,7 +3,6 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -54,18 +53,20 @@ func (t *tree) group() *cobra.Command {
 	}
 	t.addFlags(cmd)
 	addAll(cmd)
-	whole := t.verb(true, upgradeFile)
+
+	runUpgrade := t.verb(jsonLines, upgradeFile)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			t.warnNoFile(cmd)
 			return cmd.Help()
 		}
-		return whole(cmd, args)
+		return runUpgrade(cmd, args)
 	}
+
+	// Report an invalid flag through a session, so that it is printed like any other usage error.
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return t.verb(false, func(context.Context, *session, []string) error {
-			return usagef("%s", flagFault(err))
-		})(cmd, nil)
+		fail := func(context.Context, *session, []string) error { return usagef("%s", flagFault(err)) }
+		return t.verb(jsonDocument, fail)(cmd, nil)
 	})
 	return cmd
 }
@@ -93,23 +94,30 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 	if len(args) > 1 {
 		return usagef("one FILE at a time, and flags go after it")
 	}
+
 	file, c, before, err := s.openUpload(ctx, args[0])
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	switch same := before.Run != nil && before.Run.Archive == string(file.Digest) && !situation.Cancelling(&before); {
-	case same && before.Status == string(tracking.Working):
+
+	// An earlier command may have uploaded this archive, or even started its upgrade.
+	status := tracking.Status(before.Status)
+	uploaded := before.Run != nil && before.Run.Archive == string(file.Digest) && !situation.Cancelling(&before)
+	switch {
+	case uploaded && status == tracking.Working:
 		if err := s.checkRunning(&before); err != nil {
 			return err
 		}
 		s.warnBegun(&before)
 		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is in progress; nothing is sent", nil)
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
+
 	case situation.Installed(&before, string(file.Digest)):
 		s.done("unchanged", "every member runs this archive; nothing is sent", map[string]any{"run": before.Run.ID})
 		return s.reportPresentState(before)
-	case same && before.Status == string(tracking.Staging):
+
+	case uploaded && status == tracking.Staging:
 		// Members are still fetching the archive, which would fail the check. Sending it again waits for them.
 		if _, err := s.send(ctx, c, file, before); err != nil {
 			return err
@@ -117,11 +125,13 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		if err := s.checkFirst(ctx, c, nil); err != nil {
 			return err
 		}
-	case same && before.Status == string(tracking.Staged):
+
+	case uploaded && status == tracking.Staged:
 		if err := s.checkFirst(ctx, c, nil); err != nil {
 			return err
 		}
 		s.done("staged", "this archive is staged already; nothing is sent", nil)
+
 	default:
 		if err := s.confirmReplaceStaged(ctx, c, file, &before); err != nil {
 			return err
@@ -129,10 +139,15 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		if err := s.checkFirst(ctx, c, file); err != nil {
 			return err
 		}
-		if staged, err := s.send(ctx, c, file, before); err != nil || staged.Stored {
+		staged, err := s.send(ctx, c, file, before)
+		if err != nil {
 			return err
 		}
+		if staged.Stored { // a fleet has only stored the archive, so there is nothing to start
+			return nil
+		}
 	}
+
 	return s.startAndWatch(ctx, c)
 }
 
@@ -152,42 +167,60 @@ func (s *session) reportPresentState(now api.Status) error {
 func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) error {
 	s.onInterrupt("Nothing was changed.")
 	s.reporter.Doing("checking")
-	o := s.runOptions.ForCheck() // a server that does not support the rollout refuses it before the upload
-	o.Probe = file == nil
-	if !o.Probe {
-		o.Head = &file.Head
-		o.Replace = file.replaces
+
+	opts := s.runOptions.ForCheck() // a server that does not support the rollout refuses it before the upload
+	if file == nil {
+		opts.Probe = true
+	} else {
+		opts.Head = &file.Head
+		opts.Replace = file.replaces
 	}
-	report, err := c.Check(ctx, o)
+	report, err := c.Check(ctx, opts)
 	if err != nil {
 		return err
 	}
-	if o.Replace != "" && slices.ContainsFunc(report.Checks, func(c api.Check) bool { return c.ID == api.CheckIdle && c.Result == api.Fail }) {
+
+	if opts.Replace != "" && hasFailed(report.Checks, api.CheckIdle) {
 		// The other run has started meanwhile, or the server is too old to replace an archive.
 		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
-	if report.Ready {
-		text, warned := screen.ReadyText(report)
-		s.done("checked", text, map[string]any{"warnings": warned})
-		if err := s.confirmOlder(ctx, report.Checks); err != nil {
-			return err
-		}
-		return s.confirmNextStart(ctx, report.Checks)
+	if !report.Ready {
+		return s.reportNotReady(report.Checks, file)
 	}
+
+	// Nothing blocks the upgrade, but some warnings need the operator's consent.
+	text, warnings := screen.ReadyText(report)
+	s.done("checked", text, map[string]any{"warnings": warnings})
+	if err := s.confirmOlder(ctx, report.Checks); err != nil {
+		return err
+	}
+	return s.confirmNextStart(ctx, report.Checks)
+}
+
+// hasFailed reports whether the check id has failed in checks.
+func hasFailed(checks []api.Check, id string) bool {
+	return slices.ContainsFunc(checks, func(c api.Check) bool { return c.ID == id && c.Result == api.Fail })
+}
+
+// reportNotReady prints the checks that block the upgrade to file, or to the staged archive if file is nil, and returns
+// the command's error.
+func (s *session) reportNotReady(checks []api.Check, file *archiveFile) error {
 	s.reporter.Doing("")
-	no := refusalOf(report.Checks)
+	refusal := refusalOf(checks)
+
 	s.printText(func(v term.View) []string {
-		lines := screen.ProblemLines(v, no.Checks)
-		if len(lines) > 0 {
+		lines := screen.ProblemLines(v, refusal.Checks)
+		if len(lines) > 0 { // move the leading blank line to the end
 			lines = append(lines[1:], "")
 		}
-		lines = append(lines, screen.NotReadyLines(v, report.Checks)...)
+		lines = append(lines, screen.NotReadyLines(v, checks)...)
+
 		if file != nil {
-			return append(lines, screen.AgainLine(v, no.Checks, fileWord(file.name)))
+			return append(lines, screen.AgainLine(v, refusal.Checks, fileWord(file.name)))
 		}
-		return append(lines, "The archive stays staged. "+screen.AgainLine(v, no.Checks, "start"))
+		return append(lines, "The archive stays staged. "+screen.AgainLine(v, refusal.Checks, "start"))
 	})
-	return &ExitError{Code: codeOfRefusal(no), Err: no}
+	return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}
 }
 
 // startAndWatch starts the upgrade to the staged release, and watches it until it ends.
@@ -196,36 +229,49 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 	if err != nil {
 		return err
 	}
+	if before.Run != nil && before.Status == string(tracking.Staged) {
+		return s.startStaged(ctx, c, before)
+	}
+
+	// Starting a failed run retries it. A finished one stays as it is, so there is nothing to watch.
 	if situation.Ended(&before) {
 		if err := s.run(ctx, c, &before); err != nil {
 			return err
 		}
-		if before.Status == string(tracking.Finished) { // otherwise it was started again
+		if before.Status == string(tracking.Finished) {
 			s.reportExistingRun(&before)
 			s.setFinalStatus(before)
 			return alarmError(&before)
 		}
 	}
-	if before.Run == nil || before.Status != string(tracking.Staged) {
-		// Nothing is staged, or another operation is in progress. Let the server decide whether to start.
-		if err := s.run(ctx, c, &before); err != nil {
-			return err
-		}
-		if before.Status == string(tracking.Working) {
-			s.warnBegun(&before)
-		}
-		return (&watch{s: s, c: c, last: before, acted: s.reportStarted}).toEnd(ctx)
+
+	// Nothing is staged, or another operation is in progress. Let the server decide whether to start.
+	if err := s.run(ctx, c, &before); err != nil {
+		return err
 	}
+	if before.Status == string(tracking.Working) {
+		s.warnBegun(&before)
+	}
+	w := &watch{s: s, c: c, last: before, acted: s.reportStarted}
+	return w.toEnd(ctx)
+}
+
+// startStaged starts the run that is staged in before, and watches it until it ends.
+func (s *session) startStaged(ctx context.Context, c client, before api.Status) error {
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
+
 	// Start only once the watch is connected, so that it misses no event.
 	w.act = func(ctx context.Context, now api.Status) error {
+		var err error
 		if now.Status == string(tracking.Staged) {
-			if err := s.run(ctx, c, &now); err != nil {
-				return err
-			}
-		} else if err := s.checkRunning(&now); err != nil {
+			err = s.run(ctx, c, &now)
+		} else { // another caller was first, or the response to an earlier attempt was lost
+			err = s.checkRunning(&now)
+		}
+		if err != nil {
 			return err
 		}
+
 		s.onInterrupt("The upgrade continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
 		w.acted = s.reportStarted
 		return nil
@@ -239,15 +285,16 @@ func (s *session) run(ctx context.Context, c client, before *api.Status) error {
 	if err := s.checkRunning(before); err != nil {
 		return err
 	}
-	if before.Status == string(tracking.Staged) {
+	wasStaged := before.Status == string(tracking.Staged)
+	if wasStaged {
 		s.warnNoPause(before)
 	}
+
 	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
 	_, err := c.Run(ctx, s.runOptions.ForStart())
-	var no *api.Refusal
-	if errors.As(err, &no) && before.Status == string(tracking.Staged) && staysStaged(no.Kind) {
-		return &notStarted{no}
+	if refusal := asRefusal(err); refusal != nil && wasStaged && staysStaged(refusal.Kind) {
+		return &notStarted{refusal}
 	}
 	return err
 }
@@ -261,8 +308,7 @@ func (e *notStarted) Unwrap() error { return e.Refusal }
 // next returns the advice after a refused start: to start again after a fix or, if the new binary itself cannot start,
 // to use another release.
 func (e *notStarted) next(hint func(...string) string) string {
-	ends := func(c api.Check) bool { return c.ID == "new-program-starts" && c.Result == api.Fail }
-	if slices.ContainsFunc(e.Checks, ends) {
+	if hasFailed(e.Checks, "new-program-starts") {
 		return "with a fixed release:  " + hint("FILE")
 	}
 	return "after the fix:  " + hint("start")

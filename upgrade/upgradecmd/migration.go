@@ -19,9 +19,10 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before *api.St
 		return usagef("--%s needs the version whose migration has failed", unchangedFlag)
 	}
 	shown := term.Clean(version)
+
 	who := "A member that does not respond"
-	if silent := situation.Down(before); len(silent) > 0 {
-		who += " (" + screen.Abridged(screen.Cleaned(silent)) + ")"
+	if down := situation.Down(before); len(down) > 0 {
+		who += " (" + screen.Abridged(screen.Cleaned(down)) + ")"
 	}
 	risk := who + " may still be migrating. Stop it, and check the schema in the database first."
 	err := s.confirm(ctx, confirmation{
@@ -36,17 +37,21 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before *api.St
 	if err != nil {
 		return err
 	}
+
 	s.onInterrupt("Whether it was declared is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	if err := c.DeclareSchemaUnchanged(ctx, version); err != nil {
 		return err
 	}
 	s.done("declared", "the schema is unchanged; the NoWayBack of "+shown+" no longer holds",
 		map[string]any{"version": version})
+
+	// Older members still may not serve if an earlier release also called NoWayBack.
 	now, err := c.Status(ctx)
+	stillBlocked := err == nil && situation.Migration(&now) != ""
 	s.printText(func(v term.View) []string {
-		if err == nil && situation.Migration(&now) != "" { // an earlier release also called NoWayBack
-			sit := situation.Of(&now, now.ObservedAt)
-			return append(screen.FindingLines(v, sit), screen.StepLines(v, &now, sit.Next)...)
+		if stillBlocked {
+			summary := situation.Of(&now, now.ObservedAt)
+			return append(screen.FindingLines(v, summary), screen.StepLines(v, &now, summary.Next)...)
 		}
 		return []string{"See which members still run it:  " + v.Hint("status")}
 	})

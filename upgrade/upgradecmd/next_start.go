@@ -63,34 +63,50 @@ func (s *session) checkNextStart(ctx context.Context, c client, from tracking.St
 const warningsTimeout = 3 * time.Second
 
 // warnOfRestart prints what the checks have found against any restart of the members, such as an invalid certificate.
-// It refuses nothing: the rollback has its own checks. doubtful reports whether a warning needs a question of its own.
-func (s *session) warnOfRestart(ctx context.Context, c client) (doubtful bool) {
+// It refuses nothing: the rollback has its own checks. It reports whether a warning needs a question of its own.
+func (s *session) warnOfRestart(ctx context.Context, c client) (needsQuestion bool) {
+	// Check records the cluster's size. Its report may lack members, but the question is about all.
+	size := s.size.Load()
+	defer s.size.Store(size)
+
 	limited, cancel := context.WithTimeout(ctx, warningsTimeout)
 	defer cancel()
-	defer s.size.Store(s.size.Load()) // the report may lack members, but the question is about all
-	report, err := c.Check(limited, api.CheckOptions{Skip: append([]string{"server-ready"}, s.runOptions.Skip...)})
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+	skip := append([]string{"server-ready"}, s.runOptions.Skip...)
+	report, err := c.Check(limited, api.CheckOptions{Skip: skip})
+	timedOut := limited.Err() != nil && ctx.Err() == nil
+	if err != nil && timedOut {
 		s.warn("the members have not reported within " + warningsTimeout.String() + " whether they could start again.")
 	}
 
-	relevant := []string{api.CheckNextStart, api.CheckCertificate, dataCopyCheck}
-	var texts []string
-	members := map[string][]string{}
-	for _, k := range report.Checks {
-		if k.Result != api.Fail || !slices.Contains(relevant, k.ID) {
-			continue
-		}
-		text := strings.TrimSpace(k.Title + " " + k.Seen)
-		if k.Fix.Text != "" {
-			text = strings.TrimSuffix(text, ".") + ". Fix: " + k.Fix.Text
-		}
-		if members[text] == nil {
-			texts = append(texts, text)
-		}
-		members[text] = append(members[text], k.Member)
-	}
-	for _, text := range texts {
-		s.warn(term.Clean(screen.Abridged(members[text]) + ": " + text))
+	for _, warning := range restartWarnings(report.Checks) {
+		s.warn(warning)
 	}
 	return slices.ContainsFunc(report.Checks, needsConsent)
+}
+
+// restartWarnings describes the failed checks that concern a restart. Members with the same finding share one warning.
+func restartWarnings(checks []api.Check) []string {
+	relevant := []string{api.CheckNextStart, api.CheckCertificate, dataCopyCheck}
+	var findings []string // in the order of checks
+	membersWith := map[string][]string{}
+	for _, check := range checks {
+		if check.Result != api.Fail || !slices.Contains(relevant, check.ID) {
+			continue
+		}
+
+		finding := strings.TrimSpace(check.Title + " " + check.Seen)
+		if check.Fix.Text != "" {
+			finding = strings.TrimSuffix(finding, ".") + ". Fix: " + check.Fix.Text
+		}
+		if membersWith[finding] == nil {
+			findings = append(findings, finding)
+		}
+		membersWith[finding] = append(membersWith[finding], check.Member)
+	}
+
+	var warnings []string
+	for _, finding := range findings {
+		warnings = append(warnings, term.Clean(screen.Abridged(membersWith[finding])+": "+finding))
+	}
+	return warnings
 }

@@ -99,19 +99,20 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 	if !cmd.Flags().Changed("yes") {
 		o.yes = term.Enabled(t.env("YES"))
 	}
-	switch v := t.setting(cmd, "output", "OUTPUT"); v {
-	case "text":
-	case "json":
-		o.json = true
-	default:
-		return o, usagef("the output %s is neither text nor json", term.Quote(v))
+
+	output := t.setting(cmd, "output", "OUTPUT")
+	if output != "text" && output != "json" {
+		return o, usagef("the output %s is neither text nor json", term.Quote(output))
 	}
-	v := t.setting(cmd, "timeout", "TIMEOUT")
+	o.json = output == "json"
+
 	var err error
-	o.timeout, err = time.ParseDuration(v)
+	timeout := t.setting(cmd, "timeout", "TIMEOUT")
+	o.timeout, err = time.ParseDuration(timeout)
 	if err != nil || o.timeout < 0 {
-		return o, usagef("the timeout %s", durationFault(v))
+		return o, usagef("the timeout %s", durationFault(timeout))
 	}
+
 	o.mode = t.setting(cmd, "progress", "PROGRESS")
 	stderr := t.Stream(cmd.ErrOrStderr(), true)
 	switch o.mode {
@@ -125,9 +126,12 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 			return o, usagef("--progress=tty needs a terminal, and stderr is not one; use --progress=plain")
 		}
 	case modePlain, modeNone:
+		// These work everywhere.
 	default:
 		return o, usagef("the progress %s is none of auto, tty, plain, none", term.Quote(o.mode))
 	}
+
+	// JSON output has no progress display, but an invalid --progress is still reported above.
 	if o.json {
 		o.mode = modeNone
 	}

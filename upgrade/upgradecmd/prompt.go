@@ -37,10 +37,12 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 	if s.yes {
 		return nil
 	}
+
 	s.reporter.Doing("")
 	if !s.interactive() {
 		return usagef("%s\n%s:  %s", c.required, c.to, cmp.Or(c.withYes, s.withYes()))
 	}
+
 	v := s.errView(0)
 	var lines []string
 	for _, text := range c.consequences {
@@ -50,7 +52,8 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 	if err != nil {
 		return err
 	}
-	if len(c.accepted) == 0 {
+
+	if len(c.accepted) == 0 { // a yes-or-no question, where case does not matter
 		c.accepted = []string{"y", "yes"}
 		c.mismatch = "is not y"
 		answer = strings.ToLower(answer)
@@ -58,12 +61,12 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 	if slices.Contains(c.accepted, answer) {
 		return nil
 	}
-	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotConfirmed, Message: "there was no answer",
-		Remedy: c.ifDeclined}
+
+	message := "there was no answer"
 	if answer != "" {
-		no.Message = term.Quote(answer) + " " + c.mismatch
+		message = term.Quote(answer) + " " + c.mismatch
 	}
-	return no
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotConfirmed, Message: message, Remedy: c.ifDeclined}
 }
 
 // withYes returns the current command line with --yes added.
@@ -110,35 +113,46 @@ func (s *session) ask(ctx context.Context, lines []string, question string) (str
 
 // askSecret prompts for a line of input without echoing it.
 func (s *session) askSecret(ctx context.Context, question string) (string, error) {
-	f, ok := s.cmd.InOrStdin().(*os.File)
-	if !ok || !xterm.IsTerminal(int(f.Fd())) {
+	stdin, isFile := s.cmd.InOrStdin().(*os.File)
+	if !isFile || !xterm.IsTerminal(int(stdin.Fd())) {
 		return s.ask(ctx, nil, question)
 	}
-	fd := int(f.Fd())
+	fd := int(stdin.Fd())
+
 	if _, err := io.WriteString(s.err, question); err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
+
 	// An interrupted read stays blocked until the process exits, so restore the echo here.
 	before, err := xterm.GetState(fd)
 	if err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
-	var returned atomic.Bool
+	var readReturned atomic.Bool
 	defer func() {
 		// A read that is abandoned at once may still be about to turn the echo off.
-		for end := time.Now().Add(time.Second); !returned.Load() && time.Now().Before(end); time.Sleep(time.Millisecond) {
-			if now, err := xterm.GetState(fd); err != nil || *now != *before {
-				break
-			}
-		}
+		awaitEchoOff(fd, before, &readReturned)
 		_ = xterm.Restore(fd, before)
 		_, _ = io.WriteString(s.err, "\n")
 	}()
+
 	return s.read(ctx, func() (string, error) {
-		defer returned.Store(true)
+		defer readReturned.Store(true)
 		secret, err := xterm.ReadPassword(fd)
 		return string(secret), err
 	})
+}
+
+// awaitEchoOff waits for up to a second, until the terminal fd has left the state before, or readReturned is set.
+func awaitEchoOff(fd int, before *xterm.State, readReturned *atomic.Bool) {
+	deadline := time.Now().Add(time.Second)
+	for !readReturned.Load() && time.Now().Before(deadline) {
+		now, err := xterm.GetState(fd)
+		if err != nil || *now != *before {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // read calls the blocking function read, and returns early if ctx is done. The abandoned call then lasts until the

@@ -2,7 +2,6 @@ package upgradecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http/httptrace"
@@ -19,7 +18,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -36,80 +34,132 @@ type endpointReply struct {
 
 // answers reports whether the reply, even if it is a refusal, came from the local server whose binary is at path.
 func (r endpointReply) answers(path string) bool {
-	if r.err == nil {
-		return r.local && (r.status.ProgramPath == "" || r.status.ProgramPath == path)
+	if !r.local {
+		return false
 	}
-	var no *api.Refusal
-	return r.local && errors.As(r.err, &no) && no.Kind != api.Unavailable
+	if r.err == nil {
+		return r.status.ProgramPath == "" || r.status.ProgramPath == path
+	}
+	refusal := asRefusal(r.err)
+	return refusal != nil && refusal.Kind != api.Unavailable
 }
+
+// hangsLocally reports whether the request went to this machine, and hung there.
+func (r endpointReply) hangsLocally() bool { return r.local && r.silent }
 
 // mayReplaceAccepted returns an error unless a forced local rollback may replace a binary that has passed its
-// post-upgrade trial. That is meant only for a server that hangs or is down. It refuses if the server responds, if it
-// listens but its API could not be reached, or if the cluster committed the upgrade while this member was down.
-func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error {
-	if !p.Runs() && !s.inCluster(p) {
+// post-upgrade trial. That is meant only for a server that hangs or is down.
+func (s *session) mayReplaceAccepted(ctx context.Context, plan *putback.Plan) error {
+	// If a standalone server is down, there is nobody to ask.
+	if !plan.Runs() && !s.inCluster(plan) {
 		return nil
 	}
+
 	s.reporter.Doing("asking whether the server answers")
-	ask, cancel := context.WithTimeout(ctx, answerTime)
+	askCtx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	stop := fmt.Sprintf("stop the server (process %d), and repeat this command", p.Server)
-	var unasked error
-	for hangs := false; ; {
-		for _, r := range s.askEndpoints(ask) {
-			switch run := r.status.Run; {
-			case run != nil && run.CommittedAt != nil && run.To == p.From:
-				return &putback.Obstacle{Reason: putback.Committed,
-					Why: "the version was committed" + screen.ByWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
-			case r.answers(p.Program) && situation.EngineStalled(&r.status): // no run could roll it back
+
+	hangs := false
+	var requestErr error
+	for {
+		for _, reply := range s.askEndpoints(askCtx) {
+			// The cluster may have committed the upgrade while this member was down.
+			if run := reply.status.Run; run != nil && run.CommittedAt != nil && run.To == plan.From {
+				return &putback.Obstacle{Reason: putback.Committed, Why: committedText(run)}
+			}
+
+			answers := reply.answers(plan.Program)
+			switch {
+			case answers && situation.EngineStalled(&reply.status): // no run could roll it back
 				hangs = true
-			case r.answers(p.Program) && p.Runs():
-				return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerAnswers,
-					Message: term.Clean(p.From) + " has passed its trial, and the server responds",
-					Remedy:  "if it keeps crashing, " + stop + "; otherwise use a normal rollback:  " + s.tree.hint(s.cmd, "rollback")}
-			case r.local && r.silent:
+			case answers && plan.Runs():
+				return s.serverAnswersRefusal(plan)
+			case reply.hangsLocally():
 				hangs = true
-			case r.err != nil && (unasked == nil || ask.Err() == nil):
-				unasked = r.err
+			case reply.err != nil:
+				// Keep an earlier error rather than one that the time limit has caused.
+				if requestErr == nil || askCtx.Err() == nil {
+					requestErr = reply.err
+				}
 			}
 		}
-		if p.Runs() && wait.For(ask, answerTime/20) == nil {
-			continue // it may be starting
+
+		// A running server may be starting, so keep asking until the time is up.
+		if !plan.Runs() || wait.For(askCtx, answerTime/20) != nil {
+			break
 		}
-		if ctx.Err() != nil || hangs || !p.Listens() {
-			return context.Cause(ctx)
-		}
-		break
 	}
-	why := "no endpoint leads to it"
-	if unasked != nil {
-		why = unasked.Error()
+
+	if ctx.Err() != nil || hangs || !plan.Listens() {
+		return context.Cause(ctx) // nil unless the command was interrupted
 	}
-	return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerNotAsked,
-		Message: term.Clean(p.From) + " has passed its trial, and the server is listening, but its API could not be reached: " + why,
-		Remedy:  "run this command where the other commands reach that server, or name it with --endpoint URL; if it hangs, " + stop}
+	// The server listens, and may be healthy at an address that this command does not know.
+	return serverNotAskedRefusal(plan, requestErr)
 }
 
-// awaitAnswer waits for the server to respond after the local rollback p, and reports whether it did so in time. Its
-// API may be unreachable from here, so unless a request to it hangs, it is enough that the server has acknowledged the
-// rollback in its journal file.
-func (s *session) awaitAnswer(ctx context.Context, p *putback.Plan) bool {
-	s.reporter.Doing("waiting until " + term.Clean(p.To) + " answers")
-	for end := time.Now().Add(p.StartLimit()); time.Now().Before(end); {
-		acknowledged := p.Acknowledged()
-		ask, cancel := context.WithTimeout(ctx, answerTime)
-		replies := s.askEndpoints(ask)
+// serverAnswersRefusal refuses the local rollback plan, because the server responds and can do a normal rollback.
+func (s *session) serverAnswersRefusal(plan *putback.Plan) error {
+	return &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.ServerAnswers,
+		Message: term.Clean(plan.From) + " has passed its trial, and the server responds",
+		Remedy: "if it keeps crashing, " + stopServerAdvice(plan) + "; otherwise use a normal rollback:  " +
+			s.tree.hint(s.cmd, "rollback"),
+	}
+}
+
+// serverNotAskedRefusal refuses the local rollback plan, because the server listens but its API could not be reached.
+// requestErr is nil if no request has failed.
+func serverNotAskedRefusal(plan *putback.Plan, requestErr error) error {
+	why := "no endpoint leads to it"
+	if requestErr != nil {
+		why = requestErr.Error()
+	}
+	return &api.Refusal{
+		Kind:   api.Conflict,
+		Reason: reasons.ServerNotAsked,
+		Message: term.Clean(plan.From) + " has passed its trial, and the server is listening, " +
+			"but its API could not be reached: " + why,
+		Remedy: "run this command where the other commands reach that server, or name it with --endpoint URL; " +
+			"if it hangs, " + stopServerAdvice(plan),
+	}
+}
+
+// stopServerAdvice returns the way past a refusal of the local rollback plan.
+func stopServerAdvice(plan *putback.Plan) string {
+	return fmt.Sprintf("stop the server (process %d), and repeat this command", plan.Server)
+}
+
+// awaitAnswer waits for the server to respond after the local rollback plan, and reports whether it did so in time.
+func (s *session) awaitAnswer(ctx context.Context, plan *putback.Plan) bool {
+	s.reporter.Doing("waiting until " + term.Clean(plan.To) + " answers")
+
+	deadline := time.Now().Add(plan.StartLimit())
+	for time.Now().Before(deadline) {
+		acknowledged := plan.Acknowledged()
+		askCtx, cancel := context.WithTimeout(ctx, answerTime)
+		replies := s.askEndpoints(askCtx)
 		cancel()
-		switch {
-		case slices.ContainsFunc(replies, func(r endpointReply) bool { return r.answers(p.Program) }):
+
+		if anyAnswers(replies, plan.Program) {
 			return true
-		case acknowledged && !slices.ContainsFunc(replies, func(r endpointReply) bool { return r.local && r.silent }):
+		}
+		// The API may be unreachable from here. Unless a request to it hangs, it is therefore enough that the server
+		// has acknowledged the rollback in its journal file.
+		if acknowledged && !slices.ContainsFunc(replies, endpointReply.hangsLocally) {
 			return true
-		case wait.For(ctx, answerTime/50) != nil:
+		}
+
+		if wait.For(ctx, answerTime/50) != nil {
 			return false
 		}
 	}
 	return false
+}
+
+// anyAnswers reports whether one of replies came from the local server whose binary is at path.
+func anyAnswers(replies []endpointReply, path string) bool {
+	return slices.ContainsFunc(replies, func(r endpointReply) bool { return r.answers(path) })
 }
 
 // askEndpoints requests the status from all endpoints concurrently. Failover is disabled, so that another member cannot
@@ -122,6 +172,7 @@ func (s *session) askEndpoints(ctx context.Context) []endpointReply {
 	if err != nil {
 		return []endpointReply{{err: err}}
 	}
+
 	replies := make([]endpointReply, len(config.Servers))
 	var all sync.WaitGroup
 	for i, server := range config.Servers {
@@ -137,22 +188,30 @@ func (s *session) askEndpoints(ctx context.Context) []endpointReply {
 }
 
 // askEndpoint requests the status from one endpoint, and records whether it is on this machine and whether it hung.
-func askEndpoint(ctx context.Context, config httpapi.ClientConfig) (r endpointReply) {
+func askEndpoint(ctx context.Context, config httpapi.ClientConfig) endpointReply {
 	c, err := httpapi.NewClient(config)
 	if err != nil {
 		return endpointReply{err: err}
 	}
+
+	// Trace the request to learn where it goes, even if it never connects.
 	var local atomic.Bool
-	began := time.Now()
-	r.status, r.err = c.Status(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	trace := &httptrace.ClientTrace{
 		ConnectStart: func(network, address string) { local.Store(onThisMachine(network, address)) },
 		GotConn: func(got httptrace.GotConnInfo) {
-			local.Store(onThisMachine(got.Conn.RemoteAddr().Network(), got.Conn.RemoteAddr().String()))
+			remote := got.Conn.RemoteAddr()
+			local.Store(onThisMachine(remote.Network(), remote.String()))
 		},
-	}))
-	r.local = local.Load()
-	r.silent = r.err != nil && time.Since(began) > answerTime/5
-	return r
+	}
+
+	began := time.Now()
+	status, err := c.Status(httptrace.WithClientTrace(ctx, trace))
+	return endpointReply{
+		local:  local.Load(),
+		silent: err != nil && time.Since(began) > answerTime/5,
+		status: status,
+		err:    err,
+	}
 }
 
 // onThisMachine reports whether a connection to address stays on this machine.

@@ -23,20 +23,29 @@ import (
 // rolls back without one.
 func (s *session) beginRollback(ctx context.Context, args []string, usage string) (client, api.Status, error) {
 	c, before, err := s.begin(ctx, args, usage)
-	if err == nil || !isConnection(err) && ctx.Err() == nil {
+	if err == nil {
+		return c, before, nil
+	}
+	unanswered := isConnection(err) || ctx.Err() != nil
+	if !unanswered {
 		return c, before, err
 	}
-	no := s.toRefusal(context.WithoutCancel(ctx), err)
-	if no.Reason == httpapi.ReasonCertificate {
+
+	// Give the advice even if the operator has interrupted the wait.
+	ctx = context.WithoutCancel(ctx)
+	refusal := s.toRefusal(ctx, err)
+	if refusal.Reason == httpapi.ReasonCertificate {
 		return c, before, err // the server did respond
 	}
-	next := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " + s.tree.putBackLine("")
-	if line := s.localPutBack(context.WithoutCancel(ctx)); line != "" {
+
+	next := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " +
+		s.tree.putBackLine("")
+	if line := s.localPutBack(ctx); line != "" {
 		next = "a rollback needs a server that responds, and reached none on this machine; " +
 			"if it crashes or hangs, roll back without it:  " + line
 	}
 	s.onInterrupt("No server has answered.", next)
-	return c, before, &advised{no, next, false}
+	return c, before, &advised{Refusal: refusal, next: next}
 }
 
 // localPutBack returns the command line to suggest for a local rollback of an unresponsive server on this machine, or
@@ -48,18 +57,21 @@ func (s *session) localPutBack(ctx context.Context) string {
 		return ""
 	}
 	inPath, _ := exec.LookPath(s.Product)
+
 	for _, candidate := range []string{self, s.Product, inPath} {
 		path, err := putback.Server(candidate)
 		if err != nil || candidate == "" {
 			continue
 		}
-		p, err := putback.Look(ctx, path, "", false)
+
+		plan, err := putback.Look(ctx, path, "", false)
 		if err == nil {
-			p.Close()
-		} else if !errors.Is(err, fs.ErrPermission) {
-			continue
+			plan.Close()
+			return s.putBackOf(path)
 		}
-		return s.putBackOf(path)
+		if errors.Is(err, fs.ErrPermission) { // the command may work as the server's user, or with sudo
+			return s.putBackOf(path)
+		}
 	}
 	return ""
 }

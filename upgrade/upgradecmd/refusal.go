@@ -1,11 +1,9 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
-	"syscall"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -40,55 +38,78 @@ func (s *session) toRefusal(ctx context.Context, err error) *api.Refusal {
 	if ctx.Err() != nil {
 		return s.stoppedRefusal(ctx)
 	}
+
+	if refusal := asRefusal(err); refusal != nil {
+		if refusal.Remedy == "" && refusal.Reason == httpapi.ReasonUnreachable {
+			amended := *refusal
+			amended.Remedy = seeServer
+			return &amended
+		}
+		return refusal
+	}
+
 	var (
-		no      *api.Refusal
-		bad     *archive.Error
-		usage   *usageError
-		unknown *unknownError
-		file    *fs.PathError
+		badArchive *archive.Error
+		usage      *usageError
+		unknown    *unknownError
+		file       *fs.PathError
 	)
 	switch {
-	case errors.As(err, &no) && no.Remedy == "" && no.Reason == httpapi.ReasonUnreachable:
-		whole := *no
-		whole.Remedy = seeServer
-		return &whole
-	case errors.As(err, &no):
-		return no
-	case errors.As(err, &bad):
-		return api.RefuseArchive(bad)
+	case errors.As(err, &badArchive):
+		return api.RefuseArchive(badArchive)
 	case errors.As(err, &usage):
-		return &api.Refusal{Kind: kindUsage, Reason: reasons.Usage, Message: usage.Text,
-			Remedy: "see " + s.typed(s.cmd) + " --help"}
+		return &api.Refusal{
+			Kind:    kindUsage,
+			Reason:  reasons.Usage,
+			Message: usage.Text,
+			Remedy:  "see " + s.typed(s.cmd) + " --help",
+		}
 	case errors.As(err, &unknown), isConnection(err):
-		return &api.Refusal{Kind: api.Unavailable, Reason: httpapi.ReasonUnreachable, Message: err.Error(),
-			Remedy: seeServer}
+		return &api.Refusal{
+			Kind:    api.Unavailable,
+			Reason:  httpapi.ReasonUnreachable,
+			Message: err.Error(),
+			Remedy:  seeServer,
+		}
 	case errors.As(err, &file):
-		return &api.Refusal{Kind: kindError, Reason: reasons.File, Message: err.Error(),
-			Remedy: "check that " + file.Path + " exists and is accessible"}
+		return &api.Refusal{
+			Kind:    kindError,
+			Reason:  reasons.File,
+			Message: err.Error(),
+			Remedy:  "check that " + file.Path + " exists and is accessible",
+		}
 	}
-	return &api.Refusal{Kind: kindError, Reason: httpapi.TypeInternal, Message: err.Error(), Remedy: "fix the error, then try again"}
+
+	return &api.Refusal{
+		Kind:    kindError,
+		Reason:  httpapi.TypeInternal,
+		Message: err.Error(),
+		Remedy:  "fix the error, then try again",
+	}
 }
 
 // stoppedRefusal returns the refusal for a command that a signal or --timeout has stopped, including the current
 // interrupt message.
 func (s *session) stoppedRefusal(ctx context.Context) *api.Refusal {
-	no := &api.Refusal{Kind: kindStopped, Reason: reasons.Interrupted, Message: stoppedText(ctx)}
-	var sig *signalCause
-	var late *timeoutCause
-	switch cause := context.Cause(ctx); {
-	case errors.As(cause, &sig) && sig.sig == syscall.SIGTERM:
-		no.Reason = reasons.Terminated
-	case errors.As(cause, &late), errors.Is(cause, context.DeadlineExceeded):
-		no.Reason = reasons.TimedOut
+	refusal := &api.Refusal{Kind: kindStopped, Reason: reasons.Interrupted, Message: stoppedText(ctx)}
+	switch codeOfStop(ctx) {
+	case CodeTerminate:
+		refusal.Reason = reasons.Terminated
+	case CodeTimeout:
+		refusal.Reason = reasons.TimedOut
 	}
+
+	// The first line of the interrupt message describes the state, and the second what to do.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.interruptLines) > 0 {
-		no.Message += " " + s.interruptLines[0]
+		refusal.Message += " " + s.interruptLines[0]
 	}
 	if len(s.interruptLines) > 1 {
-		no.Remedy = s.interruptLines[1]
+		refusal.Remedy = s.interruptLines[1]
 	}
-	no.Remedy = cmp.Or(no.Remedy, "repeat the command")
-	return no
+	if refusal.Remedy == "" {
+		refusal.Remedy = "repeat the command"
+	}
+	return refusal
 }

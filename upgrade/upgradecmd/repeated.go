@@ -56,20 +56,24 @@ func forgetValues(cmd *cobra.Command) {
 	})
 }
 
-// checkRepeated reports single-valued flags that were given different values. It fails for those that read like a
-// list. Otherwise it only warns, because wrapper scripts rely on the last value taking precedence.
+// checkRepeated reports single-valued flags that were given different values.
 func (s *session) checkRepeated() (err error) {
 	defer forgetValues(s.cmd)
 	s.cmd.Flags().Visit(func(f *pflag.Flag) {
-		v, ok := f.Value.(*trackedValue)
-		if !ok {
+		value, tracked := f.Value.(*trackedValue)
+		if !tracked {
 			return
 		}
-		last := v.String()
+		last := value.String()
+		dropped := slices.DeleteFunc(value.given, func(text string) bool { return text == last })
+		if len(dropped) == 0 {
+			return
+		}
+
+		// Fail for the flags that read like a list. Otherwise only warn, because wrapper scripts rely on the last
+		// value taking precedence.
 		twice := "--" + f.Name + " is given more than once"
-		dropped := slices.DeleteFunc(v.given, func(text string) bool { return text == last })
 		switch {
-		case len(dropped) == 0:
 		case f.Name == "waves":
 			err = usagef("%s: write the sizes with commas, as in --waves 1,5%%,25%%", twice)
 		case f.Name == "window" && dropped[0] != "":
@@ -84,21 +88,49 @@ func (s *session) checkRepeated() (err error) {
 }
 
 // loosens reports whether changing a flag of the automatic update policy may permit something that the old value
-// forbids, which deserves a warning. A Ceiling flag permits more when raised, a Floor flag when lowered, and an Exact
-// flag after any change.
+// forbids, which deserves a warning.
 func (s *session) loosens(flag, from, to string) bool {
-	kind := map[string]rollout.Restriction{"window": rollout.Exact, "only": rollout.Ceiling,
-		"min-age": rollout.Floor, "wariness": rollout.Floor}[flag]
-	for _, o := range s.runFlags(s.cmd, new(rollout.Options)) {
-		if o.Flag == flag {
-			kind = o.Restricts
+	restriction := s.restrictionKind(flag)
+	if restriction == 0 || from == "" || from == to {
+		return false
+	}
+
+	// A percentage cannot be compared with a count.
+	sameUnit := strings.HasSuffix(from, "%") == strings.HasSuffix(to, "%")
+	if !sameUnit {
+		return true
+	}
+
+	// Text without a magnitude is NaN, and so fails each comparison.
+	before := magnitude(from)
+	after := magnitude(to)
+	tightens := false // an Exact flag may permit more after any change
+	switch restriction {
+	case rollout.Ceiling:
+		tightens = after <= before
+	case rollout.Floor:
+		tightens = after >= before || before == 0
+	}
+	return !tightens
+}
+
+// restrictionKind returns how flag restricts automatic updates, or 0 if it does not.
+func (s *session) restrictionKind(flag string) rollout.Restriction {
+	for _, option := range s.runFlags(s.cmd, new(rollout.Options)) {
+		if option.Flag == flag {
+			return option.Restricts
 		}
 	}
-	a := magnitude(from)
-	b := magnitude(to)
-	tightens := kind == rollout.Ceiling && b <= a || kind == rollout.Floor && (b >= a || a == 0)
-	sameUnit := strings.HasSuffix(from, "%") == strings.HasSuffix(to, "%")
-	return kind != 0 && from != "" && from != to && !(tightens && sameUnit)
+
+	switch flag {
+	case "window":
+		return rollout.Exact
+	case "only":
+		return rollout.Ceiling
+	case "min-age", "wariness":
+		return rollout.Floor
+	}
+	return 0
 }
 
 // magnitude converts a flag's value to a number, so that two values of the flag can be compared for strictness. It

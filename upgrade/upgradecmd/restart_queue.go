@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -20,66 +19,113 @@ import (
 // queueGrace is the head start of waiting restarts over a waiting upgrade, since either would refuse the other.
 const queueGrace = 3 * time.Second
 
-// requestRestart begins the restart opt as soon as no other is in progress, or joins one that does the same. *now is
+// requestRestart begins the restart opts as soon as no other is in progress, or joins one that does the same. *now is
 // the status from before the request. On success, it has the restart to watch.
-func (s *session) requestRestart(ctx context.Context, c client, now *api.Status, opt api.RestartOptions) error {
-	first := lastRestart(now)
+func (s *session) requestRestart(ctx context.Context, c client, now *api.Status, opts api.RestartOptions) error {
+	firstSeen := lastRestart(now)
 	stale := now.Stale
 	for {
-		r := now.RollingRestart
-		isNew := lastRestart(now) != first
-		if r.InProgress() && !stale && fulfills(r, &opt, isNew) {
+		other := now.RollingRestart
+		isNew := lastRestart(now) != firstSeen
+		if other.InProgress() && !stale && fulfills(other, &opts, isNew) {
 			return nil
 		}
-		if r.InProgress() || isNew && !situation.RestartSucceeded(r) {
+
+		// Wait for another restart. If one has failed since this command began, the wait reports that.
+		failedMeanwhile := isNew && !situation.RestartSucceeded(other)
+		if other.InProgress() || failedMeanwhile {
 			if err := s.waitForRestart(ctx, c, now); err != nil {
 				return err
 			}
 			continue
 		}
+
 		s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
-		opt.Follows = lastRestart(now)
-		id, err := c.Restart(ctx, opt)
-		no := asRefusal(err)
-		switch {
-		case err == nil: // the watch must ignore answers from before the request
-			now.Revision++
-			now.RollingRestart = &tracking.Restart{ID: id, Series: situation.NextSeries(r, id), Installed: opt.Installed}
+		opts.Follows = lastRestart(now)
+		id, err := c.Restart(ctx, opts)
+		if err == nil {
+			now.Revision++ // the watch must ignore answers from before the request
+			series := situation.NextSeries(other, id)
+			now.RollingRestart = &tracking.Restart{ID: id, Series: series, Installed: opts.Installed}
 			return nil
-		case no == nil:
-			return err
-		case isConnection(no):
-			return &advised{no, s.tree.hint(s.cmd, "status", "--watch"), false}
-		case opt.Installed && no.Reason == reasons.BadRequest && !situation.Packaged(now):
-			return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
-				Message: "the running version does not support restart --installed",
-				Remedy:  "restart the members through your supervisor this time, one after the other"}
 		}
-		// Another restart may have come first, and can cause any refusal.
+		if final := s.finalRestartError(err, now, &opts); final != nil {
+			return final
+		}
+
+		// Another restart may have come first, and can cause any refusal. In that case, queue behind it.
 		later, statusErr := c.Status(ctx)
 		next := later.RollingRestart
-		if statusErr != nil || next == nil || next.ID == opt.Follows {
+		if statusErr != nil || next == nil || next.ID == opts.Follows {
 			return err
 		}
-		missedFailure := next.Series != "" && situation.RestartSucceeded(r) && next.Series != situation.NextSeries(r, "")
-		if missedFailure {
+		if missedFailure(other, next) {
 			return err
 		}
 		*now = later
 	}
 }
 
-// lastRestart returns the value of api.RestartOptions.Follows for a caller that has seen s.
-func lastRestart(s *api.Status) string {
-	return cmp.Or(s.RollingRestart, &tracking.Restart{ID: "none"}).ID
+// finalRestartError returns the command's error if the request opts has failed with err for good. It returns nil if
+// another restart may have caused err. before is the status from before the request.
+func (s *session) finalRestartError(err error, before *api.Status, opts *api.RestartOptions) error {
+	refusal := asRefusal(err)
+	if refusal == nil {
+		return err
+	}
+	if isConnection(refusal) { // the restart may have begun nevertheless
+		return &advised{Refusal: refusal, next: s.tree.hint(s.cmd, "status", "--watch")}
+	}
+	if opts.Installed && refusal.Reason == reasons.BadRequest && !situation.Packaged(before) {
+		return &api.Refusal{
+			Kind:    api.Unsupported,
+			Reason:  reasons.EarlierVersion,
+			Message: "the running version does not support restart --installed",
+			Remedy:  "restart the members through your supervisor this time, one after the other",
+		}
+	}
+	return nil
 }
 
-// fulfills reports whether the restart r, which is in progress, starts each member of opt after that was requested.
-// isNew means that r began after the request.
-func fulfills(r *tracking.Restart, opt *api.RestartOptions, isNew bool) bool {
-	untouched := r.Done == 0 && (r.Turn == nil || r.Turn.State == tracking.Granted && !r.Installed)
-	same := !r.Drain && slices.Equal(r.Named, opt.Members) && r.Installed == opt.Installed && r.Stagger == opt.Stagger
-	return same && r.Wish == tracking.Go && (isNew || untouched)
+// missedFailure reports whether a restart that this command has not seen has failed between earlier and later. That is
+// so if earlier has succeeded, but later does not continue its series.
+func missedFailure(earlier, later *tracking.Restart) bool {
+	if later.Series == "" || !situation.RestartSucceeded(earlier) {
+		return false
+	}
+	return later.Series != situation.NextSeries(earlier, "")
+}
+
+// lastRestart returns the value of api.RestartOptions.Follows for a caller that has seen s.
+func lastRestart(s *api.Status) string {
+	if s.RollingRestart == nil {
+		return "none"
+	}
+	return s.RollingRestart.ID
+}
+
+// fulfills reports whether restart, which is in progress, starts each member of opts after that was requested. isNew
+// means that restart began after the request.
+func fulfills(restart *tracking.Restart, opts *api.RestartOptions, isNew bool) bool {
+	if restart.Drain || restart.Wish != tracking.Go {
+		return false
+	}
+	sameOptions := restart.Installed == opts.Installed && restart.Stagger == opts.Stagger
+	if !sameOptions || !slices.Equal(restart.Named, opts.Members) {
+		return false
+	}
+	if isNew {
+		return true
+	}
+
+	// An older restart will do only if it has not touched any member yet.
+	if restart.Done != 0 {
+		return false
+	}
+	if restart.Turn == nil {
+		return true
+	}
+	return restart.Turn.State == tracking.Granted && !restart.Installed
 }
 
 // waitForRestart waits for the end of another caller's restart in *now, which it updates. It returns an error unless
@@ -91,10 +137,15 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 	s.onInterrupt("This command has changed nothing. Repeat it after the other " + kind + ".")
 
 	err := s.followRestart(ctx, c, now)
-	if r := now.RollingRestart; err == nil && r.Wish == tracking.Cancel { // during its last turn
-		err = &ExitError{CodeCancelled, &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelled,
-			Message: "the other restart was cancelled", Remedy: "repeat this command if it is still wanted"}}
+	if err == nil && now.RollingRestart.Wish == tracking.Cancel { // during its last turn
+		err = &ExitError{Code: CodeCancelled, Err: &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.Cancelled,
+			Message: "the other restart was cancelled",
+			Remedy:  "repeat this command if it is still wanted",
+		}}
 	}
+
 	if err != nil && ctx.Err() == nil {
 		s.warn("this command has changed nothing, because the other " + kind + " has failed, or met a cancellation or " +
 			"rollback; repeat it if it is still wanted")
@@ -104,30 +155,44 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 
 // awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
 // every upgrade.
-func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_ api.Status, err error) {
+func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (api.Status, error) {
 	// A reservation may last for hours, and these commands only report what would happen now.
-	if name := s.cmd.Name(); (name == "check" || name == "plan") && situation.DrainedMember(now.RollingRestart) != "" {
+	onlyReports := s.cmd.Name() == "check" || s.cmd.Name() == "plan"
+	if onlyReports && situation.DrainedMember(now.RollingRestart) != "" {
+		return now, nil
+	}
+	if !now.RollingRestart.InProgress() {
 		return now, nil
 	}
 
-	for waits := now.RollingRestart.InProgress(); waits && err == nil; {
-		if err := s.waitForRestart(ctx, c, &now); err != nil {
+	for {
+		err := s.waitForRestart(ctx, c, &now)
+		if err != nil {
 			return now, err
 		}
+
+		// Let any waiting restart go first, and then wait for that too.
 		_ = wait.For(ctx, queueGrace) // Status reports the end of ctx
 		now, err = c.Status(ctx)
-		waits = now.RollingRestart != nil && !situation.RestartSucceeded(now.RollingRestart)
+		if err != nil {
+			return now, err
+		}
+		if now.RollingRestart == nil || situation.RestartSucceeded(now.RollingRestart) {
+			return now, nil
+		}
 	}
-	return now, err
 }
 
 // replacedRestart finds out how the restart in *now has ended, after the watch was refused with no because the record
 // no longer has it. If it has succeeded, *now becomes the current status.
 func (s *session) replacedRestart(ctx context.Context, c client, now *api.Status, no *api.Refusal) error {
 	later, err := c.Status(ctx)
-	if r := later.RollingRestart; err != nil || r == nil || r.Series == "" || r.Series != now.RollingRestart.Series {
-		return &unknownError{[]string{no.Message, "  Check:  " + s.tree.hint(s.cmd, "status")}, no}
+	next := later.RollingRestart
+	sameSeries := next != nil && next.Series != "" && next.Series == now.RollingRestart.Series
+	if err != nil || !sameSeries {
+		return &unknownError{lines: []string{no.Message, "  Check:  " + s.tree.hint(s.cmd, "status")}, err: no}
 	}
+
 	*now = later
 	s.setFinalStatus(later)
 	s.printText(func(term.View) []string {

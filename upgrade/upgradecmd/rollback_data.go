@@ -16,43 +16,85 @@ import (
 // a member has already rolled back its binary but kept data that the newer version may have changed, and no further
 // version change is requested.
 func (s *session) onlyData(before *api.Status) bool {
+	if !s.runOptions.RestoreData {
+		return false
+	}
+
 	to := s.runOptions.To
-	return s.runOptions.RestoreData && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
-		return situation.CanRestoreCopy(m) && (to == m.Version || to == "" && (situation.Target(before) == "" || s.nothingToAsk(before)))
-	})
+	for _, member := range before.Members {
+		if !situation.CanRestoreCopy(member) {
+			continue
+		}
+		if to == member.Version {
+			return true
+		}
+		if to == "" {
+			noVersionChange := situation.Target(before) == "" || s.nothingToAsk(before)
+			if noVersionChange {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // restoreOnly restores the pre-upgrade data of a server whose binary is already rolled back. It acts directly on the
 // local process and files, as the put-back command does, because a rollback through the API cannot restart a server
 // into the same binary. It requires a standalone server on this machine.
 func (s *session) restoreOnly(ctx context.Context, before *api.Status) error {
-	ask, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	path := before.ProgramPath
-	if !situation.Single(before) || path == "" ||
-		!slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RolledBack,
+	if !s.isLocalStandalone(ctx, before) {
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.RolledBack,
 			Message: "the binary is already rolled back, and only its data is left to restore",
 			Remedy: "run this command on the machine of each server that status names:  " +
-				s.tree.hint(s.cmd, "put-back", "--"+restoreFlag)}
+				s.tree.hint(s.cmd, "put-back", "--"+restoreFlag),
+		}
 	}
-	p, err := putback.Look(ctx, path, before.Members[0].Version, true)
+
+	const restoreData = true
+	plan, err := putback.Look(ctx, before.ProgramPath, before.Members[0].Version, restoreData)
 	if err != nil {
-		return s.putBackError(path, err)
+		return s.putBackError(before.ProgramPath, err)
 	}
+
 	s.unusedRunFlags("only the data is restored, on this machine and without a run", selectsTarget)
-	return s.doPutBack(ctx, p)
+	return s.doPutBack(ctx, plan)
+}
+
+// isLocalStandalone reports whether status comes from a standalone server that responds on this machine.
+func (s *session) isLocalStandalone(ctx context.Context, status *api.Status) bool {
+	if !situation.Single(status) || status.ProgramPath == "" {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	return anyAnswers(s.askEndpoints(ctx), status.ProgramPath)
 }
 
 // lacksCopy returns a refusal if --restore-data is set, but the status shows a member without the required data copy.
 func (s *session) lacksCopy(before *api.Status) error {
-	for _, m := range before.Members {
-		to := cmp.Or(situation.Target(before), deref(m.Previous)) // the oldest servers report no target
-		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(s.runOptions.Forget, m.ID)
-		if s.runOptions.RestoreData && goes && m.Data.CopyFor(to) == nil && !situation.Staged(before) {
-			return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: m.ID,
-				Message: term.Clean(m.ID) + " has no copy of its data for " + term.Clean(to),
-				Remedy:  "roll back without --" + restoreFlag + ", or restore a backup manually"}
+	if !s.runOptions.RestoreData || situation.Staged(before) {
+		return nil
+	}
+
+	for _, member := range before.Members {
+		if !member.Healthy || slices.Contains(s.runOptions.Forget, member.ID) {
+			continue
+		}
+
+		previous := deref(member.Previous)
+		to := cmp.Or(situation.Target(before), previous) // the oldest servers report no target
+		rollsBack := to != "" && previous == to
+		if rollsBack && member.Data.CopyFor(to) == nil {
+			return &api.Refusal{
+				Kind:    api.NotReady,
+				Reason:  reasons.NoCopy,
+				Member:  member.ID,
+				Message: term.Clean(member.ID) + " has no copy of its data for " + term.Clean(to),
+				Remedy:  "roll back without --" + restoreFlag + ", or restore a backup manually",
+			}
 		}
 	}
 	return nil

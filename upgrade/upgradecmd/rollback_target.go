@@ -42,102 +42,170 @@ func furtherLines(v term.View, s *api.Status) []string {
 // rollback is already in progress or finished, or --now finds no upgrade to undo.
 func (s *session) nothingToAsk(before *api.Status) bool {
 	run := before.Run
-	to := s.runOptions.To
-	switch {
-	case run == nil, undoesHeldRollback(before):
+	if run == nil || undoesHeldRollback(before) {
 		return false
-	case situation.IsRollback(run) && before.Status == string(tracking.Working):
-		return true
-	case situation.IsRollback(run) && before.Status == string(tracking.Finished) && run.CommittedAt == nil:
-		// An even older version is available, but is restored only if --to names it.
-		if situation.Further(before) {
-			return to == "" || to == run.To
-		}
-		return before.Rollback == nil || len(before.Rollback.Members) == 0 && before.Versions[run.To] > 0
 	}
-	// --now is about the last upgrade. If that is undone already, it does not go further back.
-	over := !situation.IsRollback(run) && run.StartedAt != nil && run.From != run.To && !situation.Undoes(before)
-	over = over && (before.Fleet == nil || !situation.Finished(before)) // a fleet may have lost a later upgrade
-	return before.Rollback != nil && s.runOptions.Now && over && (to == "" || before.Versions[to] > 0)
+	if !situation.IsRollback(run) {
+		return s.nowFindsNothing(before)
+	}
+
+	// The last run is a rollback.
+	if before.Status == string(tracking.Working) {
+		return true
+	}
+	if before.Status != string(tracking.Finished) || run.CommittedAt != nil {
+		return false
+	}
+
+	// An even older version is available, but is restored only if --to names it.
+	if situation.Further(before) {
+		return s.runOptions.To == "" || s.runOptions.To == run.To
+	}
+	if before.Rollback == nil {
+		return true
+	}
+	return len(before.Rollback.Members) == 0 && before.Versions[run.To] > 0
+}
+
+// nowFindsNothing reports whether --now is set, and the upgrade in before is undone already. The flag is about that
+// upgrade alone, and does not go further back.
+func (s *session) nowFindsNothing(before *api.Status) bool {
+	if !s.runOptions.Now || before.Rollback == nil {
+		return false
+	}
+	// A fleet may have lost a later upgrade.
+	if before.Fleet != nil && situation.Finished(before) {
+		return false
+	}
+
+	run := before.Run
+	undone := run.StartedAt != nil && run.From != run.To && !situation.Undoes(before)
+	to := s.runOptions.To
+	targetRuns := to == "" || before.Versions[to] > 0
+	return undone && targetRuns
 }
 
 // checkTarget returns a refusal if --to differs from the server's rollback target. It runs before the prompt, and also
 // covers older library versions, which do not know that option.
 func (s *session) checkTarget(before *api.Status) error {
 	wanted := s.runOptions.To
-	to := situation.Target(before)
-	if wanted == "" || wanted == to || before.Rollback != nil && (to == "" || s.nothingToAsk(before)) {
+	target := situation.Target(before)
+	if wanted == "" || wanted == target {
 		return nil
 	}
-	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget,
-		Remedy:  "check the status:  " + s.tree.hint(s.cmd, "status"),
-		Message: "a rollback goes to " + term.Clean(to) + ", not to " + term.Clean(wanted)}
-	if to == "" {
-		no.Message = "the server does not report its rollback target"
+
+	// There is no conflict if the server reports that it has no target, or if nothing would change.
+	if before.Rollback != nil {
+		if target == "" || s.nothingToAsk(before) {
+			return nil
+		}
 	}
-	return no
+
+	message := "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted)
+	if target == "" {
+		message = "the server does not report its rollback target"
+	}
+	return &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.OtherTarget,
+		Message: message,
+		Remedy:  "check the status:  " + s.tree.hint(s.cmd, "status"),
+	}
 }
 
 // requireNamedTarget refuses a rollback without --to if its only target may be a release that was itself rolled back.
-// This keeps an operator from reinstalling a faulty release by accident. way describes the available targets, and may
-// be nil.
-func (s *session) requireNamedTarget(way *api.StatusRollback) error {
-	if way != nil && way.Forward && s.runOptions.To == "" {
-		no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget, Remedy: "to install it anyway, name it with --to",
-			Message: term.Clean(way.To) + " is not older than the running version, and may be a release that was rolled back"}
-		return &advised{no, "to install it anyway:  " + s.tree.hint(s.cmd, "rollback", "--to", way.To), true}
-	}
-	if way == nil || way.To != "" || len(way.ByName) == 0 || len(way.Cannot) > 0 {
+// This keeps an operator from reinstalling a faulty release by accident. targets may be nil.
+func (s *session) requireNamedTarget(targets *api.StatusRollback) error {
+	if targets == nil {
 		return nil
 	}
-	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Remedy: "if you want it again, name it with --to",
-		Message: "the only rollback target is " + term.Clean(way.ByName[0]) + ", which was rolled back"}
-	return &advised{no, "if you want it again:  " + s.tree.hint(s.cmd, "rollback", "--to", way.ByName[0]), true}
+
+	if targets.Forward && s.runOptions.To == "" {
+		refusal := &api.Refusal{
+			Kind:   api.Conflict,
+			Reason: reasons.OtherTarget,
+			Message: term.Clean(targets.To) +
+				" is not older than the running version, and may be a release that was rolled back",
+			Remedy: "to install it anyway, name it with --to",
+		}
+		next := "to install it anyway:  " + s.tree.hint(s.cmd, "rollback", "--to", targets.To)
+		return &advised{Refusal: refusal, next: next, replacesRemedy: true}
+	}
+
+	onlyByName := targets.To == "" && len(targets.ByName) > 0 && len(targets.Cannot) == 0
+	if onlyByName {
+		version := targets.ByName[0]
+		refusal := &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  reasons.NoPrevious,
+			Message: "the only rollback target is " + term.Clean(version) + ", which was rolled back",
+			Remedy:  "if you want it again, name it with --to",
+		}
+		next := "if you want it again:  " + s.tree.hint(s.cmd, "rollback", "--to", version)
+		return &advised{Refusal: refusal, next: next, replacesRemedy: true}
+	}
+	return nil
 }
 
 // foreseenRefusal returns a refusal if the status already shows that a rollback would fail: there is no version to
 // return to, that version cannot read the migrated data, or a member lacks its binary. The operator is then not asked
 // to confirm in vain.
 func (s *session) foreseenRefusal(before *api.Status) error {
-	way := before.Rollback
-	if way == nil {
+	target := before.Rollback
+	if target == nil { // older library versions do not report it
 		return nil
 	}
-	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious}
-	if way.To == "" {
-		no.Message = "there is no rollback target: no member keeps a version that ran on all members"
-		if len(way.Cannot) > 0 {
-			no.Reason = reasons.DataNotReadable
-			no.Message = "the data was migrated, so the previous version cannot read it"
+	refuse := func(reason, message string) error {
+		return s.advise(&api.Refusal{Kind: api.NotReady, Reason: reason, Message: message}, before)
+	}
+
+	if target.To == "" {
+		if len(target.Cannot) > 0 {
+			return refuse(reasons.DataNotReadable, "the data was migrated, so the previous version cannot read it")
 		}
-		return s.advise(no, before)
+		return refuse(reasons.NoPrevious,
+			"there is no rollback target: no member keeps a version that ran on all members")
 	}
 	if situation.TargetTooOld(before) {
-		no.Reason = reasons.DataNotReadable
-		no.Message = term.Clean(way.To + " cannot read the shared data any more, according to " + before.Fleet.Oldest)
-		return s.advise(no, before)
+		message := target.To + " cannot read the shared data any more, according to " + before.Fleet.Oldest
+		return refuse(reasons.DataNotReadable, term.Clean(message))
 	}
+
 	if before.Fleet != nil {
 		return nil // the server skips members without the previous binary
 	}
-	var why []string
-	cannot := screen.SetOf(way.Cannot)
-	for _, m := range before.Members {
-		if cannot[m.ID] && !slices.Contains(s.runOptions.Forget, m.ID) {
-			cause := ", and does not keep "
-			no.Member = m.ID
-			if m.NoWayBack {
-				no.Reason = reasons.DataNotReadable
-				cause = ", which has migrated its data and cannot roll back to "
-			}
-			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(&m)+cause+term.Clean(way.To))
+	return s.checkMembersCanRollBack(before)
+}
+
+// checkMembersCanRollBack returns a refusal that names the members that cannot reach the rollback target in before,
+// except those that --forget excludes. It returns nil if there are none.
+func (s *session) checkMembersCanRollBack(before *api.Status) error {
+	cannot := screen.SetOf(before.Rollback.Cannot)
+	to := term.Clean(before.Rollback.To)
+
+	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious}
+	var problems []string
+	for _, member := range before.Members {
+		if !cannot[member.ID] || slices.Contains(s.runOptions.Forget, member.ID) {
+			continue
 		}
+
+		refusal.Member = member.ID
+		problem := term.Clean(member.ID) + " runs " + screen.VersionOf(&member)
+		if member.NoWayBack {
+			refusal.Reason = reasons.DataNotReadable
+			problem += ", which has migrated its data and cannot roll back to " + to
+		} else {
+			problem += ", and does not keep " + to
+		}
+		problems = append(problems, problem)
 	}
-	if len(why) == 0 {
+	if len(problems) == 0 {
 		return nil
 	}
-	no.Message = screen.PartsOf(before, why, "; ")
-	return s.advise(no, before)
+
+	refusal.Message = screen.PartsOf(before, problems, "; ")
+	return s.advise(refusal, before)
 }
 
 // warnOfTarget prints warnings about the rollback target, such as that it was withdrawn.

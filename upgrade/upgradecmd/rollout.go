@@ -12,18 +12,28 @@ import (
 // checkRunning returns a refusal if a run is in progress with other waves or limits than the flags request, since these
 // are fixed at its start. Repeating the same flags is allowed.
 func (s *session) checkRunning(now *api.Status) error {
-	asked := s.runOptions.Rollout
-	has := situation.Rollout(now)
-	if now.Run == nil || now.Status != string(tracking.Working) || rollout.Resolve(asked, has) == rollout.Resolve(has, has) {
+	if now.Run == nil || now.Status != string(tracking.Working) {
 		return nil
 	}
+
+	// An omitted flag takes the value that the run has.
+	asked := s.runOptions.Rollout
+	current := situation.Rollout(now)
+	if rollout.Resolve(asked, current) == rollout.Resolve(current, current) {
+		return nil
+	}
+
 	with := "without waves or limits"
-	if flags := rollout.Flags(has); flags != "" {
+	if flags := rollout.Flags(current); flags != "" {
 		with = "with " + flags
 	}
-	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
-		Remedy:  "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "cancel"),
-		Message: "run " + term.ShortRun(now.Run.ID) + " is in progress " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
+	return &api.Refusal{
+		Kind:   api.Conflict,
+		Reason: reasons.RunInProgress,
+		Message: "run " + term.ShortRun(now.Run.ID) + " is in progress " + with +
+			", and cannot take " + rollout.Flags(asked) + " any more",
+		Remedy: "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "cancel"),
+	}
 }
 
 // warnRollbackPending warns that run options have no effect on a rollback that was already requested. It does not

@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,10 +22,30 @@ func scopeOf(word string) rollout.Scope {
 	if word == "FILE" || cli.IsArchiveName(word) {
 		return rollout.Start
 	}
-	return map[string]rollout.Scope{"stage": rollout.Stage, "check": rollout.Check, "plan": rollout.Plan,
-		"start": rollout.Start, "latest": rollout.Latest, "retry": rollout.Retry, "rollback": rollout.Rollback,
-		"auto": rollout.Auto, "cancel": rollout.Cancel, "unstage": rollout.Cancel, "restart": rollout.Restart,
-		"drain": rollout.Restart}[word]
+
+	switch word {
+	case "stage":
+		return rollout.Stage
+	case "check":
+		return rollout.Check
+	case "plan":
+		return rollout.Plan
+	case "start":
+		return rollout.Start
+	case "latest":
+		return rollout.Latest
+	case "retry":
+		return rollout.Retry
+	case "rollback":
+		return rollout.Rollback
+	case "auto":
+		return rollout.Auto
+	case "cancel", "unstage":
+		return rollout.Cancel
+	case "restart", "drain":
+		return rollout.Restart
+	}
+	return 0
 }
 
 // runFlags returns the definitions of the upgrade flags, such as --skip-check or --waves, that cmd accepts. Each points
@@ -62,57 +81,90 @@ func (t *tree) addRunFlags(cmd *cobra.Command) {
 
 // readRunFlags validates the upgrade flags, such as --skip-check or --waves, and stores them in s.runOptions. It runs
 // after flag parsing, so that its errors respect --output.
-func (s *session) readRunFlags(args []string) (err error) {
+func (s *session) readRunFlags(args []string) error {
+	// With a space between the sizes of --waves, the later ones arrive as arguments.
 	isSize := func(word string) bool { return word != "" && strings.Trim(word, "0123456789%,") == "" }
 	if s.cmd.Flags().Changed("waves") && slices.ContainsFunc(args, isSize) {
 		return usagef("--waves takes its sizes with commas and without spaces, as in --waves 1,5%%,25%%")
 	}
-	for _, o := range s.runFlags(s.cmd, &s.runOptions) {
-		switch {
-		case err != nil || !s.cmd.Flags().Changed(o.Flag):
-		case o.List != nil:
-			*o.List = flagList(s.cmd, o.Flag)
-		case o.Bool != nil:
-			*o.Bool = flagBool(s.cmd, o.Flag)
-		case o.Span != nil:
-			*o.Span, err = cli.FlagSpan(s.cmd, o.Flag)
-		case o.Count != nil:
-			n, _ := s.cmd.Flags().GetInt(o.Flag)
-			// An explicit 0 is sent as -1, because 0 selects the server's default.
-			*o.Count = cmp.Or(n, -1)
-			if n < o.Min {
-				err = usagef("--%s %d: give a number of members, %d or more", o.Flag, n, o.Min)
-			}
-		case o.InRollout():
-			*o.Text = plaintext.Value(flagText(s.cmd, o.Flag))
-			if *o.Text == "" { // typically an unset variable
-				err = usagef("--%s is empty; expected: %s", o.Flag, o.Usage)
-			}
-		default:
-			*o.Text = flagText(s.cmd, o.Flag)
+
+	var flagErr error
+	for _, option := range s.runFlags(s.cmd, &s.runOptions) {
+		if !s.cmd.Flags().Changed(option.Flag) {
+			continue
+		}
+		flagErr = readRunFlag(s.cmd, option)
+		if flagErr != nil {
+			break
 		}
 	}
-	if no := asRefusal(rollout.Validate(s.runOptions.Rollout)); no != nil {
-		return usagef("--%s; %s", term.Clean(no.Message), no.Remedy)
+
+	// An error in the values that were read so far takes precedence over flagErr.
+	if refusal := asRefusal(rollout.Validate(s.runOptions.Rollout)); refusal != nil {
+		return usagef("--%s; %s", term.Clean(refusal.Message), refusal.Remedy)
 	}
 	if fault := noteFault(s.runOptions.Note); fault != "" {
 		return usagef("--reason: %s", fault)
 	}
-	return err
+	return flagErr
+}
+
+// readRunFlag stores the value that cmd was given for option in the field that option points to.
+func readRunFlag(cmd *cobra.Command, option rollout.Option) error {
+	switch {
+	case option.List != nil:
+		*option.List = flagList(cmd, option.Flag)
+
+	case option.Bool != nil:
+		*option.Bool = flagBool(cmd, option.Flag)
+
+	case option.Span != nil:
+		span, err := cli.FlagSpan(cmd, option.Flag)
+		*option.Span = span
+		return err
+
+	case option.Count != nil:
+		count, _ := cmd.Flags().GetInt(option.Flag)
+		*option.Count = count
+		if count == 0 {
+			*option.Count = -1 // 0 would select the server's default
+		}
+		if count < option.Min {
+			return usagef("--%s %d: give a number of members, %d or more", option.Flag, count, option.Min)
+		}
+
+	case option.InRollout():
+		*option.Text = plaintext.Value(flagText(cmd, option.Flag))
+		if *option.Text == "" { // typically an unset variable
+			return usagef("--%s is empty; expected: %s", option.Flag, option.Usage)
+		}
+
+	default:
+		*option.Text = flagText(cmd, option.Flag)
+	}
+	return nil
 }
 
 // echoRunFlags appends to words, a command line to suggest next, the flags given to cmd that also apply there. For
 // example, the start command that "plan --waves 1,5" suggests keeps those waves.
 func (t *tree) echoRunFlags(cmd *cobra.Command, words []string) []string {
-	const upgrades = rollout.Start | rollout.Latest
+	next := words[0]
 	from := scopeOf(cmd.Name())
-	to := scopeOf(words[0])
-	sameRun := words[0] == cmd.Name() || to&upgrades != 0 && (cmd == t.root || from&upgrades != 0)
-	for _, o := range t.runFlags(cmd, new(rollout.Options)) {
+	to := scopeOf(next)
+
+	// --reason is about one run. It applies to a repetition of cmd, and to another way to start the same upgrade.
+	const upgrades = rollout.Start | rollout.Latest
+	cmdUpgrades := cmd == t.root || from&upgrades != 0
+	bothUpgrade := cmdUpgrades && to&upgrades != 0
+	sameRun := next == cmd.Name() || bothUpgrade
+
+	for _, option := range t.runFlags(cmd, new(rollout.Options)) {
 		// The placeholder FILE stands for another release, which does not inherit the overrides of checks.
-		inherited := o.Echo&to != 0 && from != rollout.Auto && (words[0] != "FILE" || o.Echo&rollout.Check == 0)
-		if inherited || o.Flag == "reason" && sameRun {
-			words = withFlag(words, cmd.Flag(o.Flag))
+		overrideForOtherRelease := next == "FILE" && option.Echo&rollout.Check != 0
+		inherited := option.Echo&to != 0 && from != rollout.Auto && !overrideForOtherRelease
+		keepsReason := option.Flag == "reason" && sameRun
+		if inherited || keepsReason {
+			words = withFlag(words, cmd.Flag(option.Flag))
 		}
 	}
 	return words
@@ -121,20 +173,34 @@ func (t *tree) echoRunFlags(cmd *cobra.Command, words []string) []string {
 // withFlag appends the flag f, as the operator gave it, to the suggested command line words. It adds nothing if f is
 // unset or already there.
 func withFlag(words []string, f *pflag.Flag) []string {
-	switch list, repeatable := f.Value.(pflag.SliceValue); {
-	case repeatable:
+	name := "--" + f.Name
+	if list, repeatable := f.Value.(pflag.SliceValue); repeatable {
 		for _, value := range list.GetSlice() {
-			if !strings.Contains(strings.Join(words, "\x00")+"\x00", "--"+f.Name+"\x00"+value+"\x00") {
-				words = append(words, "--"+f.Name, value)
+			if !hasFlagValue(words, name, value) {
+				words = append(words, name, value)
 			}
 		}
-	case !f.Changed || f.Value.String() == "" || slices.Contains(words, "--"+f.Name):
-	case f.Value.Type() != "bool":
-		words = append(words, "--"+f.Name, f.Value.String())
-	case f.Value.String() == "true":
-		words = append(words, "--"+f.Name)
+		return words
+	}
+
+	value := f.Value.String()
+	if !f.Changed || value == "" || slices.Contains(words, name) {
+		return words
+	}
+
+	if f.Value.Type() != "bool" {
+		return append(words, name, value)
+	}
+	if value == "true" {
+		return append(words, name)
 	}
 	return words
+}
+
+// hasFlagValue reports whether flag is followed by value in the command line words.
+func hasFlagValue(words []string, flag, value string) bool {
+	const end = "\x00" // no argument can contain it
+	return strings.Contains(strings.Join(words, end)+end, flag+end+value+end)
 }
 
 // A decimalFlag is a number in which a leading zero does not mean octal.

@@ -17,18 +17,24 @@ func readToken(path string) (string, error) {
 		return "", err
 	}
 	text := string(plaintext.Trimmed(data))
-	var answer struct{ Token string }
-	if json.Unmarshal([]byte(text), &answer) == nil && answer.Token != "" {
-		text = answer.Token
+
+	// Take the token out of a JSON response.
+	var response struct{ Token string }
+	if err := json.Unmarshal([]byte(text), &response); err == nil && response.Token != "" {
+		text = response.Token
 	}
 	text = plaintext.Cell(text)
+
+	// Strip "Authorization:" and "Bearer", each of which may be missing.
 	if name, rest, ok := strings.Cut(text, ":"); ok && strings.EqualFold(name, "Authorization") {
 		text = plaintext.Trim(rest)
 	}
 	if scheme, rest, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
 		text = plaintext.Trim(rest)
 	}
-	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
+
+	notVisibleASCII := func(r rune) bool { return r <= ' ' || r > '~' }
+	if text == "" || strings.ContainsFunc(text, notVisibleASCII) {
 		return "", usagef("%s does not contain a token (one word of ASCII characters): it %s",
 			term.Clean(path), tokenFault(text))
 	}
@@ -37,15 +43,17 @@ func readToken(path string) (string, error) {
 
 // tokenFault explains why text is not a valid token. It never quotes text, which may contain a secret.
 func tokenFault(text string) string {
-	fault := plaintext.Fault([]byte(text))
-	switch line, _, more := strings.Cut(text, "\n"); {
-	case fault != "":
+	if fault := plaintext.Fault([]byte(text)); fault != "" {
 		return fault
+	}
+
+	line, _, hasMoreLines := strings.Cut(text, "\n")
+	switch {
 	case strings.HasPrefix(line, "#"):
 		return "has a comment in line 1: keep only the token"
 	case strings.HasPrefix(line, "{"):
 		return "seems to be the answer of a server, and an editor has changed it: save it again"
-	case more:
+	case hasMoreLines:
 		return "has more than one line: keep only the token"
 	case strings.Contains(line, " "):
 		return "has a space in it"

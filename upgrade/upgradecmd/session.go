@@ -51,69 +51,110 @@ type session struct {
 // already.
 type body func(ctx context.Context, s *session, args []string) error
 
-// verb returns a cobra RunE function that runs b in a new session. The first signal cancels the context of b, and the
-// second returns without waiting for b. If watches is set, JSON output is a stream of lines rather than one document.
+// Values for the parameter watches of verb.
+const (
+	jsonLines    = true  // JSON output is a stream of lines, and the command notices if its local server is down
+	jsonDocument = false // JSON output is one document
+)
+
+// verb returns a cobra RunE function that runs b in a new session. If watches is set, JSON output is a stream of lines
+// rather than one document.
 //
 //go:noinline
 func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		o, err := t.options(cmd)
-		s := &session{tree: t, options: o, cmd: cmd, watches: watches}
-		s.out = t.Stream(cmd.OutOrStdout(), o.noColour)
-		s.err = t.Stream(cmd.ErrOrStderr(), o.noColour)
-		s.out.Style.Plain = o.mode == modePlain
-		s.err.Style.Plain = o.mode == modePlain
-		s.reporter = screen.Silent{}
-		parent := cmp.Or(cmd.Context(), context.Background())
+		// Even invalid options need a session, which prints the error.
+		opts, optionsErr := t.options(cmd)
+		s := t.newSession(cmd, opts, watches)
+		ctx := cmp.Or(cmd.Context(), context.Background())
+
+		// Look for secrets first, so that no other message can repeat one.
 		if err := t.checkMisplacedSecrets(cmd, args); err != nil {
 			forgetValues(cmd)
-			return s.finish(parent, err)
+			return s.finish(ctx, err)
 		}
-		if err = cmp.Or(err, s.checkRepeated(), s.readRunFlags(args)); err != nil {
-			return s.finish(parent, err)
-		}
-		out := screen.Output{Print: s.print, Err: s.err, OutView: s.outView, ErrView: s.errView, Resized: t.Resized}
-		switch {
-		case o.json && watches:
-			s.reporter = &screen.JSONReporter{Emit: s.emit}
-		case o.mode == modeTTY:
-			s.reporter = screen.NewTTYReporter(out)
-		case o.mode == modePlain:
-			s.reporter = screen.NewPlainReporter(out)
-		}
-		ctx, cancel := context.WithCancelCause(parent)
-		defer cancel(nil)
-		if o.timeout > 0 {
-			var stop context.CancelFunc
-			ctx, stop = context.WithTimeoutCause(ctx, o.timeout,
-				&timeoutCause{"your --timeout of " + term.LimitText(o.timeout) + " ended"})
-			defer stop()
-		}
-		signals, quiet := t.Signals()
-		defer quiet()
-		hangUps, ignoreHangUps := s.hangUps()
-		defer ignoreHangUps()
 
-		result := make(chan error, 1)
-		go func() {
-			s.warnOfFlags()
-			err := s.runBody(ctx, b, args)
-			s.reporter.Close()
-			result <- err
-		}()
-		for first := true; ; first = false {
-			select {
-			case err := <-result:
-				return s.finish(ctx, err)
-			case sig := <-hangUps: // it may arrive twice, from the kernel and from the shell
-				cancel(&signalCause{sig})
-			case sig := <-signals:
-				cancel(&signalCause{sig})
-				if !first {
-					return &ExitError{Code: codeOf(ctx, context.Canceled), Err: context.Cause(ctx)}
-				}
+		// All checks run, and the first error is reported.
+		repeatedErr := s.checkRepeated()
+		runFlagsErr := s.readRunFlags(args)
+		if err := cmp.Or(optionsErr, repeatedErr, runFlagsErr); err != nil {
+			return s.finish(ctx, err)
+		}
+
+		s.reporter = s.newReporter()
+		return s.runInterruptibly(ctx, b, args)
+	}
+}
+
+// newSession returns a session for one execution of cmd. It shows no progress until it gets another reporter.
+func (t *tree) newSession(cmd *cobra.Command, opts options, watches bool) *session {
+	s := &session{
+		tree:     t,
+		options:  opts,
+		cmd:      cmd,
+		watches:  watches,
+		out:      t.Stream(cmd.OutOrStdout(), opts.noColour),
+		err:      t.Stream(cmd.ErrOrStderr(), opts.noColour),
+		reporter: screen.Silent{},
+	}
+	s.out.Style.Plain = opts.mode == modePlain
+	s.err.Style.Plain = opts.mode == modePlain
+	return s
+}
+
+// newReporter returns the progress reporter that --output and --progress select.
+func (s *session) newReporter() screen.Reporter {
+	out := screen.Output{Print: s.print, Err: s.err, OutView: s.outView, ErrView: s.errView, Resized: s.Resized}
+	switch {
+	case s.json && s.watches:
+		return &screen.JSONReporter{Emit: s.emit}
+	case s.mode == modeTTY:
+		return screen.NewTTYReporter(out)
+	case s.mode == modePlain:
+		return screen.NewPlainReporter(out)
+	}
+	return screen.Silent{}
+}
+
+// runInterruptibly runs b until it returns, and prints its result. A signal or --timeout cancels the context of b.
+func (s *session) runInterruptibly(ctx context.Context, b body, args []string) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if s.timeout > 0 {
+		cause := &timeoutCause{"your --timeout of " + term.LimitText(s.timeout) + " ended"}
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeoutCause(ctx, s.timeout, cause)
+		defer stop()
+	}
+
+	signals, stopSignals := s.Signals()
+	defer stopSignals()
+	hangUps, stopHangUps := s.hangUps()
+	defer stopHangUps()
+
+	result := make(chan error, 1)
+	go func() {
+		s.warnOfFlags()
+		err := s.runBody(ctx, b, args)
+		s.reporter.Close()
+		result <- err
+	}()
+
+	interrupted := false
+	for {
+		select {
+		case err := <-result:
+			return s.finish(ctx, err)
+		case sig := <-hangUps:
+			// A hangup never cuts the wait short, because it may arrive twice: from the kernel and from the shell.
+			cancel(&signalCause{sig})
+		case sig := <-signals:
+			cancel(&signalCause{sig})
+			if interrupted { // the second signal does not wait for b
+				return &ExitError{Code: codeOfStop(ctx), Err: context.Cause(ctx)}
 			}
 		}
+		interrupted = true
 	}
 }
 
@@ -146,15 +187,27 @@ func (s *session) runBody(ctx context.Context, b body, args []string) error {
 
 // releaseVerb returns a cobra RunE function that runs the release command b in a new session.
 func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error {
-	return t.verb(false, func(ctx context.Context, s *session, args []string) error {
-		return b(ctx, &release.Session{Cmd: s.cmd, Path: t.path(), Product: t.Product, MaxArchive: t.MaxArchive,
-			View: s.outView(0), Interactive: s.interactive(), Getenv: t.Getenv, Progress: s.reporter.Doing,
-			OnInterrupt: s.onInterrupt, Result: s.document, AskSecret: s.askSecret, Open: s.openArchive}, args)
+	return t.verb(jsonDocument, func(ctx context.Context, s *session, args []string) error {
+		return b(ctx, &release.Session{
+			Cmd:         s.cmd,
+			Path:        t.path(),
+			Product:     t.Product,
+			MaxArchive:  t.MaxArchive,
+			View:        s.outView(0),
+			Interactive: s.interactive(),
+			Getenv:      t.Getenv,
+			Progress:    s.reporter.Doing,
+			OnInterrupt: s.onInterrupt,
+			Result:      s.document,
+			AskSecret:   s.askSecret,
+			Open:        s.openArchive,
+		}, args)
 	})
 }
 
 // finish prints the command's error and JSON result as needed, and returns nil or an *ExitError for cobra.
 func (s *session) finish(ctx context.Context, err error) error {
+	// A command that could not write its output has failed.
 	if err == nil {
 		s.mu.Lock()
 		if s.failed != nil {
@@ -166,14 +219,17 @@ func (s *session) finish(ctx context.Context, err error) error {
 		s.result(ctx, CodeOK, nil)
 		return nil
 	}
+
+	// An ExitError has been printed already. An interruption always gets its own message.
 	code := codeOf(ctx, err)
 	var exit *ExitError
-	reported := errors.As(err, &exit) && ctx.Err() == nil
-	if !reported {
+	printed := errors.As(err, &exit) && ctx.Err() == nil
+	if !printed {
 		lines := s.errorLines(ctx, code, err)
 		_, _ = io.WriteString(s.err, strings.Join(lines, "\n")+"\n")
 		exit = &ExitError{Code: code, Err: err}
 	}
+
 	s.result(ctx, code, exit.Err)
 	return exit
 }
@@ -202,41 +258,67 @@ type jsonError struct {
 
 // result writes the final JSON object with the exit code and error, if the output is JSON and needs one.
 func (s *session) result(ctx context.Context, code int, err error) {
-	if !s.json || code == CodeOK && !s.watches {
+	if !s.json {
 		return
 	}
+	if code == CodeOK && !s.watches {
+		return
+	}
+
 	s.mu.Lock()
-	wrote := s.wroteDocument
+	wroteDocument := s.wroteDocument
 	final := s.final
 	s.mu.Unlock()
-	if wrote {
+	if wroteDocument { // stdout gets only one document
 		return
 	}
-	r := jsonResult{Type: "result", ExitCode: code, ExitName: ExitName(code), Status: final}
+
+	result := jsonResult{Type: "result", ExitCode: code, ExitName: ExitName(code), Status: final}
 	if err != nil {
-		no := s.toRefusal(ctx, err)
-		message := secret.HideUsers(messageOf(no))
-		remedy := secret.HideUsers(no.Remedy)
-		r.Error = &jsonError{message, string(no.Kind), no.Reason, remedy, "", no.Member, no.Gate, nil, no.Checks, nil}
-		if !no.Until.IsZero() {
-			r.Error.Until = &no.Until
-		}
-		var led *advised
-		var start *notStarted
-		var down *serverDownError
-		switch {
-		case ctx.Err() != nil:
-		case errors.As(err, &down):
-			r.Error.Next = down.next
-			r.Error.Output = down.output
-		case errors.As(err, &led):
-			r.Error.Next = led.next
-			r.Error.Remedy = cmp.Or(no.Remedy, led.next)
-		case errors.As(err, &start) && no.Remedy == "":
-			r.Error.Remedy = "the archive stays staged; " + start.next(func(words ...string) string { return s.tree.hint(s.cmd, words...) })
-		}
+		result.Error = s.toJSONError(ctx, err)
 	}
-	s.emit(r)
+	s.emit(result)
+}
+
+// toJSONError converts a command's error for the JSON result.
+func (s *session) toJSONError(ctx context.Context, err error) *jsonError {
+	refusal := s.toRefusal(ctx, err)
+	out := &jsonError{
+		Message: secret.HideUsers(messageOf(refusal)),
+		Kind:    string(refusal.Kind),
+		Reason:  refusal.Reason,
+		Remedy:  secret.HideUsers(refusal.Remedy),
+		Member:  refusal.Member,
+		Gate:    refusal.Gate,
+		Checks:  refusal.Checks,
+	}
+	if !refusal.Until.IsZero() {
+		out.Until = &refusal.Until
+	}
+
+	// After an interruption, the refusal describes that rather than err.
+	if ctx.Err() != nil {
+		return out
+	}
+
+	// Some errors carry advice beyond their refusal.
+	var (
+		down   *serverDownError
+		advice *advised
+		start  *notStarted
+	)
+	switch {
+	case errors.As(err, &down):
+		out.Next = down.next
+		out.Output = down.output
+	case errors.As(err, &advice):
+		out.Next = advice.next
+		out.Remedy = cmp.Or(refusal.Remedy, advice.next)
+	case errors.As(err, &start) && refusal.Remedy == "":
+		hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
+		out.Remedy = "the archive stays staged; " + start.next(hint)
+	}
+	return out
 }
 
 // print writes permanent lines to stdout, unless the output is JSON.

@@ -33,17 +33,19 @@ func flagFault(err error) string {
 		return withoutValue
 	}
 
-	flag, value := "--"+bad.GetFlag().Name+" ", bad.GetValue()
+	flag := "--" + bad.GetFlag().Name
+	value := bad.GetValue()
 	if secret.IsKey(value) {
-		return misplacedKey("--" + bad.GetFlag().Name).Error()
+		return misplacedKey(flag).Error()
 	}
+
 	switch bad.GetFlag().Value.Type() {
 	case "duration":
-		return flag + durationFault(value)
+		return flag + " " + durationFault(value)
 	case "int":
-		return flag + term.Quote(value) + " is not a whole number such as 7"
+		return flag + " " + term.Quote(value) + " is not a whole number such as 7"
 	case "uint64":
-		return flag + term.Quote(value) + " is not a whole number such as 7 (0 or more)"
+		return flag + " " + term.Quote(value) + " is not a whole number such as 7 (0 or more)"
 	}
 	return secret.HideUsers(err.Error())
 }

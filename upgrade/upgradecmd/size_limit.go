@@ -8,12 +8,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// checkSize returns a refusal if size exceeds the archive limit in the status now. Older library versions report no
-// limit, and check the size themselves. The size of the staged archive always passes, since this may be the same file.
+// checkSize returns a refusal if size exceeds the archive limit in the status now.
 func checkSize(size int64, now *api.Status) error {
-	if now.MaxArchive == 0 || size <= now.MaxArchive || now.Run != nil && now.Run.ArchiveSize == size {
+	// Older library versions report no limit, and check the size themselves.
+	if now.MaxArchive == 0 || size <= now.MaxArchive {
 		return nil
 	}
-	return &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: "pack less, or raise MaxArchive on every server",
-		Message: fmt.Sprintf("the archive has %d bytes, and %s takes at most %d", size, term.Clean(now.ObservedBy), now.MaxArchive)}
+	// The size of the staged archive always passes, since this may be the same file.
+	if now.Run != nil && now.Run.ArchiveSize == size {
+		return nil
+	}
+
+	server := term.Clean(now.ObservedBy)
+	return &api.Refusal{
+		Kind:    api.TooLarge,
+		Reason:  reasons.ArchiveTooLarge,
+		Message: fmt.Sprintf("the archive has %d bytes, and %s takes at most %d", size, server, now.MaxArchive),
+		Remedy:  "pack less, or raise MaxArchive on every server",
+	}
 }

@@ -23,23 +23,32 @@ func (s *session) spool(ctx context.Context, name string, admit func(size int64)
 		return "", fmt.Errorf("keep the archive on this machine: %w; TMPDIR names the directory for it", err)
 	}
 	defer f.Close()
+
 	if name == "-" {
 		err = s.readInput(ctx, f)
 	} else {
-		s.reporter.Doing("downloading")
-		const piece = 16 << 20 // without a terminal, each new text becomes a line
-		shown := int64(0)
-		err = download.File(ctx, name, f.Name(), maxSpooled, admit, func(n int64) {
-			if n/piece != shown {
-				shown = n / piece
-				s.reporter.Doing("downloading, " + term.SizeText(n))
-			}
-		})
+		err = s.downloadArchive(ctx, name, f.Name(), admit)
 	}
 	if err != nil {
 		os.Remove(f.Name())
 	}
 	return f.Name(), err
+}
+
+// downloadArchive downloads url to the file at path, and shows the progress.
+func (s *session) downloadArchive(ctx context.Context, url, path string, admit func(size int64) error) error {
+	s.reporter.Doing("downloading")
+
+	// Show the progress in large steps, because each new text becomes a line if there is no terminal.
+	const stepSize = 16 << 20
+	var shownStep int64
+	showProgress := func(received int64) {
+		if step := received / stepSize; step != shownStep {
+			shownStep = step
+			s.reporter.Doing("downloading, " + term.SizeText(received))
+		}
+	}
+	return download.File(ctx, url, path, maxSpooled, admit, showProgress)
 }
 
 // readInput copies an archive from standard input to the writer to.
@@ -53,8 +62,12 @@ func (s *session) readInput(ctx context.Context, to io.Writer) error {
 		n, err = io.Copy(to, io.LimitReader(s.cmd.InOrStdin(), maxSpooled+1))
 		return "", err
 	})
-	if err == nil && (n == 0 || n > maxSpooled) {
+	if err != nil {
+		return err
+	}
+
+	if n == 0 || n > maxSpooled {
 		return usagef("- stands for an archive on the standard input, and that is empty, or has more than 4 GiB")
 	}
-	return err
+	return nil
 }

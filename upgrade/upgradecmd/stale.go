@@ -31,7 +31,8 @@ func (s *session) showsStale() bool {
 func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 	began := time.Now()
 	patience := c.s.patience(stalePatience)
-	for reported := false; ; reported = true {
+	reported := false
+	for {
 		status, err := c.client.Status(ctx)
 		refusal := asRefusal(err)
 		if !status.Stale || refusal == nil {
@@ -48,6 +49,7 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 		if !reported {
 			text := term.Clean(refusal.Message) + "; waiting up to " + term.LimitText(patience) + "\n"
 			c.s.reporter.Aside(func() { _, _ = io.WriteString(c.s.err, text) })
+			reported = true
 		}
 		if cause := wait.For(ctx, staleRetry); cause != nil {
 			return api.Status{}, fmt.Errorf("%w; given up: %w", err, cause)

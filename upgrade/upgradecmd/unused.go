@@ -31,7 +31,8 @@ func (s *session) unused(why string, flags ...string) {
 	var given []string
 	for _, name := range flags {
 		if s.cmd.Flags().Changed(name) && !slices.Contains(s.warned, name) {
-			s.warned, given = append(s.warned, name), append(given, "--"+name)
+			s.warned = append(s.warned, name)
+			given = append(given, "--"+name)
 		}
 	}
 	if len(given) > 0 {
@@ -41,12 +42,14 @@ func (s *session) unused(why string, flags ...string) {
 
 // warnOfFlags warns about flags that have no effect, as far as the command line shows.
 func (s *session) warnOfFlags() {
-	switch name := s.topName(); {
+	name := s.topName()
+	switch {
 	case s.cmd.Name() == "mirror":
 		s.unused("feed mirror connects only to its SOURCE, and uses the system's CA certificates", "endpoint", "ca-file")
 	case local([]string{name}) && name != "put-back":
 		s.unused(name+" does not contact a server", "endpoint", "token-file", "ca-file")
 	}
+
 	if s.json && flagText(s.cmd, "progress") != modeNone {
 		s.unused("the output is JSON", "progress")
 	}
@@ -59,7 +62,9 @@ func (s *session) warnOfFlags() {
 	if flagBool(s.cmd, "undo") {
 		s.unused("--undo reverts that too", "commit")
 	}
-	s.cmd.Flags().Visit(func(f *pflag.Flag) { // an empty value typically comes from an unset variable
+
+	// An empty value typically comes from an unset variable.
+	s.cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" {
 			s.unused("it is empty", f.Name)
 		}
@@ -82,19 +87,38 @@ func (s *session) warnBegun(now *api.Status) {
 	if run == nil {
 		return
 	}
-	within := func(asked, have []string) bool {
-		return !slices.ContainsFunc(asked, func(id string) bool { return !slices.Contains(have, id) })
+
+	stillApplies := func(option rollout.Option) bool {
+		switch option.Flag {
+		case "plan":
+			return s.runOptions.Plan == run.Plan
+		case "reason":
+			return s.runOptions.Note.Reason == run.Note.Reason
+		case "skip-check":
+			return containsAll(run.Overrides, s.runOptions.Skip)
+		case "allow-outage":
+			return run.AllowOutage || s.forgetsLate(now)
+		case "forget":
+			return containsAll(run.Forgotten, s.runOptions.Forget) || s.forgetsLate(now)
+		}
+
+		// For a run in progress, checkRunning has compared the rollout.
+		compared := option.InRollout() && now.Status == string(tracking.Working)
+		return compared || selectsTarget(option)
 	}
-	kept := map[string]bool{
-		"plan":         s.runOptions.Plan == run.Plan,
-		"reason":       s.runOptions.Note.Reason == run.Note.Reason,
-		"skip-check":   within(s.runOptions.Skip, run.Overrides),
-		"allow-outage": run.AllowOutage || s.forgetsLate(now),
-		"forget":       within(s.runOptions.Forget, run.Forgotten) || s.forgetsLate(now),
+
+	why := "run " + term.ShortRun(run.ID) + " has already started, and keeps its original options"
+	s.unusedRunFlags(why, stillApplies)
+}
+
+// containsAll reports whether list contains each of items.
+func containsAll(list, items []string) bool {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			return false
+		}
 	}
-	working := now.Status == string(tracking.Working) // checkRunning has then compared the rollout
-	s.unusedRunFlags("run "+term.ShortRun(run.ID)+" has already started, and keeps its original options",
-		func(o rollout.Option) bool { return kept[o.Flag] || selectsTarget(o) || o.InRollout() && working })
+	return true
 }
 
 // unusedRunFlags warns that the upgrade flags on the command line have no effect, for the reason why. It skips those
@@ -121,8 +145,8 @@ func (s *session) warnStaged(before *api.Status) {
 // forgetsLate reports whether this command uses --forget to exclude a member from a run that is already in progress.
 // Unlike most flags, it still takes effect then, and needs no warning.
 func (s *session) forgetsLate(now *api.Status) bool {
-	name := s.cmd.Name()
-	return now.Status == string(tracking.Working) && (name == "start" || name == "retry") && s.cmd.Flags().Changed("forget")
+	canForgetLate := s.cmd.Name() == "start" || s.cmd.Name() == "retry"
+	return canForgetLate && now.Status == string(tracking.Working) && s.cmd.Flags().Changed("forget")
 }
 
 // warnNoPause warns if --pause-after is so large that the run would never pause.

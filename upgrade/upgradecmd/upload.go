@@ -33,25 +33,32 @@ type archiveFile struct {
 func (s *session) openArchive(ctx context.Context, name string,
 	admit func(size int64) error) (_ *release.Archive, err error) {
 	s.onInterrupt("Nothing was changed.")
+
+	// A URL or standard input is copied to a temporary file first.
 	path := name
 	shown := name
 	if cli.IsStream(name) {
-		if path, err = s.spool(ctx, name, admit); err != nil {
+		path, err = s.spool(ctx, name, admit)
+		if err != nil {
 			return nil, err
 		}
 		defer os.Remove(path) // the open file stays readable
+
+		// The user and the query of a URL may hold credentials.
 		shown, _, _ = strings.Cut(secret.HideUsers(name), "?")
 	}
-	f, err := os.Open(path)
+
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("open the archive: %w", err)
 	}
 	defer func() {
 		if err != nil {
-			f.Close()
+			file.Close()
 		}
 	}()
-	info, err := f.Stat()
+
+	info, err := file.Stat()
 	if err != nil {
 		return nil, fmt.Errorf("open the archive: %w", err)
 	}
@@ -63,18 +70,28 @@ func (s *session) openArchive(ctx context.Context, name string,
 			return nil, err
 		}
 	}
+
 	s.reporter.Doing("reading " + term.Clean(filepath.Base(shown)))
-	a := &release.Archive{File: f, Size: info.Size()}
-	a.Head, err = archive.ReadHead(f, a.Size)
+	scanned, err := scanArchive(ctx, file, info.Size())
 	if err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
-	h := sha256.New()
-	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: h}, io.NewSectionReader(f, 0, a.Size)); err != nil {
-		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
+	return scanned, nil
+}
+
+// scanArchive reads the head of the archive in file, and computes its digest.
+func scanArchive(ctx context.Context, file *os.File, size int64) (*release.Archive, error) {
+	head, err := archive.ReadHead(file, size)
+	if err != nil {
+		return nil, err
 	}
-	a.Digest = archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))
-	return a, nil
+
+	hash := sha256.New()
+	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: hash}, io.NewSectionReader(file, 0, size)); err != nil {
+		return nil, err
+	}
+	digest := archive.Digest("sha256:" + hex.EncodeToString(hash.Sum(nil)))
+	return &release.Archive{File: file, Size: size, Head: head, Digest: digest}, nil
 }
 
 // Time limits of an upload: for the server to read more data, and to respond after the last byte.
@@ -132,6 +149,7 @@ func (b *uploadBody) stalled() {
 // longer limit for the server's response.
 func (b *uploadBody) Read(p []byte) (int, error) {
 	n, err := b.r.Read(p)
+
 	b.mu.Lock()
 	b.sent += int64(n)
 	sent := b.sent
@@ -142,6 +160,7 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 		b.timer.Reset(pieceLimit)
 	}
 	b.mu.Unlock()
+
 	if n > 0 {
 		b.progress(sent)
 	}

@@ -43,52 +43,73 @@ const patience = 61 * time.Minute
 // is false if it was removed or replaced by another instead. Once connected, follow calls w.act, if set, to send a
 // request such as start or cancel, so that none of its effects is missed.
 func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err error) {
-	o := httpapi.WatchOptions{After: w.seq, Patience: patience}
-	if w.last.Run != nil {
-		o.Run = w.last.Run.ID
-	}
-	status = w.last
+	opts := httpapi.WatchOptions{Run: w.runID(), After: w.seq, Patience: patience}
 	onlyWatches := w.act == nil
-	for e, err := range w.c.Watch(ctx, o) {
-		if err != nil {
-			if err = w.explainError(ctx, err); err == nil {
-				// The current status shows what replaced the run.
-				if now, err := w.c.Status(ctx); err == nil {
-					status = now
-				}
-			}
-			return status, false, err
-		}
-		heard := time.Now()
-		if e.Status != nil {
-			status = *e.Status
-		}
-		if w.acted != nil {
-			w.acted(status)
-			w.acted = nil
-		}
-		if w.act != nil && (e.Type == httpapi.EventStatus || e.Type == httpapi.EventBack) {
-			if err := w.act(ctx, status); err == nil {
-				w.act = nil
-			} else if !isConnection(err) {
+	status = w.last
+
+	for event, watchErr := range w.c.Watch(ctx, opts) {
+		if watchErr != nil {
+			if err := w.explainError(ctx, watchErr); err != nil {
 				return status, false, err
 			}
+			// The run was replaced, and the current status shows by what.
+			if now, err := w.c.Status(ctx); err == nil {
+				status = now
+			}
+			return status, false, nil
 		}
-		w.show(e, &status, heard)
-		if e.Type == httpapi.EventEnd {
+
+		heard := time.Now()
+		if event.Status != nil {
+			status = *event.Status
+		}
+		if err := w.advanceRequest(ctx, event, status); err != nil {
+			return status, false, err
+		}
+		w.show(event, &status, heard)
+		if event.Type == httpapi.EventEnd {
 			return status, !w.gone(&status), nil
 		}
-		if situation.EngineStalled(&status) && (situation.IsRollback(status.Run) || situation.PendingRollback(&status) != nil) {
+
+		// Do not wait for a rollback that needs the operator: its engine has stalled, or an alarm holds it.
+		isRollback := situation.IsRollback(status.Run)
+		awaitsRollback := isRollback || situation.PendingRollback(&status) != nil
+		if awaitsRollback && situation.EngineStalled(&status) {
 			return status, false, w.stalled(&status)
 		}
-		if situation.Held(&status) && situation.IsRollback(status.Run) && onlyWatches && e.Status != nil {
+		rollbackHeld := isRollback && situation.Held(&status)
+		if rollbackHeld && onlyWatches && event.Status != nil {
 			return status, false, w.heldError(status)
 		}
+
 		if !w.gone(&status) {
 			w.last = status
 		}
 	}
 	return status, false, nil
+}
+
+// advanceRequest calls w.acted and w.act, if they are due at event. status is the latest one.
+func (w *watch) advanceRequest(ctx context.Context, event httpapi.Event, status api.Status) error {
+	if w.acted != nil {
+		w.acted(status)
+		w.acted = nil
+	}
+
+	connected := event.Type == httpapi.EventStatus || event.Type == httpapi.EventBack
+	if w.act == nil || !connected {
+		return nil
+	}
+
+	err := w.act(ctx, status)
+	if isConnection(err) {
+		return nil // try again with the next status
+	}
+	if err != nil {
+		return err
+	}
+	w.act = nil
+	return nil
 }
 
 // explainError returns the command's error for err, which ended the watch. It returns nil if another run has replaced
@@ -106,86 +127,110 @@ func (w *watch) explainError(ctx context.Context, err error) error {
 	return err
 }
 
-// show passes one event to the progress reporter. s is the latest status, which arrived at the time heard.
-func (w *watch) show(e httpapi.Event, s *api.Status, heard time.Time) {
-	r := w.s.reporter
-	w.s.size.Store(int64(len(s.Members)))
+// show passes one event to the progress reporter. status is the latest one, which arrived at the time heard.
+func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
+	reporter := w.s.reporter
+
+	// For a large cluster, a digest replaces the lines of the event log.
+	w.s.size.Store(int64(len(status.Members)))
 	brief := w.s.brief()
-	switch e.Type {
+
+	switch event.Type {
 	case httpapi.EventLine:
-		w.seq = e.Line.Seq
-		if e.Line.Type == "run.cancelling" {
-			w.cancel = &e.Line
+		w.seq = event.Line.Seq
+		if event.Line.Type == "run.cancelling" {
+			w.cancel = &event.Line
 		}
 		if !brief {
-			r.Line(e.Line)
-		} else if l, ok := w.digest.Line(w.s.outView(0), e.Line); ok {
-			r.Line(l)
+			reporter.Line(event.Line)
+		} else if line, ok := w.digest.Line(w.s.outView(0), event.Line); ok {
+			reporter.Line(line)
 		}
+
 	case httpapi.EventGap:
-		w.seq = e.To
+		w.seq = event.To
 		if !brief {
-			text := humanize.Count(e.To-e.From+1, "line", "lines") + " no longer available"
-			r.Line(tracking.Line{At: s.ObservedAt, Type: "watching", Text: text})
+			text := humanize.Count(event.To-event.From+1, "line", "lines") + " no longer available"
+			reporter.Line(tracking.Line{At: status.ObservedAt, Type: "watching", Text: text})
 		}
+
 	case httpapi.EventStatus:
-		if w.gone(s) {
-			break
+		if w.gone(status) {
+			return
 		}
-		if r.Status(*s, heard); !brief {
-			break
+		reporter.Status(*status, heard)
+		if brief {
+			if line, ok := w.digest.Status(status); ok {
+				reporter.Line(line)
+			}
 		}
-		if l, ok := w.digest.Status(s); ok {
-			r.Line(l)
-		}
+
 	case httpapi.EventLost:
-		w.outage = &screen.Outage{
-			Planned: outageExpected(w.last),
-			Run:     situation.Kind(w.last.Run),
-			Product: screen.Product(&w.last),
-			Member:  w.last.ObservedBy,
-			Single:  situation.Single(&w.last),
-			Since:   time.Now(),
-			Err:     e.Err,
-			Targets: w.targets(),
-		}
-		r.Lost(*w.outage)
+		w.outage = w.newOutage(event.Err)
+		reporter.Lost(*w.outage)
+
 	case httpapi.EventRetry:
 		if w.outage != nil {
-			w.outage.Tries = e.Attempt
-			w.outage.Next = e.Next
-			w.outage.Err = e.Err
-			r.Lost(*w.outage)
+			w.outage.Tries = event.Attempt
+			w.outage.Next = event.Next
+			w.outage.Err = event.Err
+			reporter.Lost(*w.outage)
 		}
+
 	case httpapi.EventBack:
-		o := screen.Outage{}
-		if w.outage != nil {
-			o = *w.outage
-			w.outage = nil
-		}
-		o.Through = s.ObservedBy
-		o.Took = e.Away
-		if !brief {
-			o.Missed = max(0, s.Transcript.Total-len(s.Transcript.Lines)-w.seq)
-			o.Follow = e.Missed - o.Missed
-		}
-		r.Found(o)
-		r.Status(*s, heard)
+		reporter.Found(w.endOutage(event, status, brief))
+		reporter.Status(*status, heard)
 	}
+}
+
+// newOutage describes the outage that has just begun with err.
+func (w *watch) newOutage(err error) *screen.Outage {
+	return &screen.Outage{
+		Planned: outageExpected(w.last),
+		Run:     situation.Kind(w.last.Run),
+		Product: screen.Product(&w.last),
+		Member:  w.last.ObservedBy,
+		Single:  situation.Single(&w.last),
+		Since:   time.Now(),
+		Err:     err,
+		Targets: w.targets(),
+	}
+}
+
+// endOutage clears w.outage, and returns its final description. status has arrived with the event back.
+func (w *watch) endOutage(back httpapi.Event, status *api.Status, brief bool) screen.Outage {
+	var outage screen.Outage
+	if w.outage != nil {
+		outage = *w.outage
+		w.outage = nil
+	}
+	outage.Through = status.ObservedBy
+	outage.Took = back.Away
+
+	// Of the lines written during the outage, the server may have dropped the oldest. The others follow.
+	if !brief {
+		dropped := status.Transcript.Total - len(status.Transcript.Lines)
+		outage.Missed = max(0, dropped-w.seq)
+		outage.Follow = back.Missed - outage.Missed
+	}
+	return outage
 }
 
 // outageExpected reports whether s shows that the member that sent it is about to restart, so that a lost connection is
 // displayed as planned. A standalone server may restart before any status shows that its upgrade has begun.
 func outageExpected(s api.Status) bool {
+	standalone := situation.Single(&s)
 	for _, m := range s.Members {
-		if !situation.Single(&s) && m.ID != s.ObservedBy {
+		if !standalone && m.ID != s.ObservedBy {
 			continue
 		}
+
 		switch tracking.State(m.State) {
 		case tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting:
 			return true
 		case tracking.Pending, "":
-			return situation.Single(&s) && (s.Status == string(tracking.Working) || s.Status == string(tracking.Staged))
+			stagedOrStarted := s.Status == string(tracking.Staged) || s.Status == string(tracking.Working)
+			return standalone && stagedOrStarted
 		}
 	}
 	return false
@@ -202,28 +247,40 @@ func (w *watch) targets() string {
 // unknown returns the error for a watch that gave up because no server responded. The upgrade has not necessarily
 // failed.
 func (w *watch) unknown(err error) error {
-	s, v := w.last, w.s.errView(0)
+	v := w.s.errView(0)
+	last := &w.last
+
 	who := "no member"
-	if situation.Single(&s) {
+	if situation.Single(last) {
 		who = "the server was not"
 	}
-	seen := v.Clock(w.outage.Since) + ", " + term.Clean(s.Status)
-	for _, m := range s.Members {
-		if situation.InFlight(m.State) && !situation.Large(&s) {
-			seen += ", " + term.Clean(m.ID) + " " + screen.TurnWord(m.State)
-		}
-	}
-	if !situation.Single(&s) {
-		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+max(0, s.Progress.Skipped-len(situation.Tolerated(&s))), s.Progress.Total)
-	}
+	waited := term.LimitText(time.Since(w.outage.Since).Round(time.Minute))
+	memberLimit := term.LimitText(patience - time.Minute)
+
 	return &unknownError{err: err, lines: []string{
-		who + " reachable for " + term.LimitText(time.Since(w.outage.Since).Round(time.Minute)) +
-			" (limit: the " + term.LimitText(patience-time.Minute) + " that a member may take, plus 1m).",
-		"  last seen   " + seen,
+		who + " reachable for " + waited + " (limit: the " + memberLimit + " that a member may take, plus 1m).",
+		"  last seen   " + v.Clock(w.outage.Since) + ", " + progressText(last),
 		"  this means  the state is unknown; it is not known to have failed",
 		"  look        " + v.Hint("status"),
-		"  if it hangs " + screen.PutBackOn(v, &s, screen.SilentID(&s)),
+		"  if it hangs " + screen.PutBackOn(v, last, screen.SilentID(last)),
 	}}
+}
+
+// progressText describes on one line how far the run in s has come.
+func progressText(s *api.Status) string {
+	text := term.Clean(s.Status)
+	for _, m := range s.Members {
+		if situation.InFlight(m.State) && !situation.Large(s) {
+			text += ", " + term.Clean(m.ID) + " " + screen.TurnWord(m.State)
+		}
+	}
+
+	if !situation.Single(s) {
+		// A skipped member counts as done, unless it is a tolerated failure.
+		skipped := max(0, s.Progress.Skipped-len(situation.Tolerated(s)))
+		text += fmt.Sprintf(", %d of %d done", s.Progress.Done+skipped, s.Progress.Total)
+	}
+	return text
 }
 
 // stalled returns the error for a rollback that cannot finish, because the observed member's upgrade engine has
@@ -242,5 +299,7 @@ func (w *watch) gone(s *api.Status) bool {
 	if w.last.Run == nil {
 		return false
 	}
-	return s.Run == nil || s.Run.ID != w.last.Run.ID || s.Status == string(tracking.None) || s.Status == "none"
+	replaced := s.Run == nil || s.Run.ID != w.last.Run.ID
+	removed := s.Status == string(tracking.None) || s.Status == "none"
+	return replaced || removed
 }

@@ -18,8 +18,9 @@ const maxVerdictWait = 2 * time.Minute
 // once unless requests have only failed.
 func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, error) {
 	if situation.AwaitsVerdict(&s) {
-		e := s.Analysis.Evidence
-		w.s.warn(term.Clean("on " + e.Member + ", " + e.Version + " " + e.Text + "; waiting for the verdict."))
+		evidence := s.Analysis.Evidence
+		finding := "on " + evidence.Member + ", " + evidence.Version + " " + evidence.Text
+		w.s.warn(term.Clean(finding + "; waiting for the verdict."))
 	}
 
 	began := time.Now()
@@ -27,8 +28,12 @@ func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, err
 	for time.Since(began) < maxVerdictWait {
 		if situation.AwaitsVerdict(&s) {
 			pendingAt = time.Now()
-		} else if !alarmMayFollow(&s) || time.Since(pendingAt) > settleTime {
-			break
+		} else {
+			// The verdict is in. After a bad one, give the leader a moment to raise its alarm.
+			awaitsAlarm := alarmMayFollow(&s) && time.Since(pendingAt) <= settleTime
+			if !awaitsAlarm {
+				break
+			}
 		}
 
 		if err := wait.For(ctx, settleTime/6); err != nil {
@@ -38,7 +43,7 @@ func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, err
 		if err != nil { // the failing binary may be restarting
 			continue
 		}
-		if now.Run == nil || now.Run.ID != s.Run.ID {
+		if now.Run == nil || now.Run.ID != s.Run.ID { // the rollback was removed or replaced
 			break
 		}
 		s = now
@@ -56,21 +61,31 @@ func alarmMayFollow(s *api.Status) bool {
 func (w *watch) heldError(s api.Status) error {
 	w.s.reporter.Doing("")
 	w.s.setFinalStatus(s)
-	w.s.printText(func(v term.View) (lines []string) {
-		now := situation.Of(&s, s.ObservedAt)
-		for _, f := range now.Findings {
-			if f.Topic == situation.TopicCanary {
-				lines = append(lines, term.Wrap("", "  ", term.Clean(f.Headline+": "+f.Detail+"."), v.Width)...)
-			}
-		}
-		for _, step := range now.Next {
-			if len(step.Command) > 0 && step.Member == "" {
-				lines = append(lines, "  To "+term.Clean(step.Text)+":  "+v.Hint(step.Command...))
-			}
-		}
-		return lines
-	})
+	w.s.printText(func(v term.View) []string { return heldLines(v, &s) })
+
 	return &ExitError{Code: CodeAlarm, Err: &api.Refusal{
-		Kind: api.Conflict, Reason: reasons.Failed, Message: "the rollback is paused: " + s.Analysis.Alarm, Remedy: seeStatus,
+		Kind:    api.Conflict,
+		Reason:  reasons.Failed,
+		Message: "the rollback is paused: " + s.Analysis.Alarm,
+		Remedy:  seeStatus,
 	}}
+}
+
+// heldLines describes the alarm that holds the rollback in s, and lists the commands that the operator can run.
+func heldLines(v term.View, s *api.Status) []string {
+	summary := situation.Of(s, s.ObservedAt)
+
+	var lines []string
+	for _, finding := range summary.Findings {
+		if finding.Topic == situation.TopicCanary {
+			text := term.Clean(finding.Headline + ": " + finding.Detail + ".")
+			lines = append(lines, term.Wrap("", "  ", text, v.Width)...)
+		}
+	}
+	for _, step := range summary.Next {
+		if len(step.Command) > 0 && step.Member == "" {
+			lines = append(lines, "  To "+term.Clean(step.Text)+":  "+v.Hint(step.Command...))
+		}
+	}
+	return lines
 }

@@ -16,52 +16,76 @@ import (
 
 // toEnd watches the run until it ends, and prints the result. It returns an error unless the run succeeded.
 func (w *watch) toEnd(ctx context.Context) error {
-	goes := "The " + situation.Kind(w.last.Run) + " continues."
+	continues := "The " + situation.Kind(w.last.Run) + " continues."
 	if situation.PendingRollback(&w.last) != nil {
-		goes = "The rollback continues."
+		continues = "The rollback continues."
 	}
-	w.s.onInterrupt(goes, "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
+	w.s.onInterrupt(continues, "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
+
 	status, over, err := w.follow(ctx)
 	if err != nil {
 		return err
 	}
+
+	// If a rollback follows the run, automatically or on request, watch that too.
 	if rollback, failure := w.failedLeader(ctx, status); failure != nil {
 		w.failure = failure
 		return w.toRollback(ctx, rollback, status)
 	}
-	for _, s := range []api.Status{status, w.last} {
-		if b := situation.PendingRollback(&s); b != nil {
-			return w.toRollback(ctx, b, status)
-		}
+	if rollback := situation.PendingRollback(&status); rollback != nil {
+		return w.toRollback(ctx, rollback, status)
 	}
-	if over {
-		status, err = w.awaitVerdict(ctx, status)
-		if err != nil {
-			return err
-		}
-		status = w.awaitRemoval(ctx, w.awaitRolledBackMember(ctx, status))
+	if rollback := situation.PendingRollback(&w.last); rollback != nil { // it may have replaced the run already
+		return w.toRollback(ctx, rollback, status)
 	}
+
+	if !over {
+		return w.reportGone(status)
+	}
+
+	// Let the status settle, so that the result and the next steps are final.
+	status, err = w.awaitVerdict(ctx, status)
+	if err != nil {
+		return err
+	}
+	status = w.awaitRolledBackMember(ctx, status)
+	status = w.awaitRemoval(ctx, status)
+	return w.reportEnd(status)
+}
+
+// reportGone prints that the watched run has been removed or replaced in status, and returns the command's error.
+func (w *watch) reportGone(status api.Status) error {
 	w.s.reporter.Doing("")
 	w.s.setFinalStatus(status)
-	if !over && status.Run != nil && w.runID() != "" {
-		did := ""
+
+	// The watched run counts as failed if a retry or rollback has replaced it, and otherwise as cancelled.
+	fate := ""
+	if status.Run != nil && w.runID() != "" {
 		switch {
 		case deref(status.Run.RetryOf) == w.runID():
-			did = "failed, and was started again"
+			fate = "failed, and was started again"
 		case situation.IsRollback(status.Run) && !situation.IsRollback(w.last.Run):
-			did = "is rolled back"
-		}
-		if did != "" {
-			w.s.printText(func(v term.View) []string { return stamped(v, &status, followedText(v, w.last, status)) })
-			return &ExitError{Code: CodeFailed,
-				Err: &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed,
-					Message: "the watched run " + did, Remedy: seeStatus}}
+			fate = "is rolled back"
 		}
 	}
-	if !over {
+	if fate == "" {
 		w.s.printText(func(v term.View) []string { return stamped(v, &status, goneText(v, w.last, status, w.cancel)) })
 		return wasCancelled("the watched run was cancelled")
 	}
+
+	w.s.printText(func(v term.View) []string { return stamped(v, &status, followedText(v, w.last, status)) })
+	return &ExitError{Code: CodeFailed, Err: &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.Failed,
+		Message: "the watched run " + fate,
+		Remedy:  seeStatus,
+	}}
+}
+
+// reportEnd prints the result of the run that has ended in status. It returns an error unless the run succeeded.
+func (w *watch) reportEnd(status api.Status) error {
+	w.s.reporter.Doing("")
+	w.s.setFinalStatus(status)
 	w.s.printText(func(v term.View) []string {
 		lines := stamped(v, &status, screen.EndingText(v, &status))
 		if !v.Plain && !situation.Single(&status) {
@@ -69,6 +93,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 		}
 		return lines
 	})
+
 	if code := codeOfState(situation.Result(&status)); code != CodeOK {
 		return &ExitError{Code: code, Err: endError(&status)}
 	}
@@ -93,17 +118,20 @@ func unhealthy(why string) error {
 }
 
 // failedLeader detects that the watched upgrade failed because the new version failed as the cluster's leader. It then
-// prints the failure, and returns it with the automatic rollback that follows; otherwise it returns nil, nil. That
-// rollback replaces the upgrade in the status at once, so the failure may be found only in the history.
+// prints the failure, and returns it with the automatic rollback that follows; otherwise it returns nil, nil.
 func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.StatusBack, failure *api.Refusal) {
-	var text string
-	switch b := situation.PendingRollback(&s); {
-	case s.Run == nil || situation.IsRollback(w.last.Run):
+	if s.Run == nil || situation.IsRollback(w.last.Run) {
 		return nil, nil
-	case b != nil && deref(s.Run.Reason) == reasons.LeaderFailed:
-		rollback = b
+	}
+
+	var text string
+	pending := situation.PendingRollback(&s)
+	switch {
+	case pending != nil && deref(s.Run.Reason) == reasons.LeaderFailed:
+		rollback = pending
 		text = deref(s.FinalState)
 	case situation.IsRollback(s.Run):
+		// The rollback has already replaced the upgrade in the status, so only the history has the failure.
 		history, _ := w.c.History(ctx) // without it, the watch reports only the rollback
 		i := slices.IndexFunc(history, func(e tracking.Ending) bool { return e.ID == w.runID() })
 		if i < 0 || history[i].Reason != reasons.LeaderFailed {
@@ -114,6 +142,7 @@ func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.S
 	default:
 		return nil, nil
 	}
+
 	w.s.printText(func(v term.View) []string {
 		return stamped(v, &s, term.Wrap("", "  ", v.Sign(false, term.Clean(text)), v.Width))
 	})
@@ -126,20 +155,20 @@ const settleTime = 3 * time.Second
 // awaitRolledBackMember polls briefly while s shows a member that rolled back as not serving, and returns the latest
 // status. That member reported the rollback itself, so the observing member is probably just late to notice its return.
 func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Status {
-	returning := func() bool {
-		return s.Run != nil && deref(s.Run.Reason) == reasons.PutBack && slices.ContainsFunc(s.Members,
-			func(m api.StatusMember) bool {
-				return m.ID == deref(s.Run.FailedMember) && situation.NotServing(&s, &m) != ""
-			})
-	}
-	for limit := time.Now().Add(settleTime); returning() && time.Now().Before(limit); {
+	deadline := time.Now().Add(settleTime)
+	for rolledBackMemberIsDown(&s) && time.Now().Before(deadline) {
 		select {
 		case <-time.After(settleTime / 15):
 		case <-ctx.Done():
 			return s
 		}
+
 		now, err := w.c.Status(ctx)
-		if err != nil || now.Run == nil || now.Run.ID != s.Run.ID || now.Status != s.Status {
+		if err != nil {
+			return s
+		}
+		sameRun := now.Run != nil && now.Run.ID == s.Run.ID
+		if !sameRun || now.Status != s.Status {
 			return s
 		}
 		s = now
@@ -147,31 +176,46 @@ func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Sta
 	return s
 }
 
+// rolledBackMemberIsDown reports whether the run in s has failed because a member rolled back, and s shows that member
+// as not serving.
+func rolledBackMemberIsDown(s *api.Status) bool {
+	if s.Run == nil || deref(s.Run.Reason) != reasons.PutBack {
+		return false
+	}
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return m.ID == deref(s.Run.FailedMember) && situation.NotServing(s, &m) != ""
+	})
+}
+
 // awaitRemoval waits briefly for a cancelled run to be removed, since only then are the next steps known. It returns
-// the latest status with the result "cancelled", even if a member rolled back meanwhile, so that all operators see the
-// same result. For other runs, it returns s.
+// the latest status with the result "cancelled". For other runs, it returns s.
 func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
 	if !situation.Cancelling(&s) || s.Run == nil {
 		return s
 	}
-	run := s.Run.ID
-	result := "cancelled"
-	for limit := time.Now().Add(settleTime); !situation.Idle(s) && time.Now().Before(limit); {
+
+	deadline := time.Now().Add(settleTime)
+	for !situation.Idle(s) && time.Now().Before(deadline) {
 		now, err := w.c.Status(ctx)
-		if err != nil || now.Run == nil || now.Run.ID != run {
+		if err != nil || now.Run == nil || now.Run.ID != s.Run.ID {
 			break
 		}
 		s = now
 		if situation.Idle(s) {
 			break
 		}
+
 		select {
 		case <-time.After(settleTime / 15):
 		case <-ctx.Done():
 		}
 	}
-	ended := *s.Run
-	ended.Result, s.Run = &result, &ended
+
+	// Report the cancellation even if a member rolled back meanwhile, so that all operators see the same result.
+	result := "cancelled"
+	run := *s.Run
+	run.Result = &result
+	s.Run = &run
 	return s
 }
 
