@@ -100,7 +100,7 @@ func (s *session) cancelRun(ctx context.Context, c client, before api.Status) er
 // removeArchive removes the archive and the record while no run is in progress.
 func (s *session) removeArchive(ctx context.Context, c client, before *api.Status) error {
 	s.onInterrupt("Whether it was removed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
-	s.unused("no run is in progress, so the history gets no entry", "reason")
+	s.warnUnused("no run is in progress, so the history gets no entry", "reason")
 
 	s.reporter.Doing("removing")
 	if err := c.Unstage(ctx); err != nil {
@@ -170,7 +170,7 @@ func (s *session) confirmCancel(ctx context.Context, before *api.Status) error {
 	name := term.ShortRun(before.Run.ID)
 	return s.confirm(ctx, confirmation{
 		required:     "run " + name + " is running; confirmation is required to cancel it",
-		to:           "To confirm without a terminal",
+		withYesIntro: "To confirm without a terminal",
 		consequences: []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", cancelConsequences(before)},
 		question:     "Cancel it? Type the run's name, " + name + ": ",
 		accepted:     []string{name, before.Run.ID},

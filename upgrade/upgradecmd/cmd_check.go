@@ -39,8 +39,8 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 		return screen.CheckText(v, report, file, flagBool(s.cmd, "all"))
 	})
 	if !report.Ready {
-		no := refusalOf(report.Checks)
-		return &ExitError{Code: codeOfRefusal(no), Err: no}
+		refusal := refusalOf(report.Checks)
+		return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}
 	}
 	return nil
 }

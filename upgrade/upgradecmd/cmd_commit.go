@@ -118,7 +118,7 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 	}
 	return s.confirm(ctx, confirmation{
 		required:     required,
-		to:           "To confirm without a terminal",
+		withYesIntro: "To confirm without a terminal",
 		consequences: append([]string{summary}, details...),
 		question:     "Commit? [y/N] ",
 		ifDeclined:   "to commit later:  " + s.tree.hint(s.cmd, "commit"),

@@ -63,9 +63,9 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 
 	name := term.Clean(opt.Member)
 	err = s.confirm(ctx, confirmation{
-		required: "confirmation is required to drain " + name,
-		to:       "To confirm without a terminal",
-		question: "Drain " + name + "? [y/N] ",
+		required:     "confirmation is required to drain " + name,
+		withYesIntro: "To confirm without a terminal",
+		question:     "Drain " + name + "? [y/N] ",
 	})
 	if err != nil {
 		return err
@@ -103,14 +103,14 @@ func (d *drain) request(ctx context.Context) error {
 		d.unsure = true
 	}
 
-	no := asRefusal(err)
-	if no == nil || no.Reason != reasons.DrainPending || no.Message == d.waitFor {
+	refusal := asRefusal(err)
+	if refusal == nil || refusal.Reason != reasons.DrainPending || refusal.Message == d.waitFor {
 		return err
 	}
-	d.waitFor = no.Message
+	d.waitFor = refusal.Message
 
 	// A run may have ended while the command waited, and its release is then observed.
-	if no.Member == d.opt.Member {
+	if refusal.Member == d.opt.Member {
 		if now, err := d.c.Status(ctx); err == nil {
 			d.warn(&now)
 		}

@@ -28,8 +28,8 @@ func runPlan(ctx context.Context, s *session, args []string) error {
 	}
 	s.document(plan, func() []string { return screen.PlanText(s.outView(0), &plan, file) })
 	if !plan.Ready {
-		no := refusalOf(plan.Problems)
-		return &ExitError{Code: codeOfRefusal(no), Err: no}
+		refusal := refusalOf(plan.Problems)
+		return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}
 	}
 	return nil
 }

@@ -167,11 +167,15 @@ func (s *session) serverBinary() (string, error) {
 
 // putBackError converts an error that prevented a local rollback of the binary at path into a refusal with advice.
 func (s *session) putBackError(path string, err error) error {
-	var no *putback.Obstacle
+	var obstacle *putback.Obstacle
 	switch {
-	case errors.As(err, &no):
-		return &api.Refusal{Kind: api.Conflict, Reason: no.Reason,
-			Message: "cannot roll back " + path + ": " + no.Why, Remedy: s.putBackRemedy(no)}
+	case errors.As(err, &obstacle):
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  obstacle.Reason,
+			Message: "cannot roll back " + path + ": " + obstacle.Why,
+			Remedy:  s.putBackRemedy(obstacle),
+		}
 	case errors.Is(err, putback.ErrUnseen):
 		return &api.Refusal{Kind: api.Forbidden, Reason: reasons.NotPermitted, Message: err.Error(),
 			Remedy: "repeat the command with sudo, or kill the server first", Err: err}
@@ -283,7 +287,7 @@ func (s *session) confirmPutBack(ctx context.Context, plan *putback.Plan) error 
 
 	return s.confirm(ctx, confirmation{
 		required:     required,
-		to:           "To confirm without a terminal",
+		withYesIntro: "To confirm without a terminal",
 		withYes:      s.putBackAgain("--yes"),
 		consequences: paragraphs,
 		question:     "Roll back? [y/N] ",

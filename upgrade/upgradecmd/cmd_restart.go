@@ -67,9 +67,9 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 		who += " into the installed file"
 	}
 	err = s.confirm(ctx, confirmation{
-		required: "confirmation is required to restart " + who,
-		to:       "To confirm without a terminal",
-		question: "Restart " + who + "? [y/N] ",
+		required:     "confirmation is required to restart " + who,
+		withYesIntro: "To confirm without a terminal",
+		question:     "Restart " + who + "? [y/N] ",
 	})
 	if err != nil {
 		return err

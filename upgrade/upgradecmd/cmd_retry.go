@@ -68,8 +68,8 @@ func (s *session) confirmReplaced(ctx context.Context, before *api.Status) error
 	to := term.Clean(run.To)
 
 	return s.confirm(ctx, confirmation{
-		required: fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, member, installed),
-		to:       "To confirm without a terminal",
+		required:     fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, member, installed),
+		withYesIntro: "To confirm without a terminal",
 		consequences: []string{
 			fmt.Sprintf("%s runs %s, which was installed manually. A retry replaces it with %s.", member, installed, to),
 		},

@@ -207,7 +207,7 @@ func (s *session) confirmRollback(ctx context.Context, c client, before *api.Sta
 
 	err := s.confirm(ctx, confirmation{
 		required:     required,
-		to:           "To confirm without a terminal",
+		withYesIntro: "To confirm without a terminal",
 		consequences: consequences,
 		question:     "Roll back? [y/N] ",
 		ifDeclined:   "to roll back later:  " + s.rollbackHint(),

@@ -98,7 +98,7 @@ func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.
 	name := term.ShortRun(before.Run.ID)
 	return s.confirm(ctx, confirmation{
 		required:     "run " + name + " is running; confirmation is required to cancel it and roll back",
-		to:           "To confirm without a terminal",
+		withYesIntro: "To confirm without a terminal",
 		consequences: []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", effect},
 		question:     "Cancel it and roll back? [y/N] ",
 		ifDeclined:   "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),

@@ -169,7 +169,7 @@ func (s *session) reportStaged(ctx context.Context, c client, file *archiveFile,
 		s.warnStaged(&before)
 	}
 	if !staged.FetchByWave {
-		s.unused("every member has fetched the archive; plan shows why", "fetch-by-wave")
+		s.warnUnused("every member has fetched the archive; plan shows why", "fetch-by-wave")
 	}
 
 	// A fleet does not wait for every member, so ask which of them have the archive.

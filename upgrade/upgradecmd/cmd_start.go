@@ -55,7 +55,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if err := checkNotCancelling(&before); err != nil {
 		return err
 	}
-	if err := s.run(ctx, c, &before); err != nil {
+	if err := s.requestStart(ctx, c, &before); err != nil {
 		return err
 	}
 

@@ -23,7 +23,7 @@ func (t *tree) completeMembers(include func(api.StatusMember) bool) cobra.Comple
 		ctx, cancel := context.WithTimeout(parent, time.Second)
 		defer cancel()
 		found := make(chan []string, 1)
-		go func() { found <- t.members(ctx, cmd, word, include) }()
+		go func() { found <- t.memberCompletions(ctx, cmd, word, include) }()
 		select {
 		case names := <-found:
 			return names, cobra.ShellCompDirectiveNoFileComp
@@ -33,9 +33,10 @@ func (t *tree) completeMembers(include func(api.StatusMember) bool) cobra.Comple
 	}
 }
 
-// members returns shell completions for the members whose IDs start with word and that include accepts, or nil on any
-// error.
-func (t *tree) members(ctx context.Context, cmd *cobra.Command, word string, include func(api.StatusMember) bool) []string {
+// memberCompletions returns shell completions for the members whose IDs start with word and that include accepts,
+// or nil on any error.
+func (t *tree) memberCompletions(ctx context.Context, cmd *cobra.Command, word string,
+	include func(api.StatusMember) bool) []string {
 	o, err := t.options(cmd)
 	if err != nil || len(o.endpoints) == 0 {
 		return nil

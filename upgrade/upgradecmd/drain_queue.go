@@ -64,13 +64,13 @@ func (s *session) repeatWhile(ctx context.Context, reason string, request func(c
 	}
 }
 
-// describeWait returns the line for the refusal no, which makes a command wait. A rollback is urgent, so it gets the
+// describeWait returns the line for a refusal that makes a command wait. A rollback is urgent, so it gets the
 // remedy too.
-func describeWait(no *api.Refusal) string {
-	if no.Reason == reasons.Drained {
-		return no.Message + "; " + no.Remedy
+func describeWait(refusal *api.Refusal) string {
+	if refusal.Reason == reasons.Drained {
+		return refusal.Message + "; " + refusal.Remedy
 	}
-	return no.Message
+	return refusal.Message
 }
 
 // requestRollback starts the rollback opt, and returns its ID. It waits while a drained member blocks that. before is the

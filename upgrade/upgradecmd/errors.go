@@ -217,15 +217,15 @@ func messageOf(refusal *api.Refusal) string {
 
 // remedyText returns a refusal's remedy in the commands' style, where a single sentence has no capital or full stop.
 // For credential and CA errors, it names the flags, which the server cannot know.
-func remedyText(no *api.Refusal) string {
-	if no.Reason == httpapi.ReasonUnauthenticated {
+func remedyText(refusal *api.Refusal) string {
+	if refusal.Reason == httpapi.ReasonUnauthenticated {
 		return "the token is wrong or has expired: give a new one with --token-file FILE"
 	}
-	if errors.As(no.Err, new(x509.UnknownAuthorityError)) {
+	if errors.As(refusal.Err, new(x509.UnknownAuthorityError)) {
 		return "pass the CA certificate file: --ca-file ca.pem"
 	}
 
-	text := term.Clean(no.Remedy)
+	text := term.Clean(refusal.Remedy)
 	sentence, hasFullStop := strings.CutSuffix(text, ".")
 	oneSentence := hasFullStop && !strings.Contains(sentence, ". ")
 	// A second capital marks an acronym, which stays as it is.
@@ -300,18 +300,18 @@ func asAdvised(err error) (advice *advised) {
 // advise attaches the command that the operator should run next to a server's refusal. It returns other errors, and
 // refusals without such a command, unchanged. before is the status before the request.
 func (s *session) advise(err error, before *api.Status) error {
-	no := asRefusal(err)
-	if no == nil || codeOfKind(no.Kind) != CodeRefused {
+	refusal := asRefusal(err)
+	if refusal == nil || codeOfKind(refusal.Kind) != CodeRefused {
 		return err
 	}
-	next := situation.AfterRefusal(*before, s.cmd.Name(), no, s.runOptions.Forget...)
+	next := situation.AfterRefusal(*before, s.cmd.Name(), refusal, s.runOptions.Forget...)
 	if next.Command == nil {
 		return err
 	}
 
-	remedySaysMore := no.Reason == reasons.PreviousChanged || no.Reason == reasons.NotFinished
+	remedySaysMore := refusal.Reason == reasons.PreviousChanged || refusal.Reason == reasons.NotFinished
 	return &advised{
-		Refusal:        no,
+		Refusal:        refusal,
 		next:           term.Clean(next.Text) + ":  " + s.tree.hint(s.cmd, next.Command...),
 		replacesRemedy: !remedySaysMore,
 	}

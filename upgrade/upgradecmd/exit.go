@@ -184,8 +184,8 @@ func codeOfKind(k api.Kind) int {
 
 // codeOfRefusal returns the exit code for a refusal. Each reason has one code, whatever the command and wherever the
 // refusal originated.
-func codeOfRefusal(no *api.Refusal) int {
-	switch no.Reason {
+func codeOfRefusal(refusal *api.Refusal) int {
+	switch refusal.Reason {
 	case httpapi.ReasonScheme, archive.BadPolicy:
 		return CodeUsage
 	case reasons.ServerDown, reasons.DrainLost:
@@ -195,7 +195,7 @@ func codeOfRefusal(no *api.Refusal) int {
 	case reasons.Cancelled:
 		return CodeCancelled
 	}
-	return codeOfKind(no.Kind)
+	return codeOfKind(refusal.Kind)
 }
 
 // isConnection reports whether err means that the server was unreachable or unavailable, rather than that it refused
@@ -213,7 +213,7 @@ func isConnection(err error) bool {
 }
 
 // asRefusal returns the refusal in err; nil if there is none.
-func asRefusal(err error) (no *api.Refusal) {
-	errors.As(err, &no)
-	return no
+func asRefusal(err error) (refusal *api.Refusal) {
+	errors.As(err, &refusal)
+	return refusal
 }

@@ -235,7 +235,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 
 	// Starting a failed run retries it. A finished one stays as it is, so there is nothing to watch.
 	if situation.Ended(&before) {
-		if err := s.run(ctx, c, &before); err != nil {
+		if err := s.requestStart(ctx, c, &before); err != nil {
 			return err
 		}
 		if before.Status == string(tracking.Finished) {
@@ -246,7 +246,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 	}
 
 	// Nothing is staged, or another operation is in progress. Let the server decide whether to start.
-	if err := s.run(ctx, c, &before); err != nil {
+	if err := s.requestStart(ctx, c, &before); err != nil {
 		return err
 	}
 	if before.Status == string(tracking.Working) {
@@ -264,7 +264,7 @@ func (s *session) startStaged(ctx context.Context, c client, before api.Status) 
 	w.act = func(ctx context.Context, now api.Status) error {
 		var err error
 		if now.Status == string(tracking.Staged) {
-			err = s.run(ctx, c, &now)
+			err = s.requestStart(ctx, c, &now)
 		} else { // another caller was first, or the response to an earlier attempt was lost
 			err = s.checkRunning(&now)
 		}
@@ -279,9 +279,9 @@ func (s *session) startStaged(ctx context.Context, c client, before api.Status) 
 	return w.toEnd(ctx)
 }
 
-// run asks the server to start the upgrade to the staged release. If the server refuses and the release stays staged,
-// the error is a *notStarted, so that the output mentions that.
-func (s *session) run(ctx context.Context, c client, before *api.Status) error {
+// requestStart asks the server to start the upgrade to the staged release. If the server refuses and the release
+// stays staged, the error is a *notStarted, so that the output mentions that.
+func (s *session) requestStart(ctx context.Context, c client, before *api.Status) error {
 	if err := s.checkRunning(before); err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before *api.St
 	risk := who + " may still be migrating. Stop it, and check the schema in the database first."
 	err := s.confirm(ctx, confirmation{
 		required:     "confirmation is required that " + shown + " has left the schema unchanged\n" + risk,
-		to:           "To confirm without a terminal",
+		withYesIntro: "To confirm without a terminal",
 		consequences: []string{"Older binaries will serve again, and may damage the data if the schema has changed.", risk},
 		question:     "Is the schema unchanged? Type the version, " + shown + ": ",
 		accepted:     []string{version},

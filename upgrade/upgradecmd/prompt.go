@@ -23,7 +23,7 @@ import (
 // A confirmation describes the prompt before an action that cannot easily be undone.
 type confirmation struct {
 	required     string   // the error message if there is neither a terminal nor --yes
-	to           string   // introduces the suggested command with --yes
+	withYesIntro string   // introduces the suggested command with --yes
 	withYes      string   // that suggestion; if empty, the current command plus --yes
 	consequences []string // paragraphs printed before the question
 	question     string
@@ -40,7 +40,7 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 
 	s.reporter.Doing("")
 	if !s.interactive() {
-		return usagef("%s\n%s:  %s", c.required, c.to, cmp.Or(c.withYes, s.withYes()))
+		return usagef("%s\n%s:  %s", c.required, c.withYesIntro, cmp.Or(c.withYes, s.withYes()))
 	}
 
 	v := s.errView(0)

@@ -24,9 +24,9 @@ const seeServer = "check that the server is running and the endpoint is correct 
 // loginError converts an error from Config.Connect to a NoLogin refusal, unless it is already a refusal, a usage error
 // or a connection failure.
 func loginError(err error) error {
-	var no *api.Refusal
+	var refusal *api.Refusal
 	var usage *usageError
-	if errors.As(err, &no) || errors.As(err, &usage) || isConnection(err) {
+	if errors.As(err, &refusal) || errors.As(err, &usage) || isConnection(err) {
 		return err
 	}
 	return &api.Refusal{Kind: api.Forbidden, Reason: reasons.NoLogin, Message: err.Error(),

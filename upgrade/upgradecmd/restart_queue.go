@@ -183,14 +183,14 @@ func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (a
 	}
 }
 
-// replacedRestart finds out how the restart in *now has ended, after the watch was refused with no because the record
+// replacedRestart finds out how the restart in *now has ended, after the watch got refusal because the record
 // no longer has it. If it has succeeded, *now becomes the current status.
-func (s *session) replacedRestart(ctx context.Context, c client, now *api.Status, no *api.Refusal) error {
+func (s *session) replacedRestart(ctx context.Context, c client, now *api.Status, refusal *api.Refusal) error {
 	later, err := c.Status(ctx)
 	next := later.RollingRestart
 	sameSeries := next != nil && next.Series != "" && next.Series == now.RollingRestart.Series
 	if err != nil || !sameSeries {
-		return &unknownError{lines: []string{no.Message, "  Check:  " + s.tree.hint(s.cmd, "status")}, err: no}
+		return &unknownError{lines: []string{refusal.Message, "  Check:  " + s.tree.hint(s.cmd, "status")}, err: refusal}
 	}
 
 	*now = later

@@ -58,7 +58,7 @@ func (s *session) restoreOnly(ctx context.Context, before *api.Status) error {
 		return s.putBackError(before.ProgramPath, err)
 	}
 
-	s.unusedRunFlags("only the data is restored, on this machine and without a run", selectsTarget)
+	s.warnUnusedRunFlags("only the data is restored, on this machine and without a run", selectsTarget)
 	return s.doPutBack(ctx, plan)
 }
 

@@ -39,5 +39,5 @@ func (s *session) checkRunning(now *api.Status) error {
 // warnRollbackPending warns that run options have no effect on a rollback that was already requested. It does not
 // refuse them, because the status does not show the original options, which may be the same.
 func (s *session) warnRollbackPending() {
-	s.unusedRunFlags("the rollback was already requested, and keeps its original options", selectsTarget)
+	s.warnUnusedRunFlags("the rollback was already requested, and keeps its original options", selectsTarget)
 }

@@ -30,7 +30,7 @@ func (s *session) serverDown(ctx context.Context, status *api.Status, output []s
 		who = status.ObservedBy
 		next = "check the result, here or on another member:  " + s.tree.hint(s.cmd, "status")
 	}
-	no := &api.Refusal{
+	refusal := &api.Refusal{
 		Kind:    api.Unavailable,
 		Reason:  reasons.ServerDown,
 		Member:  status.ObservedBy,
@@ -38,7 +38,7 @@ func (s *session) serverDown(ctx context.Context, status *api.Status, output []s
 		Remedy:  "fix the cause, and start the server",
 	}
 
-	down := &serverDownError{Refusal: no, output: output, next: next}
+	down := &serverDownError{Refusal: refusal, output: output, next: next}
 	if canPutBack(ctx, status.ProgramPath) {
 		down.putBack = s.putBackOf(status.ProgramPath)
 	}

@@ -25,9 +25,9 @@ func (s *session) warn(text string) {
 	})
 }
 
-// unused warns that the flags have no effect, for the reason why. It skips flags that are unset or were already
+// warnUnused warns that the flags have no effect, for the reason why. It skips flags that are unset or were already
 // reported.
-func (s *session) unused(why string, flags ...string) {
+func (s *session) warnUnused(why string, flags ...string) {
 	var given []string
 	for _, name := range flags {
 		if s.cmd.Flags().Changed(name) && !slices.Contains(s.warned, name) {
@@ -45,28 +45,29 @@ func (s *session) warnOfFlags() {
 	name := s.topName()
 	switch {
 	case s.cmd.Name() == "mirror":
-		s.unused("feed mirror connects only to its SOURCE, and uses the system's CA certificates", "endpoint", "ca-file")
+		s.warnUnused("feed mirror connects only to its SOURCE, and uses the system's CA certificates",
+			"endpoint", "ca-file")
 	case local([]string{name}) && name != "put-back":
-		s.unused(name+" does not contact a server", "endpoint", "token-file", "ca-file")
+		s.warnUnused(name+" does not contact a server", "endpoint", "token-file", "ca-file")
 	}
 
 	if s.json && flagText(s.cmd, "progress") != modeNone {
-		s.unused("the output is JSON", "progress")
+		s.warnUnused("the output is JSON", "progress")
 	}
 	if flagText(s.cmd, "password-file") != "" {
-		s.unused("the password comes from --password-file", "password-env")
+		s.warnUnused("the password comes from --password-file", "password-env")
 	}
 	if s.cmd.Name() == "rollback" {
-		s.unused("a rollback stages nothing", "fetch-by-wave")
+		s.warnUnused("a rollback stages nothing", "fetch-by-wave")
 	}
 	if flagBool(s.cmd, "undo") {
-		s.unused("--undo reverts that too", "commit")
+		s.warnUnused("--undo reverts that too", "commit")
 	}
 
 	// An empty value typically comes from an unset variable.
 	s.cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" {
-			s.unused("it is empty", f.Name)
+			s.warnUnused("it is empty", f.Name)
 		}
 	})
 }
@@ -108,7 +109,7 @@ func (s *session) warnBegun(now *api.Status) {
 	}
 
 	why := "run " + term.ShortRun(run.ID) + " has already started, and keeps its original options"
-	s.unusedRunFlags(why, stillApplies)
+	s.warnUnusedRunFlags(why, stillApplies)
 }
 
 // containsAll reports whether list contains each of items.
@@ -121,14 +122,14 @@ func containsAll(list, items []string) bool {
 	return true
 }
 
-// unusedRunFlags warns that the upgrade flags on the command line have no effect, for the reason why. It skips those
-// for which applies returns true.
-func (s *session) unusedRunFlags(why string, applies func(rollout.Option) bool) {
+// warnUnusedRunFlags warns that the upgrade flags on the command line have no effect, for the reason why. It skips
+// those for which applies returns true.
+func (s *session) warnUnusedRunFlags(why string, applies func(rollout.Option) bool) {
 	var flags []string
 	for _, o := range slices.DeleteFunc(s.runOptions.Table(), applies) {
 		flags = append(flags, o.Flag)
 	}
-	s.unused(why, flags...)
+	s.warnUnused(why, flags...)
 }
 
 // selectsTarget reports whether the flag o selects what a rollback restores, as --to does, rather than how it proceeds.
@@ -138,7 +139,7 @@ func selectsTarget(o rollout.Option) bool { return o.Commands == rollout.Rollbac
 // warnStaged warns that a different --reason has no effect, because the archive was already staged.
 func (s *session) warnStaged(before *api.Status) {
 	if before.Run != nil && before.Run.Note.Reason != s.runOptions.Note.Reason {
-		s.unused("the archive was staged before; give the reason with start", "reason")
+		s.warnUnused("the archive was staged before; give the reason with start", "reason")
 	}
 }
 
@@ -152,14 +153,15 @@ func (s *session) forgetsLate(now *api.Status) bool {
 // warnNoPause warns if --pause-after is so large that the run would never pause.
 func (s *session) warnNoPause(before *api.Status) {
 	if n := len(before.Members); n > 0 && s.runOptions.PauseAfter >= n {
-		s.unused("no member is left to upgrade after that many", "pause-after")
+		s.warnUnused("no member is left to upgrade after that many", "pause-after")
 	}
 }
 
 // warnNoteLost warns if the server that sent now is too old to store --reason. Such a server reports no MaxArchive.
 func (s *session) warnNoteLost(now *api.Status) {
 	if now.MaxArchive == 0 {
-		s.unused(term.Clean(now.ObservedBy)+" runs an earlier version, which keeps no reason in the history", "reason")
+		s.warnUnused(term.Clean(now.ObservedBy)+" runs an earlier version, which keeps no reason in the history",
+			"reason")
 	}
 }
 
@@ -168,5 +170,5 @@ func (t *tree) warnNoFile(cmd *cobra.Command) {
 	s := &session{tree: t, cmd: cmd, reporter: screen.Silent{}, err: t.Stream(cmd.ErrOrStderr(), true)}
 	var names []string
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-	s.unused("no FILE is given", names...)
+	s.warnUnused("no FILE is given", names...)
 }

@@ -115,11 +115,11 @@ func (w *watch) advanceRequest(ctx context.Context, event httpapi.Event, status 
 // explainError returns the command's error for err, which ended the watch. It returns nil if another run has replaced
 // the watched one, which counts as a cancellation.
 func (w *watch) explainError(ctx context.Context, err error) error {
-	var no *api.Refusal
+	var refusal *api.Refusal
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case errors.As(err, &no) && no.Reason == httpapi.ReasonRunReplaced:
+	case errors.As(err, &refusal) && refusal.Reason == httpapi.ReasonRunReplaced:
 		return nil
 	case w.outage != nil && isConnection(err):
 		return w.unknown(err)

@@ -257,13 +257,16 @@ func wasCancelled(what string) error {
 
 // endError returns a refusal with the reason and message of the failed run in s.
 func endError(s *api.Status) error {
-	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "the " + situation.Kind(s.Run) + " failed",
-		Remedy: "fix the error; then " + seeStatus}
-	if s.Run != nil && deref(s.Run.Reason) != "" {
-		no.Reason = *s.Run.Reason
+	refusal := &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.Failed,
+		Message: cmp.Or(deref(s.FinalState), "the "+situation.Kind(s.Run)+" failed"),
+		Remedy:  "fix the error; then " + seeStatus,
 	}
-	no.Message = cmp.Or(deref(s.FinalState), no.Message)
-	return no
+	if s.Run != nil && deref(s.Run.Reason) != "" {
+		refusal.Reason = *s.Run.Reason
+	}
+	return refusal
 }
 
 // runID returns the ID of the watched run, or "" if there is none yet.
