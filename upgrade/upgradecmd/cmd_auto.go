@@ -1,17 +1,11 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"maps"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/window"
@@ -194,64 +188,3 @@ func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPoli
 func downloadsReleases(policy api.FeedPolicy) bool {
 	return policy.Mode == api.AutoDownload || policy.Mode == api.AutoInstall
 }
-
-// loosenedRestrictions returns a phrase for each flag by which the policy next permits more than current.
-func (s *session) loosenedRestrictions(current, next api.FeedPolicy) []string {
-	var changes []string
-	from := restrictionsOf(current)
-	to := restrictionsOf(next)
-	for _, flag := range slices.Sorted(maps.Keys(from)) {
-		if !s.loosens(flag, from[flag], to[flag]) {
-			continue
-		}
-
-		old := term.Quote(from[flag])
-		hasNewValue := s.cmd.Flags().Changed(flag) && to[flag] != ""
-		if hasNewValue {
-			changes = append(changes, "changes --"+flag+" from "+old+" to "+term.Quote(to[flag]))
-		} else {
-			// A boolean flag is named without its value.
-			changes = append(changes, strings.TrimSuffix("drops --"+flag+" "+old, ` "true"`))
-		}
-	}
-
-	addsChannel := next.Channel != "" && next.Channel != "stable" && next.Channel != current.Channel
-	if addsChannel {
-		changes = append(changes, "adds --channel "+term.Quote(next.Channel))
-	}
-	if next.RetryRolledBack && !current.RetryRolledBack {
-		changes = append(changes, "adds --"+retryFlag)
-	}
-	return changes
-}
-
-// restrictionsOf returns the settings of an automatic update policy by flag name, with the documented defaults for
-// omitted ones. Two such maps are compared to warn if a new policy is less strict.
-func restrictionsOf(policy api.FeedPolicy) map[string]string {
-	minAge := policy.MinAge
-	if minAge == 0 && policy.Mode != api.AutoDownload {
-		minAge = day
-	}
-	flags := map[string]string{
-		"window":    policy.Window,
-		"only":      cmp.Or(policy.Only, "minor"),
-		"min-age":   screen.SpanText(minAge),
-		"bake-time": screen.SpanText(cmp.Or(policy.BakeTime, limits.DefaultAutoBakeTime)),
-	}
-	if policy.Wariness != nil {
-		flags["wariness"] = fmt.Sprint(*policy.Wariness)
-	}
-
-	// Take the rollout's settings from its command line, such as "--waves 1,5 --fetch-by-wave".
-	settings := strings.Split(" "+rollout.Flags(policy.Rollout), " --")[1:]
-	for _, setting := range settings {
-		flag, value, _ := strings.Cut(setting, " ")
-		if value == "" { // a boolean flag
-			value = "true"
-		}
-		flags[flag] = value
-	}
-	return flags
-}
-
-const day = 24 * time.Hour

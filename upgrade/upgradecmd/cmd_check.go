@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 func (t *tree) check() *cobra.Command {
@@ -105,4 +107,65 @@ func refusalOf(checks []api.Check) *api.Refusal {
 		}
 	}
 	return refusal
+}
+
+// checkFirst runs the prerequisite checks for file, or for the staged archive if file is nil. It prints the result, and
+// returns an error if the upgrade must not proceed.
+func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) error {
+	s.onInterrupt("Nothing was changed.")
+	s.reporter.Doing("checking")
+
+	opts := s.runOptions.ForCheck() // a server that does not support the rollout refuses it before the upload
+	if file == nil {
+		opts.Probe = true
+	} else {
+		opts.Head = &file.Head
+		opts.Replace = file.replaces
+	}
+	report, err := c.Check(ctx, opts)
+	if err != nil {
+		return err
+	}
+
+	if opts.Replace != "" && hasFailed(report.Checks, api.CheckIdle) {
+		// The other run has started meanwhile, or the server is too old to replace an archive.
+		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
+	}
+	if !report.Ready {
+		return s.reportNotReady(report.Checks, file)
+	}
+
+	// Nothing blocks the upgrade, but some warnings need the operator's consent.
+	text, warnings := screen.ReadyText(report)
+	s.done("checked", text, map[string]any{"warnings": warnings})
+	if err := s.confirmOlder(ctx, report.Checks); err != nil {
+		return err
+	}
+	return s.confirmNextStart(ctx, report.Checks)
+}
+
+// hasFailed reports whether the check id has failed in checks.
+func hasFailed(checks []api.Check, id string) bool {
+	return slices.ContainsFunc(checks, func(c api.Check) bool { return c.ID == id && c.Result == api.Fail })
+}
+
+// reportNotReady prints the checks that block the upgrade to file, or to the staged archive if file is nil, and returns
+// the command's error.
+func (s *session) reportNotReady(checks []api.Check, file *archiveFile) error {
+	s.reporter.Doing("")
+	refusal := refusalOf(checks)
+
+	s.printText(func(v term.View) []string {
+		lines := screen.ProblemLines(v, refusal.Checks)
+		if len(lines) > 0 { // move the leading blank line to the end
+			lines = append(lines[1:], "")
+		}
+		lines = append(lines, screen.NotReadyLines(v, checks)...)
+
+		if file != nil {
+			return append(lines, screen.AgainLine(v, refusal.Checks, fileWord(file.name)))
+		}
+		return append(lines, "The archive stays staged. "+screen.AgainLine(v, refusal.Checks, "start"))
+	})
+	return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}
 }

@@ -3,10 +3,8 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -103,55 +101,4 @@ func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.
 		question:     "Cancel it and roll back? [y/N] ",
 		ifDeclined:   "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
-}
-
-// beginPatience is how long a watch waits for a rollback to begin after the upgrade is cancelled. The members may have
-// to elect a leader first.
-const beginPatience = time.Minute
-
-// toRollback waits for rollback to replace the watched run, whose last status is given, and watches it to its end. It
-// returns nil only if this command requested the rollback, and that has succeeded.
-func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status api.Status) error {
-	deadline := time.Now().Add(beginPatience)
-	for status.Run == nil || status.Run.ID != rollback.Run {
-		replacedByOther := status.Run != nil && status.Run.ID != w.runID()
-		if replacedByOther || time.Now().After(deadline) {
-			return w.rollbackNotBegun(status)
-		}
-
-		if err := wait.For(ctx, beginPatience/300); err != nil {
-			return err
-		}
-		now, err := w.c.Status(ctx)
-		if isConnection(err) && ctx.Err() == nil {
-			continue // the member may be restarting
-		}
-		if err != nil {
-			return err
-		}
-		status = now
-	}
-
-	rollbackWatch := &watch{s: w.s, c: w.c, last: status}
-	if err := rollbackWatch.toEnd(ctx); err != nil {
-		return err
-	}
-	if w.wantsRollback {
-		return nil
-	}
-
-	// The rollback has succeeded, but this command was watching the upgrade, which failed or was cancelled.
-	if w.failure != nil {
-		return &ExitError{Code: CodeFailed, Err: w.failure}
-	}
-	return wasCancelled("the watched run was cancelled and rolled back")
-}
-
-// rollbackNotBegun returns the error for a watched run that the announced rollback has not followed.
-func (w *watch) rollbackNotBegun(status api.Status) error {
-	if w.failure != nil {
-		return &ExitError{Code: CodeFailed, Err: w.failure}
-	}
-	w.s.printText(func(v term.View) []string { return stamped(v, &status, goneText(v, w.last, status, w.cancel)) })
-	return wasCancelled("the watched run was cancelled, and the rollback has not begun")
 }

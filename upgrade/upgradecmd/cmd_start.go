@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -138,4 +139,110 @@ func nextOfRun(v term.View, now *api.Status) string {
 		return "Continue:  " + v.Hint("resume")
 	}
 	return "Watch it:  " + v.Hint("status", "--watch")
+}
+
+// startAndWatch starts the upgrade to the staged release, and watches it until it ends.
+func (s *session) startAndWatch(ctx context.Context, c client) error {
+	before, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if before.Run != nil && before.Status == string(tracking.Staged) {
+		return s.startStaged(ctx, c, before)
+	}
+
+	// Starting a failed run retries it. A finished one stays as it is, so there is nothing to watch.
+	if situation.Ended(&before) {
+		if err := s.requestStart(ctx, c, &before); err != nil {
+			return err
+		}
+		if before.Status == string(tracking.Finished) {
+			s.reportExistingRun(&before)
+			s.setFinalStatus(before)
+			return alarmError(&before)
+		}
+	}
+
+	// Nothing is staged, or another operation is in progress. Let the server decide whether to start.
+	if err := s.requestStart(ctx, c, &before); err != nil {
+		return err
+	}
+	if before.Status == string(tracking.Working) {
+		s.warnBegun(&before)
+	}
+	w := &watch{s: s, c: c, last: before, acted: s.reportStarted}
+	return w.toEnd(ctx)
+}
+
+// startStaged starts the run that is staged in before, and watches it until it ends.
+func (s *session) startStaged(ctx context.Context, c client, before api.Status) error {
+	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
+
+	// Start only once the watch is connected, so that it misses no event.
+	w.act = func(ctx context.Context, now api.Status) error {
+		var err error
+		if now.Status == string(tracking.Staged) {
+			err = s.requestStart(ctx, c, &now)
+		} else { // another caller was first, or the response to an earlier attempt was lost
+			err = s.checkRunning(&now)
+		}
+		if err != nil {
+			return err
+		}
+
+		s.onInterrupt("The upgrade continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
+		w.acted = s.reportStarted
+		return nil
+	}
+	return w.toEnd(ctx)
+}
+
+// requestStart asks the server to start the upgrade to the staged release. If the server refuses and the release
+// stays staged, the error is a *notStarted, so that the output mentions that.
+func (s *session) requestStart(ctx context.Context, c client, before *api.Status) error {
+	if err := s.checkRunning(before); err != nil {
+		return err
+	}
+	wasStaged := before.Status == string(tracking.Staged)
+	if wasStaged {
+		s.warnNoPause(before)
+	}
+
+	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.reporter.Doing("starting")
+	_, err := c.Run(ctx, s.runOptions.ForStart())
+	if refusal := asRefusal(err); refusal != nil && wasStaged && staysStaged(refusal.Kind) {
+		return &notStarted{refusal}
+	}
+	return err
+}
+
+// A notStarted is a refusal to start the staged release. Its message has to mention that the archive stays staged,
+// since the same command may have uploaded it.
+type notStarted struct{ *api.Refusal }
+
+func (e *notStarted) Unwrap() error { return e.Refusal }
+
+// next returns the advice after a refused start: to start again after a fix or, if the new binary itself cannot start,
+// to use another release.
+func (e *notStarted) next(hint func(...string) string) string {
+	if hasFailed(e.Checks, "new-program-starts") {
+		return "with a fixed release:  " + hint("FILE")
+	}
+	return "after the fix:  " + hint("start")
+}
+
+// staysStaged reports whether the archive is certainly still staged after a start was refused with the kind k. For
+// other kinds, another caller has changed the state, or it is unknown.
+func staysStaged(k api.Kind) bool {
+	switch k {
+	case api.NotFound, api.Conflict, api.Unavailable:
+		return false
+	}
+	return true
+}
+
+// reportStarted prints that the run in the status now has started.
+func (s *session) reportStarted(now api.Status) {
+	s.reportRun(cmp.Or(now.Run, &api.StatusRun{}), nil, &now)
 }

@@ -1,16 +1,12 @@
 package upgradecmd
 
 import (
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -85,65 +81,4 @@ func (s *session) checkRepeated() (err error) {
 		}
 	})
 	return err
-}
-
-// loosens reports whether changing a flag of the automatic update policy may permit something that the old value
-// forbids, which deserves a warning.
-func (s *session) loosens(flag, from, to string) bool {
-	restriction := s.restrictionKind(flag)
-	if restriction == 0 || from == "" || from == to {
-		return false
-	}
-
-	// A percentage cannot be compared with a count.
-	sameUnit := strings.HasSuffix(from, "%") == strings.HasSuffix(to, "%")
-	if !sameUnit {
-		return true
-	}
-
-	// Text without a magnitude is NaN, and so fails each comparison.
-	before := magnitude(from)
-	after := magnitude(to)
-	tightens := false // an Exact flag may permit more after any change
-	switch restriction {
-	case rollout.Ceiling:
-		tightens = after <= before
-	case rollout.Floor:
-		tightens = after >= before || before == 0
-	}
-	return !tightens
-}
-
-// restrictionKind returns how flag restricts automatic updates, or 0 if it does not.
-func (s *session) restrictionKind(flag string) rollout.Restriction {
-	for _, option := range s.runFlags(s.cmd, new(rollout.Options)) {
-		if option.Flag == flag {
-			return option.Restricts
-		}
-	}
-
-	switch flag {
-	case "window":
-		return rollout.Exact
-	case "only":
-		return rollout.Ceiling
-	case "min-age", "wariness":
-		return rollout.Floor
-	}
-	return 0
-}
-
-// magnitude converts a flag's value to a number, so that two values of the flag can be compared for strictness. It
-// accepts numbers, percentages, durations, booleans and patch, minor or major, and returns NaN for other text.
-func magnitude(text string) float64 {
-	if n, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64); err == nil {
-		return n
-	}
-	if d, ok := humanize.ParseSpan(text); ok {
-		return d.Seconds()
-	}
-	if i := slices.Index([]string{"false", "true", "patch", "minor", "major"}, text); i >= 0 {
-		return float64(i)
-	}
-	return math.NaN()
 }
