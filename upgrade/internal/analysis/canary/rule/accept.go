@@ -60,8 +60,13 @@ func (f Finding) withKeys(others []string) Finding {
 	if f.Verdict < Degraded {
 		return f
 	}
-	others = slices.DeleteFunc(others, func(key string) bool { return key == f.Keys })
-	keys := append([]string{f.Keys}, others...)
-	f.Keys = strings.Join(keys[:min(len(keys), maxKeys)], " ")
+
+	// The finding's own key stays first, and is not repeated.
+	further := slices.DeleteFunc(others, func(key string) bool { return key == f.Keys })
+	keys := append([]string{f.Keys}, further...)
+	if len(keys) > maxKeys {
+		keys = keys[:maxKeys]
+	}
+	f.Keys = strings.Join(keys, " ")
 	return f
 }

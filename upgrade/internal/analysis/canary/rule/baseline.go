@@ -55,19 +55,22 @@ func Decode(data []byte) (_ Baseline, found bool) {
 		Prefixes    map[string]Profile `json:"routes"`
 		PrefixTotal Profile            `json:"total"`
 	}
-	if json.Unmarshal(data, &stored) != nil {
+	if err := json.Unmarshal(data, &stored); err != nil {
 		return Baseline{}, false
 	}
+	if stored.Prefixes == nil {
+		return stored.Baseline, true
+	}
+
+	// Convert the older format, and estimate the fields that it lacks.
 	b := stored.Baseline
-	if stored.Prefixes != nil {
-		b.Routes = stored.Prefixes
-		b.Total = stored.PrefixTotal
-		b.prefixes = true
-		b.Silence = float32(b.Port.Slowest.Seconds())
-		for name, p := range b.Routes {
-			p.Recent = p.Good
-			b.Routes[name] = p
-		}
+	b.prefixes = true
+	b.Routes = stored.Prefixes
+	b.Total = stored.PrefixTotal
+	b.Silence = float32(b.Port.Slowest.Seconds())
+	for name, p := range b.Routes {
+		p.Recent = p.Good
+		b.Routes[name] = p
 	}
 	return b, true
 }
@@ -77,21 +80,25 @@ func Decode(data []byte) (_ Baseline, found bool) {
 // its name is not judged, but its requests are not mistaken for those of another.
 func (b Baseline) Encode(limit int) []byte {
 	b.Routes = maps.Clone(b.Routes)
+
 	use := func(name string) float32 { return b.Routes[name].Recent + b.Routes[name].Open }
-	names := b.Watched().Names
-	stable.Sort(names, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
+	leastUsedFirst := b.Watched().Names
+	stable.Sort(leastUsedFirst, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
+
+	omitHabits := func(name string) { b.Routes[name] = b.Routes[name].withoutHabits() }
+	omitProfile := func(name string) { b.Routes[name] = Profile{} }
+	omitName := func(name string) { delete(b.Routes, name) }
+
+	// Shorten an eighth of the routes at a time, until the result fits.
+	batchSize := 1 + len(leastUsedFirst)/8
 	data, _ := json.Marshal(b) // nil on error
-	for _, shorten := range []func(name string){
-		func(name string) { b.Routes[name] = b.Routes[name].withoutHabits() },
-		func(name string) { b.Routes[name] = Profile{} },
-		func(name string) { delete(b.Routes, name) },
-	} {
-		for batch := range slices.Chunk(names, 1+len(names)/8) {
+	for _, omit := range []func(name string){omitHabits, omitProfile, omitName} {
+		for batch := range slices.Chunk(leastUsedFirst, batchSize) {
 			if len(data) <= limit {
 				return data
 			}
 			for _, name := range batch {
-				shorten(name)
+				omit(name)
 			}
 			data, _ = json.Marshal(b)
 		}
@@ -110,12 +117,20 @@ func (b Baseline) WithoutHabits() Baseline {
 
 // Watched returns the routes by which traffic must be counted for a comparison with b.
 func (b Baseline) Watched() traffic.Routes {
-	watched := traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
-	watched.IgnoreDelivery = b.Revision < asDelivered
+	watched := traffic.Routes{
+		Names:          slices.Sorted(maps.Keys(b.Routes)),
+		Prefixes:       b.prefixes,
+		IgnoreDelivery: b.Revision < asDelivered,
+	}
+
 	for _, name := range watched.Names {
-		p := b.Routes[name]
-		waited := p.Open > p.Recent/10 || p.Slowest > time.Second/10 // for over 100 ms, after or before the header
-		if waited && p.fromOlderLibrary() {
+		profile := b.Routes[name]
+
+		// Requests have waited for over 100 ms, after or before the header.
+		waitedAfterHeader := profile.Open > profile.Recent/10
+		waitedBeforeHeader := profile.Slowest > time.Second/10
+		waited := waitedAfterHeader || waitedBeforeHeader
+		if waited && profile.fromOlderLibrary() {
 			watched.MayExpire = append(watched.MayExpire, name)
 		}
 	}
@@ -125,7 +140,11 @@ func (b Baseline) Watched() traffic.Routes {
 // WithoutStart returns b without the warm-up times and connection checks, which apply only to a newly started process.
 // It is used to judge a newly elected leader, which is already running.
 func (b Baseline) WithoutStart() Baseline {
-	b.Dropped, b.Port, b.WarmUp, b.Routes = Profile{}, Profile{Seconds: b.Port.Seconds}, 0, maps.Clone(b.Routes) // pace needs Seconds
+	b.Dropped = Profile{}
+	b.Port = Profile{Seconds: b.Port.Seconds} // pace needs Seconds
+	b.WarmUp = 0
+
+	b.Routes = maps.Clone(b.Routes)
 	for name, p := range b.Routes {
 		p.WarmUp = 0
 		b.Routes[name] = p
@@ -138,21 +157,32 @@ func (b Baseline) HasTraffic() bool {
 	return b.Total.established() && b.Total.Idle < limits.MaxIdleSeconds
 }
 
-// Patience returns how long a trial waits for requests. They are likely to come only if the binary had some in its last
-// minute, and the more it had, the likelier: each success or open stream of about ten minutes adds two seconds.
+// Patience returns how long a trial waits for requests.
 func (b Baseline) Patience() time.Duration {
-	if !b.HasTraffic() || time.Duration(b.Total.Idle)*time.Second >= limits.MaxTrafficWait {
+	// Requests are likely to come only if the binary had some in its last minute.
+	idle := time.Duration(b.Total.Idle) * time.Second
+	if !b.HasTraffic() || idle >= limits.MaxTrafficWait {
 		return 0
 	}
-	return min(limits.WaitPerSuccess*time.Duration(min(b.Total.Recent+b.Total.Open, 1e3)+0.5), limits.MaxTrafficWait)
+
+	// The more it had, the likelier: each success or open stream of about ten minutes adds two seconds.
+	successes := min(b.Total.Recent+b.Total.Open, 1e3)
+	rounded := time.Duration(successes + 0.5)
+	return min(limits.WaitPerSuccess*rounded, limits.MaxTrafficWait)
 }
 
 // pace estimates the share of all seconds in which the binary served the usable route p, up to its last request on any
 // route.
 func (b Baseline) pace(p Profile) float64 {
-	served := p.Recent*min(1, (p.Seconds-p.FailedSeconds)/p.Good) + p.Open
-	faded := math.Pow(decay, float64(min(b.Total.Idle, limits.MaxIdleSeconds)))
-	return min(1, float64(served/max(b.Port.Seconds, b.Total.Seconds, 1))/faded)
+	// Recent counts successes, of which one second may have many.
+	secondsPerSuccess := min(1, (p.Seconds-p.FailedSeconds)/p.Good)
+	servedSeconds := p.Recent*secondsPerSuccess + p.Open
+	allSeconds := max(b.Port.Seconds, b.Total.Seconds, 1)
+
+	// Undo the decay of the idle time since the last request.
+	idleSeconds := min(b.Total.Idle, limits.MaxIdleSeconds)
+	faded := math.Pow(decay, float64(idleSeconds))
+	return min(1, float64(servedSeconds/allSeconds)/faded)
 }
 
 // HadErrors reports whether some route failed requests, and had no success since.
@@ -171,7 +201,10 @@ func (b Baseline) longestSilence() int { return max(int(b.Silence), b.Total.Idle
 // dropped reports whether a connection in s failed before its first request, in a protocol (TLS or plain) that the
 // baseline's clients used. Other failures are not from real clients. If b has had no clients, any protocol counts.
 func (b Baseline) dropped(s traffic.Sample) bool {
-	return s.Dropped&b.Served != 0 || s.Dropped != 0 && b.Served == 0
+	if b.Served == 0 {
+		return s.Dropped != 0
+	}
+	return s.Dropped&b.Served != 0
 }
 
 // Fails reports whether some route was failing when the baseline was taken: its last limits.MinFailedSeconds seconds with
@@ -188,9 +221,10 @@ func (b Baseline) Fails() bool {
 // FailsSince reports whether a route that worked in the earlier baseline has begun to fail.
 func (b Baseline) FailsSince(earlier Baseline) bool {
 	for name, was := range earlier.Routes {
-		if was.usable() && was.Streak < limits.AlreadyFailing && b.Routes[name].Streak >= limits.AlreadyFailing {
+		worked := was.usable() && !was.alreadyFailing()
+		if worked && b.Routes[name].alreadyFailing() {
 			return true
 		}
 	}
-	return earlier.Total.Streak < limits.AlreadyFailing && b.Total.Streak >= limits.AlreadyFailing
+	return !earlier.Total.alreadyFailing() && b.Total.alreadyFailing()
 }

@@ -14,41 +14,58 @@ import (
 // This file judges changes on single routes, however small their share: rejections, lost habits and latency. A release
 // may intend them, so they never cause a rollback.
 
-// judgeChanges returns the worst finding about changed routes. It describes the busiest one. It also lists the others,
-// even those that are only suspect, because an operator who overrules the alarm accepts them too.
-func (j *Judge) judgeChanges() (f Finding) {
-	var worst *route
+// judgeChanges returns the worst finding about changed routes. It describes the busiest one, and lists the others.
+func (j *Judge) judgeChanges() Finding {
+	var worst Finding
+	var worstRoute *route
 	var suspects []*route
 	var keys []string
 	for _, r := range j.routes {
-		found := j.labelRoute(j.judgeRejections(r), finding.Rejections, r)
-		found = found.Worse(j.labelRoute(j.judgeContent(r), finding.Content, r))
-		found = found.Worse(j.labelRoute(r.latency.finding(j.now), finding.Latency, r))
-		if found.Verdict == Fine || r.name == traffic.Other { // any client decides what is requested there
+		found := j.judgeChange(r)
+		if found.Verdict == Fine {
 			continue
+		}
+		if r.name == traffic.Other {
+			continue // any client decides what is requested there
 		}
 		suspects = append(suspects, r)
 		keys = append(keys, found.Keys)
-		busier := worst != nil && !f.worseThan(found) && r.share > worst.share
-		if found.worseThan(f) || busier {
-			f = found
-			worst = r
+
+		busier := worstRoute != nil && r.share > worstRoute.share
+		asBadAndBusier := busier && !worst.worseThan(found)
+		if found.worseThan(worst) || asBadAndBusier {
+			worst = found
+			worstRoute = r
 		}
 	}
-	if f.Verdict < Degraded || j.mayStillFail() { // an alarm would end the trial before its rollback is due
-		return f.atMost(Doubt)
+
+	if worst.Verdict < Degraded {
+		return worst.atMost(Doubt)
 	}
-	f.Text += " on one route"
-	f = f.withKeys(keys)
-	return f.withRoute(worst).withOthers(slices.DeleteFunc(suspects, func(r *route) bool { return r == worst }))
+	if j.mayStillFail() {
+		return worst.atMost(Doubt) // an alarm would end the trial before its rollback is due
+	}
+
+	// List even the routes that are only suspect, because an operator who overrules the alarm accepts them too.
+	others := slices.DeleteFunc(suspects, func(r *route) bool { return r == worstRoute })
+	worst.Text += " on one route"
+	return worst.withKeys(keys).withRoute(worstRoute).withOthers(others)
+}
+
+// judgeChange returns the worst finding about the rejections, the content and the latency of r.
+func (j *Judge) judgeChange(r *route) Finding {
+	rejections := j.labelRoute(j.judgeRejections(r), finding.Rejections, r)
+	content := j.labelRoute(j.judgeContent(r), finding.Content, r)
+	latency := j.labelRoute(r.latency.finding(j.now), finding.Latency, r)
+	return rejections.Worse(content).Worse(latency)
 }
 
 // mayStillFail reports whether some route has only failed since the restart, and is still being tried.
 func (j *Judge) mayStillFail() bool {
 	for _, r := range j.routes {
-		s := &r.successes
-		failing := s.failedSeconds > 0 && !s.refused() && j.now-s.last < limits.RareExpiry
-		if failing && j.judgeRoute(r, "").Verdict == Doubt {
+		streak := &r.successes
+		stillTried := j.now-streak.last < limits.RareExpiry
+		if streak.failing() && stillTried && j.judgeRoute(r, "").Verdict == Doubt {
 			return true
 		}
 	}
@@ -58,25 +75,34 @@ func (j *Judge) mayStillFail() bool {
 // judgeRejections reports Degraded if r only rejects, for so long that the previous binary would have served it several
 // times. A client that adds rejections cannot shorten that time.
 func (j *Judge) judgeRejections(r *route) Finding {
-	s := &r.successes
-	if s.failedSeconds == 0 || !s.refused() || r.old.Streak >= limits.AlreadyFailing {
+	streak := &r.successes
+	if !streak.rejecting() || r.old.alreadyFailing() {
 		return Finding{}
 	}
+
+	// missed is the number of seconds in which the previous binary would have served the route meanwhile.
+	missed := r.pace * float64(streak.last-max(streak.lastGood, j.firstRequest))
 	needed := float64(limits.MinFailedSeconds)
-	if s.lastGood > 0 { // the route has worked, so the gap must be too long for chance
+	hasWorked := streak.lastGood > 0
+	if hasWorked { // the gap must then be too long for chance
 		needed = -math.Log(limits.MaxChance)
 	}
-	f := j.judgeRoute(r, "")
-	missed := r.pace * float64(s.last-max(s.lastGood, j.firstRequest))
-	ordinary := s.failedSeconds == 1 && (s.lastGood > 0 || r.old.FailedSeconds > 0 && r.share < limits.BusyShare)
-	stale, tooRare := j.now-s.last >= limits.DoubtSeconds, r.pace*limits.MaxTrial.Seconds() < needed
-	switch {
-	case f.Verdict >= Degraded && missed >= needed:
+
+	found := j.judgeRoute(r, "")
+	if found.Verdict >= Degraded && missed >= needed {
 		return Finding{Verdict: Degraded, Text: "rejects all requests"}
-	case ordinary, stale, tooRare: // not worth a longer trial
+	}
+
+	// A doubt prolongs the trial. That is not worthwhile for an ordinary rejection, for an old one, or on a route that
+	// is too rare for a verdict in the longest trial.
+	minorAndUnreliable := r.share < limits.BusyShare && r.old.FailedSeconds > 0
+	ordinary := streak.failedSeconds == 1 && (hasWorked || minorAndUnreliable)
+	stale := j.now-streak.last >= limits.DoubtSeconds
+	tooRare := r.pace*limits.MaxTrial.Seconds() < needed
+	if ordinary || stale || tooRare {
 		return Finding{}
 	}
-	return f.atMost(Doubt)
+	return found.atMost(Doubt)
 }
 
 // A latencyCheck scores the latency of one route. It uses the windows of all routes, because shorter ones would take a
@@ -92,22 +118,32 @@ func (l *latencyCheck) scoreWindow(now int, old Profile) {
 	if l.window.Good == 0 || !old.established() {
 		return
 	}
-	is := traffic.Exp(l.window.LogLatency / float64(l.window.Good))
-	was, high := old.latency()
+
+	mean := traffic.Exp(l.window.LogLatency / float64(l.window.Good))
 	l.window = traffic.Counts{}
 	l.scored = now
-	slow := is > max(limits.LatencyFactor*was, was+limits.MinSlowdown, high)
+
+	// A slowdown must be large both as a factor and in absolute terms, and beyond the route's usual spread.
+	oldMean, oldHigh := old.latency()
+	slow := mean > max(limits.LatencyFactor*oldMean, oldMean+limits.MinSlowdown, oldHigh)
 	l.score.add(slow)
 	if slow {
-		l.score.cause.Text = fmt.Sprintf("takes %v instead of %v", is.Round(time.Millisecond), was.Round(time.Millisecond))
+		l.score.cause.Text = fmt.Sprintf("takes %v instead of %v",
+			mean.Round(time.Millisecond), oldMean.Round(time.Millisecond))
 	}
 }
 
-// finding returns the finding of the score. One slow window is no reason for doubt, because it may be one request.
+// finding returns the finding of the score, without doubts that are too weak or too old.
 func (l *latencyCheck) finding(now int) Finding {
-	f := l.score.finding()
-	if f.Verdict == Doubt && (l.score.points < 2 || now-l.scored >= limits.DoubtSeconds) {
+	found := l.score.finding()
+	if found.Verdict != Doubt {
+		return found
+	}
+
+	oneWindow := l.score.points < 2 // it may be one request
+	stale := now-l.scored >= limits.DoubtSeconds
+	if oneWindow || stale {
 		return Finding{}
 	}
-	return f
+	return found
 }

@@ -29,31 +29,40 @@ type entryJudge struct {
 // AddEntries adds one second of results from applying replicated log entries. The finding shows whether the new binary
 // rejects all entries, or more of them than the previous binary did.
 func (j *Judge) AddEntries(c traffic.Counts) Finding {
-	e := &j.entries
-	old := j.base.Entries
 	// There is nothing to compare with unless the previous binary mostly succeeded.
+	old := j.base.Entries
 	if !old.usable() || j.OnlyOutages {
 		return Finding{}
 	}
-	e.now++
-	e.streak.add(e.now, c, limits.StreakExpiry)
+
+	entries := &j.entries
+	entries.now++
+	entries.streak.add(entries.now, c, limits.StreakExpiry)
+	entries.scoreErrors(c, float64(old.Failed/old.Ended))
+
+	rejectsAll := entries.streak.judge(entries.now, limits.OnsetSeconds, old, "has rejected every log entry")
+	if rejectsAll.Verdict == Doubt {
+		return rejectsAll // the score is quicker, and would end the trial before a rollback is due
+	}
+	rejectsMore := entries.errors.finding()
+	return rejectsAll.Worse(rejectsMore)
+}
+
+// scoreErrors compares the share of rejected entries in the second c with oldRate, the previous binary's.
+func (e *entryJudge) scoreErrors(c traffic.Counts, oldRate float64) {
 	if e.errors.points == 0 {
 		e.suspect = traffic.Counts{}
 	}
 	e.suspect.Add(c)
-	oldRate := float64(old.Failed / old.Ended)
-	worse := c.Ended() > 0 && float64(c.Failed) > (limits.ErrorFactor*oldRate+limits.ErrorMargin)*float64(c.Ended())
-	if c.Ended() > 0 {
-		e.errors.add(worse)
+	if c.Ended() == 0 {
+		return
 	}
-	if worse {
-		e.errors.cause.Text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
-			100*float64(e.suspect.Failed)/float64(e.suspect.Ended()), 100*oldRate)
+
+	limit := (limits.ErrorFactor*oldRate + limits.ErrorMargin) * float64(c.Ended())
+	tooMany := float64(c.Failed) > limit
+	e.errors.add(tooMany)
+	if tooMany {
+		percent := 100 * float64(e.suspect.Failed) / float64(e.suspect.Ended())
+		e.errors.cause.Text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%", percent, 100*oldRate)
 	}
-	total := e.streak.judge(e.now, limits.OnsetSeconds, old, "has rejected every log entry")
-	partial := e.errors.finding()
-	if total.Verdict == Doubt { // the score is quicker, and would end the trial before a rollback is due
-		return total
-	}
-	return total.Worse(partial)
 }

@@ -43,10 +43,11 @@ func (f Finding) Worse(other Finding) Finding {
 	return f
 }
 
+// worseThan reports whether f takes precedence over other.
 func (f Finding) worseThan(other Finding) bool {
 	bothAlarm := f.Verdict >= Degraded && other.Verdict >= Degraded
 	if bothAlarm && f.Accepted != other.Accepted {
-		return other.Accepted
+		return other.Accepted // the one that is not accepted wins, whatever its verdict
 	}
 	return f.Verdict > other.Verdict
 }
@@ -65,11 +66,13 @@ func (f Finding) atMost(v Verdict) Finding {
 // the text. One derived from request paths may contain secrets, and goes only into f.Route. f is unchanged if it has no
 // text, or r is nil.
 func (f Finding) withRoute(r *route) Finding {
-	switch {
-	case r == nil || f.Text == "":
-	case r.old.Pattern:
+	if r == nil || f.Text == "" {
+		return f
+	}
+
+	if r.old.Pattern {
 		f.Text += " (worst route: " + r.name + ")"
-	default:
+	} else {
 		f.Route = r.name
 	}
 	return f
@@ -77,15 +80,18 @@ func (f Finding) withRoute(r *route) Finding {
 
 // withOthers returns f with the number of further suspect routes in its text, and a few that are patterns of the router.
 func (f Finding) withOthers(suspects []*route) Finding {
+	if len(suspects) == 0 {
+		return f
+	}
+	f.Text += fmt.Sprintf(", and may have changed on %d more", len(suspects))
+
+	// Any name but a pattern may contain secrets.
 	const maxNamed = 3
 	var names []string
 	for _, r := range suspects {
 		if r.old.Pattern && len(names) < maxNamed {
 			names = append(names, r.name)
 		}
-	}
-	if len(suspects) > 0 {
-		f.Text += fmt.Sprintf(", and may have changed on %d more", len(suspects))
 	}
 	if len(names) > 0 {
 		f.Text += ", including " + strings.Join(names, ", ")

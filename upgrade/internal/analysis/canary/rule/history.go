@@ -36,46 +36,62 @@ func (h *History) Baseline() Baseline {
 // returns the sum over the routes that mostly succeed, and the routes that it has merged or removed, in the form that
 // traffic.Meter.Merge takes.
 func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merged map[string]string) {
-	b := &h.b
-	b.Revision = asDelivered
-	if b.Routes == nil {
-		b.Routes = map[string]Profile{}
-	}
+	h.b.Revision = asDelivered
 	if ready {
 		h.age++
 		h.addConnections(s)
 	}
-	grown := false
-	for name, c := range s.Routes {
-		if _, known := b.Routes[name]; !known && (ready || c.Works()) {
-			b.Routes[name] = Profile{}
+	grown := h.addNewRoutes(s, ready)
+
+	var openStreams int64
+	succeeded := false
+	for name, profile := range h.b.Routes {
+		counts := s.Routes[name]
+		if !ready && !counts.Works() {
+			continue
+		}
+
+		wasUsable := profile.usable()
+		h.recordWarmUp(&profile, counts)
+		profile.add(counts)
+		h.b.Routes[name] = profile
+
+		if wasUsable || profile.usable() {
+			total.Add(contributionToTotal(counts))
+			openStreams += counts.Open
+		}
+		if counts.Good > 0 {
+			succeeded = true
+		}
+	}
+
+	if ready {
+		h.warmed = h.warmed || succeeded
+		h.addTotal(total, openStreams)
+	}
+	if grown || s.Full {
+		merged = h.b.makeSpace(s.Full)
+	}
+	return total, merged
+}
+
+// addNewRoutes creates an empty profile for each route in s that has none, and reports whether there was one. Until
+// the binary is ready, it skips routes without a success.
+func (h *History) addNewRoutes(s traffic.Sample, ready bool) (grown bool) {
+	if h.b.Routes == nil {
+		h.b.Routes = map[string]Profile{}
+	}
+
+	for name, counts := range s.Routes {
+		if _, known := h.b.Routes[name]; known {
+			continue
+		}
+		if ready || counts.Works() {
+			h.b.Routes[name] = Profile{}
 			grown = true
 		}
 	}
-	var open int64
-	succeeded := false
-	for name, p := range b.Routes {
-		c := s.Routes[name]
-		usable := p.usable()
-		if !ready && !c.Works() {
-			continue
-		}
-		h.recordWarmUp(&p, c)
-		p.add(c)
-		if usable || p.usable() {
-			total.Add(contributionToTotal(c))
-			open += c.Open
-		}
-		b.Routes[name], succeeded = p, succeeded || c.Good > 0
-	}
-	if ready {
-		h.warmed = h.warmed || succeeded
-		h.addTotal(total, open)
-	}
-	if grown || s.Full {
-		merged = b.makeSpace(s.Full)
-	}
-	return total, merged
+	return grown
 }
 
 // contributionToTotal returns the part of a route's counts that goes into the sum of all routes. Open streams are left
@@ -93,13 +109,17 @@ func contributionToTotal(c traffic.Counts) traffic.Counts {
 // Open streams count as traffic in a second without requests.
 func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	b := &h.b
-	if total.Begun == 0 && b.Total.Streak < limits.AlreadyFailing {
+	if total.Begun == 0 && !b.Total.alreadyFailing() {
 		total.Open = openStreams // their clients return after a restart
 	}
-	idle := b.Total.Idle
+
+	gap := b.Total.Idle
 	b.Total.add(total)
-	if b.Total.Idle == 0 && b.Total.Seconds > 1 {
-		b.Silence = max(b.Silence*decay, float32(idle))
+
+	// The time before the very first request is no gap.
+	gapHasEnded := b.Total.Idle == 0 && b.Total.Seconds > 1
+	if gapHasEnded {
+		b.Silence = max(b.Silence*decay, float32(gap))
 	}
 }
 
@@ -109,9 +129,12 @@ func (h *History) recordWarmUp(p *Profile, c traffic.Counts) {
 	if h.age > limits.MaxWarmUpSeconds {
 		return
 	}
-	if !h.warmed && c.Failed > 0 && c.Good == 0 {
+
+	onlyFailed := c.Failed > 0 && c.Good == 0
+	if onlyFailed && !h.warmed {
 		h.b.WarmUp = h.age
 	}
+
 	// Missed means that the route has just had its first success, after earlier failures.
 	if c.Missed {
 		p.WarmUp = max(0, h.age-1)
@@ -123,28 +146,40 @@ func (h *History) recordWarmUp(p *Profile, c traffic.Counts) {
 func (h *History) addConnections(s traffic.Sample) {
 	b := &h.b
 	b.Served |= s.Served
-	b.Dropped.add(pseudoCounts(b.dropped(s), s.Reached))
+
+	// Any request is a success on both pseudo-routes. Without one, every second is a failure of the port.
+	dropped := failureIf(b.dropped(s))
+	port := pseudoFailure
+	if s.Reached {
+		dropped = pseudoSuccess
+		port = pseudoSuccess
+	}
+	b.Dropped.add(dropped)
+
+	// The profile of the port begins with the first request.
 	if s.Reached || b.Port.Good > 0 {
-		c := pseudoCounts(true, s.Reached)
-		c.Slowest = time.Duration(b.Port.Streak) * time.Second
-		b.Port.add(c)
+		port.Slowest = time.Duration(b.Port.Streak) * time.Second
+		b.Port.add(port)
 	}
 }
 
-// pseudoCounts expresses a yes-or-no observation as one second of a route: one successful request, one unsuccessful
-// request, or none. The statistics for failing routes can then also judge other signals, such as dropped connections.
-func pseudoCounts(tried, succeeded bool) (c traffic.Counts) {
-	if succeeded {
-		c.Begun = 1
-		c.Good = 1
-	} else if tried {
-		c.Begun = 1
+// These counts express a yes-or-no observation as one second of a route, with one request. The statistics for failing
+// routes can then also judge other signals, such as dropped connections.
+var (
+	pseudoSuccess = traffic.Counts{Begun: 1, Good: 1}
+	pseudoFailure = traffic.Counts{Begun: 1}
+)
+
+// failureIf returns one second of a pseudo-route: an unsuccessful request if failed is set, and otherwise none.
+func failureIf(failed bool) traffic.Counts {
+	if failed {
+		return pseudoFailure
 	}
-	return c
+	return traffic.Counts{}
 }
 
 // AddResources adds a sample of the process's resource use to the baseline's peak values.
 func (h *History) AddResources(r Resources) {
 	h.b.Peak = h.b.Peak.peak(r)
-	h.b.Samples = h.b.Samples + 1
+	h.b.Samples++
 }

@@ -25,34 +25,48 @@ func levelOf(w window) int {
 
 // gradeErrors updates the level after w, the latest window, was scored.
 func (j *Judge) gradeErrors(w window) {
-	l := &j.level
-	similar := w.Failed >= limits.MinFailures && 2*levelOf(w) >= l.suspected
-	if l.suspected > 0 && j.errors.points > 0 && similar {
+	level := &j.level
+
+	// If the previous binary is known to have had an error rate, a similar one in the first window confirms it.
+	similar := w.Failed >= limits.MinFailures && 2*levelOf(w) >= level.suspected
+	if level.suspected > 0 && j.errors.points > 0 && similar {
 		j.errors.points = limits.AlarmScore
 	}
-	l.suspected = 0
+	level.suspected = 0
 
-	switch {
-	case j.errors.points == 0:
-		*l = errorLevel{}
-	case l.percent == 0 && j.errors.points >= limits.AlarmScore:
-		l.percent = levelOf(j.suspect)
-	case l.percent == 0, levelOf(w) < limits.NewErrorFactor*l.percent:
-		l.higher = 0
-	case l.higher+1 < limits.AlarmScore:
-		l.higher++
-	default:
-		*l = errorLevel{percent: levelOf(w)}
+	if j.errors.points == 0 {
+		*level = errorLevel{}
+		return
+	}
+
+	// The first level is set when the score raises the alarm.
+	if level.percent == 0 {
+		if j.errors.points >= limits.AlarmScore {
+			level.percent = levelOf(j.suspect)
+		}
+		return
+	}
+
+	// It rises only after enough consecutive windows with a much higher rate.
+	if levelOf(w) < limits.NewErrorFactor*level.percent {
+		level.higher = 0
+		return
+	}
+	level.higher++
+	if level.higher >= limits.AlarmScore {
+		*level = errorLevel{percent: levelOf(w)}
 		j.suspect = w // the text must show the new rate
 	}
 }
 
-// judgeErrors returns the finding about the error rate. Its keys include the neighbouring levels, which other members
-// and later processes may measure for the same fault.
+// judgeErrors returns the finding about the error rate.
 func (j *Judge) judgeErrors() Finding {
+	found := j.Label(j.errors.finding(), finding.ErrorsAt(j.level.percent))
+
+	// Include the neighbouring levels, which other members and later processes may measure for the same fault.
 	var similar []string
 	for level := 1; level < limits.NewErrorFactor*j.level.percent; level *= 2 {
 		similar = append(similar, finding.ErrorsAt(level))
 	}
-	return j.Label(j.errors.finding(), finding.ErrorsAt(j.level.percent)).withKeys(similar)
+	return found.withKeys(similar)
 }

@@ -22,25 +22,27 @@ func (h *habitCheck) lostOnlyOneList() bool {
 	}
 
 	var lostValues []traffic.Trait
-	for t := range h.shown {
-		if !h.lacks(t) {
+	for habit := range h.shown {
+		if !h.lacks(habit) {
 			continue
 		}
-		switch t.Kind() {
+		switch habit.Kind() {
 		case traffic.HasBody, traffic.HasType:
-			return false
+			return false // no empty list explains that
 		case traffic.HasValue:
-			lostValues = append(lostValues, t)
+			lostValues = append(lostValues, habit)
 		}
 	}
 
 	switch len(lostValues) {
-	case 0:
+	case 0: // only keys are lost, so the list would have to be the whole body
 		return h.often(h.emptyLists[traffic.WholeBody])
 	case 1:
-		return h.often(h.emptyLists[lostValues[0].As(traffic.HasKey)])
+		key := lostValues[0].As(traffic.HasKey)
+		return h.often(h.emptyLists[key])
+	default:
+		return false
 	}
-	return false
 }
 
 // judgeContent returns the finding about the habits of r. An empty list counts only as far as one on another route

@@ -3,8 +3,6 @@ package rule
 import (
 	"maps"
 	"math"
-
-	"github.com/leaderlast/leaderlast/internal/limits"
 )
 
 // An outage that lasts makes its routes unusable for a comparison. They are the very routes that a rollback is meant to
@@ -24,7 +22,7 @@ func (b Baseline) WithLongOutages() Baseline {
 // beforeOutage returns p without the failed seconds of its present streak, if only those make it unusable. The streak
 // itself stays.
 func (p Profile) beforeOutage() Profile {
-	if p.usable() || p.Good == 0 || p.Streak < limits.AlreadyFailing {
+	if p.usable() || p.Good == 0 || !p.alreadyFailing() {
 		return p
 	}
 
@@ -33,7 +31,8 @@ func (p Profile) beforeOutage() Profile {
 	const roundingError = 0.1
 	before := p.Seconds - streak
 	failedBefore := p.FailedSeconds - streak
-	if failedBefore >= before/2+roundingError {
+	unusableBefore := failedBefore >= before/2+roundingError
+	if unusableBefore {
 		return p
 	}
 

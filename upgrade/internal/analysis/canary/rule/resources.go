@@ -4,10 +4,29 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
 // ResourceInterval is the number of seconds between two samples of Resources.
 const ResourceInterval = 5
+
+// The kinds of resource, which index Judge.resources.
+const (
+	heapUse = iota
+	goroutineUse
+	descriptorUse
+	cpuUse
+
+	resourceKinds
+)
+
+// resourceKeys has the key of the finding for each kind of resource.
+var resourceKeys = [resourceKinds]string{
+	heapUse:       finding.Heap,
+	goroutineUse:  finding.Goroutines,
+	descriptorUse: finding.Descriptors,
+	cpuUse:        finding.CPU,
+}
 
 // Resources is one sample of a process's resource use.
 type Resources struct {
@@ -22,41 +41,49 @@ type Resources struct {
 // sample, so that the baseline reflects recent load.
 func (r Resources) peak(next Resources) Resources {
 	return Resources{
-		Heap: max(r.Heap*limits.PeakDecay, next.Heap), Goroutines: max(r.Goroutines*limits.PeakDecay, next.Goroutines),
-		Descriptors: max(r.Descriptors*limits.PeakDecay, next.Descriptors), CPU: max(r.CPU*limits.PeakDecay, next.CPU),
-		Rate: max(r.Rate*limits.PeakDecay, next.Rate),
+		Heap:        max(r.Heap*limits.PeakDecay, next.Heap),
+		Goroutines:  max(r.Goroutines*limits.PeakDecay, next.Goroutines),
+		Descriptors: max(r.Descriptors*limits.PeakDecay, next.Descriptors),
+		CPU:         max(r.CPU*limits.PeakDecay, next.CPU),
+		Rate:        max(r.Rate*limits.PeakDecay, next.Rate),
 	}
 }
 
 // AddResources compares a sample of the new binary's resource use with the baseline. The next call of Add includes the
-// result.
-//
-// The heap size comes from the last garbage collection, and a quiet process seldom collects. collect therefore asks the
-// caller for a collection before the next sample: when the heap first looks too large, and again before that raises the
-// alarm.
+// result. collect asks the caller for a garbage collection before the next sample.
 func (j *Judge) AddResources(r Resources) (collect bool) {
 	if j.Leads || j.OnlyOutages || j.base.Samples < limits.MinResourceSamples {
 		return false
 	}
-	heapBefore := j.resources[0].points
+
+	// A binary that has had more requests than the previous one may use more in proportion.
 	old := j.base.Peak
 	j.peakRate = max(j.peakRate, r.Rate)
 	factor := limits.ResourceFactor * max(1, j.peakRate/max(old.Rate, 1))
-	for i, g := range [...]struct {
-		now, old, floor float32
-		format          string
-	}{
-		{r.Heap, old.Heap, limits.HeapMargin, "uses %.0f MiB of heap, up from at most %.0f MiB"},
-		{r.Goroutines, old.Goroutines, limits.GoroutineMargin, "runs %.0f goroutines, up from at most %.0f"},
-		{r.Descriptors, old.Descriptors, limits.DescriptorMargin, "holds %.0f file descriptors, up from at most %.0f"},
-		{r.CPU, old.CPU, limits.CPUMargin, "uses %.2f CPU cores, up from at most %.2f"},
-	} {
-		excessive := g.now > factor*g.old+g.floor
-		j.resources[i].add(excessive)
+
+	compare := func(kind int, used, oldPeak, margin float32, format string) {
+		excessive := used > factor*oldPeak+margin
+		j.resources[kind].add(excessive)
 		if excessive {
-			j.resources[i].cause = Finding{Text: fmt.Sprintf(g.format, g.now, g.old)}
+			j.resources[kind].cause = Finding{Text: fmt.Sprintf(format, used, oldPeak)}
 		}
 	}
-	heap := j.resources[0].points
-	return heap > heapBefore && (heap == 1 || heap == limits.AlarmScore-1)
+
+	heapScoreBefore := j.resources[heapUse].points
+	compare(heapUse, r.Heap, old.Heap, limits.HeapMargin,
+		"uses %.0f MiB of heap, up from at most %.0f MiB")
+	compare(goroutineUse, r.Goroutines, old.Goroutines, limits.GoroutineMargin,
+		"runs %.0f goroutines, up from at most %.0f")
+	compare(descriptorUse, r.Descriptors, old.Descriptors, limits.DescriptorMargin,
+		"holds %.0f file descriptors, up from at most %.0f")
+	compare(cpuUse, r.CPU, old.CPU, limits.CPUMargin,
+		"uses %.2f CPU cores, up from at most %.2f")
+
+	// The heap size comes from the last garbage collection, and a quiet process seldom collects. Ask for a collection
+	// when the heap first looks too large, and again before that raises the alarm.
+	heapScore := j.resources[heapUse].points
+	if heapScore <= heapScoreBefore {
+		return false
+	}
+	return heapScore == 1 || heapScore == limits.AlarmScore-1
 }

@@ -25,15 +25,18 @@ func (s *failureStreak) add(now int, c traffic.Counts, expiry int) {
 	switch {
 	case c.Works():
 		*s = failureStreak{lastGood: now}
+
 	case c.Begun > 0:
-		s.failedSeconds++
-		if s.failedSeconds == 1 {
+		if s.failedSeconds == 0 {
 			s.first = now
 		}
+		s.failedSeconds++
 		s.last = now
-		fallthrough
-	case now-s.last < expiry || s.conclusive:
 		s.counts.Add(c)
+
+	case now-s.last < expiry || s.conclusive:
+		s.counts.Add(c) // requests of earlier seconds may have ended
+
 	default:
 		s.clear()
 	}
@@ -46,40 +49,75 @@ func (s *failureStreak) clear() { *s = failureStreak{lastGood: s.lastGood} }
 // than failed. A release may do that on purpose, so it is judged more mildly.
 func (s *failureStreak) refused() bool { return 2*s.counts.Rejected >= s.counts.Begun }
 
+// rejecting reports whether there is a streak, and at least half of its requests were rejected.
+func (s *failureStreak) rejecting() bool { return s.failedSeconds > 0 && s.refused() }
+
+// failing reports whether there is a streak, and most of its requests have failed or hang.
+func (s *failureStreak) failing() bool { return s.failedSeconds > 0 && !s.refused() }
+
 // unauthorized reports whether the rejections are mostly 401, as after any restart that loses the sessions. Those do
 // not prove that the new binary is broken.
 func (s *failureStreak) unauthorized() bool { return 2*s.counts.Unauthorized >= s.counts.Rejected }
 
 // hangs reports whether a notable share of the requests is still waiting for a response.
-func (s *failureStreak) hangs() bool { return 10*(s.counts.Begun-s.counts.Ended()) > s.counts.Begun }
+func (s *failureStreak) hangs() bool {
+	waiting := s.counts.Begun - s.counts.Ended()
+	return 10*waiting > s.counts.Begun
+}
 
 // judge tests whether a route's streak of consecutive failures is too long to be chance, given old, the previous
 // binary's profile of the route. If so, the verdict is Failed when the streak began with the restart (no success after
 // the second onsetEnd), and otherwise Degraded. A shorter streak that began with the restart is Doubt. what is the
 // start of the finding's text.
-func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) (f Finding) {
+func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) Finding {
 	if s.failedSeconds == 0 {
-		return f
+		return Finding{}
 	}
+
 	length := time.Duration(now-s.first+1) * time.Second
-	wait := limits.MinStreakSeconds * time.Second
-	if s.hangs() {
-		wait += limits.HangFactor * old.Slowest
+	if !s.conclusive {
+		s.conclusive = s.isBeyondChance(length, &old)
 	}
-	withRestart := s.lastGood <= onsetEnd && old.Streak < limits.AlreadyFailing
-	s.conclusive = s.conclusive || s.failedSeconds >= limits.MinFailedSeconds && length >= wait &&
-		math.Pow(old.failureChance(), float64(s.failedSeconds)) < limits.MaxChance
-	switch {
-	case s.conclusive:
-		f = Finding{Verdict: Degraded, Text: fmt.Sprintf("%s for %v", what, length), Hangs: s.hangs(), Unserved: s.lastGood == 0}
-		if withRestart {
-			f.Verdict = Failed
-		} else if old.Streak >= limits.AlreadyFailing {
-			f.Text += "; that began before the restart"
-			f.inherited = true
+	beganWithRestart := s.lastGood <= onsetEnd && !old.alreadyFailing()
+
+	if !s.conclusive {
+		if beganWithRestart {
+			return Finding{Verdict: Doubt}
 		}
-	case withRestart:
-		f.Verdict = Doubt
+		return Finding{}
 	}
-	return f
+
+	found := Finding{
+		Verdict:  Degraded,
+		Text:     fmt.Sprintf("%s for %v", what, length),
+		Hangs:    s.hangs(),
+		Unserved: s.lastGood == 0,
+	}
+	switch {
+	case beganWithRestart:
+		found.Verdict = Failed
+	case old.alreadyFailing():
+		found.Text += "; that began before the restart"
+		found.inherited = true
+	}
+	return found
+}
+
+// isBeyondChance reports whether the previous binary, whose profile of the route is old, would hardly ever have had
+// this streak. length is the time since its first failed second.
+func (s *failureStreak) isBeyondChance(length time.Duration, old *Profile) bool {
+	if s.failedSeconds < limits.MinFailedSeconds {
+		return false
+	}
+
+	minLength := limits.MinStreakSeconds * time.Second
+	if s.hangs() { // the requests may only be slow
+		minLength += limits.HangFactor * old.Slowest
+	}
+	if length < minLength {
+		return false
+	}
+
+	chance := math.Pow(old.failureChance(), float64(s.failedSeconds))
+	return chance < limits.MaxChance
 }

@@ -13,16 +13,21 @@ func (j *Judge) Suspect(key string) {
 }
 
 // judgeSuspectedOutage reports a route that has only failed for a few seconds, if an outage is suspected.
-func (j *Judge) judgeSuspectedOutage() (f Finding) {
+func (j *Judge) judgeSuspectedOutage() Finding {
+	if !j.suspectsOutage {
+		return Finding{}
+	}
+
+	var worst Finding
 	for _, r := range j.routes {
-		s := &r.successes
-		onlyFails := s.lastGood == 0 && s.failedSeconds >= limits.MinFailedSeconds && !s.refused()
-		if !j.suspectsOutage || !onlyFails || j.ignores(r) {
+		streak := &r.successes
+		onlyFails := streak.lastGood == 0 && streak.failedSeconds >= limits.MinFailedSeconds && !streak.refused()
+		if !onlyFails || j.ignores(r) {
 			continue
 		}
 
 		found := Finding{Verdict: Degraded, Text: "still fails every request of a route"}
-		f = f.Worse(j.labelRoute(found.withRoute(r), finding.Outage, r))
+		worst = worst.Worse(j.labelRoute(found.withRoute(r), finding.Outage, r))
 	}
-	return f
+	return worst
 }

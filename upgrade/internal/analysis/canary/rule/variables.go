@@ -32,81 +32,126 @@ type value struct {
 // route.
 func (b *Baseline) makeSpace(full bool) (merged map[string]string) {
 	merged = map[string]string{}
-	for b.mergeVariable(full && len(merged) == 0, merged) {
+	for {
+		// After the first merge, the table is no longer full.
+		stillFull := full && len(merged) == 0
+		if !b.mergeVariable(stillFull, merged) {
+			break
+		}
 	}
 	if len(merged) > 0 {
 		delete(b.Routes, traffic.Other) // it has the values for which there was no space
 		return merged
 	}
-	oldest := traffic.Other
-	longest := evictAfter - 1
-	for _, name := range slices.Sorted(maps.Keys(b.Routes)) {
-		if p := b.Routes[name]; full && name != traffic.Other && (p.Idle > longest || p.Good == 0) {
-			oldest = name
-			longest = max(longest, p.Idle)
-		}
+
+	if !full {
+		return merged
 	}
-	if oldest != traffic.Other {
-		delete(b.Routes, oldest)
-		merged[oldest] = traffic.Other
+	if name, found := b.routeToEvict(); found {
+		delete(b.Routes, name)
+		merged[name] = traffic.Other
 	}
 	return merged
+}
+
+// routeToEvict returns a route that has never succeeded, or the one that has been idle longest, if that is at least
+// evictAfter seconds.
+func (b *Baseline) routeToEvict() (evict string, found bool) {
+	longestIdle := evictAfter - 1
+	for _, name := range slices.Sorted(maps.Keys(b.Routes)) {
+		if name == traffic.Other {
+			continue
+		}
+		profile := b.Routes[name]
+		if profile.Idle > longestIdle || profile.Good == 0 {
+			evict = name
+			found = true
+			longestIdle = max(longestIdle, profile.Idle)
+		}
+	}
+	return evict, found
 }
 
 // positions indexes the routes that were learned from paths. It maps each path prefix to the segments that follow it. A
 // prefix with many different segments, such as /users/, reveals a variable, whose routes can be merged.
 func (b *Baseline) positions() map[string]position {
-	all := map[string]position{}
-	for name, p := range b.Routes {
-		if p.Pattern || p.Good == 0 || !traffic.IsHTTP(name) {
+	byPrefix := map[string]position{}
+	for name, profile := range b.Routes {
+		learnedFromPath := !profile.Pattern && traffic.IsHTTP(name)
+		if !learnedFromPath || profile.Good == 0 {
 			continue
 		}
+
 		segments := strings.Split(name, "/")
 		if traffic.IsRPC(name) { // a server may have any number of services and methods
 			segments = segments[:len(segments)-2]
 		}
+
 		for i, word := range segments {
-			if i == 0 || word == "" || traffic.HasVariable(word) {
+			isHTTPMethod := i == 0
+			if isHTTPMethod || word == "" || traffic.HasVariable(word) {
 				continue
 			}
-			before := strings.Join(segments[:i], "/") + "/"
-			if all[before] == nil {
-				all[before] = position{}
+
+			prefix := strings.Join(segments[:i], "/") + "/"
+			if byPrefix[prefix] == nil {
+				byPrefix[prefix] = position{}
 			}
-			if all[before][word] == nil {
-				all[before][word] = new(value)
-			}
-			v := all[before][word]
-			v.routes, v.sum = append(v.routes, name), v.sum.merged(p, b.Total.Seconds)
+			byPrefix[prefix].add(word, name, profile, b.Total.Seconds)
 		}
 	}
-	return all
+	return byPrefix
+}
+
+// add records that the route name, with its profile, has word at this position. activeSeconds is the active time of
+// all routes.
+func (p position) add(word, name string, profile Profile, activeSeconds float32) {
+	v := p[word]
+	if v == nil {
+		v = new(value)
+		p[word] = v
+	}
+	v.routes = append(v.routes, name)
+	v.sum = v.sum.merged(profile, activeSeconds)
 }
 
 // variableValues returns the path segments at this position that look like values of a variable, such as user names, or
 // nil. full means that the route table is full, which lowers the threshold.
-//
-// New values keep arriving at a variable, each used once. A client's first page may also use many fixed names once, but
-// all at the same time. Busy values remain separate routes, because they may be fixed names next to the variable.
-func (p position) variableValues(full bool) (words []string) {
-	var good float32
-	arrivals := map[int]bool{}
+func (p position) variableValues(full bool) []string {
+	limit := maxValues
+	if full {
+		limit = fewValues
+	}
+	if len(p) > limit {
+		return p.quietValues()
+	}
+
+	// New values keep arriving at a variable, each used once. A client's first page may also use many fixed names
+	// once, but all at the same time.
+	var usedOnce []string
+	arrivalTimes := map[int]bool{}
 	for word, v := range p {
-		good += v.sum.Good
 		if v.sum.Seconds <= 1 {
-			words = append(words, word)
-			arrivals[v.sum.Idle] = true
+			usedOnce = append(usedOnce, word)
+			arrivalTimes[v.sum.Idle] = true
 		}
 	}
-	if len(p) > maxValues || full && len(p) > fewValues {
-		return slices.DeleteFunc(slices.Collect(maps.Keys(p)), func(word string) bool {
-			return p[word].sum.Good >= good/fewValues
-		})
-	}
-	if len(arrivals) < newValues {
+	if len(arrivalTimes) < newValues {
 		return nil
 	}
-	return words
+	return usedOnce
+}
+
+// quietValues returns the words at this position that have a small share of its successes. Busy ones remain separate
+// routes, because they may be fixed names next to the variable.
+func (p position) quietValues() []string {
+	var successes float32
+	for _, v := range p {
+		successes += v.sum.Good
+	}
+
+	isBusy := func(word string) bool { return p[word].sum.Good >= successes/fewValues }
+	return slices.DeleteFunc(slices.Collect(maps.Keys(p)), isBusy)
 }
 
 // mergeVariable finds the path prefix that is followed by the most variable values, and merges their routes: /users/ann
@@ -114,25 +159,30 @@ func (p position) variableValues(full bool) (words []string) {
 // means that the route table is full, which lowers the threshold.
 func (b *Baseline) mergeVariable(full bool, merged map[string]string) bool {
 	positions := b.positions()
-	var widest string
+	var prefix string
 	var words []string
-	for _, before := range slices.Sorted(maps.Keys(positions)) {
-		if found := positions[before].variableValues(full); len(found) > len(words) {
-			widest = before
+	for _, candidate := range slices.Sorted(maps.Keys(positions)) {
+		found := positions[candidate].variableValues(full)
+		if len(found) > len(words) {
+			prefix = candidate
 			words = found
 		}
 	}
+
 	for _, word := range words {
-		for _, name := range positions[widest][word].routes {
-			shape := widest + traffic.Variable + name[len(widest)+len(word):]
-			b.Routes[shape] = b.Routes[shape].merged(b.Routes[name], b.Total.Seconds)
+		for _, name := range positions[prefix][word].routes {
+			suffix := name[len(prefix)+len(word):]
+			newName := prefix + traffic.Variable + suffix
+			b.Routes[newName] = b.Routes[newName].merged(b.Routes[name], b.Total.Seconds)
 			delete(b.Routes, name)
-			merged[name] = shape
+			merged[name] = newName
 		}
 	}
-	for name, shape := range merged {
-		if next, again := merged[shape]; again {
-			merged[name] = next
+
+	// The result of an earlier merge may just have been merged again.
+	for name, newName := range merged {
+		if final, mergedAgain := merged[newName]; mergedAgain {
+			merged[name] = final
 		}
 	}
 	return len(words) > 0
