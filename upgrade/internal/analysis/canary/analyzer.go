@@ -63,14 +63,25 @@ type Analyzer struct {
 
 // New returns an Analyzer that has measured nothing yet.
 func New(c Config) *Analyzer {
-	a := &Analyzer{c: c, hadRequests: make(chan struct{}, 1), observed: make(chan struct{}, 1)}
+	a := &Analyzer{
+		c:           c,
+		hadRequests: make(chan struct{}, 1),
+		observed:    make(chan struct{}, 1),
+	}
+
 	j := c.Started.Journal.Now()
 	if j.Rollback.Analysis.Baseline != nil {
+		// After a rollback, clients still ask for routes that only the newer version has.
 		c.Meter.MayLackRoutes()
 	}
+
+	// Count by the routes of the baseline from the first request on, which may be a stream.
 	base, found := rule.Decode(j.Judged().Baseline)
-	c.Meter.Watch(traffic.PreviousBinary, base.Watched()) // from the first request on, which may be a stream
-	if found && c.Started.PutBackFrom != "" {
+	c.Meter.Watch(traffic.PreviousBinary, base.Watched())
+
+	// A restored binary continues its own baseline, so that the next attempt is judged even if it follows at once.
+	restored := c.Started.PutBackFrom != ""
+	if found && restored {
 		a.history = rule.Resume(base)
 		c.Meter.Track(base.Watched().Names)
 	}
@@ -88,13 +99,22 @@ func (a *Analyzer) Run(ctx context.Context) {
 	if a.c.Cluster != nil {
 		go a.pollLeadership(ctx)
 	}
-	for last := time.Now(); wait.For(ctx, time.Second-time.Since(last)) == nil; {
+
+	last := time.Now() // the end of the last second that was analyzed
+	for {
+		if err := wait.For(ctx, time.Second-time.Since(last)); err != nil {
+			return
+		}
 		last = last.Add(time.Since(last).Truncate(time.Second)) // like a ticker, drop the seconds of a freeze
-		s := a.c.Meter.Take()
-		a.addSecond(s)
-		for range a.sleepWhileIdle(ctx, s, last) {
+
+		sample := a.c.Meter.Take()
+		a.addSecond(sample)
+
+		// The seconds that pass during a sleep are as empty as the sample before it.
+		skipped := a.sleepWhileIdle(ctx, sample, last)
+		for range skipped {
 			last = last.Add(time.Second)
-			a.addSecond(s)
+			a.addSecond(sample)
 		}
 	}
 }
@@ -104,28 +124,41 @@ func (a *Analyzer) Run(ctx context.Context) {
 // read. It returns the number of seconds that it has skipped, all of which were as empty as s.
 func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, last time.Time) (skipped int) {
 	a.mu.Lock()
-	judging := a.current != nil && a.current.judge != nil || a.facts.Run.Status == tracking.Working
+	comparing := a.current != nil && a.current.judge != nil
+	inRun := a.facts.Run.Status == tracking.Working
 	a.mu.Unlock()
-	// A sample of a full route table may evict a route, so it cannot be repeated.
-	if s.Reached || s.Dropped != 0 || s.Full || judging || !a.c.Ready() {
+
+	if s.Reached || s.Dropped != 0 {
 		return 0
 	}
-	untilUsage := rule.ResourceInterval - a.usage.seconds
+	if s.Full {
+		return 0 // a sample of a full route table may evict a route, so it cannot be repeated
+	}
+	if comparing || inRun || !a.c.Ready() {
+		return 0
+	}
+
+	secondsUntilUsage := rule.ResourceInterval - a.usage.seconds
 	select {
-	case <-time.After(time.Duration(untilUsage)*time.Second - time.Since(last)):
+	case <-time.After(time.Duration(secondsUntilUsage)*time.Second - time.Since(last)):
 	case <-a.c.Meter.Active():
 	case <-a.observed:
 	case <-ctx.Done():
 	}
-	return min(int(time.Since(last)/time.Second), untilUsage-1)
+
+	// The second in which the usage is read is never skipped.
+	slept := int(time.Since(last) / time.Second)
+	return min(slept, secondsUntilUsage-1)
 }
 
 // addSecond analyzes one second of traffic, and acts on the result.
 func (a *Analyzer) addSecond(s traffic.Sample) {
-	if act := a.tick(s); act != nil {
+	act := a.tick(s)
+	if act != nil {
 		act()
 		a.c.Wake()
 	}
+
 	a.saveLastGood()
 	a.logRoute()
 }
@@ -136,22 +169,27 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	if len(s.Routes) > 0 {
 		wait.Signal(a.hadRequests)
 	}
+
 	resources := a.usage.next(a.c.Usage, s)
 	if a.c.Sampled != nil {
 		a.c.Sampled(s, resources)
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.service.add(s)
+
+	// Collect the baseline for the next binary.
 	ready := a.c.Ready()
 	total, merged := a.history.Add(s, ready)
 	a.c.Meter.Merge(merged) // the meter must count by the same routes as the history
 	if ready {
 		a.recent.Add(total)
+		if resources != nil {
+			a.history.AddResources(*resources)
+		}
 	}
-	if ready && resources != nil {
-		a.history.AddResources(*resources)
-	}
+
 	return a.compare(s, resources)
 }
 
@@ -159,6 +197,7 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 // with the previous one's as needed.
 func (a *Analyzer) Observe(f Facts) {
 	j := a.c.Started.Journal.Now()
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.setLeads(f.Leads)
@@ -176,13 +215,14 @@ func (a *Analyzer) Result() *tracking.Analysis {
 		return nil
 	}
 
-	own := a.current.result
-	second := a.current.LastGood.Result
-	secondIsWorse := decide.Significance(&a.facts.Run, second) > decide.Significance(&a.facts.Run, own)
-	if secondIsWorse {
-		return second
+	// The comparison with the last good version is reported only if it matters more to the run.
+	run := &a.facts.Run
+	withPrevious := a.current.result
+	withLastGood := a.current.LastGood.Result
+	if decide.Significance(run, withLastGood) > decide.Significance(run, withPrevious) {
+		return withLastGood
 	}
-	return own
+	return withPrevious
 }
 
 // Unserved describes how the running binary fails on routes that it has never served, if this process was accepted
@@ -213,18 +253,28 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	if a.off() {
 		return journal.Analysis{}
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.saved = a.baselineForRun()
+
 	base := a.saved
-	if a.primary() { // it will come back as a follower
+	if a.primary() {
+		// The member will come back as a follower, so only the results of applying the log are comparable.
 		base = rule.Baseline{Entries: base.Entries}
 	}
 	base.Led = a.primary() || time.Since(a.led) < justLed
+
 	next.Baseline, _ = json.Marshal(base) // on error, the next binary is not judged
-	next.Before = a.recent.Summary(pointsBefore, false)
+	next.Before = a.recentTraffic()
 	next.LastGood = a.inheritLastGood() // also for that version itself, whose trial may fail
 	return next
+}
+
+// recentTraffic summarizes this binary's traffic, for display beside that of its successor. The caller holds a.mu.
+func (a *Analyzer) recentTraffic() tracking.Traffic {
+	const hangs = false // requests without a response do not count as failed
+	return a.recent.Summary(pointsBefore, hangs)
 }
 
 // baselineForRun returns this binary's baseline, without what the current run does not judge. The caller holds a.mu.
@@ -238,7 +288,9 @@ func (a *Analyzer) baselineForRun() rule.Baseline {
 		return base
 	}
 
-	if target := a.c.Started.Journal.Now().Observer(run.Archive.Version); target != nil {
+	// The target of a rollback may lack routes that a later version has added, and must restore those that are down.
+	j := a.c.Started.Journal.Now()
+	if target := j.Observer(run.Archive.Version); target != nil {
 		base = base.MarkAdded(target.Routes)
 	}
 	return base.WithLongOutages()

@@ -1,7 +1,6 @@
 package canary
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
@@ -16,58 +15,94 @@ const noticeSilence = 3 * time.Second
 // evidence. It returns the latest end of that extension, or zero if none is needed, and a phrase for the cause, which
 // may be "". canary means that other members wait for this one. The result is never after limit, unless limit is zero.
 //
-// Once its run has ended, a trial waits for no traffic. It continues for a doubt, unless that needs more requests
-// while the next run is waiting.
-//
 // Hold also updates the analysis result, so that the verdict and the end of the extension are reported together.
 func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	c := a.current
-	now := time.Now()
-	r := &a.facts.Run
-	if c == nil || c.judge == nil || c.restored || c.rollback {
+
+	c := a.activeComparison()
+	if c == nil || c.rollback {
 		return time.Time{}, ""
 	}
-	began := cmp.Or(c.began, now)
-	working := r.Status == tracking.Working
-	// The run's rules count too, because a previous binary with an older library version leaves no Limit whenever
-	// MinHealthy is set.
-	fullLength := c.Limit > 0 || !limits.ShortensTrials(r.Rules.MinHealthy)
-	var length time.Duration
-	switch inRun, waits := working && r.Chain() == c.Run, c.judge.AwaitsTraffic(); {
-	case c.verdict() == tracking.VerdictFailed: // the rollback has begun
-		return began.Add(limits.MaxTrial), ""
-	case c.verdict() == tracking.VerdictDegraded:
-	case c.finding.Verdict == rule.Doubt && (inRun || !working || now.Sub(c.lastRequest) < 2*noticeSilence):
-		length = limits.MaxTrial
-		awaits = "has seen failures or worse service, and is waiting for more evidence"
-	case !inRun:
-	case canary && c.Limit > 0 && c.hasTraffic && c.Automatic:
-		length = limits.MaxTrial
-	case canary && fullLength && c.hasTraffic && c.judge.Served():
-		length = limits.MaxTrafficWait
-	case waits > 0:
-		length = waits
-		if !c.judge.Served() && now.Sub(began) >= noticeSilence {
-			awaits = waitsForClients
-		}
+
+	now := time.Now()
+	began := c.began
+	if began.IsZero() { // the binary has not been healthy yet
+		began = now
 	}
+	if c.verdict() == tracking.VerdictFailed { // the rollback has begun
+		return began.Add(limits.MaxTrial), ""
+	}
+
+	length, awaits := a.trialLength(canary, began, now)
 	until = began.Add(length)
-	for _, bound := range []time.Time{a.c.Started.At.Add(max(c.Limit, c.Wait)), limit} {
+
+	// The configured timeouts, and the caller's limit, cut the extension short.
+	timeout := a.c.Started.At.Add(max(c.Limit, c.Wait))
+	for _, bound := range []time.Time{timeout, limit} {
 		if !bound.IsZero() && bound.Before(until) {
 			until = bound
 		}
 	}
-	c.holding, c.blind = length > 0 && now.Before(until), !c.judge.Served()
-	c.released = !c.holding && c.finding.Verdict == rule.Doubt
+
+	// The last call before the trial ends leaves these as they were at its end.
+	c.holding = length > 0 && now.Before(until)
+	c.endedUnserved = !c.judge.Served()
+	c.endedInDoubt = !c.holding && c.finding.Verdict == rule.Doubt
 	a.publish()
+
 	if !c.holding {
 		return time.Time{}, ""
 	}
 	return until, awaits
 }
 
+// trialLength returns how long after began the analysis needs the trial to last, or 0 if it needs no extension. canary
+// and awaits are as in Hold. The caller holds a.mu.
+func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.Duration, awaits string) {
+	c := a.current
+	if c.verdict() == tracking.VerdictDegraded {
+		return 0, "" // the alarm holds the run instead
+	}
+
+	run := &a.facts.Run
+	working := run.Status == tracking.Working
+	inOwnRun := working && run.Chain() == c.Run
+
+	// A doubt prolongs the trial even after its run has ended, unless it needs more requests while the next run waits.
+	nextRunWaits := working && !inOwnRun
+	silent := now.Sub(c.lastRequest) >= 2*noticeSilence
+	wouldBlockNextRun := nextRunWaits && silent
+	if c.finding.Verdict == rule.Doubt && !wouldBlockNextRun {
+		return limits.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
+	}
+	if !inOwnRun {
+		return 0, "" // once its run has ended, a trial waits for no traffic
+	}
+
+	// A canary with traffic stays on trial for longer than the other members.
+	if canary && c.hasTraffic {
+		if c.Automatic && c.Limit > 0 {
+			return limits.MaxTrial, ""
+		}
+
+		// The run's rules count too, because a previous binary with an older library version leaves no Limit
+		// whenever MinHealthy is set.
+		fullLength := c.Limit > 0 || !limits.ShortensTrials(run.Rules.MinHealthy)
+		if fullLength && c.judge.Served() {
+			return limits.MaxTrafficWait, ""
+		}
+	}
+
+	// Any member waits for the traffic that the previous binary had.
+	trafficWait := c.judge.AwaitsTraffic()
+	if trafficWait > 0 && !c.judge.Served() && now.Sub(began) >= noticeSilence {
+		return trafficWait, waitsForClients
+	}
+	return trafficWait, ""
+}
+
+// waitsForClients is the cause of an extension, and the text of its pending verdict, while no requests arrive.
 const waitsForClients = "is waiting for client requests"
 
 // A TrialPlan holds the settings that decide how long a good binary stays on trial in a planned upgrade.
@@ -90,6 +125,7 @@ func (a *Analyzer) DescribeTrials(p TrialPlan) []string {
 		longest = min(longest, a.history.Baseline().Patience())
 		why = " while it waits for client requests"
 	}
+
 	everyTrial := "a trial takes " + p.MinHealthy.String()
 	if longest > p.MinHealthy {
 		everyTrial += ", or up to " + longest.String() + why
@@ -99,6 +135,7 @@ func (a *Analyzer) DescribeTrials(p TrialPlan) []string {
 	if !p.HasCanary || longest <= p.MinHealthy {
 		return []string{everyTrial}
 	}
+
 	canary := "a canary that serves clients stays on trial for " + longest.String()
 	if limits.ShortensTrials(p.MinHealthy) {
 		canary = "a MinHealthy below " + limits.DefaultMinHealthy.String() + " also shortens the canary's trial, to " +

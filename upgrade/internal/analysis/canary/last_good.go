@@ -1,8 +1,6 @@
 package canary
 
 import (
-	"cmp"
-	"runtime"
 	"strings"
 	"time"
 
@@ -26,14 +24,13 @@ type secondComparison struct {
 	unsaved   bool
 }
 
-// lastGoodFor returns the part of good that concerns a process of the version running. After a local rollback, the result
-// is of another binary.
+// lastGoodFor returns the part of good that concerns a process of the version running.
 func lastGoodFor(good journal.LastGood, running string) journal.LastGood {
 	if good.Version == running {
-		return journal.LastGood{}
+		return journal.LastGood{} // that version is not compared with itself
 	}
 	if good.Result != nil && good.Result.Version != running {
-		good.Result = nil
+		good.Result = nil // after a local rollback, the result is of another binary
 	}
 	return good
 }
@@ -55,42 +52,68 @@ func (a *Analyzer) dropLastGood() {
 // inheritLastGood returns the baseline of the last good version for the next binary. It is zero if the running binary
 // is that version. The caller holds a.mu.
 func (a *Analyzer) inheritLastGood() journal.LastGood {
-	c := a.current
-	if c == nil { // during the drain, the journal already describes the next binary
+	if a.current == nil { // during the drain, the journal already describes the next binary
 		j := a.c.Started.Journal.Now()
-		if next := j.Judged(); string(next.Old) == a.facts.Binary {
-			return next.LastGood
+		next := j.Judged()
+		if string(next.Old) != a.facts.Binary {
+			return journal.LastGood{}
 		}
+		return next.LastGood
+	}
+
+	good, found := a.chooseLastGood()
+	if !found {
 		return journal.LastGood{}
 	}
 
+	accepted := decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version)
+	good.Accepted = decide.Union(good.Accepted, accepted)
+	return good
+}
+
+// chooseLastGood returns the last good version for the next binary, if that needs one. It is either the one that the
+// running binary has inherited, or the predecessor of the running binary. The caller holds a.mu.
+func (a *Analyzer) chooseLastGood() (_ journal.LastGood, found bool) {
+	c := a.current
 	run := &a.facts.Run
 	running := a.c.Started.Identity.Version
-	kept := decide.LastGood(run)
-	replacedUnderAlarm := run.Unhealthy == running && kept != ""
+
+	recorded := decide.LastGood(run) // the last good version according to the record, or ""
+	replacedUnderAlarm := run.Unhealthy == running && recorded != ""
 	alarmed := decide.Alarmed(run, running) || replacedUnderAlarm
 
-	good := c.LastGood
-	superseded := kept != "" && kept == c.OldVersion && alarmed // a fix has worked, and its successor is bad again
-	switch {
-	case good.Version != "" && !superseded && (alarmed || kept != ""):
-		good.Finding = cmp.Or(decide.MainFinding(good.Result), good.Finding)
-		good.Result = nil
-	case alarmed && !c.restored && (!c.rollback || kept == c.OldVersion):
-		good = journal.LastGood{
-			Version:  cmp.Or(c.OldVersion, decide.Before(run.Ran, running)),
-			Baseline: c.Baseline,
-			AsLeader: a.c.Started.Journal.Now().OldLeader.Baseline,
-			Before:   c.Before,
-			Run:      c.Run,
-			Finding:  decide.MainFinding(c.result),
+	// Pass on the inherited version, unless a fix has worked since, and its successor is bad again.
+	superseded := alarmed && recorded != "" && recorded == c.OldVersion
+	needed := alarmed || recorded != ""
+	if c.LastGood.Version != "" && needed && !superseded {
+		inherited := c.LastGood
+		if latest := decide.MainFinding(inherited.Result); latest != "" {
+			inherited.Finding = latest
 		}
-	default:
-		return journal.LastGood{}
+		inherited.Result = nil
+		return inherited, true
 	}
 
-	good.Accepted = decide.Union(good.Accepted, decide.AcceptedFindings(run, running))
-	return good
+	// Otherwise only a new binary under an alarm passes on its own baseline.
+	if !alarmed || c.restored {
+		return journal.LastGood{}, false
+	}
+	if c.rollback && recorded != c.OldVersion {
+		return journal.LastGood{}, false // the version that was rolled back is not known to be good
+	}
+
+	version := c.OldVersion
+	if version == "" {
+		version = decide.Before(run.Ran, running)
+	}
+	return journal.LastGood{
+		Version:  version,
+		Baseline: c.Baseline,
+		AsLeader: a.c.Started.Journal.Now().OldLeader.Baseline,
+		Before:   c.Before,
+		Run:      c.Run,
+		Finding:  decide.MainFinding(c.result),
+	}, true
 }
 
 // compareWithLastGood compares one second with the last good version, if there is one. resources may be nil. The caller
@@ -108,7 +131,8 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 	}
 
 	// The record forgets what was accepted about an earlier release once its alarm has ended.
-	accepted := decide.Union(good.Accepted, decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version))
+	acceptedNow := decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version)
+	accepted := decide.Union(good.Accepted, acceptedNow)
 	if len(accepted) > len(good.Accepted) {
 		good.Accepted = accepted
 		second.unsaved = true
@@ -116,19 +140,23 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 
 	second.judge.Leads = a.facts.Leads && !second.asLeader
 	second.judge.Accept(accepted)
-	if resources != nil && !starting {
-		if collect := second.judge.AddResources(*resources); collect {
-			go runtime.GC()
-		}
+	if !starting {
+		addResources(second.judge, resources)
 	}
 	found, total := second.judge.Add(s.In(traffic.LastGood), starting)
 	second.after.Add(total)
 
-	switch {
-	case found.Verdict >= rule.Degraded && !found.Accepted:
+	if found.Verdict >= rule.Degraded && !found.Accepted {
 		a.reportWorseThanLastGood(found)
-	case good.Result == nil, found.Verdict == rule.Doubt:
-	case found.Accepted, second.confirmed, time.Since(c.began) >= limits.RelapseTime: // a restart alone clears nothing
+		return
+	}
+	if good.Result == nil || found.Verdict == rule.Doubt {
+		return // there is no result to withdraw, or the fault may persist
+	}
+
+	// A restart alone clears nothing: a result of an earlier process stands until the fault has had time to return.
+	recovered := second.confirmed || time.Since(c.began) >= limits.RelapseTime
+	if recovered || found.Accepted {
 		good.Result = nil
 		second.unsaved = true
 	}
@@ -141,6 +169,7 @@ func (a *Analyzer) beginSecondComparison() {
 	if a.primary() {
 		stored = c.LastGood.AsLeader
 	}
+
 	base, _ := rule.Decode(stored) // an empty baseline finds nothing
 	if !decide.JudgesContent(&a.facts.Run) {
 		base = base.WithoutHabits()
@@ -161,18 +190,26 @@ func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 		run = c.LastGood.Run
 	}
 
-	was := c.LastGood.Result
 	next := &tracking.Analysis{
-		Run: run, Member: a.c.Self, Version: a.c.Started.Identity.Version,
-		Verdict: tracking.VerdictDegraded, At: time.Now().UTC(),
+		Run:      run,
+		Member:   a.c.Self,
+		Version:  a.c.Started.Identity.Version,
+		LastGood: c.LastGood.Version,
+		Verdict:  tracking.VerdictDegraded,
 		Text:     found.Text + ", compared with " + c.LastGood.Version,
-		Findings: strings.Fields(found.Keys), LastGood: c.LastGood.Version,
-		Before: c.LastGood.Before, After: c.second.after.Summary(PointsAfter, found.Hangs),
+		Findings: strings.Fields(found.Keys),
+		At:       time.Now().UTC(),
+		Before:   c.LastGood.Before,
+		After:    c.second.after.Summary(PointsAfter, found.Hangs),
 	}
-	if decide.MainFinding(was) != decide.MainFinding(next) || time.Since(was.At) >= refreshDegraded {
-		c.LastGood.Result = next
-		c.second.unsaved = true
+
+	old := c.LastGood.Result
+	sameFinding := decide.MainFinding(old) == decide.MainFinding(next)
+	if sameFinding && time.Since(old.At) < refreshDegraded {
+		return
 	}
+	c.LastGood.Result = next
+	c.second.unsaved = true
 }
 
 // saveLastGood stores any change of the second comparison in the journal, and has it reported.

@@ -32,12 +32,14 @@ func (a *Analyzer) primary() bool { return a.facts.Leads && a.c.Cluster != nil }
 // setLeads records whether this member is the leader. When a cluster's leader becomes a follower, its client traffic is
 // discarded from the baseline. The caller holds a.mu.
 func (a *Analyzer) setLeads(leads bool) {
-	if a.primary() && !leads {
-		gone := map[string]string{}
+	stepsDown := a.primary() && !leads
+	if stepsDown {
+		// The meter must count by the same routes as the history, so it forgets them too.
+		removed := map[string]string{}
 		for name := range a.history.Baseline().Routes {
-			gone[name] = traffic.Other
+			removed[name] = traffic.Other
 		}
-		a.c.Meter.Merge(gone)
+		a.c.Meter.Merge(removed)
 		a.history.ForgetClients()
 		a.led = time.Now()
 	}
@@ -49,11 +51,12 @@ func (a *Analyzer) setLeads(leads bool) {
 func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Traffic) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if base := a.baselineForRun(); base.HasTraffic() {
-		baseline = base.Encode(maxLeaderBaseline)
-		before = a.recent.Summary(pointsBefore, false)
+
+	base := a.baselineForRun()
+	if !base.HasTraffic() {
+		return nil, tracking.Traffic{}
 	}
-	return baseline, before
+	return base.Encode(maxLeaderBaseline), a.recentTraffic()
 }
 
 // Excuse suspends the comparison for d, because the leader warms up and cannot serve forwarded requests.
@@ -82,20 +85,33 @@ func (a *Analyzer) pollLeadership(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		asking, cancel := wait.Within(ctx, leaderInterval)
-		members, err := a.c.Cluster.Members(asking)
-		cancel()
+
+		leads, err := a.leadsOthers(ctx)
 		if err != nil {
 			continue
 		}
-		leads := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Leader && string(m.ID) == a.c.Self })
-		leads = leads && len(members) > 1
+
 		a.mu.Lock()
 		elected := leads && !a.facts.Leads
 		a.setLeads(leads)
 		a.mu.Unlock()
+
 		if elected { // the loop follows the other members' results only once it knows that it leads
 			a.c.Wake()
 		}
 	}
+}
+
+// leadsOthers asks the cluster whether this member is the leader, and not the only member.
+func (a *Analyzer) leadsOthers(ctx context.Context) (bool, error) {
+	ctx, cancel := wait.Within(ctx, leaderInterval)
+	defer cancel()
+
+	members, err := a.c.Cluster.Members(ctx)
+	if err != nil {
+		return false, err
+	}
+
+	isSelfAndLeader := func(m cluster.Member) bool { return string(m.ID) == a.c.Self && m.Leader }
+	return len(members) > 1 && slices.ContainsFunc(members, isSelfAndLeader), nil
 }

@@ -14,26 +14,29 @@ func (a *Analyzer) Judging() bool {
 
 // activeComparison returns the ongoing comparison of a new binary with its predecessor, or nil. The caller holds a.mu.
 func (a *Analyzer) activeComparison() *comparison {
-	if c := a.current; c != nil && c.judge != nil && !c.restored {
-		return c
+	c := a.current
+	if c == nil || c.judge == nil || c.restored {
+		return nil
 	}
-	return nil
+	return c
 }
 
 // AddEntries adds one second of results from applying replicated log entries, and returns how they compare with the
 // previous binary's. all goes into the next baseline, and counted is the part that may count against the running
 // binary.
-func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
+func (a *Analyzer) AddEntries(all, counted traffic.Counts) rule.Finding {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.off() || !a.c.Ready() { // until then it replays the log
-		return f
+	if a.off() || !a.c.Ready() { // until it is ready, the binary replays the log
+		return rule.Finding{}
 	}
 	a.history.AddEntries(all)
-	if c := a.activeComparison(); c != nil && !c.began.IsZero() {
-		f = c.judge.AddEntries(counted)
+
+	c := a.activeComparison()
+	if c == nil || c.began.IsZero() {
+		return rule.Finding{}
 	}
-	return f
+	return c.judge.AddEntries(counted)
 }
 
 // ExcuseRejections applies [rule.History.ExcuseRejections] to the next binary's baseline.
@@ -47,12 +50,16 @@ func (a *Analyzer) ExcuseRejections() {
 // the verdict at once, which may start a rollback.
 func (a *Analyzer) NoteReplica(f rule.Finding) {
 	var act func()
+
 	a.mu.Lock()
-	if c := a.activeComparison(); c != nil && c.replica != f && !a.isRollingBack() {
+	c := a.activeComparison()
+	changed := c != nil && c.replica != f
+	if changed && !a.isRollingBack() {
 		c.replica = f
 		act = a.conclude()
 	}
 	a.mu.Unlock()
+
 	if act != nil {
 		act()
 		a.c.Wake()

@@ -12,7 +12,8 @@ const (
 	timelineSeconds = 600
 
 	// The maximum number of points in a series, which keeps reports small.
-	pointsBefore, PointsAfter = 12, 24
+	pointsBefore = 12
+	PointsAfter  = 24
 )
 
 // A Timeline holds recent request counts, one per second and oldest first, for display. It begins with the first
@@ -21,41 +22,55 @@ type Timeline []traffic.Counts
 
 // Add appends the next second.
 func (t *Timeline) Add(c traffic.Counts) {
-	if len(*t) > 0 || c.Begun > 0 {
-		*t = append((*t)[max(0, len(*t)+1-timelineSeconds):], c)
+	if len(*t) == 0 && c.Begun == 0 {
+		return // the first request has yet to come
 	}
+
+	excess := max(0, len(*t)+1-timelineSeconds)
+	*t = append((*t)[excess:], c)
 }
 
 // Summary returns the sum of t, and a series of at most that many points. With hangs, a request that has no response
 // yet counts as failed.
 func (t Timeline) Summary(points int, hangs bool) tracking.Traffic {
 	all := t.sum(hangs)
-	s := tracking.Traffic{
-		Seconds: len(t), Requests: all.Requests, Failed: all.Failed, Rejected: all.Rejected, Latency: all.Latency,
+	summary := tracking.Traffic{
+		Seconds:  len(t),
+		Requests: all.Requests,
+		Failed:   all.Failed,
+		Rejected: all.Rejected,
+		Latency:  all.Latency,
 	}
 	if all.Requests == 0 {
-		return s
+		return summary
 	}
-	step := (len(t) + points - 1) / points
-	for part := range slices.Chunk(t[len(t)%step:], step) { // a shorter part would look like a drop in traffic
-		s.Series = append(s.Series, part.sum(hangs))
+
+	// Leave out the oldest seconds that do not fill a point, because a shorter one would look like a drop in traffic.
+	secondsPerPoint := (len(t) + points - 1) / points
+	remainder := len(t) % secondsPerPoint
+	for part := range slices.Chunk(t[remainder:], secondsPerPoint) {
+		summary.Series = append(summary.Series, part.sum(hangs))
 	}
-	return s
+	return summary
 }
 
 // sum returns the totals and the mean latency of t. With hangs, requests without a response count as failed.
 func (t Timeline) sum(hangs bool) tracking.TrafficPoint {
-	var c traffic.Counts
+	var total traffic.Counts
 	for _, second := range t {
-		c.Add(second)
+		total.Add(second)
 	}
-	p := tracking.TrafficPoint{Requests: c.Ended(), Failed: c.Failed, Rejected: c.Rejected}
-	if waiting := c.Begun - c.Ended(); hangs && waiting > 0 {
-		p.Requests = c.Begun
-		p.Failed = p.Failed + waiting
+	point := tracking.TrafficPoint{Requests: total.Ended(), Failed: total.Failed, Rejected: total.Rejected}
+
+	waiting := total.Begun - total.Ended()
+	if hangs && waiting > 0 {
+		point.Requests += waiting
+		point.Failed += waiting
 	}
-	if c.Good > 0 {
-		p.Latency = max(traffic.Exp(c.LogLatency/float64(c.Good)).Round(time.Microsecond), time.Microsecond)
+
+	if total.Good > 0 {
+		mean := traffic.Exp(total.LogLatency / float64(total.Good))
+		point.Latency = max(mean.Round(time.Microsecond), time.Microsecond)
 	}
-	return p
+	return point
 }

@@ -21,27 +21,30 @@ func (u *usageSampler) next(read func() traffic.Usage, s traffic.Sample) *rule.R
 	if read == nil {
 		return nil
 	}
-	if u.at.IsZero() {
+	if u.at.IsZero() { // the first call only starts the interval
 		u.cpu = read().CPU
 		u.at = time.Now()
 		return nil
 	}
-	for _, c := range s.Routes {
-		u.requests += c.Begun
+
+	for _, counts := range s.Routes {
+		u.requests += counts.Begun
 	}
 	u.seconds++
 	if u.seconds < rule.ResourceInterval {
 		return nil
 	}
-	now := read()
+
+	usage := read()
 	elapsed := time.Since(u.at)
-	r := &rule.Resources{
-		Heap:        float32(now.Heap) / (1 << 20),
-		Goroutines:  float32(max(0, now.Goroutines-2*s.Connections)), // net/http has up to two for each
-		Descriptors: float32(max(0, now.Descriptors-s.Connections)),
-		CPU:         float32(now.CPU-u.cpu) / float32(elapsed),
+	resources := &rule.Resources{
+		Heap:        float32(usage.Heap) / (1 << 20),
+		Goroutines:  float32(max(0, usage.Goroutines-2*s.Connections)), // net/http has up to two for each
+		Descriptors: float32(max(0, usage.Descriptors-s.Connections)),
+		CPU:         float32(usage.CPU-u.cpu) / float32(elapsed),
 		Rate:        float32(u.requests) / float32(elapsed.Seconds()),
 	}
-	*u = usageSampler{cpu: now.CPU, at: time.Now()}
-	return r
+
+	*u = usageSampler{cpu: usage.CPU, at: time.Now()}
+	return resources
 }
