@@ -1,7 +1,6 @@
 package nextupgrade
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -58,68 +57,100 @@ type Check struct {
 // New returns a Check of whether the running binary could itself be upgraded later. Only a new binary on trial has
 // anything to verify. Call it before automatic updates start, because they may replace the stored feed.
 func New(c Config) *Check {
-	k, j := &Check{c: c}, c.Started.Journal.Now()
+	k := &Check{c: c}
+	j := c.Started.Journal.Now()
 	if !c.Started.OnTrial() || j.IsRollback() || c.BeforeStart {
 		return k
 	}
+
+	// The restart method comes last, because its check waits until the binary is healthy.
 	k.due = []string{aspectCompanions, aspectFeed, aspectKeys, aspectRestart}
+
 	k.before = j.Predecessor
 	if k.before.Passed == nil { // the previous binary has an older library version
 		k.before.FeedDir = c.FeedDir
 	}
-	if slices.Contains(c.Machine.Skip, precheck.NextUpgrade) {
-		k.before.Passed = nil
+	if k.skipped() {
+		k.before.Passed = nil // every fault is then only a warning
 	}
+
 	if k.before.FeedDir != "" {
 		k.feedCopy = c.ReadCopy(k.before.FeedDir)
 	}
 	return k
 }
 
+// skipped reports whether the settings of the running binary skip this check.
+func (k *Check) skipped() bool { return slices.Contains(k.c.Machine.Skip, precheck.NextUpgrade) }
+
 // Result records which preconditions for further upgrades the running binary meets, such as a usable release feed and
 // keys. The result is stored in the journal, and the binary of next is rolled back only if it breaks one of those. skip
 // lists the checks that the run skips.
 func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
 	address, _ := k.c.Feed()
-	p := journal.Predecessor{Passed: []string{}, Feed: address, FeedBuiltIn: k.c.FeedBuiltIn}
+	result := journal.Predecessor{
+		Passed:      []string{}, // nil would stand for an older library version
+		Feed:        address,
+		FeedBuiltIn: k.c.FeedBuiltIn,
+	}
+
 	verified := k.currentCopy()
 	if verified != nil {
-		p.FeedDir, p.FeedSum, p.Signers = k.c.FeedDir, archive.DigestOf(verified.File), k.newerSigners(verified, next)
+		result.FeedDir = k.c.FeedDir
+		result.FeedSum = archive.DigestOf(verified.File)
+		result.Signers = k.newerSigners(verified, next)
 	}
-	pass := func(aspect string, passed bool) {
-		if passed && !slices.Contains(skip, precheck.NextUpgrade) {
-			p.Passed = append(p.Passed, aspect)
-		}
+
+	if slices.Contains(skip, precheck.NextUpgrade) {
+		return result // with no aspect passed, the next binary only warns
 	}
-	pass(aspectCompanions, k.companionsFault(k.c.Machine.Companions) == "")
-	pass(aspectFeed, address != "" && !k.c.FeedFromEnv)
-	pass(aspectKeys, verified != nil)
-	pass(aspectRestart, !slices.Contains(skip, precheck.Restarts))
-	return p
+
+	if k.companionsFault(k.c.Machine.Companions) == "" {
+		result.Passed = append(result.Passed, aspectCompanions)
+	}
+	if address != "" && !k.c.FeedFromEnv {
+		result.Passed = append(result.Passed, aspectFeed)
+	}
+	if verified != nil {
+		result.Passed = append(result.Passed, aspectKeys)
+	}
+	if !slices.Contains(skip, precheck.Restarts) {
+		result.Passed = append(result.Passed, aspectRestart)
+	}
+	return result
 }
 
-// currentCopy returns the copy of the feed that this process has verified; nil if there is none, or if it predates the
-// running release. A new binary's keys are tested against the result, and an outdated copy may lack the signature that
-// a key rotation has added since.
+// currentCopy returns the copy of the feed that this process has verified, against which a new binary's keys are
+// tested. It returns nil if there is none, or if it predates the running release.
 func (k *Check) currentCopy() *feed.Signed {
 	_, verified := k.c.Feed()
-	if verified == nil || !slices.ContainsFunc(verified.Releases, func(r feed.Release) bool {
-		order, known := version.Compare(r.Version, k.c.Started.Identity.Version)
-		return order >= 0 || !known
-	}) {
+	if verified == nil {
 		return nil
 	}
-	return verified
+
+	for _, release := range verified.Releases {
+		order, known := version.Compare(release.Version, k.c.Started.Identity.Version)
+		isOlder := known && order < 0
+		if !isOlder {
+			return verified
+		}
+	}
+
+	// An outdated copy may lack the signature that a key rotation has added since.
+	return nil
 }
 
 // newerSigners returns the trusted keys that have signed the release next, to allow for a key rotation. A new binary
 // that trusts one of them is accepted even if it cannot verify the stored release feed, because the maintainer can sign
-// the next feed with that key. It returns nil if the stored feed already lists next, or was not signed by a release
-// key.
+// the next feed with that key.
 func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) (keys []string) {
-	if _, err := feed.Open(verified.File, "", k.c.ArchiveKeys); err != nil || verified.Find(next.Manifest.Version) != nil {
-		return nil
+	if _, err := feed.Open(verified.File, "", k.c.ArchiveKeys); err != nil {
+		return nil // the stored feed was not signed by a release key
 	}
+	if verified.Find(next.Manifest.Version) != nil {
+		return nil // the stored feed already lists next, so no rotation lies between them
+	}
+
 	for _, key := range k.c.ArchiveKeys {
 		if slices.Contains(next.SignedBy, key.ID()) {
 			keys = append(keys, key.String())
@@ -131,46 +162,59 @@ func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) (keys 
 // Probed returns why the binary of rel could not be upgraded again, judging by next, the settings from its probe. It
 // returns "" if the probe shows no problem. The text continues a sentence about that binary.
 func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Settings) string {
-	if why := k.companionsFault(next.Companions); why != "" && k.companionsFault(k.c.Machine.Companions) == "" {
-		return why
+	// Invalid companions count only if those of the running binary are valid.
+	companionsFault := k.companionsFault(next.Companions)
+	if companionsFault != "" && k.companionsFault(k.c.Machine.Companions) == "" {
+		return companionsFault
 	}
+
 	verified := k.currentCopy()
 	keys := parseKeys(next.Keys)
 	if verified == nil || len(keys) == 0 {
 		return ""
 	}
-	why := k.keysFault(verified.File, keys, k.newerSigners(verified, rel))
-	if why == "" {
+	keysFault := k.keysFault(verified.File, keys, k.newerSigners(verified, rel))
+	if keysFault == "" {
 		return ""
 	}
+
 	// The application may set keys after the probe has answered. Trust the probe only if probing the running binary
 	// yields the keys that it really uses.
-	s := k.c.Started
-	own, err := guard.AskAsServer(ctx, s.Start, s.Program.Path, k.c.ProbeTimeout)
+	started := k.c.Started
+	own, err := guard.AskAsServer(ctx, started.Start, started.Program.Path, k.c.ProbeTimeout)
 	if err != nil || !slices.Equal(parseKeys(own.Keys), k.keys()) {
 		return ""
 	}
-	return why
+	return keysFault
 }
 
 // Verify checks that the binary on trial could be upgraded again. Each aspect is checked only once across calls.
-// failure is the reason to roll the binary back, or "". All texts continue a sentence that begins with its version. The
-// restart method is checked only once the binary is healthy, since its Check may depend on the application.
+// failure is the reason to roll the binary back, or "". All texts continue a sentence that begins with its version.
 func (k *Check) Verify(ctx context.Context, healthy bool) (failure string, warnings []string) {
-	for len(k.due) > 0 && (healthy || k.due[0] != aspectRestart) {
+	for len(k.due) > 0 {
 		aspect := k.due[0]
+		if aspect == aspectRestart && !healthy {
+			break // the Check of the restart method may depend on the application
+		}
+
 		fault, warning := k.checkAspect(ctx, aspect)
 		if ctx.Err() != nil {
-			break
+			break // the aspect stays due
 		}
 		k.due = k.due[1:]
+
+		// A fault causes a rollback only if the previous binary has passed that aspect.
 		if fault != "" && slices.Contains(k.before.Passed, aspect) {
 			k.due = nil
-			return fmt.Sprintf("could not be upgraded again: it %s (if that is intended, skip the checks %s and %s)",
-				fault, precheck.NextUpgrade, precheck.FailedBefore), warnings
+			const format = "could not be upgraded again: it %s (if that is intended, skip the checks %s and %s)"
+			return fmt.Sprintf(format, fault, precheck.NextUpgrade, precheck.FailedBefore), warnings
 		}
-		if why := cmp.Or(fault, warning); why != "" {
-			warnings = append(warnings, fmt.Sprintf("%s (%s)", why, precheck.NextUpgrade))
+
+		if fault != "" {
+			warning = fault
+		}
+		if warning != "" {
+			warnings = append(warnings, fmt.Sprintf("%s (%s)", warning, precheck.NextUpgrade))
 		}
 	}
 	return "", warnings
@@ -185,34 +229,58 @@ func (k *Check) checkAspect(ctx context.Context, aspect string) (fault, warning 
 	case aspectCompanions:
 		return k.companionsFault(k.c.Machine.Companions), ""
 	case aspectFeed:
-		switch was := k.before.Feed; {
-		case address == "" && was != "":
-			why := "has no usable feed, and its predecessor followed " + was
-			if k.c.FeedFromEnv {
-				return "", why
-			}
-			return why, ""
-		case address == "" && k.feedCopy != nil && !k.c.FeedFromEnv:
-			return "", "has no usable feed, and an earlier version followed one"
-		case k.before.FeedBuiltIn && !k.c.FeedBuiltIn && !slices.Contains(k.c.Machine.Skip, precheck.NextUpgrade):
-			return "", LostFeed // this server does not rely on the built-in feed
-		case address != was && was != "":
-			return "", fmt.Sprintf("follows the feed %s instead of %s", address, was)
-		}
+		return k.checkFeed(address)
 	case aspectKeys:
-		if address != "" && k.feedCopy != nil {
-			if why := k.keysFault(k.feedCopy, k.keys(), k.before.Signers); why != "" {
-				if archive.DigestOf(k.feedCopy) != k.before.FeedSum { // not the copy that the predecessor verified
-					return "", why
-				}
-				return why, ""
-			}
-		}
-		return "", k.signersWarning()
+		return k.checkKeys(address)
 	case aspectRestart:
 		return k.c.Machine.RestartFault(ctx), ""
 	}
 	return "", ""
+}
+
+// checkFeed compares address, the feed of the running binary, with that of its predecessor. The results are those of
+// checkAspect.
+func (k *Check) checkFeed(address string) (fault, warning string) {
+	previous := k.before.Feed
+	if address == "" && previous != "" {
+		why := "has no usable feed, and its predecessor followed " + previous
+		if k.c.FeedFromEnv {
+			return "", why // the environment is the cause, not the build
+		}
+		return why, ""
+	}
+
+	// A predecessor with an older library version has not recorded its feed, but may have left a copy.
+	if address == "" && k.feedCopy != nil && !k.c.FeedFromEnv {
+		return "", "has no usable feed, and an earlier version followed one"
+	}
+
+	lostBuiltInFeed := k.before.FeedBuiltIn && !k.c.FeedBuiltIn
+	if lostBuiltInFeed && !k.skipped() {
+		return "", LostFeed // this server does not rely on the built-in feed
+	}
+
+	if previous != "" && address != previous {
+		return "", fmt.Sprintf("follows the feed %s instead of %s", address, previous)
+	}
+	return "", ""
+}
+
+// checkKeys checks that the keys of the running binary verify the stored copy of the feed. address is its feed, or "".
+// The results are those of checkAspect.
+func (k *Check) checkKeys(address string) (fault, warning string) {
+	if address == "" || k.feedCopy == nil {
+		return "", k.signersWarning()
+	}
+
+	why := k.keysFault(k.feedCopy, k.keys(), k.before.Signers)
+	if why == "" {
+		return "", k.signersWarning()
+	}
+	if archive.DigestOf(k.feedCopy) != k.before.FeedSum {
+		return "", why // this is not the copy that the predecessor verified
+	}
+	return why, ""
 }
 
 // keys returns all keys with which the running binary verifies the feed.
@@ -230,16 +298,21 @@ func (k *Check) companionsFault(names []string) string {
 // keysFault describes why a binary that trusts keys could get no further updates from the signed release feed in file.
 // It returns "" if keys verify that feed, or include one of newerSigners, the keys that can sign the next feed.
 func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []string) string {
-	signs := func(key archive.PublicKey) bool { return slices.Contains(newerSigners, key.String()) }
-	if _, err := feed.Open(file, k.c.Started.Identity.Product, keys); err == nil || slices.ContainsFunc(keys, signs) {
+	if _, err := feed.Open(file, k.c.Started.Identity.Product, keys); err == nil {
 		return ""
 	}
+
+	canSignNextFeed := func(key archive.PublicKey) bool { return slices.Contains(newerSigners, key.String()) }
+	if slices.ContainsFunc(keys, canSignNextFeed) {
+		return ""
+	}
+
 	var ids []string
 	for _, key := range keys {
 		ids = append(ids, key.ID())
 	}
-	return fmt.Sprintf("cannot verify the feed that its predecessor verified: a key is missing or mistyped (it has [%s])",
-		strings.Join(ids, " "))
+	const format = "cannot verify the feed that its predecessor verified: a key is missing or mistyped (it has [%s])"
+	return fmt.Sprintf(format, strings.Join(ids, " "))
 }
 
 // signersWarning returns a warning if the running binary trusts none of the keys that signed its own release. That is no
@@ -247,8 +320,12 @@ func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []
 func (k *Check) signersWarning() string {
 	j := k.c.Started.Journal.Now()
 	signers := j.SignedBy(j.New)
-	trusted := func(key archive.PublicKey) bool { return slices.Contains(signers, key.ID()) }
-	if len(signers) == 0 || slices.ContainsFunc(k.c.ArchiveKeys, trusted) {
+	if len(signers) == 0 {
+		return ""
+	}
+
+	hasSigned := func(key archive.PublicKey) bool { return slices.Contains(signers, key.ID()) }
+	if slices.ContainsFunc(k.c.ArchiveKeys, hasSigned) {
 		return ""
 	}
 	return fmt.Sprintf("does not trust the key that verified its own archive, %s; the next release needs another",

@@ -25,7 +25,8 @@ const (
 	askTimeout = 4 * time.Second
 
 	// A member checks itself at this interval, and less often in a large cluster.
-	interval, intervalShare = 2 * time.Second, 100 * time.Millisecond
+	minInterval       = 2 * time.Second
+	intervalPerMember = 100 * time.Millisecond
 )
 
 // A Config has the parts that a Checker uses.
@@ -61,26 +62,38 @@ func (p *Checker) Stalled() bool {
 // Check tests whether this member can catch up with the log in time, and stores the result for Stalled. It returns an
 // error if the record cannot be read, since the fault may then lie elsewhere.
 func (p *Checker) Check(ctx context.Context) error {
-	syncing, cancel := wait.Within(ctx, limits.SyncTimeout)
-	defer cancel()
-	behind := p.c.Cluster.Sync(syncing)
-	reading, cancel := wait.Within(ctx, limits.SyncTimeout/2)
-	defer cancel()
-	_, err := p.c.Record.Revision(reading)
-	if behind != nil && err == nil && syncing.Err() != nil {
-		behind = p.c.Cluster.Sync(reading) // an election may have ended just now
-	} else if behind != nil && err == nil {
-		err = behind
+	syncCtx, cancelSync := wait.Within(ctx, limits.SyncTimeout)
+	defer cancelSync()
+	syncErr := p.c.Cluster.Sync(syncCtx)
+
+	readCtx, cancelRead := wait.Within(ctx, limits.SyncTimeout/2)
+	defer cancelRead()
+	_, err := p.c.Record.Revision(readCtx)
+
+	// Only a timeout of Sync, while the record is readable, is a sign of a stall.
+	if err == nil && syncErr != nil {
+		timedOut := syncCtx.Err() != nil
+		if timedOut {
+			syncErr = p.c.Cluster.Sync(readCtx) // an election may have ended just now
+		} else {
+			err = syncErr
+		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.checked = time.Now()
-	if err != nil || ctx.Err() != nil || p.stalled == (behind != nil) {
-		return err
+	if err != nil || ctx.Err() != nil {
+		return err // the check has shown nothing
 	}
-	p.stalled = behind != nil
-	if p.stalled {
-		p.c.Log.Warn("this member has stopped applying the log", "error", behind)
+
+	stalled := syncErr != nil
+	if stalled == p.stalled {
+		return nil
+	}
+	p.stalled = stalled
+	if stalled {
+		p.c.Log.Warn("this member has stopped applying the log", "error", syncErr)
 	}
 	p.c.Record.Wake()
 	return nil
@@ -89,23 +102,47 @@ func (p *Checker) Check(ctx context.Context) error {
 // Observe periodically checks, during a run, whether this follower has stopped applying the log. Only the control loop
 // calls it.
 func (p *Checker) Observe(ctx context.Context, v *decide.View) {
-	own := v.Run.Turn(v.Self)
-	// A new binary shows its progress in its trial, and clients must not wait for this check.
-	busy := own != nil && (own.State == tracking.Restarting || v.Local.OnTrial) || v.Local.Drained
 	// A stalled member keeps polling until a pending rollback has begun, since it may get no nudge for that.
-	active := decide.UnderWay(&v.Run) || v.Run.GoesBack()
+	inRun := decide.UnderWay(&v.Run) || v.Run.GoesBack()
+	if !inRun || !isFollower(v) {
+		p.reset()
+		return
+	}
+
+	interval := max(minInterval, time.Duration(len(v.Members))*intervalPerMember)
+	if !p.isDue(interval) {
+		return
+	}
+
+	// A new binary shows its progress in its trial, and clients must not wait for this check.
+	turn := v.Run.Turn(v.Self)
+	beingUpgraded := turn != nil && (turn.State == tracking.Restarting || v.Local.OnTrial)
+	if beingUpgraded || v.Local.Drained {
+		return
+	}
+
+	_ = p.Check(ctx) // the loop notices an outage of the record itself
+}
+
+// isFollower reports whether this member applies the log of another one, which leads.
+func isFollower(v *decide.View) bool { return !v.Fleet && !v.Standalone() && !v.Leads() }
+
+// reset forgets the last check and its result.
+func (p *Checker) reset() {
 	p.mu.Lock()
-	if !active || v.Fleet || v.Standalone() || v.Leads() {
-		p.stalled = false
-		p.checked = time.Time{}
-	} else if p.checked.IsZero() {
+	defer p.mu.Unlock()
+	p.stalled = false
+	p.checked = time.Time{}
+}
+
+// isDue reports whether interval has passed since the last check. If there was none, the interval begins now.
+func (p *Checker) isDue(interval time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.checked.IsZero() {
 		p.checked = time.Now()
 	}
-	due := !p.checked.IsZero() && time.Since(p.checked) >= max(interval, time.Duration(len(v.Members))*intervalShare)
-	p.mu.Unlock()
-	if due && !busy {
-		_ = p.Check(ctx) // the loop notices an outage of the record itself
-	}
+	return time.Since(p.checked) >= interval
 }
 
 // Confirm sends q to witnesses, the members on which the next step relies. It lists in v.Local.Unconfirmed those that
@@ -114,26 +151,40 @@ func (p *Checker) Observe(ctx context.Context, v *decide.View) {
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
 	v.Local.Unconfirmed = map[string]string{}
 	v.Local.Restart.Replies = map[string]tracking.Report{}
-	for _, r := range p.ask(ctx, witnesses, q) {
-		id := string(r.Member.ID)
-		if r.Err == nil {
-			v.Local.Restart.Replies[id] = tracking.Report{Boot: r.Boot, Standing: r.Standing}
+
+	for _, reply := range p.ask(ctx, witnesses, q) {
+		id := string(reply.Member.ID)
+		if reply.Err == nil {
+			v.Local.Restart.Replies[id] = tracking.Report{Boot: reply.Boot, Standing: reply.Standing}
 		}
 
-		switch report := v.Reports[id]; {
-		case r.Stopping():
+		// In a rolling restart, members do not keep their reports current.
+		needsCurrentReport := v.Run.Status == tracking.Working
+
+		switch {
+		case reply.Stopping():
 			*v = v.WithDown(id)
 			v.Local.Unconfirmed[id] = "is shutting down"
-		case r.Err != nil:
-			p.c.Log.Debug("a member has not confirmed its progress", "member", id, "error", r.Err)
+		case reply.Err != nil:
+			p.c.Log.Debug("a member has not confirmed its progress", "member", id, "error", reply.Err)
 			v.Local.Unconfirmed[id] = "does not confirm that it applies the log"
-		case r.Standing.Stalled:
+		case reply.Standing.Stalled:
 			v.Local.Unconfirmed[id] = decide.HasStalled
-		case v.Run.Status != tracking.Working: // in a rolling restart, members do not keep their reports current
-		case r.Boot != report.Boot, !r.Unknown && r.Standing != decide.StandingIn(report):
+		case needsCurrentReport && isOutdated(v.Reports[id], &reply):
 			v.Local.Unconfirmed[id] = "has yet to update its report"
 		}
 	}
+}
+
+// isOutdated reports whether a member's report in the record differs from its reply.
+func isOutdated(report tracking.Report, reply *peer.Reply) bool {
+	if reply.Boot != report.Boot {
+		return true
+	}
+	if reply.Unknown {
+		return false // an older library version does not know the question
+	}
+	return reply.Standing != decide.StandingIn(report)
 }
 
 // CountStopping marks those of members as down in v that are shutting down. Unlike Confirm, it accepts a member that has
@@ -142,9 +193,9 @@ func (p *Checker) CountStopping(ctx context.Context, v *decide.View, members []c
 	ctx, cancel := wait.Within(ctx, time.Second)
 	defer cancel()
 
-	for _, r := range p.c.Peers.Question(ctx, members, peer.Question{}) {
-		if r.Stopping() {
-			*v = v.WithDown(string(r.Member.ID))
+	for _, reply := range p.c.Peers.Question(ctx, members, peer.Question{}) {
+		if reply.Stopping() {
+			*v = v.WithDown(string(reply.Member.ID))
 		}
 	}
 }
@@ -154,12 +205,18 @@ func (p *Checker) CountStopping(ctx context.Context, v *decide.View, members []c
 func (p *Checker) CountStalled(ctx context.Context, v *decide.View, unhealthy []string) {
 	var members []cluster.Member
 	for _, id := range unhealthy {
-		m, _ := v.MemberOf(id)
-		members = append(members, m)
+		member, _ := v.MemberOf(id)
+		members = append(members, member)
 	}
-	for _, r := range p.ask(ctx, members, peer.Question{}) {
-		for i, m := range v.Members {
-			v.Members[i].Healthy = m.Healthy || m.ID == r.Member.ID && r.Standing.Stalled
+
+	for _, reply := range p.ask(ctx, members, peer.Question{}) {
+		if !reply.Standing.Stalled {
+			continue
+		}
+		for i := range v.Members {
+			if v.Members[i].ID == reply.Member.ID {
+				v.Members[i].Healthy = true
+			}
 		}
 	}
 }
@@ -168,6 +225,7 @@ func (p *Checker) CountStalled(ctx context.Context, v *decide.View, unhealthy []
 func (p *Checker) ask(ctx context.Context, members []cluster.Member, q peer.Question) []peer.Reply {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
+
 	q.Progress = true
 	return p.c.Peers.Question(ctx, members, q)
 }
