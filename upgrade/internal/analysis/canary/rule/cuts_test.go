@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -79,15 +78,20 @@ func (w discardWriter) Header() http.Header             { return w.header }
 func (discardWriter) WriteString(s string) (int, error) { return len(s), nil }
 func (discardWriter) FlushError() error                 { return nil }
 
-// outline returns what a binary keeps of d, for a comparison or for its baseline. If pause is not 0, the response is a
-// slow stream, which is cut after so many bytes.
-func (d document) outline(compared bool, pause int) *traffic.Outline {
-	m := traffic.New()
-	if compared {
-		m.Watch(traffic.PreviousBinary, traffic.Routes{Names: []string{"GET /"}})
-	}
+// baselineOutline returns what a binary keeps of d for its baseline.
+func (d document) baselineOutline() *traffic.Outline { return d.outline(traffic.New(), 0) }
 
-	m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+// comparedOutline returns what a binary keeps of d for a comparison. pause is as in outline.
+func (d document) comparedOutline(pause int) *traffic.Outline {
+	meter := traffic.New()
+	meter.Watch(traffic.PreviousBinary, traffic.Routes{Names: []string{"GET /"}})
+	return d.outline(meter, pause)
+}
+
+// outline returns what meter keeps of d. If pause is not 0, the response is a slow stream, which is cut after so many
+// bytes.
+func (d document) outline(meter *traffic.Meter, pause int) *traffic.Outline {
+	send := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", d.mediaType)
 		w.Header().Set("Content-Encoding", d.coding)
 		io.WriteString(w, d.body[:pause])
@@ -96,8 +100,10 @@ func (d document) outline(compared bool, pause int) *traffic.Outline {
 			w.(http.Flusher).Flush()
 		}
 		io.WriteString(w, d.body[pause:])
-	}), discardWriter{header: http.Header{}}, httptest.NewRequest("GET", "/", nil))
-	return m.Take().Routes["GET /"].Outline
+	}
+
+	meter.Serve(http.HandlerFunc(send), discardWriter{header: http.Header{}}, httptest.NewRequest("GET", "/", nil))
+	return meter.Take().Routes["GET /"].Outline
 }
 
 // lossBetween returns what the rule misses, if one binary always has the first Outline and the next one the second.
@@ -106,59 +112,81 @@ func lossBetween(before, after *traffic.Outline) string {
 	for range limits.HabitPoints {
 		old.add(traffic.Counts{Begun: 1, Good: 1, Outline: before})
 	}
+
 	check := newHabitCheck(old, asDelivered)
 	check.add(1, traffic.Counts{Outline: after}, false)
 	return check.loss
 }
 
+// jsonDocument returns a JSON response whose body has that content coding.
+func jsonDocument(coding, body string) document {
+	return document{mediaType: "application/json", coding: coding, body: body}
+}
+
+// documentsCutAt returns JSON documents that end with tail, and that a size limit cuts after offset bytes of it.
+func documentsCutAt(tail string, offset int) []document {
+	padded := func(limit int) string {
+		const start = `{"padding":"`
+		return start + strings.Repeat("x", limit-len(start)-offset) + tail
+	}
+
+	const storedHeader = 15 // of gzip, and of its first block
+	return []document{
+		jsonDocument("", padded(baselineCut)),
+		jsonDocument("", padded(comparedCut)),
+		jsonDocument("gzip", gzipped(gzip.HuffmanOnly, padded(baselineCut))),
+		jsonDocument("gzip", gzipped(gzip.NoCompression, padded(baselineCut-storedHeader))),
+	}
+}
+
 // The size limits fall on every byte of a random value, as plain JSON and in gzip.
 func TestIdenticalResponsesAtTheSizeLimits(t *testing.T) {
-	r := rand.New(rand.NewPCG(tiertest.Seed(t), 0))
-	for range 8 {
-		value := `","v":` + randomJSON(r, 3) + `,"z":null}`
-		for offset := range len(value) + 1 {
-			padded := func(limit int) string {
-				const start = `{"padding":"`
-				return start + strings.Repeat("x", limit-len(start)-offset) + value
-			}
+	random := rand.New(rand.NewPCG(tiertest.Seed(t), 0))
 
-			const storedHeader = 15 // of gzip, and of its first block
-			for _, d := range []document{
-				{"application/json", "", padded(baselineCut)},
-				{"application/json", "", padded(comparedCut)},
-				{"application/json", "gzip", gzipped(gzip.HuffmanOnly, padded(baselineCut))},
-				{"application/json", "gzip", gzipped(gzip.NoCompression, padded(baselineCut-storedHeader))},
-			} {
-				compared := d.outline(true, 0)
-				for _, before := range []*traffic.Outline{d.outline(false, 0), compared} {
-					if loss := lossBetween(before, compared); loss != "" {
-						t.Fatalf("cut after %d bytes of %s, with the coding %q: %s", offset, value, d.coding, loss)
-					}
+	wantNoLoss := func(tail string, offset int) {
+		for _, doc := range documentsCutAt(tail, offset) {
+			// The previous binary may itself have been under comparison while it learned its habits.
+			after := doc.comparedOutline(0)
+			for _, before := range []*traffic.Outline{doc.baselineOutline(), after} {
+				if loss := lossBetween(before, after); loss != "" {
+					t.Fatalf("cut after %d bytes of %s, with the coding %q: loss = %q, want none",
+						offset, tail, doc.coding, loss)
 				}
 			}
+		}
+	}
+
+	for range 8 {
+		tail := `","v":` + randomJSON(random, 3) + `,"z":null}`
+		for offset := range len(tail) + 1 {
+			wantNoLoss(tail, offset)
 		}
 	}
 }
 
 // Each binary cuts a slow stream wherever it happens to pause.
 func TestIdenticalStreamsAtAnyTwoCuts(t *testing.T) {
-	r := rand.New(rand.NewPCG(tiertest.Seed(t), 0))
+	random := rand.New(rand.NewPCG(tiertest.Seed(t), 0))
 	frame := func(flags byte, message string) string {
 		return string(binary.BigEndian.AppendUint32([]byte{flags}, uint32(len(message)))) + message
 	}
+	compress := func(text string) string { return gzipped(gzip.BestSpeed, text) }
 
 	documents := map[string]document{
-		"HTML without a type":          {"", "", "\n<!DOCTYPE html><p>books"},
-		"HTML in gzip":                 {"text/html", "gzip", gzipped(gzip.BestSpeed, "<p>books")},
-		"nothing in gzip":              {"text/html", "gzip", gzipped(gzip.BestSpeed, "")},
-		"a message":                    {"application/grpc", "", frame(0, "book")},
-		"an empty, compressed message": {"application/grpc", "", frame(1, gzipped(gzip.BestSpeed, ""))},
-		"lines of JSON":                {"application/x-ndjson", "", `{"a":null}` + "\n" + `{"a":1,"b":1}` + "\n"},
+		"HTML without a type":          {body: "\n<!DOCTYPE html><p>books"},
+		"HTML in gzip":                 {mediaType: "text/html", coding: "gzip", body: compress("<p>books")},
+		"nothing in gzip":              {mediaType: "text/html", coding: "gzip", body: compress("")},
+		"a message":                    {mediaType: "application/grpc", body: frame(0, "book")},
+		"an empty, compressed message": {mediaType: "application/grpc", body: frame(1, compress(""))},
+		"lines of JSON": {
+			mediaType: "application/x-ndjson",
+			body:      `{"a":null}` + "\n" + `{"a":1,"b":1}` + "\n",
+		},
 	}
 	for range 5 {
-		text := `{"v":` + randomJSON(r, 2) + `}`
-		documents[text] = document{"application/json", "", text}
-		documents[text+" in gzip"] = document{"application/json", "gzip", gzipped(gzip.BestSpeed, text)}
+		text := `{"v":` + randomJSON(random, 2) + `}`
+		documents[text] = jsonDocument("", text)
+		documents[text+" in gzip"] = jsonDocument("gzip", compress(text))
 	}
 
 	synctest.Test(t, func(t *testing.T) {
@@ -174,7 +202,7 @@ func TestIdenticalStreamsAtAnyTwoCuts(t *testing.T) {
 func (d document) compareCuts() string {
 	var outlines []*traffic.Outline
 	for pause := range len(d.body) + 1 {
-		outlines = append(outlines, d.outline(true, pause))
+		outlines = append(outlines, d.comparedOutline(pause))
 	}
 	if outlines[0] == nil {
 		return "it is not inspected"
@@ -196,38 +224,56 @@ func cutInside(n int, value string) string {
 	return start + strings.Repeat("x", n-len(start)-len(key)-2) + key + value + `}`
 }
 
+// That library version guessed that the key at its cut had a value, and so stored the same habits for null as for true.
 func TestGuessInBaselineOf43dd3320(t *testing.T) {
-	for _, send := range []func(string) reply{asJSON, func(body string) reply { return encoded("gzip", body) }} {
-		// That version has stored the same habits for null as for true.
-		base := baselineOf(metered(traffic.New(), send(cutInside(baselineCut, "true"))), 100)
-		for revision, want := range map[int]Verdict{0: Fine, asDelivered: Degraded} {
-			base.Revision = revision
-			stored, _ := json.Marshal(base)
-			if f, _ := judgeReplies(stored, send(cutInside(baselineCut, "null"))); f.Verdict != want {
-				t.Errorf("revision %d: %+v", revision, f)
-			}
-		}
+	inGzip := func(body string) reply { return encoded("gzip", body) }
+	tests := map[string]struct {
+		send     func(body string) reply
+		revision int
+		want     Verdict
+	}{
+		"that version":            {send: asJSON, revision: 0, want: Fine},
+		"that version, with gzip": {send: inGzip, revision: 0, want: Fine},
+		"a later one":             {send: asJSON, revision: asDelivered, want: Degraded},
+		"a later one, with gzip":  {send: inGzip, revision: asDelivered, want: Degraded},
+	}
+	for name, tc := range tests {
+		t.Run(name, func(t *testing.T) {
+			base := baselineOfReplies(tc.send(cutInside(baselineCut, "true")), 100)
+			base.Revision = tc.revision
+
+			got, _ := judgeReplies(toJSON(base), tc.send(cutInside(baselineCut, "null")))
+
+			wantVerdict(t, got, tc.want)
+		})
 	}
 }
 
 func TestCutOfAComparison(t *testing.T) {
-	stored, _ := json.Marshal(baselineOf(metered(traffic.New(), asJSON(`{"padding":"x","deleted":true}`)), 100))
+	stored := toJSON(baselineOfReplies(asJSON(`{"padding":"x","deleted":true}`), 100))
 
-	// The cut is before the first byte of the value.
-	moved := asJSON(cutInside(comparedCut+2, "true"))
-	if f, _ := judgeReplies(stored, moved); f.Verdict != Fine {
-		t.Errorf("a value behind the cut: %+v", f)
-	}
+	t.Run("a value behind the cut", func(t *testing.T) {
+		moved := asJSON(cutInside(comparedCut+2, "true")) // the cut is before the first byte of the value
 
-	lost := during(5, 7, asJSON(cutInside(comparedCut, "null")), asJSON(`{"padding":"x","deleted":null}`))
-	if f, _ := judgeReplies(stored, lost); f.Verdict != Degraded {
-		t.Errorf("a lost value that is sometimes cut: %+v", f)
-	}
+		got, _ := judgeReplies(stored, moved)
+
+		wantVerdict(t, got, Fine)
+	})
+
+	t.Run("a lost value that is sometimes cut", func(t *testing.T) {
+		cut := asJSON(cutInside(comparedCut, "null"))
+		whole := asJSON(`{"padding":"x","deleted":null}`)
+
+		got, _ := judgeReplies(stored, during(5, 7, cut, whole))
+
+		wantVerdict(t, got, Degraded)
+	})
 }
 
 func TestNothingIsLearnedAtACut(t *testing.T) {
-	stored, _ := json.Marshal(baselineOf(metered(traffic.New(), asJSON(cutInside(baselineCut, "null"))), 100))
-	if f, _ := judgeReplies(stored, asJSON(`{"padding":"x","deleted":null}`)); f.Verdict != Fine {
-		t.Errorf("%+v", f)
-	}
+	stored := toJSON(baselineOfReplies(asJSON(cutInside(baselineCut, "null")), 100))
+
+	got, _ := judgeReplies(stored, asJSON(`{"padding":"x","deleted":null}`))
+
+	wantVerdict(t, got, Fine)
 }

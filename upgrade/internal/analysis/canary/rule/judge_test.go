@@ -14,16 +14,33 @@ import (
 
 type routes = map[string]traffic.Counts
 
+// A workload returns the traffic of each second, counted from 0.
+type workload = func(second int) traffic.Sample
+
+// good returns n successful requests.
 func good(n int64, latency time.Duration) traffic.Counts {
 	return traffic.Counts{Begun: n, Good: n, LogLatency: float64(n) * traffic.Log(latency), Slowest: latency}
 }
 
-func steady(r routes) func(int) traffic.Sample {
-	return func(int) traffic.Sample { return traffic.Sample{Routes: r, Reached: len(r) > 0} }
+// inspected returns c with the outline of its inspected response.
+func inspected(c traffic.Counts, outline *traffic.Outline) traffic.Counts {
+	c.Outline = outline
+	return c
 }
 
+// sampleOf returns one second with those counts.
+func sampleOf(r routes) traffic.Sample { return traffic.Sample{Routes: r, Reached: len(r) > 0} }
+
+// repeat returns traffic that is s in every second.
+func repeat(s traffic.Sample) workload {
+	return func(int) traffic.Sample { return s }
+}
+
+// steady returns traffic that has the same counts in every second.
+func steady(r routes) workload { return repeat(sampleOf(r)) }
+
 // from returns traffic that follows before until the second at, and then after.
-func from(at int, before, after func(int) traffic.Sample) func(int) traffic.Sample {
+func from(at int, before, after workload) workload {
 	return func(second int) traffic.Sample {
 		if second < at {
 			return before(second)
@@ -32,15 +49,57 @@ func from(at int, before, after func(int) traffic.Sample) func(int) traffic.Samp
 	}
 }
 
-func baselineOf(old func(int) traffic.Sample, seconds int) Baseline {
-	var h History
+// baselineOf returns the baseline of a binary that has had the traffic old for that many seconds.
+func baselineOf(old workload, seconds int) Baseline {
+	var history History
 	for second := range seconds {
-		h.Add(old(second), true)
+		history.Add(old(second), true)
 	}
-	return h.Baseline()
+	return history.Baseline()
 }
 
+// lastFinding feeds a Judge for that many seconds, and returns the last finding.
+func lastFinding(j *Judge, load workload, seconds int) (found Finding) {
+	for second := range seconds {
+		found, _ = j.Add(load(second), false)
+	}
+	return found
+}
+
+// worstFinding feeds a Judge for that many seconds. It returns the first finding with the worst verdict, and its
+// second.
+func worstFinding(j *Judge, load workload, seconds int) (worst Finding, at int) {
+	for second := range seconds {
+		found, _ := j.Add(load(second), false)
+		if found.Verdict > worst.Verdict {
+			worst = found
+			at = second + 1
+		}
+	}
+	return worst, at
+}
+
+var verdictNames = map[Verdict]string{Fine: "Fine", Doubt: "Doubt", Degraded: "Degraded", Failed: "Failed"}
+
+// wantVerdict fails the test unless got has the verdict want.
+func wantVerdict(t *testing.T, got Finding, want Verdict) {
+	t.Helper()
+	if got.Verdict != want {
+		t.Errorf("verdict = %s, want %s; finding: %+v", verdictNames[got.Verdict], verdictNames[want], got)
+	}
+}
+
+// wantText fails the test unless the text of got contains want.
+func wantText(t *testing.T, got Finding, want string) {
+	t.Helper()
+	if !strings.Contains(got.Text, want) {
+		t.Errorf("text = %q, want it to contain %q", got.Text, want)
+	}
+}
+
+// Each binary runs for two minutes.
 func TestJudge(t *testing.T) {
+	// One second of one route.
 	var (
 		ok       = good(10, 20*time.Millisecond)
 		failing  = traffic.Counts{Begun: 10, Failed: 10}
@@ -48,303 +107,801 @@ func TestJudge(t *testing.T) {
 		hanging  = traffic.Counts{Begun: 10}
 		locked   = traffic.Counts{Begun: 10, Rejected: 10, Unauthorized: 10}
 		open     = traffic.Counts{Open: 3}
-		three    = steady(routes{"a": ok, "b": ok, "c": ok})
-		silence  = steady(nil)
-		portLost = func(int) traffic.Sample { return traffic.Sample{PortLost: true} }
+		filled   = inspected(ok, &withBody)
+		hollow   = inspected(ok, &withoutBody)
 	)
-	filled := ok
-	hollow := ok
-	filled.Outline, hollow.Outline = &withBody, &withoutBody
-	dropped := func(p traffic.Protocol) func(int) traffic.Sample {
-		return func(int) traffic.Sample { return traffic.Sample{Dropped: p} }
+
+	// The traffic of a whole binary.
+	var (
+		three     = steady(routes{"a": ok, "b": ok, "c": ok})
+		silence   = steady(nil)
+		portLost  = repeat(traffic.Sample{PortLost: true})
+		plainOnly = repeat(traffic.Sample{Routes: routes{"a": ok}, Reached: true, Served: traffic.Plain})
+	)
+	dropped := func(p traffic.Protocol) workload { return repeat(traffic.Sample{Dropped: p}) }
+
+	// busy has c on the route "c", beside a busy and healthy one.
+	busy := func(c traffic.Counts) workload { return steady(routes{"a": good(50, 0), "c": c}) }
+
+	// rare has c on 20 routes, one in each second.
+	rare := func(c traffic.Counts) workload {
+		return func(second int) traffic.Sample { return sampleOf(routes{fmt.Sprint(second % 20): c}) }
 	}
-	plainOnly := func(int) traffic.Sample {
-		return traffic.Sample{Routes: routes{"a": ok}, Reached: true, Served: traffic.Plain}
-	}
-	busy := func(c traffic.Counts) func(int) traffic.Sample { return steady(routes{"a": good(50, 0), "c": c}) }
-	rare := func(c traffic.Counts) func(int) traffic.Sample { // 20 routes, one in each second
-		return func(second int) traffic.Sample { return steady(routes{fmt.Sprint(second % 20): c})(second) }
-	}
-	for _, c := range []struct {
+
+	tests := []struct {
 		name     string
-		old, new func(int) traffic.Sample
-		want     Verdict // the worst in two minutes
-		at       int     // the second in which that is reached, if it is conclusive
-		text     string
+		old, new workload
+		want     Verdict // the worst one
+		wantAt   int     // the second in which that is reached, if it is conclusive
+		wantText string
 	}{
-		{"as before", three, three, Fine, 0, ""},
-		{"no traffic after", three, silence, Fine, 0, ""},
-		{"no traffic before", silence, steady(routes{traffic.Other: failing}), Fine, 0, ""},
-		{"all fail", three, steady(routes{"a": failing, "b": failing, "c": failing}), Failed, 15, "any request"},
-		{"all are rejected", three, steady(routes{"a": rejected, "b": rejected}), Failed, 15, "any request"},
-		{"one route fails", three, steady(routes{"a": ok, "b": ok, "c": failing}), Failed, 15, "one route"},
-		{"one route hangs", three, steady(routes{"a": ok, "b": ok, "c": hanging}), Failed, 16, "one route"},
-		{"rare routes fail", rare(ok), rare(failing), Failed, 15, "any request"},
-		{"a full table of routes fails", steady(routes{traffic.Other: ok}), steady(routes{traffic.Other: failing}), Failed, 15, ""},
+		// Routes that only fail.
+		{
+			name: "as before",
+			old:  three,
+			new:  three,
+			want: Fine,
+		},
+		{
+			name: "no traffic after",
+			old:  three,
+			new:  silence,
+			want: Fine,
+		},
+		{
+			name: "no traffic before",
+			old:  silence,
+			new:  steady(routes{traffic.Other: failing}),
+			want: Fine,
+		},
+		{
+			name:     "all fail",
+			old:      three,
+			new:      steady(routes{"a": failing, "b": failing, "c": failing}),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "any request",
+		},
+		{
+			name:     "all are rejected",
+			old:      three,
+			new:      steady(routes{"a": rejected, "b": rejected}),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "any request",
+		},
+		{
+			name:     "one route fails",
+			old:      three,
+			new:      steady(routes{"a": ok, "b": ok, "c": failing}),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "one route",
+		},
+		{
+			name:     "one route hangs",
+			old:      three,
+			new:      steady(routes{"a": ok, "b": ok, "c": hanging}),
+			want:     Failed,
+			wantAt:   16,
+			wantText: "one route",
+		},
+		{
+			name:     "rare routes fail",
+			old:      rare(ok),
+			new:      rare(failing),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "any request",
+		},
+		{
+			name:   "a full table of routes fails",
+			old:    steady(routes{traffic.Other: ok}),
+			new:    steady(routes{traffic.Other: failing}),
+			want:   Failed,
+			wantAt: 15,
+		},
 
-		{"all fail at first, and one is not tried again", three, from(10, steady(routes{"a": failing, "c": failing}),
-			steady(routes{"a": ok})), Doubt, 0, ""},
-		{"an outage from before hits a rare route",
-			from(1, three, from(110, steady(routes{"a": ok}), steady(routes{"a": failing}))),
-			steady(routes{"c": failing}), Degraded, 15, "before the restart"},
-		{"two routes fail", three, steady(routes{"a": ok, "b": failing, "c": failing}), Failed, 15, "on 2 routes"},
-		{"traffic returns late, and soon hangs", three, from(40, silence, from(43, three, steady(routes{"a": hanging}))),
-			Failed, 59, ""},
+		{
+			name: "all fail at first, and one is not tried again",
+			old:  three,
+			new: from(10, steady(routes{"a": failing, "c": failing}),
+				steady(routes{"a": ok})),
+			want: Doubt,
+		},
+		{
+			name:     "an outage from before hits a rare route",
+			old:      from(1, three, from(110, steady(routes{"a": ok}), steady(routes{"a": failing}))),
+			new:      steady(routes{"c": failing}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "before the restart",
+		},
+		{
+			name:     "two routes fail",
+			old:      three,
+			new:      steady(routes{"a": ok, "b": failing, "c": failing}),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "on 2 routes",
+		},
+		{
+			name:   "traffic returns late, and soon hangs",
+			old:    three,
+			new:    from(40, silence, from(43, three, steady(routes{"a": hanging}))),
+			want:   Failed,
+			wantAt: 59,
+		},
 
-		{"a route with a sixth is removed", busy(ok), busy(rejected), Degraded, 15, "rejects"},
-		{"a route with a third rejects", three, steady(routes{"a": ok, "b": ok, "c": rejected}),
-			Degraded, 15, "rejects all requests on one route"},
-		{"only that route has clients", three, steady(routes{"c": rejected}), Degraded, 15, "rejects"},
-		{"it was busy long ago", from(10, steady(routes{"c": good(100, 0)}), steady(routes{"a": good(50, 0)})),
-			busy(rejected), Degraded, 67, "rejects"},
-		{"it rejected before the restart", from(110, three, steady(routes{"a": ok, "c": rejected})),
-			steady(routes{"a": ok, "c": rejected}), Fine, 0, ""},
-		{"one rejection, and then silence", three, from(1, three, from(2, steady(routes{"a": rejected}), silence)),
-			Fine, 0, ""},
-		{"most routes are removed", steady(routes{"a": good(500, 0), "b": ok, "c": ok}),
-			steady(routes{"a": ok, "b": rejected, "c": rejected}), Degraded, 15, "on 1 more"},
-		{"most routes were used once, and are removed",
-			from(1, steady(routes{"b": good(1, 0), "c": good(1, 0)}), steady(routes{"a": ok})),
-			steady(routes{"a": ok, "b": rejected, "c": rejected}), Fine, 0, ""},
-		{"all sessions are lost", three, steady(routes{"a": locked, "b": locked, "c": locked}), Degraded, 15, "on 2 more"},
-		{"that, and one route is removed", three, steady(routes{"a": locked, "b": rejected}), Degraded, 15, "on 1 more"},
-		{"that, and one route fails", three, steady(routes{"a": locked, "b": locked, "c": failing}), Failed, 15, "one route"},
-		{"a scanner tries values", steady(routes{"GET /*": ok, "GET /a/{b}": ok}),
-			steady(routes{"GET /*": rejected, "GET /a/{b}": rejected}), Degraded, 15, ""},
+		// Routes that only reject.
+		{
+			name:     "a route with a sixth is removed",
+			old:      busy(ok),
+			new:      busy(rejected),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "rejects",
+		},
+		{
+			name:     "a route with a third rejects",
+			old:      three,
+			new:      steady(routes{"a": ok, "b": ok, "c": rejected}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "rejects all requests on one route",
+		},
+		{
+			name:     "the only route with clients rejects",
+			old:      three,
+			new:      steady(routes{"c": rejected}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "rejects",
+		},
+		{
+			name:     "a route that was busy long ago rejects",
+			old:      from(10, steady(routes{"c": good(100, 0)}), steady(routes{"a": good(50, 0)})),
+			new:      busy(rejected),
+			want:     Degraded,
+			wantAt:   67,
+			wantText: "rejects",
+		},
+		{
+			name: "a route rejected before the restart too",
+			old:  from(110, three, steady(routes{"a": ok, "c": rejected})),
+			new:  steady(routes{"a": ok, "c": rejected}),
+			want: Fine,
+		},
+		{
+			name: "one rejection, and then silence",
+			old:  three,
+			new:  from(1, three, from(2, steady(routes{"a": rejected}), silence)),
+			want: Fine,
+		},
+		{
+			name:     "most routes are removed",
+			old:      steady(routes{"a": good(500, 0), "b": ok, "c": ok}),
+			new:      steady(routes{"a": ok, "b": rejected, "c": rejected}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "on 1 more",
+		},
+		{
+			name: "most routes were used once, and are removed",
+			old:  from(1, steady(routes{"b": good(1, 0), "c": good(1, 0)}), steady(routes{"a": ok})),
+			new:  steady(routes{"a": ok, "b": rejected, "c": rejected}),
+			want: Fine,
+		},
+		{
+			name:     "all sessions are lost",
+			old:      three,
+			new:      steady(routes{"a": locked, "b": locked, "c": locked}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "on 2 more",
+		},
+		{
+			name:     "all sessions are lost, and one route is removed",
+			old:      three,
+			new:      steady(routes{"a": locked, "b": rejected}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "on 1 more",
+		},
+		{
+			name:     "all sessions are lost, and one route fails",
+			old:      three,
+			new:      steady(routes{"a": locked, "b": locked, "c": failing}),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "one route",
+		},
+		{
+			name:   "a scanner tries values",
+			old:    steady(routes{"GET /*": ok, "GET /a/{b}": ok}),
+			new:    steady(routes{"GET /*": rejected, "GET /a/{b}": rejected}),
+			want:   Degraded,
+			wantAt: 15,
+		},
 
-		{"bodies are empty", steady(routes{"a": filled, "b": filled}), steady(routes{"a": filled, "b": hollow}),
-			Degraded, 31, "sends only empty bodies on one route"},
-		{"on a route with a sixth", busy(filled), busy(hollow), Degraded, 31, "empty"},
-		{"as they were before", steady(routes{"a": hollow}), steady(routes{"a": hollow}), Fine, 0, ""},
-		{"clients have everything cached", steady(routes{"a": filled}), steady(routes{"a": ok}), Fine, 0, ""},
+		// Lost content.
+		{
+			name:     "bodies are empty",
+			old:      steady(routes{"a": filled, "b": filled}),
+			new:      steady(routes{"a": filled, "b": hollow}),
+			want:     Degraded,
+			wantAt:   31,
+			wantText: "sends only empty bodies on one route",
+		},
+		{
+			name:     "bodies are empty on a route with a sixth",
+			old:      busy(filled),
+			new:      busy(hollow),
+			want:     Degraded,
+			wantAt:   31,
+			wantText: "empty",
+		},
+		{
+			name: "bodies are empty, as they were before",
+			old:  steady(routes{"a": hollow}),
+			new:  steady(routes{"a": hollow}),
+			want: Fine,
+		},
+		{
+			name: "clients have everything cached",
+			old:  steady(routes{"a": filled}),
+			new:  steady(routes{"a": ok}),
+			want: Fine,
+		},
 
-		{"no subscriber can return", from(1, busy(good(3, 0)), busy(open)), busy(failing), Failed, 15, "one route"},
-		{"they are refused", from(1, steady(routes{"c": ok}), steady(routes{"a": ok, "c": open})),
-			steady(routes{"a": ok, "c": rejected}), Degraded, 15, "rejects"},
-		{"many subscribers do not hide a route that rejects",
-			steady(routes{"a": ok, "b": ok, "c": {Begun: 1, Good: 1, Open: 1000}}),
-			steady(routes{"a": ok, "b": rejected, "c": open}), Degraded, 15, "rejects"},
-		{"they are refused once, and give up", from(1, busy(good(3, 0)), busy(open)),
-			from(1, busy(rejected), busy(traffic.Counts{})), Degraded, 31, "none of 3 streams"},
-		{"they fail once, and give up", from(1, busy(good(3, 0)), busy(open)),
-			from(1, busy(failing), busy(traffic.Counts{})), Degraded, 31, "none of 3 streams"},
-		{"they fail once, and return", from(1, busy(good(3, 0)), busy(open)),
-			from(1, busy(failing), from(20, busy(traffic.Counts{}), busy(open))), Doubt, 0, ""},
-		{"they return late, and one client has always failed",
-			from(1, busy(good(3, 0)), busy(traffic.Counts{Begun: 1, Failed: 1, Open: 3})),
-			from(30, busy(traffic.Counts{Begun: 1, Failed: 1}), busy(open)), Doubt, 0, ""},
-		{"they return, and one client fails", from(1, steady(routes{"c": ok}), steady(routes{"c": open})),
-			steady(routes{"c": {Begun: 1, Failed: 1, Open: 3}}), Doubt, 0, ""},
-		{"an open stream does not excuse other routes", three, steady(routes{"a": rejected, "b": rejected, "c": open}),
-			Failed, 15, "any request"},
-		{"a request that follows each start fails", from(1, busy(good(1, 0)), busy(traffic.Counts{})), busy(failing),
-			Failed, 15, "one route"},
-		{"unknown paths fail", three, steady(routes{traffic.Other: failing}), Fine, 0, ""},
-		{"a route fails as before", from(1, three, steady(routes{"a": ok, "c": failing})), steady(routes{"c": failing}), Fine, 0, ""},
-		{"a long poll waits", steady(routes{"a": good(1, time.Minute)}), steady(routes{"a": hanging}), Doubt, 0, ""},
+		// Streams, and other special routes.
+		{
+			name:     "no subscriber can return",
+			old:      from(1, busy(good(3, 0)), busy(open)),
+			new:      busy(failing),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "one route",
+		},
+		{
+			name:     "subscribers are refused",
+			old:      from(1, steady(routes{"c": ok}), steady(routes{"a": ok, "c": open})),
+			new:      steady(routes{"a": ok, "c": rejected}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "rejects",
+		},
+		{
+			name:     "many subscribers do not hide a route that rejects",
+			old:      steady(routes{"a": ok, "b": ok, "c": {Begun: 1, Good: 1, Open: 1000}}),
+			new:      steady(routes{"a": ok, "b": rejected, "c": open}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "rejects",
+		},
+		{
+			name:     "subscribers are refused once, and give up",
+			old:      from(1, busy(good(3, 0)), busy(open)),
+			new:      from(1, busy(rejected), busy(traffic.Counts{})),
+			want:     Degraded,
+			wantAt:   31,
+			wantText: "none of 3 streams",
+		},
+		{
+			name:     "subscribers fail once, and give up",
+			old:      from(1, busy(good(3, 0)), busy(open)),
+			new:      from(1, busy(failing), busy(traffic.Counts{})),
+			want:     Degraded,
+			wantAt:   31,
+			wantText: "none of 3 streams",
+		},
+		{
+			name: "subscribers fail once, and return",
+			old:  from(1, busy(good(3, 0)), busy(open)),
+			new:  from(1, busy(failing), from(20, busy(traffic.Counts{}), busy(open))),
+			want: Doubt,
+		},
+		{
+			name: "subscribers return late, and one client has always failed",
+			old:  from(1, busy(good(3, 0)), busy(traffic.Counts{Begun: 1, Failed: 1, Open: 3})),
+			new:  from(30, busy(traffic.Counts{Begun: 1, Failed: 1}), busy(open)),
+			want: Doubt,
+		},
+		{
+			name: "subscribers return, and one client fails",
+			old:  from(1, steady(routes{"c": ok}), steady(routes{"c": open})),
+			new:  steady(routes{"c": {Begun: 1, Failed: 1, Open: 3}}),
+			want: Doubt,
+		},
+		{
+			name:     "an open stream does not excuse other routes",
+			old:      three,
+			new:      steady(routes{"a": rejected, "b": rejected, "c": open}),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "any request",
+		},
+		{
+			name:     "a request that follows each start fails",
+			old:      from(1, busy(good(1, 0)), busy(traffic.Counts{})),
+			new:      busy(failing),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "one route",
+		},
+		{
+			name: "unknown paths fail",
+			old:  three,
+			new:  steady(routes{traffic.Other: failing}),
+			want: Fine,
+		},
+		{
+			name: "a route fails as before",
+			old:  from(1, three, steady(routes{"a": ok, "c": failing})),
+			new:  steady(routes{"c": failing}),
+			want: Fine,
+		},
+		{
+			name: "a long poll waits",
+			old:  steady(routes{"a": good(1, time.Minute)}),
+			new:  steady(routes{"a": hanging}),
+			want: Doubt,
+		},
 
-		{"failures begin later", three, from(30, three, steady(routes{"a": failing})), Degraded, 45, ""},
-		{"on one route", three, from(30, three, steady(routes{"a": ok, "b": ok, "c": failing})), Degraded, 45, "one route"},
-		{"they began before", from(115, three, steady(routes{"a": failing})), steady(routes{"a": failing}),
-			Degraded, 15, "before the restart"},
-		{"a later outage hits an unused route", three, from(30, steady(routes{"a": ok}), steady(routes{"a": failing, "c": failing})),
-			Degraded, 45, ""},
-		{"more errors", three, steady(routes{"a": ok, "b": {Begun: 10, Good: 9, Failed: 1, LogLatency: 9 * traffic.Log(0)}}),
-			Degraded, 40, "fails 5.0% of its requests, up from 0.0%"},
-		{"ten times slower", three, steady(routes{"a": good(20, 200*time.Millisecond)}),
-			Degraded, 40, "takes 200ms for a request, up from 20ms"},
-		{"another mix of routes", steady(routes{"a": good(100, 0), "b": good(1, time.Second)}), steady(routes{"b": good(20, time.Second)}),
-			Fine, 0, ""},
+		// Degradation that causes no rollback.
+		{
+			name:   "failures begin later",
+			old:    three,
+			new:    from(30, three, steady(routes{"a": failing})),
+			want:   Degraded,
+			wantAt: 45,
+		},
+		{
+			name:     "failures begin later on one route",
+			old:      three,
+			new:      from(30, three, steady(routes{"a": ok, "b": ok, "c": failing})),
+			want:     Degraded,
+			wantAt:   45,
+			wantText: "one route",
+		},
+		{
+			name:     "failures began before the restart",
+			old:      from(115, three, steady(routes{"a": failing})),
+			new:      steady(routes{"a": failing}),
+			want:     Degraded,
+			wantAt:   15,
+			wantText: "before the restart",
+		},
+		{
+			name:   "a later outage hits an unused route",
+			old:    three,
+			new:    from(30, steady(routes{"a": ok}), steady(routes{"a": failing, "c": failing})),
+			want:   Degraded,
+			wantAt: 45,
+		},
+		{
+			name:     "more errors",
+			old:      three,
+			new:      steady(routes{"a": ok, "b": {Begun: 10, Good: 9, Failed: 1, LogLatency: 9 * traffic.Log(0)}}),
+			want:     Degraded,
+			wantAt:   40,
+			wantText: "fails 5.0% of its requests, up from 0.0%",
+		},
+		{
+			name:     "ten times slower",
+			old:      three,
+			new:      steady(routes{"a": good(20, 200*time.Millisecond)}),
+			want:     Degraded,
+			wantAt:   40,
+			wantText: "takes 200ms for a request, up from 20ms",
+		},
+		{
+			name: "another mix of routes",
+			old:  steady(routes{"a": good(100, 0), "b": good(1, time.Second)}),
+			new:  steady(routes{"b": good(20, time.Second)}),
+			want: Fine,
+		},
 
-		{"TLS is broken", three, dropped(traffic.TLS), Failed, 15, "TLS"},
-		{"every connection times out", plainOnly, dropped(traffic.Plain | traffic.TLS), Failed, 15, "every connection"},
-		{"a scanner tries TLS", plainOnly, dropped(traffic.TLS), Fine, 0, ""},
-		{"connections fail after a request", three, from(1, three, dropped(traffic.TLS)), Fine, 0, ""},
-		{"the port is lost", three, portLost, Failed, 15, "port"},
-		{"another port was removed", three, from(1, three, portLost), Fine, 0, ""},
-		{"that, and traffic has long pauses", from(30, three, from(85, silence, three)), from(60, portLost, three), Doubt, 0, ""},
-		{"that, with only health checks before", func(int) traffic.Sample { return traffic.Sample{Reached: true} }, portLost, Fine, 0, ""},
-	} {
-		j := New(baselineOf(c.old, 120))
-		worst := Finding{}
-		at := 0
-		for second := range 120 {
-			if f, _ := j.Add(c.new(second), false); f.Verdict > worst.Verdict {
-				worst = f
-				at = second + 1
+		// Clients that reach no handler.
+		{
+			name:     "TLS is broken",
+			old:      three,
+			new:      dropped(traffic.TLS),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "TLS",
+		},
+		{
+			name:     "every connection times out",
+			old:      plainOnly,
+			new:      dropped(traffic.Plain | traffic.TLS),
+			want:     Failed,
+			wantAt:   15,
+			wantText: "every connection",
+		},
+		{
+			name: "a scanner tries TLS",
+			old:  plainOnly,
+			new:  dropped(traffic.TLS),
+			want: Fine,
+		},
+		{
+			name: "connections fail after a request",
+			old:  three,
+			new:  from(1, three, dropped(traffic.TLS)),
+			want: Fine,
+		},
+		{
+			name:     "the port is lost",
+			old:      three,
+			new:      portLost,
+			want:     Failed,
+			wantAt:   15,
+			wantText: "port",
+		},
+		{
+			name: "another port was removed",
+			old:  three,
+			new:  from(1, three, portLost),
+			want: Fine,
+		},
+		{
+			name: "another port was removed, and traffic has long pauses",
+			old:  from(30, three, from(85, silence, three)),
+			new:  from(60, portLost, three),
+			want: Doubt,
+		},
+		{
+			name: "a port was removed, with only health checks before",
+			old:  repeat(traffic.Sample{Reached: true}),
+			new:  portLost,
+			want: Fine,
+		},
+	}
+	for _, tc := range tests {
+		t.Run(tc.name, func(t *testing.T) {
+			judge := New(baselineOf(tc.old, 120))
+
+			worst, at := worstFinding(judge, tc.new, 120)
+
+			wantVerdict(t, worst, tc.want)
+			wantText(t, worst, tc.wantText)
+			if tc.wantAt > 0 && at != tc.wantAt {
+				t.Errorf("the verdict is reached in second %d, want %d", at, tc.wantAt)
 			}
-		}
-		if worst.Verdict != c.want || c.at > 0 && at != c.at || !strings.Contains(worst.Text, c.text) {
-			t.Errorf("%s: %+v in second %d, want verdict %d in second %d, with %q", c.name, worst, at, c.want, c.at, c.text)
-		}
+		})
 	}
 }
 
 func TestResources(t *testing.T) {
 	old := Resources{Heap: 10, Goroutines: 20, Descriptors: 10, CPU: 0.1, Rate: 100}
-	for _, c := range []struct {
-		name    string
-		samples int
-		now     Resources
-		want    string
+	tests := []struct {
+		name       string
+		oldSamples int
+		new        Resources
+		want       Verdict
+		wantText   string
 	}{
-		{"twice as much", 3, Resources{Heap: 20, Goroutines: 40, Descriptors: 20, CPU: 0.2, Rate: 100}, ""},
-		{"memory", 3, Resources{Heap: 100}, "uses 100 MiB of heap, up from at most 10 MiB"},
-		{"goroutines", 3, Resources{Goroutines: 300}, "runs 300 goroutines, up from at most 20"},
-		{"descriptors", 3, Resources{Descriptors: 200}, "holds 200 file descriptors, up from at most 10"},
-		{"CPU", 3, Resources{CPU: 1, Rate: 100}, "uses 1.00 CPU cores, up from at most 0.10"},
-		{"CPU with ten times the traffic", 3, Resources{CPU: 1, Rate: 1000}, ""},
-		{"a previous binary that hardly ran", 2, Resources{Heap: 100}, ""},
-	} {
-		var h History
-		for range c.samples {
-			h.AddResources(old)
-		}
-		j := New(h.Baseline())
-		for range limits.AlarmScore {
-			j.AddResources(c.now)
-		}
-		if f, _ := j.Add(traffic.Sample{}, false); f.Text != c.want || (f.Verdict == Degraded) != (c.want != "") {
-			t.Errorf("%s: %+v, want %q", c.name, f, c.want)
-		}
+		{
+			name:       "twice as much",
+			oldSamples: 3,
+			new:        Resources{Heap: 20, Goroutines: 40, Descriptors: 20, CPU: 0.2, Rate: 100},
+			want:       Fine,
+		},
+		{
+			name:       "memory",
+			oldSamples: 3,
+			new:        Resources{Heap: 100},
+			want:       Degraded,
+			wantText:   "uses 100 MiB of heap, up from at most 10 MiB",
+		},
+		{
+			name:       "goroutines",
+			oldSamples: 3,
+			new:        Resources{Goroutines: 300},
+			want:       Degraded,
+			wantText:   "runs 300 goroutines, up from at most 20",
+		},
+		{
+			name:       "descriptors",
+			oldSamples: 3,
+			new:        Resources{Descriptors: 200},
+			want:       Degraded,
+			wantText:   "holds 200 file descriptors, up from at most 10",
+		},
+		{
+			name:       "CPU",
+			oldSamples: 3,
+			new:        Resources{CPU: 1, Rate: 100},
+			want:       Degraded,
+			wantText:   "uses 1.00 CPU cores, up from at most 0.10",
+		},
+		{
+			name:       "CPU with ten times the traffic",
+			oldSamples: 3,
+			new:        Resources{CPU: 1, Rate: 1000},
+			want:       Fine,
+		},
+		{
+			name:       "a previous binary that hardly ran",
+			oldSamples: 2,
+			new:        Resources{Heap: 100},
+			want:       Fine,
+		},
+	}
+	for _, tc := range tests {
+		t.Run(tc.name, func(t *testing.T) {
+			var history History
+			for range tc.oldSamples {
+				history.AddResources(old)
+			}
+			judge := New(history.Baseline())
+
+			for range limits.AlarmScore {
+				judge.AddResources(tc.new)
+			}
+			got, _ := judge.Add(traffic.Sample{}, false)
+
+			wantVerdict(t, got, tc.want)
+			if got.Text != tc.wantText {
+				t.Errorf("text = %q, want %q", got.Text, tc.wantText)
+			}
+		})
 	}
 }
 
 func TestLeaderMayBeSlowerAndLarger(t *testing.T) {
 	base := baselineOf(steady(routes{"a": good(20, 0)}), 120)
 	base.Samples = limits.MinResourceSamples
-	j := New(base)
-	j.Leads = true
-	for range 120 {
-		j.AddResources(Resources{Heap: 1000})
-		if f, _ := j.Add(steady(routes{"a": good(20, time.Second)})(0), false); f.Verdict != Fine {
-			t.Fatalf("%+v", f)
+	judge := New(base)
+	judge.Leads = true
+
+	slow := sampleOf(routes{"a": good(20, time.Second)})
+	for second := range 120 {
+		judge.AddResources(Resources{Heap: 1000})
+		got, _ := judge.Add(slow, false)
+		if got.Verdict != Fine {
+			t.Fatalf("finding in second %d = %+v, want Fine", second, got)
 		}
 	}
 }
 
 func TestGarbageIsCollectedBeforeAnAlarm(t *testing.T) {
-	var h History
+	var history History
 	for range limits.MinResourceSamples {
-		h.AddResources(Resources{Heap: 10})
+		history.AddResources(Resources{Heap: 10})
 	}
-	j := New(h.Baseline())
-	var asked []int
+	judge := New(history.Baseline())
+
+	var got []int
 	for sample := 1; sample <= 2*limits.MaxScore; sample++ {
-		if j.AddResources(Resources{Heap: 200}) {
-			asked = append(asked, sample)
+		collect := judge.AddResources(Resources{Heap: 200})
+		if collect {
+			got = append(got, sample)
 		}
 	}
-	if !slices.Equal(asked, []int{1, limits.AlarmScore - 1}) {
-		t.Errorf("collections after the samples %v", asked)
-	}
-}
 
-// last feeds a Judge for that many seconds, and returns the last finding.
-func last(j *Judge, traffic func(int) traffic.Sample, seconds int) (f Finding) {
-	for second := range seconds {
-		f, _ = j.Add(traffic(second), false)
+	want := []int{1, limits.AlarmScore - 1}
+	if !slices.Equal(got, want) {
+		t.Errorf("collections after the samples %v, want %v", got, want)
 	}
-	return f
 }
 
 func TestWarmUpOfOneRoute(t *testing.T) {
 	ok := good(5, 0)
 	failing := traffic.Counts{Begun: 5, Failed: 5}
-	first := good(5, 0)
-	first.Missed = true
-	base := baselineOf(from(25, steady(routes{"a": ok, traffic.Other: failing}),
-		from(26, steady(routes{"a": ok, "cold": first}), steady(routes{"a": ok, "cold": ok}))), 120)
+	firstSuccess := good(5, 0)
+	firstSuccess.Missed = true
+
+	// The previous binary needed 25 s to serve the route "cold". Until then, its requests counted as Other.
+	unknown := steady(routes{"a": ok, traffic.Other: failing})
+	learned := steady(routes{"a": ok, "cold": firstSuccess})
+	warm := steady(routes{"a": ok, "cold": ok})
+	base := baselineOf(from(25, unknown, from(26, learned, warm)), 120)
+
 	cold := steady(routes{"a": ok, "cold": failing})
-	for name, c := range map[string]struct {
+	tests := map[string]struct {
 		base    Baseline
-		traffic func(int) traffic.Sample
+		traffic workload
 		seconds int
 		want    Verdict
 	}{
-		"within three times as long":     {base, cold, 75, Doubt},
-		"after that":                     {base, cold, 76, Failed},
-		"if it ends in time":             {base, from(70, cold, steady(routes{"a": ok, "cold": ok})), 71, Fine},
-		"if only that route has clients": {base, steady(routes{"cold": failing}), 75, Doubt},
-		"for another route":              {base, steady(routes{"a": failing, "cold": failing}), 15, Failed},
-		"for a leader":                   {base.WithoutStart(), cold, 15, Failed},
-	} {
-		if f := last(New(c.base), c.traffic, c.seconds); f.Verdict != c.want {
-			t.Errorf("%s: %+v, want %d", name, f, c.want)
-		}
+		"within three times as long": {
+			base:    base,
+			traffic: cold,
+			seconds: 75,
+			want:    Doubt,
+		},
+		"after three times as long": {
+			base:    base,
+			traffic: cold,
+			seconds: 76,
+			want:    Failed,
+		},
+		"if it ends in time": {
+			base:    base,
+			traffic: from(70, cold, warm),
+			seconds: 71,
+			want:    Fine,
+		},
+		"if only that route has clients": {
+			base:    base,
+			traffic: steady(routes{"cold": failing}),
+			seconds: 75,
+			want:    Doubt,
+		},
+		"for another route": {
+			base:    base,
+			traffic: steady(routes{"a": failing, "cold": failing}),
+			seconds: 15,
+			want:    Failed,
+		},
+		"for a leader": {
+			base:    base.WithoutStart(),
+			traffic: cold,
+			seconds: 15,
+			want:    Failed,
+		},
+	}
+	for name, tc := range tests {
+		t.Run(name, func(t *testing.T) {
+			got := lastFinding(New(tc.base), tc.traffic, tc.seconds)
+			wantVerdict(t, got, tc.want)
+		})
 	}
 }
 
 func TestOnlyEvidenceEndsAnAlarm(t *testing.T) {
-	both := steady(routes{"a": good(5, 0), "b": good(5, 0)})
-	j := New(baselineOf(both, 120))
-	last(j, steady(routes{"a": good(5, 0), "b": {Begun: 5, Rejected: 5}}), 20)
-	j.Skip()
-	if f := last(j, steady(routes{"a": good(5, 0)}), 2*limits.StreakExpiry); f.Verdict != Degraded {
-		t.Errorf("after its clients have given up: %+v", f)
-	}
-	if f := last(j, both, 1); f.Verdict != Doubt {
-		t.Errorf("after one success: %+v", f)
-	}
-	if f := last(j, both, 2*limits.MinStreakSeconds); f.Verdict != Fine {
-		t.Errorf("after a recovery: %+v", f)
-	}
+	bothWork := steady(routes{"a": good(5, 0), "b": good(5, 0)})
+	oneRejects := steady(routes{"a": good(5, 0), "b": {Begun: 5, Rejected: 5}})
+	oneIsUnused := steady(routes{"a": good(5, 0)})
+
+	judge := New(baselineOf(bothWork, 120))
+	lastFinding(judge, oneRejects, 20) // raises the alarm
+
+	// The alarm outlasts a skipped second, and clients that give up.
+	judge.Skip()
+	wantVerdict(t, lastFinding(judge, oneIsUnused, 2*limits.StreakExpiry), Degraded)
+
+	// One success leaves a doubt.
+	wantVerdict(t, lastFinding(judge, bothWork, 1), Doubt)
+
+	// A lasting recovery ends it.
+	wantVerdict(t, lastFinding(judge, bothWork, 2*limits.MinStreakSeconds), Fine)
 }
 
+// A trial waits for the traffic that the previous binary had in its last two minutes.
 func TestSilence(t *testing.T) {
 	ok := steady(routes{"a": good(1, 0)})
 	silence := steady(nil)
-	rare := func(second int) traffic.Sample { return steady(routes{fmt.Sprint(second % 30): good(1, 0)})(second) }
-	for name, c := range map[string]struct {
-		old, new func(int) traffic.Sample
-		want     int // seconds of waiting
+	rare := func(second int) traffic.Sample { return sampleOf(routes{fmt.Sprint(second % 30): good(1, 0)}) }
+
+	tests := map[string]struct {
+		old, new workload
+		wantWait int // seconds
 	}{
-		"steady traffic":     {ok, ok, 1},
-		"no traffic before":  {silence, silence, 0},
-		"no traffic after":   {ok, silence, 60},
-		"only unknown paths": {ok, steady(routes{traffic.Other: good(1, 0)}), 60},
-		"only a rare route": {
-			steady(routes{"a": good(10, 0), "probe": good(1, 0)}), steady(routes{"probe": good(1, 0)}), 60,
+		"steady traffic": {
+			old:      ok,
+			new:      ok,
+			wantWait: 1,
 		},
-		"many rare routes":              {rare, rare, 3},
-		"only rejections":               {ok, steady(routes{"a": {Begun: 1, Rejected: 1}}), 60},
-		"it returns late":               {ok, from(30, silence, ok), 36},
-		"it had a pause of 50 s":        {from(60, ok, from(110, silence, ok)), silence, 60},
-		"it returns after such a pause": {from(60, ok, from(110, silence, ok)), from(30, silence, ok), 31},
-		"its pause has not ended":       {from(80, ok, silence), silence, 60},
-		"its clients have left":         {from(55, ok, silence), silence, 0},
-		"it had a few requests":         {from(113, silence, ok), silence, 14},
-		"it had only streams":           {from(1, ok, steady(routes{"a": {Open: 1}})), silence, 60},
-	} {
-		j := New(baselineOf(c.old, 120))
-		waited := 0
-		for ; j.AwaitsTraffic() > 0; waited++ {
-			j.Add(c.new(waited), false)
-		}
-		if waited != c.want {
-			t.Errorf("%s: waits for %d s, want %d s", name, waited, c.want)
-		}
+		"no traffic before": {
+			old:      silence,
+			new:      silence,
+			wantWait: 0,
+		},
+		"no traffic after": {
+			old:      ok,
+			new:      silence,
+			wantWait: 60,
+		},
+		"only unknown paths": {
+			old:      ok,
+			new:      steady(routes{traffic.Other: good(1, 0)}),
+			wantWait: 60,
+		},
+		"only a rare route": {
+			old:      steady(routes{"a": good(10, 0), "probe": good(1, 0)}),
+			new:      steady(routes{"probe": good(1, 0)}),
+			wantWait: 60,
+		},
+		"many rare routes": {
+			old:      rare,
+			new:      rare,
+			wantWait: 3,
+		},
+		"only rejections": {
+			old:      ok,
+			new:      steady(routes{"a": {Begun: 1, Rejected: 1}}),
+			wantWait: 60,
+		},
+		"it returns late": {
+			old:      ok,
+			new:      from(30, silence, ok),
+			wantWait: 36,
+		},
+		"it had a pause of 50 s": {
+			old:      from(60, ok, from(110, silence, ok)),
+			new:      silence,
+			wantWait: 60,
+		},
+		"it returns after such a pause": {
+			old:      from(60, ok, from(110, silence, ok)),
+			new:      from(30, silence, ok),
+			wantWait: 31,
+		},
+		"its pause has not ended": {
+			old:      from(80, ok, silence),
+			new:      silence,
+			wantWait: 60,
+		},
+		"its clients have left": {
+			old:      from(55, ok, silence),
+			new:      silence,
+			wantWait: 0,
+		},
+		"it had a few requests": {
+			old:      from(113, silence, ok),
+			new:      silence,
+			wantWait: 14,
+		},
+		"it had only streams": {
+			old:      from(1, ok, steady(routes{"a": {Open: 1}})),
+			new:      silence,
+			wantWait: 60,
+		},
+	}
+	for name, tc := range tests {
+		t.Run(name, func(t *testing.T) {
+			judge := New(baselineOf(tc.old, 120))
+
+			waited := 0
+			for judge.AwaitsTraffic() > 0 {
+				judge.Add(tc.new(waited), false)
+				waited++
+			}
+
+			if waited != tc.wantWait {
+				t.Errorf("waits for %d s, want %d s", waited, tc.wantWait)
+			}
+		})
 	}
 }
 
+// Only a pattern of the router may appear in the text. Any other name may contain secrets.
 func TestFindingNamesTheWorstRoute(t *testing.T) {
-	for name, broken := range map[string]traffic.Counts{
+	const worst = "GET /invoices"
+	faults := map[string]traffic.Counts{
 		"failing":      {Begun: 10, Failed: 10},
 		"half failing": {Begun: 10, Good: 5, Failed: 5, LogLatency: 5 * traffic.Log(0)},
 		"slow":         good(10, 10*time.Second),
 		"rejecting":    {Begun: 10, Rejected: 10},
 		"empty":        {Begun: 10, Good: 10, Outline: &withoutBody, LogLatency: 10 * traffic.Log(0)},
-	} {
-		for _, pattern := range []bool{false, true} {
-			ok := good(10, 0)
-			ok.Outline = &withBody
-			ok.Pattern = pattern
-			j := New(baselineOf(steady(routes{"GET /a": ok, "GET /invoices": ok, "GET /z": ok}), 120))
-			f := last(j, steady(routes{"GET /a": ok, "GET /invoices": broken, "GET /z": ok}), 60)
-			if strings.Contains(f.Text, "GET /invoices") != pattern || (f.Route == "GET /invoices") == pattern {
-				t.Errorf("%s, pattern %v: %+v", name, pattern, f)
+	}
+
+	path := inspected(good(10, 0), &withBody)
+	pattern := path
+	pattern.Pattern = true
+
+	// judge returns the finding after one of three routes has changed from ok to broken.
+	judge := func(ok, broken traffic.Counts) Finding {
+		base := baselineOf(steady(routes{"GET /a": ok, worst: ok, "GET /z": ok}), 120)
+		return lastFinding(New(base), steady(routes{"GET /a": ok, worst: broken, "GET /z": ok}), 60)
+	}
+
+	for name, broken := range faults {
+		t.Run(name+" pattern", func(t *testing.T) {
+			got := judge(pattern, broken)
+			if !strings.Contains(got.Text, worst) || got.Route == worst {
+				t.Errorf("finding = %+v, want %q only in Text", got, worst)
 			}
-		}
+		})
+		t.Run(name+" path", func(t *testing.T) {
+			got := judge(path, broken)
+			if strings.Contains(got.Text, worst) || got.Route != worst {
+				t.Errorf("finding = %+v, want %q only in Route", got, worst)
+			}
+		})
 	}
 }
 
@@ -355,25 +912,51 @@ func TestBaselineFormat(t *testing.T) {
 		`"habits":"AAABAg==","warm_up":4,"pattern":true}},` +
 		`"all":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"served":3,"silence":7,"warm_up":4,"led":true,` +
 		`"revision":1,"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
-	b, _ := Decode([]byte(stored))
-	if again, err := json.Marshal(b); err != nil || string(again) != stored || b.Watched().Prefixes {
-		t.Errorf("%s, %v", again, err)
+
+	base, _ := Decode([]byte(stored))
+	again, err := json.Marshal(base)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if string(again) != stored {
+		t.Errorf("encoded again:\n%s\nwant:\n%s", again, stored)
+	}
+	if base.Watched().Prefixes {
+		t.Error("the routes are taken for path prefixes, want whole routes")
 	}
 }
 
+// The routes of that library version are path prefixes, and have other keys.
 func TestBaselineOf9f6fcb3c(t *testing.T) {
 	const route = `{"seconds":50,"ended":500,"good":500,"log_latency":-2300,"slowest":7}`
-	b, _ := Decode([]byte(`{"routes":{"GET /users":` + route + `,"POST /users":` + route + `},"total":` + route +
-		`,"tls":{"seconds":50,"good":50},"port":{"seconds":80,"good":50,"slowest":30000000000},"peak":{}}`))
-	if w := b.Watched(); !w.Prefixes || len(w.Names) != 2 || !b.HasTraffic() || b.longestSilence() != 30 {
-		t.Errorf("%+v", b)
+	const stored = `{"routes":{"GET /users":` + route + `,"POST /users":` + route + `},"total":` + route +
+		`,"tls":{"seconds":50,"good":50},"port":{"seconds":80,"good":50,"slowest":30000000000},"peak":{}}`
+
+	base, _ := Decode([]byte(stored))
+
+	if watched := base.Watched(); !watched.Prefixes || len(watched.Names) != 2 {
+		t.Errorf("Watched() = %+v, want two prefixes", watched)
 	}
-	for want, broken := range map[Verdict]traffic.Counts{
-		Failed: {Begun: 5, Failed: 5}, Degraded: {Begun: 5, Rejected: 5},
-		Fine: {Begun: 5, Good: 5, Empty: true, LogLatency: -23},
-	} {
-		if f := last(New(b), steady(routes{"GET /users": good(5, 0), "POST /users": broken}), 20); f.Verdict != want {
-			t.Errorf("%+v: %+v", broken, f)
-		}
+	if !base.HasTraffic() {
+		t.Error("HasTraffic() = false, want true")
+	}
+	if got := base.longestSilence(); got != 30 {
+		t.Errorf("longestSilence() = %d, want 30", got)
+	}
+
+	tests := map[string]struct {
+		post traffic.Counts
+		want Verdict
+	}{
+		"a route fails":    {post: traffic.Counts{Begun: 5, Failed: 5}, want: Failed},
+		"a route rejects":  {post: traffic.Counts{Begun: 5, Rejected: 5}, want: Degraded},
+		"a route is empty": {post: traffic.Counts{Begun: 5, Good: 5, Empty: true, LogLatency: -23}, want: Fine},
+	}
+	for name, tc := range tests {
+		t.Run(name, func(t *testing.T) {
+			got := lastFinding(New(base), steady(routes{"GET /users": good(5, 0), "POST /users": tc.post}), 20)
+			wantVerdict(t, got, tc.want)
+		})
 	}
 }

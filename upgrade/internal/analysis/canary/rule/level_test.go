@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -12,43 +13,49 @@ import (
 // An accepted error rate must stay quiet for an hour of chance, and eight times that rate must not.
 func TestAcceptedErrorRate(t *testing.T) {
 	random := rand.New(rand.NewPCG(uint64(tiertest.Seed(t)), 0))
-	second := func(percent int) traffic.Sample {
-		c := traffic.Counts{Begun: 20}
-		for range c.Begun {
-			if random.IntN(100) < percent {
-				c.Failed++
-			}
-		}
-		c.Good = c.Begun - c.Failed
-		return traffic.Sample{Reached: true, Routes: map[string]traffic.Counts{"GET /": c}}
-	}
-	var history History
-	for range 600 {
-		history.Add(second(0), true)
-	}
 
-	for _, percent := range []int{3, 4, 7, 8, 10} {
-		j := New(history.Baseline())
-		// awaitNew returns the first finding in an hour that is not accepted.
-		awaitNew := func(percent int) Finding {
-			for range 3600 {
-				if f, _ := j.Add(second(percent), false); f.Verdict >= Degraded && !f.Accepted {
-					return f
+	// failing returns 20 requests a second, each of which fails with that chance.
+	failing := func(percent int) workload {
+		return func(int) traffic.Sample {
+			counts := traffic.Counts{Begun: 20}
+			for range counts.Begun {
+				if random.IntN(100) < percent {
+					counts.Failed++
 				}
 			}
-			return Finding{}
-		}
-
-		shown := awaitNew(percent)
-		if shown.Verdict != Degraded {
-			t.Fatalf("%d%%: %+v", percent, shown)
-		}
-		j.Accept(strings.Fields(shown.Keys))
-		if f := awaitNew(percent); f.Verdict != Fine {
-			t.Errorf("%d%% was accepted as %q, and is reported again: %+v", percent, shown.Keys, f)
-		}
-		if f := awaitNew(8 * percent); f.Verdict != Degraded {
-			t.Errorf("%d%% was accepted as %q, which hides %d%%", percent, shown.Keys, 8*percent)
+			counts.Good = counts.Begun - counts.Failed
+			return sampleOf(routes{"GET /": counts})
 		}
 	}
+	base := baselineOf(failing(0), 600)
+
+	for _, percent := range []int{3, 4, 7, 8, 10} {
+		t.Run(fmt.Sprint(percent, " percent"), func(t *testing.T) {
+			judge := New(base)
+			shown := firstNewAlarm(judge, failing(percent))
+			if shown.Verdict != Degraded {
+				t.Fatalf("finding = %+v, want Degraded", shown)
+			}
+
+			judge.Accept(strings.Fields(shown.Keys))
+
+			if got := firstNewAlarm(judge, failing(percent)); got.Verdict != Fine {
+				t.Errorf("the same rate, accepted as %q: finding = %+v, want none", shown.Keys, got)
+			}
+			if got := firstNewAlarm(judge, failing(8*percent)); got.Verdict != Degraded {
+				t.Errorf("eight times the rate accepted as %q: finding = %+v, want Degraded", shown.Keys, got)
+			}
+		})
+	}
+}
+
+// firstNewAlarm returns the first finding in an hour that raises the alarm and is not accepted, if there is one.
+func firstNewAlarm(j *Judge, load workload) Finding {
+	for second := range 3600 {
+		found, _ := j.Add(load(second), false)
+		if found.Verdict >= Degraded && !found.Accepted {
+			return found
+		}
+	}
+	return Finding{}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
+// Each program records a baseline, by which the other judges a good release, one with empty bodies, and one that fails.
 func TestBaselinesAcrossVersions(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	committest.Since(t, committest.Fifth, func(t *testing.T, commit string) {
@@ -19,13 +20,17 @@ func TestBaselinesAcrossVersions(t *testing.T) {
 			}
 			return string(out)
 		}
+
 		released := committest.BuildWith(t, t.TempDir(), commit, "testdata/judge.go")
 		current := filepath.Join(t.TempDir(), "current")
 		run("go", "build", "-o", current, "testdata/judge.go")
-		for writer, reader := range map[string]string{released: current, current: released} {
-			if got := run(reader, run(writer)); got != "kept degraded failed" {
-				t.Errorf("the verdicts of %s: %s", reader, got)
-			}
+
+		const want = "kept degraded failed"
+		if got := run(current, run(released)); got != want {
+			t.Errorf("the current version judges %q by the released one's baseline, want %q", got, want)
+		}
+		if got := run(released, run(current)); got != want {
+			t.Errorf("the released version judges %q by the current one's baseline, want %q", got, want)
 		}
 	})
 }

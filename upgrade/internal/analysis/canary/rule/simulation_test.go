@@ -11,8 +11,8 @@ import (
 // These tests are seeded. The proof tier has the sample sizes of docs/reference/measurements.md, and -v prints the
 // figures.
 
-func runs(t *testing.T, quick, proof int) int {
-	t.Parallel()
+// sampleSize returns the number of simulations for the selected tier.
+func sampleSize(t *testing.T, quick, proof int) int {
 	if tiertest.Runs(t, tiertest.Proof) {
 		return proof
 	}
@@ -21,129 +21,262 @@ func runs(t *testing.T, quick, proof int) int {
 
 func TestSimulatedBadReleases(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	n := runs(t, 100, 2000)
-	for i, c := range []struct {
-		name            string
-		rate            float64
-		fault           incident
-		want            Verdict
-		within, percent int
+	t.Parallel()
+	n := sampleSize(t, 100, 2000)
+
+	// The position of a case is its seed.
+	tests := []struct {
+		name        string
+		rate        float64 // requests per second
+		fault       incident
+		want        Verdict // or a worse one
+		wantWithin  int     // seconds
+		wantPercent int     // of the canaries, at least
 	}{
-		{"all fail", 1, incident{failures: 1, routeOnly: everyRoute}, Failed, 20, 95},
-		{"all fail", 10, incident{failures: 1, routeOnly: everyRoute}, Failed, 16, 98},
-		{"all fail", 1000, incident{failures: 1, routeOnly: everyRoute}, Failed, 16, 98},
-		{"a route with 10% fails", 10, incident{failures: 1, routeOnly: 3}, Failed, 25, 95},
-		{"5% fail", 100, incident{failures: 0.05, routeOnly: everyRoute}, Degraded, 60, 90},
-		{"5% fail", 10, incident{failures: 0.05, routeOnly: everyRoute}, Degraded, 200, 90},
-		{"a request that follows each start fails", 10, incident{failures: 1, routeOnly: registerRoute}, Failed, 20, 90},
-		{"a route with 30% rejects", 10, incident{failures: 1, routeOnly: 1, kind: rejects}, Degraded, 20, 90},
-		{"it sends empty bodies", 10, incident{failures: 1, routeOnly: 1, kind: empties}, Degraded, 40, 90},
-		{"a route with 1% rejects", 10, incident{failures: 1, routeOnly: 4, kind: rejects}, Degraded, 180, 60},
-		{"a route with 10% is 15 times slower", 10, incident{slowdown: 15, routeOnly: 3}, Degraded, 120, 90},
-		{"10 times slower", 10, incident{slowdown: 10, routeOnly: everyRoute}, Degraded, 120, 95},
-	} {
-		r := rand.New(rand.NewPCG(1, uint64(i)))
+		{
+			name:        "all fail",
+			rate:        1,
+			fault:       incident{failures: 1, routeOnly: everyRoute},
+			want:        Failed,
+			wantWithin:  20,
+			wantPercent: 95,
+		},
+		{
+			name:        "all fail",
+			rate:        10,
+			fault:       incident{failures: 1, routeOnly: everyRoute},
+			want:        Failed,
+			wantWithin:  16,
+			wantPercent: 98,
+		},
+		{
+			name:        "all fail",
+			rate:        1000,
+			fault:       incident{failures: 1, routeOnly: everyRoute},
+			want:        Failed,
+			wantWithin:  16,
+			wantPercent: 98,
+		},
+		{
+			name:        "a route with 10% fails",
+			rate:        10,
+			fault:       incident{failures: 1, routeOnly: 3},
+			want:        Failed,
+			wantWithin:  25,
+			wantPercent: 95,
+		},
+		{
+			name:        "5% fail",
+			rate:        100,
+			fault:       incident{failures: 0.05, routeOnly: everyRoute},
+			want:        Degraded,
+			wantWithin:  60,
+			wantPercent: 90,
+		},
+		{
+			name:        "5% fail",
+			rate:        10,
+			fault:       incident{failures: 0.05, routeOnly: everyRoute},
+			want:        Degraded,
+			wantWithin:  200,
+			wantPercent: 90,
+		},
+		{
+			name:        "a request that follows each start fails",
+			rate:        10,
+			fault:       incident{failures: 1, routeOnly: registerRoute},
+			want:        Failed,
+			wantWithin:  20,
+			wantPercent: 90,
+		},
+		{
+			name:        "a route with 30% rejects",
+			rate:        10,
+			fault:       incident{failures: 1, routeOnly: 1, kind: rejects},
+			want:        Degraded,
+			wantWithin:  20,
+			wantPercent: 90,
+		},
+		{
+			name:        "it sends empty bodies",
+			rate:        10,
+			fault:       incident{failures: 1, routeOnly: 1, kind: empties},
+			want:        Degraded,
+			wantWithin:  40,
+			wantPercent: 90,
+		},
+		{
+			name:        "a route with 1% rejects",
+			rate:        10,
+			fault:       incident{failures: 1, routeOnly: 4, kind: rejects},
+			want:        Degraded,
+			wantWithin:  180,
+			wantPercent: 60,
+		},
+		{
+			name:        "a route with 10% is 15 times slower",
+			rate:        10,
+			fault:       incident{slowdown: 15, routeOnly: 3},
+			want:        Degraded,
+			wantWithin:  120,
+			wantPercent: 90,
+		},
+		{
+			name:        "10 times slower",
+			rate:        10,
+			fault:       incident{slowdown: 10, routeOnly: everyRoute},
+			want:        Degraded,
+			wantWithin:  120,
+			wantPercent: 95,
+		},
+	}
+	for i, tc := range tests {
+		random := rand.New(rand.NewPCG(1, uint64(i)))
+		tc.fault.to = 1e9 // it never ends
+
 		stopped := 0
-		times := []int{}
-		c.fault.to = 1e9
+		var times []int
 		for range n {
-			w := newWorld(r, c.rate)
+			w := newWorld(random, tc.rate)
 			w.afterStart = nil // a warm-up delays every verdict by design
-			v, seconds := w.restartAt(0, 600, c.fault).trial(manualCanary)
-			seconds -= int(w.returnAfter)
-			if times = append(times, seconds); v >= c.want && seconds <= c.within {
+			verdict, length := w.restartAt(0, 600, tc.fault).trial(manualCanary)
+
+			secondsWithTraffic := length - int(w.returnAfter)
+			times = append(times, secondsWithTraffic)
+			if verdict >= tc.want && secondsWithTraffic <= tc.wantWithin {
 				stopped++
 			}
 		}
+
 		slices.Sort(times)
 		t.Logf("%s at %v/s: %.1f%% of %d canaries stopped within %d s; median %d s",
-			c.name, c.rate, 100*float64(stopped)/float64(n), n, c.within, times[n/2])
-		if 100*stopped < c.percent*n {
-			t.Errorf("%s at %v/s: want %d%%", c.name, c.rate, c.percent)
+			tc.name, tc.rate, 100*float64(stopped)/float64(n), n, tc.wantWithin, times[n/2])
+		if 100*stopped < tc.wantPercent*n {
+			t.Errorf("%s at %v/s: %d of %d stopped, want %d%%", tc.name, tc.rate, stopped, n, tc.wantPercent)
 		}
 	}
 }
 
 func TestSimulatedGoodReleases(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	n := runs(t, 1100, 40_000)
-	rolledBack := 0
-	for i, c := range []struct {
-		rate float64
+	t.Parallel()
+	n := sampleSize(t, 1100, 40_000)
+	largeSample := n >= 10_000
+
+	// The position of a case is part of its seed.
+	tests := []struct {
+		rate float64 // requests per second
 		kind trialKind
 	}{
-		{1, plainTrial}, {10, plainTrial}, {100, plainTrial}, {1000, plainTrial}, {10, manualCanary},
-		{1, automaticCanary}, {100, automaticCanary},
-	} {
-		if c.kind == automaticCanary && n < 10_000 {
-			break
+		{rate: 1, kind: plainTrial},
+		{rate: 10, kind: plainTrial},
+		{rate: 100, kind: plainTrial},
+		{rate: 1000, kind: plainTrial},
+		{rate: 10, kind: manualCanary},
+		{rate: 1, kind: automaticCanary},
+		{rate: 100, kind: automaticCanary},
+	}
+
+	allRollbacks := 0
+	for i, tc := range tests {
+		if tc.kind == automaticCanary && !largeSample {
+			continue
 		}
+
 		verdicts := map[Verdict]int{}
-		times := []int{}
+		var times []int
 		for trial := range n {
-			r := rand.New(rand.NewPCG(uint64(trial), uint64(i))) // so that two versions of the rule meet the same worlds
-			v, seconds := newWorld(r, c.rate).restartAt(0, 120).trial(c.kind)
-			verdicts[v]++
+			// Each trial has its own seed, so that two versions of the rule meet the same worlds.
+			random := rand.New(rand.NewPCG(uint64(trial), uint64(i)))
+			verdict, seconds := newWorld(random, tc.rate).restartAt(0, 120).trial(tc.kind)
+			verdicts[verdict]++
 			times = append(times, seconds)
 		}
+
 		slices.Sort(times)
+		median := times[n/2]
+		p95 := times[n*95/100]
+		rollbacks := verdicts[Failed]
 		t.Logf("%v/s, kind %d: of %d trials %d rolled back, %d degraded; median %d s, 95%% within %d s",
-			c.rate, c.kind, n, verdicts[Failed], verdicts[Degraded], times[n/2], times[n*95/100])
-		if c.kind == manualCanary && (times[n/2] > 60 || times[n*95/100] > 90) {
-			t.Error("want a canary's trial to take 60 s, and 90 s at the 95th percentile")
+			tc.rate, tc.kind, n, rollbacks, verdicts[Degraded], median, p95)
+
+		if tc.kind == manualCanary && (median > 60 || p95 > 90) {
+			t.Errorf("a canary's trial takes %d s, and %d s at the 95th percentile; want 60 s and 90 s", median, p95)
 		}
-		// A small sample can show that limit only for all cases together.
-		if rolledBack += verdicts[Failed]; 1000*rolledBack >= 4*n || n >= 10_000 && 1000*verdicts[Failed] >= n {
-			t.Errorf("%v/s, kind %d: want under 1 rollback in 1,000", c.rate, c.kind)
+		if largeSample && 1000*rollbacks >= n {
+			t.Errorf("%v/s, kind %d: %d rollbacks in %d trials, want under 1 in 1,000", tc.rate, tc.kind, rollbacks, n)
 		}
+		allRollbacks += rollbacks
+	}
+
+	// A small sample can show that limit only for all cases together.
+	if 1000*allRollbacks >= 4*n {
+		t.Errorf("%d rollbacks in all cases together, with %d trials each; want under 4 in 1,000", allRollbacks, n)
 	}
 }
 
 // fleetRun simulates a good release on 1,000 members in waves of 1 and then 50, with the allowance of package decide.
 // It reports whether the run fails, and how many members have rolled back.
 func fleetRun(w *world) (fails bool, rolledBack int) {
-	const members, allowance = 1000, 1 + 1000/100
+	const (
+		members   = 1000
+		allowance = 1 + members/100
+	)
+
 	now := 0.0
-	secondTurns := 0
 	seeds := w.Rand
 	wave := func(size int, kind trialKind) (failed int) {
 		longest := 0
 		for range size {
 			w.Rand = rand.New(rand.NewPCG(seeds.Uint64(), 0))
-			v, seconds := w.restartAt(now, 60).trial(kind)
-			if longest = max(longest, seconds); v == Failed {
+			verdict, seconds := w.restartAt(now, 60).trial(kind)
+			longest = max(longest, seconds)
+			if verdict == Failed {
 				failed++
 			}
 		}
-		now = now + float64(longest+4)
-		rolledBack = rolledBack + failed
+		now += float64(longest + 4)
+		rolledBack += failed
 		return failed
 	}
+
+	// The canary gets no second turn.
 	if wave(1, manualCanary) > 0 {
 		return true, rolledBack
 	}
+
+	secondTurns := 0
 	for left := members - 1; left > 0; left -= 50 {
-		if secondTurns += wave(min(50, left), plainTrial); secondTurns > allowance {
+		secondTurns += wave(min(50, left), plainTrial)
+		if secondTurns > allowance {
 			return true, rolledBack
 		}
 	}
-	fails = wave(secondTurns, plainTrial) > 0
-	return fails, rolledBack
+
+	failedAgain := wave(secondTurns, plainTrial)
+	return failedAgain > 0, rolledBack
 }
 
 func TestSimulatedFleet(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	n := runs(t, 5, 2000)
+	t.Parallel()
+	n := sampleSize(t, 5, 2000)
+
 	failed := 0
 	withRollback := 0
 	for run := range n {
-		fails, rolledBack := fleetRun(newWorld(rand.New(rand.NewPCG(3, uint64(run))), 10))
-		if withRollback += min(rolledBack, 1); fails {
+		random := rand.New(rand.NewPCG(3, uint64(run)))
+		fails, rolledBack := fleetRun(newWorld(random, 10))
+		if fails {
 			failed++
 		}
+		if rolledBack > 0 {
+			withRollback++
+		}
 	}
+
 	t.Logf("of %d runs %d failed; in %d a member rolled back", n, failed, withRollback)
 	if 100*failed >= n {
-		t.Error("want under 1 failed run in 100")
+		t.Errorf("%d of %d runs failed, want under 1 in 100", failed, n)
 	}
 }

@@ -15,34 +15,49 @@ import (
 
 // second serves two methods. The second one responds with status, which is not 200 in a bad release.
 func second(m *traffic.Meter, status int) traffic.Sample {
-	for method, status := range map[string]int{"Get": http.StatusOK, "CreateCheckoutSession": status} {
-		m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	statuses := map[string]int{"Get": http.StatusOK, "CreateCheckoutSession": status}
+	for method, status := range statuses {
+		handler := func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(status)
 			if status == http.StatusOK {
 				fmt.Fprint(w, `{"id":1}`)
 			}
-		}), struct{ http.ResponseWriter }{httptest.NewRecorder()}, httptest.NewRequest("POST", "/shop.v1.Orders/"+method, nil))
+		}
+		w := struct{ http.ResponseWriter }{httptest.NewRecorder()}
+		m.Serve(http.HandlerFunc(handler), w, httptest.NewRequest("POST", "/shop.v1.Orders/"+method, nil))
 	}
 	return m.Take()
 }
 
 func main() {
-	m := traffic.New()
 	if len(os.Args) == 1 {
-		var h rule.History
-		for range 60 {
-			h.Add(second(m, http.StatusOK), true)
-		}
-		json.NewEncoder(os.Stdout).Encode(h.Baseline())
-		return
+		printBaseline()
+	} else {
+		printVerdicts(os.Args[1])
 	}
-	b, _ := rule.Decode([]byte(os.Args[1]))
-	m.Watch(traffic.PreviousBinary, b.Watched())
+}
+
+func printBaseline() {
+	meter := traffic.New()
+	var history rule.History
+	for range 60 {
+		history.Add(second(meter, http.StatusOK), true)
+	}
+	json.NewEncoder(os.Stdout).Encode(history.Baseline())
+}
+
+func printVerdicts(stored string) {
+	base, _ := rule.Decode([]byte(stored))
+	meter := traffic.New()
+	meter.Watch(traffic.PreviousBinary, base.Watched())
+
+	words := []string{rule.Fine: "kept ", rule.Doubt: "kept ", rule.Degraded: "degraded ", rule.Failed: "failed"}
 	for _, status := range []int{http.StatusOK, http.StatusNoContent, http.StatusInternalServerError} {
-		j, f := rule.New(b), rule.Finding{}
+		judge := rule.New(base)
+		var found rule.Finding
 		for range 40 {
-			f, _ = j.Add(second(m, status).In(traffic.PreviousBinary), false)
+			found, _ = judge.Add(second(meter, status).In(traffic.PreviousBinary), false)
 		}
-		fmt.Print([]string{"kept ", "kept ", "degraded ", "failed"}[f.Verdict])
+		fmt.Print(words[found.Verdict])
 	}
 }
