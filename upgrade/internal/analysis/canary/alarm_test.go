@@ -19,135 +19,218 @@ import (
 func TestAlarmHoldsThePreRestartGate(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "until it ends", func(t *testing.T) {
-		drained := make(chan bool, 10)
-		clients := newClients(t, func(p *process) bool { return p.isNew() && p.age() > 4*time.Second })
-		f := clients.cluster(func(c *upgrade.Config) {
-			shortTimeout(c)
-			if shortMinHealthy(c); c.Cluster.Self() == "m3" {
-				c.Drain = func(context.Context) (func(), error) {
-					time.Sleep(25 * time.Second)
-					drained <- true
-					return func() { drained <- false }, nil
-				}
+		drainCalls := make(chan string, 10)
+		slowDrain := func(context.Context) (undo func(), err error) {
+			time.Sleep(25 * time.Second)
+			drainCalls <- "drain"
+			return func() { drainCalls <- "undo" }, nil
+		}
+		clients := newClients(t, onNewVersionAfter(4*time.Second))
+		servers := clients.cluster(func(config *upgrade.Config) {
+			shortTimeout(config)
+			shortMinHealthy(config)
+			if config.Cluster.Self() == "m3" {
+				config.Drain = slowDrain
 			}
 		}, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{})
+
+		// The second member undoes its drain, and waits.
+		servers.Start("m1", upgrade.StartOptions{})
 		rest(12 * time.Minute) // longer than any timeout
-		wantVersions(t, f, onlyTheCanary)
-		wantAlarm(t, f.At("m1"), "on m2", true)
-		if len(drained) != 2 {
-			t.Errorf("%d calls of Drain and its undo, want one of each", len(drained))
+		wantVersions(t, servers, onlyTheCanary)
+		wantRunHeld(t, servers.At("m1"), "on m2")
+		if len(drainCalls) != 2 {
+			t.Errorf("%d calls of Drain and its undo, want one of each", len(drainCalls))
 		}
-		clients.set(never)
-		f.Ends()
-		wantVersions(t, f, allMembers)
+
+		// The run continues once the canary has recovered.
+		clients.fail(never)
+		servers.Ends()
+		wantVersions(t, servers, allMembers)
 	})
 }
 
 // alarmedFleet returns a fleet whose release has failed every request since its run ended.
-func alarmedFleet(t *testing.T) (*clients, *enginetest.Servers) {
-	c := newClients(t, never)
-	f := c.fleet("a", "b", "c")
-	f.Upgrade("a", newVersion)
+func alarmedFleet(t *testing.T) (*clientPool, *enginetest.Servers) {
+	clients := newClients(t, never)
+	fleet := clients.fleet("a", "b", "c")
+	fleet.Upgrade("a", newVersion)
 	rest(time.Minute)
-	c.set((*process).isNew)
+
+	clients.fail(onNewVersion)
 	rest(time.Minute)
-	wantAlarm(t, f.At("a"), "3 of 3", false)
-	return c, f
+	wantAlarm(t, fleet.At("a"), "3 of 3")
+	return clients, fleet
 }
 
-func replaceMachines(f *enginetest.Servers, old ...string) {
+// replaceMachines replaces each of the members old by one with the old version, whose ID has "2" appended.
+func replaceMachines(fleet *enginetest.Servers, old ...string) {
 	for _, id := range old {
-		f.Add(id+"2", oldVersion)
+		fleet.Add(id+"2", oldVersion)
 		rest(2 * time.Minute)
-		f.Terminate(id)
+		fleet.Terminate(id)
 	}
 	rest(30 * time.Minute)
 }
 
+// checkWarnsOfAlarm reports whether the preflight checks on p warn of an alarm.
+func checkWarnsOfAlarm(t *testing.T, p *enginetest.Proc) bool {
+	t.Helper()
+	report, err := p.Check(t.Context(), upgrade.CheckOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.ContainsFunc(report.Checks, func(check api.Check) bool {
+		return check.ID == api.CheckAlarm && check.Result == api.Fail && check.Severity == api.Warning
+	})
+}
+
+// wantAlarmStands fails the test unless p still reports the alarm, and no notice has cleared it.
+func wantAlarmStands(t *testing.T, clients *clientPool, p *enginetest.Proc) {
+	t.Helper()
+	status := statusOf(t, p)
+	if got := situation.Of(&status, status.ObservedAt).State; got != situation.StateAlarm {
+		t.Errorf("state = %s, want %s; analysis: %+v", got, situation.StateAlarm, status.Analysis)
+	}
+	if !checkWarnsOfAlarm(t, p) {
+		t.Error("the checks do not warn of the alarm, want a warning")
+	}
+	if got := clients.noticesOf("canary.cleared"); len(got) > 0 {
+		t.Errorf("notices of its end: %+v, want none", got)
+	}
+}
+
+// wantAlarmEnded fails the test unless p reports no alarm, and one notice with text has cleared it.
+func wantAlarmEnded(t *testing.T, clients *clientPool, p *enginetest.Proc, text string) {
+	t.Helper()
+	status := statusOf(t, p)
+	if got := situation.Of(&status, status.ObservedAt).State; got == situation.StateAlarm {
+		t.Errorf("state = %s, want another; analysis: %+v", got, status.Analysis)
+	}
+	if checkWarnsOfAlarm(t, p) {
+		t.Error("the checks warn of the alarm, want no warning")
+	}
+	if got := clients.noticesOf("canary.cleared"); len(got) != 1 || !strings.Contains(got[0].Text, text) {
+		t.Errorf("notices of its end: %+v, want one with %q", got, text)
+	}
+}
+
+// Only a recovery or an operator's decision ends an alarm.
 func TestEndOfAnAlarm(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, c := range map[string]struct {
-		do   func(*testing.T, *clients, *enginetest.Servers)
-		want string // in the notice; "" if the alarm stands
-	}{
-		"the members recover": {func(_ *testing.T, c *clients, _ *enginetest.Servers) { c.set(never) },
-			"1.1.0 has recovered"},
-		"the clients give up": {func(_ *testing.T, c *clients, _ *enginetest.Servers) { c.set(nil) }, ""},
-		"they give up, and the members restart": {func(_ *testing.T, c *clients, f *enginetest.Servers) {
-			c.set(nil)
-			for _, id := range []string{"a", "b", "c"} {
-				f.At(id).Dies()
-				rest(time.Minute)
-			}
-		}, ""},
-		"an operator restarts the members": {func(t *testing.T, _ *clients, f *enginetest.Servers) {
-			if _, err := f.At("a").Restart(t.Context(), upgrade.RestartOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			f.Until(func(r tracking.Run) bool { return r.Restart.Status == tracking.Finished })
-		}, ""},
-		"the machines are replaced": {func(_ *testing.T, _ *clients, f *enginetest.Servers) {
-			replaceMachines(f, "a", "b", "c")
-		}, ""},
-		"two are replaced, and one recovers": {func(_ *testing.T, c *clients, f *enginetest.Servers) {
-			replaceMachines(f, "a", "b")
-			c.set(never)
-		}, ""},
-		"they are replaced, and an operator resumes": {func(t *testing.T, _ *clients, f *enginetest.Servers) {
-			replaceMachines(f, "a", "b", "c")
-			s := status(t, f.At("a2"))
-			if next := situation.Of(&s, s.ObservedAt).Next; !slices.ContainsFunc(next, func(s situation.Step) bool {
-				return slices.Equal(s.Command, []string{"resume"})
-			}) {
-				t.Errorf("next steps: %+v", next)
-			}
-			if err := f.At("a2").Resume(t.Context(), upgrade.PauseOptions{By: "jane"}); err != nil {
-				t.Fatal(err)
-			}
-		}, "an operator has overruled it"},
-		"an operator commits": {func(t *testing.T, _ *clients, f *enginetest.Servers) {
-			if err := f.At("c").Commit(t.Context(), upgrade.CommitOptions{}); err != nil {
-				t.Fatal(err)
-			}
-		}, "1.1.0 was committed"},
-		"the next archive is staged": {func(_ *testing.T, _ *clients, f *enginetest.Servers) {
-			f.Stage("c", "1.2.0")
-		}, ""},
-	} {
-		inBubble(t, name, func(t *testing.T) {
-			clients, f := alarmedFleet(t)
-			c.do(t, clients, f)
-			rest(15 * time.Minute)
-			asked := f.At("c")
-			if strings.Contains(name, "replaced") {
-				asked = f.At("a2")
-			}
-			s := status(t, asked)
-			stands := c.want == ""
-			if state := situation.Of(&s, s.ObservedAt).State; (state == situation.StateAlarm) != stands {
-				t.Errorf("state %s, analysis %+v", state, s.Analysis)
-			}
-			report, err := asked.Check(t.Context(), upgrade.CheckOptions{})
-			if warns := slices.ContainsFunc(report.Checks, func(c api.Check) bool {
-				return c.ID == api.CheckAlarm && c.Result == api.Fail && c.Severity == api.Warning
-			}); err != nil || warns != stands {
-				t.Errorf("check warns: %v, %v", warns, err)
-			}
-			ends := clients.noticesOf("canary.cleared")
-			if stands && len(ends) > 0 || !stands && (len(ends) != 1 || !strings.Contains(ends[0].Text, c.want)) {
-				t.Errorf("notices: %+v, want %q", ends, c.want)
-			}
-		})
-	}
+	const aWhile = 15 * time.Minute
+
+	inBubble(t, "the members recover", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		clients.fail(never)
+		rest(aWhile)
+
+		wantAlarmEnded(t, clients, fleet.At("c"), "1.1.0 has recovered")
+	})
+
+	inBubble(t, "the clients give up", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		clients.leave()
+		rest(aWhile)
+
+		wantAlarmStands(t, clients, fleet.At("c"))
+	})
+
+	inBubble(t, "they give up, and the members restart", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		clients.leave()
+		for _, id := range []string{"a", "b", "c"} {
+			fleet.At(id).Dies()
+			rest(time.Minute)
+		}
+		rest(aWhile)
+
+		wantAlarmStands(t, clients, fleet.At("c"))
+	})
+
+	inBubble(t, "an operator restarts the members", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		if _, err := fleet.At("a").Restart(t.Context(), upgrade.RestartOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		fleet.Until(func(run tracking.Run) bool { return run.Restart.Status == tracking.Finished })
+		rest(aWhile)
+
+		wantAlarmStands(t, clients, fleet.At("c"))
+	})
+
+	inBubble(t, "the machines are replaced", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		replaceMachines(fleet, "a", "b", "c")
+		rest(aWhile)
+
+		wantAlarmStands(t, clients, fleet.At("a2"))
+	})
+
+	inBubble(t, "two are replaced, and one recovers", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		replaceMachines(fleet, "a", "b")
+		clients.fail(never)
+		rest(aWhile)
+
+		wantAlarmStands(t, clients, fleet.At("a2"))
+	})
+
+	inBubble(t, "they are replaced, and an operator resumes", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+		replaceMachines(fleet, "a", "b", "c")
+
+		// The status advises that command.
+		status := statusOf(t, fleet.At("a2"))
+		advice := situation.Of(&status, status.ObservedAt).Next
+		isResume := func(step situation.Step) bool { return slices.Equal(step.Command, []string{"resume"}) }
+		if !slices.ContainsFunc(advice, isResume) {
+			t.Errorf("next steps: %+v, want resume among them", advice)
+		}
+
+		if err := fleet.At("a2").Resume(t.Context(), upgrade.PauseOptions{By: "jane"}); err != nil {
+			t.Fatal(err)
+		}
+		rest(aWhile)
+
+		wantAlarmEnded(t, clients, fleet.At("a2"), "an operator has overruled it")
+	})
+
+	inBubble(t, "an operator commits", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		if err := fleet.At("c").Commit(t.Context(), upgrade.CommitOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		rest(aWhile)
+
+		wantAlarmEnded(t, clients, fleet.At("c"), "1.1.0 was committed")
+	})
+
+	inBubble(t, "the next archive is staged", func(t *testing.T) {
+		clients, fleet := alarmedFleet(t)
+
+		fleet.Stage("c", "1.2.0")
+		rest(aWhile)
+
+		wantAlarmStands(t, clients, fleet.At("c"))
+	})
 }
 
 func TestCancellingAHeldRunOverrulesNothing(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "the canary keeps the release", func(t *testing.T) {
-		_, f := heldCluster(t)
-		f.Unstage()
+		_, servers := heldCluster(t)
+
+		servers.Unstage()
 		rest(30 * time.Minute)
-		wantAlarm(t, f.At("m1"), "on m2", false)
+
+		wantAlarm(t, servers.At("m1"), "on m2")
 	})
 }

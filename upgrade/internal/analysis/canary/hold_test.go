@@ -2,6 +2,7 @@ package canary_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,71 +19,127 @@ import (
 func TestLengthOfTrials(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const s = time.Second
-	for name, c := range map[string]struct {
-		noTraffic, standalone bool
-		by                    string
-		edit                  func(*upgrade.Config)
-		first, later          time.Duration
+	three := []string{"m1", "m2", "m3"}
+	tests := map[string]struct {
+		members   []string
+		noTraffic bool
+		startedBy string
+		edit      func(*upgrade.Config)
+
+		wantTrials   map[string]time.Duration // by member, give or take 2 s
+		wantEvidence string                   // the member that provides it
+		wantVerdict  string
 	}{
-		"by default":            {first: 60 * s, later: 10 * s},
-		"without traffic":       {noTraffic: true, first: 10 * s, later: 10 * s},
-		"without other members": {standalone: true, by: decide.ByPolicy, first: 10 * s},
-		"in an automatic run":   {by: decide.ByPolicy, first: 600 * s, later: 10 * s},
-		"with MinHealthy":       {edit: func(c *upgrade.Config) { c.MinHealthy = 3 * s }, first: 3 * s, later: 3 * s},
+		"by default": {
+			members:      three,
+			wantTrials:   map[string]time.Duration{"m2": 60 * s, "m3": 10 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictPassed,
+		},
+		"without traffic": {
+			members:      three,
+			noTraffic:    true,
+			wantTrials:   map[string]time.Duration{"m2": 10 * s, "m3": 10 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictNotJudged,
+		},
+		"without other members": {
+			members:      []string{"m1"},
+			startedBy:    decide.ByPolicy,
+			wantTrials:   map[string]time.Duration{"m1": 10 * s},
+			wantEvidence: "m1",
+			wantVerdict:  tracking.VerdictPassed,
+		},
+		"in an automatic run": {
+			members:      three,
+			startedBy:    decide.ByPolicy,
+			wantTrials:   map[string]time.Duration{"m2": 600 * s, "m3": 10 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictPassed,
+		},
+		"with MinHealthy": {
+			members:      three,
+			edit:         func(config *upgrade.Config) { config.MinHealthy = 3 * s },
+			wantTrials:   map[string]time.Duration{"m2": 3 * s, "m3": 3 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictPassed,
+		},
 		"with that, automatic": {
-			by: decide.ByPolicy, edit: func(c *upgrade.Config) { c.MinHealthy = 3 * s }, first: 600 * s, later: 3 * s,
+			members:      three,
+			startedBy:    decide.ByPolicy,
+			edit:         func(config *upgrade.Config) { config.MinHealthy = 3 * s },
+			wantTrials:   map[string]time.Duration{"m2": 600 * s, "m3": 3 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictPassed,
 		},
-		"with ConfirmTimeout":    {edit: func(c *upgrade.Config) { c.ConfirmTimeout = 40 * s }, first: 32 * s, later: 10 * s},
-		"with a hand-over limit": {edit: func(c *upgrade.Config) { c.Restart.ConfirmTimeout = 30 * s }, first: 24 * s, later: 10 * s},
+		"with ConfirmTimeout": {
+			members:      three,
+			edit:         func(config *upgrade.Config) { config.ConfirmTimeout = 40 * s },
+			wantTrials:   map[string]time.Duration{"m2": 32 * s, "m3": 10 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictPassed,
+		},
+		"with a hand-over limit": {
+			members:      three,
+			edit:         func(config *upgrade.Config) { config.Restart.ConfirmTimeout = 30 * s },
+			wantTrials:   map[string]time.Duration{"m2": 24 * s, "m3": 10 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictPassed,
+		},
 		"with MemberTimeout": {
-			edit: func(c *upgrade.Config) { c.MemberTimeout, c.ConfirmTimeout = 50*s, time.Hour }, first: 39 * s, later: 10 * s,
+			members: three,
+			edit: func(config *upgrade.Config) {
+				config.MemberTimeout = 50 * s
+				config.ConfirmTimeout = time.Hour
+			},
+			wantTrials:   map[string]time.Duration{"m2": 39 * s, "m3": 10 * s},
+			wantEvidence: "m2",
+			wantVerdict:  tracking.VerdictPassed,
 		},
-	} {
+	}
+	for name, tc := range tests {
 		inBubble(t, name, func(t *testing.T) {
 			clients := newClients(t, never)
-			ids := []string{"m1", "m2", "m3"}
-			first := "m2"
-			verdict := tracking.VerdictPassed
-			if c.noTraffic {
-				clients.set(nil)
-				verdict = tracking.VerdictNotJudged
+			if tc.noTraffic {
+				clients.leave()
 			}
-			if c.standalone {
-				ids = ids[:1]
-				first = "m1"
+			servers := clients.cluster(tc.edit, tc.members...)
+
+			servers.Start("m1", upgrade.StartOptions{By: tc.startedBy})
+			run := servers.Ends()
+
+			wantFinished(t, run)
+			for member, want := range tc.wantTrials {
+				got := trialOf(t, run, member, "member.accepted")
+				if (got - want).Abs() > 2*s {
+					t.Errorf("the trial of %s took %v, want %v", member, got, want)
+				}
 			}
-			f := clients.cluster(c.edit, ids...)
-			f.Start("m1", upgrade.StartOptions{By: c.by})
-			r := f.Ends()
-			if got := trialOf(t, r, first, "member.accepted"); (got - c.first).Abs() > 2*s {
-				t.Errorf("the first trial took %v, want %v", got, c.first)
-			}
-			if !c.standalone && (trialOf(t, r, "m3", "member.accepted")-c.later).Abs() > 2*s {
-				t.Errorf("the second trial took %v, want %v", trialOf(t, r, "m3", "member.accepted"), c.later)
-			}
-			if e := r.Analyzed().Evidence; r.Status != tracking.Finished || e == nil || e.Member != first || e.Verdict != verdict {
-				t.Errorf("%s; evidence: %+v", r.FinalState, e)
+			evidence := run.Analyzed().Evidence
+			if evidence == nil || evidence.Member != tc.wantEvidence || evidence.Verdict != tc.wantVerdict {
+				t.Errorf("evidence: %+v, want the verdict %s from %s", evidence, tc.wantVerdict, tc.wantEvidence)
 			}
 		})
 	}
 }
 
+// A MinHealthy above the default does not shorten the canary's trial, which therefore finds a late fault.
 func TestMinHealthyOfALoadBalancerKeepsTheCanary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, waves := range map[string]string{"one at a time": "", "in waves": "1,100%"} {
 		inBubble(t, name, func(t *testing.T) {
-			failsLate := func(p *process) bool { return p.isNew() && p.age() > 40*time.Second }
-			c := newClients(t, failsLate)
-			f := enginetest.NewServers(t, func(id string, config *upgrade.Config) {
-				c.attach(id, config)
+			clients := newClients(t, onNewVersionAfter(40*time.Second))
+			fleet := enginetest.NewServers(t, func(id string, config *upgrade.Config) {
+				clients.attach(id, config)
 				config.MinHealthy = 15 * time.Second
 				config.Rollout.Waves = waves
 			}, "a", "b", "c")
 			rest(time.Minute)
 
-			f.Begin("a", newVersion)
+			fleet.Begin("a", newVersion)
 			rest(2 * time.Minute)
-			if restarts := f.Restarts(); restarts != "b" {
+
+			if restarts := fleet.Restarts(); restarts != "b" {
 				t.Errorf("restarts: %s, want only the canary", restarts)
 			}
 		})
@@ -92,187 +149,246 @@ func TestMinHealthyOfALoadBalancerKeepsTheCanary(t *testing.T) {
 // The canary of an automatic run is on trial for longer than the time that it had to become ready.
 func TestProlongedTrial(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+
 	inBubble(t, "survives a short time without readiness", func(t *testing.T) {
-		f := newClients(t, never).cluster(func(c *upgrade.Config) {
+		brieflyNotReady := func(config *upgrade.Config) {
 			born := time.Now()
-			c.Ready = func(context.Context) error {
-				if age := time.Since(born); c.Started.UpgradedFrom != "" && age > 300*time.Second && age < 340*time.Second {
+			config.Ready = func(context.Context) error {
+				age := time.Since(born)
+				inGap := 300*time.Second < age && age < 340*time.Second
+				if config.Started.UpgradedFrom != "" && inGap {
 					return errBroken
 				}
 				return nil
 			}
-		}, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{By: decide.ByPolicy})
-		if r := f.Ends(); r.Status != tracking.Finished {
-			t.Error(r.FinalState)
 		}
+		servers := newClients(t, never).cluster(brieflyNotReady, "m1", "m2", "m3")
+
+		servers.Start("m1", upgrade.StartOptions{By: decide.ByPolicy})
+
+		wantFinished(t, servers.Ends())
 	})
+
 	inBubble(t, "counts every crash", func(t *testing.T) {
-		f := newClients(t, never).cluster(nil, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{By: decide.ByPolicy})
+		servers := newClients(t, never).cluster(nil, "m1", "m2", "m3")
+		servers.Start("m1", upgrade.StartOptions{By: decide.ByPolicy})
+
 		for range 3 {
 			rest(90 * time.Second)
-			f.At("m2").Dies()
+			servers.At("m2").Dies()
 		}
-		if r := f.Ends(); !strings.Contains(r.FinalState, "exited 3 times in its trial") {
-			t.Error(r.FinalState)
+
+		const want = "exited 3 times in its trial"
+		if got := servers.Ends().FinalState; !strings.Contains(got, want) {
+			t.Errorf("the run has ended with %q, want %q", got, want)
 		}
 	})
+
 	inBubble(t, "shows its evidence", func(t *testing.T) {
-		f := newClients(t, never).cluster(nil, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{})
+		servers := newClients(t, never).cluster(nil, "m1", "m2", "m3")
+		servers.Start("m1", upgrade.StartOptions{})
+
+		// A watch shows only the first message of a wait, so that one must name the analysis.
 		rest(4 * time.Second)
-		if w := status(t, f.At("m3")).Waiting; w == nil || !strings.Contains(w.Message, "canary analysis") {
-			t.Errorf("a watch shows only the first message of a wait: %+v", w)
+		first := statusOf(t, servers.At("m3")).Waiting
+		if first == nil || !strings.Contains(first.Message, "canary analysis") {
+			t.Errorf("waiting: %+v, want a message about the canary analysis", first)
 		}
+
+		// After 30 s, the figures have been refreshed.
 		rest(26 * time.Second)
-		s := status(t, f.At("m3"))
-		if e := s.Analysis.Evidence; e.Verdict != tracking.VerdictPending || e.After.Requests < 400 || s.Waiting.Reason != reasons.Soaking {
-			t.Errorf("evidence %+v, waiting %+v", e, s.Waiting)
+		status := statusOf(t, servers.At("m3"))
+		evidence := status.Analysis.Evidence
+		if evidence.Verdict != tracking.VerdictPending || evidence.After.Requests < 400 {
+			t.Errorf("evidence: %+v, want it pending, with at least 400 requests", evidence)
+		}
+		if status.Waiting.Reason != reasons.Soaking {
+			t.Errorf("waiting: %+v, want the reason %s", status.Waiting, reasons.Soaking)
 		}
 	})
 }
 
 func TestFirstErrorsAreNoPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newClients(t, oneInTen).cluster(nil, "m1")
-		f.Start("m1", upgrade.StartOptions{})
+		servers := newClients(t, oneInTen).cluster(nil, "m1")
+		servers.Start("m1", upgrade.StartOptions{})
+
 		for range 10 {
 			rest(time.Second)
-			if a := f.At("m1").Snapshot().Analysis; a != nil && a.Verdict == tracking.VerdictPassed {
-				t.Fatalf("%+v", a)
+			got := servers.At("m1").Snapshot().Analysis
+			if got != nil && got.Verdict == tracking.VerdictPassed {
+				t.Fatalf("analysis: %+v, want any other verdict", got)
 			}
 		}
 	})
 }
 
 // heldCluster returns a cluster whose canary m2 is degraded.
-func heldCluster(t *testing.T) (*clients, *enginetest.Cluster) {
-	c := newClients(t, oneInTen)
-	f := c.cluster(shortTimeout, "m1", "m2", "m3")
-	f.Start("m1", upgrade.StartOptions{})
+func heldCluster(t *testing.T) (*clientPool, *enginetest.Cluster) {
+	clients := newClients(t, oneInTen)
+	servers := clients.cluster(shortTimeout, "m1", "m2", "m3")
+	servers.Start("m1", upgrade.StartOptions{})
 	rest(time.Minute)
-	wantAlarm(t, f.At("m3"), "% of its requests, up from 0.0%", true)
-	return c, f
+	wantRunHeld(t, servers.At("m3"), "% of its requests, up from 0.0%")
+	return clients, servers
 }
 
 // shortTimeout is for tests that outwait MemberTimeout.
-func shortTimeout(c *upgrade.Config) { c.MemberTimeout = 10 * time.Minute }
-
-const onlyTheCanary, allMembers = "m1 1.0.0, m2 1.1.0, m3 1.0.0", "m1 1.1.0, m2 1.1.0, m3 1.1.0"
+func shortTimeout(config *upgrade.Config) { config.MemberTimeout = 10 * time.Minute }
 
 func TestDegradationHoldsTheRun(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+
 	inBubble(t, "until an operator resumes", func(t *testing.T) {
-		c, f := heldCluster(t)
-		rest(12 * time.Minute) // longer than any timeout
-		wantVersions(t, f, onlyTheCanary)
-		if alarms := c.alarms(); len(alarms) != 1 || alarms[0].Analysis.After.Failed == 0 {
-			t.Errorf("alarms: %+v", alarms)
+		clients, servers := heldCluster(t)
+
+		// The run waits for longer than any timeout, and sends one notice.
+		rest(12 * time.Minute)
+		wantVersions(t, servers, onlyTheCanary)
+		if got := clients.alarms(); len(got) != 1 || got[0].Analysis.After.Failed == 0 {
+			t.Errorf("notices: %+v, want one that counts the failed requests", got)
 		}
-		f.Must(f.At("m3").Resume(t.Context(), upgrade.PauseOptions{}))
-		f.Ends()
-		wantVersions(t, f, allMembers)
+
+		// An operator overrules the alarm, which does not return.
+		servers.Must(servers.At("m3").Resume(t.Context(), upgrade.PauseOptions{}))
+		servers.Ends()
+		wantVersions(t, servers, allMembers)
 		rest(11 * time.Minute)
-		wantAlarm(t, f.At("m1"), "", false)
+		wantNoAlarm(t, servers.At("m1"))
 	})
+
 	inBubble(t, "until it clears", func(t *testing.T) {
-		c, f := heldCluster(t)
-		c.set(never)
-		f.Ends()
-		wantVersions(t, f, allMembers)
-		wantAlarm(t, f.At("m1"), "", false)
+		clients, servers := heldCluster(t)
+
+		clients.fail(never)
+		servers.Ends()
+
+		wantVersions(t, servers, allMembers)
+		wantNoAlarm(t, servers.At("m1"))
 	})
+
 	inBubble(t, "and an operator's pause outlasts it", func(t *testing.T) {
-		c, f := heldCluster(t)
-		f.Must(f.At("m1").Pause(t.Context(), upgrade.PauseOptions{By: "jane"}))
-		c.set(never)
+		clients, servers := heldCluster(t)
+
+		servers.Must(servers.At("m1").Pause(t.Context(), upgrade.PauseOptions{By: "jane"}))
+		clients.fail(never)
 		rest(5 * time.Minute)
-		wantAlarm(t, f.At("m1"), "", false)
-		wantVersions(t, f, onlyTheCanary)
+
+		wantNoAlarm(t, servers.At("m1"))
+		wantVersions(t, servers, onlyTheCanary)
 	})
+
 	inBubble(t, "and the end of that pause does not overrule it", func(t *testing.T) {
-		_, f := heldCluster(t)
-		f.Must(f.At("m1").Pause(t.Context(), upgrade.PauseOptions{By: "jane"}))
-		f.Must(f.At("m1").Resume(t.Context(), upgrade.PauseOptions{By: "john"}))
+		_, servers := heldCluster(t)
+
+		servers.Must(servers.At("m1").Pause(t.Context(), upgrade.PauseOptions{By: "jane"}))
+		servers.Must(servers.At("m1").Resume(t.Context(), upgrade.PauseOptions{By: "john"}))
 		rest(time.Minute)
-		wantAlarm(t, f.At("m1"), "on m2", true)
-		wantVersions(t, f, onlyTheCanary)
+
+		wantRunHeld(t, servers.At("m1"), "on m2")
+		wantVersions(t, servers, onlyTheCanary)
 	})
+
 	inBubble(t, "also after a restart of the canary", func(t *testing.T) {
-		c, f := heldCluster(t)
-		c.set(func(p *process) bool { return p.age() > 5*time.Minute && oneInTen(p) }) // as a leak would
-		f.At("m2").Dies()
+		clients, servers := heldCluster(t)
+		leak := func(p *process) bool { return p.age() > 5*time.Minute && oneInTen(p) }
+
+		clients.fail(leak)
+		servers.At("m2").Dies()
 		rest(15 * time.Minute)
-		wantVersions(t, f, onlyTheCanary)
+
+		wantVersions(t, servers, onlyTheCanary)
 	})
+
 	inBubble(t, "and can be rolled back", func(t *testing.T) {
-		_, f := heldCluster(t)
-		_, err := f.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
-		f.Must(err)
+		_, servers := heldCluster(t)
+
+		_, err := servers.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
+		servers.Must(err)
 		rest(2 * time.Minute)
-		wantVersions(t, f, "m1 1.0.0, m2 1.0.0, m3 1.0.0")
+
+		wantVersions(t, servers, noMember)
 	})
+
 	inBubble(t, "also if the canary is evicted", func(t *testing.T) {
-		f := newClients(t, oneInTen).fleet("a", "b", "c", "d")
-		f.Begin("a", newVersion)
+		fleet := newClients(t, oneInTen).fleet("a", "b", "c", "d")
+		fleet.Begin("a", newVersion)
 		rest(90 * time.Second)
-		f.Terminate("b")
+
+		fleet.Terminate("b")
 		rest(15 * time.Minute)
-		wantAlarm(t, f.At("a"), "on b", true)
+
+		wantRunHeld(t, fleet.At("a"), "on b")
 	})
 }
 
 func TestAlarmNeedsAQuarterOfTheMembers(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		c := newClients(t, never)
-		f := c.fleet("a", "b", "c", "d", "e")
-		f.Upgrade("a", newVersion)
-		c.set(func(p *process) bool { return p.member == "c" && oneInTen(p) })
-		rest(2 * time.Minute)
-		wantAlarm(t, f.At("a"), "", false)
-		if a := status(t, f.At("a")).Analysis; len(a.Degraded) != 1 || a.Evidence.Member != "c" {
-			t.Errorf("analysis: %+v", a)
+		clients := newClients(t, never)
+		fleet := clients.fleet("a", "b", "c", "d", "e")
+		fleet.Upgrade("a", newVersion)
+		degrade := func(members ...string) {
+			clients.fail(func(p *process) bool { return slices.Contains(members, p.member) && oneInTen(p) })
+			rest(2 * time.Minute)
 		}
-		c.set(func(p *process) bool { return (p.member == "c" || p.member == "d") && oneInTen(p) })
-		rest(2 * time.Minute)
-		wantAlarm(t, f.At("e"), "2 of 5 judged members", false)
-		c.set(func(p *process) bool { return p.member != "e" && oneInTen(p) })
-		rest(2 * time.Minute)
-		wantAlarm(t, f.At("e"), "4 of 5 judged members", false)
+
+		// One member of five is only reported.
+		degrade("c")
+		wantNoAlarm(t, fleet.At("a"))
+		if got := statusOf(t, fleet.At("a")).Analysis; len(got.Degraded) != 1 || got.Evidence.Member != "c" {
+			t.Errorf("analysis: %+v, want only c to be degraded", got)
+		}
+
+		// Two raise the alarm.
+		degrade("c", "d")
+		wantAlarm(t, fleet.At("e"), "2 of 5 judged members")
+
+		// Its text follows the count.
+		degrade("a", "b", "c", "d")
+		wantAlarm(t, fleet.At("e"), "4 of 5 judged members")
 	})
 }
 
+// A binary that fails while it is observed raises the alarm, and is not rolled back.
 func TestTroubleAfterTheRun(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, c := range map[string]struct {
-		bakeTime, after time.Duration
-		unstage, alarms bool
+	tests := map[string]struct {
+		bakeTime   time.Duration
+		unstage    bool
+		failsAfter time.Duration
+		wantAlarms int
 	}{
-		"soon":             {after: 5 * time.Minute, alarms: true},
-		"after an unstage": {after: 5 * time.Minute, unstage: true, alarms: true},
-		"late":             {after: 11 * time.Minute},
-		"in the bake time": {bakeTime: time.Hour, after: 40 * time.Minute, alarms: true},
-	} {
+		"soon":             {failsAfter: 5 * time.Minute, wantAlarms: 1},
+		"after an unstage": {unstage: true, failsAfter: 5 * time.Minute, wantAlarms: 1},
+		"late":             {failsAfter: 11 * time.Minute, wantAlarms: 0},
+		"in the bake time": {bakeTime: time.Hour, failsAfter: 40 * time.Minute, wantAlarms: 1},
+	}
+	for name, tc := range tests {
 		inBubble(t, name, func(t *testing.T) {
 			clients := newClients(t, never)
-			f := clients.cluster(nil, "m1")
-			f.Start("m1", upgrade.StartOptions{BakeTime: c.bakeTime})
-			if f.Ends(); c.unstage {
-				f.Unstage()
+			servers := clients.cluster(nil, "m1")
+			servers.Start("m1", upgrade.StartOptions{BakeTime: tc.bakeTime})
+			servers.Ends()
+			if tc.unstage {
+				servers.Unstage()
 			}
-			rest(c.after)
-			clients.set((*process).isNew)
+
+			rest(tc.failsAfter)
+			clients.fail(onNewVersion)
 			rest(time.Minute)
-			wantVersions(t, f, "m1 1.1.0")
-			if got := len(clients.alarms()); got == 1 != c.alarms {
-				t.Fatalf("%d alarms", got)
+
+			wantVersions(t, servers, "m1 1.1.0")
+			if got := len(clients.alarms()); got != tc.wantAlarms {
+				t.Fatalf("%d alarms, want %d", got, tc.wantAlarms)
 			}
-			f.Must(f.At("m1").Commit(t.Context(), upgrade.CommitOptions{}))
+
+			// A commit ends the alarm and the analysis.
+			servers.Must(servers.At("m1").Commit(t.Context(), upgrade.CommitOptions{}))
 			rest(5 * time.Second)
-			if wantAlarm(t, f.At("m1"), "", false); f.At("m1").Journal().Analysis.Baseline != nil {
-				t.Error("the journal still has the baseline")
+			wantNoAlarm(t, servers.At("m1"))
+			if got := servers.At("m1").Journal().Analysis.Baseline; got != nil {
+				t.Errorf("the journal has the baseline %s, want none", got)
 			}
 		})
 	}

@@ -24,65 +24,92 @@ type second struct {
 	Usage            bool
 }
 
-// sampleFor61Seconds returns the samples of an Analyzer, and at how many different times it has taken them.
-func sampleFor61Seconds(t *testing.T, status tracking.Status, clients func(*traffic.Meter)) (all []second, wakeups int) {
+func secondOf(sample traffic.Sample, usage *rule.Resources) second {
+	var sum traffic.Counts
+	for _, counts := range sample.Routes {
+		sum.Add(counts)
+	}
+	return second{
+		Begun:   sum.Begun,
+		Good:    sum.Good,
+		Reached: sample.Reached,
+		Dropped: sample.Dropped != 0,
+		Usage:   usage != nil,
+	}
+}
+
+// sampleFor61Seconds returns the samples of an Analyzer while the run has that status, and at how many different times
+// it has taken them.
+func sampleFor61Seconds(t *testing.T, run tracking.Status, clients func(*traffic.Meter)) (all []second, wakeups int) {
+	var times []time.Time
+	record := func(sample traffic.Sample, usage *rule.Resources) {
+		all = append(all, secondOf(sample, usage))
+		times = append(times, time.Now())
+	}
+
 	synctest.Test(t, func(t *testing.T) {
-		var times []time.Time
 		meter := traffic.New()
-		a := canary.New(canary.Config{
-			Started: guard.Complete(&guard.Started{}), Meter: meter,
-			Usage: func() traffic.Usage { return traffic.Usage{} }, Ready: func() bool { return true },
-			Sampled: func(s traffic.Sample, usage *rule.Resources) {
-				var sum traffic.Counts
-				for _, c := range s.Routes {
-					sum.Add(c)
-				}
-				all = append(all, second{sum.Begun, sum.Good, s.Reached, s.Dropped != 0, usage != nil})
-				times = append(times, time.Now())
-			},
+		analyzer := canary.New(canary.Config{
+			Started: guard.Complete(&guard.Started{}),
+			Meter:   meter,
+			Usage:   func() traffic.Usage { return traffic.Usage{} },
+			Ready:   func() bool { return true },
+			Sampled: record,
 		})
-		a.Observe(canary.Facts{Run: tracking.Run{Status: status}})
+		analyzer.Observe(canary.Facts{Run: tracking.Run{Status: run}})
+
 		ctx, cancel := context.WithTimeout(t.Context(), 61500*time.Millisecond)
 		defer cancel()
 		go clients(meter)
-		a.Run(ctx)
-		wakeups = len(slices.Compact(times))
+		analyzer.Run(ctx)
 	})
-	return all, wakeups
+	return all, len(slices.Compact(times))
 }
 
 func TestIdleAnalyzerSleeps(t *testing.T) {
-	if all, wakeups := sampleFor61Seconds(t, tracking.None, func(*traffic.Meter) {}); len(all) != 61 || wakeups > 14 {
-		t.Errorf("%d samples in %d wake-ups, want 61 in at most 14", len(all), wakeups)
+	noClients := func(*traffic.Meter) {}
+
+	samples, wakeups := sampleFor61Seconds(t, tracking.None, noClients)
+
+	if len(samples) != 61 || wakeups > 14 {
+		t.Errorf("%d samples in %d wake-ups, want 61 in at most 14", len(samples), wakeups)
 	}
 }
 
 func TestSleepChangesNoSample(t *testing.T) {
-	clients := func(m *traffic.Meter) {
+	clients := func(meter *traffic.Meter) {
 		time.Sleep(7500 * time.Millisecond)
-		done := m.Request("slow")
-		for _, event := range []func(){func() { done(nil) }, m.Reach, func() { m.Drop(traffic.Plain) }} {
-			time.Sleep(10 * time.Second)
-			event()
-		}
+		done := meter.Request("slow")
+		time.Sleep(10 * time.Second)
+		done(nil)
+		time.Sleep(10 * time.Second)
+		meter.Reach()
+		time.Sleep(10 * time.Second)
+		meter.Drop(traffic.Plain)
 	}
-	want, wakeups := sampleFor61Seconds(t, tracking.Working, clients)
+
+	// During a run, the Analyzer never sleeps.
+	awake, wakeups := sampleFor61Seconds(t, tracking.Working, clients)
 	if wakeups != 61 {
 		t.Errorf("%d wake-ups during a run, want one every second", wakeups)
 	}
-	got, _ := sampleFor61Seconds(t, tracking.None, clients)
-	if diff := cmp.Diff(want, got); diff != "" {
+
+	sleeping, _ := sampleFor61Seconds(t, tracking.None, clients)
+	if diff := cmp.Diff(awake, sleeping); diff != "" {
 		t.Errorf("samples (-awake +sleeping):\n%s", diff)
 	}
 }
 
 // Each sample of a full table may evict a route, so it must not be repeated.
 func TestFullRouteTableIsSampledEverySecond(t *testing.T) {
-	_, wakeups := sampleFor61Seconds(t, tracking.None, func(m *traffic.Meter) {
+	fillTable := func(meter *traffic.Meter) {
 		for i := range traffic.MaxRoutes {
-			m.Track([]string{"job-" + strconv.Itoa(i)})
+			meter.Track([]string{"job-" + strconv.Itoa(i)})
 		}
-	})
+	}
+
+	_, wakeups := sampleFor61Seconds(t, tracking.None, fillTable)
+
 	if wakeups != 61 {
 		t.Errorf("%d wake-ups, want one every second", wakeups)
 	}

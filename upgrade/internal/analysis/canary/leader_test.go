@@ -15,36 +15,40 @@ import (
 // In these clusters only the leader accepts requests, as with writes to a raft store.
 func TestChangeOfLeaderIsNoRegression(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, c := range map[string]struct {
+	tests := map[string]struct {
 		ledBefore  cluster.MemberID
 		noTransfer bool
 	}{
 		"the leader transfers leadership": {},
 		"the leader restarts as leader":   {noTransfer: true},
 		"the canary has led a minute ago": {ledBefore: "m2"},
-	} {
+	}
+	for name, tc := range tests {
 		inBubble(t, name, func(t *testing.T) {
 			clients := newClients(t, nil)
-			f := clients.cluster(nil, "m1", "m2", "m3")
-			clients.set(func(p *process) bool { return p.member != f.Leader() })
-			if c.ledBefore != "" {
-				f.Sim.Lead(c.ledBefore)
+			servers := clients.cluster(nil, "m1", "m2", "m3")
+			clients.fail(func(p *process) bool { return p.member != servers.Leader() })
+			if tc.ledBefore != "" {
+				servers.Sim.Lead(tc.ledBefore)
 				rest(10 * time.Minute)
-				f.Sim.Lead("m1")
+				servers.Sim.Lead("m1")
 			}
-			f.Fixed = c.noTransfer
-			if f.Fixed {
-				f.Sim.RefuseTransfers(errors.ErrUnsupported)
+			if tc.noTransfer {
+				servers.Fixed = true
+				servers.Sim.RefuseTransfers(errors.ErrUnsupported)
 			}
 			rest(time.Minute)
-			f.Start("m1", upgrade.StartOptions{})
+
+			servers.Start("m1", upgrade.StartOptions{})
 			rest(5 * time.Minute)
-			wantVersions(t, f, allMembers)
-			if alarms := clients.alarms(); len(alarms) > 0 {
-				t.Errorf("alarms: %+v", alarms)
+
+			wantVersions(t, servers, allMembers)
+			if got := clients.alarms(); len(got) > 0 {
+				t.Errorf("alarms: %+v, want none", got)
 			}
-			if a := f.At("m1").Snapshot().Analysis; a == nil || !strings.Contains(a.Text, "led the cluster") {
-				t.Errorf("analysis of the former leader: %+v", a)
+			const want = "led the cluster"
+			if got := servers.At("m1").Snapshot().Analysis; got == nil || !strings.Contains(got.Text, want) {
+				t.Errorf("analysis of the former leader: %+v, want the text %q", got, want)
 			}
 		})
 	}
@@ -54,15 +58,18 @@ func TestEvidencePrefersAMemberWithTraffic(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	inBubble(t, "the canary had none", func(t *testing.T) {
 		clients := newClients(t, nil)
-		f := clients.cluster(nil, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{})
+		servers := clients.cluster(nil, "m1", "m2", "m3")
+
+		// The clients arrive after the canary m2 has restarted.
+		servers.Start("m1", upgrade.StartOptions{})
 		rest(2 * time.Second)
-		clients.set(never)
-		f.Ends()
+		clients.fail(never)
+		servers.Ends()
 		rest(5 * time.Second)
-		e := status(t, f.At("m1")).Analysis.Evidence
-		if e.Member != "m3" || e.Verdict != tracking.VerdictPassed || len(e.After.Series) == 0 {
-			t.Errorf("evidence: %+v", e)
+
+		got := statusOf(t, servers.At("m1")).Analysis.Evidence
+		if got.Member != "m3" || got.Verdict != tracking.VerdictPassed || len(got.After.Series) == 0 {
+			t.Errorf("evidence: %+v, want the verdict passed from m3, with a series", got)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package canary_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,95 +19,139 @@ import (
 
 func TestTotalFailureStopsAtTheCanary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newClients(t, (*process).isNew).cluster(nil, "m1", "m2", "m3")
-		r := f.UpgradesTo(newVersion)
-		wantVersions(t, f, "m1 1.0.0, m2 1.0.0, m3 1.0.0")
-		if took := trialOf(t, r, "m2", "member.put-back"); r.Reason != reasons.PutBack || took > 20*time.Second {
-			t.Fatalf("after %v: %s", took, r.FinalState)
+		servers := newClients(t, onNewVersion).cluster(nil, "m1", "m2", "m3")
+
+		// The canary rolls back quickly.
+		run := servers.UpgradesTo(newVersion)
+		wantVersions(t, servers, noMember)
+		if run.Reason != reasons.PutBack {
+			t.Fatalf("reason = %q, want %q: %s", run.Reason, reasons.PutBack, run.FinalState)
 		}
+		if took := trialOf(t, run, "m2", "member.put-back"); took > 20*time.Second {
+			t.Fatalf("the trial took %v, want at most 20 s", took)
+		}
+
+		// Another member still shows the evidence a minute later.
 		rest(time.Minute)
-		s := status(t, f.At("m3"))
-		e := s.Analysis.Evidence
-		if e.Member != "m2" || e.Verdict != tracking.VerdictFailed || e.Before.Requests < 1000 || e.Before.Failed != 0 ||
-			e.After.Requests < 250 || e.After.Failed != e.After.Requests || len(e.Before.Series) == 0 || len(e.After.Series) == 0 {
-			t.Errorf("evidence: %+v", e)
+		evidence := statusOf(t, servers.At("m3")).Analysis.Evidence
+		if evidence.Member != "m2" || evidence.Verdict != tracking.VerdictFailed {
+			t.Errorf("evidence: %+v, want the verdict failed from m2", evidence)
 		}
-		if end, _ := r.Ending(); end.Analysis == nil || end.Analysis.After.Failed != e.After.Failed {
-			t.Errorf("evidence at the end of the run: %+v", end.Analysis)
+		before := evidence.Before
+		if before.Requests < 1000 || before.Failed != 0 || len(before.Series) == 0 {
+			t.Errorf("traffic before: %+v, want a series with at least 1000 requests, and no failure", before)
+		}
+		after := evidence.After
+		if after.Requests < 250 || after.Failed != after.Requests || len(after.Series) == 0 {
+			t.Errorf("traffic after: %+v, want a series with at least 250 requests, all failed", after)
+		}
+
+		// So does the end of the run.
+		ending, _ := run.Ending()
+		if ending.Analysis == nil || ending.Analysis.After.Failed != after.Failed {
+			t.Errorf("evidence at the end of the run: %+v, want %d failed requests", ending.Analysis, after.Failed)
 		}
 	})
 }
 
 func TestNoWayBackWinsOverTotalFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newClients(t, (*process).isNew).cluster(func(c *upgrade.Config) {
-			if c.Started.UpgradedFrom != "" {
-				if err := c.Started.NoWayBack(t.Context()); err != nil {
-					t.Error(err)
-				}
+		forbidRollback := func(config *upgrade.Config) {
+			if config.Started.UpgradedFrom == "" {
+				return
 			}
-		}, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{})
+			if err := config.Started.NoWayBack(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		servers := newClients(t, onNewVersion).cluster(forbidRollback, "m1", "m2", "m3")
+
+		servers.Start("m1", upgrade.StartOptions{})
 		rest(2 * time.Minute)
-		wantVersions(t, f, "m1 1.0.0, m2 1.1.0, m3 1.0.0")
-		wantAlarm(t, f.At("m1"), "has not served any request successfully", true)
+
+		wantVersions(t, servers, onlyTheCanary)
+		wantRunHeld(t, servers.At("m1"), "has not served any request successfully")
 	})
 }
 
 // In each case the new binary fails every request for a while, and has to stay.
 func TestFailuresThatCauseNoRollback(t *testing.T) {
 	firstMinute := func(p *process) bool { return p.isNew() && p.age() < time.Minute }
-	var outage atomic.Bool
-	for name, c := range map[string]struct {
+	var drainHasBegun atomic.Bool
+
+	tests := map[string]struct {
 		fails func(*process) bool
 		edit  func(*upgrade.Config)
 		skip  []string
 	}{
-		"a warm-up that Ready declares": {fails: firstMinute, edit: func(c *upgrade.Config) {
-			born := time.Now()
-			c.Ready = func(context.Context) error {
-				if c.Started.UpgradedFrom != "" && time.Since(born) < time.Minute {
-					return errBroken
+		"a warm-up that Ready declares": {
+			fails: firstMinute,
+			edit: func(config *upgrade.Config) {
+				born := time.Now()
+				config.Ready = func(context.Context) error {
+					if config.Started.UpgradedFrom != "" && time.Since(born) < time.Minute {
+						return errBroken
+					}
+					return nil
 				}
-				return nil
-			}
-		}},
-		"a warm-up that StillStarting declares": {fails: firstMinute, edit: func(c *upgrade.Config) {
-			time.AfterFunc(5*time.Second, c.Started.StillStarting)
-		}},
-		"a warm-up that the previous binary had too": {fails: func(p *process) bool {
-			return p.age() < 12*time.Second || p.isNew() && p.age() < 30*time.Second
-		}},
-		"an outage that began before the run": {fails: func(p *process) bool { return p.isNew() || p.age() > 50*time.Second }},
-		"an outage that began in the drain": {fails: func(*process) bool { return outage.Load() }, edit: func(c *upgrade.Config) {
-			c.Drain = func(context.Context) (func(), error) {
-				outage.Store(true)
-				time.Sleep(4 * time.Second)
-				return func() {}, nil
-			}
-		}},
+			},
+		},
+		"a warm-up that StillStarting declares": {
+			fails: firstMinute,
+			edit:  func(config *upgrade.Config) { time.AfterFunc(5*time.Second, config.Started.StillStarting) },
+		},
+		"a warm-up that the previous binary had too": {
+			fails: func(p *process) bool {
+				if p.isNew() {
+					return p.age() < 30*time.Second
+				}
+				return p.age() < 12*time.Second
+			},
+		},
+		"an outage that began before the run": {
+			fails: func(p *process) bool { return p.isNew() || p.age() > 50*time.Second },
+		},
+		"an outage that began in the drain": {
+			fails: func(*process) bool { return drainHasBegun.Load() },
+			edit: func(config *upgrade.Config) {
+				config.Drain = func(context.Context) (func(), error) {
+					drainHasBegun.Store(true)
+					time.Sleep(4 * time.Second)
+					return func() {}, nil
+				}
+			},
+		},
 		"an outage that begins later in the trial": {
-			fails: func(p *process) bool { return p.isNew() && p.age() > 15*time.Second },
-			edit:  func(c *upgrade.Config) { c.MinHealthy = time.Minute },
+			fails: onNewVersionAfter(15 * time.Second),
+			edit:  func(config *upgrade.Config) { config.MinHealthy = time.Minute },
 		},
 		"the trial has ended": {
-			fails: func(p *process) bool { return p.isNew() && p.age() > 5*time.Second },
-			edit:  func(c *upgrade.Config) { c.MinHealthy = time.Second },
+			fails: onNewVersionAfter(5 * time.Second),
+			edit:  func(config *upgrade.Config) { config.MinHealthy = time.Second },
 		},
-		"automatic rollback is off": {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.StartLimit = -1 }},
-		"the operator skips it":     {fails: (*process).isNew, skip: []string{"canary-analysis"}},
+		"automatic rollback is off": {
+			fails: onNewVersion,
+			edit:  func(config *upgrade.Config) { config.StartLimit = -1 },
+		},
+		"the operator skips it": {
+			fails: onNewVersion,
+			skip:  []string{"canary-analysis"},
+		},
 		"the application turns it off": {
-			fails: (*process).isNew, edit: func(c *upgrade.Config) { c.SkipChecks = []string{"canary-analysis"} },
+			fails: onNewVersion,
+			edit:  func(config *upgrade.Config) { config.SkipChecks = []string{"canary-analysis"} },
 		},
-	} {
+	}
+	for name, tc := range tests {
 		inBubble(t, name, func(t *testing.T) {
-			f := newClients(t, c.fails).cluster(c.edit, "m1")
-			f.Start("m1", upgrade.StartOptions{Skip: c.skip})
-			r := f.Ends()
+			servers := newClients(t, tc.fails).cluster(tc.edit, "m1")
+
+			servers.Start("m1", upgrade.StartOptions{Skip: tc.skip})
+			run := servers.Ends()
 			rest(2 * time.Minute)
-			if wantVersions(t, f, "m1 1.1.0"); r.Status != tracking.Finished {
-				t.Error(r.FinalState)
-			}
+
+			wantVersions(t, servers, "m1 1.1.0")
+			wantFinished(t, run)
 		})
 	}
 }
@@ -114,76 +159,132 @@ func TestFailuresThatCauseNoRollback(t *testing.T) {
 // The restored binary has served for only a moment, and passes on the baseline that it had before.
 func TestImmediateRetryIsJudged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newClients(t, (*process).isNew).cluster(nil, "m1")
-		f.UpgradesTo(newVersion)
-		_, err := f.At("m1").Retry(t.Context(), upgrade.RetryOptions{Skip: []string{"failed-before"}})
-		f.Must(err)
-		if r := f.Ends(); r.Reason != reasons.PutBack || r.RetryOf == "" {
-			t.Error(r.FinalState)
+		servers := newClients(t, onNewVersion).cluster(nil, "m1")
+		servers.UpgradesTo(newVersion)
+
+		_, err := servers.At("m1").Retry(t.Context(), upgrade.RetryOptions{Skip: []string{"failed-before"}})
+		servers.Must(err)
+		run := servers.Ends()
+
+		if run.RetryOf == "" {
+			t.Error("the last run is the first attempt, want the retry")
+		}
+		if run.Reason != reasons.PutBack {
+			t.Errorf("reason = %q, want %q: %s", run.Reason, reasons.PutBack, run.FinalState)
 		}
 	})
 }
 
 func TestCancelledCanaryFinishesItsTrial(t *testing.T) {
-	for name, c := range map[string]struct {
-		fails func(*process) bool
-		want  string
-	}{
-		"good": {never, "m1 1.0.0, m2 1.1.0, m3 1.0.0"},
-		"bad":  {(*process).isNew, "m1 1.0.0, m2 1.0.0, m3 1.0.0"},
-	} {
-		inBubble(t, name, func(t *testing.T) {
-			f := newClients(t, c.fails).cluster(nil, "m1", "m2", "m3")
-			f.Start("m1", upgrade.StartOptions{})
-			rest(5 * time.Second)
-			asked := time.Now()
-			go f.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{})
-			if f.AwaitRemoved(); time.Since(asked) > 5*time.Second {
-				t.Errorf("the cancellation took %v", time.Since(asked))
-			}
-			rest(20 * time.Second)
-			if wantVersions(t, f, c.want); f.At("m2").Guard.OnTrial() {
-				t.Error("m2 is still on trial")
-			}
-			if a := status(t, f.At("m1")).Analysis; name == "bad" && (a == nil || a.Evidence.Verdict != "failed") {
-				t.Errorf("analysis: %+v", a)
-			}
-		})
+	// cancelTrial cancels a run during the canary's trial. That takes effect at once, and the trial ends soon after.
+	cancelTrial := func(t *testing.T, servers *enginetest.Cluster) {
+		servers.Start("m1", upgrade.StartOptions{})
+		rest(5 * time.Second)
+
+		asked := time.Now()
+		go servers.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{})
+		servers.AwaitRemoved()
+		if took := time.Since(asked); took > 5*time.Second {
+			t.Errorf("the cancellation took %v, want at most 5 s", took)
+		}
+
+		rest(20 * time.Second)
+		if servers.At("m2").Guard.OnTrial() {
+			t.Error("m2 is still on trial after 20 s, want its trial to have ended")
+		}
 	}
+
+	inBubble(t, "good", func(t *testing.T) {
+		servers := newClients(t, never).cluster(nil, "m1", "m2", "m3")
+
+		cancelTrial(t, servers)
+
+		wantVersions(t, servers, onlyTheCanary)
+	})
+
+	inBubble(t, "bad", func(t *testing.T) {
+		servers := newClients(t, onNewVersion).cluster(nil, "m1", "m2", "m3")
+
+		cancelTrial(t, servers)
+
+		wantVersions(t, servers, noMember)
+		got := statusOf(t, servers.At("m1")).Analysis
+		if got == nil || got.Evidence.Verdict != "failed" {
+			t.Errorf("analysis: %+v, want the verdict failed", got)
+		}
+	})
+}
+
+// firstStartOn fails every request of the first process of the new version on those members.
+func firstStartOn(members ...string) func(*process) bool {
+	return func(p *process) bool { return p.isNew() && p.start == 1 && slices.Contains(members, p.member) }
 }
 
 func TestAllowanceForUnluckyMembers(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	firstStartOn := func(members string) func(*process) bool {
-		return func(p *process) bool { return p.isNew() && p.start == 1 && strings.Contains(members, p.member) }
-	}
-	for name, c := range map[string]struct {
-		fails    func(*process) bool
-		waves    string
-		want     tracking.Status
-		restarts string // checked if the members go one at a time
+	tests := map[string]struct {
+		fails        func(*process) bool
+		waves        string
+		want         tracking.Status
+		wantRestarts string // checked if the members go one at a time
 	}{
-		"one member gets a second turn": {firstStartOn("c"), "", tracking.Finished, "b c d e c a"},
-		"also in waves":                 {firstStartOn("c"), "1,2", tracking.Finished, ""},
-		"also the leader":               {firstStartOn("a"), "", tracking.Finished, "b c d e a a"},
-		"but no third":                  {func(p *process) bool { return p.isNew() && p.member == "c" }, "", tracking.Failed, "b c d e c"},
-		"not the canary":                {firstStartOn("b"), "", tracking.Failed, "b"},
-		"not in the first wave":         {firstStartOn("c"), "2", tracking.Failed, ""},
-		"not two of five":               {firstStartOn("c d"), "", tracking.Failed, "b c d"},
-		"not two in one wave":           {firstStartOn("c d"), "1,2", tracking.Failed, ""},
-	} {
+		"one member gets a second turn": {
+			fails:        firstStartOn("c"),
+			want:         tracking.Finished,
+			wantRestarts: "b c d e c a",
+		},
+		"also in waves": {
+			fails: firstStartOn("c"),
+			waves: "1,2",
+			want:  tracking.Finished,
+		},
+		"also the leader": {
+			fails:        firstStartOn("a"),
+			want:         tracking.Finished,
+			wantRestarts: "b c d e a a",
+		},
+		"but no third": {
+			fails:        func(p *process) bool { return p.isNew() && p.member == "c" },
+			want:         tracking.Failed,
+			wantRestarts: "b c d e c",
+		},
+		"not the canary": {
+			fails:        firstStartOn("b"),
+			want:         tracking.Failed,
+			wantRestarts: "b",
+		},
+		"not in the first wave": {
+			fails: firstStartOn("c"),
+			waves: "2",
+			want:  tracking.Failed,
+		},
+		"not two of five": {
+			fails:        firstStartOn("c", "d"),
+			want:         tracking.Failed,
+			wantRestarts: "b c d",
+		},
+		"not two in one wave": {
+			fails: firstStartOn("c", "d"),
+			waves: "1,2",
+			want:  tracking.Failed,
+		},
+	}
+	for name, tc := range tests {
 		inBubble(t, name, func(t *testing.T) {
-			f := newClients(t, c.fails).fleet("a", "b", "c", "d", "e")
-			f.Stage("a", newVersion)
-			if _, err := f.At("a").Start(t.Context(), upgrade.StartOptions{Rollout: tracking.Rollout{Waves: c.waves}}); err != nil {
+			fleet := newClients(t, tc.fails).fleet("a", "b", "c", "d", "e")
+			fleet.Stage("a", newVersion)
+
+			options := upgrade.StartOptions{Rollout: tracking.Rollout{Waves: tc.waves}}
+			if _, err := fleet.At("a").Start(t.Context(), options); err != nil {
 				t.Fatal(err)
 			}
-			r := f.Ends(c.want)
-			if got := f.Restarts(); c.restarts != "" && got != c.restarts {
-				t.Errorf("restarts: %s, want %s\n%v", got, c.restarts, r.Log)
+
+			run := fleet.Ends(tc.want)
+			if got := fleet.Restarts(); tc.wantRestarts != "" && got != tc.wantRestarts {
+				t.Errorf("restarts: %s, want %s\n%v", got, tc.wantRestarts, run.Log)
 			}
-			if c.want == tracking.Finished {
-				f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0, e 1.1.0")
+			if tc.want == tracking.Finished {
+				fleet.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0, e 1.1.0")
 			}
 		})
 	}
@@ -191,24 +292,36 @@ func TestAllowanceForUnluckyMembers(t *testing.T) {
 
 func TestNoAllowanceForVotersOrOtherFailures(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+
 	inBubble(t, "a voter", func(t *testing.T) {
-		f := newClients(t, func(p *process) bool { return p.isNew() && p.member == "m3" && p.start == 1 }).cluster(nil, "m1", "m2", "m3")
-		if r := f.UpgradesTo(newVersion); r.FailedMember != "m3" {
-			t.Error(r.FinalState)
+		servers := newClients(t, firstStartOn("m3")).cluster(nil, "m1", "m2", "m3")
+
+		run := servers.UpgradesTo(newVersion)
+
+		if run.FailedMember != "m3" {
+			t.Errorf("failed member = %q, want m3: %s", run.FailedMember, run.FinalState)
 		}
 	})
+
 	inBubble(t, "never ready", func(t *testing.T) {
-		c := newClients(t, never)
-		f := enginetest.NewServers(t, func(id string, config *upgrade.Config) {
-			if c.attach(id, config); id == "c" && config.Started.UpgradedFrom != "" {
+		clients := newClients(t, never)
+		fleet := enginetest.NewServers(t, func(id string, config *upgrade.Config) {
+			clients.attach(id, config)
+			config.ConfirmTimeout = 2 * time.Minute
+			if id == "c" && config.Started.UpgradedFrom != "" {
 				config.Ready = func(context.Context) error { return errBroken }
 			}
-			config.ConfirmTimeout = 2 * time.Minute
 		}, "a", "b", "c")
 		rest(time.Minute)
-		f.Begin("a", newVersion)
-		if r := f.Ends(tracking.Failed); r.Reason != reasons.PutBack || f.Restarts() != "b c" {
-			t.Error(r.Log)
+
+		fleet.Begin("a", newVersion)
+		run := fleet.Ends(tracking.Failed)
+
+		if run.Reason != reasons.PutBack {
+			t.Errorf("reason = %q, want %q\n%v", run.Reason, reasons.PutBack, run.Log)
+		}
+		if got := fleet.Restarts(); got != "b c" {
+			t.Errorf("restarts: %s, want b c\n%v", got, run.Log)
 		}
 	})
 }
@@ -216,36 +329,55 @@ func TestNoAllowanceForVotersOrOtherFailures(t *testing.T) {
 // The run has judged the release, and the binary of an old image is no baseline for it.
 func TestMemberThatCatchesUpIsNotJudged(t *testing.T) {
 	inBubble(t, "all its requests fail", func(t *testing.T) {
-		c := newClients(t, func(p *process) bool { return p.member == "late" && p.isNew() })
-		f := enginetest.NewServers(t, c.attach, "a", "b")
-		f.Upgrade("a", newVersion)
-		f.Edit = func(id string, config *upgrade.Config) { // the old binary serves for long enough to have a baseline
-			c.attach(id, config)
-			config.Fleet.(*fleettest.Handle).SetAway(config.Started.Identity.Version == oldVersion)
+		clients := newClients(t, func(p *process) bool { return p.member == "late" && p.isNew() })
+		fleet := enginetest.NewServers(t, clients.attach, "a", "b")
+		fleet.Upgrade("a", newVersion)
+
+		// A new member cannot reach the record at first, so its old binary serves for long enough to have a baseline.
+		fleet.Edit = func(id string, config *upgrade.Config) {
+			clients.attach(id, config)
+			isOld := config.Started.Identity.Version == oldVersion
+			config.Fleet.(*fleettest.Handle).SetAway(isOld)
 		}
-		f.Add("late", oldVersion)
+		fleet.Add("late", oldVersion)
 		rest(time.Minute)
-		f.Link("late").SetAway(false)
+
+		fleet.Link("late").SetAway(false)
 		rest(2 * time.Minute)
-		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")
+
+		fleet.Have("a 1.1.0, b 1.1.0, late 1.1.0")
 	})
 }
 
 func TestReleaseIsExcusedIfThePreviousBinaryFailsToo(t *testing.T) {
-	for name, c := range map[string]struct {
-		fails   func(*process) bool
-		excused bool
+	isRestored := func(p *process) bool { return p.start > 1 }
+	tests := map[string]struct {
+		restoredFails func(*process) bool
+		wantBlamed    int // releases
 	}{
-		"an outage":      {func(p *process) bool { return p.isNew() || p.start > 1 }, true},
-		"a bad release":  {(*process).isNew, false},
-		"a later outage": {func(p *process) bool { return p.isNew() || p.start > 1 && p.age() > 30*time.Second }, false},
-	} {
+		"an outage":      {restoredFails: always, wantBlamed: 0},
+		"a bad release":  {restoredFails: never, wantBlamed: 1},
+		"a later outage": {restoredFails: func(p *process) bool { return p.age() > 30*time.Second }, wantBlamed: 1},
+	}
+	for name, tc := range tests {
 		inBubble(t, name, func(t *testing.T) {
-			f := newClients(t, c.fails).cluster(nil, "m1")
-			f.UpgradesTo(newVersion)
+			fails := func(p *process) bool {
+				if p.isNew() {
+					return true
+				}
+				return isRestored(p) && tc.restoredFails(p)
+			}
+			servers := newClients(t, fails).cluster(nil, "m1")
+
+			servers.UpgradesTo(newVersion)
 			rest(2 * time.Minute)
-			if j := f.At("m1").Journal(); len(j.Failed) != 1 || (len(j.Blamed()) == 0) != c.excused {
-				t.Errorf("failed %v, blamed %v", j.Failed, j.Blamed())
+
+			journal := servers.At("m1").Journal()
+			if len(journal.Failed) != 1 {
+				t.Errorf("failed releases: %v, want one", journal.Failed)
+			}
+			if got := journal.Blamed(); len(got) != tc.wantBlamed {
+				t.Errorf("blamed releases: %v, want %d", got, tc.wantBlamed)
 			}
 		})
 	}
@@ -254,26 +386,41 @@ func TestReleaseIsExcusedIfThePreviousBinaryFailsToo(t *testing.T) {
 // A restart of a member during an outage of the cluster would make that worse.
 func TestNoRollbackWhileTheRecordIsUnreadable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newClients(t, func(p *process) bool { return p.isNew() && p.member == "b" && p.age() < time.Minute }).fleet("a", "b", "c")
-		f.Begin("a", newVersion)
-		f.Until(func(r tracking.Run) bool { return r.Turn("b") != nil && r.Turn("b").State == tracking.Rejoining })
-		rest(2 * time.Second)
-		for _, away := range []bool{true, false} {
+		canaryFailsAtFirst := func(p *process) bool { return p.isNew() && p.member == "b" && p.age() < time.Minute }
+		fleet := newClients(t, canaryFailsAtFirst).fleet("a", "b", "c")
+		setUnreachable := func(unreachable bool) {
 			for _, id := range []string{"a", "b", "c"} {
-				f.Link(id).SetAway(away)
+				fleet.Link(id).SetAway(unreachable)
 			}
-			rest(time.Minute)
 		}
-		f.Ends(tracking.Finished)
+
+		fleet.Begin("a", newVersion)
+		fleet.Until(func(run tracking.Run) bool {
+			turn := run.Turn("b")
+			return turn != nil && turn.State == tracking.Rejoining
+		})
+		rest(2 * time.Second)
+
+		// The record is unreachable for as long as the canary fails.
+		setUnreachable(true)
+		rest(time.Minute)
+		setUnreachable(false)
+		rest(time.Minute)
+
+		fleet.Ends(tracking.Finished)
 	})
 }
 
 func TestFailingBinaryIsNoBaseline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newClients(t, func(*process) bool { return true }).cluster(nil, "m1")
-		f.Start("m1", upgrade.StartOptions{})
-		if e := f.Ends().Analyzed().Evidence; e == nil || !strings.Contains(e.Text, "previous binary served too few") {
-			t.Errorf("evidence: %+v", e)
+		servers := newClients(t, always).cluster(nil, "m1")
+
+		servers.Start("m1", upgrade.StartOptions{})
+		evidence := servers.Ends().Analyzed().Evidence
+
+		const want = "previous binary served too few"
+		if evidence == nil || !strings.Contains(evidence.Text, want) {
+			t.Errorf("evidence: %+v, want the text %q", evidence, want)
 		}
 	})
 }

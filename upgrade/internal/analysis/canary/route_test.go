@@ -14,34 +14,41 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
+// wantNoRoute fails the test if secretRoute is in the values, as JSON or as text. where describes them.
 func wantNoRoute(t *testing.T, where string, values ...any) {
 	t.Helper()
-	if text, _ := json.Marshal(values); strings.Contains(string(text)+fmt.Sprintf("%s", values), secretRoute) {
+	asJSON, _ := json.Marshal(values)
+	asText := fmt.Sprintf("%s", values)
+	if strings.Contains(string(asJSON)+asText, secretRoute) {
 		t.Errorf("the route is in %s", where)
 	}
 }
 
 func TestOperatorGetsTheRouteFromItsMember(t *testing.T) {
-	for name, fails := range map[string]func(*process) bool{"a rollback": (*process).isNew, "an alarm": oneInTen} {
+	faults := map[string]func(*process) bool{"a rollback": onNewVersion, "an alarm": oneInTen}
+	for name, fails := range faults {
 		inBubble(t, name, func(t *testing.T) {
-			c := newClients(t, fails)
-			f := c.cluster(nil, "m1", "m2", "m3")
-			f.Start("m1", upgrade.StartOptions{})
+			clients := newClients(t, fails)
+			servers := clients.cluster(nil, "m1", "m2", "m3")
+
+			servers.Start("m1", upgrade.StartOptions{})
 			rest(2 * time.Minute)
+
+			// Every member shows the route, but only in the field for it.
 			for _, id := range []string{"m1", "m2", "m3"} {
-				s := status(t, f.At(id))
-				if s.Analysis.Route != secretRoute {
-					t.Errorf("on %s: %+v", id, s.Analysis)
+				status := statusOf(t, servers.At(id))
+				if got := status.Analysis.Route; got != secretRoute {
+					t.Errorf("route on %s = %q, want %q", id, got, secretRoute)
 				}
-				s.Analysis.Route = ""
-				wantNoRoute(t, "the rest of the status", s, f.At(id).Snapshot())
+				status.Analysis.Route = ""
+				wantNoRoute(t, "the rest of the status", status, servers.At(id).Snapshot())
 			}
-			wantNoRoute(t, "the record or a notice", f.BackUp(), c.alarms())
+			wantNoRoute(t, "the record or a notice", servers.BackUp(), clients.alarms())
 		})
 	}
 }
 
-// A routeLog notes which binaries have logged the route, and whether they were on trial.
+// A routeLog calls note whenever secretRoute is logged.
 type routeLog struct {
 	upgrade.Logger
 	note func()
@@ -53,36 +60,58 @@ func (l routeLog) Warn(_ string, args ...any) {
 	}
 }
 
+// A routeLogger is a process that has logged secretRoute.
+type routeLogger struct {
+	member, version string
+	onTrial         bool
+}
+
 // The record of a fleet gets the log of a trial that has failed.
 func TestFleetLogsTheRouteOnlyAfterTheTrial(t *testing.T) {
-	for want, fails := range map[string]func(*process) bool{oldVersion: (*process).isNew, newVersion: oneInTen} {
-		inBubble(t, "by "+want, func(t *testing.T) {
-			var mu sync.Mutex
-			var logged []string
-			c := newClients(t, fails)
-			var f *enginetest.Servers
-			f = enginetest.NewServers(t, func(id string, config *upgrade.Config) {
-				c.attach(id, config)
-				started := config.Started
-				config.Logger = routeLog{config.Logger, func() {
-					mu.Lock()
-					defer mu.Unlock()
-					logged = append(logged, fmt.Sprint(id, " ", started.Identity.Version, " ", f.At(id).Guard.OnTrial()))
-				}}
+	tests := []struct {
+		fails       func(*process) bool
+		wantVerdict string
+		wantVersion string // of the binary that logs the route
+	}{
+		{fails: onNewVersion, wantVerdict: tracking.VerdictFailed, wantVersion: oldVersion},
+		{fails: oneInTen, wantVerdict: tracking.VerdictDegraded, wantVersion: newVersion},
+	}
+	for _, tc := range tests {
+		inBubble(t, "by "+tc.wantVersion, func(t *testing.T) {
+			var (
+				fleet    *enginetest.Servers
+				mu       sync.Mutex
+				loggedBy []routeLogger
+			)
+			note := func(id, version string) {
+				mu.Lock()
+				defer mu.Unlock()
+				onTrial := fleet.At(id).Guard.OnTrial()
+				loggedBy = append(loggedBy, routeLogger{member: id, version: version, onTrial: onTrial})
+			}
+			clients := newClients(t, tc.fails)
+			fleet = enginetest.NewServers(t, func(id string, config *upgrade.Config) {
+				clients.attach(id, config)
+				version := config.Started.Identity.Version
+				config.Logger = routeLog{Logger: config.Logger, note: func() { note(id, version) }}
 			}, "a", "b")
 			rest(time.Minute)
-			f.Begin("a", newVersion)
+
+			fleet.Begin("a", newVersion)
 			rest(3 * time.Minute)
+
 			mu.Lock()
 			defer mu.Unlock()
-			if !slices.Equal(logged, []string{"b " + want + " false"}) {
-				t.Errorf("logged by %q", logged)
+			want := []routeLogger{{member: "b", version: tc.wantVersion, onTrial: false}}
+			if !slices.Equal(loggedBy, want) {
+				t.Errorf("logged by %+v, want %+v", loggedBy, want)
 			}
-			s := status(t, f.At("b"))
-			if v := s.Analysis.Evidence.Verdict; v != tracking.VerdictFailed && v != tracking.VerdictDegraded {
-				t.Errorf("verdict %s", v)
+
+			status := statusOf(t, fleet.At("b"))
+			if got := status.Analysis.Evidence.Verdict; got != tc.wantVerdict {
+				t.Errorf("verdict = %s, want %s", got, tc.wantVerdict)
 			}
-			wantNoRoute(t, "the status", s, status(t, f.At("a")))
+			wantNoRoute(t, "the status", status, statusOf(t, fleet.At("a")))
 		})
 	}
 }

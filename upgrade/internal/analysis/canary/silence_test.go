@@ -11,47 +11,84 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-func shortMinHealthy(c *upgrade.Config) { c.MinHealthy = 3 * time.Second }
+func shortMinHealthy(config *upgrade.Config) { config.MinHealthy = 3 * time.Second }
 
+// The clients leave before the upgrade, and the trial waits for them.
 func TestSilenceIsNotAPass(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const s = time.Second
-	for name, c := range map[string]struct {
-		edit    func(*upgrade.Config)
-		quiet   time.Duration       // before the upgrade
-		returns func(*process) bool // the clients, 30 s after its start
-		want    string
-		trial   time.Duration
+	const accepted, rolledBack = "member.accepted", "member.put-back"
+
+	tests := map[string]struct {
+		edit       func(*upgrade.Config)
+		quietFor   time.Duration       // before the upgrade
+		failsLater func(*process) bool // for clients that return 30 s after its start; nil if none do
+
+		wantVerdict string
+		wantEnd     string        // the line that ends the trial
+		wantTrial   time.Duration // give or take 6 s
 	}{
-		"nobody returns":          {want: tracking.VerdictNotJudged, trial: 60 * s},
-		"with MinHealthy":         {edit: shortMinHealthy, want: tracking.VerdictNotJudged, trial: 60 * s},
-		"after a silence of 50 s": {quiet: 50 * s, want: tracking.VerdictNotJudged, trial: 60 * s},
+		"nobody returns": {
+			wantVerdict: tracking.VerdictNotJudged,
+			wantEnd:     accepted,
+			wantTrial:   60 * s,
+		},
+		"with MinHealthy": {
+			edit:        shortMinHealthy,
+			wantVerdict: tracking.VerdictNotJudged,
+			wantEnd:     accepted,
+			wantTrial:   60 * s,
+		},
+		"after a silence of 50 s": {
+			quietFor:    50 * s,
+			wantVerdict: tracking.VerdictNotJudged,
+			wantEnd:     accepted,
+			wantTrial:   60 * s,
+		},
 		"with ConfirmTimeout": {
-			edit: func(c *upgrade.Config) { c.ConfirmTimeout = 40 * s }, want: tracking.VerdictNotJudged, trial: 32 * s,
+			edit:        func(config *upgrade.Config) { config.ConfirmTimeout = 40 * s },
+			wantVerdict: tracking.VerdictNotJudged,
+			wantEnd:     accepted,
+			wantTrial:   32 * s,
 		},
-		"they return, and are served": {edit: shortMinHealthy, returns: never, want: tracking.VerdictPassed, trial: 35 * s},
+		"they return, and are served": {
+			edit:        shortMinHealthy,
+			failsLater:  never,
+			wantVerdict: tracking.VerdictPassed,
+			wantEnd:     accepted,
+			wantTrial:   35 * s,
+		},
 		"they return, and fail": {
-			edit: shortMinHealthy, returns: (*process).isNew, want: tracking.VerdictFailed, trial: 45 * s,
+			edit:        shortMinHealthy,
+			failsLater:  onNewVersion,
+			wantVerdict: tracking.VerdictFailed,
+			wantEnd:     rolledBack,
+			wantTrial:   45 * s,
 		},
-	} {
+	}
+	for name, tc := range tests {
 		inBubble(t, name, func(t *testing.T) {
 			clients := newClients(t, never)
-			f := clients.cluster(c.edit, "m1")
-			clients.set(nil)
-			rest(c.quiet)
-			f.Start("m1", upgrade.StartOptions{})
+			servers := clients.cluster(tc.edit, "m1")
+			clients.leave()
+			rest(tc.quietFor)
+
+			// The status says what the trial is waiting for.
+			servers.Start("m1", upgrade.StartOptions{})
 			rest(30 * s)
-			if e := status(t, f.At("m1")).Analysis.Evidence; !strings.Contains(e.Text, "is waiting for client requests") {
-				t.Errorf("while it waits: %+v", e)
+			const waiting = "is waiting for client requests"
+			if got := statusOf(t, servers.At("m1")).Analysis.Evidence; !strings.Contains(got.Text, waiting) {
+				t.Errorf("evidence after 30 s: %+v, want the text %q", got, waiting)
 			}
-			clients.set(c.returns)
-			r := f.Ends()
-			end := "member.accepted"
-			if c.want == tracking.VerdictFailed {
-				end = "member.put-back"
+
+			clients.fail(tc.failsLater)
+			run := servers.Ends()
+
+			if got := trialOf(t, run, "m1", tc.wantEnd); (got - tc.wantTrial).Abs() > 6*s {
+				t.Errorf("the trial took %v, want %v", got, tc.wantTrial)
 			}
-			if got, e := trialOf(t, r, "m1", end), r.Analyzed().Evidence; (got-c.trial).Abs() > 6*s || e.Verdict != c.want {
-				t.Errorf("after %v: %+v; want %s after %v", got, e, c.want, c.trial)
+			if got := run.Analyzed().Evidence; got.Verdict != tc.wantVerdict {
+				t.Errorf("evidence: %+v, want the verdict %s", got, tc.wantVerdict)
 			}
 		})
 	}
@@ -59,15 +96,18 @@ func TestSilenceIsNotAPass(t *testing.T) {
 
 func TestTotalFailureProlongsAShortMinHealthy(t *testing.T) {
 	inBubble(t, "in a fleet", func(t *testing.T) {
-		c := newClients(t, (*process).isNew)
-		f := enginetest.NewServers(t, func(id string, config *upgrade.Config) {
-			c.attach(id, config)
+		clients := newClients(t, onNewVersion)
+		fleet := enginetest.NewServers(t, func(id string, config *upgrade.Config) {
+			clients.attach(id, config)
 			shortMinHealthy(config)
 		}, "a", "b", "c")
 		rest(time.Minute)
-		f.Begin("a", newVersion)
-		if f.Ends(tracking.Failed); f.Restarts() != "b" {
-			t.Errorf("restarts: %s", f.Restarts())
+
+		fleet.Begin("a", newVersion)
+		fleet.Ends(tracking.Failed)
+
+		if got := fleet.Restarts(); got != "b" {
+			t.Errorf("restarts: %s, want only the canary", got)
 		}
 	})
 }

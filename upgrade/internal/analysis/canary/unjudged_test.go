@@ -5,42 +5,49 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // quietCluster returns a cluster whose clients have left two minutes ago.
-func quietCluster(t *testing.T, ids ...string) (*clients, *enginetest.Cluster) {
-	c := newClients(t, never)
-	f := c.cluster(nil, ids...)
-	c.set(nil)
+func quietCluster(t *testing.T, ids ...string) (*clientPool, *enginetest.Cluster) {
+	clients := newClients(t, never)
+	servers := clients.cluster(nil, ids...)
+	clients.leave()
 	rest(2 * time.Minute)
-	return c, f
+	return clients, servers
 }
 
 func TestClientsThatHaveLeftAreNotAwaited(t *testing.T) {
 	inBubble(t, "three members", func(t *testing.T) {
-		_, f := quietCluster(t, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{})
-		if r := f.Ends(); r.Status != tracking.Finished || time.Since(r.Started) > time.Minute {
-			t.Errorf("%s after %v", r.Status, time.Since(r.Started))
+		_, servers := quietCluster(t, "m1", "m2", "m3")
+
+		servers.Start("m1", upgrade.StartOptions{})
+		run := servers.Ends()
+
+		wantFinished(t, run)
+		if took := time.Since(run.Started); took > time.Minute {
+			t.Errorf("the run took %v, want at most a minute", took)
 		}
 	})
 }
 
+// A trial that waits for clients does not delay the next run, once its own is cancelled.
 func TestHotFixAfterCancel(t *testing.T) {
 	inBubble(t, "of a quiet trial", func(t *testing.T) {
-		c := newClients(t, never)
-		f := c.cluster(nil, "m1")
-		c.set(nil)
-		f.Start("m1", upgrade.StartOptions{})
+		clients := newClients(t, never)
+		servers := clients.cluster(nil, "m1")
+		clients.leave()
+		servers.Start("m1", upgrade.StartOptions{})
 		rest(12 * time.Second)
-		f.Must(f.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{}))
-		f.AwaitRemoved()
+		servers.Must(servers.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{}))
+		servers.AwaitRemoved()
+
 		began := time.Now()
-		if f.MustUpgrade("1.2.0"); time.Since(began) > 30*time.Second {
-			t.Errorf("took %v:\n%s", time.Since(began), f.Machines["m1"].Transcript())
+		servers.MustUpgrade("1.2.0")
+
+		if took := time.Since(began); took > 30*time.Second {
+			t.Errorf("the fix took %v, want at most 30 s:\n%s", took, servers.Machines["m1"].Transcript())
 		}
 	})
 }
@@ -48,54 +55,72 @@ func TestHotFixAfterCancel(t *testing.T) {
 // The release is accepted while the clients are away. They return, and it fails all their requests.
 func TestTotalFailureOfAnUnjudgedBinary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	const old = "m1 1.0.0, m2 1.0.0, m3 1.0.0"
-	paused := func(t *testing.T) (*clients, *enginetest.Cluster) {
-		c, f := quietCluster(t, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{PauseAfter: 1})
+	pausedAfterCanary := func(t *testing.T) (*clientPool, *enginetest.Cluster) {
+		clients, servers := quietCluster(t, "m1", "m2", "m3")
+		servers.Start("m1", upgrade.StartOptions{PauseAfter: 1})
 		rest(time.Minute)
-		wantVersions(t, f, onlyTheCanary)
-		return c, f
+		wantVersions(t, servers, onlyTheCanary)
+		return clients, servers
 	}
+
 	inBubble(t, "during the run", func(t *testing.T) {
-		c, f := paused(t)
-		c.set((*process).isNew)
+		clients, servers := pausedAfterCanary(t)
+
+		clients.fail(onNewVersion)
 		rest(3 * time.Minute)
-		wantVersions(t, f, old)
+
+		wantVersions(t, servers, noMember)
 	})
+
 	inBubble(t, "not at the cost of the quorum", func(t *testing.T) {
-		c, f := paused(t)
-		f.SetDowntime(5 * time.Minute)
-		f.At("m3").Dies()
+		clients, servers := pausedAfterCanary(t)
+
+		// Only m3 stays down for five minutes.
+		servers.SetDowntime(5 * time.Minute)
+		servers.At("m3").Dies()
 		rest(time.Second)
-		f.SetDowntime(time.Second)
-		c.set((*process).isNew)
+		servers.SetDowntime(time.Second)
+
+		// The canary waits with its rollback until m3 has returned.
+		clients.fail(onNewVersion)
 		rest(3 * time.Minute)
-		wantVersions(t, f, onlyTheCanary)
+		wantVersions(t, servers, onlyTheCanary)
 		rest(5 * time.Minute)
-		wantVersions(t, f, old)
+		wantVersions(t, servers, noMember)
 	})
+
 	inBubble(t, "not once it has served them", func(t *testing.T) {
-		c, f := paused(t)
-		c.set(never)
+		clients, servers := pausedAfterCanary(t)
+		clients.fail(never)
 		rest(10 * time.Second)
-		c.set((*process).isNew)
+
+		clients.fail(onNewVersion)
 		rest(3 * time.Minute)
-		wantVersions(t, f, onlyTheCanary)
-		wantAlarm(t, f.At("m1"), "on m2", false)
+
+		wantVersions(t, servers, onlyTheCanary)
+		wantAlarm(t, servers.At("m1"), "on m2")
 	})
-	for name, tc := range map[string]struct {
-		bake time.Duration
-		want string
-	}{"in a bake time": {time.Hour, "m1 1.0.0"}, "later": {0, "m1 1.1.0"}} {
+
+	afterTheRun := map[string]struct {
+		bakeTime     time.Duration
+		wantVersions string
+	}{
+		"in a bake time": {bakeTime: time.Hour, wantVersions: "m1 1.0.0"},
+		"later":          {bakeTime: 0, wantVersions: "m1 1.1.0"},
+	}
+	for name, tc := range afterTheRun {
 		inBubble(t, name, func(t *testing.T) {
-			c, f := quietCluster(t, "m1")
-			f.Start("m1", upgrade.StartOptions{BakeTime: tc.bake})
-			f.Ends()
+			clients, servers := quietCluster(t, "m1")
+			servers.Start("m1", upgrade.StartOptions{BakeTime: tc.bakeTime})
+			servers.Ends()
 			rest(time.Minute)
-			c.set((*process).isNew)
+
+			clients.fail(onNewVersion)
 			rest(3 * time.Minute)
-			if wantVersions(t, f, tc.want); len(c.alarms()) == 0 {
-				t.Error("no alarm")
+
+			wantVersions(t, servers, tc.wantVersions)
+			if len(clients.alarms()) == 0 {
+				t.Error("no notice of an alarm, want one")
 			}
 		})
 	}
