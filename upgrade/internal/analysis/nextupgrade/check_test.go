@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,11 +41,15 @@ type scene struct {
 func newScene(t *testing.T) *scene {
 	s := &scene{Machine: NewMachine(t), site: NewSite(t), other: newKey(t)}
 	s.site.Publish("1.1.0")
-	s.Edit = func(c *upgrade.Config) {
-		s.site.Follow(c)
-		builds := map[string]func(*upgrade.Config){"1.0.0": s.old, "1.1.0": s.next}
-		if build := builds[c.Started.Identity.Version]; build != nil {
-			build(c)
+	s.Edit = func(config *upgrade.Config) {
+		s.site.Follow(config)
+
+		version := config.Started.Identity.Version
+		if version == "1.0.0" && s.old != nil {
+			s.old(config)
+		}
+		if version == "1.1.0" && s.next != nil {
+			s.next(config)
 		}
 	}
 	return s
@@ -60,238 +63,59 @@ func newKey(t *testing.T) archive.PrivateKey {
 	return key
 }
 
-// restart installs 1.1.0 from the feed, up to the end of the old process.
+// restart installs the newest release from the feed, up to the end of the old process. skip lists checks to skip.
 func (s *scene) restart(skip ...string) {
 	s.T.Helper()
-	p := s.Boot()
-	_, err := p.Feed().Fetch(s.T.Context(), api.FetchOptions{Wait: true})
-	if err == nil {
-		_, err = p.Start(s.T.Context(), upgrade.StartOptions{Skip: skip})
+	process := s.Boot()
+	if _, err := process.Feed().Fetch(s.T.Context(), api.FetchOptions{Wait: true}); err != nil {
+		s.T.Fatal(err)
 	}
+	if _, err := process.Start(s.T.Context(), upgrade.StartOptions{Skip: skip}); err != nil {
+		s.T.Fatal(err)
+	}
+	<-process.Ended
+}
+
+// upload installs version from an archive that key has signed, up to the end of the old process.
+func (s *scene) upload(version string, key archive.PrivateKey) {
+	s.T.Helper()
+	process := s.Boot()
+	packed := archivetest.Pack(s.T, archivetest.Spec{
+		Product: "kvd",
+		Program: "kvd",
+		Version: version,
+		Counter: 1 << 50,
+		Key:     key,
+		Files:   map[string][]byte{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": []byte(Script(version))},
+	})
+
+	ctx := s.T.Context()
+	if _, err := process.Stage(ctx, bytes.NewReader(packed.Bytes), upgrade.StageOptions{Size: -1}); err != nil {
+		s.T.Fatal(err)
+	}
+	if _, err := process.Start(ctx, upgrade.StartOptions{}); err != nil {
+		s.T.Fatal(err)
+	}
+	<-process.Ended
+}
+
+// status boots the server, and returns its status.
+func (s *scene) status() upgrade.Status {
+	s.T.Helper()
+	process := s.Boot()
+	defer process.End()
+
+	status, err := process.Status(s.T.Context())
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	<-p.Ended
+	return status
 }
 
-// wantAccepted fails unless the run finishes with exactly one warning that contains warning, or none if that is "".
-func (s *scene) wantAccepted(warning string) {
-	s.T.Helper()
-	r := s.RunToEnd()
-	notes := slices.DeleteFunc(r.Log, func(l tracking.Line) bool { return l.Type != decide.LineWarning })
-	if r.Status != tracking.Finished || s.Installed() != "1.1.0" || len(notes) != min(len(warning), 1) ||
-		warning != "" && !strings.Contains(notes[0].Text, warning) {
-		s.T.Errorf("want it accepted with the warning %q:\n%s", warning, s.Transcript())
-	}
-}
-
-func failingRestart(err error) func(*upgrade.Config) {
-	return func(c *upgrade.Config) { c.Restart.Check = func(context.Context, string) error { return err } }
-}
-
-// deadEnds are builds that could not be upgraded, and the words by which each is reported.
-var deadEnds = map[string]struct {
-	build func(*scene, *upgrade.Config)
-	why   string
-}{
-	"companion in a directory": {func(_ *scene, c *upgrade.Config) {
-		c.Companions = []string{"plugins/auth"}
-	}, "plugins/auth"},
-	"no feed":                  {func(_ *scene, c *upgrade.Config) { c.Feed = "" }, "no usable feed"},
-	"feed with a wrong scheme": {func(_ *scene, c *upgrade.Config) { c.Feed = "htps://site" }, "no usable feed"},
-	"wrong key": {func(s *scene, c *upgrade.Config) {
-		c.Keys = []archive.PublicKey{s.other.Public()}
-	}, "cannot verify the feed"},
-	"mistyped key with the right ID": {func(s *scene, c *upgrade.Config) {
-		text := []byte(c.Keys[0].String())
-		text[40] = map[bool]byte{true: 'B', false: 'A'}[text[40] == 'A']
-		key, err := archive.ParsePublicKey(string(text))
-		if err != nil || key.ID() != c.Keys[0].ID() {
-			s.T.Fatal(key, err)
-		}
-		c.Keys = []archive.PublicKey{key}
-	}, "cannot verify the feed"},
-	"restart method": {func(_ *scene, c *upgrade.Config) {
-		failingRestart(errors.New("no supervisor"))(c)
-	}, "no supervisor"},
-}
-
-func eachDeadEnd(t *testing.T, test func(s *scene, why string)) {
-	for name, c := range deadEnds {
-		InBubble(t, name, func(t *testing.T) {
-			s := newScene(t)
-			s.next = func(config *upgrade.Config) { c.build(s, config) }
-			test(s, c.why)
-		})
-	}
-}
-
-func TestDeadEndIsRolledBack(t *testing.T) {
-	eachDeadEnd(t, func(s *scene, why string) {
-		s.restart()
-		began := time.Now()
-		r := s.RunToEnd()
-		if r.Reason != reasons.PutBack || s.Installed() != "1.0.0" || !strings.Contains(r.FinalState, why) ||
-			!strings.Contains(r.FinalState, "next-upgrade") || time.Since(began) > 5*time.Second {
-			s.T.Fatalf("after %v:\n%s", time.Since(began), s.Transcript())
-		}
-		p := s.Boot()
-		status, err := p.Status(s.T.Context())
-		if p.End(); err != nil {
-			s.T.Fatal(err)
-		}
-		reworded := *status.Run
-		older := *status.Run
-		reworded.Message = "another wording"
-		older.FailedNextUpgrade = false
-		for _, status.Run = range []*upgrade.StatusRun{&reworded, &older} {
-			advice := fmt.Sprint(situation.Of(&status, time.Now()).Next)
-			if !strings.Contains(advice, "retry --skip-check failed-before --skip-check next-upgrade") {
-				s.T.Errorf("after %q the advice is %s", status.Run.Message, advice)
-			}
-		}
-		s.site.Publish("1.1.1")
-		s.restart()
-		if s.RunToEnd(); s.Installed() != "1.1.1" {
-			s.T.Errorf("the corrected release is not installed:\n%s", s.Transcript())
-		}
-	})
-}
-
-func TestSkippedOnlyWarns(t *testing.T) {
-	eachDeadEnd(t, func(s *scene, why string) {
-		s.restart("next-upgrade")
-		s.wantAccepted(why)
-	})
-}
-
-func TestReleaseMaySkipTheCheckItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newScene(t)
-		s.next = func(c *upgrade.Config) { c.Feed, c.SkipChecks = "", []string{"next-upgrade"} }
-		s.restart()
-		s.wantAccepted("no usable feed")
-	})
-}
-
-// The other members cannot serve until they are upgraded, so the run must go on.
-func TestFleetGoesOnAfterNoWayBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := NewServers(t, func(_ string, c *upgrade.Config) {
-			if c.Started.Identity.Version == "1.1.0" {
-				c.Companions = []string{"plugins/auth"}
-				if err := c.Started.NoWayBack(context.Background()); err != nil {
-					t.Error(err)
-				}
-			}
-		}, "a", "b")
-		if r := f.Upgrade("a", "1.1.0"); !strings.Contains(fmt.Sprint(r.Log), "plugins/auth") {
-			t.Errorf("there is no warning: %v", r.Log)
-		}
-		f.Have("a 1.1.0, b 1.1.0")
-	})
-}
-
-func TestWarnsWithoutAResultOfThePredecessor(t *testing.T) {
-	eachDeadEnd(t, func(s *scene, why string) {
-		s.restart()
-		s.Rewrite(func(j *journal.Journal) { j.Predecessor = journal.Predecessor{} })
-		if why == "no usable feed" {
-			why = "an earlier version followed one"
-		}
-		s.wantAccepted(why)
-	})
-}
-
-func TestRollbackIsNeverChecked(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	eachDeadEnd(t, func(s *scene, _ string) {
-		deadEnd := s.next
-		s.next = nil
-		s.restart()
-		s.wantAccepted("")
-		s.old = deadEnd
-		s.rollBack()
-	})
-}
-
-func (s *scene) rollBack() {
-	s.T.Helper()
-	p := s.Boot()
-	synctest.Wait()
-	if _, err := p.Rollback(s.T.Context(), upgrade.RollbackOptions{}); err != nil {
-		s.T.Fatal(err)
-	}
-	<-p.Ended
-	r := s.RunToEnd()
-	if r.Status != tracking.Finished || s.Installed() != "1.0.0" || strings.Contains(s.Transcript(), "warning") {
-		s.T.Errorf("the rollback has not simply finished:\n%s", s.Transcript())
-	}
-}
-
-func TestInvalidCompanionsAllowARollback(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newScene(t)
-		s.next = func(c *upgrade.Config) { c.Companions = []string{"plugins/auth"} }
-		s.restart("next-upgrade")
-		s.wantAccepted("plugins/auth")
-		p := s.Boot()
-		report, err := p.Check(t.Context(), api.CheckOptions{})
-		if p.End(); err != nil || !strings.Contains(CheckOf(report.Checks, "m1", "file-writable").Seen, "plugins/auth") {
-			t.Errorf("check does not name the companion: %v, %+v", err, report.Checks)
-		}
-		s.rollBack()
-	})
-}
-
-type unstartable struct{ error }
-
-func (unstartable) Unstartable() {}
-
-func TestOnlyTheBuildCounts(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	for name, c := range map[string]struct {
-		during  func(*scene) // between the two processes
-		warning string
-	}{
-		"the host fails": {during: func(s *scene) {
-			s.site.Answer(func(_ string, _ *http.Request, a *http.Response) { a.StatusCode = http.StatusBadGateway })
-		}},
-		"the host has a feed by another key": {during: func(s *scene) { s.signFeed(s.other) }},
-		"the copy has expired":               {during: func(*scene) { time.Sleep(2 * time.Minute) }},
-		"the disk is full": {during: func(s *scene) {
-			s.next = failingRestart(fmt.Errorf("try: %w", syscall.ENOSPC))
-		}},
-		"the old process waits": {during: func(s *scene) { s.next = failingRestart(restart.ErrDraining) }},
-		"a certificate is gone": {during: func(s *scene) {
-			s.next = failingRestart(unstartable{os.ErrNotExist})
-		}},
-		"the restart check hangs": {during: func(s *scene) {
-			s.next = func(c *upgrade.Config) {
-				c.Restart.Check = func(ctx context.Context, _ string) error { <-ctx.Done(); return ctx.Err() }
-			}
-		}},
-		"NoWayBack": {during: func(s *scene) {
-			s.next = func(c *upgrade.Config) { _ = c.Started.NoWayBack(context.Background()) }
-		}},
-		"the copy is gone": {during: func(s *scene) { os.RemoveAll(filepath.Join(s.site.Dir, "machines")) }},
-		"the environment turns the feed off": {warning: "no usable feed",
-			during: func(s *scene) { s.T.Setenv("KVD_FEED", "off") }},
-		"the feed moves": {warning: "https://new/kvd.feed instead of https://site/kvd.feed",
-			during: func(s *scene) { s.next = func(c *upgrade.Config) { c.Feed = "https://jane:secret@new" } }},
-	} {
-		InBubble(t, name, func(t *testing.T) {
-			s := newScene(t)
-			s.editFeed(func(f *feed.Feed) { f.Expires = time.Now().Add(time.Minute) }, s.site.Key)
-			s.restart()
-			c.during(s)
-			s.wantAccepted(c.warning)
-		})
-	}
-}
-
+// signFeed publishes the feed again, signed by keys.
 func (s *scene) signFeed(keys ...archive.PrivateKey) { s.editFeed(func(*feed.Feed) {}, keys...) }
 
+// editFeed publishes the feed again, changed by edit and signed by keys.
 func (s *scene) editFeed(edit func(*feed.Feed), keys ...archive.PrivateKey) {
 	s.T.Helper()
 	path := filepath.Join(s.site.Dir, "kvd.feed")
@@ -303,96 +127,473 @@ func (s *scene) editFeed(edit func(*feed.Feed), keys ...archive.PrivateKey) {
 	if err != nil {
 		s.T.Fatal(err)
 	}
+
 	signed.Serial++
 	edit(&signed.Feed)
-	if file, err = feed.Sign(signed.Feed, keys); err != nil || os.WriteFile(path, file, 0o644) != nil {
+
+	edited, err := feed.Sign(signed.Feed, keys)
+	if err != nil {
 		s.T.Fatal(err)
+	}
+	if err := os.WriteFile(path, edited, 0o644); err != nil {
+		s.T.Fatal(err)
+	}
+}
+
+func (s *scene) wantInstalled(want string) {
+	s.T.Helper()
+	if got := s.Installed(); got != want {
+		s.T.Fatalf("%s is installed, want %s:\n%s", got, want, s.Transcript())
+	}
+}
+
+// wantFinished lets the run end, and fails the test unless it has finished with that version installed.
+func (s *scene) wantFinished(version string) tracking.Run {
+	s.T.Helper()
+	run := s.RunToEnd()
+	if run.Status != tracking.Finished {
+		s.T.Errorf("the run is %s, want %s:\n%s", run.Status, tracking.Finished, s.Transcript())
+	}
+	s.wantInstalled(version)
+	return run
+}
+
+// wantAccepted fails the test unless 1.1.0 is accepted with exactly one warning that contains warning, or with none if
+// that is "".
+func (s *scene) wantAccepted(warning string) {
+	s.T.Helper()
+	run := s.wantFinished("1.1.0")
+
+	var got []string
+	for _, line := range run.Log {
+		if line.Type == decide.LineWarning {
+			got = append(got, line.Text)
+		}
+	}
+
+	if warning == "" {
+		if len(got) > 0 {
+			s.T.Errorf("warnings: %q, want none", got)
+		}
+		return
+	}
+	if len(got) != 1 || !strings.Contains(got[0], warning) {
+		s.T.Errorf("warnings: %q, want one with %q", got, warning)
+	}
+}
+
+func (s *scene) wantNoWarningInTranscript() {
+	s.T.Helper()
+	if got := s.Transcript(); strings.Contains(got, "warning") {
+		s.T.Errorf("want no warning in the transcript:\n%s", got)
+	}
+}
+
+// wantRollbackWorks rolls back to 1.0.0, and fails the test unless that finishes without a warning.
+func (s *scene) wantRollbackWorks() {
+	s.T.Helper()
+	process := s.Boot()
+	synctest.Wait()
+	if _, err := process.Rollback(s.T.Context(), upgrade.RollbackOptions{}); err != nil {
+		s.T.Fatal(err)
+	}
+	<-process.Ended
+
+	s.wantFinished("1.0.0")
+	s.wantNoWarningInTranscript()
+}
+
+// failingRestart returns a build whose restart method fails its check with err.
+func failingRestart(err error) func(*upgrade.Config) {
+	return func(config *upgrade.Config) {
+		config.Restart.Check = func(context.Context, string) error { return err }
+	}
+}
+
+// invalidCompanion is a build whose companion is not the plain name of a file.
+func invalidCompanion(config *upgrade.Config) { config.Companions = []string{"plugins/auth"} }
+
+// trust makes keys the only release keys of config.
+func trust(config *upgrade.Config, keys ...archive.PrivateKey) {
+	config.Keys = nil
+	for _, key := range keys {
+		config.Keys = append(config.Keys, key.Public())
+	}
+}
+
+// mistyped returns key with one wrong character, which leaves its ID unchanged.
+func mistyped(t *testing.T, key archive.PublicKey) archive.PublicKey {
+	text := []byte(key.String())
+	if text[40] == 'A' {
+		text[40] = 'B'
+	} else {
+		text[40] = 'A'
+	}
+
+	wrong, err := archive.ParsePublicKey(string(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if wrong.ID() != key.ID() {
+		t.Fatalf("the mistyped key has the ID %s, want %s", wrong.ID(), key.ID())
+	}
+	return wrong
+}
+
+// A deadEnd is a build that could not be upgraded.
+type deadEnd struct {
+	build func(*scene, *upgrade.Config)
+
+	// The words by which it is reported, after a predecessor that has recorded its result, and after one that has not.
+	why, whyWithoutResult string
+}
+
+var deadEnds = map[string]deadEnd{
+	"companion in a directory": {
+		build:            func(_ *scene, config *upgrade.Config) { invalidCompanion(config) },
+		why:              "plugins/auth",
+		whyWithoutResult: "plugins/auth",
+	},
+	"no feed": {
+		build:            func(_ *scene, config *upgrade.Config) { config.Feed = "" },
+		why:              "no usable feed",
+		whyWithoutResult: "an earlier version followed one",
+	},
+	"feed with a wrong scheme": {
+		build:            func(_ *scene, config *upgrade.Config) { config.Feed = "htps://site" },
+		why:              "no usable feed",
+		whyWithoutResult: "an earlier version followed one",
+	},
+	"wrong key": {
+		build:            func(s *scene, config *upgrade.Config) { trust(config, s.other) },
+		why:              "cannot verify the feed",
+		whyWithoutResult: "cannot verify the feed",
+	},
+	"mistyped key with the right ID": {
+		build: func(s *scene, config *upgrade.Config) {
+			config.Keys = []archive.PublicKey{mistyped(s.T, config.Keys[0])}
+		},
+		why:              "cannot verify the feed",
+		whyWithoutResult: "cannot verify the feed",
+	},
+	"restart method": {
+		build: func(_ *scene, config *upgrade.Config) {
+			build := failingRestart(errors.New("no supervisor"))
+			build(config)
+		},
+		why:              "no supervisor",
+		whyWithoutResult: "no supervisor",
+	},
+}
+
+// eachDeadEnd runs a subtest for each of deadEnds, in a scene whose 1.1.0 is that build.
+func eachDeadEnd(t *testing.T, test func(t *testing.T, s *scene, tc deadEnd)) {
+	for name, tc := range deadEnds {
+		InBubble(t, name, func(t *testing.T) {
+			s := newScene(t)
+			s.next = func(config *upgrade.Config) { tc.build(s, config) }
+			test(t, s, tc)
+		})
+	}
+}
+
+// wantAdviceToSkip fails the test unless status, with run in place of its own, advises a retry without this check.
+func wantAdviceToSkip(t *testing.T, status upgrade.Status, run upgrade.StatusRun) {
+	t.Helper()
+	status.Run = &run
+	got := fmt.Sprint(situation.Of(&status, time.Now()).Next)
+
+	const want = "retry --skip-check failed-before --skip-check next-upgrade"
+	if !strings.Contains(got, want) {
+		t.Errorf("after %q the advice is %s, want %q", run.Message, got, want)
+	}
+}
+
+func TestDeadEndIsRolledBack(t *testing.T) {
+	eachDeadEnd(t, func(t *testing.T, s *scene, tc deadEnd) {
+		// The new binary rolls back at once, and names the cause and the check.
+		s.restart()
+		began := time.Now()
+		run := s.RunToEnd()
+		if took := time.Since(began); took > 5*time.Second {
+			t.Fatalf("the rollback took %v, want at most 5 s:\n%s", took, s.Transcript())
+		}
+		if run.Reason != reasons.PutBack {
+			t.Fatalf("reason = %q, want %q:\n%s", run.Reason, reasons.PutBack, s.Transcript())
+		}
+		if !strings.Contains(run.FinalState, tc.why) || !strings.Contains(run.FinalState, "next-upgrade") {
+			t.Fatalf("the run has ended with %q, want %q and next-upgrade", run.FinalState, tc.why)
+		}
+		s.wantInstalled("1.0.0")
+
+		// The advice does not depend on the wording of the message.
+		status := s.status()
+		reworded := *status.Run
+		reworded.Message = "another wording"
+		wantAdviceToSkip(t, status, reworded)
+
+		// It is the same for an older library version, which stores only the message.
+		older := *status.Run
+		older.FailedNextUpgrade = false
+		wantAdviceToSkip(t, status, older)
+
+		// A corrected release can be installed.
+		s.site.Publish("1.1.1")
+		s.restart()
+		s.RunToEnd()
+		s.wantInstalled("1.1.1")
+	})
+}
+
+func TestSkippedOnlyWarns(t *testing.T) {
+	eachDeadEnd(t, func(_ *testing.T, s *scene, tc deadEnd) {
+		s.restart("next-upgrade")
+		s.wantAccepted(tc.why)
+	})
+}
+
+func TestReleaseMaySkipTheCheckItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.next = func(config *upgrade.Config) {
+			config.Feed = ""
+			config.SkipChecks = []string{"next-upgrade"}
+		}
+
+		s.restart()
+
+		s.wantAccepted("no usable feed")
+	})
+}
+
+// The other members cannot serve until they are upgraded, so the run must go on.
+func TestFleetGoesOnAfterNoWayBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fleet := NewServers(t, func(_ string, config *upgrade.Config) {
+			if config.Started.Identity.Version != "1.1.0" {
+				return
+			}
+			invalidCompanion(config)
+			if err := config.Started.NoWayBack(context.Background()); err != nil {
+				t.Error(err)
+			}
+		}, "a", "b")
+
+		run := fleet.Upgrade("a", "1.1.0")
+
+		if !strings.Contains(fmt.Sprint(run.Log), "plugins/auth") {
+			t.Errorf("log: %v, want a warning about plugins/auth", run.Log)
+		}
+		fleet.Have("a 1.1.0, b 1.1.0")
+	})
+}
+
+func TestWarnsWithoutAResultOfThePredecessor(t *testing.T) {
+	eachDeadEnd(t, func(_ *testing.T, s *scene, tc deadEnd) {
+		s.restart()
+		s.Rewrite(func(j *journal.Journal) { j.Predecessor = journal.Predecessor{} })
+
+		s.wantAccepted(tc.whyWithoutResult)
+	})
+}
+
+func TestRollbackIsNeverChecked(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	eachDeadEnd(t, func(_ *testing.T, s *scene, tc deadEnd) {
+		// Upgrade to a good build.
+		s.next = nil
+		s.restart()
+		s.wantAccepted("")
+
+		// The target of the rollback is the dead end.
+		s.old = func(config *upgrade.Config) { tc.build(s, config) }
+		s.wantRollbackWorks()
+	})
+}
+
+func TestInvalidCompanionsAllowARollback(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.next = invalidCompanion
+		s.restart("next-upgrade")
+		s.wantAccepted("plugins/auth")
+
+		// The preflight checks of the next upgrade name the companion.
+		process := s.Boot()
+		report, err := process.Check(t.Context(), api.CheckOptions{})
+		process.End()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := CheckOf(report.Checks, "m1", "file-writable"); !strings.Contains(got.Seen, "plugins/auth") {
+			t.Errorf("check: %+v, want it to name plugins/auth", got)
+		}
+
+		s.wantRollbackWorks()
+	})
+}
+
+// An unstartable is an error by which a restart method says that no binary could start.
+type unstartable struct{ error }
+
+func (unstartable) Unstartable() {}
+
+// The new binary is accepted in spite of each of these problems, because its build is not known to be the cause.
+func TestOnlyTheBuildCounts(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	badGateway := func(_ string, _ *http.Request, response *http.Response) {
+		response.StatusCode = http.StatusBadGateway
+	}
+	hangingRestart := func(config *upgrade.Config) {
+		config.Restart.Check = func(ctx context.Context, _ string) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+	}
+
+	tests := map[string]struct {
+		during      func(*scene) // between the two processes
+		wantWarning string
+	}{
+		"the host fails": {
+			during: func(s *scene) { s.site.Answer(badGateway) },
+		},
+		"the host has a feed by another key": {
+			during: func(s *scene) { s.signFeed(s.other) },
+		},
+		"the copy has expired": {
+			during: func(*scene) { time.Sleep(2 * time.Minute) },
+		},
+		"the disk is full": {
+			during: func(s *scene) { s.next = failingRestart(fmt.Errorf("try: %w", syscall.ENOSPC)) },
+		},
+		"the old process waits": {
+			during: func(s *scene) { s.next = failingRestart(restart.ErrDraining) },
+		},
+		"a certificate is gone": {
+			during: func(s *scene) { s.next = failingRestart(unstartable{os.ErrNotExist}) },
+		},
+		"the restart check hangs": {
+			during: func(s *scene) { s.next = hangingRestart },
+		},
+		"NoWayBack": {
+			during: func(s *scene) {
+				s.next = func(config *upgrade.Config) { _ = config.Started.NoWayBack(context.Background()) }
+			},
+		},
+		"the copy is gone": {
+			during: func(s *scene) { os.RemoveAll(filepath.Join(s.site.Dir, "machines")) },
+		},
+		"the environment turns the feed off": {
+			during:      func(s *scene) { s.T.Setenv("KVD_FEED", "off") },
+			wantWarning: "no usable feed",
+		},
+		"the feed moves": {
+			during: func(s *scene) {
+				s.next = func(config *upgrade.Config) { config.Feed = "https://jane:secret@new" }
+			},
+			wantWarning: "https://new/kvd.feed instead of https://site/kvd.feed",
+		},
+	}
+	for name, tc := range tests {
+		InBubble(t, name, func(t *testing.T) {
+			s := newScene(t)
+			s.editFeed(func(f *feed.Feed) { f.Expires = time.Now().Add(time.Minute) }, s.site.Key)
+
+			s.restart()
+			tc.during(s)
+
+			s.wantAccepted(tc.wantWarning)
+		})
 	}
 }
 
 func TestKeyRotationPasses(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	trusting := func(keys ...archive.PrivateKey) func(*upgrade.Config) {
-		return func(c *upgrade.Config) {
-			c.Keys = nil
-			for _, key := range keys {
-				c.Keys = append(c.Keys, key.Public())
-			}
-		}
-	}
+
 	InBubble(t, "the new key is added", func(t *testing.T) {
 		s := newScene(t)
 		s.signFeed(s.site.Key, s.other)
-		s.next = trusting(s.site.Key, s.other)
+		s.next = func(config *upgrade.Config) { trust(config, s.site.Key, s.other) }
+
 		s.restart()
+
 		s.wantAccepted("")
 	})
+
 	InBubble(t, "the old key is dropped", func(t *testing.T) {
 		s := newScene(t)
 		s.site.PublishBy(s.other, "1.2.0")
 		s.signFeed(s.site.Key, s.other)
-		s.Edit = func(c *upgrade.Config) {
-			s.site.Follow(c)
-			if trusting(s.site.Key, s.other)(c); c.Started.Identity.Version == "1.2.0" {
-				trusting(s.other)(c)
+		s.Edit = func(config *upgrade.Config) {
+			s.site.Follow(config)
+			if config.Started.Identity.Version == "1.2.0" {
+				trust(config, s.other)
+			} else {
+				trust(config, s.site.Key, s.other)
 			}
 		}
+
 		s.restart()
-		if s.RunToEnd(); s.Installed() != "1.2.0" || strings.Contains(s.Transcript(), "warning") {
-			t.Error(s.Transcript())
-		}
+		s.RunToEnd()
+
+		s.wantInstalled("1.2.0")
+		s.wantNoWarningInTranscript()
 	})
+
 	// Under auto off, an upload of 1.3.0 meets a copy that lists only 1.1.0, and has only the old key's signature.
-	for name, c := range map[string]struct {
-		runs              string
-		feedOnly, mistake bool // the old key signs only the feed; 1.3.0 has a key that has signed nothing
-		want              string
+	uploads := map[string]struct {
+		running       string
+		oldKeyForFeed bool // the running binary trusts the old key only for the feed
+		wrongKey      bool // 1.3.0 trusts only a key that has signed nothing
+		wantInstalled string
 	}{
-		"the copy predates the upload":          {runs: "1.1.0", want: "1.3.0"},
-		"the copy predates the running release": {runs: "1.2.0", feedOnly: true, want: "1.3.0"},
-		"a wrong key is no rotation":            {runs: "1.1.0", mistake: true, want: "1.1.0"},
-		"a lost feed-only key is no rotation":   {runs: "1.1.0", feedOnly: true, want: "1.1.0"},
-	} {
+		"the copy predates the upload":          {running: "1.1.0", wantInstalled: "1.3.0"},
+		"the copy predates the running release": {running: "1.2.0", oldKeyForFeed: true, wantInstalled: "1.3.0"},
+		"a wrong key is no rotation":            {running: "1.1.0", wrongKey: true, wantInstalled: "1.1.0"},
+		"a lost feed-only key is no rotation":   {running: "1.1.0", oldKeyForFeed: true, wantInstalled: "1.1.0"},
+	}
+	for name, tc := range uploads {
 		InBubble(t, name, func(t *testing.T) {
 			s := newScene(t)
-			next := newKey(t)
 			s.restart()
 			s.wantAccepted("")
-			s.Put(c.runs)
+
+			rotatedKey := newKey(t)
+			s.Put(tc.running)
 			s.Edit = func(config *upgrade.Config) {
 				s.site.Follow(config)
-				switch isNew := config.Started.Identity.Version == "1.3.0"; {
-				case isNew && c.mistake:
-					trusting(s.other)(config)
-				case isNew:
-					trusting(next)(config)
-				case c.feedOnly:
-					config.FeedOptions.Keys, config.Keys = config.Keys, []archive.PublicKey{next.Public()}
+
+				isUploaded := config.Started.Identity.Version == "1.3.0"
+				switch {
+				case isUploaded && tc.wrongKey:
+					trust(config, s.other)
+				case isUploaded:
+					trust(config, rotatedKey)
+				case tc.oldKeyForFeed:
+					config.FeedOptions.Keys = config.Keys
+					trust(config, rotatedKey)
 				default:
-					trusting(s.site.Key, next)(config)
+					trust(config, s.site.Key, rotatedKey)
 				}
 			}
-			p := s.Boot()
-			packed := archivetest.Pack(t, archivetest.Spec{
-				Product: "kvd", Program: "kvd", Version: "1.3.0", Counter: 1 << 50, Key: next,
-				Files: map[string][]byte{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": []byte(Script("1.3.0"))},
-			})
-			if _, err := p.Stage(t.Context(), bytes.NewReader(packed.Bytes), upgrade.StageOptions{Size: -1}); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := p.Start(t.Context(), upgrade.StartOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			<-p.Ended
-			if s.RunToEnd(); s.Installed() != c.want {
-				t.Error(s.Transcript())
-			}
+
+			s.upload("1.3.0", rotatedKey)
+			s.RunToEnd()
+
+			s.wantInstalled(tc.wantInstalled)
 		})
 	}
+
 	InBubble(t, "only the feed's key is right", func(t *testing.T) {
 		s := newScene(t)
-		s.next = func(c *upgrade.Config) { c.FeedOptions.Keys, c.Keys = c.Keys, []archive.PublicKey{s.other.Public()} }
+		s.next = func(config *upgrade.Config) {
+			config.FeedOptions.Keys = config.Keys
+			trust(config, s.other)
+		}
+
 		s.restart()
+
 		s.wantAccepted("does not trust the key that verified its own archive, " + s.site.Key.ID())
 	})
 }
@@ -400,17 +601,22 @@ func TestKeyRotationPasses(t *testing.T) {
 // A dead end that cannot be rolled back must not reach the other members.
 func TestRunStopsWithoutARollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewClusterWith(t, func(c *upgrade.Config) {
-			c.StartLimit = -1
-			if c.Started.Identity.Version == "1.1.0" {
-				c.Companions = []string{"plugins/auth"}
+		servers := NewClusterWith(t, func(config *upgrade.Config) {
+			config.StartLimit = -1 // turns automatic rollbacks off
+			if config.Started.Identity.Version == "1.1.0" {
+				invalidCompanion(config)
 			}
 		}, "m1", "m2", "m3")
-		f.Start("m1", upgrade.StartOptions{})
-		r := f.Ends()
-		if r.Reason != reasons.NoWayBack || !strings.Contains(r.FinalState, "plugins/auth") ||
-			strings.Count(f.Versions(), "1.1.0") != 1 {
-			t.Errorf("%s: %s: %s", f.Versions(), r.Reason, r.FinalState)
+
+		servers.Start("m1", upgrade.StartOptions{})
+		run := servers.Ends()
+
+		if run.Reason != reasons.NoWayBack || !strings.Contains(run.FinalState, "plugins/auth") {
+			t.Errorf("the run has ended for %q with %q, want %q with plugins/auth",
+				run.Reason, run.FinalState, reasons.NoWayBack)
+		}
+		if got := servers.Versions(); strings.Count(got, "1.1.0") != 1 {
+			t.Errorf("versions: %s, want 1.1.0 on one member", got)
 		}
 	})
 }
@@ -418,14 +624,16 @@ func TestRunStopsWithoutARollback(t *testing.T) {
 // A new machine must reach the target of its fleet, whatever its image knows of the feed.
 func TestLateMemberCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewServers(t, func(id string, c *upgrade.Config) {
-			if id == "late" && c.Started.Identity.Version == "1.1.0" {
-				c.Companions = []string{"plugins/auth"}
+		fleet := NewServers(t, func(id string, config *upgrade.Config) {
+			if id == "late" && config.Started.Identity.Version == "1.1.0" {
+				invalidCompanion(config)
 			}
 		}, "a", "b")
-		f.Upgrade("a", "1.1.0")
-		f.Add("late", "1.0.0")
-		f.Rest(5 * time.Minute)
-		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")
+		fleet.Upgrade("a", "1.1.0")
+
+		fleet.Add("late", "1.0.0")
+		fleet.Rest(5 * time.Minute)
+
+		fleet.Have("a 1.1.0, b 1.1.0, late 1.1.0")
 	})
 }

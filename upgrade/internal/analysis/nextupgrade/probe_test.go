@@ -14,7 +14,23 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
+// startedWithProbe returns version 1.0.0, as a binary whose probe reports those keys.
+func startedWithProbe(t *testing.T, keys []string) *guard.Started {
+	t.Helper()
+	machine := NewMachine(t)
+	keysJSON, _ := json.Marshal(keys)
+	script := strings.Replace(Script("1.0.0"), `"reads"`, `"keys":`+string(keysJSON)+`,"reads"`, 1)
+	if err := os.WriteFile(machine.Path, []byte(script), 0); err != nil {
+		t.Fatal(err)
+	}
+
+	started := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.0.0"})
+	started.Program.Path = machine.Path
+	return started
+}
+
 func TestProbeRefusesOnlyIfItCanTell(t *testing.T) {
+	// The running binary has verified a feed with the right key.
 	site := NewSite(t)
 	site.Publish("1.1.0")
 	file, err := os.ReadFile(site.Dir + "/kvd.feed")
@@ -26,34 +42,57 @@ func TestProbeRefusesOnlyIfItCanTell(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	right, wrong := []string{keys[0].String()}, []string{newKey(t).Public().String()}
-	for name, c := range map[string]struct {
-		own  []string // in the probe of the running binary
-		next guard.Settings
-		want string
+
+	right := []string{keys[0].String()}
+	wrong := []string{newKey(t).Public().String()}
+	tests := map[string]struct {
+		ownKeys     []string       // in the probe of the running binary
+		next        guard.Settings // in the probe of the new one
+		wantRefusal string         // a part of its text; "" for none
 	}{
-		"same keys":                 {right, guard.Settings{Keys: right}, ""},
-		"wrong key":                 {right, guard.Settings{Keys: wrong}, "cannot verify the feed"},
-		"no keys yet":               {right, guard.Settings{}, ""},
-		"a key is added after New":  {wrong, guard.Settings{Keys: wrong}, ""},
-		"all keys are set after it": {nil, guard.Settings{Keys: wrong}, ""},
-		"invalid companion":         {nil, guard.Settings{Companions: []string{"../kvctl"}}, "../kvctl"},
-	} {
-		m := NewMachine(t)
-		own, _ := json.Marshal(c.own)
-		script := strings.Replace(Script("1.0.0"), `"reads"`, `"keys":`+string(own)+`,"reads"`, 1)
-		if err := os.WriteFile(m.Path, []byte(script), 0); err != nil {
-			t.Fatal(err)
-		}
-		started := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.0.0"})
-		started.Program.Path = m.Path
-		check := nextupgrade.New(nextupgrade.Config{
-			Started: started, ProbeTimeout: time.Minute, ArchiveKeys: keys,
-			Feed: func() (string, *feed.Signed) { return "https://site", verified },
+		"same keys": {
+			ownKeys:     right,
+			next:        guard.Settings{Keys: right},
+			wantRefusal: "",
+		},
+		"wrong key": {
+			ownKeys:     right,
+			next:        guard.Settings{Keys: wrong},
+			wantRefusal: "cannot verify the feed",
+		},
+		"no keys yet": {
+			ownKeys:     right,
+			next:        guard.Settings{},
+			wantRefusal: "",
+		},
+		"a key is added after New": {
+			ownKeys:     wrong,
+			next:        guard.Settings{Keys: wrong},
+			wantRefusal: "",
+		},
+		"all keys are set after it": {next: guard.Settings{Keys: wrong}, wantRefusal: ""},
+		"invalid companion": {
+			next:        guard.Settings{Companions: []string{"../kvctl"}},
+			wantRefusal: "../kvctl",
+		},
+	}
+	for name, tc := range tests {
+		t.Run(name, func(t *testing.T) {
+			check := nextupgrade.New(nextupgrade.Config{
+				Started:      startedWithProbe(t, tc.ownKeys),
+				ProbeTimeout: time.Minute,
+				ArchiveKeys:  keys,
+				Feed:         func() (string, *feed.Signed) { return "https://site", verified },
+			})
+
+			got := check.Probed(t.Context(), archive.Release{}, tc.next)
+
+			if tc.wantRefusal == "" && got != "" {
+				t.Errorf("Probed() = %q, want no refusal", got)
+			}
+			if !strings.Contains(got, tc.wantRefusal) {
+				t.Errorf("Probed() = %q, want it to contain %q", got, tc.wantRefusal)
+			}
 		})
-		got := check.Probed(t.Context(), archive.Release{}, c.next)
-		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
-		}
 	}
 }

@@ -17,54 +17,83 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
+// play runs story as a parallel subtest with a fake clock, on three members of app that m1 leads.
 func play(t *testing.T, name string, app App, story func(*testing.T, *Replicated)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		synctest.Test(t, func(t *testing.T) { story(t, NewReplicated(t, app, "m1", "m2", "m3")) })
+		synctest.Test(t, func(t *testing.T) {
+			story(t, NewReplicated(t, app, "m1", "m2", "m3"))
+		})
 	})
 }
 
-func stall(r *Replica) { r.Stalled = true }
+func stall(r *Replica)   { r.Stalled = true }
+func unstall(r *Replica) { r.Stalled = false }
+
+// wantUpgraded waits for the end of the run, and fails the test unless it has finished on all members.
+func wantUpgraded(c *Replicated) tracking.Ending {
+	c.T.Helper()
+	return c.WantEnd("", "", AllNew)
+}
 
 // The member stalls in the very step after which the next one would rely on it.
 func TestNoStepReliesOnAStalledMember(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, tc := range map[string]struct {
-		when     func(tracking.Run) bool
-		versions string
+	tests := map[string]struct {
+		stallsWhen   func(tracking.Run) bool
+		wantVersions string
 	}{
-		"admission": {InState("m2", tracking.Accepted), OnlyM2},
-		"restart":   {InState("m3", tracking.Prepared), OnlyM2},
-		"transfer":  {InState("m1", tracking.Prepared), ButM1},
-	} {
+		"admission": {stallsWhen: InState("m2", tracking.Accepted), wantVersions: OnlyM2},
+		"restart":   {stallsWhen: InState("m3", tracking.Prepared), wantVersions: OnlyM2},
+		"transfer":  {stallsWhen: InState("m1", tracking.Prepared), wantVersions: ButM1},
+	}
+	for name, tc := range tests {
 		play(t, name, App{}, func(t *testing.T, c *Replicated) {
-			c.Once(tc.when, func() { c.With("m2", stall) })
+			c.Once(tc.stallsWhen, func() { c.With("m2", stall) })
+
+			// The run waits, and names the stalled member.
 			c.Start("m1", upgrade.StartOptions{})
 			c.After(5 * time.Minute)
-			c.Want(tc.versions)
-			s := c.Status()
-			if w := s.Waiting; w == nil || w.Reason != reasons.NoProgress || !slices.Equal(w.Because, []string{"m2"}) ||
-				s.Members[1].NotServing != reasons.NoProgress || c.Leaders() != "m1" {
-				t.Fatalf("waiting: %+v; m2: %q; leaders: %s", w, s.Members[1].NotServing, c.Leaders())
+			c.Want(tc.wantVersions)
+
+			status := c.Status()
+			waiting := status.Waiting
+			if waiting == nil || waiting.Reason != reasons.NoProgress {
+				t.Fatalf("waiting: %+v, want the reason %s", waiting, reasons.NoProgress)
 			}
-			c.With("m2", func(r *Replica) { r.Stalled = false })
-			c.WantEnd("", "", AllNew)
+			if !slices.Equal(waiting.Because, []string{"m2"}) {
+				t.Fatalf("waiting because of %q, want m2", waiting.Because)
+			}
+			if got := status.Members[1].NotServing; got != reasons.NoProgress {
+				t.Fatalf("m2 is not serving for the reason %q, want %q", got, reasons.NoProgress)
+			}
+			if got := c.Leaders(); got != "m1" {
+				t.Fatalf("leaders: %s, want only m1", got)
+			}
+
+			// It continues once the member applies the log again.
+			c.With("m2", unstall)
+			wantUpgraded(c)
 		})
 	}
+
 	play(t, "a transfer without a trial", App{}, func(t *testing.T, c *Replicated) {
 		c.Once(InState("m1", tracking.Prepared), func() { c.With("m2", stall) })
+
 		c.Start("m1", upgrade.StartOptions{Skip: []string{api.CheckCanary}})
 		c.After(5 * time.Minute)
-		if c.Want(ButM1); c.Leaders() != "m1 m3" {
-			t.Errorf("leaders: %s", c.Leaders())
+
+		c.Want(ButM1)
+		if got := c.Leaders(); got != "m1 m3" {
+			t.Errorf("leaders: %s, want m1 m3", got)
 		}
 	})
 }
 
 func TestStalledMemberRestarts(t *testing.T) {
-	hangingStop := App{Edit: func(c *upgrade.Config) {
-		c.Stop = func(ctx context.Context) error {
-			if c.Cluster.Sync(ctx) != nil {
+	hangingStop := App{Edit: func(config *upgrade.Config) {
+		config.Stop = func(ctx context.Context) error {
+			if err := config.Cluster.Sync(ctx); err != nil {
 				time.Sleep(time.Hour) // as raft's Shutdown waits for the state machine
 			}
 			return nil
@@ -72,28 +101,44 @@ func TestStalledMemberRestarts(t *testing.T) {
 	}}
 	play(t, "in an upgrade, first", hangingStop, func(t *testing.T, c *Replicated) {
 		c.With("m3", stall)
+
 		c.Start("m1", upgrade.StartOptions{})
-		if e := c.WantEnd("", "", AllNew); c.Out[0] != "m3" || e.Ended.Sub(e.Started) > 2*time.Minute {
-			t.Errorf("order: %v; took %v", c.Out, e.Ended.Sub(e.Started))
+		ending := wantUpgraded(c)
+
+		if c.Out[0] != "m3" {
+			t.Errorf("order: %v, want m3 first", c.Out)
 		}
-		c.After(time.Hour)
+		if took := ending.Ended.Sub(ending.Started); took > 2*time.Minute {
+			t.Errorf("the run took %v, want at most 2 minutes", took)
+		}
+		c.After(time.Hour) // let the hanging Stop return
 	})
-	for name, unhealthy := range map[string]bool{"in a rollback": false, "also if it fails its health probes": true} {
+
+	passesProbes := map[string]bool{
+		"in a rollback":                      true,
+		"also if it fails its health probes": false,
+	}
+	for name, healthy := range passesProbes {
 		play(t, name, App{}, func(t *testing.T, c *Replicated) {
 			c.MustUpgrade("1.1.0")
 			c.With("m3", stall)
-			c.Sim.SetHealthy("m3", !unhealthy)
+			c.Sim.SetHealthy("m3", healthy)
+
 			c.RollsBack("m1", upgrade.RollbackOptions{})
+
 			c.Want(AllOld)
 		})
 	}
+
 	play(t, "and blocks no rollback of others", App{}, func(t *testing.T, c *Replicated) {
 		c.Start("m1", upgrade.StartOptions{PauseAfter: 1})
 		c.AwaitLine("", "run.paused")
 		c.With("m3", stall)
+
 		_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
 		c.Must(err)
 		c.Settles()
+
 		c.Want(AllOld)
 	})
 }
@@ -105,11 +150,15 @@ func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
 		c.After(time.Second)
 		c.With("m3", stall)
 		c.After(5 * time.Second)
+
 		_, err := c.At("m1").Start(t.Context(), upgrade.StartOptions{})
 		c.Must(err)
-		c.WantEnd("", "", AllNew)
+
+		wantUpgraded(c)
 	})
+
 	play(t, "a retry", App{}, func(t *testing.T, c *Replicated) {
+		// The first run fails, because its canary crashes.
 		c.Start("m1", upgrade.StartOptions{})
 		c.AwaitLine("m2", "member.rejoining")
 		for range 3 {
@@ -117,33 +166,44 @@ func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
 			c.After(2 * time.Second)
 		}
 		c.WantEnd(reasons.PutBack, "", AllOld)
+
 		c.With("m3", stall)
 		c.After(5 * time.Second)
 		_, err := c.At("m1").Retry(t.Context(), upgrade.RetryOptions{Skip: []string{"failed-before"}})
 		c.Must(err)
-		c.WantEnd("", "", AllNew)
+
+		wantUpgraded(c)
 	})
-	// The member reads the failed run before the rollback replaces it.
+
+	// With a slow coordinator, the member reads the failed run before the rollback replaces it.
 	slowCoordinator := func(r *Replica) time.Duration {
 		if r.Member == "m1" {
 			return 2 * time.Second
 		}
 		return 0
 	}
-	hangsAsLeader := func(r *Replica) { r.Stalled = r.Stalled || r.New && r.Leads }
+	hangsAsLeader := func(r *Replica) {
+		if r.New && r.Leads {
+			stall(r)
+		}
+	}
+
 	app := App{Latency: slowCoordinator, Tick: hangsAsLeader}
 	play(t, "the rollback after it hung as the leader", app, func(t *testing.T, c *Replicated) {
 		c.Start("m1", upgrade.StartOptions{})
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 	})
+
 	play(t, "a rollback that cancels the run", App{Latency: slowCoordinator}, func(t *testing.T, c *Replicated) {
 		c.Start("m1", upgrade.StartOptions{PauseAfter: 1})
 		c.AwaitLine("", "run.paused")
 		c.With("m2", stall)
 		c.After(10 * time.Second)
+
 		_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
 		c.Must(err)
 		c.Settles()
+
 		c.Want(AllOld)
 	})
 }
@@ -151,52 +211,74 @@ func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
 // A stalledStore reads the record through a local replica that can stop applying the log.
 type stalledStore struct {
 	tracking.Store
-	stops func() bool
+	stalled func() bool
 }
 
-func (f stalledStore) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
-	if f.stops() {
+func (s stalledStore) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	if s.stalled() {
 		<-ctx.Done()
 	}
-	return f.Store.Load(ctx, key)
+	return s.Store.Load(ctx, key)
 }
 
-func (f stalledStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	if f.stops() {
+func (s stalledStore) Swap(
+	ctx context.Context, key string, old tracking.Revision, value []byte,
+) (tracking.Revision, error) {
+	if s.stalled() {
 		<-ctx.Done()
 	}
-	return f.Store.Swap(ctx, key, old, value)
+	return s.Store.Swap(ctx, key, old, value)
 }
 
-func TestAcceptedOnlyOnALateReport(t *testing.T) {
-	stopsAfter := func(d time.Duration, stopped *atomic.Bool) App {
-		return App{Edit: func(c *upgrade.Config) {
-			born := time.Now()
-			c.Tracking = stalledStore{c.Tracking, func() bool {
-				return c.Started.UpgradedFrom != "" && (time.Since(born) > d || stopped.Load())
-			}}
-		}}
-	}
-	wantWait := func(t *testing.T, c *Replicated, text string) {
-		c.After(40 * time.Second)
-		r := c.Run()
-		if w := r.Waiting; len(r.Turns) != 1 || r.Turns[0].Member != "m2" || r.Turns[0].State != tracking.Rejoining ||
-			w == nil || w.Reason != reasons.NoProgress || !strings.Contains(w.Message, text) {
-			t.Errorf("waiting: %+v\n%s", w, c.Machines["m1"].Transcript())
+// storeStallsIf returns an application whose new binary cannot use the record while stalled is true for its age.
+func storeStallsIf(stalled func(age time.Duration) bool) App {
+	return App{Edit: func(config *upgrade.Config) {
+		born := time.Now()
+		config.Tracking = stalledStore{
+			Store:   config.Tracking,
+			stalled: func() bool { return config.Started.UpgradedFrom != "" && stalled(time.Since(born)) },
 		}
+	}}
+}
+
+// wantCanaryAwaited fails the test unless the run has not accepted m2, and waits for its progress with that text.
+func wantCanaryAwaited(t *testing.T, c *Replicated, text string) {
+	t.Helper()
+	run := c.Run()
+	transcript := c.Machines["m1"].Transcript()
+
+	turns := run.Turns
+	if len(turns) != 1 || turns[0].Member != "m2" || turns[0].State != tracking.Rejoining {
+		t.Errorf("turns: %+v, want only m2, rejoining\n%s", turns, transcript)
 	}
-	play(t, "it stops after 4 s", stopsAfter(4*time.Second, new(atomic.Bool)), func(t *testing.T, c *Replicated) {
+	waiting := run.Waiting
+	if waiting == nil || waiting.Reason != reasons.NoProgress || !strings.Contains(waiting.Message, text) {
+		t.Errorf("waiting: %+v, want %s with %q\n%s", waiting, reasons.NoProgress, text, transcript)
+	}
+}
+
+// A healthy report from before a stall does not get the canary accepted.
+func TestAcceptedOnlyOnALateReport(t *testing.T) {
+	stallsEarly := storeStallsIf(func(age time.Duration) bool { return age > 4*time.Second })
+	play(t, "it stops after 4 s", stallsEarly, func(t *testing.T, c *Replicated) {
 		c.Start("m1", upgrade.StartOptions{})
-		wantWait(t, c, "has not reported the end of its trial")
+		c.After(40 * time.Second)
+
+		wantCanaryAwaited(t, c, "has not reported the end of its trial")
 	})
-	stopped := new(atomic.Bool)
-	play(t, "it stops while a new leader counts again", stopsAfter(time.Hour, stopped), func(t *testing.T, c *Replicated) {
+
+	var stalled atomic.Bool
+	stallsOnDemand := storeStallsIf(func(time.Duration) bool { return stalled.Load() })
+	play(t, "it stops while a new leader counts again", stallsOnDemand, func(t *testing.T, c *Replicated) {
 		c.Start("m1", upgrade.StartOptions{})
 		c.AwaitLine("m2", "member.rejoining")
 		c.After(8 * time.Second)
 		c.Sim.Lead("m3")
 		c.After(4 * time.Second)
-		stopped.Store(true)
-		wantWait(t, c, "does not confirm")
+
+		stalled.Store(true)
+		c.After(40 * time.Second)
+
+		wantCanaryAwaited(t, c, "does not confirm")
 	})
 }
