@@ -17,4 +17,17 @@
 // never rolled back for it. One that replaces a release under an alarm has a second baseline: see last_good.go.
 //
 // A member that catches up, and a run that skips the canary-analysis check, get no baseline, and are not judged.
+//
+// # Files
+//
+//	analyzer.go          sampling the traffic, and the baseline for the next binary
+//	comparison.go        starting, feeding and ending a comparison, and acting on its verdict
+//	verdict.go           the verdict that the member reports
+//	trial_length.go      how long the analysis prolongs a trial
+//	last_good.go         the second comparison, with the last good version
+//	leader.go            members that lead, or have led
+//	replica.go           findings about the replicated log
+//	failing_requests.go  whether requests fail or hang, which a restart needs to know
+//	usage.go             sampling the resource usage
+//	timeline.go          recent request counts, for display
 package canary

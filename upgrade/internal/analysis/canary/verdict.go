@@ -1,0 +1,237 @@
+package canary
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
+)
+
+// How often the figures of an unchanged verdict are reported. After the trial, other verdicts are not refreshed.
+const (
+	refreshOnTrial  = 5 * time.Second
+	refreshDegraded = time.Minute
+)
+
+// OnlyFails is the text of a pending verdict after a rollback.
+const OnlyFails = "has only failed on a route so far"
+
+// An assessment is a verdict of package tracking, with its explanation.
+type assessment struct {
+	verdict  string
+	text     string
+	findings []string // their keys
+}
+
+// publish turns the current comparison with the previous binary into the verdict that this member reports. It replaces
+// the old result if the verdict has changed or its figures are due for a refresh, and reports whether it did. The
+// caller holds a.mu.
+func (a *Analyzer) publish() bool {
+	c := a.current
+	onTrial := a.c.Started.OnTrial() && !c.rollback
+	after := c.after.Summary(PointsAfter, c.clients.Hangs)
+	if c.finding.Verdict == rule.Degraded {
+		c.degradedUntil = time.Time{} // this process has its own evidence now
+	}
+
+	assessed, ok := a.assess(&after, onTrial)
+	if !ok {
+		return false
+	}
+	next := &tracking.Analysis{
+		Run:      c.Run,
+		Member:   a.c.Self,
+		Version:  c.Version,
+		Verdict:  assessed.verdict,
+		Text:     assessed.text,
+		Findings: assessed.findings,
+		At:       time.Now().UTC(),
+		Before:   c.Before,
+		After:    after,
+	}
+
+	unchanged := next.Verdict == c.verdict() && decide.MainFinding(next) == decide.MainFinding(c.result)
+	if unchanged && !needsRefresh(c.result, next, onTrial) {
+		return false
+	}
+
+	c.Route = c.finding.Route
+	c.result = next
+	return true
+}
+
+// needsRefresh reports whether the figures of old are due to be replaced by those of next, which has the same verdict.
+func needsRefresh(old, next *tracking.Analysis, onTrial bool) bool {
+	age := time.Since(old.At)
+	hasNewRequests := next.After.Requests != old.After.Requests
+	if onTrial && hasNewRequests && age >= refreshOnTrial {
+		return true
+	}
+	return next.Verdict == tracking.VerdictDegraded && age >= refreshDegraded
+}
+
+// assess returns the verdict that the evidence supports. after is the binary's traffic so far. ok is false if the
+// published result must stay as it is. The caller holds a.mu.
+func (a *Analyzer) assess(after *tracking.Traffic, onTrial bool) (_ assessment, ok bool) {
+	c := a.current
+	if regression, found := a.findRegression(); found {
+		return regression, true
+	}
+	if c.keepsAlarm() {
+		return assessment{}, false
+	}
+	if why := a.whyPending(after, onTrial); why != "" {
+		return assessment{verdict: tracking.VerdictPending, text: why}, true
+	}
+
+	hasEvidence := after.Requests > 0 && c.hasTraffic && c.judge.Served()
+	if hasEvidence {
+		text := "was judged by " + humanize.Count(int(after.Requests), "request", "requests")
+		return assessment{verdict: tracking.VerdictPassed, text: text}, true
+	}
+	if c.verdict() == tracking.VerdictPassed {
+		return assessment{}, false // the binary has passed, and the traffic has ended since
+	}
+	return assessment{verdict: tracking.VerdictNotJudged, text: "was not judged: " + c.unjudged}, true
+}
+
+// findRegression returns a failed or degraded verdict, if there is evidence for one. The caller holds a.mu.
+func (a *Analyzer) findRegression() (_ assessment, found bool) {
+	c := a.current
+	switch c.finding.Verdict {
+	case rule.Failed:
+		return assessment{
+			verdict:  tracking.VerdictFailed,
+			text:     c.finding.Text,
+			findings: strings.Fields(c.finding.Keys),
+		}, true
+	case rule.Degraded:
+		return assessment{
+			verdict:  tracking.VerdictDegraded,
+			text:     c.finding.Text,
+			findings: strings.Fields(c.finding.Keys),
+		}, true
+	}
+
+	// A binary that has served no request at all may raise the alarm with too few failures for the rule.
+	if failed := a.failedRequests(); failed > 0 {
+		return assessment{
+			verdict:  tracking.VerdictDegraded,
+			text:     "has failed every request (" + strconv.Itoa(failed) + ")",
+			findings: []string{finding.Outage},
+		}, true
+	}
+
+	// So does a rollback that has not ended an outage.
+	if a.outageContinues() && c.all.Failed >= limits.MinFailures && !c.mayWarmUp() {
+		failed := strconv.Itoa(int(c.all.Failed))
+		return assessment{
+			verdict:  tracking.VerdictDegraded,
+			text:     "has failed every request (" + failed + "); that began before the restart",
+			findings: []string{finding.Inherited},
+		}, true
+	}
+	return assessment{}, false
+}
+
+// keepsAlarm reports whether an earlier degraded verdict stands, although there is no evidence for one now.
+func (c *comparison) keepsAlarm() bool {
+	// An alarm clears only when no doubt is left, so that it does not flap.
+	if c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt {
+		return true
+	}
+
+	// An alarm from before a restart stands for a while, and then until requests show that the restart has helped.
+	if c.degradedUntil.IsZero() {
+		return false
+	}
+	if time.Now().Before(c.degradedUntil) {
+		return true
+	}
+	return c.hasTraffic && !c.judge.Served()
+}
+
+// whyPending returns the text of a pending verdict, or "" if no more evidence is awaited. after is the binary's traffic
+// so far. The caller holds a.mu.
+func (a *Analyzer) whyPending(after *tracking.Traffic, onTrial bool) string {
+	c := a.current
+	rollbackOnlyFails := c.rollback && c.judge.OnlyFails()
+	if rollbackOnlyFails || a.outageContinues() {
+		return OnlyFails
+	}
+	if !onTrial {
+		return ""
+	}
+
+	if c.holding && c.judge.AwaitsTraffic() > 0 && after.Requests == 0 {
+		return waitsForClients
+	}
+
+	// The first errors are no pass, before there are enough requests to compare the error rate.
+	hasUnscoredErrors := c.hasTraffic && after.Failed > 0 && !c.judge.Scored()
+	if c.holding || c.finding.Verdict == rule.Doubt || hasUnscoredErrors {
+		return "is being compared with the previous binary"
+	}
+	return ""
+}
+
+// failedRequests returns how many requests the new binary has failed, if it has served none, and that is worth an alarm
+// although it may be too few for a verdict. Otherwise it returns 0.
+func (a *Analyzer) failedRequests() int {
+	c := a.current
+	started := a.c.Started
+	if c.all.Good > 0 || c.hadErrors || started.UpgradedFrom == "" {
+		return 0
+	}
+	if c.rollback && c.mayWarmUp() {
+		return 0
+	}
+
+	inDoubt := c.finding.Verdict == rule.Doubt && !c.endedInDoubt
+	if inDoubt && started.OnTrial() {
+		return 0 // the binary may still be rolled back
+	}
+
+	// In a cluster, only the routes of the baseline count, since a member's role decides which others it serves.
+	failed := c.judged.Failed
+	needed := int64(limits.MinFailures)
+	if a.facts.Standalone && !c.rollback {
+		failed = c.all.Failed
+		if started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
+			needed = 1
+		}
+	}
+	if failed < needed {
+		return 0
+	}
+	return int(failed)
+}
+
+// mayWarmUp reports whether the binary has become healthy too recently for its failures to count.
+func (c *comparison) mayWarmUp() bool {
+	return time.Since(c.began) < limits.MinStreakSeconds*time.Second
+}
+
+// outageContinues reports whether a rollback has only failed requests, as has the process that it replaced. That
+// process was started during the outage, and so left no route to compare.
+func (a *Analyzer) outageContinues() bool {
+	c := a.current
+	if !c.rollback {
+		return false
+	}
+
+	inCluster := !a.facts.Standalone && a.c.Cluster != nil
+	if inCluster {
+		return false // the member's role may be the reason for the failures
+	}
+
+	wasDown := c.hadErrors && !c.hasTraffic
+	isDown := c.all.Failed > 0 && c.all.Good == 0
+	return wasDown && isDown
+}
