@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
@@ -18,14 +19,18 @@ import (
 // End durably ends this member's observation, after which it no longer rolls back automatically. If the bake time has
 // raised an alarm, only those two end, and a watch follows: resume calls End once, and commit until nothing is left.
 func (m *Monitor) End() error {
-	if r := m.c.LastRun(); !m.c.Started.Observed() && !returned(m.bake(), &r) {
+	run := m.c.LastRun()
+	if !m.c.Started.Observed() && !returned(m.bake(), &run) {
 		return nil
 	}
+
 	return m.c.Started.Journal.Edit(func(j *journal.Journal) {
-		if j.Bake.Alarm == "" || !j.Bake.Analyzed {
+		watchFollows := j.Bake.Alarm != "" && j.Bake.Analyzed
+		if !watchFollows {
 			j.Bake = journal.Bake{}
 			return
 		}
+
 		j.Bake.Alarm = ""
 		j.Bake.Time = 0
 		j.Bake.Left = -1 // the run is over
@@ -35,59 +40,103 @@ func (m *Monitor) End() error {
 // EndAll ends the observation on all members of v, and reports whether any was still in it. A commit calls it before
 // deleting the previous binaries, which an automatic rollback would need. answers are the other members' reports.
 // EndAll returns a refusal if a member does not respond, and may still roll back.
-func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
+func (m *Monitor) EndAll(
+	ctx context.Context, v *decide.View, answers map[string]api.PeerReport,
+) (ended bool, err error) {
 	// The observation of a member that is down expires by its own clock, which may differ from this one.
 	clock := m.c.Started.Clock
-	length := v.Run.Rules.BakeTime
-	mayRollBack := decide.HasAnalysis(&v.Run) && m.c.Vouches()
-	mayReturn := decide.Judges(&v.Run) && decide.OperatorLeaves(&v.Run, v.Run.From) && !v.Fleet
-	if (mayRollBack || mayReturn) && !m.c.Disabled {
-		length = max(length, limits.ObservationTime)
-	}
+	window := m.rollbackWindow(v)
 	now := clock.Now()
-	lapses := clock.Correct(v.Run.Ended).Add(length + 2*limits.MaxDowntime)
-	var baking []cluster.Member
-	var unconfirmed []string
+	expires := clock.Correct(v.Run.Ended).Add(window + 2*limits.MaxDowntime)
+	mayStillRollBack := window > 0 && now.Before(expires)
+
+	var observed []cluster.Member
+	var unreachable []string
 	for _, member := range v.Members {
 		id := string(member.ID)
-		switch a, answered := answers[id]; {
-		case id == m.c.Self:
-		case answered && (a.Observation != nil || a.Bake != nil && !a.Bake.Until.IsZero()):
-			baking = append(baking, member)
-		case !answered && length > 0 && now.Before(lapses) && !slices.Contains(v.Run.Forgotten, id):
-			unconfirmed = append(unconfirmed, id)
+		if id == m.c.Self {
+			continue
+		}
+
+		report, answered := answers[id]
+		switch {
+		case answered && isObserved(&report):
+			observed = append(observed, member)
+		case !answered && mayStillRollBack && !slices.Contains(v.Run.Forgotten, id):
+			unreachable = append(unreachable, id)
 		}
 	}
-	if len(unconfirmed) == 0 {
-		unconfirmed = m.c.Peers.EndBake(ctx, baking)
+
+	// Refuse before any observation ends, so that a refused commit leaves them running.
+	if len(unreachable) > 0 {
+		return false, refuseCommit(unreachable, expires)
 	}
-	if len(unconfirmed) > 0 {
-		return false, &api.Refusal{Kind: api.Conflict, Reason: reasons.Baking, Member: unconfirmed[0], Until: lapses,
-			Message: strings.Join(unconfirmed, " and ") +
-				" has not confirmed the end of its observation, and might still roll back automatically",
-			Remedy: "bring it back, or wait; then commit"}
+	if unconfirmed := m.c.Peers.EndBake(ctx, observed); len(unconfirmed) > 0 {
+		return false, refuseCommit(unconfirmed, expires)
 	}
-	ended = len(baking) > 0 || m.c.Started.Observed()
+
+	ended = len(observed) > 0 || m.c.Started.Observed()
 	return ended, m.End()
+}
+
+// rollbackWindow returns for how long after the run of v a member may roll back automatically.
+func (m *Monitor) rollbackWindow(v *decide.View) time.Duration {
+	run := &v.Run
+
+	// Without a bake time, crashes roll back an upgrade only if a hook vouches for the data.
+	mayRollBack := decide.HasAnalysis(run) && m.c.Vouches()
+	// After an operator's rollback, crashes make a member return to the newer binary.
+	mayReturn := decide.Judges(run) && decide.OperatorLeaves(run, run.From) && !v.Fleet
+
+	watchRollsBack := mayRollBack || mayReturn
+	if watchRollsBack && !m.c.Disabled {
+		return max(run.Rules.BakeTime, limits.ObservationTime)
+	}
+	return run.Rules.BakeTime
+}
+
+// isObserved reports whether the member that sent report is still in its observation or its bake time.
+func isObserved(report *api.PeerReport) bool {
+	baking := report.Bake != nil && !report.Bake.Until.IsZero()
+	return baking || report.Observation != nil
+}
+
+// refuseCommit returns the refusal of a commit because of members that might roll back before until.
+func refuseCommit(members []string, until time.Time) error {
+	return &api.Refusal{
+		Kind:   api.Conflict,
+		Reason: reasons.Baking,
+		Member: members[0],
+		Until:  until,
+		Message: strings.Join(members, " and ") +
+			" has not confirmed the end of its observation, and might still roll back automatically",
+		Remedy: "bring it back, or wait; then commit",
+	}
 }
 
 // EndAlarms ends the bake time on the members of v that have one of the alarms from it, for an operator who overrules
 // them. It reports whether there were any.
 func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Alarm) (ended bool, err error) {
 	var others []cluster.Member
-	for _, a := range alarms {
-		member, _ := v.MemberOf(a.Member)
-		if a.Source == situation.AlarmBake && a.Member != m.c.Self {
-			others = append(others, member)
-		} else if a.Source == situation.AlarmBake {
-			ended = true
+	for _, alarm := range alarms {
+		if alarm.Source != situation.AlarmBake {
+			continue
+		}
+
+		ended = true
+		if alarm.Member == m.c.Self {
 			err = m.End()
+		} else {
+			member, _ := v.MemberOf(alarm.Member)
+			others = append(others, member)
 		}
 	}
-	if len(others) > 0 {
-		if failed := m.c.Peers.EndBake(ctx, others); len(failed) > 0 {
-			err = errors.New(strings.Join(failed, " and ") + " has not confirmed the end of its alarm")
-		}
+	if len(others) == 0 {
+		return ended, err
 	}
-	return ended || len(others) > 0, err
+
+	if unconfirmed := m.c.Peers.EndBake(ctx, others); len(unconfirmed) > 0 {
+		return ended, errors.New(strings.Join(unconfirmed, " and ") + " has not confirmed the end of its alarm")
+	}
+	return ended, err
 }

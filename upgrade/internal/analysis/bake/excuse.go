@@ -13,91 +13,136 @@ import (
 // Setback describes the last automatic rollback of this member, for other members. Excused means that the release may
 // not have been at fault, and Pending that this is still being determined.
 func (m *Monitor) Setback() api.PeerSetback {
-	b := m.c.Started.Journal.Now().Setback
-	pending := b.Monitors(m.c.Started.Identity.Version, journal.Unready) ||
-		b.Symptom == "" && !b.Excused && time.Since(b.At) < limits.ExcuseWait
-	return api.PeerSetback{Version: b.Version, At: b.At, Excused: b.Excused, Pending: pending}
+	setback := m.c.Started.Journal.Now().Setback
+	comparesReadiness := setback.Monitors(m.c.Started.Identity.Version, journal.Unready)
+	mayBeExcused := setback.Symptom == "" && !setback.Excused && time.Since(setback.At) < limits.ExcuseWait
+
+	return api.PeerSetback{
+		Version: setback.Version,
+		At:      setback.At,
+		Excused: setback.Excused,
+		Pending: comparesReadiness || mayBeExcused,
+	}
 }
 
 // recordUnready writes the readiness error to the journal once the new binary has been unready for limit in a row, and
 // removes it when the streak ends. After a rollback run, which leaves no other trace in the journal, the previous
 // binary uses it to detect that it fails in the same way.
 func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
-	s := m.c.Started
-	noted := s.Journal.Now().Setback.Version == s.Identity.Version
-	fails := streak.blamable >= limit || noted && streak.cause != nil
-	if noted == fails {
+	store := m.c.Started.Journal
+	version := m.c.Started.Identity.Version
+	recorded := store.Now().Setback.Version == version
+	streakContinues := recorded && streak.cause != nil
+	failing := streak.blamable >= limit || streakContinues
+	if failing == recorded {
 		return
 	}
-	_ = s.Journal.Note(func(j *journal.Journal) { // on error, the release cannot be excused
+
+	// On error, the release cannot be excused.
+	_ = store.Note(func(j *journal.Journal) {
 		j.Setback = journal.Setback{}
-		if fails {
-			j.NoteSetback(s.Identity.Version, journal.NotReady(streak.cause))
+		if failing {
+			j.NoteSetback(version, journal.NotReady(streak.cause))
 		}
 	})
 }
 
 // excuseIfSameFailure runs in the previous binary after an automatic rollback. If this binary does not become ready
-// either, it marks the rolled-back release as not at fault, so that it may be retried. If the release was rolled back
-// for crashing, it only waits for the observation period to pass and then ends it, since a crash of this binary is
-// counted at its next start.
+// either, it marks the rolled-back release as not at fault, so that it may be retried.
 func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
-	s := m.c.Started
-	b := s.Journal.Now().Setback
-	same := false
-	switch version := s.Identity.Version; {
-	case b.Monitors(version, journal.Unready):
-		same = m.staysUnready(ctx, b)
-	case b.Monitors(version, journal.Crashes):
-		for time.Since(b.At) < b.Within && s.Journal.Now().Setback.At.Equal(b.At) && wait.For(ctx, maxTick) == nil {
-		}
+	store := m.c.Started.Journal
+	version := m.c.Started.Identity.Version
+	setback := store.Now().Setback
+
+	sameFailure := false
+	switch {
+	case setback.Monitors(version, journal.Unready):
+		sameFailure = m.staysUnready(ctx, setback)
+	case setback.Monitors(version, journal.Crashes):
+		// A crash of this binary is counted at its next start, so this process only ends the period for that.
+		m.awaitEndOfSetback(ctx, setback)
 	default:
 		return
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	_ = s.Journal.Note(func(j *journal.Journal) { // on error, the next start compares again
-		if !j.Setback.At.Equal(b.At) {
+
+	// On error, the next start compares again.
+	_ = store.Note(func(j *journal.Journal) {
+		if !j.Setback.At.Equal(setback.At) { // it was replaced meanwhile
 			return
 		}
 		j.Setback.Symptom = ""
-		if same {
-			j.Excuse(b.Version)
+		if sameFailure {
+			j.Excuse(setback.Version)
 		}
 	})
-	if same {
-		m.c.Log.Warn("this binary is not ready either, so the rolled-back release may be retried", "version", b.Version)
+	if sameFailure {
+		m.c.Log.Warn("this binary is not ready either, so the rolled-back release may be retried",
+			"version", setback.Version)
+	}
+}
+
+// awaitEndOfSetback waits until the period in which crashes count for setback has passed, the journal has another
+// setback, or ctx is done.
+func (m *Monitor) awaitEndOfSetback(ctx context.Context, setback journal.Setback) {
+	for time.Since(setback.At) < setback.Within {
+		current := m.c.Started.Journal.Now().Setback
+		if !current.At.Equal(setback.At) {
+			return
+		}
+		if wait.For(ctx, maxTick) != nil {
+			return
+		}
 	}
 }
 
 // staysUnready reports whether this restored binary is not ready for longer than a slow start would explain. That
-// suggests that the environment was at fault, rather than the release. If its error matches that of the rolled-back
-// release in b, the limit is a multiple of its last startup time. Otherwise it is the whole time that a new binary gets.
-func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
-	s := m.c.Started
-	changed, unready := s.At, true // a binary that is starting is not ready
-	if b.At.After(changed) {
-		changed = b.At
+// suggests that the environment was at fault, rather than the release of setback.
+func (m *Monitor) staysUnready(ctx context.Context, setback journal.Setback) bool {
+	wasReady := false // a binary that is starting is not ready
+	lastChange := m.c.Started.At
+	if setback.At.After(lastChange) {
+		lastChange = setback.At
 	}
-	for end := time.Now().Add(limits.ExcuseTimeout); time.Now().Before(end); wait.For(ctx, time.Second) {
+
+	deadline := time.Now().Add(limits.ExcuseTimeout)
+	for time.Now().Before(deadline) {
 		err := m.c.Health.Ready(ctx)
-		limit := b.Within
-		if err != nil && b.Took > 0 && b.HadReadyError(err) {
-			limit = min(max(limits.ExcuseStartFactor*b.Took, limits.ExcuseStableTime), limit)
-		}
-		switch lasted := time.Since(changed); {
-		case ctx.Err() != nil, !unready && err == nil && lasted >= limits.ExcuseStableTime:
+		if ctx.Err() != nil {
 			return false
-		case unready && s.Progressing(b.Within):
-			changed = time.Now()
-			unready = err != nil
-		case unready && lasted >= limit:
-			return true
-		case unready != (err != nil):
-			changed = time.Now()
-			unready = err != nil
 		}
+
+		ready := err == nil
+		lasted := time.Since(lastChange)
+		switch {
+		case wasReady && ready && lasted >= limits.ExcuseStableTime:
+			return false
+		case !wasReady && m.c.Started.Progressing(setback.Within):
+			// The application reports that it is still starting, so the time so far does not count.
+			lastChange = time.Now()
+		case !wasReady && lasted >= startupAllowance(setback, err):
+			return true
+		case ready != wasReady:
+			lastChange = time.Now()
+		}
+		wasReady = ready
+
+		wait.For(ctx, time.Second)
 	}
 	return false
+}
+
+// startupAllowance returns how long the restored binary may be unready before that excuses the release of setback.
+// readyErr is the latest result of its Ready hook.
+func startupAllowance(setback journal.Setback, readyErr error) time.Duration {
+	sameError := readyErr != nil && setback.HadReadyError(readyErr)
+	if !sameError || setback.Took <= 0 {
+		return setback.Within // the whole time that a new binary gets
+	}
+
+	// It fails with the error of the release, so a multiple of its last startup time is enough.
+	slowStart := max(limits.ExcuseStartFactor*setback.Took, limits.ExcuseStableTime)
+	return min(slowStart, setback.Within)
 }

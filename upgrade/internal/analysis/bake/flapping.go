@@ -19,14 +19,17 @@ type sample struct {
 
 // add records the result of a readiness check, which covers the elapsed time, and returns the total unready time in the
 // window.
-func (t *unreadyWindow) add(cause error, elapsed time.Duration) (total time.Duration) {
+func (w *unreadyWindow) add(cause error, elapsed time.Duration) (total time.Duration) {
 	now := time.Now()
 	if cause != nil {
-		t.samples = append(t.samples, sample{now, elapsed})
-		t.cause = cause
+		w.samples = append(w.samples, sample{at: now, length: elapsed})
+		w.cause = cause
 	}
-	t.samples = slices.DeleteFunc(t.samples, func(s sample) bool { return now.Sub(s.at) >= t.window })
-	for _, s := range t.samples {
+
+	expired := func(s sample) bool { return now.Sub(s.at) >= w.window }
+	w.samples = slices.DeleteFunc(w.samples, expired)
+
+	for _, s := range w.samples {
 		total += s.length
 	}
 	return total

@@ -52,11 +52,13 @@ type Config struct {
 
 // A Monitor observes the running binary after its acceptance. It is safe for concurrent use.
 type Monitor struct {
-	c                  Config
-	wakeup, dataWakeup chan struct{}
-	peerChecks         int       // calls of findPeerRollback
-	outcome            string    // the last one that rollBackInRun has logged
-	readySince         time.Time // see awaitSettings
+	c          Config
+	wakeup     chan struct{} // wakes Run
+	dataWakeup chan struct{} // wakes pollReadable
+
+	peerChecks    int       // calls of findPeerRollback
+	loggedOutcome string    // the last one that rollBackInRun has logged
+	readySince    time.Time // see awaitSettings
 
 	mu    sync.Mutex
 	spent time.Duration // elapsed time not yet subtracted from the journal's Bake.Left
@@ -64,7 +66,11 @@ type Monitor struct {
 
 // New returns a Monitor that does nothing until Run.
 func New(c Config) *Monitor {
-	return &Monitor{c: c, wakeup: make(chan struct{}, 1), dataWakeup: make(chan struct{}, 1)}
+	return &Monitor{
+		c:          c,
+		wakeup:     make(chan struct{}, 1),
+		dataWakeup: make(chan struct{}, 1),
+	}
 }
 
 // Wake makes the Monitor reread the journal, because a bake time (the monitoring after an upgrade) may have begun.
@@ -79,41 +85,53 @@ func (m *Monitor) bake() journal.Bake { return m.c.Started.Journal.Now().Bake }
 // Status returns the state of this member's bake time while that is running, after it has failed, and while its alarm
 // lasts. Otherwise it returns nil.
 func (m *Monitor) Status() *api.StatusBake {
-	b := m.bake()
-	if r := m.c.LastRun(); returned(b, &r) {
-		return &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Alarm: m.describeReturn(b), Returned: true}
+	bake := m.bake()
+	run := m.c.LastRun()
+	status := &api.StatusBake{Version: bake.Version, Crashes: bake.Crashes, Alarm: bake.Alarm}
+	if returned(bake, &run) {
+		status.Alarm = m.describeReturn(bake)
+		status.Returned = true
+		return status
 	}
-	if !b.Active() && b.Failed == "" || b.IsWatch() && b.Alarm == "" { // the run reports a failure in a watch
+
+	failed := bake.Failed != ""
+	if !bake.Active() && !failed {
 		return nil
 	}
-	s := &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Alarm: b.Alarm}
-	if b.Failed != "" && s.Alarm == "" {
-		s.Alarm = m.describeLocalRollback(b)
+	if bake.IsWatch() && bake.Alarm == "" { // the run reports a failure in a watch
+		return nil
 	}
-	if b.Watches(m.c.Started.Identity.Version) && !b.IsWatch() {
-		s.Until = time.Now().Add(max(m.elapsed(b).Left, 0)).UTC()
+
+	if failed && status.Alarm == "" {
+		status.Alarm = m.describeLocalRollback(bake)
 	}
-	return s
+	if bake.Watches(m.c.Started.Identity.Version) && !bake.IsWatch() {
+		left := max(m.upToDate(bake).Left, 0)
+		status.Until = time.Now().Add(left).UTC()
+	}
+	return status
 }
 
-// elapsed returns b with the time subtracted that has passed since it was saved.
-func (m *Monitor) elapsed(b journal.Bake) journal.Bake {
+// upToDate returns bake with the time subtracted that has passed since it was saved.
+func (m *Monitor) upToDate(bake journal.Bake) journal.Bake {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	b.Left -= m.spent
-	return b
+	bake.Left -= m.spent
+	return bake
 }
 
-// edit changes the bake time b in the journal, unless that has ended meanwhile. change must not read the journal,
-// which is locked.
-func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
-	next := b
-	change(&next)
-	if next == b {
+// edit applies change to bake in the journal, unless that observation has ended meanwhile. change must not read the
+// journal, which is locked.
+func (m *Monitor) edit(bake journal.Bake, change func(*journal.Bake)) {
+	// Try the change on a copy, to avoid a write that changes nothing.
+	changed := bake
+	change(&changed)
+	if changed == bake {
 		return
 	}
+
 	err := m.c.Started.Journal.Note(func(j *journal.Journal) {
-		if j.Bake.Run == b.Run {
+		if j.Bake.Run == bake.Run {
 			change(&j.Bake)
 		}
 	})
@@ -128,19 +146,26 @@ func (m *Monitor) Run(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
 	background.Go(func() { m.pollReadable(ctx) })
-	var compared time.Time
+
+	var lastSetback time.Time
 	for ctx.Err() == nil {
-		if b := m.c.Started.Journal.Now().Setback; !b.At.Equal(compared) {
-			compared = b.At
+		// Each automatic rollback gets one comparison.
+		setback := m.c.Started.Journal.Now().Setback
+		if !setback.At.Equal(lastSetback) {
+			lastSetback = setback.At
 			background.Go(func() { m.excuseIfSameFailure(ctx) })
 		}
+
+		// A member that has undone a rollback has an alarm, but no observation that would send it.
 		if m.bake().Restored {
 			m.notify(ctx)
 		}
-		if b := m.bake(); b.Active() && m.c.Started.IsServer() {
-			m.watch(ctx, b)
+
+		if bake := m.bake(); bake.Active() && m.c.Started.IsServer() {
+			m.runObservation(ctx, bake)
 			continue
 		}
+
 		select {
 		case <-m.wakeup:
 		case <-ctx.Done():
@@ -155,224 +180,342 @@ type unreadyStreak struct {
 	blamable time.Duration // the part since the record was last unreadable
 }
 
-// watch monitors the binary until its observation, whose initial state is first, is over. At each tick it advances the
-// countdown, and in a bake time checks readiness and crashes. On a failure it raises the alarm and requests a rollback.
-func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
-	tick := min(max(first.Time/20, 50*time.Millisecond), maxTick)
-	unreadyLimit := min(first.Time/limits.UnreadyDivisor, limits.MaxUnready)
-	if first.IsWatch() {
-		tick = time.Second
-		unreadyLimit = limits.MaxUnready
+// A tickState is what runObservation keeps from one tick to the next.
+type tickState struct {
+	interval     time.Duration // between two ticks
+	unreadyLimit time.Duration // a streak of this length is a fault
+	streak       unreadyStreak
+	recent       unreadyWindow
+
+	faulty   bool // the last tick has found a fault
+	flapping bool // the last tick has found intermittent readiness
+	ticks    int  // since faulty or flapping last changed
+}
+
+// newTickState returns the state at the beginning of the observation bake.
+func newTickState(bake journal.Bake) *tickState {
+	state := &tickState{interval: time.Second, unreadyLimit: limits.MaxUnready}
+	if !bake.IsWatch() { // a short bake time needs shorter periods
+		state.interval = min(max(bake.Time/20, 50*time.Millisecond), maxTick)
+		state.unreadyLimit = min(bake.Time/limits.UnreadyDivisor, limits.MaxUnready)
 	}
-	m.mu.Lock()
-	m.spent = 0
-	m.mu.Unlock()
-	var streak unreadyStreak
-	recent := unreadyWindow{window: 2 * unreadyLimit}
-	last := time.Now()
-	faulty := false
-	flapped := false
-	stepped := m.c.Started.Clock.Stepped()
-	for n := 0; ctx.Err() == nil; n++ {
-		stepped = m.adjustForClockStep(stepped)
-		m.c.Started.OutliveStopSignal()
-		j, elapsed := m.c.Started.Journal.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
-		last = time.Now()
-		b := j.Bake
-		r := m.c.LastRun()
-		switch {
-		case !b.Active() || b.Run != first.Run:
+	state.recent.window = 2 * state.unreadyLimit
+	return state
+}
+
+// runObservation monitors the binary until its observation, whose initial state is first, is over.
+func (m *Monitor) runObservation(ctx context.Context, first journal.Bake) {
+	started := m.c.Started
+	m.resetSpent()
+	state := newTickState(first)
+	lastTick := time.Now()
+	clockSteps := started.Clock.Stepped()
+
+	for ctx.Err() == nil {
+		clockSteps = m.adjustForClockStep(clockSteps)
+		started.OutliveStopSignal()
+
+		current := started.Journal.Now()
+		elapsed := min(time.Since(lastTick), 3*maxTick) // the process may have been frozen
+		lastTick = time.Now()
+
+		bake := current.Bake
+		if !bake.Active() || bake.Run != first.Run {
 			return
-		case !j.Idle(): // this member has begun a turn of another run
-		case b.Failed == "" && b.Version != m.c.Started.Identity.Version, // the binary was replaced manually
-			r.Chain() == b.Run && !r.Committed.IsZero(): // committed while this machine was suspended
-			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
-		case b.Restarted != "":
-			m.awaitSettings(ctx, b)
-		case b.IsWatch():
-			m.countDown(b, elapsed)
-			m.noteHealthy(b, false)
-			m.rollBackInRun(ctx, b)
-			if b.Alarm != "" { // from the bake time
-				m.checkReady(ctx, b, &streak, elapsed)
-				if recent.add(streak.cause, elapsed) == 0 && !b.Crashing {
-					m.edit(b, func(b *journal.Bake) { b.Alarm = "" })
-				}
-			}
-			tick = time.Second
-			if !m.elapsed(m.bake()).Observation().Observed {
-				m.finish(b)
-			}
-		default:
-			m.countDown(b, elapsed)
-			if b.Failed == "" {
-				m.noteHealthy(b, false)
-			}
-			m.checkReady(ctx, b, &streak, elapsed)
-			fault := m.fault(b, streak, unreadyLimit)
-			flapping := ""
-			// The margin of a tick lets an unbroken streak become a fault first.
-			if recent.add(streak.cause, elapsed) > unreadyLimit+tick {
-				flapping = fmt.Sprintf("%s was not ready on %s for more than half of the last %v: %v",
-					b.Version, m.c.Self, recent.window, recent.cause)
-			}
-			if faulty != (fault != "") || flapped != (flapping != "") {
-				faulty = fault != ""
-				flapped = flapping != ""
-				n = 0
-			}
-			if b.Failed == "" {
-				m.recordUnready(streak, unreadyLimit)
-			}
-			// A new fault is handled at every tick, because just after a start, the record or the members may not
-			// respond yet.
-			if n%slowTicks == 0 || faulty && n < slowTicks {
-				m.handleFault(ctx, fault, flapping, streak.total >= unreadyLimit && streak.blamable < unreadyLimit)
-			}
-			m.notify(ctx)
-			// A streak that began within the bake time extends it until the outcome is known.
-			b = m.bake()
-			if m.elapsed(b).Left <= 0 && (streak.total == 0 || streak.total > 2*unreadyLimit) {
-				m.finish(b)
-			}
 		}
-		wait.For(ctx, tick)
+
+		switch {
+		case !current.Idle():
+			// This member has begun a turn of another run, so the observation stands still.
+		case m.isObsolete(bake):
+			m.edit(bake, func(b *journal.Bake) { *b = journal.Bake{} })
+		case bake.Restarted != "":
+			m.awaitSettings(ctx, bake)
+		case bake.IsWatch():
+			m.tickWatch(ctx, bake, state, elapsed)
+		default:
+			m.tickBakeTime(ctx, bake, state, elapsed)
+		}
+
+		wait.For(ctx, state.interval)
+		state.ticks++
 	}
+}
+
+// isObsolete reports whether the binary of bake was replaced manually, or was committed while this machine was
+// suspended.
+func (m *Monitor) isObsolete(bake journal.Bake) bool {
+	run := m.c.LastRun()
+	replaced := bake.Failed == "" && bake.Version != m.c.Started.Identity.Version
+	committed := run.Chain() == bake.Run && !run.Committed.IsZero()
+	return replaced || committed
+}
+
+// tickWatch is one tick of the observation outside a bake time. elapsed is the time since the last tick.
+func (m *Monitor) tickWatch(ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration) {
+	state.interval = time.Second // a bake time may have preceded the watch
+	m.countDown(bake, elapsed)
+	m.noteHealth(bake, m.hasStayedHealthy())
+	m.rollBackInRun(ctx, bake)
+
+	// An alarm from the bake time lasts until the binary has been ready for a whole window, and no longer crashes.
+	if bake.Alarm != "" {
+		m.checkReady(ctx, bake, &state.streak, elapsed)
+		recentlyUnready := state.recent.add(state.streak.cause, elapsed)
+		if recentlyUnready == 0 && !bake.Crashing {
+			m.edit(bake, func(b *journal.Bake) { b.Alarm = "" })
+		}
+	}
+
+	observation := m.upToDate(m.bake()).Observation()
+	if !observation.Observed {
+		m.finish(bake)
+	}
+}
+
+// tickBakeTime is one tick of a bake time. It checks readiness and crashes, and on a failure raises the alarm and
+// requests a rollback. elapsed is the time since the last tick.
+func (m *Monitor) tickBakeTime(ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration) {
+	runsRelease := bake.Failed == "" // otherwise this member has rolled back
+	m.countDown(bake, elapsed)
+	if runsRelease {
+		m.noteHealth(bake, m.hasStayedHealthy())
+	}
+
+	found := m.findSymptoms(ctx, bake, state, elapsed)
+	if runsRelease {
+		m.recordUnready(state.streak, state.unreadyLimit)
+	}
+	if state.handlingDue(found) {
+		m.handleSymptoms(ctx, found)
+	}
+	m.notify(ctx)
+
+	// A streak that began within the bake time extends it until the outcome is known.
+	undecided := state.streak.total != 0 && state.streak.total <= 2*state.unreadyLimit
+	latest := m.bake()
+	if m.upToDate(latest).Left <= 0 && !undecided {
+		m.finish(latest)
+	}
+}
+
+// findSymptoms checks the binary's readiness, adds the result to state, and returns what is wrong on this member.
+func (m *Monitor) findSymptoms(
+	ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration,
+) symptoms {
+	m.checkReady(ctx, bake, &state.streak, elapsed)
+
+	streak := state.streak
+	limit := state.unreadyLimit
+	found := symptoms{
+		fault:  m.fault(bake, streak, limit),
+		outage: streak.total >= limit && streak.blamable < limit,
+	}
+
+	// The margin of a tick lets an unbroken streak become a fault first.
+	recentlyUnready := state.recent.add(streak.cause, elapsed)
+	if recentlyUnready > limit+state.interval {
+		found.flapping = fmt.Sprintf("%s was not ready on %s for more than half of the last %v: %v",
+			bake.Version, m.c.Self, state.recent.window, state.recent.cause)
+	}
+	return found
+}
+
+// handlingDue notes what this tick has found, and reports whether to handle it now. That is costly, so it happens when
+// the symptoms change, and otherwise every slowTicks ticks.
+func (s *tickState) handlingDue(found symptoms) bool {
+	faulty := found.fault != ""
+	flapping := found.flapping != ""
+	if faulty != s.faulty || flapping != s.flapping {
+		s.faulty = faulty
+		s.flapping = flapping
+		s.ticks = 0
+	}
+
+	// A new fault is handled at every tick, because just after a start, the record or the members may not respond yet.
+	newFault := faulty && s.ticks < slowTicks
+	return newFault || s.ticks%slowTicks == 0
 }
 
 // adjustForClockStep postpones the expiry of the bake time by any forward step of the wall clock, so that a clock jump
 // does not end the monitoring early. It returns the sum of all steps so far, which the next call takes as before.
-func (m *Monitor) adjustForClockStep(before time.Duration) (stepped time.Duration) {
-	stepped = m.c.Started.Clock.Stepped()
-	if b := m.bake(); stepped-before > time.Second && b.Run != "" {
-		m.edit(b, func(b *journal.Bake) { b.Lapses = b.Lapses.Add(stepped - before) })
+func (m *Monitor) adjustForClockStep(before time.Duration) (total time.Duration) {
+	total = m.c.Started.Clock.Stepped()
+	step := total - before
+
+	bake := m.bake()
+	if step > time.Second && bake.Run != "" {
+		m.edit(bake, func(b *journal.Bake) { b.Lapses = b.Lapses.Add(step) })
 		m.c.Record.Wake() // the watchdog may have exited since the step
 	}
-	return stepped
+	return total
 }
 
 // countDown subtracts elapsed from the remaining time, and occasionally saves the result in the journal. While the
 // upgrade is still in progress, it keeps the observation at its full length.
-func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
-	r := m.c.LastRun()
-	rolling := r.Chain() == b.Run && r.Status == tracking.Working
-	saveAfter := min(b.Time/10, time.Minute)
-	if b.IsWatch() { // the control loop notes the end of its run
-		rolling = !b.Observation().Late
+func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
+	inRun := m.runInProgress(bake)
+	saveAfter := min(bake.Time/10, time.Minute)
+	if bake.IsWatch() {
 		saveAfter = time.Minute
 	}
+
+	// Collect the time in memory until it is worth a write.
 	m.mu.Lock()
 	m.spent += elapsed
-	if rolling {
+	if inRun {
 		m.spent = 0
 	}
-	spent, due := m.spent, m.spent >= saveAfter
-	if due {
+	var toSave time.Duration
+	if m.spent >= saveAfter {
+		toSave = m.spent
 		m.spent = 0
 	}
 	m.mu.Unlock()
-	lapses := time.Now().Add(b.Time + limits.MaxDowntime).UTC()
+
+	expires := time.Now().Add(bake.Time + limits.MaxDowntime).UTC()
 	serving := m.c.Started.Observed() && !m.leaving()
-	m.edit(b, func(b *journal.Bake) {
+	m.edit(bake, func(b *journal.Bake) {
 		// If the next start finds Running still set, it counts a crash.
-		b.Running = b.Running || serving && b.CountsEveryExit() && !m.c.Started.Ending()
-		if (rolling || b.IsWatch()) && lapses.Sub(b.Lapses) > time.Minute {
-			b.Lapses = lapses
+		if serving && b.CountsEveryExit() && !m.c.Started.Ending() {
+			b.Running = true
 		}
-		if rolling && !b.IsWatch() {
+
+		// Only the countdown of a bake time has a fixed expiry. Otherwise it moves along, once a minute.
+		expiryMoves := inRun || b.IsWatch()
+		if expiryMoves && expires.Sub(b.Lapses) > time.Minute {
+			b.Lapses = expires
+		}
+
+		if inRun && !b.IsWatch() {
 			b.Left = b.Time
-		} else if due {
-			b.Left -= spent
+		} else {
+			b.Left -= toSave
 		}
 	})
 }
 
-// checkReady calls the application's Ready hook. A failure adds elapsed to streak, the current period of unreadiness,
-// and a success resets it. If the cluster's shared record is unreadable too, the time so far is not blamed on the
-// release. The hook is skipped if the previous binary was not ready either, or after a rollback.
-func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unreadyStreak, elapsed time.Duration) {
-	var err error
-	if b.WasReady && b.Failed == "" {
-		err = m.c.Health.Ready(ctx)
+// runInProgress reports whether the run that installed the binary of bake has yet to end.
+func (m *Monitor) runInProgress(bake journal.Bake) bool {
+	if bake.IsWatch() { // the control loop notes the end of its run
+		return !bake.Observation().Late
 	}
-	if err == nil || ctx.Err() != nil {
+
+	run := m.c.LastRun()
+	return run.Chain() == bake.Run && run.Status == tracking.Working
+}
+
+// resetSpent discards the time that countDown has not saved yet.
+func (m *Monitor) resetSpent() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.spent = 0
+}
+
+// checkReady calls the application's Ready hook. A failure adds elapsed to streak, the current period of unreadiness,
+// and a success resets it.
+func (m *Monitor) checkReady(ctx context.Context, bake journal.Bake, streak *unreadyStreak, elapsed time.Duration) {
+	// Readiness says nothing about the release if the previous binary was not ready either, or after a rollback.
+	if !bake.WasReady || bake.Failed != "" {
 		*streak = unreadyStreak{}
 		return
 	}
-	if streak.cause == nil {
-		elapsed = 1 // the streak may have begun just now
+
+	readyErr := m.c.Health.Ready(ctx)
+	if readyErr == nil || ctx.Err() != nil {
+		*streak = unreadyStreak{}
+		return
 	}
-	limited, cancel := wait.Within(ctx, limits.ReadyTimeout)
+
+	if streak.cause == nil {
+		elapsed = time.Nanosecond // the streak may have begun just now
+	}
+	streak.cause = readyErr
+	streak.total += elapsed
+	streak.blamable += elapsed
+
+	// If the cluster's shared record is unreadable too, the time so far is not blamed on the release.
+	ctx, cancel := wait.Within(ctx, limits.ReadyTimeout)
 	defer cancel()
-	streak.cause = err
-	streak.total = streak.total + elapsed
-	streak.blamable = streak.blamable + elapsed
-	if _, err := m.c.Record.Revision(limited); err != nil {
+	if _, err := m.c.Record.Revision(ctx); err != nil {
 		streak.blamable = 0
 	}
 }
 
 // fault returns why the release has failed its bake time on this member, or "" if it has not.
-func (m *Monitor) fault(b journal.Bake, streak unreadyStreak, unreadyLimit time.Duration) string {
+func (m *Monitor) fault(bake journal.Bake, streak unreadyStreak, unreadyLimit time.Duration) string {
 	switch {
-	case b.Failed != "":
-		return m.describeLocalRollback(b)
-	case b.Crashing && b.CrashFailure().Why != "":
-		return fmt.Sprintf("%s %s on %s", b.Version, b.CrashFailure().Why, m.c.Self)
+	case bake.Failed != "":
+		return m.describeLocalRollback(bake)
+	case bake.Crashing && bake.CrashFailure().Why != "":
+		return fmt.Sprintf("%s %s on %s", bake.Version, bake.CrashFailure().Why, m.c.Self)
 	case streak.total >= unreadyLimit:
-		return fmt.Sprintf("%s has not been ready on %s for %v: %v", b.Version, m.c.Self, unreadyLimit, streak.cause)
+		return fmt.Sprintf("%s has not been ready on %s for %v: %v", bake.Version, m.c.Self, unreadyLimit, streak.cause)
 	}
-	return m.totalFailure(b)
+	return m.totalFailure(bake)
 }
 
 // describeLocalRollback returns the alarm text for a release that failed its bake time, and was rolled back on this
 // machine.
-func (m *Monitor) describeLocalRollback(b journal.Bake) string {
-	return fmt.Sprintf("%s %s on %s, which rolled back to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
+func (m *Monitor) describeLocalRollback(bake journal.Bake) string {
+	running := m.c.Started.Identity.Version
+	return fmt.Sprintf("%s %s on %s, which rolled back to %s", bake.Version, bake.Failed, m.c.Self, running)
 }
 
 // notify sends the bake time's alarm to the application, unless it was already sent.
 func (m *Monitor) notify(ctx context.Context) {
-	b := m.bake()
-	if r := m.c.LastRun(); returned(b, &r) {
-		b.Alarm = m.describeReturn(b)
+	bake := m.bake()
+	run := m.c.LastRun()
+	alarm := bake.Alarm
+	if returned(bake, &run) {
+		alarm = m.describeReturn(bake)
 	}
-	if b.Alarm == "" {
+	if alarm == "" {
 		return
 	}
-	n := api.Notice{ID: m.noticeID(b), Type: "bake.alarm", Version: b.Version, Reason: reasons.Baking, Text: b.Alarm}
-	if b.Notified != n.ID {
-		if m.c.Notices.Send(ctx, n) {
-			m.edit(b, func(b *journal.Bake) { b.Notified = n.ID })
-		}
+
+	// The ID is stable, so that the application is not notified twice.
+	id := events.NoticeID(bake.Run, m.c.Self, bake.Failed)
+	if bake.Notified == id {
+		return
+	}
+
+	notice := api.Notice{ID: id, Type: "bake.alarm", Version: bake.Version, Reason: reasons.Baking, Text: alarm}
+	if m.c.Notices.Send(ctx, notice) {
+		m.edit(bake, func(b *journal.Bake) { b.Notified = id })
 	}
 }
 
-// noticeID returns a stable ID for the alarm notification of b, so that the application is not notified twice.
-func (m *Monitor) noticeID(b journal.Bake) string { return events.NoticeID(b.Run, m.c.Self, b.Failed) }
-
-// finish ends the bake time of b and logs its result, or ends the observation if b is a watch. A failure, and the
-// number of crashes, stay in the journal until the next upgrade.
-func (m *Monitor) finish(b journal.Bake) {
-	switch {
-	case b.Run == "", b.IsWatch():
-	case b.Alarm == "" && !b.Crashing:
-		m.c.Log.Info("bake.passed", "run", b.Run, "version", b.Version, "crashes", b.Crashes)
-	case b.Failed == "":
-		m.c.Log.Warn("the bake time has ended with an alarm", "run", b.Run, "version", b.Version, "alarm", b.Alarm)
+// finish ends the bake time and logs its result, or ends the observation if bake is a watch.
+func (m *Monitor) finish(bake journal.Bake) {
+	if bake.Run != "" && !bake.IsWatch() {
+		m.logResult(bake)
 	}
-	m.edit(b, func(b *journal.Bake) {
+
+	m.edit(bake, func(b *journal.Bake) {
 		switch {
 		case b.Failed == "" && !b.IsWatch():
-			b.Time, b.Left = 0, min(b.Left, 0)-b.Time
+			// The watch continues. Its Left is the negative of the time since the run.
+			b.Left = min(b.Left, 0) - b.Time
+			b.Time = 0
 		case b.Failed == "" && b.Crashes == 0:
 			*b = journal.Bake{}
 		default:
+			// A failure, and the number of crashes, stay in the journal until the next upgrade.
 			b.Over = true
 		}
 	})
-	m.mu.Lock()
-	m.spent = 0
-	m.mu.Unlock()
+	m.resetSpent()
 	m.c.Record.Wake()
+}
+
+// logResult logs how a bake time has ended, unless this member has rolled back with an alarm.
+func (m *Monitor) logResult(bake journal.Bake) {
+	switch {
+	case bake.Alarm == "" && !bake.Crashing:
+		m.c.Log.Info("bake.passed", "run", bake.Run, "version", bake.Version, "crashes", bake.Crashes)
+	case bake.Failed == "":
+		m.c.Log.Warn("the bake time has ended with an alarm",
+			"run", bake.Run, "version", bake.Version, "alarm", bake.Alarm)
+	}
 }

@@ -23,32 +23,50 @@ type Plan struct {
 // v.
 func (p Plan) Describe(v *decide.View) []string {
 	if p.OlderLibrary {
-		return []string{p.To + " has an earlier version of the library, without bake time support: it is not monitored after the run"}
+		return []string{p.To + " has an earlier version of the library, without bake time support: " +
+			"it is not monitored after the run"}
 	}
+
+	// Without a bake time, only the watch follows the run.
 	if p.Length <= 0 {
-		then := "crashes only raise the alarm, since no hook vouches for the data"
+		observed := "after the run " + p.To + " is observed for " + limits.ObservationTime.String()
 		if p.Vouched && !p.NoRollback {
-			then = "it is rolled back if it keeps crashing"
+			return []string{observed + "; it is rolled back if it keeps crashing"}
 		}
-		return []string{"after the run " + p.To + " is observed for " + limits.ObservationTime.String() + "; " + then}
+		return []string{observed + "; crashes only raise the alarm, since no hook vouches for the data"}
 	}
-	watched := "after the run " + p.To + " is monitored for " + p.Length.String()
+
+	monitored := "after the run " + p.To + " is monitored for " + p.Length.String()
 	if p.NoRollback {
-		return []string{watched + "; a failure only raises the alarm, since the server's start limit turns automatic rollback off"}
+		return []string{monitored + "; a failure only raises the alarm, " +
+			"since the server's start limit turns automatic rollback off"}
 	}
-	text := []string{watched + ", and rolled back once if it keeps crashing or stays unhealthy"}
-	var old []string
+
+	sentences := []string{monitored + ", and rolled back once if it keeps crashing or stays unhealthy"}
+	older := membersWithoutBake(v)
+	if len(older) == 0 {
+		return sentences
+	}
+
+	sentences = append(sentences, "with an earlier version of the library, "+strings.Join(older, " and ")+
+		" cannot continue the bake time in a retry, or request the rollback or raise the alarm "+
+		"after a local rollback: the other members do that")
+	if p.Copies {
+		sentences = append(sentences,
+			"that version might overwrite the data with the copy, so a failure there only raises the alarm")
+	}
+	return sentences
+}
+
+// membersWithoutBake returns the other members of v whose library version is known to have no bake time.
+func membersWithoutBake(v *decide.View) []string {
+	var ids []string
 	for _, member := range v.Members {
-		if id := string(member.ID); id != v.Self && v.Reports[id].Version != "" && !v.Supports(id, features.Bake) {
-			old = append(old, id)
+		id := string(member.ID)
+		reported := v.Reports[id].Version != ""
+		if id != v.Self && reported && !v.Supports(id, features.Bake) {
+			ids = append(ids, id)
 		}
 	}
-	if len(old) > 0 {
-		text = append(text, "with an earlier version of the library, "+strings.Join(old, " and ")+" cannot continue the "+
-			"bake time in a retry, or request the rollback or raise the alarm after a local rollback: the other members do that")
-		if p.Copies {
-			text = append(text, "that version might overwrite the data with the copy, so a failure there only raises the alarm")
-		}
-	}
-	return text
+	return ids
 }

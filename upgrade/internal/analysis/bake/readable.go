@@ -17,42 +17,66 @@ const readableInterval = 2 * time.Second
 // watch. A starting process or a watchdog needs that answer, but cannot ask the application. A hook call that
 // hangs changes nothing, since the release may be the cause.
 func (m *Monitor) pollReadable(ctx context.Context) {
-	s := m.c.Started
+	started := m.c.Started
 	for ctx.Err() == nil {
-		switch j := s.Journal.Now(); {
-		case s.Ending(): // the application may have closed its data
+		state := started.Journal.Now()
+		if started.Ending() { // the application may have closed its data
 			return
-		case s.OnTrial() && !j.IsRollback():
-			m.recordReadable(ctx)
-		case s.Observed() && j.Idle() && (j.Bake.IsWatch() || decide.Continues(m.c.LastRun(), j.Bake.Run)):
-			why, known := m.c.WhyNoRollback(ctx)
-			vouched := known && why == "" && m.c.Vouches()
-			m.edit(j.Bake, func(b *journal.Bake) {
-				b.Vouched = vouched
-				if known {
-					b.NoRollback = why
-				}
-			})
+		}
+
+		switch {
+		case started.OnTrial() && !state.IsRollback():
+			m.recordReadableInTrial(ctx)
+			wait.For(ctx, readableInterval)
+		case started.Observed() && state.Idle() && m.outsideBakeTime(state.Bake):
+			m.recordReadableInWatch(ctx, state.Bake)
+			wait.For(ctx, readableInterval)
 		default:
 			select {
 			case <-m.dataWakeup:
 			case <-ctx.Done():
 			}
-			continue
 		}
-		wait.For(ctx, readableInterval)
 	}
 }
 
-// recordReadable checks, during a trial, whether the previous binary could read the data, and writes a changed answer
-// to the journal. An automatic rollback is ruled out while the answer is no.
-func (m *Monitor) recordReadable(ctx context.Context) {
-	store := m.c.Started.Journal
+// outsideBakeTime reports whether the observation has no bake time, or its run continues. In the bake time itself,
+// handleSymptoms asks the hook.
+func (m *Monitor) outsideBakeTime(bake journal.Bake) bool {
+	return bake.IsWatch() || decide.Continues(m.c.LastRun(), bake.Run)
+}
+
+// recordReadableInWatch writes to the journal what prevents a rollback of the accepted binary, and whether a hook
+// vouches for the data.
+func (m *Monitor) recordReadableInWatch(ctx context.Context, bake journal.Bake) {
+	obstacle, known := m.c.WhyNoRollback(ctx)
+	vouched := known && obstacle == "" && m.c.Vouches()
+
+	m.edit(bake, func(b *journal.Bake) {
+		b.Vouched = vouched
+		if known {
+			b.NoRollback = obstacle
+		}
+	})
+}
+
+// recordReadableInTrial checks whether the previous binary could read the data, and writes a changed answer to the
+// journal. An automatic rollback is ruled out while the answer is no.
+func (m *Monitor) recordReadableInTrial(ctx context.Context) {
 	why, known := m.c.Unreadable(ctx)
-	if j := store.Now(); !known || j.Migrated() || (why == "") == (j.Unreadable == "") {
+	if !known {
 		return
 	}
-	if why != "" {
+
+	store := m.c.Started.Journal
+	state := store.Now()
+	readable := why == ""
+	wasReadable := state.Unreadable == ""
+	if state.Migrated() || readable == wasReadable {
+		return
+	}
+
+	if !readable {
 		m.c.Log.Warn("this binary is no longer rolled back automatically", "because", why)
 	}
 	err := store.Note(func(j *journal.Journal) {

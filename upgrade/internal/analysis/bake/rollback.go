@@ -20,168 +20,281 @@ import (
 
 const handleTimeout = 2 * time.Minute
 
-// handleFault updates the bake time's alarm, and requests a rollback if the release has failed. fault describes a
-// failure on this member, or is "". flapping describes intermittent readiness, which only raises the alarm. outage
-// means that the record was unreadable meanwhile, so that the release cannot be blamed for not being ready.
-func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outage bool) {
+// symptoms are what the checks of one tick in the bake time have found.
+type symptoms struct {
+	fault    string // why the release has failed; "" if it has not
+	flapping string // describes intermittent readiness, which only raises the alarm
+	outage   bool   // the record was unreadable while the binary was not ready
+}
+
+// handleSymptoms updates the bake time's alarm, and requests a rollback if the release has failed.
+func (m *Monitor) handleSymptoms(ctx context.Context, found symptoms) {
 	ctx, cancel := wait.Within(ctx, handleTimeout)
 	defer cancel()
-	b := m.bake()
-	if b.Failed == "" {
+
+	// Until this member has rolled back, keep the journal up to date on what would prevent that.
+	bake := m.bake()
+	if bake.Failed == "" {
 		obstacle, known := m.c.WhyNoRollback(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if known || !decide.Continues(m.c.LastRun(), b.Run) { // see pollReadable
-			m.edit(b, func(b *journal.Bake) { b.NoRollback = obstacle })
+		// During the run, a hook that hangs changes nothing; see pollReadable.
+		if known || !decide.Continues(m.c.LastRun(), bake.Run) {
+			m.edit(bake, func(b *journal.Bake) { b.NoRollback = obstacle })
 		}
-		b = m.bake()
+		bake = m.bake()
 	}
-	if fault == "" {
-		fault = m.findPeerRollback(ctx, b)
+
+	if found.fault == "" {
+		found.fault = m.findPeerRollback(ctx, bake)
 	}
-	outcome := ""
-	switch obstacle := cmp.Or(b.NoRollback, b.Barred); {
-	case fault == "" && flapping != "":
-		fault = flapping
-		outcome = "it is not rolled back, because it is ready in between"
-	case fault == "" || !b.Active():
-	case obstacle != "" && b.Failed == "" && !m.needsArchive(b):
-		outcome = "it is not rolled back: " + obstacle
-	case outage && b.CrashFailure().Why == "":
-		outcome = "it is not rolled back: the record could not be read meanwhile, so the release may not be at fault"
-	default:
-		outcome = m.rollBack(ctx, b, fault)
-	}
+	alarm := m.rollBackIfFailed(ctx, bake, found)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
-	m.edit(b, func(b *journal.Bake) {
+
+	m.edit(bake, func(b *journal.Bake) {
 		if b.IsWatch() { // an operator has ended the bake time meanwhile
 			return
 		}
-		b.Alarm = fault
-		if outcome != "" {
-			b.Alarm += "; " + outcome
-		}
+		b.Alarm = alarm
 	})
 }
 
-// needsArchive reports whether rolling back the release of b means installing an archive from the fleet, because this
-// member has no previous binary of the required version. The caller then ignores obstacles that concern only the
-// previous binary; the rollback has its own checks.
-func (m *Monitor) needsArchive(b journal.Bake) bool {
-	fleet, previous := m.c.LastRun().Fleet, m.c.Started.Journal.Now().Target()
-	to := fleet.Target
-	if to.Version == b.Version {
-		to = fleet.Before
+// rollBackIfFailed requests a rollback if found has a fault and nothing prevents that. It returns the text of the
+// alarm, or "" if nothing is wrong.
+func (m *Monitor) rollBackIfFailed(ctx context.Context, bake journal.Bake, found symptoms) (alarm string) {
+	if found.fault == "" && found.flapping == "" {
+		return ""
 	}
-	return !m.c.Disabled && to.Digest != "" && (previous == nil || previous.OldVersion != to.Version)
+	if found.fault == "" {
+		return found.flapping + "; it is not rolled back, because it is ready in between"
+	}
+	if !bake.Active() {
+		return found.fault
+	}
+
+	// An obstacle concerns the previous binary. It does not matter once this member has rolled back, or if the
+	// rollback installs an archive, which has its own checks.
+	obstacle := cmp.Or(bake.NoRollback, bake.Barred)
+	if obstacle != "" && bake.Failed == "" && !m.needsArchive(bake) {
+		return found.fault + "; it is not rolled back: " + obstacle
+	}
+
+	// An outage excuses a binary that is not ready, but not one that keeps crashing.
+	if found.outage && bake.CrashFailure().Why == "" {
+		return found.fault + "; it is not rolled back: " +
+			"the record could not be read meanwhile, so the release may not be at fault"
+	}
+
+	outcome := m.rollBack(ctx, bake, found.fault)
+	if outcome == "" {
+		return found.fault
+	}
+	return found.fault + "; " + outcome
+}
+
+// needsArchive reports whether rolling back the release of bake means installing an archive from the fleet, because
+// this member has no previous binary of the required version.
+func (m *Monitor) needsArchive(bake journal.Bake) bool {
+	fleet := m.c.LastRun().Fleet
+	required := fleet.Target
+	if required.Version == bake.Version {
+		required = fleet.Before
+	}
+	if m.c.Disabled || required.Digest == "" {
+		return false
+	}
+
+	previous := m.c.Started.Journal.Now().Target()
+	return previous == nil || previous.OldVersion != required.Version
 }
 
 // findPeerRollback looks for another member that has rolled back locally to an older library version, which cannot
 // report that itself. It returns a description of the rollback, or "".
-func (m *Monitor) findPeerRollback(ctx context.Context, b journal.Bake) string {
+func (m *Monitor) findPeerRollback(ctx context.Context, bake journal.Bake) string {
 	if m.c.Peers.Relayed() { // no such version joins a fleet
 		return ""
 	}
+
 	members, err := m.c.Cluster.Members(ctx)
-	i := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
-	// The members take turns, about three at a time, so that the work does not grow with the square of their number.
 	m.peerChecks++
-	if err != nil || len(members) < 2 || i < 0 || (m.peerChecks+i)%max(1, len(members)/3) != 0 {
+	if err != nil || !m.hasTurnToCheckPeers(members) {
 		return ""
 	}
-	if r := m.c.LastRun(); r.Chain() != b.Run || r.Status == tracking.Working {
+	run := m.c.LastRun()
+	if run.Chain() != bake.Run || run.Status == tracking.Working {
 		return ""
 	}
+
 	answers := m.c.Peers.Ask(ctx, members)
 	for _, member := range members {
-		a, answered := answers[string(member.ID)]
-		if !answered || a.Version == b.Version || slices.Contains(a.Features, features.Bake) {
+		answer, answered := answers[string(member.ID)]
+		if !answered || answer.Version == bake.Version {
 			continue
 		}
-		v, err := m.c.Observe(ctx)
-		last := v.Reports[a.Member].Last
-		wasUpgraded := err == nil && last != nil && last.State == tracking.Done && last.Version == b.Version
-		if wasUpgraded && (last.Run == v.Run.ID || last.Run == b.Run) {
-			return fmt.Sprintf("%s rolled back from %s to %s in the bake time", a.Member, b.Version, a.Version)
+		if slices.Contains(answer.Features, features.Bake) { // it reports its own rollback
+			continue
+		}
+		if m.wasUpgraded(ctx, answer.Member, bake) {
+			return fmt.Sprintf("%s rolled back from %s to %s in the bake time",
+				answer.Member, bake.Version, answer.Version)
 		}
 	}
 	return ""
 }
 
-// rollBack requests a rollback of the release of b on all members, because of fault. It returns a phrase for the alarm
-// that describes the outcome, or "" if there is nothing to roll back.
-func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) string {
-	const not = "it is not rolled back: "
-	v, err := m.c.Observe(ctx)
-	var history []tracking.Ending
-	if err == nil {
-		history, err = m.c.Record.History(ctx)
+// hasTurnToCheckPeers reports whether this member asks the others in this round. The members take turns, about three
+// at a time, so that the work does not grow with the square of their number.
+func (m *Monitor) hasTurnToCheckPeers(members []cluster.Member) bool {
+	position := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
+	if len(members) < 2 || position < 0 {
+		return false
 	}
-	if err != nil {
-		return "no rollback can begin while the record cannot be read"
-	}
-	answers := m.c.Peers.Versions(ctx, &v)
-	r := v.Run
-	ours := r.Chain() == b.Run
-	unanswered := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
-	switch target := v.RollbackPlan(); {
-	case r.Kind == tracking.KindRollback && r.Status == tracking.Working || r.GoesBack():
-		return "it is being rolled back"
-	case !v.AnyRuns(b.Version) && r.Fleet.Target.Version != b.Version: // new machines would install the target
-		return ""
-	case (!ours || r.Status != tracking.Working) && rolledBack(history, b): // a run enters the history when it ends
-		return "its rollback did not complete on all members, and is not retried"
-	case r.Status == tracking.Working && !ours:
-		return not + "another upgrade is in progress"
-	case (target.To == "" || target.To == b.Version) && slices.ContainsFunc(v.Members, unanswered):
-		// No member answers just after a start.
-		return "its rollback waits until the members answer"
-	case target.To == "" || target.To == b.Version:
-		return not + "there is no version that all members can roll back to"
-	default:
-		for _, member := range v.Members {
-			a := answers[string(member.ID)]
-			if keys := a.Revoked; len(keys) > 0 && (!v.Fleet || a.Previous == target.To) {
-				return fmt.Sprintf("%s%s no longer trusts %s, which signed %s", not, member.ID, strings.Join(keys, " and "), target.To)
-			}
-		}
-		// Omit the application's error, which not every reader of the status may see.
-		what, _, _ := strings.Cut(fault, ": ")
-		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: target.To, Now: r.Status == tracking.Working}
-		if b.IsWatch() {
-			o.By = decide.ByAnalysis + " (" + what + ")"
-		}
-		if ours {
-			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
-			o.Rollout = r.Rules.Rollout
-			if v.Fleet {
-				o.Forget = nil // they are skipped anyway, and may have been evicted
-			}
-		}
-		if _, err := m.c.Rollback(ctx, o); err != nil {
-			return "it is not rolled back yet: " + err.Error()
-		}
-		if why := m.c.Unserved(); why != "" { // on error, the release can be installed again without a warning
-			_ = m.c.Started.Journal.Note(func(j *journal.Journal) {
-				j.Blame(journal.FailedBinary{Program: b.Program, Version: b.Version, Why: why})
-			})
-		}
-		return "it is being rolled back"
-	}
+
+	rounds := max(1, len(members)/3)
+	return (m.peerChecks+position)%rounds == 0
 }
 
-// rolledBack reports whether history, the latest run first, has a rollback after the upgrade that began the bake time
-// b. An automatic rollback is attempted only once.
-func rolledBack(history []tracking.Ending, b journal.Bake) bool {
-	for _, e := range history {
-		if e.Member != "" { // one machine has rolled back, and the others must follow
+// wasUpgraded reports whether the record shows that member has completed its upgrade to the release of bake.
+func (m *Monitor) wasUpgraded(ctx context.Context, member string, bake journal.Bake) bool {
+	view, err := m.c.Observe(ctx)
+	if err != nil {
+		return false
+	}
+
+	last := view.Reports[member].Last
+	if last == nil || last.State != tracking.Done || last.Version != bake.Version {
+		return false
+	}
+	return last.Run == view.Run.ID || last.Run == bake.Run
+}
+
+// rollBack requests a rollback of the release of bake on all members, because of fault. It returns a phrase for the
+// alarm that describes the outcome, or "" if there is nothing to roll back.
+func (m *Monitor) rollBack(ctx context.Context, bake journal.Bake, fault string) (outcome string) {
+	const unreadable = "no rollback can begin while the record cannot be read"
+	view, err := m.c.Observe(ctx)
+	if err != nil {
+		return unreadable
+	}
+	history, err := m.c.Record.History(ctx)
+	if err != nil {
+		return unreadable
+	}
+	answers := m.c.Peers.Versions(ctx, &view)
+
+	run := &view.Run
+	working := run.Status == tracking.Working
+	ownRun := run.Chain() == bake.Run
+	rollingBack := working && run.Kind == tracking.KindRollback
+	if rollingBack || run.GoesBack() {
+		return "it is being rolled back"
+	}
+
+	// A fleet's target needs a rollback even if no member runs it, because new machines would install it.
+	if !view.AnyRuns(bake.Version) && run.Fleet.Target.Version != bake.Version {
+		return ""
+	}
+
+	// An automatic rollback is attempted only once. A run enters the history when it ends.
+	ownRunEnded := !ownRun || !working
+	if ownRunEnded && rolledBack(history, bake) {
+		return "its rollback did not complete on all members, and is not retried"
+	}
+	if working && !ownRun {
+		return "it is not rolled back: another upgrade is in progress"
+	}
+
+	target := view.RollbackPlan().To
+	if why := m.whyNotTarget(&view, answers, bake.Version, target); why != "" {
+		return why
+	}
+
+	options := rollbackOptions(&view, bake, fault, target)
+	if _, err := m.c.Rollback(ctx, options); err != nil {
+		return "it is not rolled back yet: " + err.Error()
+	}
+	m.blameIfUnserved(bake)
+	return "it is being rolled back"
+}
+
+// whyNotTarget returns a phrase for the alarm if the members cannot roll back from the version failed to target, and
+// otherwise "". answers are the other members' reports.
+func (m *Monitor) whyNotTarget(view *decide.View, answers map[string]api.PeerReport, failed, target string) string {
+	if target == "" || target == failed {
+		// Just after a start no member answers, so a target may still be found.
+		unanswered := func(member cluster.Member) bool {
+			id := string(member.ID)
+			return id != m.c.Self && answers[id].Member == ""
+		}
+		if slices.ContainsFunc(view.Members, unanswered) {
+			return "its rollback waits until the members answer"
+		}
+		return "it is not rolled back: there is no version that all members can roll back to"
+	}
+
+	for _, member := range view.Members {
+		answer := answers[string(member.ID)]
+		usesPreviousBinary := !view.Fleet || answer.Previous == target
+		if usesPreviousBinary && len(answer.Revoked) > 0 {
+			return fmt.Sprintf("it is not rolled back: %s no longer trusts %s, which signed %s",
+				member.ID, strings.Join(answer.Revoked, " and "), target)
+		}
+	}
+	return ""
+}
+
+// rollbackOptions returns the request to roll back the release of bake to the version target, because of fault.
+func rollbackOptions(view *decide.View, bake journal.Bake, fault, target string) api.RollbackOptions {
+	// Omit the application's error, which not every reader of the status may see.
+	summary, _, _ := strings.Cut(fault, ": ")
+	by := decide.ByBakeTime + summary + ")"
+	if bake.IsWatch() {
+		by = decide.ByAnalysis + " (" + summary + ")"
+	}
+
+	run := &view.Run
+	options := api.RollbackOptions{By: by, To: target, Now: run.Status == tracking.Working}
+	if run.Chain() != bake.Run {
+		return options
+	}
+
+	// The rollback inherits the options of the run that installed the release.
+	options.Skip = run.Overrides
+	options.AllowOutage = run.Rules.AllowOutage
+	options.Rollout = run.Rules.Rollout
+	if !view.Fleet { // a fleet skips forgotten members anyway, and may have evicted them
+		options.Forget = slices.DeleteFunc(slices.Clone(run.Forgotten), view.Healthy)
+	}
+	return options
+}
+
+// blameIfUnserved lists the binary of bake as failed in the journal, if it fails on routes that it has never served.
+func (m *Monitor) blameIfUnserved(bake journal.Bake) {
+	why := m.c.Unserved()
+	if why == "" {
+		return
+	}
+
+	// On error, the release can be installed again without a warning.
+	_ = m.c.Started.Journal.Note(func(j *journal.Journal) {
+		j.Blame(journal.FailedBinary{Program: bake.Program, Version: bake.Version, Why: why})
+	})
+}
+
+// rolledBack reports whether history, the latest run first, has a rollback after the upgrade that began bake.
+func rolledBack(history []tracking.Ending, bake journal.Bake) bool {
+	for _, ending := range history {
+		if ending.Member != "" { // one machine has rolled back, and the others must follow
 			continue
 		}
-		if e.Kind == tracking.KindRollback || e.ID == b.Run {
-			return e.Kind == tracking.KindRollback
+		if ending.Kind == tracking.KindRollback {
+			return true
+		}
+		if ending.ID == bake.Run { // the remaining runs are older than the upgrade
+			return false
 		}
 	}
 	return false

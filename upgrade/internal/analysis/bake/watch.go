@@ -17,162 +17,210 @@ import (
 
 // Observation returns the state of the running binary's observation for the status, or nil if it is not observed.
 func (m *Monitor) Observation() *api.StatusBake {
-	b := m.elapsed(m.bake())
-	if !b.Watches(m.c.Started.Identity.Version) {
+	bake := m.upToDate(m.bake())
+	if !bake.Watches(m.c.Started.Identity.Version) {
 		return nil
 	}
-	return &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Until: time.Now().Add(b.Observation().Left).UTC()}
+
+	return &api.StatusBake{
+		Version: bake.Version,
+		Crashes: bake.Crashes,
+		Until:   time.Now().Add(bake.Observation().Left).UTC(),
+	}
 }
 
 // Observe reports the crashes of the running binary as a verdict of canary analysis in v.Local, so that leaders of
 // every library version raise and end the alarm for them.
 func (m *Monitor) Observe(v *decide.View) {
-	if s := m.c.Started; v.Local.Restart.Confirmed && s.Observed() && s.Journal.Now().Idle() {
-		m.noteHealthy(m.bake(), true) // before the restart is reported as finished
+	// Crashes must count again before a rolling restart is reported as finished.
+	started := m.c.Started
+	if v.Local.Restart.Confirmed && started.Observed() && started.Journal.Now().Idle() {
+		m.noteHealth(m.bake(), v.Local.Restart.Confirmed)
 	}
-	b := m.bake()
-	v.Local.Returned = returned(b, &v.Run) && isRunOf(b, &v.Run)
-	if b.Watches(v.Local.Version) {
+
+	bake := m.bake()
+	v.Local.Returned = returned(bake, &v.Run) && isRunOf(bake, &v.Run)
+	if bake.Watches(v.Local.Version) {
 		v.Local.Observed = true
-		v.Local.Crashes = b.Crashes
+		v.Local.Crashes = bake.Crashes
 	}
 
 	crashes := m.CrashVerdict(v)
 	if crashes == nil {
 		return
 	}
+
 	// Accepted crashes must not hide another finding.
 	hidesNews := decide.IsNewFinding(&v.Run, v.Local.Analysis) && !decide.IsNewFinding(&v.Run, crashes)
-	if v.Local.Analysis == nil || crashes.Verdict == tracking.VerdictDegraded && !hidesNews {
+	takesPrecedence := crashes.Verdict == tracking.VerdictDegraded && !hidesNews
+	if v.Local.Analysis == nil || takesPrecedence {
 		v.Local.Analysis = crashes
 	}
 }
 
 // CrashVerdict returns the verdict on the running binary's crashes, or nil if they have never warranted an alarm.
 func (m *Monitor) CrashVerdict(v *decide.View) *tracking.Analysis {
-	b := m.bake()
-	if !b.Alarming() || b.Failed != "" || b.Version != v.Local.Version || m.mightHoldRollback(b, &v.Run) {
+	bake := m.bake()
+	stillInstalled := bake.Failed == "" && bake.Version == v.Local.Version
+	if !bake.Alarming() || !stillInstalled {
+		return nil
+	}
+	if m.mightHoldRollback(bake, &v.Run) {
 		return nil
 	}
 
-	a := &tracking.Analysis{Run: b.Run, Member: v.Self, Version: b.Version, At: b.CrashedAt}
-	if !b.Crashing { // without a verdict, the member would still count as degraded
-		a.Verdict = tracking.VerdictNotJudged
-		a.Text = "was not judged by requests"
-		return a
+	result := &tracking.Analysis{Run: bake.Run, Member: v.Self, Version: bake.Version, At: bake.CrashedAt}
+	if !bake.Crashing { // without a verdict, the member would still count as degraded
+		result.Verdict = tracking.VerdictNotJudged
+		result.Text = "was not judged by requests"
+		return result
 	}
 
-	a.Verdict = tracking.VerdictDegraded
-	a.Crashes = b.Crashes
-	a.Text = "has crashed " + humanize.Count(b.Crashes, "time", "times")
-	if b.Panics > 0 {
-		a.Text += ", with " + humanize.Count(b.Panics, "panic", "panics")
+	result.Verdict = tracking.VerdictDegraded
+	result.Crashes = bake.Crashes
+	result.Text = "has crashed " + humanize.Count(bake.Crashes, "time", "times")
+	if bake.Panics > 0 {
+		result.Text += ", with " + humanize.Count(bake.Panics, "panic", "panics")
 	}
-	if b.Unknown > 0 {
-		a.Text += observation.IntendedExitHint(b.DescribeUnknown())
+	if bake.Unknown > 0 {
+		result.Text += observation.IntendedExitHint(bake.DescribeUnknown())
 	}
-	return a
+	return result
 }
 
-// mightHoldRollback reports whether a verdict could pause r, an automatic rollback that has restored this binary. That is
-// so if the newer binary has an older library version, whose leaders pause any run for an alarm.
-func (m *Monitor) mightHoldRollback(b journal.Bake, r *tracking.Run) bool {
-	announced := m.c.Started.Journal.Now().Rollback.Run == b.Run
-	inProgress := r.Status == tracking.Working && r.Chain() == b.Run
-	return b.Restored && inProgress && !announced && !decide.ByOperator(r)
+// mightHoldRollback reports whether a verdict could pause run, an automatic rollback that has restored this binary.
+func (m *Monitor) mightHoldRollback(bake journal.Bake, run *tracking.Run) bool {
+	inProgress := run.Status == tracking.Working && run.Chain() == bake.Run
+	if !bake.Restored || !inProgress || decide.ByOperator(run) {
+		return false
+	}
+
+	// A newer binary that has not announced the rollback has an older library version, whose leaders pause any run
+	// for an alarm.
+	announced := m.c.Started.Journal.Now().Rollback.Run == bake.Run
+	return !announced
 }
 
-// noteHealthy records that this process has been healthy for MinHealthy, or that a rolling restart has confirmed it.
-// From then on its exit counts, since its settings evidently work. The crash alarm ends once the process has run for
-// limits.ObservationTime.
-func (m *Monitor) noteHealthy(b journal.Bake, confirmed bool) {
-	s := m.c.Started
-	up := time.Since(s.At)
-	took := m.c.Health.StartTook()
-	healthy := (confirmed || took > 0 && up >= took+m.c.MinHealthy) && !m.leaving()
-	m.edit(b, func(b *journal.Bake) {
-		if healthy && b.Restarted != s.BootID {
+// hasStayedHealthy reports whether this process has run for MinHealthy since its startup ended.
+func (m *Monitor) hasStayedHealthy() bool {
+	uptime := time.Since(m.c.Started.At)
+	startup := m.c.Health.StartTook()
+	return startup > 0 && uptime >= startup+m.c.MinHealthy
+}
+
+// noteHealth records the health of this process in the journal. proven means that it has been healthy for MinHealthy,
+// or that a rolling restart has confirmed it.
+func (m *Monitor) noteHealth(bake journal.Bake, proven bool) {
+	started := m.c.Started
+	recovered := time.Since(started.At) >= limits.ObservationTime
+	healthy := proven && !m.leaving()
+
+	m.edit(bake, func(b *journal.Bake) {
+		// From now on the exit of this process counts, since its settings evidently work.
+		leftForRestart := b.Restarted == started.BootID
+		if healthy && !leftForRestart {
 			b.Running = true
 			b.Recovering = false
 			b.Restarted = ""
-			b.Process = s.ProcessID
+			b.Process = started.ProcessID
 		}
-		b.Crashing = b.Crashing && up < limits.ObservationTime
+
+		if recovered { // this ends the crash alarm
+			b.Crashing = false
+		}
 	})
-	if now := m.bake(); now.Running != b.Running || now.Crashing != b.Crashing {
+
+	latest := m.bake()
+	if latest.Running != bake.Running || latest.Crashing != bake.Crashing {
 		m.c.Record.Wake()
 	}
 }
 
 // leaving reports whether this process is about to exit on request.
 func (m *Monitor) leaving() bool {
-	s, restart := m.c.Started, m.c.LastRun().Restart
-	return s.Ending() || restart.InProgress() && restart.Turn != nil && restart.Turn.OldBoot == s.BootID
+	restart := m.c.LastRun().Restart
+	hasRestartTurn := restart.InProgress() && restart.Turn != nil && restart.Turn.OldBoot == m.c.Started.BootID
+	return m.c.Started.Ending() || hasRestartTurn
 }
 
 // awaitSettings resumes a bake time that a failed rolling restart has suspended, once this process has stayed ready for
 // MinHealthy. During the restart, Observe does that.
-func (m *Monitor) awaitSettings(ctx context.Context, b journal.Bake) {
+func (m *Monitor) awaitSettings(ctx context.Context, bake journal.Bake) {
 	if m.c.LastRun().Restart.InProgress() || m.c.Health.Ready(ctx) != nil {
 		m.readySince = time.Time{}
 		return
 	}
-	m.readySince = cmp.Or(m.readySince, time.Now())
-	if time.Since(m.readySince) >= m.c.MinHealthy {
-		m.noteHealthy(b, true)
+
+	if m.readySince.IsZero() {
+		m.readySince = time.Now()
+	}
+	stayedReady := time.Since(m.readySince) >= m.c.MinHealthy
+	if stayedReady {
+		m.noteHealth(bake, stayedReady)
 	}
 }
 
 // totalFailure describes how a binary that was accepted unjudged fails on routes that it has never served. It returns
-// "" if that is no reason for a rollback: it is too late, or the alarm is not raised because most members do well.
-func (m *Monitor) totalFailure(b journal.Bake) string {
+// "" if it does not, or if that is no reason for a rollback.
+func (m *Monitor) totalFailure(bake journal.Bake) string {
 	why := m.c.Unserved()
-	r := m.c.LastRun()
-	if why == "" || b.Observation().Late || !decide.Alarmed(&r, b.Version) {
+	if why == "" || bake.Observation().Late {
 		return ""
 	}
-	if e := r.Analyzed().Evidence; e != nil && e.LastGood != "" { // that alarm rolls nothing back
+
+	run := m.c.LastRun()
+	if !decide.Alarmed(&run, bake.Version) { // most members do well
 		return ""
 	}
-	return fmt.Sprintf("%s %s on %s", b.Version, why, m.c.Self)
+	evidence := run.Analyzed().Evidence
+	if evidence != nil && evidence.LastGood != "" { // that alarm rolls nothing back
+		return ""
+	}
+	return fmt.Sprintf("%s %s on %s", bake.Version, why, m.c.Self)
 }
 
 // rollBackInRun requests a rollback for a total failure during a run without a bake time. Unlike a local rollback, that
 // passes the gates, so the cluster keeps its quorum.
-func (m *Monitor) rollBackInRun(ctx context.Context, b journal.Bake) {
-	fault := m.totalFailure(b)
-	if fault == "" || b.NoRollback+b.Barred != "" {
+func (m *Monitor) rollBackInRun(ctx context.Context, bake journal.Bake) {
+	fault := m.totalFailure(bake)
+	prevented := bake.NoRollback != "" || bake.Barred != ""
+	if fault == "" || prevented {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
 	defer cancel()
-	if outcome := m.rollBack(ctx, b, fault); outcome != m.outcome {
-		m.outcome = outcome
+	outcome := m.rollBack(ctx, bake, fault)
+
+	// The request is repeated at every tick, so only a change is logged.
+	if outcome != m.loggedOutcome {
+		m.loggedOutcome = outcome
 		m.c.Log.Warn("this binary fails its first requests", "which", fault, "outcome", outcome)
 	}
 }
 
 // returned reports whether this member has undone a rollback, because the restored binary kept crashing. That alarm
-// lasts until an operator ends it, or next stages, starts or removes a run. r is the current run.
-func returned(b journal.Bake, r *tracking.Run) bool {
-	undone := b.Restored && b.Failed != "" && !b.Over
-	if !undone || len(r.Log) == 0 {
+// lasts until an operator ends it, or next stages, starts or removes a run. run is the current run.
+func returned(bake journal.Bake, run *tracking.Run) bool {
+	undone := bake.Restored && bake.Failed != "" && !bake.Over
+	if !undone || len(run.Log) == 0 {
 		return false
 	}
-	if isRunOf(b, r) {
+	if isRunOf(bake, run) {
 		return true
 	}
 
-	lastRequest := cmp.Or(r.Removed, r.Started, r.Log[0].At)
-	return b.CrashedAt.After(lastRequest)
+	lastRequest := cmp.Or(run.Removed, run.Started, run.Log[0].At)
+	return bake.CrashedAt.After(lastRequest)
 }
 
-// isRunOf reports whether r has installed the binary that b observes, and has not been removed.
-func isRunOf(b journal.Bake, r *tracking.Run) bool {
-	return b.Run == r.Chain() && r.Status != tracking.None
+// isRunOf reports whether run has installed the binary that bake observes, and has not been removed.
+func isRunOf(bake journal.Bake, run *tracking.Run) bool {
+	return bake.Run == run.Chain() && run.Status != tracking.None
 }
 
-// describeReturn returns the text of that alarm.
-func (m *Monitor) describeReturn(b journal.Bake) string {
-	return fmt.Sprintf("%s %s on %s, which returned to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
+// describeReturn returns the alarm text for a member that has undone a rollback.
+func (m *Monitor) describeReturn(bake journal.Bake) string {
+	running := m.c.Started.Identity.Version
+	return fmt.Sprintf("%s %s on %s, which returned to %s", bake.Version, bake.Failed, m.c.Self, running)
 }
