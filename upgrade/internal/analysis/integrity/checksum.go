@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -26,13 +27,14 @@ const comparePause = 5 * time.Second // between two attempts to compare the chec
 // A comparison is the result of comparing this member's checksum with those of other voters (witnesses) that use the
 // same scheme.
 type comparison struct {
-	equal, other []string         // the witnesses with the same checksum, and with a different one
-	upgraded     []cluster.Member // those with a different checksum that run this member's version
-	unanimous    bool             // those with a different checksum agree with each other
+	equal     []string         // the witnesses with the same checksum
+	different []string         // those with another checksum
+	upgraded  []cluster.Member // those of different that run this member's version
+	unanimous bool             // those of different agree with each other
 
-	// Replicas that a rollback has changed are never in other.
-	disputed       []string // those with a different checksum
-	equalsDisputed bool     // one of them is in equal
+	// Replicas that a rollback has changed are never in different.
+	disputed       []string // such replicas with another checksum
+	equalsDisputed bool     // such a replica is in equal
 }
 
 // A verification is the last check of a binary on trial.
@@ -71,29 +73,34 @@ func (m *Monitor) Verify(ctx context.Context, canary bool) (until time.Time, war
 // poll starts check at its first call, and returns the results that Verify describes. check returns a warning.
 func (m *Monitor) poll(limit time.Duration, check func() string) (until time.Time, warning string) {
 	m.mu.Lock()
-	v := m.verifying
-	begins := v == nil
-	if begins {
-		v = &verification{done: make(chan struct{}), until: time.Now().Add(limit)}
-		m.verifying = v
+	firstCall := m.verifying == nil
+	if firstCall {
+		m.verifying = &verification{done: make(chan struct{}), until: time.Now().Add(limit)}
 	}
+	current := m.verifying
 	m.mu.Unlock()
-	if begins {
+
+	if firstCall {
 		go func() {
-			v.warning = check()
+			current.warning = check()
 			m.report(rule.Finding{})
-			close(v.done)
+			close(current.done)
 			m.c.Wake()
 		}()
+
+		// Usually the check ends within a second, and the report need not mention it.
 		select {
-		case <-v.done:
-		case <-time.After(time.Second): // usually it ends sooner, and the report need not mention it
+		case <-current.done:
+		case <-time.After(time.Second):
 		}
 	}
-	if !v.ended() {
-		return v.until, ""
+	if !current.ended() {
+		return current.until, ""
 	}
-	warning, v.warning = v.warning, ""
+
+	// The warning is returned only once.
+	warning = current.warning
+	current.warning = ""
 	return time.Time{}, warning
 }
 
@@ -104,50 +111,72 @@ func (m *Monitor) verify(ctx context.Context, canary bool) (warning string) {
 	m.checkRejections(ctx)
 	m.checking.Unlock()
 
-	switch {
-	case !m.sums.Checksums() || m.Damaged() != "":
-	case !slices.ContainsFunc(m.askWitnesses(ctx, peer.Question{}), m.isOld):
+	if !m.sums.Checksums() || m.Damaged() != "" {
+		return ""
+	}
+
+	witnesses := m.askWitnesses(ctx, peer.Question{})
+	lastVoter := !slices.ContainsFunc(witnesses, m.runsOtherVersion)
+	if lastVoter {
 		return m.compareLastVoter(ctx)
-	case canary:
+	}
+	if canary {
 		return m.compareWithOldMembers(ctx)
 	}
 	return ""
 }
 
-// isOld reports whether the member that sent r is not known to run this member's version.
-func (m *Monitor) isOld(r peer.Reply) bool { return r.Version != m.c.Started.Identity.Version }
-
-// compareLastVoter compares this replica's checksum with those of the upgraded members. The old binary may have
-// mishandled what their leader wrote, and a rollback would not undo that. So a difference is damage, and no finding.
-func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
-	switch c, err := m.compareWithRetries(ctx, func(peer.Reply) bool { return true }); {
-	case err != nil:
-		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
-		return "its state could not be compared with that of the other members"
-	case len(c.other) > 0 && len(c.equal) == 0:
-		text := "has another state than " + strings.Join(c.other, " and ") + " after its upgrade"
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.damage = &damage{Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text, Snapshotted: true, Following: true}
-		m.save()
-		return text
-	default:
-		m.markOutvoted(ctx, c)
-		return ""
-	}
+// runsOtherVersion reports whether the member that sent reply is not known to run this member's version. In an upgrade
+// that is an old member, and after a rollback a newer one.
+func (m *Monitor) runsOtherVersion(reply peer.Reply) bool {
+	return reply.Version != m.c.Started.Identity.Version
 }
 
-// markOutvoted marks this replica, or those of c.upgraded, as damaged if most of the compared members agree on another
-// checksum.
-func (m *Monitor) markOutvoted(ctx context.Context, c comparison) {
-	own := append([]string{string(m.c.Cluster.Self())}, c.equal...)
+// anyVoter includes every voter in a comparison.
+func anyVoter(peer.Reply) bool { return true }
+
+// compareLastVoter compares this replica's checksum with those of the upgraded members.
+func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
+	result, err := m.compareWithRetries(ctx, anyVoter)
+	if err != nil {
+		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
+		return "its state could not be compared with that of the other members"
+	}
+
+	differsFromAll := len(result.different) > 0 && len(result.equal) == 0
+	if !differsFromAll {
+		m.markOutvoted(ctx, result)
+		return ""
+	}
+
+	// The old binary may have mishandled what the upgraded leader wrote, and a rollback would not undo that. So the
+	// difference is damage, and no finding.
+	text := "has another state than " + strings.Join(result.different, " and ") + " after its upgrade"
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.damage = &damage{
+		Binary:      m.binary,
+		Text:        m.c.Started.Identity.Version + " " + text,
+		Snapshotted: true,
+		Following:   true,
+	}
+	m.save()
+	return text
+}
+
+// markOutvoted marks this replica, or those of result.upgraded, as damaged if most of the compared members agree on
+// another checksum.
+func (m *Monitor) markOutvoted(ctx context.Context, result comparison) {
+	agreeing := append([]string{string(m.c.Cluster.Self())}, result.equal...)
+
 	switch {
-	case len(own) > len(c.other):
+	case len(agreeing) > len(result.different):
+		// The outvoted members record their own damage when they get this question.
 		ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout)
 		defer cancel()
-		m.c.Peers.Question(ctx, c.upgraded, peer.Question{OutvotedBy: own})
-	case len(own) < len(c.other) && c.unanimous:
-		m.recordDamage(differsFrom(c.other), 0)
+		m.c.Peers.Question(ctx, result.upgraded, peer.Question{OutvotedBy: agreeing})
+	case len(agreeing) < len(result.different) && result.unanimous:
+		m.recordDamage(differsFrom(result.different), unknownEntry)
 	}
 }
 
@@ -159,94 +188,145 @@ func differsFrom(ids []string) string {
 // compareWithOldMembers compares this replica's checksum with those of the members on the old binary. It records a
 // finding if this replica differs or the comparison fails, and returns a warning if only another replica differs.
 func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
-	c, err := m.compareWithRetries(ctx, m.isOld)
-	others := strings.Join(c.other, " and ")
-	switch {
-	case ctx.Err() != nil:
-	case err != nil:
+	result, err := m.compareWithRetries(ctx, m.runsOtherVersion)
+	if ctx.Err() != nil {
+		return ""
+	}
+	if err != nil {
 		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
 		const text = "could not compare its state with that of the other members"
-		m.recordFinding(rule.Finding{Verdict: rule.Degraded, Text: text, Keys: finding.Uncompared}, 0)
-	case len(c.other) == 0 && len(c.disputed) > 0:
-		return "its state differs from that of " + strings.Join(c.disputed, " and ") + ", which a rollback has changed"
-	case len(c.other) == 0:
-	case len(c.equal) > 0:
-		return "the state of " + others + " differs from that of the other members, and needs a repair"
-	case c.unanimous && len(c.other) >= limits.ChecksumWitnesses:
-		m.recordFinding(rule.Finding{Verdict: rule.Failed, Text: differsFrom(c.other)}, 0)
-	case c.unanimous:
-		text := "has another state than " + others + ", and no second old member can show which is right"
-		m.recordFinding(rule.Finding{Verdict: rule.Degraded, Text: text}, 0)
-	default:
-		text := "has another state than " + others + ", which also differ from each other"
-		m.recordFinding(rule.Finding{Verdict: rule.Degraded, Text: text}, 0)
+		m.recordFinding(rule.Finding{Verdict: rule.Degraded, Text: text, Keys: finding.Uncompared}, unknownEntry)
+		return ""
 	}
+
+	if len(result.different) == 0 {
+		if len(result.disputed) == 0 {
+			return ""
+		}
+		// A replica that a rollback has changed outvotes no release.
+		disputed := strings.Join(result.disputed, " and ")
+		return "its state differs from that of " + disputed + ", which a rollback has changed"
+	}
+
+	// An old member that agrees with this one shows that the release is not at fault.
+	if len(result.equal) > 0 {
+		different := strings.Join(result.different, " and ")
+		return "the state of " + different + " differs from that of the other members, and needs a repair"
+	}
+
+	m.recordFinding(findingOfDifference(result), unknownEntry)
 	return ""
 }
 
+// findingOfDifference judges a replica that agrees with none of the old members in result. It fails only if enough of
+// them agree with each other.
+func findingOfDifference(result comparison) rule.Finding {
+	differs := "has another state than " + strings.Join(result.different, " and ")
+	if !result.unanimous {
+		return rule.Finding{Verdict: rule.Degraded, Text: differs + ", which also differ from each other"}
+	}
+	if len(result.different) < limits.ChecksumWitnesses {
+		text := differs + ", and no second old member can show which is right"
+		return rule.Finding{Verdict: rule.Degraded, Text: text}
+	}
+	return rule.Finding{Verdict: rule.Failed, Text: differsFrom(result.different)}
+}
+
 // compareWithRetries compares the replicas' checksums, making up to limits.ChecksumTries attempts.
-func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
+func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Reply) bool) (comparison, error) {
 	for try := 1; ; try++ {
-		c, err = m.compare(ctx, include)
-		if err == nil || try == limits.ChecksumTries || wait.For(ctx, comparePause) != nil {
-			return c, err
+		result, err := m.compare(ctx, include)
+		if err == nil || try == limits.ChecksumTries {
+			return result, err
+		}
+		if wait.For(ctx, comparePause) != nil {
+			return result, err
 		}
 	}
 }
 
 // compare has this member and the other voters selected by include compute checksums of their state at the same log
-// position, and compares them. It marks the position by writing a random value to the record. The result is zero if no
-// other voter uses the same checksum scheme.
-func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
+// position, and compares them. The result is zero if no other voter uses the same checksum scheme.
+func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (comparison, error) {
 	ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout)
 	defer cancel()
+
+	// The write of a random marker to the record will identify the log position. Every member must expect it first.
 	marker := guard.NewID(16)
-	var asked []cluster.Member
-	for _, r := range m.askWitnesses(ctx, peer.Question{Expect: marker}) {
-		err = errors.Join(err, r.Err)
-		if r.Checksums && include(r) {
-			asked = append(asked, r.Member)
+	var witnesses []cluster.Member
+	var unanswered error
+	for _, reply := range m.askWitnesses(ctx, peer.Question{Expect: marker}) {
+		unanswered = errors.Join(unanswered, reply.Err)
+		if reply.Checksums && include(reply) {
+			witnesses = append(witnesses, reply.Member)
 		}
 	}
-	if len(asked) == 0 {
-		return c, err
+	if len(witnesses) == 0 {
+		return comparison{}, unanswered
 	}
 	m.sums.Expect(marker)
-	_, rev, failure := m.c.Store.Load(ctx, markerKey)
-	if failure == nil {
-		_, failure = m.c.Store.Swap(ctx, markerKey, rev, []byte(marker))
+
+	if err := m.writeMarker(ctx, marker); err != nil {
+		return comparison{}, fmt.Errorf("mark a log position: %w", err)
 	}
-	if failure != nil {
-		return c, fmt.Errorf("mark a log position: %w", failure)
+	own, err := m.sums.Checksum(ctx, marker)
+	if err != nil {
+		return comparison{}, fmt.Errorf("this member: %w", err)
 	}
-	own, failure := m.sums.Checksum(ctx, marker)
-	if failure != nil {
-		return c, fmt.Errorf("this member: %w", failure)
+
+	var answers []peer.Reply
+	for _, reply := range m.c.Peers.Question(ctx, witnesses, peer.Question{Checksum: marker}) {
+		if reply.Err != nil {
+			unanswered = errors.Join(unanswered, reply.Err)
+			continue
+		}
+		answers = append(answers, reply)
 	}
-	var others [][]byte
-	for _, r := range m.c.Peers.Question(ctx, asked, peer.Question{Checksum: marker}) {
-		id := string(r.Member.ID)
+
+	result := m.tally(own, answers)
+	conclusive := len(result.equal) > 0 || len(result.different) >= limits.ChecksumWitnesses
+	if conclusive { // the missing answers would change nothing
+		return result, nil
+	}
+	return result, unanswered
+}
+
+// writeMarker writes marker to the record, which puts it into the log.
+func (m *Monitor) writeMarker(ctx context.Context, marker string) error {
+	_, revision, err := m.c.Store.Load(ctx, markerKey)
+	if err != nil {
+		return err
+	}
+	_, err = m.c.Store.Swap(ctx, markerKey, revision, []byte(marker))
+	return err
+}
+
+// tally groups the witnesses by how the checksums in their replies compare with own.
+func (m *Monitor) tally(own replica.Checksum, replies []peer.Reply) comparison {
+	var result comparison
+	var differentSums [][]byte
+	for _, reply := range replies {
+		id := string(reply.Member.ID)
 		switch {
-		case r.Err != nil:
-			err = errors.Join(err, r.Err)
-		case r.Checksum.Scheme != own.Scheme:
+		case reply.Checksum.Scheme != own.Scheme:
 			m.c.Log.Info("checksums of different schemes are not compared",
-				"member", id, "scheme", r.Checksum.Scheme, "own", own.Scheme)
-		case bytes.Equal(r.Checksum.Sum, own.Sum):
-			c.equal = append(c.equal, id)
-			c.equalsDisputed = c.equalsDisputed || r.Disputed
-		case r.Disputed:
-			c.disputed = append(c.disputed, id)
+				"member", id, "scheme", reply.Checksum.Scheme, "own", own.Scheme)
+		case bytes.Equal(reply.Checksum.Sum, own.Sum):
+			result.equal = append(result.equal, id)
+			if reply.Disputed {
+				result.equalsDisputed = true
+			}
+		case reply.Disputed:
+			result.disputed = append(result.disputed, id)
 		default:
-			c.other, others = append(c.other, id), append(others, r.Checksum.Sum)
-			if !m.isOld(r) {
-				c.upgraded = append(c.upgraded, r.Member)
+			result.different = append(result.different, id)
+			differentSums = append(differentSums, reply.Checksum.Sum)
+			if !m.runsOtherVersion(reply) {
+				result.upgraded = append(result.upgraded, reply.Member)
 			}
 		}
 	}
-	c.unanimous = len(slices.CompactFunc(others, bytes.Equal)) == 1
-	if len(c.equal) > 0 || len(c.other) >= limits.ChecksumWitnesses { // the missing answers would change nothing
-		err = nil
-	}
-	return c, err
+
+	result.unanimous = len(slices.CompactFunc(differentSums, bytes.Equal)) == 1
+	return result
 }

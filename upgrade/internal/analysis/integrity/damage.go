@@ -39,26 +39,46 @@ type damage struct {
 	comparing bool // verifyRecovery has begun to decide by checksums
 }
 
+// unknownEntry is the first suspect log entry of damage that may have begun at any time.
+const unknownEntry = 0
+
 // loadDamage reads the file that marks this replica as damaged or suspect. An unreadable file counts as lasting damage.
 func (m *Monitor) loadDamage() {
-	s := m.c.Started
-	if s.Program.Path == "" {
+	started := m.c.Started
+	if started.Program.Path == "" {
 		return
 	}
-	data, err := os.ReadFile(binfile.DamagePath(s.Program))
-	d := new(damage)
-	if err == nil {
-		err = json.Unmarshal(data, d)
+
+	noted, err := readDamage(binfile.DamagePath(started.Program))
+	if errors.Is(err, fs.ErrNotExist) {
+		return
 	}
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil || d.Text == "":
+	if err != nil || noted.Text == "" {
 		m.damage = &damage{Text: "damage was noted earlier, but the note cannot be read", Lasting: true}
-	case !d.Lasting && d.Suspect != "" && !rolledBack(s, d.Suspect):
-		m.suspect = true
-	default:
-		m.damage = d
+		return
 	}
+
+	// The snapshot of an unproven version counts as damage only after a rollback.
+	onlySuspect := noted.Suspect != "" && !noted.Lasting
+	if onlySuspect && !rolledBack(started, noted.Suspect) {
+		m.suspect = true
+		return
+	}
+	m.damage = noted
+}
+
+// readDamage decodes the damage file at path.
+func readDamage(path string) (*damage, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+
+	noted := new(damage)
+	if err := json.Unmarshal(data, noted); err != nil {
+		return nil, err
+	}
+	return noted, nil
 }
 
 // rolledBack reports whether s runs neither version nor the binary of a later upgrade.
@@ -69,7 +89,10 @@ func rolledBack(s *guard.Started, version string) bool {
 
 // save writes the note that this replica may be corrupt to disk, so that it survives a restart. It logs any error. The
 // caller holds m.mu.
-func (m *Monitor) save() { m.damage.unsaved = !m.write(m.damage) }
+func (m *Monitor) save() {
+	saved := m.write(m.damage)
+	m.damage.unsaved = !saved
+}
 
 // write stores d in the damage file, and reports whether it did. It logs any error.
 func (m *Monitor) write(d *damage) bool {
@@ -79,8 +102,9 @@ func (m *Monitor) write(d *damage) bool {
 	}
 	if err != nil {
 		m.c.Log.Error("cannot record that this replica may be damaged, so a restart forgets that", "error", err)
+		return false
 	}
-	return err == nil
+	return true
 }
 
 // causedDamage reports whether the running binary has damaged the replica. m.mu is held.
@@ -89,24 +113,34 @@ func (m *Monitor) causedDamage() bool {
 }
 
 // recordDamage durably marks the replica as damaged by the running binary, unless it is already marked. from is the
-// number of the first suspect log entry among those that this process has rejected, or 0 if the damage may have begun
-// at any time. It determines whether a snapshot may already contain the damage.
+// number of the first suspect log entry among those that this process has rejected, or unknownEntry. It determines
+// whether a snapshot may already contain the damage.
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	sameRollback := m.causedDamage() && m.restored
-	if m.damage != nil && (!m.damage.Accepted || sameRollback) {
-		return
+
+	// Only an accepted difference is replaced, and not by the rollback that has caused it.
+	if m.damage != nil {
+		sameRollback := m.causedDamage() && m.restored
+		if !m.damage.Accepted || sameRollback {
+			return
+		}
 	}
+
+	following := m.following || m.mixed != ""
 	m.damage = &damage{
-		Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text,
-		from: from, Following: m.following || m.mixed != "", Snapshotted: m.observer.Snapshotted(from),
+		Binary:      m.binary,
+		Text:        m.c.Started.Identity.Version + " " + text,
+		Snapshotted: m.observer.Snapshotted(from),
+		Following:   following,
+		Leading:     m.leads && !m.restored && !following,
+		from:        from,
 	}
 	if m.restored {
 		m.damage.Rollback = text
 		m.damage.Accepted = m.accepted
 	}
-	m.damage.Leading = m.leads && !m.restored && !m.damage.Following
+
 	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
 	m.save()
 	m.c.Wake()
@@ -118,22 +152,39 @@ func (m *Monitor) notePersisted(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.persistErr = err
-	switch d, version := m.damage, m.c.Started.Identity.Version; {
-	case err != nil:
-	case m.causedDamage() && !d.Snapshotted && m.observer.Snapshotted(d.from):
-		d.Snapshotted = true
-		m.save()
-	case d == nil && m.unproven && !m.suspect:
-		m.suspect = m.write(&damage{Binary: m.binary, Suspect: version, Snapshotted: true,
-			Text: version + " took a snapshot before it was rolled back, so the state may keep its faults"})
+	if err != nil {
+		return
+	}
+
+	if m.causedDamage() {
+		if !m.damage.Snapshotted && m.observer.Snapshotted(m.damage.from) {
+			m.damage.Snapshotted = true
+			m.save()
+		}
+		return
+	}
+
+	// No fault is known, but after a rollback the previous binary must report this snapshot.
+	if m.damage == nil && m.unproven && !m.suspect {
+		version := m.c.Started.Identity.Version
+		m.suspect = m.write(&damage{
+			Binary:      m.binary,
+			Text:        version + " took a snapshot before it was rolled back, so the state may keep its faults",
+			Snapshotted: true,
+			Suspect:     version,
+		})
 	}
 }
 
 // clearSuspicion removes the record of a snapshot that an unproven binary has taken. The caller holds m.mu.
 func (m *Monitor) clearSuspicion() {
-	if m.suspect && m.damage == nil {
-		_, err := binfile.ClearDamage(m.c.Started.Program)
-		m.suspect = err != nil
+	if !m.suspect || m.damage != nil {
+		return
+	}
+
+	// On error, the next call tries again.
+	if _, err := binfile.ClearDamage(m.c.Started.Program); err == nil {
+		m.suspect = false
 	}
 }
 
@@ -141,26 +192,39 @@ func (m *Monitor) clearSuspicion() {
 func (m *Monitor) Damaged() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := m.damage
-	if d == nil {
+	known := m.damage
+	if known == nil {
 		return ""
 	}
-	if _, err := os.Lstat(binfile.DamagePath(m.c.Started.Program)); errors.Is(err, fs.ErrNotExist) && !d.unsaved {
-		m.damage = nil // an operator has removed it
+
+	_, err := os.Lstat(binfile.DamagePath(m.c.Started.Program))
+	removedByOperator := errors.Is(err, fs.ErrNotExist) && !known.unsaved
+	if removedByOperator {
+		m.damage = nil
 		return ""
 	}
-	switch {
-	case d.Accepted:
+
+	if known.Accepted {
 		return ""
-	case d.Lasting, d.Snapshotted, m.observer == nil, !m.observer.Rebuilt() && !m.causedDamage():
-		if d.comparing && !d.Lasting {
-			return d.Text + "; a checksum may still clear it"
+	}
+	if known.Lasting {
+		return known.Text
+	}
+
+	// A replay of the log can heal damage that no snapshot contains.
+	if !known.Snapshotted && m.observer != nil {
+		if m.causedDamage() {
+			return known.Text + "; another binary may still heal it from the log"
 		}
-		return d.Text
-	case m.causedDamage():
-		return d.Text + "; another binary may still heal it from the log"
+		if m.observer.Rebuilt() { // this process rebuilds the state from the log, and verifyRecovery checks it
+			return ""
+		}
 	}
-	return "" // this process rebuilds the state from the log, and verifyRecovery checks it
+
+	if known.comparing {
+		return known.Text + "; a checksum may still clear it"
+	}
+	return known.Text
 }
 
 // DamagedAsLeader reports whether the running binary has damaged this replica while it led. It might do the same to
@@ -177,12 +241,14 @@ const recoveryWait = 3 * time.Second
 // AwaitRecovery waits briefly until Run has checked the damage that this process found at its start. A run that ended
 // before that would advise the repair of a healed replica.
 func (m *Monitor) AwaitRecovery(ctx context.Context) {
-	if m.Checksums() && m.Damaged() != "" {
-		select {
-		case <-m.verified:
-		case <-time.After(recoveryWait):
-		case <-ctx.Done():
-		}
+	if !m.Checksums() || m.Damaged() == "" {
+		return
+	}
+
+	select {
+	case <-m.verified:
+	case <-time.After(recoveryWait):
+	case <-ctx.Done():
 	}
 }
 
@@ -190,36 +256,61 @@ func (m *Monitor) AwaitRecovery(ctx context.Context) {
 // the replica is gone. It removes the damage file if so, and otherwise marks the damage as lasting.
 func (m *Monitor) verifyRecovery(ctx context.Context) {
 	defer close(m.verified)
-	running, err := m.c.Started.Program.Digest(ctx)
-	m.mu.Lock()
-	found := m.damage
-	undecided := found != nil && !found.Lasting && !found.Accepted
-	due := undecided && err == nil && found.Binary != string(running)
-	if due {
-		found.comparing = m.sums.Checksums()
-	}
-	m.mu.Unlock()
-	if !due {
+	inherited := m.beginRecoveryCheck(ctx)
+	if inherited == nil {
 		return
 	}
 	m.catchUp(ctx)
-	var c comparison
+
+	var result comparison
 	if m.sums.Checksums() {
-		c, _ = m.compareWithRetries(ctx, func(r peer.Reply) bool { return r.Version != found.Suspect }) // on error, the snapshots decide
+		// The suspect version may have made the same mistake on other members.
+		notSuspect := func(reply peer.Reply) bool { return reply.Version != inherited.Suspect }
+		result, _ = m.compareWithRetries(ctx, notSuspect) // on error, the snapshots decide
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer m.c.Wake()
-	switch {
-	case ctx.Err() != nil, m.damage != found:
-	case len(c.equal) > 0, len(c.other) == 0 && m.observer.Rebuilt() && !found.Snapshotted:
-		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", found.Text)
-		m.clearDamage()
-	default:
-		m.c.Log.Error("this replica is damaged, and needs a repair", "which", found.Text)
-		found.Lasting = true
-		m.save()
+	if ctx.Err() != nil || m.damage != inherited {
+		return
 	}
+
+	confirmed := len(result.equal) > 0
+	contradicted := len(result.different) > 0
+	rebuiltFromGoodSnapshot := m.observer.Rebuilt() && !inherited.Snapshotted
+	presumedHealed := rebuiltFromGoodSnapshot && !contradicted
+	if confirmed || presumedHealed {
+		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", inherited.Text)
+		m.clearDamage()
+		return
+	}
+
+	m.c.Log.Error("this replica is damaged, and needs a repair", "which", inherited.Text)
+	inherited.Lasting = true
+	m.save()
+}
+
+// beginRecoveryCheck returns the damage that verifyRecovery must decide on, or nil if there is none. It notes in the
+// damage whether checksums will decide.
+func (m *Monitor) beginRecoveryCheck(ctx context.Context) *damage {
+	running, err := m.c.Started.Program.Digest(ctx)
+	if err != nil {
+		return nil
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	known := m.damage
+	if known == nil || known.Lasting || known.Accepted {
+		return nil
+	}
+	if known.Binary == string(running) { // only another binary can heal it
+		return nil
+	}
+
+	known.comparing = m.sums.Checksums()
+	return known
 }
 
 // clearDamage forgets the damage, and removes its file. The caller holds m.mu.

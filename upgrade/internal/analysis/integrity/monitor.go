@@ -1,7 +1,6 @@
 package integrity
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -70,23 +69,32 @@ type results struct{ succeeded, failed uint64 }
 // New returns the Monitor of the process c.Started. If a trial may be under way, snapshots are postponed from now on.
 func New(c Config) *Monitor {
 	m := &Monitor{c: c, verified: make(chan struct{})}
-	if p, ok := c.Cluster.(replica.Provider); ok {
-		m.observer = p.Replica()
+	if provider, ok := c.Cluster.(replica.Provider); ok {
+		m.observer = provider.Replica()
 	}
+
+	// The application's hook takes precedence over the observer's checksums.
 	m.sums = m.observer
 	if c.Checksum != nil {
 		m.sums = hook{c: c, calls: new(cutoff.Hook)}
-		m.observer = cmp.Or(m.observer, replica.New(nil, false)) // sees no entries, and assumes a state on disk
-	}
-	m.loadDamage()
-	if m.observer != nil {
-		m.unproven, m.escapes = risksAtStart(c.Started)
-		m.observer.OnApply(c.Started.NoteApply)
-		m.observer.OnPersist(m.notePersisted)
-		m.postponeSnapshots()
-		if m.observer.Snapshotted(0) { // the application took a snapshot before it created the engine
-			m.notePersisted(nil)
+		if m.observer == nil {
+			m.observer = replica.New(nil, false) // sees no entries, and assumes a state on disk
 		}
+	}
+
+	m.loadDamage()
+	if m.observer == nil {
+		return m
+	}
+
+	m.unproven, m.unchecked = risksAtStart(c.Started)
+	m.observer.OnApply(c.Started.NoteApply)
+	m.observer.OnPersist(m.notePersisted)
+	m.postponeSnapshots()
+
+	// The application may have taken a snapshot before it created the engine.
+	if m.observer.Snapshotted(unknownEntry) {
+		m.notePersisted(nil)
 	}
 	return m
 }
@@ -111,21 +119,40 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	if m.observer != nil {
 		m.observeRun(v)
 	}
+
 	m.mu.Lock()
-	m.binary, m.working, m.following = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), v.StillFollows(m.followed)
+	m.binary = v.Local.Digest
+	m.working = decide.AnalyzesCanaries(&v.Run)
+	m.following = v.StillFollows(m.followed)
 	m.leads = v.Leads()
-	// Only recent damage under an upgraded leader shows that this binary mishandles the release's entries.
-	cannotFollow := m.causedDamage() && m.damage.Following && !m.damage.Snapshotted
-	leftBehind := m.mixed != "" && (m.mixed == v.Run.Chain() || m.working) // by this run, or by an earlier one
-	v.Local.Diverged = cannotFollow && (m.following || leftBehind)
+	v.Local.Diverged = m.diverged(&v.Run)
 	m.observeAcceptance(v)
 	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
+
 	if m.observer != nil {
 		m.postponeSnapshots()
 		m.observeSnapshotTrial(ctx, v)
 		m.observeLocalRollback(ctx, v)
 	}
+}
+
+// diverged reports whether this old binary mishandles the log entries of the release of run. The caller holds m.mu.
+func (m *Monitor) diverged(run *tracking.Run) bool {
+	// Only recent damage under an upgraded leader shows that.
+	cannotFollow := m.causedDamage() && m.damage.Following && !m.damage.Snapshotted
+	if !cannotFollow {
+		return false
+	}
+	if m.following {
+		return true
+	}
+	if m.mixed == "" {
+		return false
+	}
+
+	// This run has left the member on its old binary, or an earlier one has and this run upgrades it.
+	return m.mixed == run.Chain() || m.working
 }
 
 // Run checks the replica once a second, until ctx is done.
@@ -146,7 +173,10 @@ func (m *Monitor) Run(ctx context.Context) {
 
 // catchUp returns once this member has applied the log, or ctx is done.
 func (m *Monitor) catchUp(ctx context.Context) {
-	for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
+	for m.c.Cluster.Sync(ctx) != nil {
+		if wait.For(ctx, time.Second) != nil {
+			return
+		}
 	}
 }
 
@@ -155,12 +185,16 @@ func (m *Monitor) catchUp(ctx context.Context) {
 func (m *Monitor) tick(ctx context.Context) {
 	m.checking.Lock()
 	defer m.checking.Unlock()
-	var now results
-	now.succeeded, now.failed = m.observer.Counts()
-	all := counts(now.succeeded-m.counted.succeeded, now.failed-m.counted.failed)
-	counted := counts(now.succeeded-m.counted.succeeded, m.checkRejections(ctx))
-	m.counted = now
-	vsBaseline := m.c.Canary.AddEntries(all, counted)
+
+	var total results
+	total.succeeded, total.failed = m.observer.Counts()
+	succeeded := total.succeeded - m.counted.succeeded
+	failed := total.failed - m.counted.failed
+	m.counted = total
+
+	// The baseline judges only those rejections that no witness can confirm or contradict.
+	unwitnessed := m.checkRejections(ctx)
+	vsBaseline := m.c.Canary.AddEntries(counts(succeeded, failed), counts(succeeded, unwitnessed))
 	if m.disputed() { // a release that heals this state may rightly reject other entries
 		m.c.Canary.ExcuseRejections()
 	}
@@ -169,8 +203,10 @@ func (m *Monitor) tick(ctx context.Context) {
 	case rule.Fine:
 		m.clean = m.settled
 	case rule.Failed:
-		m.recordDamage(vsBaseline.Text, m.clean+1)
+		firstSuspect := m.clean + 1
+		m.recordDamage(vsBaseline.Text, firstSuspect)
 	}
+
 	m.postponeSnapshots()
 	m.report(vsBaseline)
 }
@@ -184,9 +220,10 @@ func counts(succeeded, failed uint64) traffic.Counts {
 // from the comparison with the previous binary, and the one from the comparison with other members.
 func (m *Monitor) report(vsBaseline rule.Finding) {
 	m.mu.Lock()
-	f := m.rollbackFinding().Worse(m.proven).Worse(vsBaseline)
+	worst := m.rollbackFinding().Worse(m.proven).Worse(vsBaseline)
 	m.mu.Unlock()
-	m.c.Canary.NoteReplica(f)
+
+	m.c.Canary.NoteReplica(worst)
 }
 
 // checkRejections asks the other voters about the log entries that this member has newly rejected, and records a
@@ -197,27 +234,31 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	if failed == m.settled {
 		return 0
 	}
+
 	m.mu.Lock()
-	known := m.binary != ""
+	roleKnown := m.binary != "" // Observe has been called
 	m.mu.Unlock()
-	if !known { // the role of this process is not known yet
+	if !roleKnown {
 		return 0
 	}
+
 	own := m.observer.Rejections()
-	witnesses := []replica.Rejections(nil)
+	var witnesses []replica.Rejections
 	caughtUp := false
 	if len(own.Indexes) > 0 {
-		for _, r := range m.witnessesOfRejections(ctx) {
-			if r.Rejections != nil && !r.Disputed {
-				witnesses = append(witnesses, *r.Rejections)
-				caughtUp = caughtUp || r.Rejections.Last >= own.Indexes[len(own.Indexes)-1]
-			}
-		}
+		witnesses = undisputedRejections(m.witnessesOfRejections(ctx))
+		latest := own.Indexes[len(own.Indexes)-1]
+		caughtUp = slices.ContainsFunc(witnesses, func(w replica.Rejections) bool { return w.Last >= latest })
 	}
-	switch diverged, shared := own.Compare(witnesses...); {
+
+	diverged, shared := own.Compare(witnesses...)
+	switch {
 	case diverged > 0:
-		m.recordFinding(rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(diverged, "other members")}, m.clean+1)
+		failure := rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(diverged, "other members")}
+		firstSuspect := m.clean + 1
+		m.recordFinding(failure, firstSuspect)
 	case shared > m.shared:
+		// An entry that another member also rejects does not count.
 		m.shared = shared
 	case len(witnesses) > 0 && !caughtUp:
 		// The others have not reached the entry yet, so the next call asks again.
@@ -225,8 +266,20 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	default:
 		unwitnessed = failed - m.settled
 	}
+
 	m.settled = failed
 	return unwitnessed
+}
+
+// undisputedRejections returns the rejections in replies, except those of replicas that a rollback has changed.
+func undisputedRejections(replies []peer.Reply) []replica.Rejections {
+	var rejections []replica.Rejections
+	for _, reply := range replies {
+		if reply.Rejections != nil && !reply.Disputed {
+			rejections = append(rejections, *reply.Rejections)
+		}
+	}
+	return rejections
 }
 
 // rejectedEntry describes the damage of a replica that has rejected the entry at index, unlike witnesses.
@@ -244,7 +297,8 @@ func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	m.mu.Unlock()
 
 	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
-	judged := upgraded && (working || m.c.Started.OnTrial())
+	underTest := working || m.c.Started.OnTrial()
+	judged := upgraded && underTest
 	if following || judged {
 		return m.askWitnesses(ctx, peer.Question{})
 	}
@@ -253,7 +307,7 @@ func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	}
 
 	// Members with the same old binary reject the same entries, which excuses none of them.
-	newer := slices.DeleteFunc(m.askWitnesses(ctx, peer.Question{}), func(r peer.Reply) bool { return !m.isOld(r) })
+	newer := m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
 	newerLeads := slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Member.Leader })
 	if restored || newerLeads {
 		return newer
@@ -261,11 +315,25 @@ func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	return nil
 }
 
+// onOtherVersion returns the replies of the members that are not known to run this member's version.
+func (m *Monitor) onOtherVersion(replies []peer.Reply) []peer.Reply {
+	var others []peer.Reply
+	for _, reply := range replies {
+		if m.runsOtherVersion(reply) {
+			others = append(others, reply)
+		}
+	}
+	return others
+}
+
 // askWitnesses sends q to the other healthy voters, and returns the replies of those whose replicas are not damaged.
 // They are the reference against which this member's replica is checked.
 func (m *Monitor) askWitnesses(ctx context.Context, q peer.Question) []peer.Reply {
-	return slices.DeleteFunc(m.askVoters(ctx, q), func(r peer.Reply) bool { return r.Standing.Damaged != "" })
+	return slices.DeleteFunc(m.askVoters(ctx, q), isDamaged)
 }
+
+// isDamaged reports whether the member that sent reply has a damaged replica.
+func isDamaged(reply peer.Reply) bool { return reply.Standing.Damaged != "" }
 
 // askVoters sends q to the other healthy voters, and returns their replies.
 func (m *Monitor) askVoters(ctx context.Context, q peer.Question) []peer.Reply {
@@ -276,15 +344,16 @@ func (m *Monitor) askVoters(ctx context.Context, q peer.Question) []peer.Reply {
 }
 
 // recordFinding keeps the worst finding from comparing this replica with those of other members. A Failed verdict also
-// marks the replica as damaged, starting at the from-th log entry that this process has rejected (0 if unknown).
-func (m *Monitor) recordFinding(f rule.Finding, from uint64) {
-	if f.Verdict == rule.Failed {
-		m.recordDamage(f.Text, from)
+// marks the replica as damaged; from is as in recordDamage.
+func (m *Monitor) recordFinding(found rule.Finding, from uint64) {
+	if found.Verdict == rule.Failed {
+		m.recordDamage(found.Text, from)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.restored { // see rollbackFinding
-		m.proven = m.proven.Worse(f)
+	if !m.restored { // after a rollback, rollbackFinding derives the finding from the damage
+		m.proven = m.proven.Worse(found)
 	}
 }
 
@@ -297,27 +366,31 @@ func (m *Monitor) Rejections() *replica.Rejections {
 	return &r
 }
 
-// Answer adds this member's rejected log entries, and its checksum if requested, to r, the reply to another member's
-// question q. It also records the damage that q reports.
-func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (err error) {
-	r.Rejections = m.Rejections()
+// Answer adds this member's rejected log entries, and its checksum if requested, to reply, the answer to another
+// member's question. It also records the damage that the question reports.
+func (m *Monitor) Answer(ctx context.Context, question peer.Question, reply *peer.Reply) (err error) {
+	reply.Rejections = m.Rejections()
 	if m.observer == nil {
 		return nil
 	}
-	r.Checksums = m.sums.Checksums()
-	r.Disputed = m.disputed()
-	r.Corrupts = m.corrupts()
-	if q.Results {
-		r.Results = m.results()
+
+	reply.Checksums = m.sums.Checksums()
+	reply.Disputed = m.disputed()
+	reply.Corrupts = m.corrupts()
+	if question.Results {
+		reply.Results = m.results()
 	}
-	if len(q.OutvotedBy) > 0 {
-		m.recordOutvoted(q.OutvotedBy)
+
+	if len(question.OutvotedBy) > 0 {
+		m.recordOutvoted(question.OutvotedBy)
 	}
-	if q.Expect != "" {
-		m.sums.Expect(q.Expect)
+
+	// A comparison first announces its marker, and then asks for the checksum at that log position.
+	if question.Expect != "" {
+		m.sums.Expect(question.Expect)
 	}
-	if q.Checksum != "" {
-		r.Checksum, err = m.sums.Checksum(ctx, q.Checksum)
+	if question.Checksum != "" {
+		reply.Checksum, err = m.sums.Checksum(ctx, question.Checksum)
 	}
 	return err
 }

@@ -19,13 +19,7 @@ func (m *Monitor) verifyReplay(ctx context.Context) {
 		return
 	}
 	m.catchUp(ctx)
-
-	var witnesses []replica.Rejections
-	for _, r := range m.askWitnesses(ctx, peer.Question{}) {
-		if r.Rejections != nil && !r.Disputed {
-			witnesses = append(witnesses, *r.Rejections)
-		}
-	}
+	witnesses := undisputedRejections(m.askWitnesses(ctx, peer.Question{}))
 
 	store := m.c.Started.Journal
 	earlier := store.Now().ExactReplay
@@ -33,6 +27,7 @@ func (m *Monitor) verifyReplay(ctx context.Context) {
 	if exact == earlier || ctx.Err() != nil {
 		return
 	}
+
 	if err := store.Note(func(j *journal.Journal) { j.ExactReplay = exact }); err != nil {
 		m.c.Log.Warn("cannot record the result of the replay in the journal", "error", err)
 	}
@@ -40,9 +35,9 @@ func (m *Monitor) verifyReplay(ctx context.Context) {
 
 // results returns this member's results for another one that compares its replay.
 func (m *Monitor) results() *replica.Results {
-	r := m.observer.Results()
-	r.Exact = m.c.Started.Journal.Now().ExactReplay
-	return &r
+	own := m.observer.Results()
+	own.Exact = m.c.Started.Journal.Now().ExactReplay
+	return &own
 }
 
 // ResultsForRollback returns this member's results for the binary that a rollback restores here, or nil.
@@ -58,26 +53,33 @@ func (m *Monitor) ResultsForRollback() json.RawMessage {
 // checkReplay does. compared is false if none of them knows its results.
 func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool, warning string) {
 	var witnesses []replica.Results
-	for _, r := range newer {
-		if r.Results != nil {
-			witnesses = append(witnesses, *r.Results)
+	for _, reply := range newer {
+		if reply.Results != nil {
+			witnesses = append(witnesses, *reply.Results)
 		}
 	}
-	return len(witnesses) > 0, m.checkReplay("other members", witnesses...)
+
+	warning = m.checkReplay("other members", witnesses...)
+	return len(witnesses) > 0, warning
 }
 
 // compareWithPredecessor is like compareReplay for the last member, whose only witness is the newer binary that it has
-// replaced. Any of voters may know that the replays of that binary are exact.
+// replaced.
 func (m *Monitor) compareWithPredecessor(voters []peer.Reply) (warning string) {
 	rollback := m.c.Started.Journal.Now().Rollback
-	var witness replica.Results
-	if !comparesAfterRollback(m.c.Started) || json.Unmarshal(rollback.Results, &witness) != nil {
+	if !comparesAfterRollback(m.c.Started) {
 		return ""
 	}
 
-	for _, r := range voters {
-		if r.Results != nil {
-			witness.Exact = cmp.Or(witness.Exact, r.Results.Exact)
+	var witness replica.Results
+	if err := json.Unmarshal(rollback.Results, &witness); err != nil {
+		return ""
+	}
+
+	// Any voter may know that the replays of the newer binary are exact.
+	for _, reply := range voters {
+		if reply.Results != nil {
+			witness.Exact = cmp.Or(witness.Exact, reply.Results.Exact)
 		}
 	}
 	return m.checkReplay(rollback.Analysis.OldVersion, witness)
@@ -89,11 +91,12 @@ func (m *Monitor) checkReplay(who string, witnesses ...replica.Results) (warning
 	for _, witness := range witnesses {
 		index, proof := m.observer.RejectedInReplay(witness)
 		if proof {
-			m.recordDamage(rejectedEntry(index, who), 0)
+			m.recordDamage(rejectedEntry(index, who), unknownEntry)
 			return ""
 		}
 		if index > 0 {
-			warning = "its replay " + rejectedEntry(index, who) + "; unless its state is kept on disk, it has lost that write"
+			warning = "its replay " + rejectedEntry(index, who) +
+				"; unless its state is kept on disk, it has lost that write"
 		}
 	}
 	return warning

@@ -22,8 +22,8 @@ import (
 
 // comparesAfterRollback reports whether a rollback has restored the binary of s, and wants its replica compared.
 func comparesAfterRollback(s *guard.Started) bool {
-	r := s.Journal.Now().Rollback
-	return r.Compares && r.Analysis.Version == s.Identity.Version
+	rollback := s.Journal.Now().Rollback
+	return rollback.Compares && rollback.Analysis.Version == s.Identity.Version
 }
 
 // VerifyRollback is like Verify, for a binary that a rollback has restored.
@@ -31,6 +31,7 @@ func (m *Monitor) VerifyRollback(ctx context.Context) (until time.Time, warning 
 	if m.observer == nil || !comparesAfterRollback(m.c.Started) {
 		return time.Time{}, ""
 	}
+
 	return m.poll(limits.RollbackCheckTime, func() string {
 		ctx, cancel := wait.Within(ctx, limits.RollbackCheckTime)
 		defer cancel()
@@ -43,9 +44,11 @@ func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
 	if !v.ComparesAfterLocalRollback(m.c.Started.PutBackFrom) {
 		return
 	}
+
 	m.poll(limits.ChecksumTimeout, func() string {
 		ctx, cancel := wait.Within(ctx, limits.ChecksumTimeout)
 		defer cancel()
+
 		m.catchUp(ctx)
 		if m.Damaged() != "" { // that is the newer binary's, and verifyRecovery decides on it
 			return ""
@@ -62,48 +65,71 @@ func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
 // compares itself with the restored ones.
 func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 	voters := m.askVoters(ctx, peer.Question{Results: true})
-	newer := slices.DeleteFunc(slices.Clone(voters), func(r peer.Reply) bool { return !m.isOld(r) })
+	newer := m.onOtherVersion(voters)
 	if slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Corrupts }) {
 		return "" // that version is no reference
 	}
-	newer = slices.DeleteFunc(newer, func(r peer.Reply) bool { return r.Standing.Damaged != "" })
+	newer = slices.DeleteFunc(newer, isDamaged)
+	lastMember := len(newer) == 0
 
 	m.checking.Lock()
 	m.checkRejections(ctx)
 	m.checking.Unlock()
 
-	var c comparison
-	var err error
+	// Checksums decide, if the application has them.
+	var result comparison
+	var compareErr error
 	if m.sums.Checksums() {
-		c, err = m.compareWithRetries(ctx, func(r peer.Reply) bool { return len(newer) == 0 || m.isOld(r) })
+		include := func(reply peer.Reply) bool { return lastMember || m.runsOtherVersion(reply) }
+		result, compareErr = m.compareWithRetries(ctx, include)
 	}
-
-	differing := slices.Concat(c.other, c.disputed)
-	switch {
-	case len(newer) == 0 && len(differing) > 0 && m.differenceAccepted():
-		m.markMinority(ctx, voters, c.equal, differing)
-		return ""
-	case len(c.equal) > 0 && !c.equalsDisputed:
-		return ""
-	case len(c.other) > 0:
-		m.recordDamage(differsFrom(c.other), 0)
-		return ""
-	case len(newer) == 0 && m.othersDiffered(ctx):
-		m.recordDamage("has changed the state of the other replicas, and may have changed this one", 0)
+	if m.decideByChecksums(ctx, result, voters, lastMember) {
 		return ""
 	}
 
+	// Otherwise only the replay of the log can show lost writes.
 	compared := true
-	if len(newer) > 0 {
-		compared, warning = m.compareReplay(newer)
-	} else {
+	if lastMember {
 		warning = m.compareWithPredecessor(voters)
+	} else {
+		compared, warning = m.compareReplay(newer)
 	}
-	if warning == "" && m.Damaged() == "" && (err != nil || !compared) {
-		m.c.Log.Warn("cannot compare the replicas after the rollback", "error", err)
-		return "its state could not be compared with that of the other members within " + limits.RollbackCheckTime.String()
+	if warning != "" || m.Damaged() != "" {
+		return warning
 	}
-	return warning
+
+	if compareErr != nil || !compared {
+		m.c.Log.Warn("cannot compare the replicas after the rollback", "error", compareErr)
+		return "its state could not be compared with that of the other members within " +
+			limits.RollbackCheckTime.String()
+	}
+	return ""
+}
+
+// decideByChecksums records the damage that result, a comparison after a rollback, shows. It reports whether that
+// settles the state of this replica. lastMember means that no intact voter runs the newer version.
+func (m *Monitor) decideByChecksums(ctx context.Context, result comparison, voters []peer.Reply, lastMember bool) bool {
+	// The operator has accepted a difference from the newer version, but none among the restored replicas.
+	differing := slices.Concat(result.different, result.disputed)
+	if lastMember && len(differing) > 0 && m.differenceAccepted() {
+		m.markMinority(ctx, voters, result.equal, differing)
+		return true
+	}
+
+	// Agreement clears this replica, unless it is with one that the rollback has changed.
+	if len(result.equal) > 0 && !result.equalsDisputed {
+		return true
+	}
+
+	if len(result.different) > 0 {
+		m.recordDamage(differsFrom(result.different), unknownEntry)
+		return true
+	}
+	if lastMember && m.othersDiffered(ctx) {
+		m.recordDamage("has changed the state of the other replicas, and may have changed this one", unknownEntry)
+		return true
+	}
+	return false
 }
 
 // differenceAccepted reports whether an operator has accepted that the rollback in progress changes the state.
@@ -116,25 +142,26 @@ func (m *Monitor) differenceAccepted() bool {
 // markMinority handles restored replicas that differ from each other, which the operator has not accepted. It marks the
 // differing voters as damaged if most members agree with this one, and otherwise this one.
 func (m *Monitor) markMinority(ctx context.Context, voters []peer.Reply, equal, differing []string) {
-	own := append([]string{string(m.c.Cluster.Self())}, equal...)
-	if len(own) <= len(differing) {
+	agreeing := append([]string{string(m.c.Cluster.Self())}, equal...)
+	if len(agreeing) <= len(differing) {
 		m.recordOutvoted(differing)
 		return
 	}
 
+	// The outvoted members record their own damage when they get this question.
 	var minority []cluster.Member
-	for _, r := range voters {
-		if slices.Contains(differing, string(r.Member.ID)) {
-			minority = append(minority, r.Member)
+	for _, reply := range voters {
+		if slices.Contains(differing, string(reply.Member.ID)) {
+			minority = append(minority, reply.Member)
 		}
 	}
-	m.c.Peers.Question(ctx, minority, peer.Question{OutvotedBy: own})
+	m.c.Peers.Question(ctx, minority, peer.Question{OutvotedBy: agreeing})
 }
 
 // recordOutvoted marks this replica as damaged because it differs from those of others, which run the same version.
 func (m *Monitor) recordOutvoted(others []string) {
 	if !m.differenceAccepted() {
-		m.recordDamage(differsFrom(others), 0)
+		m.recordDamage(differsFrom(others), unknownEntry)
 		return
 	}
 
@@ -148,7 +175,8 @@ func (m *Monitor) recordOutvoted(others []string) {
 
 // othersDiffered reports whether the rollback has changed the state of another voter.
 func (m *Monitor) othersDiffered(ctx context.Context) bool {
-	return slices.ContainsFunc(m.askVoters(ctx, peer.Question{}), func(r peer.Reply) bool { return r.Disputed })
+	voters := m.askVoters(ctx, peer.Question{})
+	return slices.ContainsFunc(voters, func(r peer.Reply) bool { return r.Disputed })
 }
 
 // rollbackFinding returns the finding for a replica that the running binary has changed after its rollback. It follows
@@ -157,6 +185,7 @@ func (m *Monitor) rollbackFinding() rule.Finding {
 	if !m.causedDamage() || m.damage.Rollback == "" || m.damage.Accepted {
 		return rule.Finding{}
 	}
+
 	text := m.damage.Rollback
 	if time.Now().Before(m.postponed) {
 		text += "; its snapshots wait until " + m.postponed.UTC().Format("15:04 UTC")
@@ -167,33 +196,40 @@ func (m *Monitor) rollbackFinding() rule.Finding {
 // observeAcceptance notes that an operator has accepted the state that a rollback has left. It forgets that state once
 // another release has run on all members. The caller holds m.mu.
 func (m *Monitor) observeAcceptance(v *decide.View) {
-	m.accepted = finding.Covers(decide.AcceptedFindings(&v.Run, v.Local.Version), finding.Replica)
-	d := m.damage
-	if d == nil || d.Rollback == "" {
+	acceptedFindings := decide.AcceptedFindings(&v.Run, v.Local.Version)
+	m.accepted = finding.Covers(acceptedFindings, finding.Replica)
+	if !m.changedByRollback() {
 		return
 	}
 
-	if m.accepted && m.causedDamage() && !d.Accepted {
-		d.Accepted = true
+	if m.accepted && m.causedDamage() && !m.damage.Accepted {
+		m.damage.Accepted = true
 		m.save()
 		m.c.Wake()
 	}
 
 	replaced := !m.causedDamage() && !v.Local.OnTrial && v.Run.Status == tracking.Finished
-	if d.Accepted && replaced {
+	if m.damage.Accepted && replaced {
 		m.clearDamage()
 	}
+}
+
+// changedByRollback reports whether the known damage is a difference that a rollback has caused. The caller holds m.mu.
+func (m *Monitor) changedByRollback() bool {
+	return m.damage != nil && m.damage.Rollback != ""
 }
 
 // disputed reports whether this replica may still have the state that a rollback has changed.
 func (m *Monitor) disputed() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := m.damage
-	if d == nil || d.Rollback == "" {
+	if !m.changedByRollback() {
 		return false
 	}
-	return m.causedDamage() || d.Snapshotted || !m.observer.Rebuilt()
+
+	// The change is gone once another binary has rebuilt the state from a snapshot that does not contain it.
+	healed := !m.causedDamage() && !m.damage.Snapshotted && m.observer.Rebuilt()
+	return !healed
 }
 
 // corrupts reports whether the running release has damaged this replica, rather than found it damaged.

@@ -11,17 +11,16 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // snapshots is the part of a Monitor that refuses and tries snapshots. Monitor.mu guards it.
 type snapshots struct {
-	unproven  bool   // the running binary has not yet run on all members
-	escapes   bool   // this process may apply the entries of a newer leader, and has not checked its role or state yet
-	followed  string // the upgrade in which this old binary last followed an upgraded leader; "" once a run has finished
-	stage     string
-	postponed time.Time
+	unproven  bool      // the running binary has not yet run on all members
+	unchecked bool      // this process may apply a newer leader's entries, and has not checked its role or state yet
+	followed  string    // the upgrade in which this old binary last followed an upgraded leader; "" once a run finishes
+	stage     string    // the last decide.View.TrialStage
+	postponed time.Time // snapshots are refused until then; zero if there is no reason to
 
 	trialOf    string // the run whose snapshot trial this process has begun
 	outcome    decide.SnapshotOutcome
@@ -31,18 +30,23 @@ type snapshots struct {
 // PostponeAtStart refuses snapshots until the process s has a Monitor, if a trial may be under way. An application may
 // let raft run for a long time before it creates the engine, for example until the log is replayed.
 func PostponeAtStart(s *guard.Started) {
-	if unproven, escapes := risksAtStart(s); unproven || escapes {
+	unproven, unchecked := risksAtStart(s)
+	if unproven || unchecked {
 		replica.PostponeFromReplay(limits.MaxSnapshotDelay)
 	}
 }
 
 // risksAtStart reports, from the journal alone, whether the binary of s may not have run on all members yet, and whether
 // it may be an old one that applies the entries of a newer leader.
-func risksAtStart(s *guard.Started) (unproven, escapes bool) {
-	j := s.Journal.Now()
-	observedUpgrade := s.Observed() && !j.Bake.Restored
-	uncompared := s.OnTrial() && comparesAfterRollback(s)
-	return onTrial(s) || observedUpgrade, j.Escape.Armed || j.Mixed.Followed || uncompared
+func risksAtStart(s *guard.Started) (unproven, unchecked bool) {
+	state := s.Journal.Now()
+	observedUpgrade := s.Observed() && !state.Bake.Restored
+	unproven = onTrial(s) || observedUpgrade
+
+	followsNewerLeader := state.Escape.Armed || state.Mixed.Followed
+	uncomparedRollback := s.OnTrial() && comparesAfterRollback(s)
+	unchecked = followsNewerLeader || uncomparedRollback
+	return unproven, unchecked
 }
 
 // onTrial reports whether an upgrade has installed the running binary, and has not accepted it yet.
@@ -50,79 +54,100 @@ func onTrial(s *guard.Started) bool { return s.OnTrial() && !s.Journal.Now().IsR
 
 // observeRun determines from v whether a snapshot could make a wrong state permanent.
 func (m *Monitor) observeRun(v *decide.View) {
-	a := m.c.Started.Journal.Now().Analysis
-	unproven := onTrial(m.c.Started) || string(a.New) == v.Local.Digest && a.ID != "" && !decide.Proven(&v.Run, a.Run, v.Local.Version)
+	started := m.c.Started
+	unproven := m.isUnproven(v)
 	mixed := m.updateMixed(v)
-	ownRollback := m.c.Started.Journal.Now().Rollback.Run == v.Run.Chain()
-	restoredByRun := comparesAfterRollback(m.c.Started) && ownRollback && v.Run.Status != tracking.Finished
-	restoredLocally := v.ComparesAfterLocalRollback(m.c.Started.PutBackFrom)
+	ownRollback := started.Journal.Now().Rollback.Run == v.Run.Chain()
+	restoredByRun := comparesAfterRollback(started) && ownRollback && v.Run.Status != tracking.Finished
+	restoredLocally := v.ComparesAfterLocalRollback(started.PutBackFrom)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.restored = restoredByRun || restoredLocally
+
 	m.unproven = unproven
-	m.escapes = restoredByRun && v.Local.OnTrial
-	if restoredLocally {
-		m.escapes = !m.verifying.ended()
-	}
 	if !unproven {
 		m.clearSuspicion()
 	}
 
-	m.mixed = mixed.Run
+	// A restored binary is unchecked until its replica has been compared, which in a run is part of its trial.
+	m.restored = restoredByRun || restoredLocally
+	if restoredLocally {
+		m.unchecked = !m.verifying.ended()
+	} else {
+		m.unchecked = restoredByRun && v.Local.OnTrial
+	}
+
 	m.followed = ""
 	if mixed.Followed {
 		m.followed = mixed.Run
 	}
+	m.mixed = mixed.Run
 	if v.Run.GoesBack() || v.Run.Kind == tracking.KindRollback { // the release is being left, and is no reference
 		m.mixed = ""
 	}
-	if stage := v.TrialStage(); stage != m.stage {
-		m.stage = stage
-		if stage != "" {
-			m.postponed = time.Time{}
-		}
+
+	// A new stage of the run renews the time for which snapshots are refused.
+	stage := v.TrialStage()
+	if stage != "" && stage != m.stage {
+		m.postponed = time.Time{}
 	}
+	m.stage = stage
+}
+
+// isUnproven reports whether an upgrade has installed the running binary, and it has not run on all members yet.
+func (m *Monitor) isUnproven(v *decide.View) bool {
+	analysis := m.c.Started.Journal.Now().Analysis
+	if onTrial(m.c.Started) {
+		return true
+	}
+
+	upgraded := analysis.ID != "" && string(analysis.New) == v.Local.Digest
+	return upgraded && !decide.Proven(&v.Run, analysis.Run, v.Local.Version)
 }
 
 // updateMixed returns this member's role as an old voter, and keeps it in the journal for the next process.
 func (m *Monitor) updateMixed(v *decide.View) journal.Mixed {
 	store := m.c.Started.Journal
 	running := archive.Digest(v.Local.Digest)
-	was := store.Now().Mixed
+	stored := store.Now().Mixed
+	hasFollowed := stored.Followed && stored.Old == running
 
-	role := was
+	role := stored
 	switch {
 	case v.FollowsRelease():
 		role = journal.Mixed{Run: v.Run.Chain(), Old: running, Followed: true}
 	case v.Run.Status == tracking.Finished:
 		role = journal.Mixed{}
-	case v.LeftOnOldVersion() && !(was.Followed && was.Old == running):
+	case v.LeftOnOldVersion() && !hasFollowed:
 		role = journal.Mixed{Run: v.Run.Chain(), Old: running}
 	}
-	if role != was {
+
+	if role != stored {
 		if err := store.Note(func(j *journal.Journal) { j.Mixed = role }); err != nil {
 			m.c.Log.Warn("cannot record in the journal that the versions differ", "error", err)
 		}
 	}
 
-	if role.Old != running {
+	if role.Old != running { // the role was that of another binary
 		return journal.Mixed{}
 	}
 	return role
 }
 
-// postponeSnapshots refuses the replica's snapshots, for at most limits.MaxSnapshotDelay, while one could make a wrong state
-// permanent. That applies to an unproven binary, to an old one under an upgraded leader, and after damage that no
-// snapshot contains yet. Otherwise it allows them again.
+// postponeSnapshots refuses the replica's snapshots, for at most limits.MaxSnapshotDelay, while one could make a wrong
+// state permanent. Otherwise it allows them again.
 func (m *Monitor) postponeSnapshots() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch wanted := m.unproven || m.escapes || m.followed != "" || m.causedDamage() && !m.damage.Snapshotted; {
-	case wanted && m.postponed.IsZero():
-		m.postponed = time.Now().Add(limits.MaxSnapshotDelay)
-	case !wanted:
+
+	underNewerLeader := m.unchecked || m.followed != ""
+	healableDamage := m.causedDamage() && !m.damage.Snapshotted
+	risky := m.unproven || underNewerLeader || healableDamage
+
+	if !risky {
 		m.postponed = time.Time{}
+	} else if m.postponed.IsZero() { // the limit counts from the first refusal
+		m.postponed = time.Now().Add(limits.MaxSnapshotDelay)
 	}
 	m.observer.Postpone(m.postponed)
 }
@@ -133,6 +158,7 @@ func (m *Monitor) ExcuseRefusal(stop func(context.Context) error) func(context.C
 	if stop == nil || m.observer == nil {
 		return stop
 	}
+
 	return func(ctx context.Context) error {
 		before := m.observer.Refusals()
 		err := stop(ctx)
@@ -149,17 +175,18 @@ func (m *Monitor) observeSnapshotTrial(ctx context.Context, v *decide.View) {
 	noted := m.c.Started.Journal.Now().Bake.Snapshot
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	switch {
-	case noted.Run == v.Run.ID && noted.Crashed:
+	case noted.Run == v.Run.ID && noted.Crashed: // an earlier process has begun the trial
 		v.Local.Snapshot = decide.SnapshotCrashed
-	case m.trialOf == v.Run.ID:
+	case m.trialOf == v.Run.ID: // this process has begun it
 		v.Local.Snapshot = m.outcome
 	case v.SnapshotDue():
 		m.trialOf = v.Run.ID
 		m.outcome = ""
 		go m.trySnapshot(ctx, v.Run.ID)
 	case noted.Taking: // the last process was stopped meanwhile
-		_ = m.noteTaking(noted.Run, false)
+		_ = m.noteSnapshotTrial(journal.SnapshotTrial{Run: noted.Run, Taking: false})
 	}
 }
 
@@ -167,15 +194,9 @@ func (m *Monitor) observeSnapshotTrial(ctx context.Context, v *decide.View) {
 func (m *Monitor) trySnapshot(ctx context.Context, run string) {
 	outcome := m.compareForSnapshot(ctx)
 	if outcome == "" {
-		done := make(chan decide.SnapshotOutcome, 1)
-		go func() { done <- m.takeSnapshot(run) }()
-		select {
-		case outcome = <-done:
-		case <-time.After(limits.SnapshotTimeout):
-			outcome = decide.SnapshotSlow
-		case <-ctx.Done():
-		}
+		outcome = m.takeSnapshotInTime(ctx, run)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.trialOf == run && ctx.Err() == nil {
@@ -189,48 +210,72 @@ func (m *Monitor) compareForSnapshot(ctx context.Context) decide.SnapshotOutcome
 	if !m.Checksums() {
 		return ""
 	}
-	c, err := m.compareWithRetries(ctx, func(peer.Reply) bool { return true })
-	if err == nil && len(c.other) == 0 {
+
+	result, err := m.compareWithRetries(ctx, anyVoter)
+	if err == nil && len(result.different) == 0 {
 		return ""
 	}
-	m.c.Log.Warn("the checksums were not found equal, so no snapshot is tried", "differ", c.other, "error", err)
+	m.c.Log.Warn("the checksums were not found equal, so no snapshot is tried",
+		"differ", result.different, "error", err)
+
 	switch {
-	case len(c.upgraded) > 0:
-		m.markOutvoted(ctx, c)
+	case len(result.upgraded) > 0: // members with the new version differ from each other
+		m.markOutvoted(ctx, result)
 		return decide.SnapshotNewDiffers
-	case len(c.equal) > 0:
+	case len(result.equal) > 0: // only old members differ, and another member confirms this one
 		return decide.SnapshotOldDiffers
 	}
 	return decide.SnapshotUnverified
 }
 
-// takeSnapshot takes the snapshot of the trial. The journal records that in advance, because a crash could not.
-func (m *Monitor) takeSnapshot(run string) decide.SnapshotOutcome {
-	err := errors.ErrUnsupported
-	if m.SeesRaft() {
-		err = m.noteTaking(run, true)
+// takeSnapshotInTime waits at most limits.SnapshotTimeout for takeSnapshot. It returns "" if ctx is done first.
+func (m *Monitor) takeSnapshotInTime(ctx context.Context, run string) decide.SnapshotOutcome {
+	done := make(chan decide.SnapshotOutcome, 1)
+	go func() { done <- m.takeSnapshot(run) }()
+
+	select {
+	case outcome := <-done:
+		return outcome
+	case <-time.After(limits.SnapshotTimeout):
+		return decide.SnapshotSlow
+	case <-ctx.Done():
+		return ""
 	}
+}
+
+// takeSnapshot takes the snapshot of the trial of run.
+func (m *Monitor) takeSnapshot(run string) decide.SnapshotOutcome {
+	// The journal records the attempt in advance, because a crash could not.
+	takeErr := errors.ErrUnsupported
+	if m.SeesRaft() {
+		takeErr = m.noteSnapshotTrial(journal.SnapshotTrial{Run: run, Taking: true})
+	}
+
+	// An earlier failure of Persist says nothing about this snapshot.
 	m.mu.Lock()
 	m.persistErr = nil
 	m.mu.Unlock()
-	if err == nil {
-		err = m.observer.TakeOne()
-		_ = m.noteTaking(run, false) // the change holds in memory, and is saved with the next one
+
+	if takeErr == nil {
+		takeErr = m.observer.TakeOne()
+		// On error, the change holds in memory, and is saved with the next one.
+		_ = m.noteSnapshotTrial(journal.SnapshotTrial{Run: run, Taking: false})
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch {
-	case m.persistErr != nil:
+	if m.persistErr != nil {
 		m.c.Log.Error("this binary cannot write a snapshot", "error", m.persistErr)
 		return decide.SnapshotFailed
-	case err != nil:
-		m.c.Log.Warn("the snapshot of the trial was not taken", "error", err)
+	}
+	if takeErr != nil {
+		m.c.Log.Warn("the snapshot of the trial was not taken", "error", takeErr)
 		return decide.SnapshotRefused
 	}
 	return decide.SnapshotTaken
 }
 
-// noteTaking records in the journal whether a crash is now that of the snapshot trial of run.
-func (m *Monitor) noteTaking(run string, taking bool) error {
-	return m.c.Started.Journal.Note(func(j *journal.Journal) { j.Bake.Snapshot = journal.SnapshotTrial{Run: run, Taking: taking} })
+// noteSnapshotTrial records trial in the journal. While trial.Taking is set, a crash is that of the snapshot trial.
+func (m *Monitor) noteSnapshotTrial(trial journal.SnapshotTrial) error {
+	return m.c.Started.Journal.Note(func(j *journal.Journal) { j.Bake.Snapshot = trial })
 }
