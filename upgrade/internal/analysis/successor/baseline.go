@@ -17,56 +17,70 @@ import (
 func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, b := range []journal.LeaderBaseline{m.sent, m.received, m.c.Started.Journal.Now().OldLeader} {
-		if b.Run == run && b.Baseline != nil {
-			return &b
+
+	stored := m.c.Started.Journal.Now().OldLeader
+	for _, candidate := range []journal.LeaderBaseline{m.sent, m.received, stored} {
+		if candidate.Run == run && candidate.Baseline != nil {
+			return &candidate
 		}
 	}
-	if b := m.unfinished; run != "" && b.Baseline != nil {
-		b.Run = run
-		return &b
+
+	if run == "" || m.unfinished.Baseline == nil {
+		return nil
 	}
-	return nil
+	inherited := m.unfinished
+	inherited.Run = run
+	return &inherited
 }
 
-// storeBaseline writes the old leader's traffic b to the journal. Its routes stay there for a rollback to its version.
-func (m *Monitor) storeBaseline(b journal.LeaderBaseline) {
-	base, _ := rule.Decode(b.Baseline)
+// storeBaseline writes the old leader's traffic to the journal.
+func (m *Monitor) storeBaseline(oldLeader journal.LeaderBaseline) {
+	base, _ := rule.Decode(oldLeader.Baseline)
 	m.editJournal(func(j *journal.Journal) {
-		j.OldLeader = b
-		if j.Observer(b.Version) != nil {
-			j.NoteObserver(b.Version, base.RouteKeys())
+		j.OldLeader = oldLeader
+
+		// Its routes stay in the journal for a rollback to its version.
+		if j.Observer(oldLeader.Version) != nil {
+			j.NoteObserver(oldLeader.Version, base.RouteKeys())
 		}
 	})
 }
 
 // keepUnfinished stores the baseline of q in m.unfinished, if q announces a leadership transfer. The caller holds m.mu.
 func (m *Monitor) keepUnfinished(q peer.Question) {
-	if q.Transfer != "" && q.Traffic != nil && q.Traffic.Baseline != nil {
+	hasBaseline := q.Traffic != nil && q.Traffic.Baseline != nil
+	if q.Transfer != "" && hasBaseline {
 		m.unfinished = *q.Traffic
 	}
 }
 
-// fetchBaseline asks the other voters for the old leader's traffic baseline, if t lacks one. Later calls repeat the
+// fetchBaseline asks the other voters for the old leader's traffic baseline, if trial lacks one. Later calls repeat the
 // request until all voters have answered.
-func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster.Member) {
+func (m *Monitor) fetchBaseline(ctx context.Context, trial *trial, members []cluster.Member) {
 	m.mu.Lock()
-	due := t.judge == nil && !t.fetched && t.takesBaseline()
+	due := trial.lacksBaseline() && !trial.fetched
 	m.mu.Unlock()
 	if !due {
 		return
 	}
+
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
-	replies := m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{Baseline: t.run})
+	replies := m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{Baseline: trial.run})
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t.fetched = true
-	for _, r := range replies {
-		t.fetched = t.fetched && r.Err == nil
-		if b := r.Traffic; b != nil && t.judge == nil && m.trial == t && t.takesBaseline() {
-			t.setBaseline(*b, m.c.Meter)
-			m.storeBaseline(*b)
+	trial.fetched = true
+	for _, reply := range replies {
+		if reply.Err != nil {
+			trial.fetched = false
+		}
+
+		// The trial may have ended or received a baseline while m.mu was not held.
+		stillWanted := m.trial == trial && trial.lacksBaseline()
+		if reply.Traffic != nil && stillWanted {
+			trial.setBaseline(*reply.Traffic, m.c.Meter)
+			m.storeBaseline(*reply.Traffic)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package successor
 
 import (
 	"context"
-	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -16,10 +15,10 @@ import (
 // yieldWhileDamaged transfers leadership whenever this member has it and is damaged, until ctx is done. It tries once
 // per term, because every attempt stops writes.
 func (m *Monitor) yieldWhileDamaged(ctx context.Context) {
-	tried := false
+	triedInTerm := false
 	for ctx.Err() == nil {
 		if m.c.Damaged() == "" {
-			tried = false
+			triedInTerm = false
 			select {
 			case <-m.damage:
 			case <-ctx.Done():
@@ -27,16 +26,14 @@ func (m *Monitor) yieldWhileDamaged(ctx context.Context) {
 			continue
 		}
 
-		asking, cancel := wait.Within(ctx, askTimeout)
-		members, err := m.c.Cluster.Members(asking)
-		cancel()
-		leads := slices.ContainsFunc(members, func(o cluster.Member) bool { return o.Leader && string(o.ID) == m.c.Self })
+		members, err := m.members(ctx)
 		switch {
 		case err != nil:
-		case !leads:
-			tried = false
-		case !tried:
-			tried = m.yieldToUndamaged(ctx, members)
+			// The leader is unknown, so the next round asks again.
+		case !m.isLeaderAmong(members):
+			triedInTerm = false
+		case !triedInTerm:
+			triedInTerm = m.yieldToUndamaged(ctx, members)
 		}
 		wait.For(ctx, askInterval)
 	}
@@ -64,10 +61,10 @@ func (m *Monitor) yieldToUndamaged(ctx context.Context, members []cluster.Member
 
 // FailedVersions returns the versions that have failed as the leader on this machine.
 func (m *Monitor) FailedVersions() []string {
-	j := m.c.Started.Journal.Now()
-	failed := j.FailedWith(journal.CauseLeader)
-	if j.Bake.Leader.Failure != "" {
-		failed = append(failed, j.Bake.Version)
+	state := m.c.Started.Journal.Now()
+	failed := state.FailedWith(journal.CauseLeader)
+	if state.Bake.Leader.Failure != "" {
+		failed = append(failed, state.Bake.Version)
 	}
 	if m.c.DamagedAsLeader() {
 		failed = append(failed, m.c.Started.Identity.Version)

@@ -2,11 +2,9 @@ package successor
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -27,13 +25,19 @@ type upcomingTrial struct {
 // updateUpcoming saves from v the facts needed to start this member's trial as the leader later, when the record may be
 // unreadable. The caller holds m.mu.
 func (m *Monitor) updateUpcoming(v *decide.View) {
-	r := v.Run
+	run := &v.Run
+	healthy := v.Local.Rejoin != nil && v.Local.Rejoin.Trouble == ""
 	m.upcoming = upcomingTrial{
-		exempt:   r.Status == tracking.Working && !decide.HasLeaderTrial(&r),
-		caughtUp: m.upcoming.caughtUp || v.Local.Rejoin != nil && v.Local.Rejoin.Trouble == "",
+		exempt:   run.Status == tracking.Working && !decide.HasLeaderTrial(run),
+		caughtUp: m.upcoming.caughtUp || healthy,
 	}
-	if self, _ := v.MemberOf(v.Self); decide.AnalyzesCanaries(&r) && self.Voter && !v.Standalone() && r.Turn(v.Self) != nil {
-		m.upcoming.run, m.upcoming.chain = r.ID, r.Chain()
+
+	self, _ := v.MemberOf(v.Self)
+	mayLead := self.Voter && !v.Standalone()
+	hasTurn := run.Turn(v.Self) != nil
+	if decide.AnalyzesCanaries(run) && mayLead && hasTurn {
+		m.upcoming.run = run.ID
+		m.upcoming.chain = run.Chain()
 	}
 }
 
@@ -41,64 +45,76 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 // follows its restart. When that is over, it starts the leader's trial (a second test, of the binary as the leader) and
 // returns, since the control loop may not read the record again before an election.
 func (m *Monitor) guardOwnTrial(ctx context.Context) {
-	s := m.c.Started
-	if m.c.InFleet || !s.OnTrial() || s.Journal.Now().IsRollback() {
+	started := m.c.Started
+	if m.c.InFleet || !started.OnTrial() || started.Journal.Now().IsRollback() {
 		return
 	}
-	var p poller
-	failed := false
-	for s.OnTrial() && ctx.Err() == nil {
-		failed = m.pollOnTrial(ctx, &p) || failed
+
+	var poller poller
+	hung := false
+	for started.OnTrial() && ctx.Err() == nil {
+		if m.pollOnTrial(ctx, &poller) {
+			hung = true
+		}
+
 		select {
-		case <-s.Trial.Over:
-			if s.OnTrial() { // the process is about to exit
+		case <-started.Trial.Over:
+			if started.OnTrial() { // the process is about to exit
 				return
 			}
 		case <-ctx.Done():
 		case <-time.After(time.Second):
 		}
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if next := m.upcoming; m.trial == nil && next.run != "" && s.Observed() {
-		m.begin(next.run, next.chain)
+	if m.trial == nil && m.upcoming.run != "" && started.Observed() {
+		m.begin(m.upcoming.run, m.upcoming.chain)
 	}
-	if t := m.trial; failed && t != nil && t.ended.IsZero() { // the binary hung, but was accepted anyway
-		t.failure = whyHangs
-		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Failure = whyHangs })
+
+	// A binary that hung, but was accepted anyway, has failed its trial as the leader.
+	if hung && m.trial != nil && m.trial.inRun() {
+		m.recordFailure(whyHangs)
 		m.c.Wake()
 	}
 }
 
-// pollOnTrial transfers leadership to a voter with the old binary, if this member leads but does not apply the log. The
-// binary may only be catching up, so it is rolled back only if the transfer fails. failed reports that it hangs
-// although it had already caught up.
-func (m *Monitor) pollOnTrial(ctx context.Context, p *poller) (failed bool) {
-	asking, cancel := wait.Within(ctx, askTimeout)
-	defer cancel()
-	members, err := m.c.Cluster.Members(asking)
+// pollOnTrial transfers leadership to a voter with the old binary, if this member leads but does not apply the log.
+// failed reports that it hangs although it had already caught up.
+func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool) {
+	members, err := m.members(ctx)
 	if err != nil {
 		return false
 	}
+
+	// Without a quorum every leader fails, and a single voter has no successor.
 	voters := peer.Voters(members)
-	leads := len(voters) >= max(2, cluster.Needed(members)) &&
-		slices.ContainsFunc(voters, func(v cluster.Member) bool { return v.Leader && string(v.ID) == m.c.Self })
-	p.sync(ctx, m.c.Cluster, leads)
+	enoughVoters := len(voters) >= max(2, cluster.Needed(members))
+	leads := enoughVoters && m.isLeaderAmong(voters)
+	poller.sync(ctx, m.c.Cluster, leads)
+
 	m.mu.Lock()
-	seen := m.upcoming
+	upcoming := m.upcoming
 	m.mu.Unlock()
-	if !p.hangs || seen.exempt {
+	if !poller.hangs || upcoming.exempt {
 		return false
 	}
-	old, _ := m.oldVoters(ctx, members, peer.Question{})
-	if len(old) == 0 {
+
+	successors, _ := m.oldVoters(ctx, members, peer.Question{})
+	if len(successors) == 0 {
 		return false
 	}
+
 	why := whyHangs + " as the leader"
 	m.c.Log.Warn("this binary gives up leadership in its trial", "which", why)
-	if err := m.stepDown(ctx, members, old); err != nil && ctx.Err() == nil && m.c.Started.MayReject() {
+	err = m.stepDown(ctx, members, successors)
+
+	// The binary may only be catching up, so it is rolled back only if the transfer fails.
+	transferFailed := err != nil && ctx.Err() == nil
+	if transferFailed && m.c.Started.MayReject() {
 		m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", err)
 		m.c.Started.Reject(journal.CauseOther.Failure("%s", why))
 	}
-	return seen.caughtUp
+	return upcoming.caughtUp
 }

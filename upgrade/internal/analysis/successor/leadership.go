@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
@@ -19,7 +20,9 @@ import (
 const (
 	// The leader is polled, because the control loop may be blocked on the record. Polling is slower in a large
 	// cluster, and after the run.
-	pollInterval, pollShare, pollAfterRun = 250 * time.Millisecond, 50 * time.Millisecond, 5 * time.Second
+	pollInterval = 250 * time.Millisecond
+	pollShare    = 50 * time.Millisecond // per member
+	pollAfterRun = 5 * time.Second
 
 	transferPending = 20 * time.Second // how long an announced transfer is expected; an attempt takes at most 15 s
 	askTimeout      = 2 * time.Second
@@ -33,15 +36,19 @@ func (m *Monitor) Run(ctx context.Context) {
 	background.Go(func() { m.yieldWhileDamaged(ctx) })
 
 	m.guardOwnTrial(ctx)
-	var p poller
+
+	var poller poller
 	for ctx.Err() == nil {
 		m.mu.Lock()
-		t := m.trial
+		trial := m.trial
 		m.mu.Unlock()
-		if t != nil {
-			wait.For(ctx, m.poll(ctx, t, &p))
+
+		if trial != nil {
+			delay := m.poll(ctx, trial, &poller)
+			wait.For(ctx, delay)
 			continue
 		}
+
 		select {
 		case <-m.wakeup:
 		case <-ctx.Done():
@@ -51,98 +58,151 @@ func (m *Monitor) Run(ctx context.Context) {
 
 // A poller is the state of Run.
 type poller struct {
-	at      time.Time  // time of the last poll
-	syncing chan error // the result of the Sync under way; nil if there is none
-	hangs   bool       // the last Sync as the leader has timed out
-	logged  string     // the last route that was logged
+	at          time.Time  // time of the last poll
+	syncing     chan error // the result of the Sync under way; nil if there is none
+	hangs       bool       // the last Sync as the leader has timed out
+	loggedRoute string     // the last route that was logged
 }
 
-// poll runs one round of t, the trial of this member's new binary as the cluster's leader. It checks whether this
-// member leads and applies the log, updates the verdict, and steps down on a failure. It returns the delay until the
-// next round.
-func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Duration) {
-	asking, cancel := wait.Within(ctx, askTimeout)
-	defer cancel()
-	members, err := m.c.Cluster.Members(asking)
+// A pollResult is what one poll has decided under Monitor.mu, and carries out after releasing it.
+type pollResult struct {
+	failure       string // why the binary has failed as the leader; "" if it has not
+	yields        bool   // it returns leadership to an old voter without failing the run
+	hangs         bool   // it does not apply the log, or requests get no response
+	degradedRoute string // the worst route, if the verdict is degraded
+	changed       bool   // there is news for the control loop
+	inRun         bool   // the run of the trial is not over
+}
+
+// poll runs one round of trial, in which this member's new binary is tested as the cluster's leader. It checks whether
+// this member leads and applies the log, updates the verdict, and steps down on a failure. It returns the delay until
+// the next round.
+func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) (delay time.Duration) {
+	members, err := m.members(ctx)
 	if err != nil {
 		return time.Second
 	}
-	var leader cluster.Member
-	if i := slices.IndexFunc(members, func(member cluster.Member) bool { return member.Leader }); i >= 0 {
-		leader = members[i]
-	}
+
 	// Without a quorum every leader fails.
+	leader := leaderOf(members)
 	leads := string(leader.ID) == m.c.Self && len(peer.Voters(members)) >= cluster.Needed(members)
 	if leads {
-		m.fetchBaseline(ctx, t, members)
+		m.fetchBaseline(ctx, trial, members)
 	}
-	applies := p.sync(ctx, m.c.Cluster, leads)
-	elapsed := min(time.Since(p.at), pollAfterRun) // the process may have been frozen
-	p.at = time.Now()
 
+	applies := poller.sync(ctx, m.c.Cluster, leads)
+	elapsed := min(time.Since(poller.at), pollAfterRun) // the process may have been frozen
+	poller.at = time.Now()
+
+	// The control loop may end or replace the trial whenever m.mu is not held.
 	m.mu.Lock()
-	if m.trial != t {
+	if m.trial != trial {
 		m.mu.Unlock()
 		return 0
 	}
-	t.setLeads(leads, elapsed)
-	t.applies = applies
+	trial.setLeads(leads, elapsed)
+	trial.applies = applies
 	m.mu.Unlock()
+
 	if leads {
-		m.observeTerm(ctx, t, members, p.hangs)
+		m.observeTerm(ctx, trial, members, poller.hangs)
 	}
 
 	m.mu.Lock()
-	if m.trial != t {
+	if m.trial != trial {
 		m.mu.Unlock()
 		return 0
 	}
-	running := t.ended.IsZero()
-	if running {
-		pending := string(leader.ID) == m.transferFrom && time.Since(m.transferAt) < transferPending
-		m.setMayLead(string(leader.ID) == m.c.Self || !leader.Healthy || string(leader.ID) != m.coordinator || pending)
-	}
-	why := t.failure
-	switch {
-	case why != "" || t.alarmOnly || t.warming:
-	case p.hangs:
-		why = whyHangs
-	case t.finding.Verdict == rule.Failed:
-		why = t.finding.Text
-	}
-	changed := m.publish()
-	degraded := t.result.Verdict == tracking.VerdictDegraded
-	route := t.finding.Route
-	alarmed := leads && degraded && !t.overruled
-	yields := alarmed && !changed && t.mustYield(p.hangs) // the loop has had time to report the verdict
-	if !running && !t.watch && !m.c.Started.Observed() && !alarmed {
-		m.end()
-		changed = true
-	}
-	hangs := p.hangs || t.finding.Hangs
+	result := m.evaluate(leader, poller.hangs)
 	m.mu.Unlock()
+	m.announce(result, poller)
 
-	if hangs {
-		m.c.Canary.NoteHang()
-	}
-	if degraded && route != "" && route != p.logged {
-		m.c.Log.Warn("worst route as the leader", "route", route)
-		p.logged = route
-	}
-	if changed {
-		m.c.Wake()
-	}
-	switch {
-	case why != "" && leads:
-		m.fail(ctx, t, why, members, p.hangs)
+	if result.failure != "" && leads {
+		m.fail(ctx, trial, result.failure, members, poller.hangs)
 		return time.Second
-	case yields:
-		m.yield(ctx, t, members, p.hangs)
+	}
+	if result.yields {
+		m.yield(ctx, trial, members, poller.hangs)
 		return time.Second
-	case running, changed, t.restored && m.c.LastRun().Status == tracking.Working:
+	}
+
+	rollingBack := trial.restored && m.c.LastRun().Status == tracking.Working
+	if result.inRun || result.changed || rollingBack {
 		return pollPeriod(members)
 	}
 	return pollAfterRun
+}
+
+// evaluate updates the verdict of the trial after a poll, and decides what follows from it. hangs reports that this
+// member leads and does not apply the log. The caller holds m.mu.
+func (m *Monitor) evaluate(leader cluster.Member, hangs bool) pollResult {
+	trial := m.trial
+	if trial.inRun() {
+		m.setMayLead(m.mayLeadSoon(leader))
+	}
+
+	result := pollResult{
+		failure: trial.whyFailed(hangs),
+		hangs:   hangs || trial.finding.Hangs,
+		inRun:   trial.inRun(),
+	}
+	result.changed = m.publish()
+	degraded := trial.result.Verdict == tracking.VerdictDegraded
+	if degraded {
+		result.degradedRoute = trial.finding.Route
+	}
+
+	// Yield only once the control loop has had time to report the verdict.
+	alarmed := trial.leads && degraded && !trial.overruled
+	result.yields = alarmed && !result.changed && trial.mustYield(hangs)
+
+	// After its run, the trial lasts as long as the observation, or as this member leads under an alarm.
+	if trial.afterRun() && !m.c.Started.Observed() && !alarmed {
+		m.end()
+		result.changed = true
+	}
+	return result
+}
+
+// announce passes result on to canary analysis, the log and the control loop.
+func (m *Monitor) announce(result pollResult, poller *poller) {
+	if result.hangs {
+		m.c.Canary.NoteHang()
+	}
+
+	route := result.degradedRoute
+	if route != "" && route != poller.loggedRoute {
+		m.c.Log.Warn("worst route as the leader", "route", route)
+		poller.loggedRoute = route
+	}
+
+	if result.changed {
+		m.c.Wake()
+	}
+}
+
+// members returns the membership, and waits at most askTimeout for it.
+func (m *Monitor) members(ctx context.Context) ([]cluster.Member, error) {
+	ctx, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	return m.c.Cluster.Members(ctx)
+}
+
+// leaderOf returns the leader among members, or the zero Member if there is none.
+func leaderOf(members []cluster.Member) cluster.Member {
+	for _, member := range members {
+		if member.Leader {
+			return member
+		}
+	}
+	return cluster.Member{}
+}
+
+// isLeaderAmong reports whether members lists this member as the leader.
+func (m *Monitor) isLeaderAmong(members []cluster.Member) bool {
+	return slices.ContainsFunc(members, func(member cluster.Member) bool {
+		return member.Leader && string(member.ID) == m.c.Self
+	})
 }
 
 // pollPeriod returns the time between two polls during the run.
@@ -150,34 +210,42 @@ func pollPeriod(members []cluster.Member) time.Duration {
 	return max(pollInterval, time.Duration(len(members))*pollShare)
 }
 
-// sync reports whether this member, as the leader, has just been seen to apply the log. It keeps one call of c.Sync
+// sync reports whether this member, as the leader, has just been seen to apply the log. It keeps one call of Sync
 // running in the background, and sets p.hangs if that call times out.
-func (p *poller) sync(ctx context.Context, c cluster.Membership, leads bool) (applies bool) {
+func (p *poller) sync(ctx context.Context, membership cluster.Membership, leads bool) (applies bool) {
 	if !leads {
 		p.syncing = nil
 		p.hangs = false
 		return false
 	}
+
 	if p.syncing == nil {
 		result := make(chan error, 1)
 		p.syncing = result
-		go func() {
-			limited, cancel := wait.Within(ctx, limits.LeaderHangTimeout)
-			defer cancel()
-			err := c.Sync(limited)
-			if err != nil && limited.Err() != nil && ctx.Err() == nil {
-				err = errHangs
-			}
-			result <- err
-		}()
+		go func() { result <- syncAsLeader(ctx, membership) }()
 	}
+
 	select {
 	case err := <-p.syncing:
-		p.syncing, p.hangs = nil, errors.Is(err, errHangs)
+		p.syncing = nil
+		p.hangs = errors.Is(err, errHangs)
 		return err == nil
-	case <-time.After(pollInterval):
+	case <-time.After(pollInterval): // the next poll waits for the same call
 		return false
 	}
+}
+
+// syncAsLeader calls membership.Sync, and returns errHangs if that takes longer than limits.LeaderHangTimeout.
+func syncAsLeader(ctx context.Context, membership cluster.Membership) error {
+	limited, cancel := wait.Within(ctx, limits.LeaderHangTimeout)
+	defer cancel()
+	err := membership.Sync(limited)
+
+	timedOut := limited.Err() != nil && ctx.Err() == nil
+	if err != nil && timedOut {
+		return errHangs
+	}
+	return err
 }
 
 var (
@@ -185,47 +253,71 @@ var (
 	whyHangs = "has not applied the log for " + limits.LeaderHangTimeout.String()
 )
 
+// mayLeadSoon reports whether this member leads, or may be elected before the next poll. leader is the current leader,
+// or the zero Member. The caller holds m.mu.
+func (m *Monitor) mayLeadSoon(leader cluster.Member) bool {
+	id := string(leader.ID)
+	if id == m.c.Self {
+		return true
+	}
+
+	unsettled := !leader.Healthy || id != m.coordinator
+	transferAnnounced := id == m.transferFrom && time.Since(m.transferAt) < transferPending
+	return unsettled || transferAnnounced
+}
+
 // setMayLead notes in the journal whether the next crash counts as that of a leader. It is written in advance, because
 // a binary may crash at the moment when it wins an election. m.mu is held.
-func (m *Monitor) setMayLead(may bool) {
-	s := m.c.Started
-	may = may && !m.trial.skipped
-	if l := s.Journal.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Observed() {
-		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Leads = may })
+func (m *Monitor) setMayLead(mayLead bool) {
+	started := m.c.Started
+	noted := started.Journal.Now().Bake.Leader
+	if noted.Run != m.trial.run || !started.Observed() {
+		return
+	}
+
+	countsAsLeader := mayLead && !m.trial.skipped
+	if noted.Leads != countsAsLeader {
+		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Leads = countsAsLeader })
 	}
 }
 
-// fail records that this binary has failed as the leader, and transfers leadership to a voter with the old binary. If
-// it hangs and the transfer fails, it rolls back locally, provided that quorum holds. If the release cannot be rolled
-// back, the failure only raises the alarm.
-func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []cluster.Member, hangs bool) {
-	old, diverged := m.oldVoters(ctx, members, peer.Question{})
+// fail records that this binary has failed as the leader, and transfers leadership to a voter with the old binary.
+// hangs reports that it does not apply the log.
+func (m *Monitor) fail(ctx context.Context, trial *trial, why string, members []cluster.Member, hangs bool) {
+	successors, diverged := m.oldVoters(ctx, members, peer.Question{})
 	barred := m.rollbackBarred(ctx)
 	if ctx.Err() != nil {
 		return
 	}
+
+	// Later polls call fail again until the transfer succeeds, but the failure is recorded only once.
 	m.mu.Lock()
-	first := t.failure == "" && !t.alarmOnly && m.trial == t
-	switch {
-	case !first:
-	case diverged || barred:
-		t.alarmOnly, t.finding = true, t.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
-	default:
-		t.failure = why
-		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Failure = why })
+	isNew := trial.failure == "" && !trial.alarmOnly && m.trial == trial
+	if isNew {
+		if diverged || barred {
+			// The release cannot be rolled back, so the failure only raises the alarm.
+			trial.alarmOnly = true
+			trial.finding = trial.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
+		} else {
+			m.recordFailure(why)
+		}
 	}
-	failed := t.failure != ""
-	route := t.finding.Route
+	stepsDown := trial.failure != ""
+	route := trial.finding.Route
 	m.mu.Unlock()
-	if first {
-		m.c.Log.Error("this binary has failed as the leader", "which", why, "route", route, "steps_down", failed)
+
+	if isNew {
+		m.c.Log.Error("this binary has failed as the leader", "which", why, "route", route, "steps_down", stepsDown)
 		defer m.c.Wake()
 	}
-	if !failed || len(old) == 0 {
+	if !stepsDown || len(successors) == 0 {
 		return
 	}
-	err := m.stepDown(ctx, members, old)
-	if err != nil && hangs && cluster.SafeToStop(members, cluster.MemberID(m.c.Self)) == nil {
+
+	// A leader that hangs and cannot transfer rolls back locally, provided that quorum holds without it.
+	err := m.stepDown(ctx, members, successors)
+	stuck := err != nil && hangs
+	if stuck && cluster.SafeToStop(members, cluster.MemberID(m.c.Self)) == nil {
 		m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", err)
 		err = m.c.Started.Abandon(ctx, why+" as the leader")
 	}
@@ -234,42 +326,64 @@ func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []clus
 	}
 }
 
-// rollbackBarred reports whether this binary is known not to be rolled back automatically.
-func (m *Monitor) rollbackBarred(ctx context.Context) bool {
-	why, known := m.c.WhyNoRollback(ctx)
-	return known && why != "" || m.c.Started.Journal.Now().Bake.Barred != ""
+// recordFailure stores in the trial and the journal why this binary has failed as the leader. The caller holds m.mu.
+func (m *Monitor) recordFailure(why string) {
+	m.trial.failure = why
+	m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Failure = why })
 }
 
-// oldVoters sends q to the voters, and returns those that run another version and are fit to lead. diverged reports
-// that such a voter has rejected a log entry that this member has applied, which rules out a rollback.
-func (m *Monitor) oldVoters(ctx context.Context, members []cluster.Member, q peer.Question) (fit []cluster.MemberID, diverged bool) {
+// rollbackBarred reports whether this binary is known not to be rolled back automatically.
+func (m *Monitor) rollbackBarred(ctx context.Context) bool {
+	obstacle, known := m.c.WhyNoRollback(ctx)
+	if known && obstacle != "" {
+		return true
+	}
+	return m.c.Started.Journal.Now().Bake.Barred != ""
+}
+
+// oldVoters sends question to the voters, and returns those that run another version and are fit to lead. diverged
+// reports that such a voter has rejected a log entry that this member has applied, which rules out a rollback.
+func (m *Monitor) oldVoters(
+	ctx context.Context, members []cluster.Member, question peer.Question,
+) (fit []cluster.MemberID, diverged bool) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
+
 	own := m.c.Rejections()
-	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), q) {
-		var index uint64
-		if own != nil && r.Rejections != nil {
-			index, _ = r.Rejections.Compare(*own)
+	for _, reply := range m.c.Peers.Question(ctx, peer.Voters(members), question) {
+		if reply.Err != nil || reply.Version == m.c.Started.Identity.Version {
+			continue
 		}
-		switch {
-		case r.Err != nil, r.Version == m.c.Started.Identity.Version:
-		case index > 0:
+
+		if hasDiverged(reply.Rejections, own) {
 			diverged = true
-		case r.Standing.Damaged == "" && !r.Standing.Stalled:
-			fit = append(fit, r.Member.ID)
+		} else if reply.Standing.Damaged == "" && !reply.Standing.Stalled {
+			fit = append(fit, reply.Member.ID)
 		}
 	}
 	return fit, diverged
 }
 
-// stepDown transfers leadership to one of the members in to, and keeps the backend from choosing any other.
-func (m *Monitor) stepDown(ctx context.Context, members []cluster.Member, to []cluster.MemberID) error {
+// hasDiverged reports whether the replica of voter has rejected a log entry that the replica of own has applied. Either
+// is nil if its replica is not observed.
+func hasDiverged(voter, own *replica.Rejections) bool {
+	if voter == nil || own == nil {
+		return false
+	}
+	index, _ := voter.Compare(*own)
+	return index > 0
+}
+
+// stepDown transfers leadership to one of successors, preferably the first.
+func (m *Monitor) stepDown(ctx context.Context, members []cluster.Member, successors []cluster.MemberID) error {
 	ctx, cancel := wait.Within(ctx, stepDownTimeout)
 	defer cancel()
+
+	// Keep the backend from choosing any other member.
 	for _, member := range members {
-		if !slices.Contains(to, member.ID) && string(member.ID) != m.c.Self {
+		if !slices.Contains(successors, member.ID) && string(member.ID) != m.c.Self {
 			ctx = cluster.Ignore(ctx, member.ID)
 		}
 	}
-	return m.c.Cluster.TransferLeadership(ctx, to[0])
+	return m.c.Cluster.TransferLeadership(ctx, successors[0])
 }

@@ -86,9 +86,15 @@ type Monitor struct {
 // New returns a Monitor, which tests a new binary as the cluster's leader. It resumes any such trial from the local
 // journal, since the shared record may be unreadable.
 func New(c Config) *Monitor {
-	m := &Monitor{c: c, wakeup: make(chan struct{}, 1), damage: make(chan struct{}, 1)}
-	if b := c.Started.Journal.Now().Bake; b.Leader.Run != "" && c.Started.Observed() {
-		m.begin(b.Leader.Run, b.Run)
+	m := &Monitor{
+		c:      c,
+		wakeup: make(chan struct{}, 1),
+		damage: make(chan struct{}, 1),
+	}
+
+	bake := c.Started.Journal.Now().Bake
+	if bake.Leader.Run != "" && c.Started.Observed() {
+		m.begin(bake.Leader.Run, bake.Run)
 	}
 	return m
 }
@@ -96,16 +102,20 @@ func New(c Config) *Monitor {
 // begin starts or resumes this member's trial as the leader in run. chain identifies the run across retries. The caller
 // holds m.mu.
 func (m *Monitor) begin(run, chain string) {
-	j := m.c.Started.Journal.Now()
+	stored := m.c.Started.Journal.Now()
 	m.trial = &trial{run: run, chain: chain, limit: limits.MaxTrial}
-	if j.OldLeader.Run == run {
-		m.trial.setBaseline(j.OldLeader, m.c.Meter)
+	if stored.OldLeader.Run == run {
+		m.trial.setBaseline(stored.OldLeader, m.c.Meter)
 	}
-	if j.Bake.Leader.Run == run {
-		m.trial.failure = j.Bake.Leader.Failure
+
+	resumed := stored.Bake.Leader.Run == run
+	if resumed {
+		m.trial.failure = stored.Bake.Leader.Failure
 	} else {
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{Run: run} })
 	}
+
+	// The old leader's baseline may have arrived before the trial.
 	m.applyReceived()
 	wait.Signal(m.wakeup)
 }
@@ -135,12 +145,17 @@ func (m *Monitor) blame() {
 		return
 	}
 	m.trial.blamed = true
+
 	m.editJournal(func(j *journal.Journal) {
-		if b := j.Bake; b.Program != "" {
-			j.Blame(journal.FailedBinary{
-				Program: b.Program, Version: b.Version, Why: "failed as the leader, or in a snapshot", Cause: journal.CauseLeader,
-			})
+		if j.Bake.Program == "" {
+			return
 		}
+		j.Blame(journal.FailedBinary{
+			Program: j.Bake.Program,
+			Version: j.Bake.Version,
+			Why:     "failed as the leader, or in a snapshot",
+			Cause:   journal.CauseLeader,
+		})
 	})
 }
 
@@ -148,108 +163,189 @@ func (m *Monitor) blame() {
 // the control loop's view. It stores the trial's result in v.Local.LeaderTrial, and also in v.Local.Analysis if it is
 // more significant than the result there.
 func (m *Monitor) Observe(v *decide.View) {
-	r := v.Run
-	self, _ := v.MemberOf(v.Self)
-	// After a local rollback, the report is at first still that of the new binary.
-	finished := v.Finished(v.Self) && v.Reports[v.Self].Program == v.Local.Digest
 	v.Local.UnknownExits = m.c.Started.Journal.Now().Bake.RunOfUnknownExits()
 	if v.Local.Standing.Damaged != "" {
 		wait.Signal(m.damage)
 	}
-	if r.Kind == tracking.KindRollback && v.Leads() && !v.Fleet && !v.Standalone() {
-		m.Question(*v, false) // takes the baseline now, since an election may come before any question
+
+	// The leader of a rollback takes its baseline now, since an election may come before any question.
+	if v.Run.Kind == tracking.KindRollback && v.Leads() && electsLeaders(v) {
+		const transfer = false
+		m.Question(*v, transfer)
 	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.upgraded = decide.AnalyzesCanaries(&r) && !v.Fleet && !v.Standalone() && finished && !v.Local.OnTrial
-	m.coordinator = r.Leader
-	if r.Status == tracking.Finished {
+
+	m.upgraded = decide.AnalyzesCanaries(&v.Run) && electsLeaders(v) && hasFinishedTurn(v)
+	m.coordinator = v.Run.Leader
+	if v.Run.Status == tracking.Finished {
 		m.unfinished = journal.LeaderBaseline{}
 	}
 	if v.Local.OnTrial {
 		m.updateUpcoming(v)
 	}
-	if m.upgraded && self.Voter && m.c.Started.Observed() && (m.trial == nil || m.trial.watch || m.trial.run != r.ID) {
-		m.begin(r.ID, r.Chain())
+
+	if m.trialDue(v) {
+		m.begin(v.Run.ID, v.Run.Chain())
 	}
 	m.updateWatch(v)
-	if b, why := m.c.Started.Journal.Now().Bake, decide.RollbackBar(&r); why != "" && b.Run == r.Chain() && b.Barred == "" {
-		m.editJournal(func(j *journal.Journal) { j.Bake.Barred = why })
-	}
-	t := m.trial
-	switch {
-	case t == nil:
+	m.storeRollbackBar(&v.Run)
+	if m.trial == nil {
 		return
-	case t.watch:
-		t.skipped = r.Chain() == t.chain && !decide.HasLeaderTrial(&r)
-	case r.ID == t.run && r.Status == tracking.Working:
-		t.skipped = !decide.HasLeaderTrial(&r)
-		t.alarmOnly = t.alarmOnly || t.skipped
-		t.applyRules(&r.Rules)
-	case decide.Continues(r, t.chain): // it may still be elected before its rollback
-		if r.ID == decide.LeaderRollback(t.run) && !v.HadUnknownExits(t.run) {
-			m.blame()
-		}
-	case t.ended.IsZero():
-		if t.failure != "" { // the run has ended without a rollback, so only the alarm can report the failure
-			t.finding = rule.Finding{Verdict: rule.Failed, Text: t.failure}
-			m.blame()
-		}
-		t.ended = time.Now()
-		t.alarmOnly = true
-		t.failure = ""
-		m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{} })
 	}
-	t.finished = t.finished || !t.ended.IsZero() && r.Status == tracking.Finished
-	idle := t.finished && t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
-	if !t.watch && !t.ended.IsZero() && (idle || !r.Committed.IsZero()) {
+
+	m.followRun(v)
+	if m.trial.obsolete(&v.Run) {
 		m.end()
 		return
 	}
-	t.overruled = decide.Overruled(&r, v.Local.Version)
-	t.accepted = decide.AcceptedFindings(&r, v.Local.Version)
+	m.reportResult(v)
+}
+
+// electsLeaders reports whether the members of v elect a leader among themselves, unlike a fleet or a standalone
+// server.
+func electsLeaders(v *decide.View) bool { return !v.Fleet && !v.Standalone() }
+
+// hasFinishedTurn reports whether the local member has finished its turn in the run of v, and still runs that binary.
+func hasFinishedTurn(v *decide.View) bool {
+	// After a local rollback, the report is at first still that of the new binary.
+	reportIsCurrent := v.Reports[v.Self].Program == v.Local.Digest
+	return v.Finished(v.Self) && reportIsCurrent && !v.Local.OnTrial
+}
+
+// trialDue reports whether this member is an upgraded voter whose trial in the run of v has yet to begin. The caller
+// holds m.mu.
+func (m *Monitor) trialDue(v *decide.View) bool {
+	self, _ := v.MemberOf(v.Self)
+	if !m.upgraded || !self.Voter || !m.c.Started.Observed() {
+		return false
+	}
+
+	// The trial replaces a watch, and the trial of an earlier run.
+	return m.trial == nil || m.trial.watch || m.trial.run != v.Run.ID
+}
+
+// storeRollbackBar copies to the journal why no member may roll back run, if run has installed this binary.
+func (m *Monitor) storeRollbackBar(run *tracking.Run) {
+	why := decide.RollbackBar(run)
+	if why == "" {
+		return
+	}
+
+	bake := m.c.Started.Journal.Now().Bake
+	if bake.Run == run.Chain() && bake.Barred == "" {
+		m.editJournal(func(j *journal.Journal) { j.Bake.Barred = why })
+	}
+}
+
+// followRun adapts the trial to the state of the run of v. The caller holds m.mu.
+func (m *Monitor) followRun(v *decide.View) {
+	trial := m.trial
+	run := &v.Run
+
+	switch {
+	case trial.watch:
+		trial.skipped = run.Chain() == trial.chain && !decide.HasLeaderTrial(run)
+
+	case run.ID == trial.run && run.Status == tracking.Working:
+		trial.skipped = !decide.HasLeaderTrial(run)
+		if trial.skipped {
+			trial.alarmOnly = true
+		}
+		trial.applyRules(&run.Rules)
+
+	case decide.Continues(*run, trial.chain):
+		// The trial goes on, since this member may still be elected before its rollback. Exits of unknown cause may
+		// have been intended, so they bar no release.
+		failedAsLeader := run.ID == decide.LeaderRollback(trial.run)
+		if failedAsLeader && !v.HadUnknownExits(trial.run) {
+			m.blame()
+		}
+
+	case trial.inRun():
+		m.noteEndOfRun()
+	}
+
+	if !trial.inRun() && run.Status == tracking.Finished {
+		trial.finished = true
+	}
+}
+
+// noteEndOfRun continues the trial after its run, where a failure only raises the alarm. The caller holds m.mu.
+func (m *Monitor) noteEndOfRun() {
+	trial := m.trial
+	if trial.failure != "" { // the run has ended without a rollback, so only the alarm can report the failure
+		trial.finding = rule.Finding{Verdict: rule.Failed, Text: trial.failure}
+		m.blame()
+	}
+
+	trial.ended = time.Now()
+	trial.alarmOnly = true
+	trial.failure = ""
+	m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{} })
+}
+
+// reportResult updates the result of the trial with the operator's decisions in v, and adds it to v.Local. The caller
+// holds m.mu.
+func (m *Monitor) reportResult(v *decide.View) {
+	trial := m.trial
+	trial.overruled = decide.Overruled(&v.Run, v.Local.Version)
+	trial.accepted = decide.AcceptedFindings(&v.Run, v.Local.Version)
 	m.publish()
-	if !t.watch {
-		v.Local.LeaderTrial = t.result
+
+	if !trial.watch {
+		v.Local.LeaderTrial = trial.result
 	}
-	if t.lostFailing {
-		v.Local.LostLeadership = t.run
+	if trial.lostFailing {
+		v.Local.LostLeadership = trial.run
 	}
-	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
-	asLeader := decide.Significance(&r, t.result)
-	asMember := decide.Significance(&r, v.Local.Analysis)
-	t.reported = asLeader > asMember || asLeader == asMember && (decide.Alarmed(&r, v.Local.Version) || t.overruled)
-	if t.restored {
-		t.reported = reportsAsLeader(t.result, v.Local.Analysis, t.reported)
-	}
-	if t.reported {
-		v.Local.Analysis = t.result
+
+	trial.reported = trial.outranksAnalysis(v)
+	if trial.reported {
+		v.Local.Analysis = trial.result
 	}
 }
 
 // publish replaces the reported result of the leader's trial if the verdict has changed or its figures are due for a
 // refresh, and reports whether it did. m.mu is held.
 func (m *Monitor) publish() bool {
-	t := m.trial
-	after := t.after.Summary(canary.PointsAfter, t.finding.Hangs)
-	verdict, text := t.verdict(after)
+	trial := m.trial
+	after := trial.after.Summary(canary.PointsAfter, trial.finding.Hangs)
+	verdict, text := trial.verdict(after)
 	next := &tracking.Analysis{
-		Run: t.chain, Member: m.c.Self, Version: m.c.Started.Identity.Version, Verdict: verdict, Text: text,
-		At: time.Now().UTC(), Leader: true, Before: t.before, After: after,
+		Run:     trial.chain,
+		Member:  m.c.Self,
+		Version: m.c.Started.Identity.Version,
+		Verdict: verdict,
+		Text:    text,
+		At:      time.Now().UTC(),
+		Leader:  true,
+		Before:  trial.before,
+		After:   after,
 	}
-	degraded := verdict == tracking.VerdictDegraded
-	if degraded {
-		next.Findings = t.findingKeys()
+	if verdict == tracking.VerdictDegraded {
+		next.Findings = trial.findingKeys()
 	}
 
-	old := t.result
-	unchanged := old != nil && old.Verdict == verdict && decide.MainFinding(old) == decide.MainFinding(next)
-	if unchanged && (!degraded || time.Since(old.At) < refreshAlarm) {
+	if !supersedes(next, trial.result) {
 		return false
 	}
-	t.result = next
+	trial.result = next
 	return true
+}
+
+// supersedes reports whether the result next is worth reporting in place of last, which may be nil.
+func supersedes(next, last *tracking.Analysis) bool {
+	if last == nil || last.Verdict != next.Verdict {
+		return true
+	}
+	if decide.MainFinding(last) != decide.MainFinding(next) {
+		return true
+	}
+
+	// Only the figures of an alarm are refreshed.
+	return next.Verdict == tracking.VerdictDegraded && time.Since(last.At) >= refreshAlarm
 }
 
 // Sample adds one second of this member's traffic to the leader's trial, if there is one. resources may be nil.
@@ -264,106 +360,137 @@ func (m *Monitor) Sample(s traffic.Sample, resources *rule.Resources) {
 // Route returns the request route that regressed most, or "". It comes from the analysis whose result this member
 // reports: that of its time as the leader, or ordinary canary analysis.
 func (m *Monitor) Route() string {
-	route := m.c.Canary.Route()
+	asMember := m.c.Canary.Route()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if t := m.trial; t != nil && t.reported {
-		return t.finding.Route
+	if m.trial != nil && m.trial.reported {
+		return m.trial.finding.Route
 	}
-	return route
+	return asMember
 }
 
-// Report adds to s, this member's status for the coordinator, how its new binary has crashed or failed as the leader,
-// and any reason why it could not be rolled back.
-func (m *Monitor) Report(s *tracking.Standing) {
-	j := m.c.Started.Journal.Now()
-	if l := j.Bake.Leader; l.Crashes > 0 || l.Failure != "" { // also after its rollback
-		s.Run = l.Run
-		s.LeaderCrashes = l.Crashes
-		s.LeaderFailure = l.Failure
+// Report adds to standing, this member's status for the coordinator, how its new binary has crashed or failed as the
+// leader, and any reason why it could not be rolled back.
+func (m *Monitor) Report(standing *tracking.Standing) {
+	state := m.c.Started.Journal.Now()
+
+	// These facts come from the journal, so they are reported after a rollback too.
+	asLeader := state.Bake.Leader
+	if asLeader.Crashes > 0 || asLeader.Failure != "" {
+		standing.Run = asLeader.Run
+		standing.LeaderCrashes = asLeader.Crashes
+		standing.LeaderFailure = asLeader.Failure
 	}
-	if trial := j.Bake.Snapshot; trial.Crashed { // leaders of every library version then roll back
-		s.Run = trial.Run
-		s.LeaderFailure = "crashed while it took a snapshot"
+
+	// A crash in the snapshot trial is reported as a leader's failure, for which every library version rolls back.
+	if state.Bake.Snapshot.Crashed {
+		standing.Run = state.Bake.Snapshot.Run
+		standing.LeaderFailure = "crashed while it took a snapshot"
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch obstacle := j.AcceptedReversal().Reason; {
-	case !m.upgraded, j.Phase == journal.PhaseReturning: // it has no new binary to keep
+	if !m.upgraded || state.Phase == journal.PhaseReturning { // it has no new binary to keep
+		return
+	}
+
+	obstacle := state.AcceptedReversal().Reason
+	switch {
 	case obstacle == reversal.NoTarget || !m.c.Started.Observed():
-		s.NoRollback = "no previous binary is kept"
+		standing.NoRollback = "no previous binary is kept"
 	case obstacle == reversal.Migrated:
-		s.NoRollback = j.Target().OldVersion + " cannot read the data any more"
+		standing.NoRollback = state.Target().OldVersion + " cannot read the data any more"
 	default:
-		s.NoRollback = fmt.Sprintf("%.200s", cmp.Or(j.Bake.NoRollback, j.Bake.Barred))
+		noted := cmp.Or(state.Bake.NoRollback, state.Bake.Barred)
+		standing.NoRollback = fmt.Sprintf("%.200s", noted)
 	}
 }
 
 // Question returns the coordinator's question to other members. While the coordinator still runs the old binary, the
 // question carries its traffic as the baseline for the next leader. transfer announces that it is about to transfer
 // leadership.
-func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
+func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
+	var question peer.Question
 	if transfer {
-		q.Transfer = v.Self
-	}
-	if v.Run.Status != tracking.Working || !decide.Judges(&v.Run) || v.Finished(v.Self) {
-		return q
-	}
-	run := v.Run.ID
-	rollback := v.Run.Kind == tracking.KindRollback
-	if rollback { // its watch outlasts a retry
-		run = v.Run.Chain()
+		question.Transfer = v.Self
 	}
 
-	baseline, before := m.c.Canary.LeaderTraffic()
+	judgedRun := v.Run.Status == tracking.Working && decide.Judges(&v.Run)
+	if !judgedRun || v.Finished(v.Self) {
+		return question
+	}
+
+	current := journal.LeaderBaseline{Run: v.Run.ID, Version: v.Local.Version, Length: v.Run.Rules.MinHealthy}
+	if v.Run.Kind == tracking.KindRollback { // its watch outlasts a retry
+		current.Run = v.Run.Chain()
+	}
+	current.Baseline, current.Before = m.c.Canary.LeaderTraffic()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if unproven := m.trial != nil && !m.trial.finished; unproven && m.unfinished.Baseline != nil {
-		baseline = m.unfinished.Baseline
-		before = m.unfinished.Before
+
+	// The traffic of a release that has not reached all members proves nothing.
+	unproven := m.trial != nil && !m.trial.finished
+	if unproven && m.unfinished.Baseline != nil {
+		current.Baseline = m.unfinished.Baseline
+		current.Before = m.unfinished.Before
 	}
+
 	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
 	// with nil.
-	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
-	if newer || m.sent.Run != run {
-		m.sent = journal.LeaderBaseline{
-			Run: run, Version: v.Local.Version, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before,
-		}
-		m.sentAt = time.Now()
+	due := transfer || time.Since(m.sentAt) >= resendInterval
+	newer := due && current.Baseline != nil && !m.final
+	if newer || m.sent.Run != current.Run {
 		m.final = transfer
-		base, _ := rule.Decode(baseline)
-		if !limits.ShortensTrials(m.c.MinHealthy) {
-			m.sent.Length = max(m.sent.Length, base.Patience())
-		}
-		// This member may lead again with its next binary. Under an alarm, the stored baseline is the last good one.
-		alarmed := decide.Alarmed(&v.Run, v.Local.Version) || v.Run.Unhealthy == v.Local.Version
-		if baseline != nil && (rollback || !alarmed) {
-			m.storeBaseline(m.sent)
-		}
+		m.replaceSent(&v, current)
 	}
+
 	sent := m.sent
-	q.Traffic = &sent
-	m.keepUnfinished(q)
-	return q
+	question.Traffic = &sent
+	m.keepUnfinished(question)
+	return question
 }
 
-// Answer stores what the leader has attached to its health query q: its traffic baseline, and the announcement of a
-// leadership transfer or a warm-up. If this member becomes the next leader, it is judged against that baseline.
-func (m *Monitor) Answer(q peer.Question) {
-	if q.WarmUp > 0 {
-		m.c.Canary.Excuse(q.WarmUp)
+// replaceSent makes current the baseline that this member sends to its successors. The caller holds m.mu.
+func (m *Monitor) replaceSent(v *decide.View, current journal.LeaderBaseline) {
+	// The successor's trial waits for the requests that this leader had, unless MinHealthy asks for a short one.
+	if !limits.ShortensTrials(m.c.MinHealthy) {
+		base, _ := rule.Decode(current.Baseline)
+		current.Length = max(current.Length, base.Patience())
 	}
+	m.sent = current
+	m.sentAt = time.Now()
+
+	// This member may lead again with its next binary. Under an alarm, the stored baseline is the last good one.
+	alarmed := decide.Alarmed(&v.Run, v.Local.Version) || v.Run.Unhealthy == v.Local.Version
+	keepsLastGood := alarmed && v.Run.Kind != tracking.KindRollback
+	if current.Baseline != nil && !keepsLastGood {
+		m.storeBaseline(current)
+	}
+}
+
+// Answer stores what the leader has attached to question, its health query: its traffic baseline, and the announcement
+// of a leadership transfer or a warm-up. If this member becomes the next leader, it is judged against that baseline.
+func (m *Monitor) Answer(question peer.Question) {
+	if question.WarmUp > 0 {
+		m.c.Canary.Excuse(question.WarmUp)
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.keepUnfinished(q)
-	if q.Traffic != nil {
-		m.received = *q.Traffic
+
+	m.keepUnfinished(question)
+	if question.Traffic != nil {
+		m.received = *question.Traffic
 	}
-	if q.Transfer != "" {
-		m.transferFrom = q.Transfer
+	if question.Transfer != "" {
+		m.transferFrom = question.Transfer
 		m.transferAt = time.Now()
 	}
-	if t := m.trial; t != nil && t.takesBaseline() {
+
+	// Without a trial, begin applies these later.
+	if m.trial != nil && m.trial.takesBaseline() {
 		m.applyReceived()
 	}
 }
@@ -372,13 +499,20 @@ func (m *Monitor) Answer(q peer.Question) {
 // led. If a leadership transfer was just announced, it also notes that a crash now counts as a leader's. The caller
 // holds m.mu.
 func (m *Monitor) applyReceived() {
-	t, b, stored := m.trial, m.received, m.c.Started.Journal.Now().OldLeader
-	isNew := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
-	if b.Run == t.run && isNew && t.led == 0 {
-		t.setBaseline(b, m.c.Meter)
-		m.storeBaseline(b)
+	trial := m.trial
+	received := m.received
+	stored := m.c.Started.Journal.Now().OldLeader
+
+	newFigures := received.Baseline != nil && !bytes.Equal(received.Baseline, stored.Baseline)
+	isNew := received.Run != stored.Run || newFigures
+	if received.Run == trial.run && isNew && trial.led == 0 {
+		trial.setBaseline(received, m.c.Meter)
+		m.storeBaseline(received)
 	}
-	if time.Since(m.transferAt) < askTimeout && !t.watch { // the poll decides from then on
+
+	// After this moment, the poll decides.
+	transferAnnounced := time.Since(m.transferAt) < askTimeout
+	if transferAnnounced && !trial.watch {
 		m.setMayLead(true)
 	}
 }

@@ -37,22 +37,22 @@ func (m *Monitor) Resign(ctx context.Context, members []cluster.Member, replies 
 func (m *Monitor) fitSuccessors(replies []peer.Reply) []cluster.MemberID {
 	run := m.c.LastRun()
 	failed := m.FailedVersions()
-	for _, r := range replies {
-		failed = append(failed, r.Failed...)
+	for _, reply := range replies {
+		failed = append(failed, reply.Failed...)
 	}
 
 	var sameVersion, others []cluster.MemberID
-	for _, r := range replies {
-		intact := r.Err == nil && r.Standing.Damaged == "" && !r.Standing.Stalled
-		badLeader := slices.Contains(failed, r.Version) || decide.FailedAsLeader(&run, r.Version)
-		if !intact || badLeader || decide.HasTurn(&run, string(r.Member.ID)) {
+	for _, reply := range replies {
+		intact := reply.Err == nil && reply.Standing.Damaged == "" && !reply.Standing.Stalled
+		badLeader := slices.Contains(failed, reply.Version) || decide.FailedAsLeader(&run, reply.Version)
+		if !intact || badLeader || decide.HasTurn(&run, string(reply.Member.ID)) {
 			continue
 		}
 
-		if r.Version == m.c.Started.Identity.Version {
-			sameVersion = append(sameVersion, r.Member.ID)
+		if reply.Version == m.c.Started.Identity.Version {
+			sameVersion = append(sameVersion, reply.Member.ID)
 		} else {
-			others = append(others, r.Member.ID)
+			others = append(others, reply.Member.ID)
 		}
 	}
 	return append(sameVersion, others...)

@@ -1,7 +1,6 @@
 package successor
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -29,34 +28,51 @@ type term struct {
 	failingSince time.Time    // when followers became Degraded; zero while it is not
 }
 
-// observeTerm updates t, whose member leads, with its warm-up and the state of its followers. hangs reports that the
-// member does not apply the log.
-func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.Member, hangs bool) {
+// observeTerm updates trial, whose member leads, with its warm-up and the state of its followers. hangs reports that
+// the member does not apply the log.
+func (m *Monitor) observeTerm(ctx context.Context, trial *trial, members []cluster.Member, hangs bool) {
+	// Work on a copy, so that m.mu is not held while the application and the other members are asked.
 	m.mu.Lock()
-	next := t.term
-	limit := t.limit / limits.LeaderWarmUpDivisor
-	finished := t.finished
-	judged := t.finding.Verdict >= rule.Degraded || t.failure != ""
+	next := trial.term
+	warmUpLimit := trial.limit / limits.LeaderWarmUpDivisor
+	finished := trial.finished
+	hasVerdict := trial.finding.Verdict >= rule.Degraded || trial.failure != ""
 	m.mu.Unlock()
+
 	wasWarming := next.warming
-	next.warming = !judged && m.warmsUp(ctx, &next, limit)
-	switch due := time.Since(next.asked) >= askInterval; {
-	case next.warming && due: // for longer than it takes until the next poll
+	next.warming = !hasVerdict && m.warmsUp(ctx, &next, warmUpLimit)
+
+	due := time.Since(next.asked) >= askInterval
+	switch {
+	case next.warming && due:
+		// No member is judged during the warm-up. The excuse lasts for longer than it takes until the next poll.
 		next.asked = time.Now()
 		next.followers = rule.Fine
 		m.excuseAll(ctx, members, pollPeriod(members)+pollAfterRun+askTimeout)
 	case wasWarming && !next.warming:
+		// The warm-up is over, so the excuse ends at once.
 		m.excuseAll(ctx, members, time.Nanosecond)
 	case due && !finished:
-		next.asked, next.followers = time.Now(), m.askFollowers(ctx, members)
+		next.asked = time.Now()
+		next.followers = m.askFollowers(ctx, members)
 	}
-	next.failingSince = cmp.Or(next.failingSince, time.Now())
+
 	if next.followers < rule.Degraded {
 		next.failingSince = time.Time{}
+	} else if next.failingSince.IsZero() {
+		next.failingSince = time.Now()
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if t.warming && !next.warming { // the trial begins now
+	trial.setTerm(next)
+	trial.updateOutage(hangs)
+}
+
+// setTerm stores the state of the current term. The trial begins anew when the warm-up ends.
+func (t *trial) setTerm(next term) {
+	warmUpEnds := t.warming && !next.warming
+	if warmUpEnds {
 		t.led = 0
 		t.seconds = 0
 		t.finding = rule.Finding{}
@@ -65,15 +81,29 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 		}
 	}
 	t.term = next
-	awaitsOwn := t.ownOutage() == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
+}
+
+// updateOutage notes a total failure for which the member gives leadership back, or its recovery from one. hangs
+// reports that it does not apply the log.
+func (t *trial) updateOutage(hangs bool) {
+	if t.warming {
+		return
+	}
+
+	own := t.ownOutage()
+	ownClientsFail := own == rule.Degraded && t.finding.Verdict == rule.Degraded
+	// If its own clients begin to fail too, their verdict gets some time to come first.
+	awaitsOwnVerdict := own == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
+
 	switch {
-	case t.warming:
 	case hangs && t.alarmOnly && !t.finished:
 		t.outage = whyHangs
 		t.led = 0
-	case t.ownOutage() == rule.Degraded && t.finding.Verdict == rule.Degraded && !t.finished:
-		t.outage, t.led = t.finding.Text, 0 // the first success under the next leader may still reach the finding
-	case t.followers == rule.Degraded && !awaitsOwn:
+	case ownClientsFail && !t.finished:
+		// Keep the text, since the first success under the next leader may still reach the finding.
+		t.outage = t.finding.Text
+		t.led = 0
+	case t.followers == rule.Degraded && !awaitsOwnVerdict:
 		t.outage = "leaves its followers without a successful request"
 		t.led = 0
 	case t.followers == rule.Fine && t.led >= limits.LeaderRecoveryTime:
@@ -81,21 +111,28 @@ func (m *Monitor) observeTerm(ctx context.Context, t *trial, members []cluster.M
 	}
 }
 
-// warmsUp reports whether the leader declares that it is not serving yet. A failing Ready hook does so for a minute
-// after the election. Calls of StillStarting do so for ConfirmTimeout, or until a failing hook has passed. Neither
-// counts for longer than limit.
-func (m *Monitor) warmsUp(ctx context.Context, t *term, limit time.Duration) bool {
-	j := m.c.Started.Journal.Now()
-	age := time.Since(t.began)
-	if age >= min(max(j.ConfirmTimeout(), limits.MaxTrafficWait), limit) {
+// warmsUp reports whether the leader declares that it is not serving yet, through its Ready hook or by calling
+// StillStarting. Neither counts for longer than limit.
+func (m *Monitor) warmsUp(ctx context.Context, term *term, limit time.Duration) bool {
+	state := m.c.Started.Journal.Now()
+	age := time.Since(term.began)
+	longestWarmUp := max(state.ConfirmTimeout(), limits.MaxTrafficWait)
+	if age >= longestWarmUp || age >= limit {
 		return false
 	}
-	starting := m.c.Started.Trial.StartingSince(t.began.Add(-pollAfterRun)) // the election precedes its poll
-	if j.Bake.WasReady && m.c.Unready(ctx) {
-		t.wasUnready = true
-		return starting || age < limits.MaxTrafficWait
+
+	// The election precedes the poll that has noticed it.
+	earliestElection := term.began.Add(-pollAfterRun)
+	stillStarting := m.c.Started.Trial.StartingSince(earliestElection)
+
+	// A failing Ready hook alone counts for a minute after the election.
+	if state.Bake.WasReady && m.c.Unready(ctx) {
+		term.wasUnready = true
+		return stillStarting || age < limits.MaxTrafficWait
 	}
-	return starting && !t.wasUnready
+
+	// Calls of StillStarting count until a failing hook has passed.
+	return stillStarting && !term.wasUnready
 }
 
 // excuseAll suspends canary analysis on all members until d from now.
@@ -110,38 +147,54 @@ func (m *Monitor) excuseAll(ctx context.Context, members []cluster.Member, d tim
 func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) rule.Verdict {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
+
 	var outages []rule.Verdict
-	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
-		if r.Version != m.c.Started.Identity.Version { // its own release may be the one that fails
-			r.Outage = int(rule.Fine)
+	for _, reply := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
+		outage := rule.Verdict(reply.Outage)
+		if reply.Version != m.c.Started.Identity.Version { // its own release may be the one that fails
+			outage = rule.Fine
 		}
-		outages = append(outages, rule.Verdict(r.Outage))
+		outages = append(outages, outage)
 	}
 	if len(outages) == 0 {
 		return rule.Fine
 	}
+
+	// Worse verdicts sort last, so take the first of the last quarter.
 	slices.Sort(outages)
-	return outages[len(outages)*(limits.FailingFollowersOneIn-1)/limits.FailingFollowersOneIn]
+	lastQuarter := len(outages) * (limits.FailingFollowersOneIn - 1) / limits.FailingFollowersOneIn
+	return outages[lastQuarter]
 }
 
 // mustYield reports whether the member, which leads and has raised the alarm, fails so totally that an old voter should
-// lead instead. It stops trying if leadership keeps coming back.
+// lead instead. hangs reports that it does not apply the log.
 func (t *trial) mustYield(hangs bool) bool {
-	total := hangs || t.finding.Verdict == rule.Failed || t.ownOutage() == rule.Degraded || t.followers == rule.Degraded
-	return total && !t.finished && !t.skipped && t.stepDowns < limits.MaxLeadershipReturns
+	if t.finished || t.skipped {
+		return false
+	}
+	if t.stepDowns >= limits.MaxLeadershipReturns { // leadership keeps coming back
+		return false
+	}
+
+	requestsFail := t.ownOutage() == rule.Degraded || t.followers == rule.Degraded
+	return hangs || requestsFail || t.finding.Verdict == rule.Failed
 }
 
 // yield transfers leadership to a voter with the old binary that is caught up, unless a rollback is ruled out.
-func (m *Monitor) yield(ctx context.Context, t *trial, members []cluster.Member, hangs bool) {
-	old, diverged := m.oldVoters(ctx, members, peer.Question{Progress: !hangs}) // nobody catches up with a hanging leader
-	if len(old) == 0 || diverged || m.rollbackBarred(ctx) {
+func (m *Monitor) yield(ctx context.Context, trial *trial, members []cluster.Member, hangs bool) {
+	question := peer.Question{Progress: !hangs} // nobody catches up with a hanging leader
+	successors, diverged := m.oldVoters(ctx, members, question)
+	if len(successors) == 0 || diverged || m.rollbackBarred(ctx) {
 		return
 	}
-	err := m.stepDown(ctx, members, old)
+
+	err := m.stepDown(ctx, members, successors)
 	m.c.Log.Warn("returning leadership to the previous version, since requests keep failing", "error", err)
-	if err == nil {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		t.stepDowns++
+	if err != nil {
+		return
 	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	trial.stepDowns++
 }

@@ -3,7 +3,6 @@ package successor
 import (
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -18,72 +17,92 @@ import (
 
 // updateWatch begins or ends the watch. The caller holds m.mu.
 func (m *Monitor) updateWatch(v *decide.View) {
-	j := m.c.Started.Journal.Now()
-	self, _ := v.MemberOf(v.Self)
-	a := j.Judged()
-	installed := a.ID != "" && string(a.New) == v.Local.Digest
-	mayLead := self.Voter && !v.Fleet && !v.Standalone()
-	alarmed := decide.Alarmed(&v.Run, v.Local.Version)
+	state := m.c.Started.Journal.Now()
+	lastTurn := state.Judged()
+	restored := lastTurn.ID == state.Rollback.Analysis.ID
+	wanted := m.needsWatch(v, lastTurn, restored)
 
-	restored := a.ID == j.Rollback.Analysis.ID
-	wanted := !v.Local.OnTrial && !decide.Proven(&v.Run, a.Run, v.Local.Version)
-	if restored {
-		wanted = v.Local.OnTrial || m.c.Started.Observed() || alarmed
-	}
-	wanted = wanted && installed && mayLead && v.Run.Committed.IsZero()
-
-	switch t := m.trial; {
-	case t == nil && wanted:
-		m.beginWatch(a.Run, restored)
-	case t != nil && t.watch && !wanted:
+	watching := m.trial != nil && m.trial.watch
+	switch {
+	case wanted && m.trial == nil:
+		m.beginWatch(lastTurn.Run, restored)
+	case !wanted && watching:
 		m.end()
 	}
 
+	// The old leader's baseline contains request paths, so it is deleted once it is no longer needed.
+	alarmed := decide.Alarmed(&v.Run, v.Local.Version)
 	atRest := v.Run.Status == tracking.Finished && !m.c.Started.Observed() && !alarmed
-	if j.OldLeader.Run != "" && (atRest || !v.Run.Committed.IsZero()) { // it contains request paths
+	unneeded := atRest || !v.Run.Committed.IsZero()
+	if state.OldLeader.Run != "" && unneeded {
 		m.editJournal(func(j *journal.Journal) { j.OldLeader = journal.LeaderBaseline{} })
 	}
 }
 
-// beginWatch starts the watch of the binary that the run chain has installed. The caller holds m.mu.
+// needsWatch reports whether the running binary must be watched as the leader. lastTurn is the analysis of this
+// member's last turn, and restored reports that this turn was a rollback.
+func (m *Monitor) needsWatch(v *decide.View, lastTurn *journal.Analysis, restored bool) bool {
+	self, _ := v.MemberOf(v.Self)
+	mayLead := self.Voter && electsLeaders(v)
+	installed := lastTurn.ID != "" && string(lastTurn.New) == v.Local.Digest
+	committed := !v.Run.Committed.IsZero()
+	if !mayLead || !installed || committed {
+		return false
+	}
+
+	if restored {
+		return v.Local.OnTrial || m.c.Started.Observed() || decide.Alarmed(&v.Run, v.Local.Version)
+	}
+
+	// An accepted release is watched until it has reached all members.
+	return !v.Local.OnTrial && !decide.Proven(&v.Run, lastTurn.Run, v.Local.Version)
+}
+
+// beginWatch starts the watch of the binary that the run chain has installed. restored reports that this run was a
+// rollback. The caller holds m.mu.
 func (m *Monitor) beginWatch(chain string, restored bool) {
 	m.trial = &trial{
-		run: chain, chain: chain, limit: limits.MaxTrial, ended: time.Now(),
-		watch: true, alarmOnly: true, restored: restored, finished: restored,
+		run:       chain,
+		chain:     chain,
+		limit:     limits.MaxTrial,
+		ended:     time.Now(),
+		finished:  restored,
+		watch:     true,
+		restored:  restored,
+		alarmOnly: true,
 	}
 
 	stored := m.c.Started.Journal.Now().OldLeader
-	if !restored || stored.Run == chain {
-		m.trial.setBaseline(stored, m.c.Meter)
-	}
 	if restored {
+		// Only a baseline from this rollback counts, and the leader may still send one.
+		if stored.Run == chain {
+			m.trial.setBaseline(stored, m.c.Meter)
+		}
 		m.applyReceived()
-	} else if m.unfinished.Baseline == nil {
-		m.unfinished = stored
+	} else {
+		// The upgrade has not finished, so the next run needs this baseline too.
+		m.trial.setBaseline(stored, m.c.Meter)
+		if m.unfinished.Baseline == nil {
+			m.unfinished = stored
+		}
 	}
 	wait.Signal(m.wakeup)
 }
 
 // watchVerdict is trial.verdict for a watch that has found no failure.
 func (t *trial) watchVerdict(after tracking.Traffic) (verdict, text string) {
-	switch {
-	case t.judge == nil:
-	case t.leads && t.judge.OnlyFails():
-		return tracking.VerdictPending, canary.OnlyFails + ", as the leader"
-	case t.judge.Served() && t.led >= limits.LeaderRecoveryTime: // any earlier, it could end an alarm by mistake
-		return tracking.VerdictPassed, "was judged as the leader by " + humanize.Count(int(after.Requests), "request", "requests")
+	const notJudged = "was not judged as the leader"
+	if t.judge == nil {
+		return tracking.VerdictNotJudged, notJudged
 	}
-	return tracking.VerdictNotJudged, "was not judged as the leader"
-}
 
-// reportsAsLeader chooses between the two results of a restored binary. Commands wait for a pending verdict, so only an
-// alarm may hide one. Otherwise usual is the choice.
-func reportsAsLeader(asLeader, asMember *tracking.Analysis, usual bool) bool {
-	switch {
-	case asMember == nil, asMember.Verdict == tracking.VerdictDegraded, asLeader.Verdict == tracking.VerdictDegraded:
-		return usual
-	case asMember.Verdict == tracking.VerdictPending:
-		return false
+	if t.leads && t.judge.OnlyFails() {
+		return tracking.VerdictPending, canary.OnlyFails + ", as the leader"
 	}
-	return usual || asLeader.Verdict == tracking.VerdictPending
+
+	// Any earlier, a pass could end an alarm by mistake.
+	if t.judge.Served() && t.led >= limits.LeaderRecoveryTime {
+		return tracking.VerdictPassed, describePass(after)
+	}
+	return tracking.VerdictNotJudged, notJudged
 }
