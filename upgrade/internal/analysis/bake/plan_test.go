@@ -1,6 +1,7 @@
 package bake_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,29 +19,55 @@ func TestPlanListsLimitations(t *testing.T) {
 		alarm      = "only raises the alarm"
 		earlier    = "earlier version of the library, m2 cannot"
 	)
-	current := tracking.Report{Version: "1.0.0", Boot: "b", FeaturesOf: "b", Features: []string{features.Bake}}
-	released := tracking.Report{Version: "1.0.0", Boot: "b"}
-	for name, c := range map[string]struct {
+	withBake := tracking.Report{Version: "1.0.0", Boot: "b", FeaturesOf: "b", Features: []string{features.Bake}}
+	withoutBake := tracking.Report{Version: "1.0.0", Boot: "b"}
+
+	tests := map[string]struct {
 		plan bake.Plan
 		m2   tracking.Report
 		want []string // a part of each sentence
 	}{
-		"plain":                        {bake.Plan{Copies: true}, current, []string{"1.1.0 is monitored for 1h0m0s, and " + rolledBack}},
-		"to an earlier library":        {bake.Plan{OlderLibrary: true}, current, []string{"is not monitored"}},
-		"a negative StartLimit":        {bake.Plan{NoRollback: true}, released, []string{alarm + ", since the server's start limit"}},
-		"an earlier member":            {bake.Plan{}, released, []string{rolledBack, earlier}},
-		"an earlier member and copies": {bake.Plan{Copies: true}, released, []string{rolledBack, earlier, alarm}},
-	} {
-		c.plan.Length = time.Hour
-		c.plan.To = "1.1.0"
-		got := c.plan.Describe(&decide.View{Self: "m1", Members: []cluster.Member{{ID: "m1"}, {ID: "m2"}},
-			Reports: map[string]tracking.Report{"m1": current, "m2": c.m2}})
-		ok := len(got) == len(c.want)
-		for i := 0; ok && i < len(got); i++ {
-			ok = strings.Contains(got[i], c.want[i])
-		}
-		if !ok {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
-		}
+		"plain": {
+			plan: bake.Plan{Copies: true},
+			m2:   withBake,
+			want: []string{"1.1.0 is monitored for 1h0m0s, and " + rolledBack},
+		},
+		"to an earlier library": {
+			plan: bake.Plan{OlderLibrary: true},
+			m2:   withBake,
+			want: []string{"is not monitored"},
+		},
+		"a negative StartLimit": {
+			plan: bake.Plan{NoRollback: true},
+			m2:   withoutBake,
+			want: []string{alarm + ", since the server's start limit"},
+		},
+		"an earlier member": {
+			m2:   withoutBake,
+			want: []string{rolledBack, earlier},
+		},
+		"an earlier member and copies": {
+			plan: bake.Plan{Copies: true},
+			m2:   withoutBake,
+			want: []string{rolledBack, earlier, alarm},
+		},
+	}
+	for name, tc := range tests {
+		t.Run(name, func(t *testing.T) {
+			plan := tc.plan
+			plan.Length = time.Hour
+			plan.To = "1.1.0"
+			view := &decide.View{
+				Self:    "m1",
+				Members: []cluster.Member{{ID: "m1"}, {ID: "m2"}},
+				Reports: map[string]tracking.Report{"m1": withBake, "m2": tc.m2},
+			}
+
+			got := plan.Describe(view)
+
+			if !slices.EqualFunc(got, tc.want, strings.Contains) {
+				t.Errorf("Describe() = %q, want sentences that contain %q", got, tc.want)
+			}
+		})
 	}
 }

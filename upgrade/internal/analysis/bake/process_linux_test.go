@@ -38,30 +38,29 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// application is the server under test. Files in its working directory and requests control how it fails.
 func application(addr string) {
 	path, _ := os.Executable()
 	binary, _ := os.ReadFile("/proc/self/exe")
 	version := string(binary[len(binary)-len("1.0.0"):])
 	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	self.Upgrade.MinHealthy = 100 * time.Millisecond
-	stall := func(stage string) {
-		if _, err := os.Stat("exit-" + stage); err == nil {
-			os.Exit(1)
-		}
-		if os.Remove("stall-"+stage) == nil {
-			time.Sleep(time.Minute)
-		}
-	}
-	stall("before-boot")
+
+	exitOrStall("before-boot")
 	self.Boot()
-	stall("after-boot")
+	exitOrStall("after-boot")
+
+	// The response differs for each process, and after an exec.
 	began := time.Now().UnixNano()
-	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, version, " ", os.Getpid(), began) })
+	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, version, " ", os.Getpid(), began)
+	})
 	http.HandleFunc("/exec", func(http.ResponseWriter, *http.Request) { _ = syscall.Exec(path, os.Args, os.Environ()) })
 	http.HandleFunc("/gc", func(http.ResponseWriter, *http.Request) { runtime.GC() })
 	http.HandleFunc("/exit", func(http.ResponseWriter, *http.Request) { os.Exit(0) })
 	http.HandleFunc("/panic", func(http.ResponseWriter, *http.Request) { go panic("as requested") })
 	http.HandleFunc("/fatal", func(http.ResponseWriter, *http.Request) { log.Fatal("as requested") })
+
 	if _, err := os.Stat("vouch"); err == nil {
 		self.Upgrade.Readable = func(context.Context, string) error { return nil }
 	}
@@ -70,51 +69,79 @@ func application(addr string) {
 	}
 }
 
-// An app is a real server that was upgraded to 1.1.0.
+// exitOrStall exits if the file exit-STAGE exists. If stall-STAGE exists, it removes that and sleeps.
+func exitOrStall(stage string) {
+	if _, err := os.Stat("exit-" + stage); err == nil {
+		os.Exit(1)
+	}
+	if err := os.Remove("stall-" + stage); err == nil {
+		time.Sleep(time.Minute)
+	}
+}
+
+// A mode names what restarts a server that has crashed.
+type mode string
+
+const (
+	withWatchdog   mode = "watchdog"
+	withSupervisor mode = "supervisor" // the test plays the supervisor
+)
+
+var modes = []mode{withWatchdog, withSupervisor}
+
+// An app is a real server in a directory of its own.
 type app struct {
 	t         *testing.T
 	dir, addr string
 	env       []string
-	watched   bool
-	cmd       *exec.Cmd
+	mode      mode
+	cmd       *exec.Cmd // the process that start has started last
 }
 
-// newApp upgrades with a bake time.
-func newApp(t *testing.T, watched bool) *app {
-	a := oldApp(t, watched)
+// newApp returns a server that was upgraded to 1.1.0 with a bake time.
+func newApp(t *testing.T, mode mode) *app {
+	a := oldApp(t, mode)
 	a.upgrade("--yes --bake-time 1h next.zip")
 	return a
 }
 
 // oldApp returns a server that runs 1.0.0, and has the archive next.zip.
-func oldApp(t *testing.T, watched bool) *app {
-	l := proctest.Listen(t)
-	a := &app{t: t, dir: t.TempDir(), addr: l.Addr().String(), watched: watched}
-	a.must(freeport.Release(l))
+func oldApp(t *testing.T, mode mode) *app {
+	listener := proctest.Listen(t)
+	a := &app{t: t, dir: t.TempDir(), addr: listener.Addr().String(), mode: mode}
+	a.must(freeport.Release(listener))
+
 	a.env = append(os.Environ(), addrEnv+"="+a.addr, "BAKE_TEST_DIR="+a.dir)
-	if !watched {
+	if mode == withSupervisor {
 		a.env = append(a.env, "SUPERVISOR_ENABLED=1")
 	}
 	t.Cleanup(func() {
 		for range 2 { // a watchdog may have restarted the server
-			for _, p := range proctest.Marked("BAKE_TEST_DIR=" + a.dir) {
-				_ = p.Kill()
+			for _, process := range a.processes() {
+				_ = process.Kill()
 			}
 		}
 	})
+
+	// Both versions are the test binary, followed by their number.
 	binary, err := os.ReadFile("/proc/self/exe")
 	a.must(err)
 	syscall.ForkLock.Lock() // a child that inherits the open file would make it busy
 	a.must(os.WriteFile(a.path("app"), append(bytes.Clone(binary), "1.0.0"...), 0o755))
 	syscall.ForkLock.Unlock()
 	a.must(os.WriteFile(a.path("next"), append(binary, "1.1.0"...), 0o755))
+
 	a.upgrade("keygen --no-password --out release")
 	a.upgrade("pack --stored --version 1.1.0 --counter 2 --out next.zip bin/linux/" + runtime.GOARCH + "/app=next")
 	a.upgrade("sign --key release.key next.zip")
+
 	a.start()
 	a.serves("1.0.0", "")
 	return a
 }
+
+// processes returns the running processes of this app, including any watchdog.
+func (a *app) processes() []*os.Process { return proctest.Marked("BAKE_TEST_DIR=" + a.dir) }
 
 func (a *app) must(err error) {
 	a.t.Helper()
@@ -132,9 +159,11 @@ func (a *app) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
+// upgrade runs the subcommand "upgrade" with args, and fails the test on an error.
 func (a *app) upgrade(args string) {
 	a.t.Helper()
-	if out, err := a.command(strings.Fields("upgrade " + args)...).CombinedOutput(); err != nil {
+	cmd := a.command(strings.Fields("upgrade " + args)...)
+	if out, err := cmd.CombinedOutput(); err != nil {
 		a.t.Fatalf("%s: %v\n%s", args, err, out)
 	}
 }
@@ -143,11 +172,13 @@ func (a *app) start() {
 	out, err := os.OpenFile(a.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	a.must(err)
 	defer out.Close()
+
 	a.cmd = a.command()
 	a.cmd.Stderr = out
 	a.must(a.cmd.Start())
 }
 
+// get returns the server's response for path, or "" if there is none.
 func (a *app) get(path string) string {
 	client := http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + a.addr + path)
@@ -155,27 +186,37 @@ func (a *app) get(path string) string {
 		return ""
 	}
 	defer resp.Body.Close()
+
 	body, _ := io.ReadAll(resp.Body)
 	return string(body)
 }
 
-func (a *app) until(what string, ok func() bool) {
+// until polls done, and fails the test if it stays false for two minutes.
+func (a *app) until(what string, done func() bool) {
 	a.t.Helper()
-	for limit := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(limit) {
+	deadline := time.Now().Add(2 * time.Minute)
+	for !done() {
+		if time.Now().After(deadline) {
 			out, _ := os.ReadFile(a.path("log"))
 			a.t.Fatalf("timed out waiting until %s; %+v\n%s", what, a.journal().Bake, out)
 		}
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 
 // serves waits until version gives a different response than before. Any watchdog holds the port by then.
 func (a *app) serves(version, before string) (answer string) {
 	a.t.Helper()
+	needsWatchdog := a.mode == withWatchdog && version != "1.0.0"
+
 	a.until(version+" serves", func() bool {
 		answer = a.get("/")
 		_, err := os.Stat(fmt.Sprintf("/proc/%d/fd/128", a.journal().Bake.WatchdogPID))
-		return strings.HasPrefix(answer, version) && answer != before && (err == nil || !a.watched || version == "1.0.0")
+		watchdogHoldsPort := err == nil
+		if needsWatchdog && !watchdogHoldsPort {
+			return false
+		}
+		return strings.HasPrefix(answer, version) && answer != before
 	})
 	return answer
 }
@@ -186,10 +227,15 @@ func (a *app) journal() journal.Journal {
 	return j
 }
 
-func (a *app) crashes(want int) {
+// wantCrashes fails the test unless 1.1.0 is observed, and has crashed that many times.
+func (a *app) wantCrashes(want int) {
 	a.t.Helper()
-	if b := a.journal().Bake; b.Crashes != want || !b.Watches("1.1.0") {
-		a.t.Fatalf("want %d crashes: %+v", want, b)
+	bake := a.journal().Bake
+	if !bake.Watches("1.1.0") {
+		a.t.Fatalf("got %+v, want an observation of 1.1.0", bake)
+	}
+	if bake.Crashes != want {
+		a.t.Fatalf("got %d crashes, want %d: %+v", bake.Crashes, want, bake)
 	}
 }
 
@@ -203,43 +249,70 @@ func (a *app) stop() {
 // time.
 func (a *app) stopsWhileStarting(stage string) {
 	a.t.Helper()
-	a.must(os.WriteFile(a.path("stall-"+stage), nil, 0o600))
+	marker := a.path("stall-" + stage)
+	a.must(os.WriteFile(marker, nil, 0o600))
 	a.start()
-	a.until("the start stalls", func() bool { _, err := os.Stat(a.path("stall-" + stage)); return err != nil })
-	if a.stop(); a.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
-		a.t.Fatalf("%s: %v", stage, a.cmd.ProcessState)
+	a.until("the start stalls", func() bool {
+		_, err := os.Stat(marker)
+		return err != nil
+	})
+
+	a.stop()
+
+	status := a.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if status.Signal() != syscall.SIGTERM {
+		a.t.Fatalf("%s: the process ended with %v, want SIGTERM", stage, a.cmd.ProcessState)
 	}
+}
+
+// crashesBeforeBoot starts the server that many times, and has each process exit before Boot.
+func (a *app) crashesBeforeBoot(times int) {
+	marker := a.path("exit-before-boot")
+	a.must(os.WriteFile(marker, nil, 0o600))
+	for range times {
+		a.start()
+		_ = a.cmd.Wait()
+	}
+	a.must(os.Remove(marker))
 }
 
 func TestExecAndSignalsAreNoCrashes(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	cases := tiertest.NewMatrix(t, "watchdog")
-	for name, watched := range map[string]bool{"watchdog": true, "supervisor": false} {
-		cases.Run(name, func(t *testing.T) {
-			a := newApp(t, watched)
+	for _, mode := range modes {
+		cases.Run(string(mode), func(t *testing.T) {
+			a := newApp(t, mode)
 			answer := a.serves("1.1.0", "")
+
+			// An exec is no crash.
+			wantPID := strconv.Itoa(a.cmd.Process.Pid)
 			for range 3 {
 				a.get("/exec")
-				if answer = a.serves("1.1.0", answer); strings.Fields(answer)[1] != strconv.Itoa(a.cmd.Process.Pid) {
-					t.Fatalf("the process has not survived its exec: %s", answer)
+				answer = a.serves("1.1.0", answer)
+				if got := strings.Fields(answer)[1]; got != wantPID {
+					t.Fatalf("after its exec the server has the PID %s, want %s", got, wantPID)
 				}
 			}
-			a.crashes(0)
+			a.wantCrashes(0)
+
+			// Neither is a stop signal, whenever it comes.
 			a.stop()
 			a.stopsWhileStarting("before-boot")
 			a.stopsWhileStarting("after-boot")
 			a.start()
 			answer = a.serves("1.1.0", "")
-			a.crashes(0)
+			a.wantCrashes(0)
 
-			a.get("/exit") // an unrequested exit
-			if _ = a.cmd.Wait(); !watched {
+			// An unrequested exit is one, and a later exec does not count it again.
+			a.get("/exit")
+			_ = a.cmd.Wait()
+			if mode == withSupervisor {
 				a.start()
 			}
 			answer = a.serves("1.1.0", answer)
 			a.get("/exec")
 			a.serves("1.1.0", answer)
-			a.crashes(1)
+			a.wantCrashes(1)
 		})
 	}
 }
@@ -247,12 +320,14 @@ func TestExecAndSignalsAreNoCrashes(t *testing.T) {
 // Under a supervisor, Probe locks the binary to count the start, and Boot takes that lock over.
 func TestLockOutlastsGarbageCollections(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	a := newApp(t, false)
+	a := newApp(t, withSupervisor)
 	a.stop()
 	a.start()
 	a.serves("1.1.0", "")
+
 	for range 10 {
-		if a.get("/gc"); !sysinfo.Locked(a.path("app")) {
+		a.get("/gc")
+		if !sysinfo.Locked(a.path("app")) {
 			t.Fatal("the server has lost the lock on its binary")
 		}
 	}
@@ -261,29 +336,29 @@ func TestLockOutlastsGarbageCollections(t *testing.T) {
 // Both versions exit before Boot, as if they could not open their database.
 func TestCrashesOfBothVersionsAtTheirStart(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	a := newApp(t, false)
+	a := newApp(t, withSupervisor)
 	a.stop()
-	crash := func(times int) {
-		a.must(os.WriteFile(a.path("exit-before-boot"), nil, 0o600))
-		for range times {
-			a.start()
-			_ = a.cmd.Wait()
-		}
-		a.must(os.Remove(a.path("exit-before-boot")))
-	}
-	crash(5) // the fourth start rolls back, and is the first crash of 1.0.0
+
+	// The fourth start rolls back, and is the first crash of 1.0.0. The fifth is its second.
+	a.crashesBeforeBoot(5)
+
+	// Stop signals and an exec add no crash.
 	a.stopsWhileStarting("before-boot")
 	a.stopsWhileStarting("after-boot")
 	a.start()
 	answer := a.serves("1.0.0", "")
 	a.get("/exec")
 	a.serves("1.0.0", answer)
-	if a.stop(); a.journal().Setback.Excused {
-		t.Fatalf("excused after two crashes: %+v", a.journal().Setback)
+	a.stop()
+	if setback := a.journal().Setback; setback.Excused {
+		t.Fatalf("after two crashes: %+v, want the release not excused", setback)
 	}
-	crash(1)
+
+	// The third crash of 1.0.0 excuses the release.
+	a.crashesBeforeBoot(1)
 	a.start()
-	if a.serves("1.0.0", ""); !a.journal().Setback.Excused {
-		t.Errorf("not excused after three crashes: %+v", a.journal().Setback)
+	a.serves("1.0.0", "")
+	if setback := a.journal().Setback; !setback.Excused {
+		t.Errorf("after three crashes: %+v, want the release excused", setback)
 	}
 }
