@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -36,15 +35,28 @@ func persistsIfOld(inNew func(*Replica) error) func(*Replica) error {
 	}
 }
 
+// crashes is a Persist hook in which the process crashes.
 func crashes(r *Replica) error {
 	r.Crash = true
 	return nil
 }
 
-func skip(ids ...string) func(*upgrade.Config) { return func(c *upgrade.Config) { c.SkipChecks = ids } }
+// persistsSlowly is a Persist hook that exceeds the time limit of the snapshot trial.
+func persistsSlowly(r *Replica) error {
+	r.Slow = true
+	return nil
+}
+
+// skip turns off the checks ids.
+func skip(ids ...string) func(*upgrade.Config) {
+	return func(c *upgrade.Config) { c.SkipChecks = ids }
+}
+
+// servesAsLeader is a client that talks only to the leader, with success.
+func servesAsLeader(r *Replica) (sent bool, err error) { return r.Leads, nil }
 
 // failsAsLeader is the client of a release whose leader fails every write.
-func failsAsLeader(r *Replica) (bool, error) {
+func failsAsLeader(r *Replica) (sent bool, err error) {
 	if r.New {
 		return r.Leads, errBroken
 	}
@@ -54,120 +66,192 @@ func failsAsLeader(r *Replica) (bool, error) {
 // newEntries adds to app a release that writes a new kind of entry once it has led for three seconds. isNew reports
 // whether the old version meets such an entry at index.
 func newEntries(app *App) (isNew func(r *Replica, index uint64) bool) {
-	var ticks int
-	var last, first uint64
+	const ticksInThreeSeconds = 12
+	var ticksAsLeader int
+	var lastApplied, firstNew uint64
+
 	app.Tick = func(r *Replica) {
-		if r.New && r.Leads {
-			if ticks++; ticks == 12 {
-				first = last + 2
-			}
+		if !r.New || !r.Leads {
+			return
+		}
+		ticksAsLeader++
+		if ticksAsLeader == ticksInThreeSeconds {
+			firstNew = lastApplied + 2
 		}
 	}
+
 	return func(r *Replica, index uint64) bool {
-		last = max(last, index)
-		return !r.New && first > 0 && index >= first
+		lastApplied = max(lastApplied, index)
+		return !r.New && firstNew > 0 && index >= firstNew
 	}
 }
 
-func wantIntact(c *Replicated) {
-	c.T.Helper()
-	if wrong := c.Wrong(three...); wrong != nil || damaged(c) != nil {
-		c.T.Errorf("wrong: %v; reported damaged: %v", wrong, damaged(c))
-	}
-	for _, id := range three {
-		if found, _ := binfile.ClearDamage(binfile.Program{Path: c.Machines[id].Path}); found {
-			c.T.Errorf("%s keeps a mark", id)
+// droppingNewEntries returns app with snapshots, and with the release of newEntries. The old version does not apply
+// the new entries, and returns result for them.
+func droppingNewEntries(app App, result error) App {
+	isNew := newEntries(&app)
+	app.Persist = persists
+	app.Apply = func(r *Replica, index uint64) (uint64, error) {
+		if isNew(r, index) {
+			return 0, result
 		}
+		return index, nil
 	}
+	return app
+}
+
+// indexOfLine returns the position of the first line of that type in the transcript of run, or -1.
+func indexOfLine(run tracking.Run, kind string) int {
+	return slices.IndexFunc(run.Log, func(line tracking.Line) bool { return line.Type == kind })
 }
 
 func TestGoodReleaseTakesOneSnapshot(t *testing.T) {
-	for name, skipped := range map[string][]string{"": nil, "without the leader's trial": {api.CheckLeaderTrial}} {
-		var taken atomic.Int64
-		count := persistsIfOld(func(*Replica) error { taken.Add(1); return nil })
-		play(t, name, App{Persist: count, Scheme: oneScheme, Edit: skip(skipped...)}, three, func(t *testing.T, c *Replicated) {
+	tests := map[string]struct {
+		skipped            []string
+		wantUnderOldLeader bool
+	}{
+		"":                           {wantUnderOldLeader: false},
+		"without the leader's trial": {skipped: []string{api.CheckLeaderTrial}, wantUnderOldLeader: true},
+	}
+	for name, tc := range tests {
+		var taken atomic.Int64 // by the new version
+		count := func(*Replica) error {
+			taken.Add(1)
+			return nil
+		}
+		app := App{Persist: persistsIfOld(count), Scheme: oneScheme, Edit: skip(tc.skipped...)}
+
+		play(t, name, app, three, func(t *testing.T, c *Replicated) {
+			// Until the last member is accepted, the release takes only the snapshot of the trial.
 			c.AwaitLine("m1", "member.accepted")
-			r := c.Run()
-			at := func(kind string) int {
-				return slices.IndexFunc(r.Log, func(l tracking.Line) bool { return l.Type == kind })
+			run := c.Run()
+			transcript := c.Machines["m1"].Transcript()
+			snapshot := indexOfLine(run, decide.LineSnapshot)
+			if snapshot < 0 {
+				t.Fatalf("got no snapshot trial, want one:\n%s", transcript)
 			}
-			if underOld := at(decide.LineSnapshot) < at("leader.hands-over"); at(decide.LineSnapshot) < 0 || underOld != (skipped != nil) {
-				t.Errorf("transcript:\n%s", c.Machines["m1"].Transcript())
+			if got := snapshot < indexOfLine(run, "leader.hands-over"); got != tc.wantUnderOldLeader {
+				t.Errorf("snapshot under the old leader: %v, want %v\n%s", got, tc.wantUnderOldLeader, transcript)
 			}
-			if n := taken.Load(); n != 1 {
-				t.Errorf("%d snapshots in the run", n)
+			if got := taken.Load(); got != 1 {
+				t.Errorf("%d snapshots in the run, want 1", got)
 			}
-			e := c.WantEnd("", "", AllNew)
-			if wantIntact(c); c.Leaders() != "m1 m2" || taken.Load() < 4 || e.Cut != nil || at(decide.LineWarning) >= 0 {
-				t.Errorf("leaders: %s; %d snapshots; %+v\n%s", c.Leaders(), taken.Load(), e, c.Machines["m1"].Transcript())
+			if indexOfLine(run, decide.LineWarning) >= 0 {
+				t.Errorf("got a warning, want none:\n%s", transcript)
+			}
+
+			// After the run, every member takes snapshots again.
+			ending := c.WantEnd("", "", AllNew)
+			wantIntact(c)
+			if got := taken.Load(); got < 4 {
+				t.Errorf("%d snapshots in all, want at least 4", got)
+			}
+			if got := c.Leaders(); got != "m1 m2" {
+				t.Errorf("leaders: %s, want m1 m2", got)
+			}
+			if ending.Cut != nil {
+				t.Errorf("cut work: %+v, want none", ending.Cut)
 			}
 		})
 	}
 }
 
 func TestCrashInTheSnapshotRollsBack(t *testing.T) {
-	for name, skipped := range map[string][]string{"": nil, "without the leader's trial": {api.CheckLeaderTrial}} {
-		var n atomic.Int64
-		app := App{Persist: persistsIfOld(func(r *Replica) error { n.Add(1); return crashes(r) }), Edit: skip(skipped...)}
-		play(t, name, app, []string{"m1", "m2", "m3", "m4", "m5"}, func(t *testing.T, c *Replicated) {
-			e := c.WantEnd(reasons.LeaderFailed, "failed the snapshot trial", AllOld+", m4 1.0.0, m5 1.0.0")
-			if wantIntact(c); n.Load() != 1 || c.Machines["m1"].Boots != 1 {
-				t.Errorf("%d crashes; m1 has started %d times", n.Load(), c.Machines["m1"].Boots)
+	five := []string{"m1", "m2", "m3", "m4", "m5"}
+	skippedChecks := map[string][]string{
+		"":                           nil,
+		"without the leader's trial": {api.CheckLeaderTrial},
+	}
+	for name, skipped := range skippedChecks {
+		var crashed atomic.Int64
+		countAndCrash := func(r *Replica) error {
+			crashed.Add(1)
+			return crashes(r)
+		}
+		app := App{Persist: persistsIfOld(countAndCrash), Edit: skip(skipped...)}
+
+		play(t, name, app, five, func(t *testing.T, c *Replicated) {
+			ending := c.WantEnd(reasons.LeaderFailed, "failed the snapshot trial", AllOld+", m4 1.0.0, m5 1.0.0")
+
+			wantIntact(c)
+			if got := crashed.Load(); got != 1 {
+				t.Errorf("%d crashes, want 1", got)
 			}
-			if first := c.Out[4]; first != e.FailedMember {
-				t.Errorf("%s has crashed, but the restarts were %v", e.FailedMember, c.Out)
+			if got := c.Machines["m1"].Boots; got != 1 {
+				t.Errorf("the old leader has started %d times, want 1", got)
+			}
+
+			// The first four restarts are those of the upgrade.
+			if got := c.Out[4]; got != ending.FailedMember {
+				t.Errorf("%s rolled back first, want %s, which crashed; restarts: %v", got, ending.FailedMember, c.Out)
 			}
 		})
 	}
+
 	// The member with the lowest ID would otherwise go first.
-	m2IsDamaged := App{Persist: persistsIfOld(crashes), Edit: skip(api.CheckLeaderTrial)}
-	play(t, "on another follower than the first", m2IsDamaged, three, func(t *testing.T, c *Replicated) {
+	app := App{Persist: persistsIfOld(crashes), Edit: skip(api.CheckLeaderTrial)}
+	play(t, "on another follower than the first", app, three, func(t *testing.T, c *Replicated) {
+		// m2 restarts with a damage file, so m3 gets the snapshot trial.
 		c.Await("m3 has its turn", func(r tracking.Run) bool { return r.Turn("m3") != nil })
-		c.Must(os.WriteFile(binfile.DamagePath(binfile.Program{Path: c.Machines["m2"].Path}), []byte("?"), 0o600))
+		c.Must(os.WriteFile(binfile.DamagePath(binaryOf(c, "m2")), []byte("?"), 0o600))
 		c.At("m2").Kill(ErrKilled)
-		if e := c.WantEnd(reasons.LeaderFailed, "m3 failed the snapshot trial", AllOld); e.FailedMember != c.Out[len(c.Out)-2] {
-			t.Errorf("restarts: %v", c.Out)
+
+		ending := c.WantEnd(reasons.LeaderFailed, "m3 failed the snapshot trial", AllOld)
+
+		// The last two restarts are those of the rollback.
+		if got := c.Out[len(c.Out)-2]; got != ending.FailedMember {
+			t.Errorf("%s rolled back first, want %s, which crashed; restarts: %v", got, ending.FailedMember, c.Out)
 		}
 	})
 }
 
 func TestOutcomesOfTheSnapshotTrial(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, tc := range map[string]struct {
-		persist func(*Replica) error
-		warning string
-	}{
-		"refused": {func(*Replica) error { return errors.ErrUnsupported }, "the snapshot was refused"},
-		"slow":    {func(r *Replica) error { r.Slow = true; return nil }, "is slow"},
-	} {
-		play(t, name, App{Persist: persistsIfOld(tc.persist)}, three, func(t *testing.T, c *Replicated) {
-			c.WantEnd("", "", AllNew)
-			c.TranscriptHas(decide.LineWarning, tc.warning)
-		})
-	}
+
+	refused := App{Persist: persistsIfOld(func(*Replica) error { return errors.ErrUnsupported })}
+	play(t, "refused", refused, three, func(t *testing.T, c *Replicated) {
+		c.WantEnd("", "", AllNew)
+		c.TranscriptHas(decide.LineWarning, "the snapshot was refused")
+	})
+
+	slow := App{Persist: persistsIfOld(persistsSlowly)}
+	play(t, "slow", slow, three, func(t *testing.T, c *Replicated) {
+		c.WantEnd("", "", AllNew)
+		c.TranscriptHas(decide.LineWarning, "is slow")
+	})
+
 	skipped := App{Persist: persistsIfOld(crashes), Edit: skip(api.CheckSnapshotTrial)}
 	play(t, "skipped", skipped, three, func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m1", "member.accepted")
 		c.TranscriptHas("leader.accepted", "accepted as the leader")
 	})
-	slow := App{Persist: persistsIfOld(func(r *Replica) error { r.Slow = true; return nil })}
+
 	play(t, "the follower is down", slow, three, func(t *testing.T, c *Replicated) {
-		r := c.Await("a snapshot", func(r tracking.Run) bool { return r.Turn("m1") != nil && r.Turn("m1").Snapshot != "" })
-		id := r.Turn("m1").Snapshot
-		c.Sim.SetHealthy(cluster.MemberID(id), false)
+		run := c.Await("a snapshot", func(r tracking.Run) bool {
+			turn := r.Turn("m1")
+			return turn != nil && turn.Snapshot != ""
+		})
+		follower := run.Turn("m1").Snapshot
+
+		c.Sim.SetHealthy(cluster.MemberID(follower), false)
 		c.After(30 * time.Second)
-		if w := c.Status().Waiting; w == nil || !strings.Contains(w.Do, "start "+id) {
-			t.Errorf("waiting: %+v", w)
+
+		want := "start " + follower
+		if got := c.Status().Waiting; got == nil || !strings.Contains(got.Do, want) {
+			t.Errorf("waiting: %+v, want the advice %q", got, want)
 		}
 	})
+
 	failing := App{Persist: persistsIfOld(func(*Replica) error { return errors.New("secret") })}
 	play(t, "Persist fails", failing, three, func(t *testing.T, c *Replicated) {
 		c.After(30 * time.Minute)
 		c.Want(ButM1)
-		a := c.Status().Analysis
-		if !a.Held || !strings.Contains(a.Alarm, "could not write a snapshot") || strings.Contains(a.Alarm, "secret") {
-			t.Fatalf("analysis: %+v", a)
+		wantHeldByAlarm(c, "could not write a snapshot")
+		if got := c.Status().Analysis.Alarm; strings.Contains(got, "secret") {
+			t.Fatalf("the alarm is %q, want it without the application's error", got)
 		}
+
+		// An operator can overrule the alarm.
 		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
 		c.WantEnd("", "", AllNew)
 	})
@@ -176,16 +260,18 @@ func TestOutcomesOfTheSnapshotTrial(t *testing.T) {
 // The release drops entries without an error, and is stopped only as the leader.
 func TestRollbackHealsAcceptedMembers(t *testing.T) {
 	app := App{Apply: miscounts, Request: failsAsLeader, Persist: persists}
+
 	play(t, "", app, three, func(t *testing.T, c *Replicated) {
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 		wantIntact(c)
 	})
+
 	// The limit began nine minutes earlier, with the first member's trial.
 	play(t, "after a pause", app, three, func(t *testing.T, c *Replicated) {
-		c.AwaitLine("m2", "member.rejoining")
-		c.Must(c.At("m1").Pause(t.Context(), upgrade.PauseOptions{}))
+		pauseAtTrialOf(c, "m2")
 		c.After(9*time.Minute + 40*time.Second)
 		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 		wantIntact(c)
 	})
@@ -193,153 +279,207 @@ func TestRollbackHealsAcceptedMembers(t *testing.T) {
 
 func TestSnapshotOfAnUndoneReleaseIsReported(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	late := func(r *Replica, index uint64) (uint64, error) {
+	miscountsAfterTrial := func(r *Replica, index uint64) (uint64, error) {
 		if time.Since(r.Born) > time.Minute {
 			return miscounts(r, index)
 		}
 		return index, nil
 	}
-	for name, tc := range map[string]struct {
-		app     App
-		damaged []string
+
+	tests := map[string]struct {
+		app          App
+		wantReported []string
 	}{
-		"without a checksum":             {App{}, []string{"m2", "m3"}},
-		"the checksum clears it":         {App{Scheme: oneScheme}, nil},
-		"both are wrong in the same way": {App{Scheme: oneScheme, Apply: late}, []string{"m2", "m3"}},
-	} {
+		"without a checksum": {
+			app:          App{},
+			wantReported: []string{"m2", "m3"},
+		},
+		"the checksum clears it": {
+			app:          App{Scheme: oneScheme},
+			wantReported: nil,
+		},
+		"both are wrong in the same way": {
+			app:          App{Scheme: oneScheme, Apply: miscountsAfterTrial},
+			wantReported: []string{"m2", "m3"},
+		},
+	}
+	for name, tc := range tests {
 		play(t, name, tc.app, three, func(t *testing.T, c *Replicated) {
-			c.AwaitLine("m3", "member.rejoining")
-			c.Must(c.At("m1").Pause(t.Context(), upgrade.PauseOptions{}))
-			if c.After(11 * time.Minute); damaged(c) != nil {
-				t.Errorf("reported damaged before the rollback: %v", damaged(c))
-			}
-			_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
-			c.Must(err)
-			c.Settles()
-			if c.Want(AllOld); !slices.Equal(damaged(c), tc.damaged) {
-				t.Errorf("reported damaged: %v", damaged(c))
-			}
+			// The release runs on m2 and m3 for longer than its snapshots are refused.
+			pauseAtTrialOf(c, "m3")
+			c.After(11 * time.Minute)
+			wantNoneReported(c)
+
+			rollBackNow(c)
+			wantReported(c, tc.wantReported...)
 		})
 	}
 }
 
 // The application takes a snapshot before it creates the engine, as raft.RecoverCluster does.
 func TestSnapshotBeforeTheEngineIsReported(t *testing.T) {
-	app := App{Persist: persists, Edit: func(c *upgrade.Config) {
-		if o := c.Cluster.(replica.Provider).Replica(); c.Cluster.Self() == "m3" && o.Snapshotting() == nil {
-			_ = o.Persisted(nil)
+	snapshotOnM3 := func(c *upgrade.Config) {
+		if c.Cluster.Self() != "m3" {
+			return
 		}
-	}}
-	play(t, "not for a good release", app, three, func(t *testing.T, c *Replicated) {
+		observer := c.Cluster.(replica.Provider).Replica()
+		if err := observer.Snapshotting(); err == nil {
+			_ = observer.Persisted(nil)
+		}
+	}
+
+	good := App{Persist: persists, Edit: snapshotOnM3}
+	play(t, "not for a good release", good, three, func(t *testing.T, c *Replicated) {
 		c.WantEnd("", "", AllNew)
 		c.Restart()
 		c.After(time.Minute)
+
 		wantIntact(c)
 	})
-	app.Request = failsAsLeader
-	play(t, "after a rollback", app, three, func(t *testing.T, c *Replicated) {
-		if c.WantEnd(reasons.LeaderFailed, "", AllOld); !slices.Equal(damaged(c), []string{"m3"}) {
-			t.Errorf("reported damaged: %v", damaged(c))
-		}
+
+	bad := App{Persist: persists, Edit: snapshotOnM3, Request: failsAsLeader}
+	play(t, "after a rollback", bad, three, func(t *testing.T, c *Replicated) {
+		c.WantEnd(reasons.LeaderFailed, "", AllOld)
+		wantReported(c, "m3")
 	})
 }
 
 func TestOldVoterSkipsNewEntries(t *testing.T) {
-	for name, app := range map[string]App{
-		"without a checksum":         {},
-		"with a checksum":            {Scheme: oneScheme},
-		"without the leader's trial": {Edit: skip(api.CheckLeaderTrial), Latency: func(*Replica) time.Duration { return 2 * time.Second }},
-		"on disk":                    {Scheme: oneScheme, OnDisk: true},
-	} {
-		isNew := newEntries(&app)
-		app.Persist, app.Apply = persists, func(r *Replica, index uint64) (uint64, error) {
-			if isNew(r, index) {
-				return 0, nil
-			}
-			return index, nil
-		}
-		play(t, name, app, three, func(t *testing.T, c *Replicated) {
-			c.WantEnd("", "", AllNew)
-			if app.Scheme != nil {
-				c.TranscriptHas(decide.LineWarning, "m1 computes another state from the log with 1.0.0")
-			}
-			if !app.OnDisk {
-				wantIntact(c)
-			} else if !slices.Equal(damaged(c), []string{"m1"}) {
-				t.Errorf("reported damaged: %v", damaged(c))
-			}
-		})
+	const warning = "m1 computes another state from the log with 1.0.0"
+	skipping := func(app App) App { return droppingNewEntries(app, nil) }
+
+	play(t, "without a checksum", skipping(App{}), three, func(t *testing.T, c *Replicated) {
+		c.WantEnd("", "", AllNew)
+		wantIntact(c)
+	})
+
+	play(t, "with a checksum", skipping(App{Scheme: oneScheme}), three, func(t *testing.T, c *Replicated) {
+		c.WantEnd("", "", AllNew)
+		c.TranscriptHas(decide.LineWarning, warning)
+		wantIntact(c)
+	})
+
+	noTrial := App{
+		Edit:    skip(api.CheckLeaderTrial),
+		Latency: func(*Replica) time.Duration { return 2 * time.Second },
 	}
+	play(t, "without the leader's trial", skipping(noTrial), three, func(t *testing.T, c *Replicated) {
+		c.WantEnd("", "", AllNew)
+		wantIntact(c)
+	})
+
+	// The new binary of m1 does not replay the log, so the entries stay lost.
+	play(t, "on disk", skipping(App{Scheme: oneScheme, OnDisk: true}), three, func(t *testing.T, c *Replicated) {
+		c.WantEnd("", "", AllNew)
+		c.TranscriptHas(decide.LineWarning, warning)
+		wantReported(c, "m1")
+	})
 }
 
 func TestOldVoterCrashesOnNewEntries(t *testing.T) {
-	app := App{Persist: persists, Request: func(r *Replica) (bool, error) { return r.Leads, nil }}
+	app := App{Persist: persists, Request: servesAsLeader}
 	app.Fatal = newEntries(&app)
 	play(t, "it starts its prepared binary", app, three, func(t *testing.T, c *Replicated) {
 		c.WantEnd("", "", AllNew)
 		c.TranscriptHas(decide.LineWarning, "because m1 crashes on a log entry with 1.0.0; automatic rollback is off")
 		wantIntact(c)
+
+		// No member rolls back automatically, or still expects to start a prepared binary.
 		for _, id := range three {
-			if j := c.At(id).Journal(); j.Bake.Barred == "" || j.Escape.Armed {
-				t.Errorf("%s: %+v, %+v", id, j.Bake, j.Escape)
+			state := c.At(id).Journal()
+			if state.Bake.Barred == "" {
+				t.Errorf("%s: %+v, want its rollback barred", id, state.Bake)
+			}
+			if state.Escape.Armed {
+				t.Errorf("%s: %+v, want it disarmed", id, state.Escape)
 			}
 		}
-		s := c.Status()
-		advice := fmt.Sprint(situation.Of(&s, s.ObservedAt).Next)
-		warnings := fmt.Sprint(situation.RollbackWarnings(&s))
-		if strings.Contains(advice, "roll back") || !strings.Contains(warnings, "m1 crashes on a log entry") {
-			t.Errorf("the status advises %s, and a rollback warns %s", advice, warnings)
+
+		// The status does not advise a rollback, and warns of one.
+		status := c.Status()
+		if got := fmt.Sprint(situation.Of(&status, status.ObservedAt).Next); strings.Contains(got, "roll back") {
+			t.Errorf("the status advises %s, want no rollback", got)
+		}
+		const wantWarning = "m1 crashes on a log entry"
+		if got := fmt.Sprint(situation.RollbackWarnings(&status)); !strings.Contains(got, wantWarning) {
+			t.Errorf("a rollback warns %s, want %q", got, wantWarning)
 		}
 	})
 
-	var fatal atomic.Bool
-	both := App{Persist: persists, Fatal: func(r *Replica, _ uint64) bool { return r.Member == "m1" && fatal.Load() }}
-	play(t, "only once", both, three, func(t *testing.T, c *Replicated) {
+	var m1Crashes atomic.Bool
+	inBothVersions := App{
+		Persist: persists,
+		Fatal:   func(r *Replica, _ uint64) bool { return r.Member == "m1" && m1Crashes.Load() },
+	}
+	play(t, "only once", inBothVersions, three, func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m1", "leader.hands-over")
-		fatal.Store(true)
+
+		m1Crashes.Store(true)
 		c.After(2 * time.Minute)
-		fatal.Store(false)
+		m1Crashes.Store(false)
+
 		c.WantEnd(reasons.PutBack, "m1 rolled back", ButM1)
 	})
 
-	var cancelled atomic.Bool
-	afterCancel := App{Persist: persists, Fatal: func(r *Replica, _ uint64) bool { return !r.New && cancelled.Load() }}
-	play(t, "not after a cancellation", afterCancel, three, func(t *testing.T, c *Replicated) {
+	var oldCrashes atomic.Bool
+	inOldVersion := App{
+		Persist: persists,
+		Fatal:   func(r *Replica, _ uint64) bool { return !r.New && oldCrashes.Load() },
+	}
+	play(t, "not after a cancellation", inOldVersion, three, func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m1", "leader.hands-over")
 		c.Unstage()
-		cancelled.Store(true)
+
+		oldCrashes.Store(true)
 		c.After(time.Minute)
-		cancelled.Store(false)
+		oldCrashes.Store(false)
 		c.After(time.Minute)
+
 		c.Want(ButM1)
 	})
 
-	play(t, "not for other crashes", App{Persist: persists, Request: app.Request}, three, func(t *testing.T, c *Replicated) {
+	healthy := App{Persist: persists, Request: servesAsLeader}
+	play(t, "not for other crashes", healthy, three, func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m1", "leader.hands-over")
+
 		for range 3 {
 			c.At("m1").Kill(ErrKilled)
 			c.After(3 * time.Second)
 		}
+
 		c.Want(ButM1)
 	})
 }
 
 func TestPlanShowsWhatIsNotSeen(t *testing.T) {
-	for name, tc := range map[string]struct {
-		app  App
-		want int
-	}{"raft": {App{Persist: persists}, 2}, "with a checksum": {App{Persist: persists, Scheme: oneScheme}, 1}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := NewReplicated(t, tc.app, three...)
-				Stage(t, c.At("m1"), "1.1.0")
-				p, err := c.At("m1").Plan(t.Context(), upgrade.CheckOptions{})
-				c.Must(err)
-				text := strings.Join(p.Cost, "\n")
-				if strings.Count(text, "offers no checksum")+strings.Count(text, "backups through raft.Snapshot") != tc.want {
-					t.Error(text)
+	const noChecksum, backups = "offers no checksum", "backups through raft.Snapshot"
+	tests := map[string]struct {
+		app       App
+		wantCount map[string]int // how often the plan has each phrase
+	}{
+		"raft": {
+			app:       App{Persist: persists},
+			wantCount: map[string]int{noChecksum: 1, backups: 1},
+		},
+		"with a checksum": {
+			app:       App{Persist: persists, Scheme: oneScheme},
+			wantCount: map[string]int{noChecksum: 0, backups: 1},
+		},
+	}
+	for name, tc := range tests {
+		InBubble(t, name, func(t *testing.T) {
+			c := NewReplicated(t, tc.app, three...)
+			Stage(t, c.At("m1"), "1.1.0")
+
+			plan, err := c.At("m1").Plan(t.Context(), upgrade.CheckOptions{})
+			c.Must(err)
+
+			text := strings.Join(plan.Cost, "\n")
+			for phrase, want := range tc.wantCount {
+				if got := strings.Count(text, phrase); got != want {
+					t.Errorf("the plan has %q %d times, want %d:\n%s", phrase, got, want, text)
 				}
-			})
+			}
 		})
 	}
 }
