@@ -22,26 +22,34 @@ import (
 
 var errBroken = errors.New("broken")
 
-// play upgrades three members with that behaviour.
+// The types of lines in the transcript that the tests count.
+const (
+	lineAlarm    = "canary.alarm"
+	lineTransfer = "leader.hands-over"
+)
+
+// play runs story in a parallel subtest, on three members with that behaviour whose upgrade has just started.
 func play(t *testing.T, name string, app App, story func(*testing.T, *Replicated)) {
 	playWith(t, name, app, upgrade.StartOptions{}, story)
 }
 
-func playWith(t *testing.T, name string, app App, opt upgrade.StartOptions, story func(*testing.T, *Replicated)) {
+// playWith is like play, for an upgrade with options.
+func playWith(t *testing.T, name string, app App, options upgrade.StartOptions, story func(*testing.T, *Replicated)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
 			c := NewReplicated(t, app, "m1", "m2", "m3")
-			c.Start("m1", opt)
+			c.Start("m1", options)
 			story(t, c)
 		})
 	})
 }
 
-// Clients talk only to the leader.
-func succeeds(r *Replica) (bool, error) { return r.Leads, nil }
+// succeeds is a client that talks only to the leader, with success.
+func succeeds(r *Replica) (sent bool, err error) { return r.Leads, nil }
 
-func failsIfNew(r *Replica) (bool, error) {
+// failsIfNew is like succeeds, but an upgraded leader fails every request.
+func failsIfNew(r *Replica) (sent bool, err error) {
 	if r.New {
 		return r.Leads, errBroken
 	}
@@ -52,47 +60,139 @@ func minHealthy(d time.Duration) func(*upgrade.Config) {
 	return func(c *upgrade.Config) { c.MinHealthy = d }
 }
 
-func transferred(c *Replicated) time.Time { return c.AwaitLine("m1", "leader.hands-over").At }
+// awaitTransfer waits until the old leader m1 transfers leadership, and returns when it did.
+func awaitTransfer(c *Replicated) time.Time { return c.AwaitLine("m1", lineTransfer).At }
+
+// wantLeaders fails the test unless these members have led, in this order.
+func wantLeaders(c *Replicated, want string) {
+	c.T.Helper()
+	if got := c.Leaders(); got != want {
+		c.T.Fatalf("leaders: %s, want %s\n%s", got, want, c.Machines["m1"].Transcript())
+	}
+}
+
+// wantLines checks how many lines of that type the transcript of the run has.
+func wantLines(c *Replicated, kind string, want int) {
+	c.T.Helper()
+	got := 0
+	for _, line := range c.Run().Log {
+		if line.Type == kind {
+			got++
+		}
+	}
+	if got != want {
+		c.T.Errorf("%d lines of the type %s, want %d\n%s", got, kind, want, c.Machines["m1"].Transcript())
+	}
+}
+
+// wantAlarmOfLeader checks that the release has raised the alarm as the leader.
+func wantAlarmOfLeader(c *Replicated) {
+	c.T.Helper()
+	const want = "as the leader"
+	if got := c.Status().Analysis.Alarm; !strings.Contains(got, want) {
+		c.T.Errorf("the alarm is %q, want it to contain %q", got, want)
+	}
+}
+
+// wantOldLeaderNotRestarted checks that m1 still runs its first process.
+func wantOldLeaderNotRestarted(c *Replicated) {
+	c.T.Helper()
+	if got := c.Machines["m1"].Boots; got != 1 {
+		c.T.Errorf("the old leader has started %d times, want 1", got)
+	}
+}
+
+// wantOldLeaderToUpgradeAtOnce follows the run until m1 restarts, and checks that it has not waited for a trial.
+func wantOldLeaderToUpgradeAtOnce(c *Replicated) {
+	c.T.Helper()
+	transferred := awaitTransfer(c)
+	waited := c.AwaitLine("m1", "member.restarting").At.Sub(transferred)
+	if waited > 3*time.Second {
+		c.T.Errorf("the old leader waited for %v, want at most 3s", waited)
+	}
+}
+
+// wantResumeToFinish overrules the alarm that holds the run, and checks that all members are then upgraded.
+func wantResumeToFinish(c *Replicated) {
+	c.T.Helper()
+	c.Must(c.At("m1").Resume(c.T.Context(), upgrade.PauseOptions{}))
+	c.WantEnd("", "", AllNew)
+}
+
+// wantInPlan checks that a sentence about the cost of the staged upgrade contains text.
+func wantInPlan(c *Replicated, options upgrade.CheckOptions, text string) {
+	c.T.Helper()
+	plan, err := c.At("m1").Plan(c.T.Context(), options)
+	c.Must(err)
+
+	hasText := func(sentence string) bool { return strings.Contains(sentence, text) }
+	if !slices.ContainsFunc(plan.Cost, hasText) {
+		c.T.Errorf("the plan is %q, want it to contain %q", plan.Cost, text)
+	}
+}
 
 func TestGoodRelease(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, tc := range map[string]struct {
-		app     App
-		length  time.Duration
-		verdict string
+	findsOnlyOldLeader := func(r *Replica) (sent bool, err error) { return r.Leads && !r.New, nil }
+
+	tests := map[string]struct {
+		app         App
+		wantLength  time.Duration
+		wantVerdict string
 	}{
-		"under traffic":   {App{Request: succeeds}, time.Minute, tracking.VerdictPassed},
-		"without traffic": {App{}, 10 * time.Second, tracking.VerdictNotJudged},
-		"with MinHealthy": {App{Request: succeeds, Edit: minHealthy(5 * time.Second)}, 5 * time.Second,
-			tracking.VerdictPassed},
-		"with that, if no client finds the new leader": {App{
-			Request: func(r *Replica) (bool, error) { return r.Leads && !r.New, nil }, Edit: minHealthy(5 * time.Second),
-		}, time.Minute, tracking.VerdictNotJudged},
-	} {
+		"under traffic": {
+			app:         App{Request: succeeds},
+			wantLength:  time.Minute,
+			wantVerdict: tracking.VerdictPassed,
+		},
+		"without traffic": {
+			app:         App{},
+			wantLength:  10 * time.Second,
+			wantVerdict: tracking.VerdictNotJudged,
+		},
+		"with MinHealthy": {
+			app:         App{Request: succeeds, Edit: minHealthy(5 * time.Second)},
+			wantLength:  5 * time.Second,
+			wantVerdict: tracking.VerdictPassed,
+		},
+		"with that, if no client finds the new leader": {
+			app:         App{Request: findsOnlyOldLeader, Edit: minHealthy(5 * time.Second)},
+			wantLength:  time.Minute,
+			wantVerdict: tracking.VerdictNotJudged,
+		},
+	}
+	for name, tc := range tests {
 		play(t, name, tc.app, func(t *testing.T, c *Replicated) {
-			began := transferred(c)
+			// The run waits for the leader's trial.
+			transferred := awaitTransfer(c)
 			c.After(time.Second)
-			if w := c.Status().Waiting; w == nil || w.Reason != reasons.LeaderOnTrial {
-				t.Errorf("waiting: %+v", w)
+			if got := c.Status().Waiting; got == nil || got.Reason != reasons.LeaderOnTrial {
+				t.Errorf("waiting: %+v, want the reason %s", got, reasons.LeaderOnTrial)
 			}
-			if took := c.AwaitLine("m2", "leader.accepted").At.Sub(began); (took - tc.length).Abs() > 2*time.Second {
-				t.Errorf("the trial took %v, want %v", took, tc.length)
-			}
-			e := c.WantEnd("", "", AllNew)
-			if c.Leaders() != "m1 m2" || e.Analysis.Verdict != tc.verdict {
-				t.Errorf("leaders: %s; evidence: %+v", c.Leaders(), e.Analysis)
-			}
-			if j := c.At("m2").Journal(); j.Bake.Leader.Run != "" {
-				t.Errorf("left in the journal: %+v", j.Bake)
+			took := c.AwaitLine("m2", "leader.accepted").At.Sub(transferred)
+			if (took - tc.wantLength).Abs() > 2*time.Second {
+				t.Errorf("the trial took %v, want %v", took, tc.wantLength)
 			}
 
-			c.After(11 * time.Minute) // an alarm in the observation would make it the last good baseline
-			if j := c.At("m2").Journal(); j.OldLeader.Baseline != nil {
-				t.Errorf("left in the journal: %+v", j.OldLeader)
+			// It finishes without another change of leader.
+			ending := c.WantEnd("", "", AllNew)
+			wantLeaders(c, "m1 m2")
+			if ending.Analysis.Verdict != tc.wantVerdict {
+				t.Errorf("evidence: %+v, want the verdict %s", ending.Analysis, tc.wantVerdict)
+			}
+			if got := c.At("m2").Journal().Bake.Leader; got.Run != "" {
+				t.Errorf("the journal keeps the trial %+v, want none", got)
+			}
+
+			// The baseline stays through the observation, in which an alarm would make it the last good one.
+			c.After(11 * time.Minute)
+			if got := c.At("m2").Journal().OldLeader; got.Baseline != nil {
+				t.Errorf("the journal keeps the baseline %+v, want none", got)
 			}
 		})
 	}
-	for name, mishap := range map[string]func(*Replicated){
+
+	mishaps := map[string]func(*Replicated){
 		"one crash":              func(c *Replicated) { c.At("m2").Kill(ErrKilled) },
 		"a lost election":        func(c *Replicated) { c.Sim.Lead("m3") },
 		"the old leader returns": func(c *Replicated) { c.Sim.Lead("m1") },
@@ -102,52 +202,92 @@ func TestGoodRelease(t *testing.T) {
 			c.After(5 * time.Second)
 			c.At("m3").Kill(ErrKilled)
 		},
-	} {
+	}
+	for name, mishap := range mishaps {
 		play(t, name, App{Request: succeeds}, func(t *testing.T, c *Replicated) {
-			transferred(c)
+			awaitTransfer(c)
 			c.After(5 * time.Second)
+
 			mishap(c)
+
+			// The trial continues, and the release passes it.
 			c.After(30 * time.Second)
 			c.Want(ButM1)
-			if e := c.WantEnd("", "", AllNew); e.Analysis.Verdict != tracking.VerdictPassed {
-				t.Errorf("evidence: %+v", e.Analysis)
+			ending := c.WantEnd("", "", AllNew)
+			if ending.Analysis.Verdict != tracking.VerdictPassed {
+				t.Errorf("evidence: %+v, want a pass", ending.Analysis)
 			}
 		})
 	}
 }
 
-func TestBadLeaderIsRolledBack(t *testing.T) {
-	asLeader := func(f func(*Replica)) func(*Replica) {
-		return func(r *Replica) {
-			if r.New && r.Leads {
-				f(r)
-			}
+// asNewLeader returns an App.Tick that calls fault in an upgraded leader.
+func asNewLeader(fault func(*Replica)) func(*Replica) {
+	return func(r *Replica) {
+		if r.New && r.Leads {
+			fault(r)
 		}
 	}
-	const noSuccess, hangs = "has not served any request successfully", "has not applied the log"
-	for name, tc := range map[string]struct {
-		app  App
-		text string
+}
+
+func TestBadLeaderIsRolledBack(t *testing.T) {
+	const (
+		noSuccess = "has not served any request successfully"
+		hangs     = "has not applied the log"
+	)
+	tests := map[string]struct {
+		app      App
+		wantText string
 	}{
-		"fails every write":  {App{Request: failsIfNew}, noSuccess},
-		"a short MinHealthy": {App{Request: failsIfNew, Edit: minHealthy(100 * time.Millisecond)}, noSuccess},
-		"with a bake time": {App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.BakeTime = time.Hour }},
-			noSuccess},
-		"crashes":             {App{Tick: asLeader(func(r *Replica) { r.Crash = true })}, "crashed 2 times"},
-		"stops applying":      {App{Tick: asLeader(func(r *Replica) { r.Stalled = true })}, hangs},
-		"cannot even give up": {App{Tick: asLeader(func(r *Replica) { r.Stalled, r.Wedged = true, true })}, hangs},
-	} {
+		"fails every write": {
+			app:      App{Request: failsIfNew},
+			wantText: noSuccess,
+		},
+		"a short MinHealthy": {
+			app:      App{Request: failsIfNew, Edit: minHealthy(100 * time.Millisecond)},
+			wantText: noSuccess,
+		},
+		"with a bake time": {
+			app:      App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.BakeTime = time.Hour }},
+			wantText: noSuccess,
+		},
+		"crashes": {
+			app:      App{Tick: asNewLeader(func(r *Replica) { r.Crash = true })},
+			wantText: "crashed 2 times",
+		},
+		"stops applying": {
+			app:      App{Tick: asNewLeader(func(r *Replica) { r.Stalled = true })},
+			wantText: hangs,
+		},
+		"cannot even give up": {
+			app: App{Tick: asNewLeader(func(r *Replica) {
+				r.Stalled = true
+				r.Wedged = true
+			})},
+			wantText: hangs,
+		},
+	}
+	for name, tc := range tests {
 		play(t, name, tc.app, func(t *testing.T, c *Replicated) {
-			began := transferred(c)
-			e := c.WantEnd(reasons.LeaderFailed, tc.text, AllOld)
-			if took := e.Ended.Sub(began); took > 30*time.Second {
-				t.Errorf("the run failed after %v", took)
+			transferred := awaitTransfer(c)
+
+			// The run fails soon.
+			ending := c.WantEnd(reasons.LeaderFailed, tc.wantText, AllOld)
+			if took := ending.Ended.Sub(transferred); took > 30*time.Second {
+				t.Errorf("the run failed after %v, want within 30s", took)
 			}
-			if r := c.Run(); r.Kind != tracking.KindRollback || r.Status != tracking.Finished || c.Machines["m1"].Boots != 1 {
-				t.Errorf("%s; the old leader has started %d times", r.FinalState, c.Machines["m1"].Boots)
+
+			// A rollback follows, which the old leader does not need.
+			if run := c.Run(); run.Kind != tracking.KindRollback || run.Status != tracking.Finished {
+				t.Errorf("the last run ended with %q, want a finished rollback", run.FinalState)
 			}
-			if report, err := c.At("m2").PeerReport(t.Context()); err != nil || !slices.Contains(report.Failed, "1.1.0") {
-				t.Errorf("m2 would take the release again: %v, %v", report.Failed, err)
+			wantOldLeaderNotRestarted(c)
+
+			// The failed leader would not take the release again.
+			report, err := c.At("m2").PeerReport(t.Context())
+			c.Must(err)
+			if !slices.Contains(report.Failed, "1.1.0") {
+				t.Errorf("m2 lists %v as failed, want 1.1.0 among them", report.Failed)
 			}
 		})
 	}
@@ -156,41 +296,49 @@ func TestBadLeaderIsRolledBack(t *testing.T) {
 // The failures before an interruption are excused, so the time in which they occurred is no evidence either.
 func TestInterruptedTrialIsNoPass(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, tc := range map[string]struct {
-		interim cluster.MemberID
-		length  time.Duration
+	const nobody = ""
+	tests := map[string]struct {
+		interimLeader cluster.MemberID
+		minHealthy    time.Duration
 	}{
-		"another upgraded member leads":   {"m3", 3 * time.Second},
-		"the old leader returns":          {"m1", 3 * time.Second},
-		"nobody leads":                    {"", 3 * time.Second},
-		"a trial shorter than one sample": {"", 100 * time.Millisecond},
-	} {
-		play(t, name, App{Request: failsIfNew, Edit: minHealthy(tc.length)}, func(t *testing.T, c *Replicated) {
-			transferred(c)
+		"another upgraded member leads":   {interimLeader: "m3", minHealthy: 3 * time.Second},
+		"the old leader returns":          {interimLeader: "m1", minHealthy: 3 * time.Second},
+		"nobody leads":                    {interimLeader: nobody, minHealthy: 3 * time.Second},
+		"a trial shorter than one sample": {interimLeader: nobody, minHealthy: 100 * time.Millisecond},
+	}
+	for name, tc := range tests {
+		play(t, name, App{Request: failsIfNew, Edit: minHealthy(tc.minHealthy)}, func(t *testing.T, c *Replicated) {
+			awaitTransfer(c)
 			c.After(8 * time.Second) // too short for a total failure
-			c.Sim.Lead(tc.interim)
+
+			c.Sim.Lead(tc.interimLeader)
 			c.After(time.Second)
 			c.Sim.Lead("m2")
+
 			c.WantEnd(reasons.LeaderFailed, "m2 did not work as the leader", AllOld)
 		})
 	}
+
 	const length = 20 * time.Second
 	var recovered atomic.Bool
-	failsAtFirst := func(r *Replica) (bool, error) {
+	failsAtFirst := func(r *Replica) (sent bool, err error) {
 		if recovered.Load() {
 			return succeeds(r)
 		}
 		return failsIfNew(r)
 	}
 	play(t, "it recovers", App{Request: failsAtFirst, Edit: minHealthy(length)}, func(t *testing.T, c *Replicated) {
-		transferred(c)
+		awaitTransfer(c)
 		c.After(4 * time.Second)
-		c.Sim.Lead("")
+		c.Sim.Lead(nobody)
 		c.After(time.Second)
+
 		recovered.Store(true)
 		c.Sim.Lead("m2")
 		elected := time.Now()
-		if took := c.AwaitLine("m2", "leader.accepted").At.Sub(elected); took < length {
+
+		took := c.AwaitLine("m2", "leader.accepted").At.Sub(elected)
+		if took < length {
 			t.Errorf("accepted after %v, want a whole trial of %v", took, length)
 		}
 	})
@@ -199,24 +347,32 @@ func TestInterruptedTrialIsNoPass(t *testing.T) {
 // A leader that becomes a follower discards its traffic history, and the routes in its meter.
 func TestBriefLossOfLeadershipKeepsTheEvidence(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
+	app := App{Request: failsIfNew, Edit: minHealthy(time.Second)}
+
+	// The leader's control loop sees it as a follower once.
 	interrupt := func(c *Replicated, leader string) {
 		c.Sim.Lead("")
 		c.At(leader).Wake()
 		c.After(0)
 		c.Sim.Lead(cluster.MemberID(leader))
 	}
-	app := App{Request: failsIfNew, Edit: minHealthy(time.Second)}
+
 	play(t, "of the old leader", app, func(t *testing.T, c *Replicated) {
 		c.SetDowntime(15 * time.Second) // so that newer figures are due
 		c.AwaitLine("m2", "member.rejoining")
 		c.SetDowntime(time.Second)
+
 		interrupt(c, "m1")
+
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 	})
+
 	play(t, "of its successor", app, func(t *testing.T, c *Replicated) {
-		transferred(c)
+		awaitTransfer(c)
 		c.After(3100 * time.Millisecond) // between two polls of the trial
+
 		interrupt(c, "m2")
+
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 	})
 }
@@ -224,7 +380,7 @@ func TestBriefLossOfLeadershipKeepsTheEvidence(t *testing.T) {
 // A member that has left the release, or is leaving it, has no previous binary. That is no reason to keep the release.
 func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	slow := func(r *Replica) time.Duration {
+	slowAfterRollback := func(r *Replica) time.Duration {
 		if !r.New && time.Since(r.Born) < time.Second { // the first report after a rollback
 			return 20 * time.Second
 		}
@@ -234,45 +390,52 @@ func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 		c.At(member).Kill(ErrKilled)
 		c.After(4 * time.Second)
 	}
-	crashAsLeader := func(c *Replicated) {
+	crashM2AsLeader := func(c *Replicated) {
 		c.Sim.Lead("m2")
 		c.After(time.Second)
 		crash(c, "m2")
 	}
-	stall := func(c *Replicated) {
+	stallM2 := func(c *Replicated) {
 		c.With("m2", func(r *Replica) { r.Stalled = true })
 		c.After(5 * time.Second)
 	}
-	revoke := func(j *journal.Journal) { *j = j.Revoked(*j.Target(), journal.CauseOther.Failure("was rolled back")) }
-	for name, story := range map[string]func(*Replicated){
+	requestLocalRollback := func(j *journal.Journal) {
+		*j = j.Revoked(*j.Target(), journal.CauseOther.Failure("was rolled back"))
+	}
+
+	failures := map[string]func(*Replicated){
 		"two crashes as the leader": func(c *Replicated) {
-			crashAsLeader(c)
-			crashAsLeader(c)
+			crashM2AsLeader(c)
+			crashM2AsLeader(c)
 		},
 		"the start limit": func(c *Replicated) {
 			crash(c, "m2")
 			c.After(10 * time.Second)
 			crash(c, "m2")
 			c.After(10 * time.Second)
-			crashAsLeader(c)
+			crashM2AsLeader(c)
 		},
 		"an operator's put-back while the leader fails": func(c *Replicated) {
-			stall(c)
-			c.Machines["m3"].Rewrite(revoke)
+			stallM2(c)
+			c.Machines["m3"].Rewrite(requestLocalRollback)
 			crash(c, "m3")
 		},
 		"a rollback that has not restarted yet": func(c *Replicated) {
-			c.Must(c.At("m3").EditJournal(revoke))
+			c.Must(c.At("m3").EditJournal(requestLocalRollback))
 			c.After(5 * time.Second)
 			c.Want(ButM1) // the leader's trial continues
-			stall(c)
+
+			stallM2(c)
 			crash(c, "m3")
 		},
-	} {
-		play(t, name, App{Request: succeeds, Latency: slow}, func(t *testing.T, c *Replicated) {
-			transferred(c)
+	}
+	for name, fail := range failures {
+		play(t, name, App{Request: succeeds, Latency: slowAfterRollback}, func(t *testing.T, c *Replicated) {
+			awaitTransfer(c)
 			c.After(5 * time.Second)
-			story(c)
+
+			fail(c)
+
 			c.WantEnd(reasons.LeaderFailed, "all members roll back", AllOld)
 		})
 	}
@@ -284,34 +447,45 @@ func TestCancelledTrialIsNoPass(t *testing.T) {
 		c.Must(c.At("m1").Unstage(c.Ctx, upgrade.UnstageOptions{}))
 		c.After(5 * time.Second)
 	}
+
 	play(t, "before a verdict", App{Request: failsIfNew}, func(t *testing.T, c *Replicated) {
-		transferred(c)
+		awaitTransfer(c)
 		c.After(4 * time.Second)
+
 		cancel(c)
-		if a := c.Status().Analysis; a != nil && a.Evidence.Verdict == tracking.VerdictPassed {
-			t.Errorf("evidence: %+v", a.Evidence)
+
+		if got := c.Status().Analysis; got != nil && got.Evidence.Verdict == tracking.VerdictPassed {
+			t.Errorf("evidence: %+v, want no pass", got.Evidence)
 		}
 	})
-	hangs := func(r *Replica) { r.Stalled = r.New && r.Leads }
-	for name, request := range map[string]func(*Replica) (bool, error){"with traffic": succeeds, "without": nil} {
-		var down atomic.Bool
-		app := App{Request: request, Tick: hangs, Edit: func(c *upgrade.Config) {
+
+	hangsAsLeader := func(r *Replica) { r.Stalled = r.New && r.Leads }
+	apps := map[string]App{
+		"with traffic": {Tick: hangsAsLeader, Request: succeeds},
+		"without":      {Tick: hangsAsLeader},
+	}
+	for name, app := range apps {
+		var recordDownForM2 atomic.Bool
+		app.Edit = func(c *upgrade.Config) {
 			if c.Cluster.Self() == "m2" {
-				c.Tracking = blocking{c.Tracking, &down}
+				c.Tracking = blocking{Store: c.Tracking, down: &recordDownForM2}
 			}
-		}}
+		}
+
 		play(t, "before the failure is reported, "+name, app, func(t *testing.T, c *Replicated) {
-			transferred(c)
+			// The leader fails and steps down, but cannot write that to the record.
+			awaitTransfer(c)
 			c.After(time.Second)
-			down.Store(true)
-			if c.After(20 * time.Second); c.Leaders() != "m1 m2 m1" {
-				t.Fatalf("leaders: %s", c.Leaders())
-			}
+			recordDownForM2.Store(true)
+			c.After(20 * time.Second)
+			wantLeaders(c, "m1 m2 m1")
+
 			cancel(c)
-			down.Store(false)
+			recordDownForM2.Store(false)
 			c.After(10 * time.Second)
-			if a := c.Status().Analysis; a == nil || a.Alarm == "" || !a.Evidence.Leader {
-				t.Errorf("analysis: %+v", a)
+
+			if got := c.Status().Analysis; got == nil || got.Alarm == "" || !got.Evidence.Leader {
+				t.Errorf("analysis: %+v, want an alarm with a leader's evidence", got)
 			}
 		})
 	}
@@ -319,57 +493,68 @@ func TestCancelledTrialIsNoPass(t *testing.T) {
 
 // A Readable hook that hangs may be a part of the fault, and does not end the trial.
 func TestHangingReadableKeepsTheOldLeader(t *testing.T) {
-	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) {
-		c.Readable = func(ctx context.Context, _ string) error {
-			<-ctx.Done()
-			return ctx.Err()
-		}
-	}}
+	hangs := func(ctx context.Context, _ string) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.Readable = hangs }}
+
 	play(t, "", app, func(t *testing.T, c *Replicated) {
-		if c.WantEnd(reasons.LeaderFailed, "", ButM1); c.Leader() != "m1" {
-			t.Errorf("the leader is %s", c.Leader())
+		c.WantEnd(reasons.LeaderFailed, "", ButM1)
+		if got := c.Leader(); got != "m1" {
+			t.Errorf("the leader is %s, want m1", got)
 		}
 	})
 }
 
 func TestStepsDownWithoutTheRecord(t *testing.T) {
-	var down atomic.Bool
-	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.Tracking = blocking{c.Tracking, &down} }}
+	var recordDown atomic.Bool
+	app := App{Request: failsIfNew, Edit: blockRecordWhile(&recordDown)}
+
 	play(t, "", app, func(t *testing.T, c *Replicated) {
-		transferred(c)
+		awaitTransfer(c)
 		c.After(0) // the line is written before the transfer, which still reads the record
-		down.Store(true)
+
+		recordDown.Store(true)
 		c.After(20 * time.Second)
-		if got := c.Leaders(); got != "m1 m2 m1" {
-			t.Errorf("leaders: %s", got)
+		wantLeaders(c, "m1 m2 m1")
+
+		// Once the record is back, the run fails with that evidence, and the release does not lead again.
+		recordDown.Store(false)
+		evidence := c.WantEnd(reasons.LeaderFailed, "", AllOld).Analysis
+		if !evidence.Leader || evidence.After.Failed == 0 {
+			t.Errorf("evidence: %+v, want a leader's failed requests", evidence)
 		}
-		down.Store(false)
-		if e := c.WantEnd(reasons.LeaderFailed, "", AllOld); !e.Analysis.Leader || e.Analysis.After.Failed == 0 {
-			t.Errorf("evidence: %+v", e.Analysis)
-		}
-		if got := c.Leaders(); got != "m1 m2 m1" {
-			t.Errorf("the release has led again: %s", got)
-		}
+		wantLeaders(c, "m1 m2 m1")
 	})
 }
 
 // The member that is rolled back last has not led so far, and wins an election meanwhile.
 func TestStepsDownInTheRollbackToo(t *testing.T) {
-	var down atomic.Bool
-	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.Tracking = blocking{c.Tracking, &down} }}
+	var recordDown atomic.Bool
+	app := App{Request: failsIfNew, Edit: blockRecordWhile(&recordDown)}
+
 	play(t, "", app, func(t *testing.T, c *Replicated) {
 		c.Await("m2 is rolled back", func(r tracking.Run) bool {
 			turn := r.Turn("m2")
 			return r.Kind == tracking.KindRollback && turn != nil && turn.State == tracking.Rejoining
 		})
-		down.Store(true)
+
+		recordDown.Store(true)
 		c.Sim.Lead("m3")
-		if c.After(20 * time.Second); c.Leader() == "m3" {
-			t.Errorf("leaders: %s", c.Leaders())
+		c.After(20 * time.Second)
+		if c.Leader() == "m3" {
+			t.Errorf("leaders: %s, want m3 to have stepped down", c.Leaders())
 		}
-		down.Store(false)
+
+		recordDown.Store(false)
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 	})
+}
+
+// blockRecordWhile makes the reads of the record wait, on all members, while down is set.
+func blockRecordWhile(down *atomic.Bool) func(*upgrade.Config) {
+	return func(c *upgrade.Config) { c.Tracking = blocking{Store: c.Tracking, down: down} }
 }
 
 // blocking is a record whose reads wait while it is down.
@@ -389,91 +574,101 @@ func (b blocking) Load(ctx context.Context, key string) ([]byte, tracking.Revisi
 func TestElectedLeaderIsOnTrialToo(t *testing.T) {
 	play(t, "", App{Request: failsIfNew}, func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m3", "member.rejoining")
+
 		c.Sim.Lead("m2")
+
 		c.WantEnd(reasons.LeaderFailed, "m2 did not work as the leader", AllOld)
-		if c.Machines["m1"].Boots != 1 {
-			t.Error("the last old voter was restarted")
-		}
+		wantOldLeaderNotRestarted(c)
 	})
 }
 
 func TestDegradedLeaderHoldsTheRun(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	n := 0
-	oneInTen := func(r *Replica) (bool, error) {
+	requests := 0
+	failsOneInTen := func(r *Replica) (sent bool, err error) {
 		if r.Leads {
-			n++
+			requests++
 		}
-		if r.New && n%10 == 0 {
+		if r.New && requests%10 == 0 {
 			return r.Leads, errBroken
 		}
 		return r.Leads, nil
 	}
 	impatient := func(c *upgrade.Config) { c.MemberTimeout = 10 * time.Minute }
-	play(t, "", App{Request: oneInTen, Edit: impatient}, func(t *testing.T, c *Replicated) {
+
+	play(t, "", App{Request: failsOneInTen, Edit: impatient}, func(t *testing.T, c *Replicated) {
 		c.After(12 * time.Minute) // longer than a turn may take
-		c.Want(ButM1)
-		if a := c.Status().Analysis; !a.Held || !strings.Contains(a.Alarm, "as the leader") || c.Leaders() != "m1 m2" {
-			t.Fatalf("analysis: %+v; leaders: %s", a, c.Leaders())
-		}
-		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
-		c.WantEnd("", "", AllNew)
+		wantHeld(c, "m1 m2")
+		wantAlarmOfLeader(c)
+
+		wantResumeToFinish(c)
 	})
 }
 
 // If no rollback is possible, the old leader upgrades at once, and a failure only raises the alarm.
 func TestNoTrialWithoutRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, app := range map[string]App{
-		"NoWayBack": {Edit: func(c *upgrade.Config) {
-			if c.Started.UpgradedFrom != "" {
-				_ = c.Started.NoWayBack(context.Background())
-			}
-		}},
-		"Readable": {Edit: func(c *upgrade.Config) {
-			c.Readable = func(context.Context, string) error { return errBroken }
-		}},
-		"the old leader rejects the new entries": {Apply: func(r *Replica, index uint64) (uint64, error) {
-			if !r.New && !r.Leads && r.Member == "m1" && time.Since(r.Born) > time.Minute {
-				return 0, errBroken
-			}
-			return index, nil
-		}},
-	} {
-		app.Request = failsIfNew
+	noWayBack := func(c *upgrade.Config) {
+		if c.Started.UpgradedFrom != "" {
+			_ = c.Started.NoWayBack(context.Background())
+		}
+	}
+	unreadable := func(c *upgrade.Config) {
+		c.Readable = func(context.Context, string) error { return errBroken }
+	}
+	oldLeaderRejects := func(r *Replica, index uint64) (uint64, error) {
+		oldLeaderFollows := r.Member == "m1" && !r.New && !r.Leads
+		if oldLeaderFollows && time.Since(r.Born) > time.Minute {
+			return 0, errBroken
+		}
+		return index, nil
+	}
+
+	apps := map[string]App{
+		"NoWayBack":                              {Request: failsIfNew, Edit: noWayBack},
+		"Readable":                               {Request: failsIfNew, Edit: unreadable},
+		"the old leader rejects the new entries": {Request: failsIfNew, Apply: oldLeaderRejects},
+	}
+	for name, app := range apps {
 		play(t, name, app, func(t *testing.T, c *Replicated) {
-			began := transferred(c)
-			if took := c.AwaitLine("m1", "member.restarting").At.Sub(began); took > 3*time.Second {
-				t.Errorf("the old leader waited for %v", took)
-			}
+			wantOldLeaderToUpgradeAtOnce(c)
 			c.TranscriptHas("member.warning", "1.1.0 has no ")
 			c.WantEnd("", "", AllNew)
+
 			c.After(time.Minute)
-			s := c.Status()
-			if !strings.Contains(s.Analysis.Alarm, "as the leader") || c.Leaders() != "m1 m2" {
-				t.Errorf("alarm: %q; leaders: %s", s.Analysis.Alarm, c.Leaders())
+			wantAlarmOfLeader(c)
+			wantLeaders(c, "m1 m2")
+
+			// The old leader has taken no snapshot of a wrong state.
+			if c.Wrong("m1") != nil {
+				t.Error("m1 has a wrong state, want it intact")
 			}
-			if wrong := c.Wrong("m1"); wrong != nil || s.Members[0].Damaged != "" {
-				t.Errorf("the old leader has taken a snapshot of a wrong state: %q", s.Members[0].Damaged)
+			if got := c.Status().Members[0].Damaged; got != "" {
+				t.Errorf("the damage of m1 is %q, want none", got)
 			}
 		})
 	}
 }
 
 func TestUrgentFixSkipsTheTrial(t *testing.T) {
-	app := App{Request: failsIfNew, Apply: func(r *Replica, index uint64) (uint64, error) {
+	rejectsIfNew := func(r *Replica, index uint64) (uint64, error) {
 		if r.New {
 			return 0, errBroken
 		}
 		return index, nil
-	}}
-	playWith(t, "", app, upgrade.StartOptions{Skip: []string{api.CheckCanary}}, func(t *testing.T, c *Replicated) {
+	}
+	app := App{Request: failsIfNew, Apply: rejectsIfNew}
+	options := upgrade.StartOptions{Skip: []string{api.CheckCanary}}
+
+	playWith(t, "", app, options, func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m2", "member.done")
-		if b := c.At("m2").Journal().Bake; b.Run != "" {
-			t.Errorf("a watch has begun: %+v", b)
+		if got := c.At("m2").Journal().Bake; got.Run != "" {
+			t.Errorf("m2 has the observation %+v, want none", got)
 		}
-		if e := c.WantEnd("", "", AllNew); e.Ended.Sub(e.Started) > 35*time.Second {
-			t.Errorf("took %v", e.Ended.Sub(e.Started))
+
+		ending := c.WantEnd("", "", AllNew)
+		if took := ending.Ended.Sub(ending.Started); took > 35*time.Second {
+			t.Errorf("the run took %v, want at most 35s", took)
 		}
 	})
 }
@@ -482,63 +677,71 @@ func TestPlanShowsLeaderTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewReplicated(t, App{}, "m1", "m2", "m3")
 		Stage(t, c.At("m1"), "1.1.0")
-		wantPlan := func(opt upgrade.CheckOptions, text string) {
-			t.Helper()
-			p, err := c.At("m1").Plan(t.Context(), opt)
-			c.Must(err)
-			if !slices.ContainsFunc(p.Cost, func(s string) bool { return strings.Contains(s, text) }) {
-				t.Errorf("%q lacks %q", p.Cost, text)
-			}
-		}
-		wantPlan(upgrade.CheckOptions{}, "no trial as the leader, because it has an earlier version") // it is a script
-		wantPlan(upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
+
+		// The staged binary is a script, which counts as an earlier library version.
+		wantInPlan(c, upgrade.CheckOptions{}, "no trial as the leader, because it has an earlier version")
+
+		wantInPlan(c, upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
+
 		c.Sim.RefuseTransfers(errors.ErrUnsupported)
-		wantPlan(upgrade.CheckOptions{}, "because leadership cannot be transferred")
+		wantInPlan(c, upgrade.CheckOptions{}, "because leadership cannot be transferred")
 	})
+}
+
+// A flakyLeader is a release whose leader fails some requests until it has recovered.
+type flakyLeader struct {
+	followersServe bool // clients talk to the followers too
+	recovered      atomic.Bool
+	calls          int
+}
+
+func (f *flakyLeader) request(r *Replica) (sent bool, err error) {
+	f.calls++
+	flaky := r.New && r.Leads && !f.recovered.Load()
+	if flaky && f.calls%7 == 0 {
+		return true, errBroken
+	}
+	return r.Leads || f.followersServe, nil
 }
 
 func TestAlarmOfALeaderNeedsALeadersPass(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	var requests int
-	var broken atomic.Bool
-	followersServe := false
-	app := App{Request: func(r *Replica) (bool, error) {
-		if requests++; r.New && r.Leads && broken.Load() && requests%7 == 0 {
-			return true, errBroken
+	twoMinutesIntoTrial := func(t *testing.T, release *flakyLeader) *Replicated {
+		c := NewReplicated(t, App{Request: release.request}, "m1", "m2", "m3")
+		c.Start("m1", upgrade.StartOptions{})
+		awaitTransfer(c)
+		c.After(2 * time.Minute)
+		return c
+	}
+	wantAlarm := func(c *Replicated, when string) {
+		c.T.Helper()
+		if c.Status().Analysis.Alarm == "" {
+			c.T.Fatalf("got no alarm %s, want one", when)
 		}
-		return r.Leads || followersServe, nil
-	}}
-	alarm := func(c *Replicated) string { return c.Status().Analysis.Alarm }
-	t.Run("not a follower's, and not a cancellation", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			broken.Store(true)
-			c := NewReplicated(t, app, "m1", "m2", "m3")
-			c.Start("m1", upgrade.StartOptions{})
-			transferred(c)
-			c.After(2 * time.Minute)
-			c.Unstage()
-			if c.After(12 * time.Minute); alarm(c) == "" {
-				t.Fatal("a cancellation has ended the alarm")
-			}
-			c.Sim.Lead("m1")
-			if c.After(12 * time.Minute); alarm(c) == "" {
-				t.Fatal("a change of leader has ended the alarm")
-			}
-		})
+	}
+
+	InBubble(t, "not a follower's, and not a cancellation", func(t *testing.T) {
+		c := twoMinutesIntoTrial(t, &flakyLeader{})
+
+		c.Unstage()
+		c.After(12 * time.Minute)
+		wantAlarm(c, "after a cancellation")
+
+		c.Sim.Lead("m1")
+		c.After(12 * time.Minute)
+		wantAlarm(c, "after a change of leader")
 	})
-	followersServe = true // so the leader has also passed as a member
-	t.Run("a recovery ends it", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := NewReplicated(t, app, "m1", "m2", "m3")
-			c.Start("m1", upgrade.StartOptions{})
-			transferred(c)
-			if c.After(2 * time.Minute); alarm(c) == "" {
-				t.Fatal("no alarm")
-			}
-			broken.Store(false)
-			if r := c.Ends(); r.Status != tracking.Finished || r.Analyzed().Alarm != "" {
-				t.Errorf("%s: %+v", r.FinalState, r.Analyzed())
-			}
-		})
+
+	InBubble(t, "a recovery ends it", func(t *testing.T) {
+		release := &flakyLeader{followersServe: true} // so the leader has also passed as a member
+		c := twoMinutesIntoTrial(t, release)
+		wantAlarm(c, "in the trial")
+
+		release.recovered.Store(true)
+
+		run := c.Ends()
+		if run.Status != tracking.Finished || run.Analyzed().Alarm != "" {
+			t.Errorf("the run ended with %q and %+v, want it finished without an alarm", run.FinalState, run.Analyzed())
+		}
 	})
 }
