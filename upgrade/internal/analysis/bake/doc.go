@@ -16,6 +16,9 @@
 //   - Each run gets at most one rollback, which appears in the record and the history. It uses only the options of that
 //     run.
 //
+// tick.go has the loop that checks for failures, countdown.go the remaining time and its end, and rollback.go the
+// decision to roll back.
+//
 // # The watch
 //
 // The watch is the part of the observation that is no bake time. It is stored as a bake time of length zero

@@ -2,7 +2,6 @@ package integrity
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/replica"
-	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
@@ -180,42 +178,6 @@ func (m *Monitor) catchUp(ctx context.Context) {
 	}
 }
 
-// tick checks the log entries of the last second against other members and the baseline. It records any damage, and
-// reports the finding to canary analysis.
-func (m *Monitor) tick(ctx context.Context) {
-	m.checking.Lock()
-	defer m.checking.Unlock()
-
-	var total results
-	total.succeeded, total.failed = m.observer.Counts()
-	succeeded := total.succeeded - m.counted.succeeded
-	failed := total.failed - m.counted.failed
-	m.counted = total
-
-	// The baseline judges only those rejections that no witness can confirm or contradict.
-	unwitnessed := m.checkRejections(ctx)
-	vsBaseline := m.c.Canary.AddEntries(counts(succeeded, failed), counts(succeeded, unwitnessed))
-	if m.disputed() { // a release that heals this state may rightly reject other entries
-		m.c.Canary.ExcuseRejections()
-	}
-
-	switch vsBaseline.Verdict {
-	case rule.Fine:
-		m.clean = m.settled
-	case rule.Failed:
-		firstSuspect := m.clean + 1
-		m.recordDamage(vsBaseline.Text, firstSuspect)
-	}
-
-	m.postponeSnapshots()
-	m.report(vsBaseline)
-}
-
-// counts expresses the results of applying log entries as request counts, for canary analysis.
-func counts(succeeded, failed uint64) traffic.Counts {
-	return traffic.Counts{Begun: int64(succeeded + failed), Good: int64(succeeded), Failed: int64(failed)}
-}
-
 // report passes canary analysis the worse of two findings on how this binary applies the replicated log: vsBaseline,
 // from the comparison with the previous binary, and the one from the comparison with other members.
 func (m *Monitor) report(vsBaseline rule.Finding) {
@@ -224,95 +186,6 @@ func (m *Monitor) report(vsBaseline rule.Finding) {
 	m.mu.Unlock()
 
 	m.c.Canary.NoteReplica(worst)
-}
-
-// checkRejections asks the other voters about the log entries that this member has newly rejected, and records a
-// failure if one of them has applied such an entry. It returns how many rejections they could neither confirm nor
-// contradict. The caller holds m.checking.
-func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
-	_, failed := m.observer.Counts()
-	if failed == m.settled {
-		return 0
-	}
-
-	m.mu.Lock()
-	roleKnown := m.binary != "" // Observe has been called
-	m.mu.Unlock()
-	if !roleKnown {
-		return 0
-	}
-
-	own := m.observer.Rejections()
-	var witnesses []replica.Rejections
-	caughtUp := false
-	if len(own.Indexes) > 0 {
-		witnesses = undisputedRejections(m.witnessesOfRejections(ctx))
-		latest := own.Indexes[len(own.Indexes)-1]
-		caughtUp = slices.ContainsFunc(witnesses, func(w replica.Rejections) bool { return w.Last >= latest })
-	}
-
-	diverged, shared := own.Compare(witnesses...)
-	switch {
-	case diverged > 0:
-		failure := rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(diverged, "other members")}
-		firstSuspect := m.clean + 1
-		m.recordFinding(failure, firstSuspect)
-	case shared > m.shared:
-		// An entry that another member also rejects does not count.
-		m.shared = shared
-	case len(witnesses) > 0 && !caughtUp:
-		// The others have not reached the entry yet, so the next call asks again.
-		return 0
-	default:
-		unwitnessed = failed - m.settled
-	}
-
-	m.settled = failed
-	return unwitnessed
-}
-
-// undisputedRejections returns the rejections in replies, except those of replicas that a rollback has changed.
-func undisputedRejections(replies []peer.Reply) []replica.Rejections {
-	var rejections []replica.Rejections
-	for _, reply := range replies {
-		if reply.Rejections != nil && !reply.Disputed {
-			rejections = append(rejections, *reply.Rejections)
-		}
-	}
-	return rejections
-}
-
-// rejectedEntry describes the damage of a replica that has rejected the entry at index, unlike witnesses.
-func rejectedEntry(index uint64, witnesses string) string {
-	return fmt.Sprintf("rejected log entry %d, which %s applied", index, witnesses)
-}
-
-// witnessesOfRejections asks the voters against which this member's rejections are checked in its present role.
-func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
-	m.mu.Lock()
-	following := m.following
-	working := m.working
-	restored := m.restored
-	mixed := m.mixed != ""
-	m.mu.Unlock()
-
-	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
-	underTest := working || m.c.Started.OnTrial()
-	judged := upgraded && underTest
-	if following || judged {
-		return m.askWitnesses(ctx, peer.Question{})
-	}
-	if !restored && !mixed {
-		return nil
-	}
-
-	// Members with the same old binary reject the same entries, which excuses none of them.
-	newer := m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
-	newerLeads := slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Member.Leader })
-	if restored || newerLeads {
-		return newer
-	}
-	return nil
 }
 
 // onOtherVersion returns the replies of the members that are not known to run this member's version.
@@ -355,15 +228,6 @@ func (m *Monitor) recordFinding(found rule.Finding, from uint64) {
 	if !m.restored { // after a rollback, rollbackFinding derives the finding from the damage
 		m.proven = m.proven.Worse(found)
 	}
-}
-
-// Rejections returns which recent log entries this member has rejected, or nil if its replica is not observed.
-func (m *Monitor) Rejections() *replica.Rejections {
-	if m.observer == nil {
-		return nil
-	}
-	r := m.observer.Rejections()
-	return &r
 }
 
 // Answer adds this member's rejected log entries, and its checksum if requested, to reply, the answer to another

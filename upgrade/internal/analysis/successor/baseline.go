@@ -1,16 +1,22 @@
 package successor
 
 import (
+	"bytes"
 	"context"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A member that is elected before it has received the old leader's baseline fetches it from the other voters.
+// The old leader sends its traffic baseline with each question. A member that is elected before it has received the
+// baseline fetches it from the other voters.
 
 // Baseline returns the old leader's traffic in a run, as this member has sent or received it, or else that of an earlier
 // run that did not finish. It returns nil if there is neither. A new leader compares its own traffic with the result.
@@ -82,5 +88,115 @@ func (m *Monitor) fetchBaseline(ctx context.Context, trial *trial, members []clu
 			trial.setBaseline(*reply.Traffic, m.c.Meter)
 			m.storeBaseline(*reply.Traffic)
 		}
+	}
+}
+
+// Question returns the coordinator's question to other members. While the coordinator still runs the old binary, the
+// question carries its traffic as the baseline for the next leader. transfer announces that it is about to transfer
+// leadership.
+func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
+	var question peer.Question
+	if transfer {
+		question.Transfer = v.Self
+	}
+
+	judgedRun := v.Run.Status == tracking.Working && decide.Judges(&v.Run)
+	if !judgedRun || v.Finished(v.Self) {
+		return question
+	}
+
+	current := journal.LeaderBaseline{Run: v.Run.ID, Version: v.Local.Version, Length: v.Run.Rules.MinHealthy}
+	if v.Run.Kind == tracking.KindRollback { // its watch outlasts a retry
+		current.Run = v.Run.Chain()
+	}
+	current.Baseline, current.Before = m.c.Canary.LeaderTraffic()
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	// The traffic of a release that has not reached all members proves nothing.
+	unproven := m.trial != nil && !m.trial.finished
+	if unproven && m.unfinished.Baseline != nil {
+		current.Baseline = m.unfinished.Baseline
+		current.Before = m.unfinished.Before
+	}
+
+	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
+	// with nil.
+	due := transfer || time.Since(m.sentAt) >= resendInterval
+	newer := due && current.Baseline != nil && !m.final
+	if newer || m.sent.Run != current.Run {
+		m.final = transfer
+		m.replaceSent(&v, current)
+	}
+
+	sent := m.sent
+	question.Traffic = &sent
+	m.keepUnfinished(question)
+	return question
+}
+
+// replaceSent makes current the baseline that this member sends to its successors. The caller holds m.mu.
+func (m *Monitor) replaceSent(v *decide.View, current journal.LeaderBaseline) {
+	// The successor's trial waits for the requests that this leader had, unless MinHealthy asks for a short one.
+	if !limits.ShortensTrials(m.c.MinHealthy) {
+		base, _ := rule.Decode(current.Baseline)
+		current.Length = max(current.Length, base.Patience())
+	}
+	m.sent = current
+	m.sentAt = time.Now()
+
+	// This member may lead again with its next binary. Under an alarm, the stored baseline is the last good one.
+	alarmed := decide.Alarmed(&v.Run, v.Local.Version) || v.Run.Unhealthy == v.Local.Version
+	keepsLastGood := alarmed && v.Run.Kind != tracking.KindRollback
+	if current.Baseline != nil && !keepsLastGood {
+		m.storeBaseline(current)
+	}
+}
+
+// Answer stores what the leader has attached to question, its health query: its traffic baseline, and the announcement
+// of a leadership transfer or a warm-up. If this member becomes the next leader, it is judged against that baseline.
+func (m *Monitor) Answer(question peer.Question) {
+	if question.WarmUp > 0 {
+		m.c.Canary.Excuse(question.WarmUp)
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.keepUnfinished(question)
+	if question.Traffic != nil {
+		m.received = *question.Traffic
+	}
+	if question.Transfer != "" {
+		m.transferFrom = question.Transfer
+		m.transferAt = time.Now()
+	}
+
+	// Without a trial, begin applies these later.
+	if m.trial != nil && m.trial.takesBaseline() {
+		m.applyReceived()
+	}
+}
+
+// applyReceived stores the old leader's traffic baseline in the trial and the journal, unless this member has already
+// led. If a leadership transfer was just announced, it also notes that a crash now counts as a leader's. The caller
+// holds m.mu.
+func (m *Monitor) applyReceived() {
+	trial := m.trial
+	received := m.received
+	stored := m.c.Started.Journal.Now().OldLeader
+
+	newFigures := received.Baseline != nil && !bytes.Equal(received.Baseline, stored.Baseline)
+	isNew := received.Run != stored.Run || newFigures
+	if received.Run == trial.run && isNew && trial.led == 0 {
+		trial.setBaseline(received, m.c.Meter)
+		m.storeBaseline(received)
+	}
+
+	// After this moment, the poll decides.
+	transferAnnounced := time.Since(m.transferAt) < askTimeout
+	if transferAnnounced && !trial.watch {
+		m.setMayLead(true)
 	}
 }

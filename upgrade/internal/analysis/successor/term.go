@@ -12,8 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// A leader may need time before it serves, and its followers may fail although it does not. This file detects both, and
-// returns leadership to an old voter after a total failure that does not fail the run.
+// A leader may need time before it serves, and its followers may fail although it does not. This file detects both.
 
 const askInterval = time.Second // between two questions to the followers
 
@@ -164,37 +163,4 @@ func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) ru
 	slices.Sort(outages)
 	lastQuarter := len(outages) * (limits.FailingFollowersOneIn - 1) / limits.FailingFollowersOneIn
 	return outages[lastQuarter]
-}
-
-// mustYield reports whether the member, which leads and has raised the alarm, fails so totally that an old voter should
-// lead instead. hangs reports that it does not apply the log.
-func (t *trial) mustYield(hangs bool) bool {
-	if t.finished || t.skipped {
-		return false
-	}
-	if t.stepDowns >= limits.MaxLeadershipReturns { // leadership keeps coming back
-		return false
-	}
-
-	requestsFail := t.ownOutage() == rule.Degraded || t.followers == rule.Degraded
-	return hangs || requestsFail || t.finding.Verdict == rule.Failed
-}
-
-// yield transfers leadership to a voter with the old binary that is caught up, unless a rollback is ruled out.
-func (m *Monitor) yield(ctx context.Context, trial *trial, members []cluster.Member, hangs bool) {
-	question := peer.Question{Progress: !hangs} // nobody catches up with a hanging leader
-	successors, diverged := m.oldVoters(ctx, members, question)
-	if len(successors) == 0 || diverged || m.rollbackBarred(ctx) {
-		return
-	}
-
-	err := m.stepDown(ctx, members, successors)
-	m.c.Log.Warn("returning leadership to the previous version, since requests keep failing", "error", err)
-	if err != nil {
-		return
-	}
-
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	trial.stepDowns++
 }

@@ -2,18 +2,14 @@ package successor
 
 import (
 	"runtime"
-	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
 // A trial is the state of this member's trial as the leader in one run. Its clock runs only while the member leads.
@@ -182,137 +178,4 @@ func (t *trial) add(sample traffic.Sample, resources *rule.Resources) {
 	t.finding = found
 	t.after.Add(total)
 	t.seconds++
-}
-
-// whyFailed returns why the binary has failed as the leader, or "". hangs reports that it does not apply the log.
-func (t *trial) whyFailed(hangs bool) string {
-	switch {
-	case t.failure != "":
-		return t.failure
-	case t.alarmOnly || t.warming:
-		return ""
-	case hangs:
-		return whyHangs
-	case t.finding.Verdict == rule.Failed:
-		return t.finding.Text
-	}
-	return ""
-}
-
-// verdict returns the verdict on the new binary as the leader, given its traffic after the election. It stays pending
-// while there is doubt or too little evidence. text explains it, and continues a sentence that begins with the version.
-func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
-	if t.failure != "" {
-		return tracking.VerdictFailed, t.failure
-	}
-
-	var previous string
-	if t.result != nil {
-		previous = t.result.Verdict
-	}
-	wasDegraded := previous == tracking.VerdictDegraded
-	undecided := t.inDoubt() || t.lacksEvidence()
-	pending := undecided && t.inRun()
-
-	// A change that an operator has accepted in advance must not shorten the trial.
-	acceptedInAdvance := t.overruled && t.finding.Accepted && !wasDegraded
-	deferred := acceptedInAdvance && pending
-	degraded := t.finding.Verdict == rule.Degraded && !deferred
-	failedWithoutRollback := t.finding.Verdict == rule.Failed && t.alarmOnly
-	if degraded || failedWithoutRollback {
-		return tracking.VerdictDegraded, t.finding.Text + ", as the leader"
-	}
-	if t.outage != "" {
-		return tracking.VerdictDegraded, t.outage + ", as the leader"
-	}
-
-	// A doubt keeps the last verdict, so that an alarm does not flap.
-	if wasDegraded && t.finding.Verdict == rule.Doubt {
-		return tracking.VerdictDegraded, t.result.Text
-	}
-
-	if t.watch {
-		return t.watchVerdict(after)
-	}
-	if pending {
-		return tracking.VerdictPending, "is on trial as the leader"
-	}
-	if undecided && previous != tracking.VerdictPassed {
-		return tracking.VerdictNotJudged, "had not finished its trial as the leader when the run ended"
-	}
-
-	if after.Requests > 0 && t.judge.Served() {
-		return tracking.VerdictPassed, describePass(after)
-	}
-	led := t.led.Round(time.Second).String()
-	return tracking.VerdictNotJudged, "has led for " + led + ", with too little traffic to be judged"
-}
-
-// inDoubt reports whether a sign of failure keeps the trial from passing.
-func (t *trial) inDoubt() bool {
-	if t.finding.Verdict == rule.Failed {
-		return true
-	}
-
-	// A mere suspicion prolongs the trial only up to its limit.
-	suspicious := t.finding.Verdict == rule.Doubt || t.followers > rule.Fine
-	return suspicious && t.led < t.limit
-}
-
-// lacksEvidence reports whether the member has not yet led for long enough, or served enough traffic, for a pass.
-func (t *trial) lacksEvidence() bool {
-	warmsUp := t.leads && t.warming
-	if t.led < t.length || !t.applies || warmsUp {
-		return true
-	}
-
-	// The trial waits for requests only if the old leader had some, and only up to its limit.
-	if t.judge == nil || t.led >= t.limit {
-		return false
-	}
-	return t.seconds < limits.MinLeaderSeconds || t.judge.AwaitsTraffic() > 0
-}
-
-// describePass returns the text of a passed verdict, given the traffic after the election.
-func describePass(after tracking.Traffic) string {
-	return "was judged as the leader by " + humanize.Count(int(after.Requests), "request", "requests")
-}
-
-// findingKeys returns the keys of the findings behind a degraded verdict.
-func (t *trial) findingKeys() []string {
-	hasFinding := t.finding.Verdict >= rule.Degraded
-	if hasFinding && t.finding.Keys != "" {
-		return strings.Fields(t.finding.Keys)
-	}
-	if hasFinding || t.outage != "" {
-		return []string{finding.Outage}
-	}
-	return t.result.Findings // a doubt keeps the last verdict
-}
-
-// outranksAnalysis reports whether the member reports the result of the trial in place of v.Local.Analysis, that of
-// ordinary canary analysis.
-func (t *trial) outranksAnalysis(v *decide.View) bool {
-	asLeader := t.result
-	asMember := v.Local.Analysis
-
-	// Commands wait for a pending verdict on a restored binary, so only an alarm may hide one.
-	if t.restored && asMember != nil {
-		alarming := asLeader.Verdict == tracking.VerdictDegraded || asMember.Verdict == tracking.VerdictDegraded
-		if !alarming && asMember.Verdict == tracking.VerdictPending {
-			return false
-		}
-		if !alarming && asLeader.Verdict == tracking.VerdictPending {
-			return true
-		}
-	}
-
-	leaderRank := decide.Significance(&v.Run, asLeader)
-	memberRank := decide.Significance(&v.Run, asMember)
-	if leaderRank != memberRank {
-		return leaderRank > memberRank
-	}
-
-	// During an alarm the trial wins a tie, because only a pass as the leader ends the alarm of a leader.
-	return decide.Alarmed(&v.Run, v.Local.Version) || t.overruled
 }

@@ -1,0 +1,86 @@
+package integrity
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// recoveryWait limits AwaitRecovery. A longer replay must not keep the member from its turn.
+const recoveryWait = 3 * time.Second
+
+// AwaitRecovery waits briefly until Run has checked the damage that this process found at its start. A run that ended
+// before that would advise the repair of a healed replica.
+func (m *Monitor) AwaitRecovery(ctx context.Context) {
+	if !m.Checksums() || m.Damaged() == "" {
+		return
+	}
+
+	select {
+	case <-m.verified:
+	case <-time.After(recoveryWait):
+	case <-ctx.Done():
+	}
+}
+
+// verifyRecovery waits until this member has caught up, and then checks whether the damage that another binary did to
+// the replica is gone. It removes the damage file if so, and otherwise marks the damage as lasting.
+func (m *Monitor) verifyRecovery(ctx context.Context) {
+	defer close(m.verified)
+	inherited := m.beginRecoveryCheck(ctx)
+	if inherited == nil {
+		return
+	}
+	m.catchUp(ctx)
+
+	var result comparison
+	if m.sums.Checksums() {
+		// The suspect version may have made the same mistake on other members.
+		notSuspect := func(reply peer.Reply) bool { return reply.Version != inherited.Suspect }
+		result, _ = m.compareWithRetries(ctx, notSuspect) // on error, the snapshots decide
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer m.c.Wake()
+	if ctx.Err() != nil || m.damage != inherited {
+		return
+	}
+
+	confirmed := len(result.equal) > 0
+	contradicted := len(result.different) > 0
+	rebuiltFromGoodSnapshot := m.observer.Rebuilt() && !inherited.Snapshotted
+	presumedHealed := rebuiltFromGoodSnapshot && !contradicted
+	if confirmed || presumedHealed {
+		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", inherited.Text)
+		m.clearDamage()
+		return
+	}
+
+	m.c.Log.Error("this replica is damaged, and needs a repair", "which", inherited.Text)
+	inherited.Lasting = true
+	m.save()
+}
+
+// beginRecoveryCheck returns the damage that verifyRecovery must decide on, or nil if there is none. It notes in the
+// damage whether checksums will decide.
+func (m *Monitor) beginRecoveryCheck(ctx context.Context) *damage {
+	running, err := m.c.Started.Program.Digest(ctx)
+	if err != nil {
+		return nil
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	known := m.damage
+	if known == nil || known.Lasting || known.Accepted {
+		return nil
+	}
+	if known.Binary == string(running) { // only another binary can heal it
+		return nil
+	}
+
+	known.comparing = m.sums.Checksums()
+	return known
+}
