@@ -28,22 +28,28 @@ func (t *Turn) AnalysisLimit(rules *tracking.Rules) time.Duration {
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
 // current traffic as the baseline. It is zero for catching up, and if the analysis is skipped.
 func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
-	r := v.Run
-	configured := t.c.Trial.c.Limits
+	run := &v.Run
 	catchesUp := t.c.permitted != nil
-	if catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
+	if catchesUp || slices.Contains(run.Overrides, api.CheckCanary) {
 		return journal.Analysis{}
 	}
+
 	next := journal.Analysis{
-		ID: guard.NewID(4), Run: r.Chain(), Version: v.TargetVersion(t.Self), Automatic: r.By == decide.ByPolicy,
-		Old: archive.Digest(v.Local.Digest), New: archive.Digest(r.Turn(t.Self).Digest), OldVersion: v.Local.Version,
+		ID:         guard.NewID(4),
+		Run:        run.Chain(),
+		Version:    v.TargetVersion(t.Self),
+		Automatic:  run.By == decide.ByPolicy,
+		Old:        archive.Digest(v.Local.Digest),
+		New:        archive.Digest(run.Turn(t.Self).Digest),
+		OldVersion: v.Local.Version,
 	}
-	if r.Kind == tracking.KindRollback { // it waits for no traffic
+	if run.Kind == tracking.KindRollback { // a rollback does not wait for traffic
 		return t.Canary.Baseline(next)
 	}
 
-	next.Wait = t.AnalysisLimit(&r.Rules)
-	if next.Automatic || !limits.ShortensTrials(configured.MinHealthy) {
+	next.Wait = t.AnalysisLimit(&run.Rules)
+	shortTrial := limits.ShortensTrials(t.c.Trial.c.Limits.MinHealthy)
+	if next.Automatic || !shortTrial {
 		next.Limit = next.Wait
 	}
 	return t.Canary.Baseline(next)
@@ -51,21 +57,23 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 
 // nextRollback returns the journal entry for the binary that the rollback of v restores.
 func (t *Turn) nextRollback(v *decide.View, analysis journal.Analysis) journal.Rollback {
-	r := &v.Run
-	j := t.journal()
+	run := &v.Run
+	saved := t.journal()
 	running := archive.Digest(v.Local.Digest)
-	damaged := v.Local.Standing.Damaged != ""
-	blamed := slices.ContainsFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Program == running })
 
-	answer := reversal.Decide(reversal.Facts{
-		reversal.Disabled:     !decide.OperatorLeaves(r, v.Local.Version),
+	// Decide now whether the member may return to the running binary if the restored one fails.
+	failedBefore := slices.ContainsFunc(saved.Failed, func(f journal.FailedBinary) bool { return f.Program == running })
+	alarmedHere := saved.Bake.Alarm != "" || saved.Bake.Crashing
+	damaged := v.Local.Standing.Damaged != ""
+	mayReturn := reversal.Decide(reversal.Facts{
+		reversal.Disabled:     !decide.OperatorLeaves(run, v.Local.Version),
 		reversal.Withdrawn:    t.c.Checker.withdrawn(v.Local.Version),
-		reversal.Failed:       blamed || r.Troubled == r.ID,
-		reversal.Alarmed:      decide.Alarmed(r, v.Local.Version) || j.Bake.Alarm != "" || j.Bake.Crashing || damaged,
-		reversal.DataRestored: r.Rules.RestoreData,
+		reversal.Failed:       failedBefore || run.Troubled == run.ID,
+		reversal.Alarmed:      decide.Alarmed(run, v.Local.Version) || alarmedHere || damaged,
+		reversal.DataRestored: run.Rules.RestoreData,
 	}, reversal.AfterRollback)
 
-	next := journal.Rollback{Run: r.Chain(), From: running, Analysis: analysis, NoReturn: answer.Reason}
+	next := journal.Rollback{Run: run.Chain(), From: running, Analysis: analysis, NoReturn: mayReturn.Reason}
 	if v.ComparesReplicas() && !damaged && analysis.ID != "" {
 		next.Compares = true
 		next.Results = t.Integrity.ResultsForRollback()
@@ -73,15 +81,19 @@ func (t *Turn) nextRollback(v *decide.View, analysis journal.Analysis) journal.R
 	return next
 }
 
-// updateBaseline saves the old binary's traffic statistics, with which the new binary is compared, again if requests
-// have begun to fail during the drain, so that the new binary is not blamed for that. Clients are waiting, so nothing
-// is written otherwise.
+// updateBaseline saves the old binary's traffic statistics again if requests have begun to fail during the drain. The
+// new binary is compared with them, and must not be blamed for those failures.
 func (t *Turn) updateBaseline(v *decide.View) {
-	if j := t.journal(); j.Judged().ID == "" || !t.Canary.Failing() {
+	// Clients are waiting, so the journal is written only if necessary.
+	saved := t.journal()
+	analyzed := saved.Judged().ID != ""
+	if !analyzed || !t.Canary.Failing() {
 		return
 	}
+
 	next := t.nextAnalysis(v)
-	if err := t.editJournal(func(j *journal.Journal) { *j.Judged() = next }); err != nil {
+	err := t.editJournal(func(j *journal.Journal) { *j.Judged() = next })
+	if err != nil {
 		t.Log.Warn("cannot update the baseline in the journal", "error", err)
 	}
 }
@@ -89,37 +101,50 @@ func (t *Turn) updateBaseline(v *decide.View) {
 // extendForAnalysis extends the trial of a healthy binary while canary analysis or the replica check still waits for
 // evidence. It returns the latest end of that wait, or zero if there is none, and its cause. own is this member's turn,
 // or nil for a trial without one. soaked means that the binary has been healthy for MinHealthy.
-func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn, soaked bool) (time.Time, string) {
+func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn,
+	soaked bool) (until time.Time, awaits string) {
 	if t.journal().IsRollback() {
 		// The comparison runs during MinHealthy, and so rarely takes any time of its own.
-		until, warning := t.Integrity.VerifyRollback(ctx)
-		if warning != "" {
-			t.addLine(ctx, *v, decide.LineWarning, warning)
-		}
-		return until, ""
+		comparedUntil, warning := t.Integrity.VerifyRollback(ctx)
+		t.addWarning(ctx, v, warning)
+		return comparedUntil, ""
 	}
 
-	var limit time.Time
-	switch {
-	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
-		limit = t.Started.At
-	case own != nil:
-		limit = own.Began.Add(limits.WithoutReserve(v.Run.Rules.MemberTimeout))
-	}
-	canary := own != nil && own.Canary
-	until, awaits := t.Canary.Hold(canary, limit)
+	deadline := t.analysisDeadline(v, own)
+	isCanary := own != nil && own.Canary
+	until, awaits = t.Canary.Hold(isCanary, deadline)
+
+	// The replica check comes last, when nothing else delays the acceptance.
 	if until.IsZero() && soaked {
 		var warning string
-		until, warning = t.Integrity.Verify(ctx, canary || own == nil)
-		if warning != "" {
-			t.addLine(ctx, *v, decide.LineWarning, warning)
-		}
+		until, warning = t.Integrity.Verify(ctx, isCanary || own == nil)
+		t.addWarning(ctx, v, warning)
 		if until.IsZero() { // the replica check may just have failed the analysis
-			until, awaits = t.Canary.Hold(canary, limit)
+			until, awaits = t.Canary.Hold(isCanary, deadline)
 		}
 	}
+
 	if !until.IsZero() {
 		t.Started.Trial.Prolong(t.c.Limits.MinHealthy)
 	}
 	return until, awaits
+}
+
+// analysisDeadline returns the time after which canary analysis must not wait for evidence, or zero if the run sets no
+// such time. own is this member's turn, or nil.
+func (t *Trial) analysisDeadline(v *decide.View, own *tracking.Turn) time.Time {
+	if v.Fleet && t.journal().Migrated() {
+		return t.Started.At // do not wait: the other members are out of service until they are upgraded
+	}
+	if own == nil {
+		return time.Time{}
+	}
+	return own.Began.Add(limits.WithoutReserve(v.Run.Rules.MemberTimeout))
+}
+
+// addWarning appends warning to the transcript of v.Run, unless it is empty.
+func (t *Trial) addWarning(ctx context.Context, v *decide.View, warning string) {
+	if warning != "" {
+		t.addLine(ctx, *v, decide.LineWarning, warning)
+	}
 }

@@ -25,8 +25,8 @@ func (t *Turn) ObserveBusy(v *decide.View) {
 		t.postponed = postponement{run: run}
 		t.busy.Store(nil)
 	}
-	if b := t.busy.Load(); b != nil {
-		v.Local.Busy = *b
+	if busy := t.busy.Load(); busy != nil {
+		v.Local.Busy = *busy
 	}
 }
 
@@ -34,47 +34,66 @@ func (t *Turn) ObserveBusy(v *decide.View) {
 // v.Local.Busy and polls the cause in the background. After BusyTimeout, or if the hook fails, it records a warning.
 // ObserveBusy must be called first.
 func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
-	p := &t.postponed
-	if p.run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
+	run := t.postponed.run
+	if run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
 		t.departure.SkipBusy()
 		return false
 	}
 
-	delay, err := t.departure.Busy(ctx, p.run)
-	if err != nil && ctx.Err() == nil && !p.warned {
-		p.warned = t.addLine(ctx, *v, decide.LineWarning, "its upgrade goes on, although "+err.Error())
+	delay, err := t.departure.Busy(ctx, run)
+	if err != nil && ctx.Err() == nil && !t.postponed.warned {
+		t.postponed.warned = t.addLine(ctx, *v, decide.LineWarning, "its upgrade goes on, although "+err.Error())
 	}
 	if delay.Reason == "" {
 		return false
 	}
 
-	b := tracking.Busy{Run: p.run, Boot: v.Boot, Reason: delay.Reason, Limit: t.c.App.BusyTimeout, Until: delay.Until.UTC()}
-	v.Local.Busy = b
-	t.busy.Store(&b)
-	go t.pollBusy(ctx, &b, delay)
+	busy := tracking.Busy{
+		Run:    run,
+		Boot:   v.Boot,
+		Reason: delay.Reason,
+		Limit:  t.c.App.BusyTimeout,
+		Until:  delay.Until.UTC(),
+	}
+	v.Local.Busy = busy
+	t.busy.Store(&busy)
+	go t.pollBusy(ctx, &busy, delay)
 	return true
 }
 
-// pollBusy rechecks delay periodically, and clears the busy state b when its cause has ended, or its time is up. It
-// updates the reason at most once a minute, since each change is a write to the record.
-func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, delay departure.Delay) {
-	written := time.Now()
-	for wait.For(ctx, min(delay.Interval, time.Until(delay.Until))) == nil && t.busy.Load() == b {
-		copied := *b
-		next := &copied
-		next.Reason = delay.Recheck(ctx)
-		if next.Reason == "" || time.Until(delay.Until) <= 0 {
-			next = nil
-		} else if next.Reason == b.Reason || time.Since(written) < time.Minute {
+// pollBusy rechecks delay periodically, and keeps t.busy up to date, whose value is current at first. It clears t.busy
+// when the cause of the delay has ended, or its time is up.
+func (t *Turn) pollBusy(ctx context.Context, current *tracking.Busy, delay departure.Delay) {
+	updatedAt := time.Now()
+	for {
+		pause := min(delay.Interval, time.Until(delay.Until))
+		if err := wait.For(ctx, pause); err != nil {
+			return
+		}
+		if t.busy.Load() != current { // the loop has reset or replaced the state
+			return
+		}
+
+		reason := delay.Recheck(ctx)
+		if reason == "" || time.Until(delay.Until) <= 0 {
+			t.busy.CompareAndSwap(current, nil)
+			t.Record.Wake()
+			return
+		}
+
+		// Each change is a write to the record, so the reason changes at most once a minute.
+		if reason == current.Reason || time.Since(updatedAt) < time.Minute {
 			continue
 		}
 
-		swapped := t.busy.CompareAndSwap(b, next)
+		next := *current
+		next.Reason = reason
+		swapped := t.busy.CompareAndSwap(current, &next)
 		t.Record.Wake()
-		if !swapped || next == nil {
+		if !swapped {
 			return
 		}
-		b = next
-		written = time.Now()
+		current = &next
+		updatedAt = time.Now()
 	}
 }

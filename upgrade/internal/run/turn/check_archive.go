@@ -16,49 +16,67 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// checkRollbackFromArchive checks a fleet member for the rollback r when it lacks the target binary, and must install
-// it from the archive a. Until the archive is fetched, only some checks are possible, and the result is zero if they
-// pass.
-func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, r *tracking.Run, a tracking.Archive,
-	skip []string) (tracking.Checked, *api.Refusal) {
-	result := tracking.Checked{Run: r.ID, Target: v.Local.Digest}
-	rel := c.Release()
-	held := r.Status == tracking.Working && !rel.IsZero() && string(rel.Release().Sums) == a.Sums
+// checkRollbackFromArchive checks a fleet member for the rollback run when it lacks the target binary, and must install
+// it from the archive target. Until the archive is fetched, only some checks are possible, and the result is zero if
+// they pass.
+func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, run *tracking.Run,
+	target tracking.Archive, skip []string) (tracking.Checked, *api.Refusal) {
+	release := c.Release()
+	fetched := run.Status == tracking.Working && !release.IsZero() && string(release.Release().Sums) == target.Sums
+	unchanged := tracking.Checked{Run: run.ID, Target: v.Local.Digest} // the result that goes with a refusal
+
 	var err error
-	if held {
-		err = c.Trust.Admit(r, rel)
-	} else { // predict the result from the record's unverified description
-		claimed := archive.Manifest{Version: a.Version, Counter: a.Counter}
-		err = c.Trust.AdmitOlder(archive.Release{Manifest: claimed, Unsigned: a.Unsigned})
-	}
-	if signed := rel.Release().Manifest.Version; held && signed != "" && !version.Same(signed, a.Version) {
-		err = fmt.Errorf("the record lists the archive of %s for this version", signed)
+	if fetched {
+		err = c.admitFetched(run, release, target.Version)
+	} else {
+		// Predict the result from the record's unverified description.
+		claimed := archive.Manifest{Version: target.Version, Counter: target.Counter}
+		err = c.Trust.AdmitOlder(archive.Release{Manifest: claimed, Unsigned: target.Unsigned})
 	}
 	if err != nil {
-		why := fmt.Sprintf("does not keep %s, and refuses its archive: %v", a.Version, err)
-		return result, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, a.Version))
+		why := fmt.Sprintf("does not keep %s, and refuses its archive: %v", target.Version, err)
+		return unchanged, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, target.Version))
 	}
-	if no := c.checkData(ctx, v, journal.RollbackTarget{OldVersion: a.Version}, r.Rules.RestoreData); no != nil {
-		return result, no
+
+	refusal := c.checkData(ctx, v, journal.RollbackTarget{OldVersion: target.Version}, run.Rules.RestoreData)
+	if refusal != nil {
+		return unchanged, refusal
 	}
-	if !held {
+	if !fetched {
 		return tracking.Checked{}, nil
 	}
-	m := c.machineFor(ctx, rel, skip)
-	m.Withdrawn, m.Rollback = nil, true // as for a rollback to the previous binary
-	result, checks := c.checkRelease(ctx, m, r.ID, rel)
+
+	// Run the same checks as for a rollback to the previous binary.
+	machine := c.machineFor(ctx, release, skip)
+	machine.Withdrawn = nil
+	machine.Rollback = true
+	result, checks := c.checkRelease(ctx, machine, run.ID, release)
 	result.FromArchive = true
-	result.Version = cmp.Or(result.Version, a.Version)
-	var no *api.Refusal
-	if errors.As(precheck.Refuse(checks), &no) {
-		no.Reason = reasons.NoPrevious // the others roll back without this member
+	result.Version = cmp.Or(result.Version, target.Version)
+	if errors.As(precheck.Refuse(checks), &refusal) {
+		refusal.Reason = reasons.NoPrevious // the others roll back without this member
 	}
-	return result, no
+	return result, refusal
+}
+
+// admitFetched returns an error unless this machine may install release as the target of the rollback run. listed is
+// the version under which the record lists the archive.
+func (c *Checker) admitFetched(run *tracking.Run, release archive.Verified, listed string) error {
+	admitErr := c.Trust.Admit(run, release)
+
+	signed := release.Release().Manifest.Version
+	if signed != "" && !version.Same(signed, listed) {
+		return fmt.Errorf("the record lists the archive of %s for this version", signed)
+	}
+	return admitErr
 }
 
 // usesArchive reports whether this fleet member has reported that it installs the rollback target of v from an archive,
 // rather than from its previous binary.
 func (c *Checker) usesArchive(v decide.View) bool {
+	if !c.c.InFleet {
+		return false
+	}
 	checked := v.Reports[c.Self].Checked
-	return c.c.InFleet && checked != nil && checked.Run == v.Run.ID && checked.FromArchive
+	return checked != nil && checked.Run == v.Run.ID && checked.FromArchive
 }

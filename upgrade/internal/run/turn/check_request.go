@@ -35,28 +35,31 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	if opt.Rollback != "" {
 		return c.answerRollback(ctx, &v, report, opt), nil
 	}
-	rel, trust, err := c.candidate(ctx, &v, opt)
+
+	release, trustChecks, err := c.candidate(ctx, &v, opt)
 	if err != nil {
 		return api.CheckReport{}, err
 	}
-	report.Archive = rel
-	if rel != nil {
-		if f := c.Trust.BinaryIn(*rel); f.Name != "" { // the archive may have another name for it
-			report.Program = path.Base(f.Name)
+	report.Archive = release
+	if release != nil {
+		// The archive may have another name for the binary than this machine.
+		if binary := c.Trust.BinaryIn(*release); binary.Name != "" {
+			report.Program = path.Base(binary.Name)
 		}
 	}
+
 	skip := waiveIfOutdated(&v, c.Skipped(&v, opt)) // a binary that is too old for its fleet need not be ready
-	m := c.machine(skip)
-	m.Release = rel
-	m.Staged = rel != nil && opt.Head == nil
-	m.Ready = c.Health.Ready
-	m.Start = c.startLimits()
-	if opt.Probe && m.Staged && v.Run.Status == tracking.Staged {
-		c.addProbe(&m, new(atomic.Pointer[guard.Answer]), func(ctx context.Context) (archive.Verified, error) {
-			return c.Staging.Release(ctx, &v.Run)
-		})
+	machine := c.machine(skip)
+	machine.Release = release
+	machine.Staged = release != nil && opt.Head == nil
+	machine.Ready = c.Health.Ready
+	machine.Start = c.startLimits()
+	if opt.Probe && machine.Staged && v.Run.Status == tracking.Staged {
+		staged := func(ctx context.Context) (archive.Verified, error) { return c.Staging.Release(ctx, &v.Run) }
+		c.addProbe(&machine, new(atomic.Pointer[guard.Answer]), staged)
 	}
-	report.Checks = slices.Concat(trust, c.runChecks(ctx, m), portChecks(&v))
+
+	report.Checks = slices.Concat(trustChecks, c.runChecks(ctx, machine), portChecks(&v))
 	report.Ready = precheck.Conclude(report.Checks, skip)
 	return report, nil
 }
@@ -64,7 +67,7 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 // startLimits returns the time limit that the next binary would get for its start.
 func (c *Checker) startLimits() *precheck.StartLimits {
 	limits := &precheck.StartLimits{Took: c.Health.StartTook()}
-	if c.c.Limits.StartLimit >= 0 {
+	if c.c.Limits.StartLimit >= 0 { // automatic rollback is on
 		limits.Confirm = c.c.Limits.confirmTimeout(limits.Took).Round(time.Second)
 	}
 	return limits
@@ -73,8 +76,11 @@ func (c *Checker) startLimits() *precheck.StartLimits {
 // emptyReport returns a check report that identifies this server's binary, and has no results yet.
 func (c *Checker) emptyReport(v *decide.View) api.CheckReport {
 	return api.CheckReport{
-		Product: c.Started.Identity.Product, Version: v.Local.Version, Program: c.Started.Program.Base(),
-		Platform: c.Started.Platform(), Members: []api.MemberBrief{},
+		Product:  c.Started.Identity.Product,
+		Version:  v.Local.Version,
+		Program:  c.Started.Program.Base(),
+		Platform: c.Started.Platform(),
+		Members:  []api.MemberBrief{},
 	}
 }
 
@@ -82,68 +88,109 @@ func (c *Checker) emptyReport(v *decide.View) api.CheckReport {
 // to fleet members that catch up or roll back. The report then has just a warning that explains this. For any other
 // request, report.Ready is false, and the normal checks apply.
 func (c *Checker) ForSupply(v *decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
-	if report = c.emptyReport(v); opt.Head != nil {
-		report.Archive, err = c.Trust.Supplies(v, *opt.Head)
+	report = c.emptyReport(v)
+	if opt.Head == nil {
+		return report, nil
 	}
-	report.Ready = report.Archive != nil
-	if report.Ready {
-		report.Checks = []api.Check{{
-			ID: api.CheckCounter, Member: c.Self, Severity: api.Warning, Result: api.Fail, At: v.Now,
-			Title: report.Archive.Manifest.Version + " is below the counter floor, so its archive is only stored.",
-			Why:   "members need it to catch up or to roll back",
-			Fix:   api.Fix{Text: "nothing; the upload starts no upgrade"},
-		}}
+
+	report.Archive, err = c.Trust.Supplies(v, *opt.Head)
+	if report.Archive == nil {
+		return report, err
 	}
+
+	report.Ready = true
+	report.Checks = []api.Check{{
+		ID:       api.CheckCounter,
+		Member:   c.Self,
+		Severity: api.Warning,
+		Result:   api.Fail,
+		At:       v.Now,
+		Title:    report.Archive.Manifest.Version + " is below the counter floor, so its archive is only stored.",
+		Why:      "members need it to catch up or to roll back",
+		Fix:      api.Fix{Text: "nothing; the upload starts no upgrade"},
+	}}
 	return report, err
 }
 
 // candidate returns the release to check, which is that of opt.Head or else the staged one, and a check result that
 // shows whether this machine trusts it. The release is nil if there is none or it is rejected.
-func (c *Checker) candidate(ctx context.Context, v *decide.View, opt api.CheckOptions) (*archive.Release, []api.Check, error) {
-	var rel archive.Release
+func (c *Checker) candidate(ctx context.Context, v *decide.View,
+	opt api.CheckOptions) (*archive.Release, []api.Check, error) {
+	runOver := v.Run.Status == tracking.None || v.Run.Status == tracking.Finished
+	nothingStaged := runOver || v.Run.Kind == tracking.KindRollback
+
+	var release archive.Release
 	var err error
 	switch {
 	case opt.Head != nil:
-		rel, err = c.Trust.Policy().CheckHead(*opt.Head)
-	case v.Run.Status == tracking.None, v.Run.Status == tracking.Finished, v.Run.Kind == tracking.KindRollback:
+		release, err = c.Trust.Policy().CheckHead(*opt.Head)
+	case nothingStaged:
 		return nil, nil, nil
 	default:
-		var staged archive.Verified
-		if staged, err = c.Staging.Release(ctx, &v.Run); err == nil {
-			rel, err = staged.Release(), c.Trust.Admit(&v.Run, staged)
-		}
+		release, err = c.admitStaged(ctx, &v.Run)
 	}
-	k := api.Check{ID: api.CheckSignature, Member: c.Self, Severity: api.Blocker, Result: api.Pass, At: v.Now}
+	if err == nil {
+		return &release, []api.Check{c.acceptedArchiveCheck(&release, v.Now)}, nil
+	}
+
+	refusal := staging.RefuseArchive(err)
+	if refusal.Kind == api.Unavailable || refusal.Kind == api.Short { // the archive is not at fault
+		return nil, nil, refusal
+	}
+	return nil, []api.Check{c.rejectedArchiveCheck(refusal, v.Now)}, nil
+}
+
+// admitStaged returns the release that is staged for run, or an error if this machine lacks it or may not install it.
+func (c *Checker) admitStaged(ctx context.Context, run *tracking.Run) (archive.Release, error) {
+	staged, err := c.Staging.Release(ctx, run)
 	if err != nil {
-		no := staging.RefuseArchive(err)
-		if no.Kind == api.Unavailable || no.Kind == api.Short {
-			return nil, nil, no
-		}
-		k.ID = archiveCheck(no)
-		k.Reason = no.Reason
-		k.Result = api.Fail
-		k.Title, k.Seen = "This server rejects the archive.", fmt.Sprintf("%s (%s)", no.Message, no.Reason)
-		k.Fix = api.Fix{Text: cmp.Or(no.Remedy, "recreate the archive with upgrade pack, and sign it"), Where: c.Self}
-		return nil, []api.Check{k}, nil
+		return archive.Release{}, err
 	}
-	k.Title = strings.Join(append([]string{"signed by"}, rel.SignedBy...), " ")
-	if rel.Unsigned {
-		k.Severity = api.Warning
-		k.Result = api.Fail
-		k.Title = "This archive is not signed; this server accepts it anyway."
-		k.Fix = api.Fix{Text: "sign it, and give the server the public key instead of allowing unsigned archives"}
+	return staged.Release(), c.Trust.Admit(run, staged)
+}
+
+// acceptedArchiveCheck returns the result of the signature check for a release that this machine accepts. It is a
+// warning if the release is not signed.
+func (c *Checker) acceptedArchiveCheck(release *archive.Release, now time.Time) api.Check {
+	check := api.Check{ID: api.CheckSignature, Member: c.Self, At: now}
+	if release.Unsigned {
+		check.Severity = api.Warning
+		check.Result = api.Fail
+		check.Title = "This archive is not signed; this server accepts it anyway."
+		check.Fix.Text = "sign it, and give the server the public key instead of allowing unsigned archives"
+		return check
 	}
-	return &rel, []api.Check{k}, nil
+
+	check.Severity = api.Blocker
+	check.Result = api.Pass
+	check.Title = strings.Join(append([]string{"signed by"}, release.SignedBy...), " ")
+	return check
+}
+
+// rejectedArchiveCheck returns the failed check for an archive that this machine rejects with refusal.
+func (c *Checker) rejectedArchiveCheck(refusal *api.Refusal, now time.Time) api.Check {
+	remedy := cmp.Or(refusal.Remedy, "recreate the archive with upgrade pack, and sign it")
+	return api.Check{
+		ID:       archiveCheck(refusal),
+		Member:   c.Self,
+		Severity: api.Blocker,
+		Result:   api.Fail,
+		At:       now,
+		Reason:   refusal.Reason,
+		Title:    "This server rejects the archive.",
+		Seen:     fmt.Sprintf("%s (%s)", refusal.Message, refusal.Reason),
+		Fix:      api.Fix{Text: remedy, Where: c.Self},
+	}
 }
 
 // archiveCheck returns the ID of the check that a refused archive has failed.
-func archiveCheck(no *api.Refusal) string {
+func archiveCheck(refusal *api.Refusal) string {
 	switch {
-	case no.Reason == archive.RolledBack:
+	case refusal.Reason == archive.RolledBack:
 		return api.CheckCounter
-	case no.Reason == archive.Expired, no.Reason == archive.NotYetValid:
+	case refusal.Reason == archive.Expired, refusal.Reason == archive.NotYetValid:
 		return api.CheckExpiry
-	case no.Kind == api.Untrusted:
+	case refusal.Kind == api.Untrusted:
 		return api.CheckSignature
 	}
 	return api.CheckContents
@@ -152,16 +199,25 @@ func archiveCheck(no *api.Refusal) string {
 // portChecks returns a warning if this member's cluster port is known to accept unauthenticated connections. It never
 // returns a passing check, because not every backend can detect this.
 func portChecks(v *decide.View) []api.Check {
-	m, _ := v.MemberOf(v.Self)
-	if m.OpenPort == "" {
+	self, _ := v.MemberOf(v.Self)
+	if self.OpenPort == "" {
 		return nil
 	}
+
 	return []api.Check{{
-		ID: api.CheckPort, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
-		Title: "The port for traffic between members does not require a client certificate.",
-		Seen:  "it listens on " + m.OpenPort,
-		Why:   "anyone with access can write the cluster's data, start and stop upgrades, and download the staged archive",
-		Fix: api.Fix{Where: v.Self,
-			Text: "use mutual TLS there (raftcluster.ListenTLS), or restrict it to members with a firewall"},
+		ID:        api.CheckPort,
+		Member:    v.Self,
+		Severity:  api.Warning,
+		Skippable: true,
+		Result:    api.Fail,
+		At:        v.Now,
+		Title:     "The port for traffic between members does not require a client certificate.",
+		Seen:      "it listens on " + self.OpenPort,
+		Why: "anyone with access can write the cluster's data, start and stop upgrades, " +
+			"and download the staged archive",
+		Fix: api.Fix{
+			Where: v.Self,
+			Text:  "use mutual TLS there (raftcluster.ListenTLS), or restrict it to members with a firewall",
+		},
 	}}
 }

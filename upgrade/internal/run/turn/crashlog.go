@@ -16,24 +16,31 @@ func (p *Parts) trace() crashlog.Trace {
 }
 
 // CollectOutput saves the last output of the new binary if it has failed, and removes the marker file once the turn and
-// the observation are over. The loop calls it before each step, so the output is available before the failure is recorded.
+// the observation are over. The loop calls it before each step, so the output is available before the failure is
+// recorded.
 func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
-	j := t.journal()
-	own := v.Run.Turn(t.Self)
-	if v.Run.Status == tracking.None {
-		t.Output.Retain("")
-	} else {
+	// Drop the output of any other run.
+	hasRun := v.Run.Status != tracking.None
+	if hasRun {
 		t.Output.Retain(v.Run.ID)
+	} else {
+		t.Output.Retain("")
 	}
 	if t.traceRemoved || !t.Started.Booted {
 		return
 	}
-	failed := j.PutBack != "" || v.Local.CannotRollBack != ""
-	if failed && j.Run == v.Run.ID && v.Run.Status != tracking.None {
-		t.Output.Set(j.Run, t.trace().Read(ctx))
+
+	saved := t.journal()
+	failed := saved.PutBack != "" || v.Local.CannotRollBack != ""
+	if failed && hasRun && saved.Run == v.Run.ID {
+		t.Output.Set(saved.Run, t.trace().Read(ctx))
 	}
-	accepted := own != nil && own.State == tracking.Accepted && !decide.Observes(&v.Run)
-	if !t.Started.Observed() && (failed || j.Idle() || accepted) {
+
+	// The marker is needed for as long as the new binary can still fail.
+	own := v.Run.Turn(t.Self)
+	acceptedForGood := own != nil && own.State == tracking.Accepted && !decide.Observes(&v.Run)
+	turnOver := failed || saved.Idle() || acceptedForGood
+	if turnOver && !t.Started.Observed() {
 		t.trace().Remove()
 		t.traceRemoved = true
 	}

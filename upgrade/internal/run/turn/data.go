@@ -37,7 +37,9 @@ func NewData(files *datafiles.Set, started *guard.Started) *Data {
 // replicated reports whether the cluster replicates this member's application data. A rollback never restores a local
 // copy of such data.
 func replicated(v *decide.View) bool {
-	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return string(m.ID) == v.Self && m.Replicated })
+	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
+		return string(m.ID) == v.Self && m.Replicated
+	})
 }
 
 // Status returns the state of the application's data and its copies, or nil if d is nil.
@@ -45,9 +47,9 @@ func (d *Data) Status() *api.StatusData {
 	if d == nil {
 		return nil
 	}
-	s := d.files.Status(d.started.Identity.Version)
-	s.PreviousUnchecked = d.previousHasOlderLibrary()
-	return &s
+	status := d.files.Status(d.started.Identity.Version)
+	status.PreviousUnchecked = d.previousHasOlderLibrary()
+	return &status
 }
 
 // Copies reports whether the application's data are backed up before a new binary opens them, so that a rollback can
@@ -61,6 +63,7 @@ func (d *Data) previousHasOlderLibrary() bool {
 	if target == nil {
 		return false
 	}
+
 	previous := d.started.Binary(d.started.Program.PreviousPath(), target.Old)
 	supported, _ := previous.Supports(features.DataCopies)
 	return !supported
@@ -73,86 +76,125 @@ func (d *Data) prepareCopies(v *decide.View, next features.Binary) (notes []stri
 	if d == nil {
 		return nil, nil
 	}
+
 	managesCopies, _ := next.Supports(features.DataCopies)
 	olderLibrary := !managesCopies
-	to := v.TargetVersion(v.Self)
-	if err := errors.Join(d.files.Announce(replicated(v)), d.files.BeginTurn(olderLibrary)); err != nil {
+	announceErr := d.files.Announce(replicated(v))
+	beginErr := d.files.BeginTurn(olderLibrary)
+	if err := errors.Join(announceErr, beginErr); err != nil {
 		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
 	}
-	path, _ := d.files.CopyFor(to)
-	switch {
-	case v.Run.Kind != tracking.KindRollback:
-	case v.Run.Rules.RestoreData:
-		notes = append(notes, "the data will be moved aside, and restored from the copy "+path)
-	case olderLibrary:
-		notes = append(notes, to+" has an earlier version of the library, and does not check the data at its start")
+	if v.Run.Kind != tracking.KindRollback {
+		return nil, nil
 	}
-	return notes, nil
+
+	to := v.TargetVersion(v.Self)
+	if v.Run.Rules.RestoreData {
+		path, _ := d.files.CopyFor(to)
+		return []string{"the data will be moved aside, and restored from the copy " + path}, nil
+	}
+	if olderLibrary {
+		return []string{to + " has an earlier version of the library, and does not check the data at its start"}, nil
+	}
+	return nil, nil
 }
 
 // beforeInstall checks or restores the data in a rollback, just before the binary is renamed into place. stopErr is the
 // result of the application's Stop hook. If overlaps is set, the next process starts while this one still has the data
 // open, so that process completes the work.
-func (d *Data) beforeInstall(ctx context.Context, v *decide.View, overlaps bool, stopErr error, limit time.Duration) error {
-	to := v.TargetVersion(v.Self)
-	switch {
-	case d == nil, v.Run.Kind != tracking.KindRollback, !v.Run.Rules.RestoreData && overlaps:
+func (d *Data) beforeInstall(ctx context.Context, v *decide.View, overlaps bool, stopErr error,
+	limit time.Duration) error {
+	if d == nil || v.Run.Kind != tracking.KindRollback {
 		return nil
-	case !v.Run.Rules.RestoreData:
-		err := d.files.ReadableAfterStop(ctx, to, limit)
-		if errors.Is(err, cutoff.ErrAbandoned) {
-			return fmt.Errorf("check the format of the data: %w; repeat the rollback", err)
-		}
-		if err != nil {
-			return fmt.Errorf("%s cannot read the data: %w", to, err)
-		}
-		return nil
-	case stopErr != nil:
-		return fmt.Errorf("the data were not restored, since they may still be open: %w", stopErr)
 	}
-	err := d.files.PlanRestore(v.Local.Version, to)
-	if err == nil && !overlaps {
-		err = d.files.Restore()
+	if v.Run.Rules.RestoreData {
+		return d.restoreCopy(v, overlaps, stopErr)
+	}
+	if overlaps { // the next process checks the data
+		return nil
+	}
+
+	to := v.TargetVersion(v.Self)
+	err := d.files.ReadableAfterStop(ctx, to, limit)
+	if errors.Is(err, cutoff.ErrAbandoned) {
+		return fmt.Errorf("check the format of the data: %w; repeat the rollback", err)
 	}
 	if err != nil {
+		return fmt.Errorf("%s cannot read the data: %w", to, err)
+	}
+	return nil
+}
+
+// restoreCopy replaces the data with the copy for the target of the rollback in v. stopErr is the result of the
+// application's Stop hook. If overlaps is set, it only plans the restore.
+func (d *Data) restoreCopy(v *decide.View, overlaps bool, stopErr error) error {
+	if stopErr != nil {
+		return fmt.Errorf("the data were not restored, since they may still be open: %w", stopErr)
+	}
+
+	if err := d.files.PlanRestore(v.Local.Version, v.TargetVersion(v.Self)); err != nil {
+		return fmt.Errorf("restore the data: %w", err)
+	}
+	if overlaps { // this process has the data open, so the next one carries out the plan
+		return nil
+	}
+
+	if err := d.files.Restore(); err != nil {
 		return fmt.Errorf("restore the data: %w", err)
 	}
 	return nil
 }
 
-// addOutcome adds to r, the next state of v.Run, what a rollback did with this member's data. It acts only in the step
-// in which the member reports that it has rolled back.
-func (d *Data) addOutcome(v *decide.View, r *tracking.Run) {
-	was := v.Run.Turn(v.Self)
-	is := r.Turn(v.Self)
-	if d == nil || was == nil || is == nil || was.State == is.State || r.ID != v.Run.ID {
+// addOutcome adds to next, the next state of v.Run, what a rollback did with this member's data. It acts only in the
+// step in which the member reports that it has rolled back.
+func (d *Data) addOutcome(v *decide.View, next *tracking.Run) {
+	if d == nil || next.ID != v.Run.ID {
 		return
 	}
-	if is.State != tracking.TurnFailed && (is.State != tracking.Rejoining || r.Kind != tracking.KindRollback) {
+	before := v.Run.Turn(v.Self)
+	after := next.Turn(v.Self)
+	if before == nil || after == nil || before.State == after.State {
 		return
 	}
-	if s := d.files.Status(v.Local.Version); s.Outcome != "" && was.State != tracking.Granted && was.State != tracking.Claimed {
-		r.NoteData(tracking.DataOutcome{Member: v.Self, Outcome: s.Outcome, Text: s.Text, Rest: s.Rest})
-		r.Add(v.Now, v.Self, "member.data", s.Text)
+
+	// A local rollback fails the turn. In a requested rollback, the member rejoins with the previous binary.
+	failed := after.State == tracking.TurnFailed
+	rolledBackOnRequest := after.State == tracking.Rejoining && next.Kind == tracking.KindRollback
+	if !failed && !rolledBackOnRequest {
+		return
 	}
+
+	status := d.files.Status(v.Local.Version)
+	neverPrepared := before.State == tracking.Granted || before.State == tracking.Claimed
+	if status.Outcome == "" || neverPrepared {
+		return
+	}
+	next.NoteData(tracking.DataOutcome{Member: v.Self, Outcome: status.Outcome, Text: status.Text, Rest: status.Rest})
+	next.Add(v.Now, v.Self, "member.data", status.Text)
 }
 
-// prune deletes the backups of the application's data whose binaries are no longer kept for a rollback, once the run r
-// has finished.
-func (d *Data) prune(r *tracking.Run) error {
-	if d == nil || r.Status != tracking.Finished {
+// prune deletes the backups of the application's data whose binaries are no longer kept for a rollback, once run has
+// finished.
+func (d *Data) prune(run *tracking.Run) error {
+	if d == nil || run.Status != tracking.Finished {
 		return nil
 	}
-	named, err := binfile.Versions(d.started.Program)
-	j := d.started.Journal.Now()
-	if err != nil || !j.Idle() || j.Target() == nil {
+
+	olderBinaries, err := binfile.Versions(d.started.Program)
+	if err != nil {
 		return err
 	}
-	kept := []string{j.Target().OldVersion}
-	for _, p := range named {
-		kept = append(kept, p.Name)
+	saved := d.started.Journal.Now()
+	target := saved.Target()
+	if !saved.Idle() || target == nil {
+		return nil
 	}
-	return d.files.Prune(kept)
+
+	keptVersions := []string{target.OldVersion}
+	for _, binary := range olderBinaries {
+		keptVersions = append(keptVersions, binary.Name)
+	}
+	return d.files.Prune(keptVersions)
 }
 
 // Describe returns the lines of the plan p that explain what the run would do with the data. answers are the reports of
@@ -161,37 +203,56 @@ func (d *Data) Describe(p *api.PlanReport, answers map[string]api.PeerReport) []
 	if d == nil {
 		return []string{}
 	}
-	text := []string{fmt.Sprintf("%s is copied before %s opens it; the copy stays as long as %s is kept", d.files.Path, p.To, p.From)}
+
+	var lines []string
 	if d.files.NoCopy {
-		text[0] = d.files.Path + " is not copied"
+		lines = append(lines, d.files.Path+" is not copied")
+	} else {
+		lines = append(lines, fmt.Sprintf("%s is copied before %s opens it; the copy stays as long as %s is kept",
+			d.files.Path, p.To, p.From))
 	}
+
+	// Name every binary that would open the data unchecked after a rollback.
 	const unchecked = "has an earlier version of the library, and does not check the data when a rollback starts it"
-	if target := d.started.Journal.Now().Target(); target != nil && d.previousHasOlderLibrary() {
-		text = append(text, target.OldVersion+", which is kept until this upgrade has finished, "+unchecked)
+	target := d.started.Journal.Now().Target()
+	if target != nil && d.previousHasOlderLibrary() {
+		lines = append(lines, target.OldVersion+", which is kept until this upgrade has finished, "+unchecked)
 	}
 	for _, step := range p.Steps {
-		if r, answered := answers[step.Member]; answered && r.Data == nil {
-			text = append(text, r.Version+" on "+step.Member+" "+unchecked)
+		report, answered := answers[step.Member]
+		if answered && report.Data == nil {
+			lines = append(lines, report.Version+" on "+step.Member+" "+unchecked)
 		}
 	}
-	return text
+	return lines
 }
 
 // mayRestore returns a refusal unless a rollback to the version to can restore this member's pre-upgrade copy of the
-// data. overlaps means that this process keeps the data open while the next one starts. That process must then restore
-// them, which older library versions cannot do.
-func (d *Data) mayRestore(v *decide.View, to string, overlaps bool) *api.Refusal {
-	s := d.Status()
+// data.
+func (d *Data) mayRestore(v *decide.View, to string) *api.Refusal {
+	status := d.Status()
 	if replicated(v) {
-		s = &api.StatusData{Replicated: true}
+		status = &api.StatusData{Replicated: true}
 	}
-	if no := datafiles.Restorable(v.Self, s, to); no != nil {
-		return no
+	return datafiles.Restorable(v.Self, status, to)
+}
+
+// mayRestoreInHandOver is like mayRestore for a hand-over, in which this process keeps the data open while the next one
+// starts.
+func (d *Data) mayRestoreInHandOver(v *decide.View, to string) *api.Refusal {
+	if refusal := d.mayRestore(v, to); refusal != nil {
+		return refusal
 	}
-	if overlaps && s.PreviousUnchecked {
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: v.Self,
+
+	// The next process must restore the data, which older library versions cannot do.
+	if d.previousHasOlderLibrary() {
+		return &api.Refusal{
+			Kind:    api.NotReady,
+			Reason:  reasons.NoCopy,
+			Member:  v.Self,
 			Message: v.Self + " hands over with its data open, and " + to + " has an earlier version of the library",
-			Remedy:  "stop the server, and run this command on its machine: put-back --restore-data"}
+			Remedy:  "stop the server, and run this command on its machine: put-back --restore-data",
+		}
 	}
 	return nil
 }

@@ -9,7 +9,7 @@
 //	          leadership.go  leadership transfer, with backoff
 //	          restart.go     stop, install and restart, in a crash-safe order
 //	          cut.go         the time limits of these steps in a rollback, and reporting aborted work
-//	          overlap.go     resuming after a failed hand-over
+//	          handover.go    resuming after a failed hand-over
 //	          relaunch.go    restarting without an installation, for package rolling
 //	          report.go      writing this member's report
 //	          crashlog.go    collecting the output of a failed binary
@@ -18,8 +18,10 @@
 //	Shutdown  shutdown.go    stopping this server for an automatic rollback by package guard
 //
 // step.go dispatches each step to its method, and solo.go performs a whole turn with a private record, for a member
-// that catches up. bake.go starts the observation. data.go, analysis.go and next_upgrade.go connect a turn to
-// packages datafiles, canary and nextupgrade.
+// that catches up. fetch_and_check.go has the steps before the turn, and manual_install.go detects a binary that was
+// installed manually during it. bake.go starts the observation, and check_auto_rollback.go decides whether an automatic
+// rollback is allowed. data.go, analysis.go and next_upgrade.go connect a turn to packages datafiles, canary and
+// nextupgrade.
 //
 // The Checker stores one result, for one run. The request that starts the run sets it on the receiving member, and
 // [Turn.Check] or [Turn.Hold] on the others. Parts.Started is set by Boot, and its journal and trial have their own

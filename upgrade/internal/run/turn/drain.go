@@ -29,24 +29,37 @@ type restartRequest struct {
 	graceEnd time.Time
 }
 
-// observeRequest copies the state of this member's request for permission to restart into l, from which the control
-// loop decides its next step. For an application without a Drain hook, it also starts the grace time, a fixed wait in
-// place of draining, once the binary is prepared. own is this member's turn, or nil. The caller holds t.mu.
-func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
-	q, lease := &t.request, t.departure.Lease()
-	if own == nil {
-		q.unanswered = 0
-		q.unansweredNonce = ""
-		q.retryAt = time.Time{}
+// observeRequest copies the state of this member's request for permission to restart into local, from which the control
+// loop decides its next step. It also starts the grace time. own is this member's turn, or nil. The caller holds t.mu.
+func (t *Turn) observeRequest(local *decide.Local, run string, own *tracking.Turn) {
+	request := &t.request
+	if own == nil { // the next turn starts without a backoff
+		request.unanswered = 0
+		request.unansweredNonce = ""
+		request.retryAt = time.Time{}
 	}
-	l.Drained, l.Nonce, l.RequestAge, l.LeaseExpired = q.drained, lease.Nonce, lease.Age(), lease.Expired()
-	l.UnansweredRequests, l.UnansweredNonce, l.RequestRetryIn = q.unanswered, q.unansweredNonce, max(0, time.Until(q.retryAt))
-	if own != nil && own.State == tracking.Prepared && t.c.App.Grace() > 0 {
-		if key := fmt.Sprint(run, own.Attempt); q.graceFor != key {
-			q.graceFor, q.graceEnd = key, time.Now().Add(t.c.App.Grace())
-		}
-		l.GraceLeft = time.Until(q.graceEnd)
+
+	lease := t.departure.Lease()
+	local.Drained = request.drained
+	local.Nonce = lease.Nonce
+	local.RequestAge = lease.Age()
+	local.LeaseExpired = lease.Expired()
+	local.UnansweredRequests = request.unanswered
+	local.UnansweredNonce = request.unansweredNonce
+	local.RequestRetryIn = max(0, time.Until(request.retryAt))
+
+	// An application without a Drain hook gets a grace time, a fixed wait in place of draining. It begins once in each
+	// attempt, when the binary is prepared.
+	prepared := own != nil && own.State == tracking.Prepared
+	if !prepared || t.c.App.Grace() <= 0 {
+		return
 	}
+	attempt := fmt.Sprint(run, own.Attempt)
+	if request.graceFor != attempt {
+		request.graceFor = attempt
+		request.graceEnd = time.Now().Add(t.c.App.Grace())
+	}
+	local.GraceLeft = time.Until(request.graceEnd)
 }
 
 // currentRequest returns a copy of the state of this member's request for permission to restart.
@@ -71,75 +84,99 @@ func kindOf(ctx context.Context) departure.Kind {
 	return departure.Upgrade
 }
 
-// RequestRestart drains this member's clients, and asks the coordinator for permission to restart. A standalone server
-// grants its own permission, so it drains as late as possible, in Restart.
+// RequestRestart drains this member's clients, and asks the coordinator for permission to restart.
 func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 	if !v.Local.Drained {
-		// The checks of the run may be hours old, and nothing is stopped yet.
-		var no *api.Refusal
-		if errors.As(t.c.Checker.restartable(ctx, &v.Run), &no) {
-			return t.fail(ctx, &v, no.Reason, "was not restarted: "+no.Message)
-		}
-		t.editRequest(func(q *restartRequest) { q.checkedAt = time.Now() })
-		if v.Standalone() {
-			t.editRequest(func(q *restartRequest) { q.drained = true })
-		} else if ok, err := t.drain(ctx, &v); !ok {
+		if ok, err := t.checkAndDrain(ctx, &v); !ok {
 			return err
 		}
 	}
+
 	if v.InWaves() { // other members have probably changed the run meanwhile
 		var err error
-		if v, err = t.Record.Reread(ctx, v); err != nil {
+		v, err = t.Record.Reread(ctx, v)
+		if err != nil {
 			return err
 		}
 	}
+
+	// The lease counts from before the request.
 	lease := departure.NewLease(t.c.RestartLease)
-	r := v.Draft()
-	own := r.Turn(t.Self)
+	next := v.Draft()
+	own := next.Turn(t.Self)
 	own.Asked = lease.Nonce
 	own.Answer = ""
 	own.Waiting = nil
 	if rules := t.journal().Guard; rules != nil {
-		own.Confirm = rules.Confirm
+		own.Confirm = rules.Confirm // nobody can ask for this limit while the member restarts
 	}
-	if err := t.Record.Swap(ctx, v, r); err != nil {
+	if err := t.Record.Swap(ctx, v, next); err != nil {
 		return err
 	}
+
 	t.departure.Hold(lease)
 	return nil
 }
 
+// checkAndDrain checks that the server could start again, and then drains its clients. If ok is false, the turn cannot
+// go on, and err is the result of the step.
+func (t *Turn) checkAndDrain(ctx context.Context, v *decide.View) (ok bool, err error) {
+	// The checks of the run may be hours old, and nothing is stopped yet.
+	var refusal *api.Refusal
+	if errors.As(t.c.Checker.restartable(ctx, &v.Run), &refusal) {
+		return false, t.fail(ctx, v, refusal.Reason, "was not restarted: "+refusal.Message)
+	}
+	t.editRequest(func(r *restartRequest) { r.checkedAt = time.Now() })
+
+	// A standalone server grants its own permission, so it drains as late as possible, in Restart.
+	if v.Standalone() {
+		t.editRequest(func(r *restartRequest) { r.drained = true })
+		return true, nil
+	}
+	return t.drain(ctx, v)
+}
+
 // drain calls the application's Drain hook to finish open requests. If the hook fails, ok is false, and drain records
-// another attempt in the turn, or fails the turn after decide.MaxAttempts. In a rollback, a failure of the hook does
-// not stop the turn.
+// that in the turn. In a rollback, a failure of the hook does not stop the turn.
 func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	overdue, err := t.departure.Drain(t.markHang(ctx), kindOf(ctx))
 	if err == nil && ctx.Err() == nil {
-		t.editRequest(func(q *restartRequest) { q.drained, q.overdue = true, overdue })
+		t.editRequest(func(r *restartRequest) {
+			r.drained = true
+			r.overdue = overdue
+		})
 		return true, nil
 	}
+
 	t.Undrain()
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
+	return false, t.recordFailedDrain(ctx, v, err)
+}
 
-	waitsFirst := errors.Is(err, socketcontrol.ErrWaitFirst)
-	if !waitsFirst && v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
-		return false, t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+err.Error())
+// recordFailedDrain records another attempt in this member's turn after the drain has failed with cause, or fails the
+// turn after decide.MaxAttempts.
+func (t *Turn) recordFailedDrain(ctx context.Context, v *decide.View, cause error) error {
+	// Waiting for a long request does not use up an attempt.
+	usesAttempt := !errors.Is(cause, socketcontrol.ErrWaitFirst)
+	if usesAttempt && v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
+		return t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+cause.Error())
 	}
 
-	text := "clients did not finish, retrying: " + err.Error()
-	if waitsFirst {
-		text = "keeps serving until a long request has finished"
+	text := "keeps serving until a long request has finished"
+	if usesAttempt {
+		text = "clients did not finish, retrying: " + cause.Error()
 	}
-	return false, t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
-		return v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) {
-			if !waitsFirst {
-				own.Attempt++
-			}
-			own.Asked = ""
-			own.Answer = ""
-		})
+	withdrawRequest := func(own *tracking.Turn) {
+		if usesAttempt {
+			own.Attempt++
+		}
+		own.Asked = ""
+		own.Answer = ""
+	}
+	return t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
+		return v.TurnStep(t.Self, tracking.Prepared, text, withdrawRequest)
 	})
 }
 
@@ -155,15 +192,18 @@ func (t *Turn) markHang(ctx context.Context) context.Context {
 // Undrain lets clients in again, and withdraws the request for the restart.
 func (t *Turn) Undrain() {
 	t.departure.Undo()
-	t.editRequest(func(q *restartRequest) { q.drained = false })
+	t.editRequest(func(r *restartRequest) { r.drained = false })
 }
 
 // Postpone records that the restart request got no answer, and delays the next request by backoff. Call it before
 // Undrain.
 func (t *Turn) Postpone(backoff time.Duration) {
-	t.editRequest(func(q *restartRequest) {
-		q.unanswered, q.unansweredNonce, q.retryAt = q.unanswered+1, t.departure.Lease().Nonce, time.Now().Add(backoff)
+	t.editRequest(func(r *restartRequest) {
+		r.unanswered++
+		r.unansweredNonce = t.departure.Lease().Nonce
+		r.retryAt = time.Now().Add(backoff)
 	})
+
 	t.Log.Warn("restart request got no answer, accepting clients again",
 		"asks_again", "once a member answers, and not before "+backoff.String(),
 		"do", "make sure that there is a leader, and that it can reach the record")

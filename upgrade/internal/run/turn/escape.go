@@ -9,21 +9,32 @@ import (
 )
 
 // ObserveEscape arms journal.Escape before this member follows an upgraded leader with its binary prepared, and disarms
-// it if the turn ends or the run is cancelled. Only the built-in Replacer can install a binary at a start.
+// it if the turn ends or the run is cancelled. While it is armed, a member whose old binary crashes on an entry of that
+// leader's log can install the prepared binary at its next start.
 func (t *Turn) ObserveEscape(ctx context.Context, v *decide.View) {
-	j := t.journal()
+	saved := t.journal()
 	own := v.Run.Turn(t.Self)
-	inTurn := own != nil && j.Run == v.Run.ID && j.Phase == journal.PhaseClaimed && v.Run.Wish != tracking.Cancel
-	possible := j.Guard != nil && t.Integrity.SeesRaft() && !t.c.Checker.c.Machine.CustomReplacer
+	claimed := saved.Run == v.Run.ID && saved.Phase == journal.PhaseClaimed
+	inTurn := own != nil && claimed && v.Run.Wish != tracking.Cancel
+	prepared := inTurn && own.State == tracking.Prepared
+
+	// Only the built-in Replacer can install a binary at a start.
+	possible := saved.Guard != nil && t.Integrity.SeesRaft() && !t.c.Checker.c.Machine.CustomReplacer
+
 	switch {
-	case j.Escape.Armed && !inTurn:
-		t.noteInJournal(func(j *journal.Journal) { j.Escape = journal.Escape{} })
-	case !j.Escape.Armed && inTurn && possible && own.State == tracking.Prepared && v.FollowsRelease():
-		next := t.nextAnalysis(v)
-		t.noteInJournal(func(j *journal.Journal) { j.Escape = journal.Escape{Armed: true, Analysis: next} })
+	case saved.Escape.Armed:
+		if !inTurn {
+			t.noteInJournal(func(j *journal.Journal) { j.Escape = journal.Escape{} })
+		}
+	case prepared && possible && v.FollowsRelease():
+		armed := journal.Escape{Armed: true, Analysis: t.nextAnalysis(v)}
+		t.noteInJournal(func(j *journal.Journal) { j.Escape = armed })
 	}
 	t.Started.WatchApply(t.journal().Escape.Armed)
+
+	// Only a member that has caught up is past the entry on which it crashed.
 	caughtUp := t.Health.CaughtUp(ctx, 0)
+	escapedInThisRun := saved.Escaped && saved.Run == v.Run.ID
 	v.Local.MayCrashAgain = t.journal().Escape.Crashes > 0 && !caughtUp
-	v.Local.Escaped = j.Escaped && j.Run == v.Run.ID && v.Local.OnTrial && caughtUp
+	v.Local.Escaped = escapedInThisRun && v.Local.OnTrial && caughtUp
 }

@@ -17,25 +17,27 @@ import (
 // ListLocalRollback adds this machine's last rollback to the history, unless a run reports it. After an error, the next
 // call tries again.
 func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
-	j := t.journal()
-	local := j.Unlisted
-	r := &v.Run
-	if local.At.IsZero() || r.ID == "" {
+	saved := t.journal()
+	local := saved.Unlisted
+	run := &v.Run
+	if local.At.IsZero() || run.ID == "" {
 		return
 	}
 
-	// A finished rollback still fails if a member returns, unless it tolerates that.
-	inRun := r.ID == local.Run
-	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
-	returned := j.Bake.Restored && j.Bake.Failed != "" && !tolerated
-	willFail := r.Status == tracking.Finished && returned
-	if inRun && (r.Status == tracking.Working || willFail) {
+	// Wait while the run may still report the rollback. Even a finished rollback fails if a member returns to the
+	// binary that it had left, unless the run tolerates that.
+	inRun := run.ID == local.Run
+	tolerated := slices.ContainsFunc(run.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
+	returned := saved.Bake.Restored && saved.Bake.Failed != ""
+	willFail := run.Status == tracking.Finished && returned && !tolerated
+	mayStillReport := run.Status == tracking.Working || willFail
+	if inRun && mayStillReport {
 		return
 	}
 
-	failedTheRun := inRun && r.FailedMember == t.Self && r.Reason == reasons.PutBack
-	if !failedTheRun {
-		if err := t.Record.AddLocalRollback(ctx, r, t.endingOf(local, v.Fleet)); err != nil {
+	reportedByRun := inRun && run.FailedMember == t.Self && run.Reason == reasons.PutBack
+	if !reportedByRun {
+		if err := t.Record.AddLocalRollback(ctx, run, t.endingOf(local, v.Fleet)); err != nil {
 			t.Log.Warn("cannot add a local rollback to the history", "error", err)
 			return
 		}
@@ -56,14 +58,21 @@ func (t *Turn) endingOf(local journal.LocalRollback, inFleet bool) tracking.Endi
 
 	// The reason may go on to quote the application, which not every reader of the history may see.
 	why, _, _ := strings.Cut(local.Why, ": ")
-	e := tracking.Ending{
-		ID: decide.RunID([8]byte(sum[:])), Product: t.Started.Identity.Product, Kind: tracking.KindRollback,
-		By: decide.ByAnalysis, Member: t.Self, From: local.From, To: local.To, Started: local.At, Ended: local.At,
-		Result: tracking.EndFinished,
-		Text:   fmt.Sprintf("%s rolled back to %s: %s %s", t.Self, local.To, local.From, why),
+	ending := tracking.Ending{
+		ID:      decide.RunID([8]byte(sum[:])),
+		Product: t.Started.Identity.Product,
+		Kind:    tracking.KindRollback,
+		By:      decide.ByAnalysis,
+		Member:  t.Self,
+		From:    local.From,
+		To:      local.To,
+		Started: local.At,
+		Ended:   local.At,
+		Result:  tracking.EndFinished,
+		Text:    fmt.Sprintf("%s rolled back to %s: %s %s", t.Self, local.To, local.From, why),
 	}
 	if local.Manual {
-		e.By = "put-back"
+		ending.By = "put-back"
 	}
-	return e
+	return ending
 }

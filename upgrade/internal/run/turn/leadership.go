@@ -23,39 +23,54 @@ type transferState struct {
 	retryAt     time.Time // the earliest time of the next attempt
 }
 
-// observe copies the outcome of past leadership transfers into l, from which the control loop decides whether and when
-// to try again.
-func (h *transferState) observe(l *decide.Local) {
-	l.TransferUnsupported, l.TransferAttempts, l.TransferError, l.TransferRetryIn = h.unsupported, h.tries, h.failure, max(0, time.Until(h.retryAt))
+// observe copies the outcome of past leadership transfers into local, from which the control loop decides whether and
+// when to try again.
+func (s *transferState) observe(local *decide.Local) {
+	local.TransferUnsupported = s.unsupported
+	local.TransferAttempts = s.tries
+	local.TransferError = s.failure
+	local.TransferRetryIn = max(0, time.Until(s.retryAt))
+}
+
+// recordAttempt counts an attempt that has ended with err, and sets the earliest time of the next one.
+func (s *transferState) recordAttempt(err error) {
+	const firstDelay, maxDelay = 100 * time.Millisecond, 25600 * time.Millisecond
+	s.tries++
+	s.retryAt = time.Now().Add(backoff.Delay(s.tries, firstDelay, maxDelay))
+
+	s.unsupported = errors.Is(err, errors.ErrUnsupported)
+	s.failure = ""
+	if err != nil && !s.unsupported {
+		s.failure = err.Error()
+	}
 }
 
 // TransferLeadership asks the backend to transfer leadership to the member named to, and records the attempt for
 // backoff. It does not rely on the result, because the next observation shows which member leads.
 func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string) error {
-	for _, m := range v.Members {
-		// Rule out members that may not be applying the replicated log, or whose data may be corrupt.
-		if id := string(m.ID); id != t.Self && v.UnfitToLead(id) { // a backend may fall back to any healthy voter
-			ctx = cluster.Ignore(ctx, m.ID)
+	// A backend may fall back to any healthy voter. Rule out members that may not be applying the replicated log, or
+	// whose data may be corrupt.
+	for _, member := range v.Members {
+		id := string(member.ID)
+		if id != t.Self && v.UnfitToLead(id) {
+			ctx = cluster.Ignore(ctx, member.ID)
 		}
 	}
-	limit, cancel := context.WithTimeoutCause(ctx, transferTimeout, fmt.Errorf("not done within %v", transferTimeout))
+
+	limited, cancel := context.WithTimeoutCause(ctx, transferTimeout, fmt.Errorf("not done within %v", transferTimeout))
 	defer cancel()
-	begin := time.Now()
-	err := t.Cluster.TransferLeadership(limit, cluster.MemberID(to))
+	began := time.Now()
+	err := t.Cluster.TransferLeadership(limited, cluster.MemberID(to))
 	if ctx.Err() != nil {
 		return err
 	}
+
 	t.mu.Lock()
-	h := &t.transfer
-	h.tries++
-	h.retryAt = time.Now().Add(backoff.Delay(h.tries, 100*time.Millisecond, 25600*time.Millisecond))
-	h.unsupported = errors.Is(err, errors.ErrUnsupported)
-	h.failure = ""
-	if err != nil && !h.unsupported {
-		h.failure = err.Error()
-	}
+	t.transfer.recordAttempt(err)
 	t.mu.Unlock()
-	if took := time.Since(begin).Round(time.Millisecond); err != nil {
+
+	took := time.Since(began).Round(time.Millisecond)
+	if err != nil {
 		t.Log.Info("leadership transfer failed", "to", to, "took", took, "error", err)
 	} else {
 		t.Log.Info("transferred leadership", "to", to, "took", took)

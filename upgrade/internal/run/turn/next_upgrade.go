@@ -11,18 +11,25 @@ import (
 // has passed its other health checks.
 func (t *Trial) checkNextUpgrade(ctx context.Context, healthy bool) string {
 	failure, warnings := t.NextUpgrade.Verify(ctx, healthy)
-	switch {
-	case failure == "":
-	case !t.Started.MayReject() && t.c.Checker.c.InFleet && t.journal().Migrated():
-		warnings = append(warnings, failure) // the other members are out of service until they are upgraded
-	default:
-		t.reject(journal.CauseNextUpgrade.Failure("%s", failure))
+	if failure != "" {
+		if t.fleetNeedsThisBinary() {
+			warnings = append(warnings, failure)
+		} else {
+			t.reject(journal.CauseNextUpgrade.Failure("%s", failure))
+		}
 	}
+
 	for _, text := range warnings {
 		t.Log.Warn("the next upgrade may not work", "version", t.Started.Identity.Version, "which", text)
 		t.warnings = append(t.warnings, t.Started.Identity.Version+" "+text)
 	}
 	return t.rejected
+}
+
+// fleetNeedsThisBinary reports whether the binary on trial has migrated the shared data of a fleet, and cannot be
+// rolled back. The other members are then out of service until they are upgraded, so the run has to go on.
+func (t *Trial) fleetNeedsThisBinary() bool {
+	return !t.Started.MayReject() && t.c.Checker.c.InFleet && t.journal().Migrated()
 }
 
 // RejectDisabled fails the trial, if there is one, of a binary whose upgrades are disabled because of cause. A binary
@@ -42,6 +49,7 @@ func (t *Trial) reject(failure journal.Failure) {
 		t.Started.Reject(failure)
 		return
 	}
+
 	t.stuck = failure.Why + "; it cannot be rolled back automatically"
 	t.Log.Error("this binary has failed, and is left in place", "which", t.stuck)
 }

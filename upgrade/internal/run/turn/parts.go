@@ -68,15 +68,22 @@ const lineTimeout = 2 * time.Second
 func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
 	limited, cancel := wait.Within(ctx, lineTimeout)
 	defer cancel()
-	found, err := p.Record.EditRun(limited, v.Run.ID, func(r *tracking.Run) bool {
-		r.Add(time.Now().UTC(), p.Self, kind, text)
+	found, err := p.Record.EditRun(limited, v.Run.ID, func(run *tracking.Run) bool {
+		run.Add(time.Now().UTC(), p.Self, kind, text)
 		return true
 	})
 	if err != nil {
 		p.Log.Warn("cannot write to the transcript", "text", text, "error", err)
-	} else if !found && kind == decide.LineCut {
-		go p.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(p.Self, v.Run.ID, text), Type: kind,
-			Version: p.Started.Identity.Version, Text: p.Self + ": " + text})
+		return false
 	}
-	return err == nil
+
+	if !found && kind == decide.LineCut {
+		go p.Notices.Deliver(ctx, api.Notice{
+			ID:      events.NoticeID(p.Self, v.Run.ID, text),
+			Type:    kind,
+			Version: p.Started.Identity.Version,
+			Text:    p.Self + ": " + text,
+		})
+	}
+	return true
 }

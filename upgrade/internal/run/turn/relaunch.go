@@ -11,41 +11,46 @@ import (
 // Startable returns a refusal unless the running binary could start again. Disabled upgrades are no obstacle, since a
 // restart is what enables them.
 func (t *Turn) Startable(ctx context.Context, skip []string) error {
-	m := t.c.Checker.machine(skip)
-	m.Disabled = nil
-	return m.Restartable(ctx)
+	machine := t.c.Checker.machine(skip)
+	machine.Disabled = nil
+	return machine.Restartable(ctx)
 }
 
-// Relaunch starts the binary at the server's path, for a rolling restart. It calls stop when the drained application has
-// to stop, and the restart method with the context standby. It returns nil once ctx is done. After any error except a
-// *FatalError, this process can keep serving.
+// Relaunch starts the binary at the server's path, for a rolling restart. It calls stop when the drained application
+// has to stop, and the restart method with the context standby. It returns nil once ctx is done. After any error except
+// a *FatalError, this process can keep serving.
 func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
-	app := t.c.App
-	stopped := app.StopsFirst()
-	release := func() {}
+	stopped := t.c.App.StopsFirst()
 	if stopped {
 		stop()
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
-	if app.Restart.Overlaps {
-		release = t.announceWait()
+
+	endWait := func() {}
+	if t.c.App.Restart.Overlaps {
+		endWait = t.announceWait()
 	}
 	t.Life.Idle()
 	t.Started.ExpectExit()
 	t.watchRestart(ctx)
 	err := t.exec(standby) // in a hand-over, canceling standby gives up waiting for the new process
-	release()
+	endWait()
+
 	if err == nil || ctx.Err() != nil {
 		t.Started.Watchdog.Over()
 		<-ctx.Done() // a supervisor stops this process
 		return nil
 	}
-	if !stopped && !errors.Is(err, restart.ErrNotReacquired) {
+
+	canServe := !stopped && !errors.Is(err, restart.ErrNotReacquired)
+	if canServe {
 		t.Started.Watchdog.Over()
 		return err
 	}
+
+	// Only a new process can serve now. StartOver returns only if it fails.
 	t.Log.Error("the restart method failed, restarting by exec", "error", err)
 	if !stopped {
 		stop()

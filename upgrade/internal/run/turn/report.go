@@ -1,7 +1,6 @@
 package turn
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -15,67 +14,115 @@ import (
 // Report writes this member's current state to its report in the record. If the new binary has been accepted, Report
 // first records that in the journal, which ends the trial.
 func (t *Turn) Report(ctx context.Context, v decide.View) error {
-	return t.Record.EditReport(ctx, func(r *tracking.Report) error {
-		own := v.Run.Turn(t.Self)
+	return t.Record.EditReport(ctx, func(report *tracking.Report) error {
 		if v.AcceptedTurn() != nil {
+			own := v.Run.Turn(t.Self)
 			if err := t.c.Trial.recordProgress(ctx, *own, &v); err != nil {
 				return err
 			}
-			r.Last = &tracking.LastWord{
-				Run: v.Run.ID, Attempt: own.Attempt, State: tracking.Done, Version: v.Local.Version,
-				Program: v.Local.Digest, Took: v.Now.Sub(own.Began), Away: t.downtime(),
-				Began: own.Began, Left: own.Left, Back: own.Back,
-			}
+			report.Last = t.completedTurn(&v, own)
 		}
-		r.Last = cmp.Or(v.LostBinary(), r.Last)
-		t.recordCheckedBinary(&v, *r)
-		r.Member = t.Self
-		r.Addr = v.Local.Addr
-		r.Boot = v.Boot
-		r.Version = v.Local.Version
-		r.At = v.Now
-		r.Program, r.Platform, r.Zone = v.Local.Digest, t.Started.Platform().String(), t.Zone
-		r.ProgramPath, r.FailedNextUpgrade = t.Started.Program.Path, t.journal().FailedWith(journal.CauseNextUpgrade)
-		r.Formats = []int{tracking.Format}
-		r.Writes = tracking.Format
-		r.Features = features.OfMembers()
-		r.FeaturesOf = v.Boot
-		r.Rejoin = v.Local.Rejoin
-		r.Lacks = v.Local.FetchFailure
-		r.Busy = v.Local.Busy
-		r.Standing = v.Local.Standing
-		r.Previous, r.Revoked = t.Binaries.PreviousVersion(), t.Trust.Revoked()
-		switch {
-		case v.Local.VerifiedSums != "":
-			r.Holds = v.Local.VerifiedSums
-			r.HoldsFor = v.Run.ID
-		case v.Local.ArchiveMissing:
-			r.Holds = ""
-			r.HoldsFor = ""
+		if lost := v.LostBinary(); lost != nil {
+			report.Last = lost
 		}
-		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
-		r.Observed = v.ObservedBoot()
-		v.Local.OnTrial = t.Started.OnTrial() // it may have been accepted just now
-		v.ReportAnalysis(r)
-		v.ReportTrials(r)
-		r.OnTrial = v.TrialBoot()
-		if v.Local.Irreversible {
-			r.NoWayBack = v.Boot
-		}
-		// Do not report passed checks during a trial: the coordinator could grant a turn while this member may still
-		// roll back.
-		if c := r.Checked; c != nil && c.Text == "" && v.Local.OnTrial && v.Withholds(c.Run) {
-			r.Checked = nil
-		}
-		passedChecks := r.Checked != nil && r.Checked.Run == v.Run.ID && r.Checked.Text == ""
-		awaitsTurn := passedChecks && r.Checked.Target != r.Program && v.Run.Status == tracking.Working && own == nil
-		if awaitsTurn {
-			t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Digest))
-		}
-		r.Keeps = t.Binaries.Kept()
-		r.Presence = v.Local.Presence
+
+		// This reads the previous report, so it comes before the report is updated.
+		t.recordCheckedBinary(&v, *report)
+
+		t.reportProcess(&v, report)
+		t.reportProgress(&v, report)
+		t.reportKeptBinaries(ctx, &v, report)
 		return nil
 	})
+}
+
+// completedTurn returns what this member reports about own, a turn in which its new binary was accepted.
+func (t *Turn) completedTurn(v *decide.View, own *tracking.Turn) *tracking.LastWord {
+	return &tracking.LastWord{
+		Run:     v.Run.ID,
+		Attempt: own.Attempt,
+		State:   tracking.Done,
+		Version: v.Local.Version,
+		Program: v.Local.Digest,
+		Took:    v.Now.Sub(own.Began),
+		Away:    t.downtime(),
+		Began:   own.Began,
+		Left:    own.Left,
+		Back:    own.Back,
+	}
+}
+
+// reportProcess describes this member, its binary and its library version in report.
+func (t *Turn) reportProcess(v *decide.View, report *tracking.Report) {
+	report.Member = t.Self
+	report.Addr = v.Local.Addr
+	report.Zone = t.Zone
+	report.Boot = v.Boot
+	report.At = v.Now
+	report.Presence = v.Local.Presence
+
+	report.Version = v.Local.Version
+	report.Program = v.Local.Digest
+	report.ProgramPath = t.Started.Program.Path
+	report.Platform = t.Started.Platform().String()
+	report.Previous = t.Binaries.PreviousVersion()
+	report.Revoked = t.Trust.Revoked()
+	report.FailedNextUpgrade = t.journal().FailedWith(journal.CauseNextUpgrade)
+
+	report.Formats = []int{tracking.Format}
+	report.Writes = tracking.Format
+	report.Features = features.OfMembers()
+	report.FeaturesOf = v.Boot
+}
+
+// reportProgress describes in report how far this member is in the run of v: its archive, its checks, and the health
+// and trial of its binary.
+func (t *Turn) reportProgress(v *decide.View, report *tracking.Report) {
+	report.Lacks = v.Local.FetchFailure
+	switch {
+	case v.Local.VerifiedSums != "":
+		report.Holds = v.Local.VerifiedSums
+		report.HoldsFor = v.Run.ID
+	case v.Local.ArchiveMissing:
+		report.Holds = ""
+		report.HoldsFor = ""
+	}
+
+	if result := t.c.Checker.result(v.Run.ID); result != nil {
+		report.Checked = result
+	}
+	report.Busy = v.Local.Busy
+	report.Rejoin = v.Local.Rejoin
+	report.Standing = v.Local.Standing
+	report.Observed = v.ObservedBoot()
+
+	v.Local.OnTrial = t.Started.OnTrial() // the binary may have been accepted just now
+	v.ReportAnalysis(report)
+	v.ReportTrials(report)
+	report.OnTrial = v.TrialBoot()
+	if v.Local.Irreversible {
+		report.NoWayBack = v.Boot
+	}
+
+	// Do not report passed checks during a trial: the coordinator could grant a turn while this member may still
+	// roll back.
+	passedChecks := report.Checked != nil && report.Checked.Text == ""
+	if passedChecks && v.Local.OnTrial && v.Withholds(report.Checked.Run) {
+		report.Checked = nil
+	}
+}
+
+// reportKeptBinaries lists in report the versions that this member keeps for a rollback. If the report shows that the
+// member is waiting for its turn, it first preserves the binaries that the turn would displace.
+func (t *Turn) reportKeptBinaries(ctx context.Context, v *decide.View, report *tracking.Report) {
+	checked := report.Checked
+	passedChecks := checked != nil && checked.Run == v.Run.ID && checked.Text == ""
+	needsTurn := passedChecks && checked.Target != report.Program
+	if needsTurn && v.Run.Status == tracking.Working && v.Run.Turn(t.Self) == nil {
+		t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Digest))
+	}
+
+	report.Keeps = t.Binaries.Kept()
 }
 
 // downtime returns how long clients could not reach this member during its last restart, or 0 if unknown.
@@ -87,24 +134,32 @@ func (t *Turn) downtime() time.Duration {
 }
 
 // recordCheckedBinary records in the journal which binary was running when this machine was checked for the run,
-// because the turn may replace only that binary. If last, the previous report, already has the check, a process with an
-// older library version ran it without recording this. A failure is only logged, since the turn can proceed without the
-// entry.
+// because the turn may replace only that binary. last is the member's previous report.
 func (t *Turn) recordCheckedBinary(v *decide.View, last tracking.Report) {
-	if j := t.journal(); v.Run.Status != tracking.Working || j.Run == v.Run.ID || !j.Idle() {
+	saved := t.journal()
+	alreadyRecorded := saved.Run == v.Run.ID
+	if v.Run.Status != tracking.Working || alreadyRecorded || !saved.Idle() {
 		return
 	}
-	own := t.c.Checker.result(v.Run.ID)
-	ran := v.Local.Digest
-	if c := last.Checked; c != nil && c.Run == v.Run.ID {
-		ran = last.Program
-	} else if own == nil {
-		return
+
+	result := t.c.Checker.result(v.Run.ID)
+	var checkedBinary string
+	switch {
+	case last.Checked != nil && last.Checked.Run == v.Run.ID:
+		// A process with an older library version ran the checks without recording its binary.
+		checkedBinary = last.Program
+	case result != nil:
+		checkedBinary = v.Local.Digest
+	default:
+		return // the checks have not run yet
 	}
-	if err := t.editJournal(func(j *journal.Journal) {
-		*j = j.ForRun(v.Run.ID, archive.Digest(ran))
-		j.Admitted = own != nil && own.Text == "" && own.Target != v.Local.Digest
-	}); err != nil {
+
+	passed := result != nil && result.Text == ""
+	err := t.editJournal(func(j *journal.Journal) {
+		*j = j.ForRun(v.Run.ID, archive.Digest(checkedBinary))
+		j.Admitted = passed && result.Target != v.Local.Digest
+	})
+	if err != nil { // the turn can proceed without the entry
 		t.Log.Warn("cannot record the running binary in the journal", "error", err)
 	}
 }

@@ -31,40 +31,36 @@ func (e *FatalError) Unwrap() error { return e.err }
 func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	if v.Standalone() && v.Run.Wish == tracking.Cancel { // its clients have not been drained yet
 		const text = "did not use its permission to restart: the run was cancelled"
-		return t.Apply(ctx, &v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) { own.Asked, own.Answer = "", "" }))
+		withdrawRequest := func(own *tracking.Turn) {
+			own.Asked = ""
+			own.Answer = ""
+		}
+		return t.Apply(ctx, &v, v.TurnStep(t.Self, tracking.Prepared, text, withdrawRequest))
 	}
 	if err := t.permitted(ctx); err != nil {
 		return err
 	}
+
 	// The rename installs exactly this file, or nothing if it has changed since Prepare.
-	next, _ := durable.OS{}.Lstat(t.Started.Program.NextPath())
-	if s := t.checkManualInstall(ctx, &v); s.Do != decide.ActNothing {
-		return t.Apply(ctx, &v, s)
+	prepared, _ := durable.OS{}.Lstat(t.Started.Program.NextPath())
+	if step := t.checkManualInstall(ctx, &v); step.Do != decide.ActNothing {
+		return t.Apply(ctx, &v, step)
 	}
-	analysis := t.nextAnalysis(&v)
-	var rollback journal.Rollback
-	if v.Run.Kind == tracking.KindRollback {
-		rollback = t.nextRollback(&v, analysis)
-		analysis = journal.Analysis{}
-	}
-	t.Started.WatchApply(false)
-	if err := t.editJournal(func(j *journal.Journal) {
-		j.Analysis = analysis
-		j.Escape = journal.Escape{}
-		j.Rollback = rollback
-		j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next)
-		if t.c.App.Restart.Overlaps {
-			j.Waits = t.Started.BootID
-		}
-	}); err != nil {
+
+	// After markAborted, the control loop finds the error in the journal, and fails the turn.
+	if err := t.recordReplacing(&v, prepared); err != nil {
 		t.noteInJournal(markAborted(err))
 		return nil
 	}
-	if s, err := t.checkPermission(ctx, v); err != nil {
+
+	step, err := t.checkPermission(ctx, v)
+	if err != nil {
 		return err
-	} else if s.Do != decide.ActNothing {
-		return t.Apply(ctx, &v, s)
 	}
+	if step.Do != decide.ActNothing {
+		return t.Apply(ctx, &v, step)
+	}
+
 	stopWatchdog, err := t.startWatchdog(ctx)
 	if err != nil && ctx.Err() != nil {
 		return nil // shutting down; the next start continues
@@ -73,102 +69,187 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		t.noteInJournal(markAborted(err))
 		return nil
 	}
-	err = t.installAndRestart(ctx, v, next)
+
+	err = t.installAndRestart(ctx, v, prepared)
 	// Not deferred: if the application's own code panics, the watchdog has to start the server again.
 	stopWatchdog()
 	return err
+}
+
+// recordReplacing records in the journal that the file prepared is about to replace the running binary, and how the
+// next process is to analyze itself.
+func (t *Turn) recordReplacing(v *decide.View, prepared durable.Info) error {
+	// An upgrade and a rollback store their analysis in different entries.
+	var upgradeAnalysis journal.Analysis
+	var rollback journal.Rollback
+	if v.Run.Kind == tracking.KindRollback {
+		rollback = t.nextRollback(v, t.nextAnalysis(v))
+	} else {
+		upgradeAnalysis = t.nextAnalysis(v)
+	}
+
+	t.Started.WatchApply(false) // the escape is disarmed below
+	return t.editJournal(func(j *journal.Journal) {
+		j.Phase = journal.PhaseReplacing
+		j.NewFile = binfile.StampOf(prepared)
+		j.Analysis = upgradeAnalysis
+		j.Rollback = rollback
+		j.Escape = journal.Escape{}
+		if t.c.App.Restart.Overlaps { // this process stands by during the trial
+			j.Waits = t.Started.BootID
+		}
+	})
 }
 
 // RecheckAfter is the maximum age of the check that the server can start again, at the moment when it is stopped. The
 // check is not repeated after a shorter drain, since clients would wait for it.
 const RecheckAfter = 2 * time.Second
 
+// restartProgress records how far a restart has got, and so what must be undone if it fails.
+type restartProgress struct {
+	stopped   bool // the application is stopped
+	installed bool // the new binary is in place
+}
+
 // installAndRestart drains and stops the application, renames the new binary into place, and starts it. After a failure
-// it restores the running binary, and restarts that if the application was already stopped. next describes the prepared
-// file. The caller has started the watchdog, if one is needed.
-func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durable.Info) error {
-	overlaps := t.c.App.Restart.Overlaps
+// it restores the running binary, and restarts that if the application was already stopped. prepared describes the file
+// to install. The caller has started the watchdog, if one is needed.
+func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared durable.Info) error {
+	var progress restartProgress
 	rest, err := t.beginInstall(ctx)
-	stopped := false
-	if err == nil {
-		if !t.departure.Drained() {
-			if ok, err := t.drain(ctx, &v); !ok {
-				return err
-			}
-			if err := t.renewPermission(ctx, v); err != nil {
-				t.Undrain()
-				return err
-			}
-		}
-		if time.Since(t.currentRequest().checkedAt) > RecheckAfter {
-			if err := t.c.Checker.restartable(ctx, &v.Run); err != nil {
-				t.Undrain()
-				t.noteInJournal(markAborted(err))
-				return nil
-			}
-		}
-		t.announceCut(ctx, &v)
-		t.updateBaseline(&v)
-		var stopErr error
-		stopped = t.c.App.StopsFirst()
-		if stopped {
-			stopErr = t.stop(ctx, v.Run.ID)
-		}
-		err = t.prepareRollbackData(ctx, v, stopErr)
+	if err != nil {
+		return t.failInstall(ctx, &v, progress, err)
 	}
-	if err == nil {
-		// Stop may have taken long, or this process may have been frozen, and the run may be over.
-		if expired := t.departure.Lease().Expired(); expired && stopped {
+
+	if ok, err := t.drainAndRecheck(ctx, &v); !ok {
+		return err
+	}
+	t.announceCut(ctx, &v)
+	t.updateBaseline(&v)
+
+	// An error of Stop matters only to a rollback that restores the data.
+	var stopErr error
+	if t.c.App.StopsFirst() {
+		stopErr = t.stop(ctx, v.Run.ID)
+		progress.stopped = true
+	}
+	if err := t.prepareRollbackData(ctx, v, stopErr); err != nil {
+		return t.failInstall(ctx, &v, progress, err)
+	}
+
+	// Stop may have taken long, or this process may have been frozen, and the run may be over.
+	if t.departure.Lease().Expired() {
+		if progress.stopped {
 			return t.restartUnchanged(ctx)
-		} else if expired {
-			v.Local.LeaseExpired = true
-			return t.Apply(ctx, &v, v.ReturnPermission(*v.Run.Turn(t.Self)))
 		}
-		// From here on, a shutdown is handled like a crash: the next start determines how far the turn got.
-		if ctx.Err() != nil {
-			return nil
-		}
-		err = t.Binaries.Install(ctx, rest)
+		v.Local.LeaseExpired = true
+		return t.Apply(ctx, &v, v.ReturnPermission(*v.Run.Turn(t.Self)))
 	}
-	if err != nil && ctx.Err() != nil {
+
+	// From here on, a shutdown is handled like a crash: the next start determines how far the turn got.
+	if ctx.Err() != nil {
 		return nil
 	}
-	installed := err == nil
+	if err := t.Binaries.Install(ctx, rest); err != nil {
+		return t.failInstall(ctx, &v, progress, err)
+	}
+	progress.installed = true
+
 	// With a custom Replacer, the next process cannot tell from the files whether the binary was installed.
-	if installed && next.Inode == 0 {
+	if prepared.Inode == 0 {
 		if err := t.editJournal((*journal.Journal).NoteInstalled); err != nil {
 			t.Log.Warn("cannot record in the journal that the new binary is installed", "error", err)
 		}
 	}
-	t.Life.Idle() // a hand-over lasts for the whole trial
-	if installed && !overlaps && cutoff.InRollback(ctx) {
-		defer time.AfterFunc(restartTimeout, t.forceRestart).Stop()
+	return t.startInstalled(ctx, &v, progress, rest)
+}
+
+// drainAndRecheck drains the clients unless that is done, and makes sure that the application may still be stopped. If
+// ok is false, the restart is called off, and err is the result of the step.
+func (t *Turn) drainAndRecheck(ctx context.Context, v *decide.View) (ok bool, err error) {
+	if !t.departure.Drained() { // a standalone server drains only now
+		if ok, err := t.drain(ctx, v); !ok {
+			return false, err
+		}
+		if err := t.renewPermission(ctx, *v); err != nil {
+			t.Undrain()
+			return false, err
+		}
 	}
-	if err != nil {
-		err = fmt.Errorf("install the new binary: %w", err)
-	} else if err = t.startNext(ctx); err == nil {
+
+	// After a short drain, the check that the server can start again is not repeated, since clients would wait for it.
+	if time.Since(t.currentRequest().checkedAt) <= RecheckAfter {
+		return true, nil
+	}
+	if err := t.c.Checker.restartable(ctx, &v.Run); err != nil {
+		t.Undrain()
+		t.noteInJournal(markAborted(err)) // the control loop then fails the turn
+		return false, nil
+	}
+	return true, nil
+}
+
+// startInstalled starts the binary that was just installed, and recovers if that fails. rest is the result of
+// beginInstall.
+func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress restartProgress,
+	rest *swap.HalfCommit) error {
+	handOver := t.c.App.Restart.Overlaps
+	t.Life.Idle() // a hand-over lasts for the whole trial
+
+	// In a rollback, the running binary may hang anywhere, even in its restart method.
+	if !handOver && cutoff.InRollback(ctx) {
+		fallback := time.AfterFunc(restartTimeout, t.forceRestart)
+		defer fallback.Stop()
+	}
+
+	err := t.startNext(ctx)
+	if err == nil {
 		<-ctx.Done() // something else, such as a supervisor, stops this process
 		return nil
-	} else if overlaps && (!errors.Is(err, linger.ErrNotStarted) || errors.Is(err, restart.ErrNotReacquired)) {
-		return t.recoverFromHandOver(ctx, err)
-	} else if ctx.Err() != nil {
-		return nil
 	}
-	if installed && rest != nil { // Restore requires a completed installation
+
+	// A hand-over that has changed nothing fails like any other restart.
+	nothingChanged := errors.Is(err, linger.ErrNotStarted) && !errors.Is(err, restart.ErrNotReacquired)
+	if handOver && !nothingChanged {
+		return t.recoverFromHandOver(ctx, err)
+	}
+	if ctx.Err() != nil {
+		return nil // shutting down; the next start continues
+	}
+
+	if rest != nil { // Restore requires a completed installation
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))
 	}
-	outcome, err := t.undoInstall(ctx, &v, installed, err)
+	return t.abortRestart(ctx, v, progress, err)
+}
+
+// failInstall aborts a restart that has failed with cause before the new binary was installed.
+func (t *Turn) failInstall(ctx context.Context, v *decide.View, progress restartProgress, cause error) error {
+	if ctx.Err() != nil {
+		return nil // shutting down; the next start determines how far the turn got
+	}
+
+	t.Life.Idle()
+	return t.abortRestart(ctx, v, progress, fmt.Errorf("install the new binary: %w", cause))
+}
+
+// abortRestart undoes a restart that has failed with cause. It restores the running binary, and records the failure in
+// the journal, from which the control loop fails the turn. If the application is stopped, it starts that binary again.
+func (t *Turn) abortRestart(ctx context.Context, v *decide.View, progress restartProgress, cause error) error {
+	recordFailure, err := t.undoInstall(ctx, v, progress.installed, cause)
 	t.Log.Error("the restart failed", "error", err)
-	if !stopped {
-		t.noteInJournal(outcome)
+	if !progress.stopped { // this process keeps serving
+		t.noteInJournal(recordFailure)
 		return nil
 	}
-	err = errors.Join(err, t.editJournal(outcome))
+
+	saveErr := t.editJournal(recordFailure)
 	t.watchRestart(ctx)
 	if execErr := t.exec(ctx); execErr != nil {
-		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", errors.Join(err, execErr))}
+		err = errors.Join(err, saveErr, execErr)
+		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", err)}
 	}
-	<-ctx.Done()
+	<-ctx.Done() // something else, such as a supervisor, stops this process
 	return nil
 }
 
@@ -178,58 +259,84 @@ func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err err
 	if t.c.App.Restart.Overlaps {
 		return nil, nil
 	}
-	if rest, err = t.Binaries.Advance(ctx); err == nil {
-		t.Started.Journal.Precount()
+
+	rest, err = t.Binaries.Advance(ctx)
+	if err != nil {
+		return rest, err
 	}
-	return rest, err
+	t.Started.Journal.Precount()
+	return rest, nil
 }
 
-// stop stops the application, and records any aborted work in the journal. While that takes long, it renews the wait in
-// this member's turn of run, and ignores failures. Both allow for a Stop hook that closes the record.
-func (t *Turn) stop(ctx context.Context, run string) error {
-	cut, err := t.departure.Stop(ctx, kindOf(ctx), func(ctx context.Context, w *tracking.Waiting) {
-		_, _ = t.Record.EditRun(ctx, run, func(r *tracking.Run) bool {
-			own := r.Turn(t.Self)
-			if own == nil || own.State != tracking.Restarting {
-				return false
-			}
-			own.Left, own.Since, own.Waiting, r.Waiting = cmp.Or(own.Left, own.Since), time.Now().UTC(), w, nil
-			return true
-		})
+// stop stops the application, and records any aborted work. While that takes long, it renews the wait in this member's
+// turn of the run runID.
+func (t *Turn) stop(ctx context.Context, runID string) error {
+	cut, err := t.departure.Stop(ctx, kindOf(ctx), func(ctx context.Context, waiting *tracking.Waiting) {
+		t.renewStopWait(ctx, runID, waiting)
 	})
+
+	// The Stop hook may have closed the record, so the aborted work is written to the journal.
 	t.Started.Journal.NoteCut(cut)
 	return err
 }
 
+// renewStopWait writes to this member's turn of the run runID that it is still waiting for the application to stop. It
+// ignores failures, because the Stop hook may have closed the record.
+func (t *Turn) renewStopWait(ctx context.Context, runID string, waiting *tracking.Waiting) {
+	_, _ = t.Record.EditRun(ctx, runID, func(run *tracking.Run) (changed bool) {
+		own := run.Turn(t.Self)
+		if own == nil || own.State != tracking.Restarting {
+			return false
+		}
+
+		own.Left = cmp.Or(own.Left, own.Since) // keep the time at which the restart began
+		own.Since = time.Now().UTC()
+		own.Waiting = waiting
+		run.Waiting = nil
+		return true
+	})
+}
+
 // undoInstall restores the running binary at its path after the restart has failed with cause. It returns the journal
 // edit that records the failure, and cause joined with any further error.
-func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool, cause error) (func(*journal.Journal), error) {
-	targetKept := true
-	// Install may fail after its rename. A manually installed file is left in place.
-	target := archive.Digest(v.Run.Turn(t.Self).Digest)
-	if installed || !errors.Is(cause, swap.ErrChanged) && t.Binaries.Installed(ctx, target) {
-		// Without this, a crash would make the restored binary look manually installed.
-		_ = t.editJournal(func(j *journal.Journal) { j.Trouble = cause.Error() })
-		var err error
-		if targetKept, err = t.Binaries.Restore(ctx, t.journal().Back); err != nil {
-			cause = errors.Join(cause, fmt.Errorf("restore the previous binary: %w", err))
-		}
+func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
+	cause error) (func(*journal.Journal), error) {
+	// Install may fail after its rename, so look at the file. A manually installed file is left in place.
+	mustRestore := installed
+	if !installed && !errors.Is(cause, swap.ErrChanged) {
+		mustRestore = t.Binaries.Installed(ctx, archive.Digest(v.Run.Turn(t.Self).Digest))
 	}
-	return func(j *journal.Journal) {
-		markAborted(cause)(j)
+	if !mustRestore {
+		return markAborted(cause), cause
+	}
+
+	// Without this, a crash would make the restored binary look manually installed.
+	_ = t.editJournal(func(j *journal.Journal) { j.Trouble = cause.Error() })
+
+	targetKept, err := t.Binaries.Restore(ctx, t.journal().Back)
+	if err != nil {
+		cause = errors.Join(cause, fmt.Errorf("restore the previous binary: %w", err))
+	}
+
+	abort := markAborted(cause)
+	recordFailure := func(j *journal.Journal) {
+		abort(j)
 		if !targetKept {
 			j.Kept = nil
 		}
-	}, cause
+	}
+	return recordFailure, cause
 }
 
 // startNext starts the binary that was just installed. It first prepares the capture of that binary's output, and
 // passes on the connection to the watchdog. In a hand-over, it also lets the new process know that this one stands by.
 func (t *Turn) startNext(ctx context.Context) error {
 	if t.c.App.Restart.Overlaps {
-		defer t.announceWait()()
+		endWait := t.announceWait()
+		defer endWait()
 		ctx = t.markHang(ctx)
 	}
+
 	t.trace().Leave()
 	if err := t.exec(ctx); err != nil {
 		return fmt.Errorf("restart (%s): %w", t.c.App.Restart.Name, err)
@@ -240,7 +347,9 @@ func (t *Turn) startNext(ctx context.Context) error {
 // exec starts the installed binary in place of this process, using the application's restart method. The next
 // binary inherits any watchdog.
 func (t *Turn) exec(ctx context.Context) error {
-	defer t.Started.Watchdog.Hand()()
+	takeWatchdogBack := t.Started.Watchdog.Hand()
+	defer takeWatchdogBack()
+
 	t.restarting.Store(true)
 	err := t.c.App.Restart.Restart(ctx, t.Started.Program.Path)
 	if err != nil {
@@ -255,11 +364,13 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 	t.Log.Warn("restart permission expired while the application was stopping, the new binary is not installed",
 		"lease", t.c.RestartLease)
 	saveErr := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseClaimed })
+
 	t.watchRestart(ctx)
-	if err := t.exec(ctx); err != nil {
-		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", errors.Join(err, saveErr))}
+	if execErr := t.exec(ctx); execErr != nil {
+		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w",
+			errors.Join(execErr, saveErr))}
 	}
-	<-ctx.Done()
+	<-ctx.Done() // something else, such as a supervisor, stops this process
 	return nil
 }
 
@@ -267,13 +378,15 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 // since become the leader. A leader must transfer leadership before it restarts. Otherwise checkPermission returns the
 // zero step.
 func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step, error) {
-	var err error
-	v.Members, err = t.Record.Members(ctx, &v.Run)
+	members, err := t.Record.Members(ctx, &v.Run)
 	if err != nil {
 		return decide.Step{}, err
 	}
+	v.Members = members
 	v.Local.LeaseExpired = t.departure.Lease().Expired()
-	if own := *v.Run.Turn(t.Self); v.Local.LeaseExpired || v.MustTransferLeadership(own) {
+
+	own := *v.Run.Turn(t.Self)
+	if v.Local.LeaseExpired || v.MustTransferLeadership(own) {
 		return v.ReturnPermission(own), nil
 	}
 	return decide.Step{}, nil
@@ -283,12 +396,14 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 // long. No other member has to agree. It returns tracking.ErrConflict if the run, the membership or the installed
 // binary has changed meanwhile.
 func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
+	// The lease counts from before the checks that justify it.
 	renewed := t.departure.Lease()
 	renewed.Sent = time.Now()
+
 	if err := t.permitted(ctx); err != nil {
 		return err
 	}
-	rev, err := t.Record.Revision(ctx)
+	revision, err := t.Record.Revision(ctx)
 	if err != nil {
 		return err
 	}
@@ -296,20 +411,23 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	if err != nil {
 		return err
 	}
-	changed := rev != v.Rev || !v.Standalone()
-	if !changed {
-		changed = t.checkManualInstall(ctx, &v).Do != decide.ActNothing // may undo the drain
-	}
-	if changed {
+
+	// checkManualInstall comes last, because it may undo the drain.
+	recordChanged := revision != v.Rev || !v.Standalone()
+	if recordChanged || t.checkManualInstall(ctx, &v).Do != decide.ActNothing {
 		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}
+
 	t.departure.Hold(renewed)
 	return nil
 }
 
 // markAborted returns the journal edit for an aborted restart, which makes the turn fail with why.
 func markAborted(why error) func(*journal.Journal) {
-	return func(j *journal.Journal) { j.Phase, j.Trouble = journal.PhaseClaimed, why.Error() }
+	return func(j *journal.Journal) {
+		j.Phase = journal.PhaseClaimed
+		j.Trouble = why.Error()
+	}
 }
 
 // noteInJournal applies edit to the journal. If the write fails, it logs a warning, and the change still holds for this

@@ -29,8 +29,12 @@ type Shutdown struct {
 // NewShutdown returns a Shutdown that stops app and the control loop for an automatic rollback. life tracks that loop.
 func NewShutdown(app *departure.App, life *lifecycle.State, log Logger) *Shutdown {
 	return &Shutdown{
-		app: app, life: life, log: log,
-		request: make(chan struct{}), parked: make(chan struct{}), fatal: make(chan error, 1),
+		app:     app,
+		life:    life,
+		log:     log,
+		request: make(chan struct{}),
+		parked:  make(chan struct{}),
+		fatal:   make(chan error, 1),
 	}
 }
 
@@ -38,14 +42,23 @@ func NewShutdown(app *departure.App, life *lifecycle.State, log Logger) *Shutdow
 // the application's custom Replacer, and is nil if there is none.
 func (s *Shutdown) Register(started *guard.Started, back guard.RestoreFunc) {
 	s.started = started
-	become := s.app.Restart.Become
+
+	// A restart method that replaces the process in place is itself an exec.
+	exec := s.app.Restart.Become
 	if s.app.Restart.InPlace {
-		become = s.app.Restart.Restart
+		exec = s.app.Restart.Restart
 	}
+
 	started.Trial.SetServer(&guard.Server{
-		Log: s.log, Back: back, Exec: become,
-		Leave: func() { close(s.request) }, AwaitParked: s.awaitParked, Dead: func(why error) { s.fatal <- why },
-		Drain: s.drain, Stop: s.stop, Stops: s.app.Stop != nil,
+		Log:         s.log,
+		Back:        back,
+		Exec:        exec,
+		Leave:       func() { close(s.request) },
+		AwaitParked: s.awaitParked,
+		Dead:        func(why error) { s.fatal <- why },
+		Drain:       s.drain,
+		Stop:        s.stop,
+		Stops:       s.app.Stop != nil,
 	})
 }
 
@@ -69,6 +82,7 @@ func (s *Shutdown) Park(ctx context.Context) error {
 	if !s.requested() {
 		return nil
 	}
+
 	close(s.parked)
 	s.life.Expect(s.app.DrainTimeout + s.app.StopTimeout)
 	select {
@@ -94,13 +108,13 @@ func (s *Shutdown) awaitParked() bool {
 // drain calls the application's Drain hook, if it has one, and records any aborted requests in the journal. undo is
 // never nil.
 func (s *Shutdown) drain(ctx context.Context) (undo func()) {
-	d := departure.New(s.app)
-	overdue, _ := d.Drain(ctx, departure.LocalRollback) // a forced drain does not fail
+	leaving := departure.New(s.app)
+	overdue, _ := leaving.Drain(ctx, departure.LocalRollback) // a forced drain does not fail
 	if overdue != "" {
 		s.log.Warn("cannot drain the clients before the restart", "error", overdue)
 	}
 	s.started.Journal.NoteCut(overdue)
-	return d.Undo
+	return leaving.Undo
 }
 
 // stop calls the application's Stop hook, if it has one, and records any aborted work in the journal.

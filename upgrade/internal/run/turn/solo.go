@@ -25,48 +25,76 @@ type Solo struct {
 // the application is busy, and otherwise the reason why it has not restarted. Only the loop calls it; shared is the
 // loop's view of the shared record.
 func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
-	parts := t.Parts
-	c := t.c
-	parts.Record = t.Record.Private()
-	parts.Release = func() archive.Verified { return s.Release }
-	c.Checker = NewChecker(parts, c.Checker.c)
-	c.permitted = s.Permitted
-	solo := New(parts, c)
+	solo := t.newSoloTurn(s)
 	defer func() {
 		solo.Undrain()
-		t.traceRemoved = false
+		t.traceRemoved = false // the solo turn may have created a marker file
 		t.restarting.Store(solo.Restarting())
 	}()
-	err := parts.Record.Swap(ctx, decide.View{}, s.Run)
-	for ctx.Err() == nil && (err == nil || errors.Is(err, tracking.ErrConflict)) {
-		var v decide.View
-		if v, err = parts.Record.ReadAll(ctx); err != nil {
+
+	err := solo.Record.Swap(ctx, decide.View{}, s.Run)
+	for ctx.Err() == nil {
+		// A conflict only means that the record must be read again.
+		if err != nil && !errors.Is(err, tracking.ErrConflict) {
 			break
 		}
+		var v decide.View
+		v, err = solo.Record.ReadAll(ctx)
+		if err != nil {
+			break
+		}
+
+		// A turn that succeeds ends in a restart, so this process never sees its run end well.
 		switch v.Run.Status {
 		case tracking.Failed:
 			return errors.New(v.Run.LastState)
 		case tracking.Finished:
-			return fmt.Errorf("its binary is already that of %s, but reports version %s", s.Run.Archive.Version, shared.Local.Version)
+			return fmt.Errorf("its binary is already that of %s, but reports version %s",
+				s.Run.Archive.Version, shared.Local.Version)
 		}
+
 		v.Now = time.Now().UTC()
 		v.Local.Digest = shared.Local.Digest
 		v.Local.VerifiedSums = s.Run.Archive.Sums
 		solo.Observe(&v)
-		if step := decide.Next(v); step.Do == decide.ActRequestRestart && !v.Local.Drained && t.AskBusy(ctx, &shared) {
+		step := decide.Next(v)
+
+		aboutToDrain := step.Do == decide.ActRequestRestart && !v.Local.Drained
+		if aboutToDrain && t.AskBusy(ctx, &shared) {
 			return nil
-		} else if step.Do != decide.ActNothing {
-			err = solo.Do(ctx, &v, step)
-		} else if v.Local.GraceLeft > 0 {
-			_ = wait.For(ctx, v.Local.GraceLeft)
-		} else {
-			err = errors.New("its turn is making no progress") // no other member could advance it
 		}
+		err = solo.doOrWait(ctx, &v, step)
 	}
-	if ctx.Err() != nil && !errors.As(err, new(*FatalError)) {
-		return nil
+
+	fatal := errors.As(err, new(*FatalError))
+	if ctx.Err() != nil && !fatal {
+		return nil // shutting down
 	}
 	return err
+}
+
+// newSoloTurn returns a Turn like t that installs the release of s, and has its own record and check results.
+func (t *Turn) newSoloTurn(s Solo) *Turn {
+	parts := t.Parts
+	parts.Record = t.Record.Private()
+	parts.Release = func() archive.Verified { return s.Release }
+
+	config := t.c
+	config.Checker = NewChecker(parts, t.c.Checker.c)
+	config.permitted = s.Permitted
+	return New(parts, config)
+}
+
+// doOrWait performs step in a solo turn. If there is nothing to do, it waits for the end of the grace time, or fails.
+func (t *Turn) doOrWait(ctx context.Context, v *decide.View, step decide.Step) error {
+	if step.Do != decide.ActNothing {
+		return t.Do(ctx, v, step)
+	}
+	if v.Local.GraceLeft > 0 {
+		_ = wait.For(ctx, v.Local.GraceLeft) // the caller notices a shutdown
+		return nil
+	}
+	return errors.New("its turn is making no progress") // no other member could advance it
 }
 
 // ConfirmTimeout returns how long the binary on trial, or otherwise the next binary, has to become healthy.

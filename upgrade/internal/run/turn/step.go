@@ -34,6 +34,7 @@ func (t *Turn) Do(ctx context.Context, v *decide.View, s decide.Step) error {
 		ctx = cutoff.Rollback(ctx)
 	}
 	t.Life.Expect(t.stepLimit(s))
+
 	switch s.Do {
 	case decide.ActSwap:
 		return t.Apply(ctx, v, s)

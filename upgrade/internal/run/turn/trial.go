@@ -1,7 +1,6 @@
 package turn
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -57,14 +56,20 @@ func NewTrial(p Parts, c TrialConfig) *Trial { return &Trial{Parts: p, c: c} }
 // prove, so RecordRead releases any old process that stands by for it.
 func (t *Trial) RecordRead() {
 	trial := t.Started.Trial
-	if t.Started.UpgradedFrom == "" { // not on trial
+	isNewBinary := t.Started.UpgradedFrom != ""
+	if !isNewBinary {
 		select {
-		case <-trial.Over:
+		case <-trial.Over: // an earlier call has finished it
 		default:
-			t.finish(t.Started.Observed())
+			if t.Started.Observed() {
+				t.finish(watchdogStays)
+			} else {
+				t.finish(watchdogStops)
+			}
 		}
 		return
 	}
+
 	trial.Reached(time.Now())
 	if err := trial.Failure(); err != nil {
 		t.Log.Error("automatic rollback failed", "error", err)
@@ -76,13 +81,14 @@ func (t *Trial) RecordRead() {
 // RecordUnreadable blocks until it has finished the trial. last is the last run that the member has seen.
 func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking.Run) {
 	for t.Started.OnTrial() && ctx.Err() == nil {
-		found := t.diagnose(ctx, cause)
-		if !found.Removed {
-			t.Started.Trial.ShutOut(time.Now(), found.ShutOut)
+		isolation := t.diagnose(ctx, cause)
+		if !isolation.Removed {
+			t.Started.Trial.ShutOut(time.Now(), isolation.ShutOut)
 			return
 		}
+
 		t.evaluateRemoved(ctx, &last)
-		wait.For(ctx, health.MaxAge)
+		_ = wait.For(ctx, health.MaxAge) // the loop's condition notices a shutdown
 	}
 }
 
@@ -103,19 +109,28 @@ func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 // done.
 func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	t.Canary.Observe(canary.Facts{
-		Binary: v.Local.Digest, Run: v.Run, Leads: v.Leads() && !v.Standalone(), Standalone: v.Standalone(),
+		Binary:     v.Local.Digest,
+		Run:        v.Run,
+		Leads:      v.Leads() && !v.Standalone(),
+		Standalone: v.Standalone(),
 	})
 	t.Integrity.Observe(ctx, v)
+
+	// Check the health of a binary on trial, in its turn or without one. The rest is observed even after an error.
 	v.Local.Rejoin, err = t.observeRejoin(ctx, *v)
 	if err == nil {
 		v.Local.Trial, err = t.observeWithoutTurn(ctx, *v)
 	}
+
 	v.Local.Analysis = t.Canary.Result()
 	t.updateWatch(ctx, *v)
-	if v.Local.OnTrial {
-		v.Local.CannotRollBack = cmp.Or(v.Local.CannotRollBack, t.stuck)
+	if v.Local.OnTrial && v.Local.CannotRollBack == "" {
+		v.Local.CannotRollBack = t.stuck
 	}
-	if e := v.Local.Rejoin; e != nil && e.Soaking && e.AnalyzedUntil.IsZero() {
+
+	rejoin := v.Local.Rejoin
+	awaitsMinHealthy := rejoin != nil && rejoin.Soaking && rejoin.AnalyzedUntil.IsZero()
+	if awaitsMinHealthy {
 		v.Local.SoakLeft = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
 	}
 	return err
@@ -124,101 +139,148 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 // observeRejoin checks the health of this newly restarted process, and returns the evidence on which the coordinator
 // accepts the binary (the health gate). It returns nil unless this member's turn is waiting for that evidence.
 func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rejoin, error) {
-	r := v.Run
-	boot := t.Started.BootID
-	own := r.Turn(t.Self)
-	if own == nil || own.State != tracking.Rejoining || own.NewBoot != boot {
+	own := v.Run.Turn(t.Self)
+	if own == nil || own.State != tracking.Rejoining || own.NewBoot != t.Started.BootID {
 		return nil, nil
 	}
-	e := tracking.Rejoin{Run: r.ID, Attempt: own.Attempt, Boot: boot, Program: v.Local.Digest}
-	limit, cancel := wait.Within(ctx, 5*time.Second)
-	defer cancel()
-	var problem journal.Failure
-	switch err := t.recordProgress(limit, *own, &v); {
-	case errors.Is(err, journal.ErrRollingBack):
-		e.Reason = reasons.PuttingBack
-		problem = journal.CauseOther.Failure("is rolling back to the previous binary: %s %s",
-			v.TargetVersion(t.Self), t.journal().Why)
-	case err != nil:
-		e.Reason = reasons.JournalNotWritable
-		problem = journal.CauseOther.Failure("cannot write its journal %s: %v",
-			binfile.JournalPath(t.Started.Program), swap.ErrnoOf(err))
-	default:
-		// If the run waived readiness and the old binary was not ready, the new one need not be either. Older library
-		// versions do not set WasReady.
-		j := t.journal()
-		mustBeReady := !health.Waives(r) || j.Run == r.ID && j.WasReady
-		e.Reason, problem, err = t.checkHealth(ctx, true, mustBeReady)
-		if err != nil {
-			return nil, err
-		}
+
+	reason, problem, err := t.checkRejoin(ctx, &v, own)
+	if err != nil {
+		return nil, err
 	}
 	for _, text := range t.warnings {
 		t.addLine(ctx, v, decide.LineWarning, text)
 	}
 	t.warnings = nil
 	t.Started.Trial.Judged(time.Now(), problem)
-	e.Trouble = problem.Why
-	if e.Trouble != "" {
-		t.healthyAt = time.Time{}
-	} else {
-		t.healthyAt = cmp.Or(t.healthyAt, time.Now())
-		// The binary is "soaking" while it is healthy, but must stay so for longer before it is accepted.
-		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
-		until, awaits := t.extendForAnalysis(ctx, &v, own, soaked)
-		if soaks := t.healthyAt.Add(r.Rules.MinHealthy); !until.IsZero() && until.Before(soaks) {
-			until = soaks
-		}
-		e.AnalyzedUntil = until.UTC().Truncate(time.Second)
-		e.Awaits = awaits
-		e.Soaking = !soaked && (v.Fleet || !v.Standalone()) || !e.AnalyzedUntil.IsZero()
+
+	rejoin := &tracking.Rejoin{
+		Run:     v.Run.ID,
+		Attempt: own.Attempt,
+		Boot:    t.Started.BootID,
+		Program: v.Local.Digest,
+		Reason:  reason,
+		Trouble: problem.Why,
 	}
-	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
-	return &e, ctx.Err()
+	if problem.Why == "" {
+		t.observeSoaking(ctx, &v, own, rejoin)
+	} else {
+		t.healthyAt = time.Time{} // MinHealthy begins again
+	}
+	rejoin.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
+	return rejoin, ctx.Err()
 }
 
-// checkHealth returns why the running binary is unhealthy; f is zero if it is healthy. The binary must have caught up
-// with the cluster if member is set, pass the Ready hook if mustBeReady is set, and be upgradable again. If the record
-// is unreadable, checkHealth returns an error instead, so that an outage does not count against the binary.
-func (t *Trial) checkHealth(ctx context.Context, member, mustBeReady bool) (reason string, f journal.Failure, err error) {
-	limit, cancel := wait.Within(ctx, limits.ReadyTimeout)
+// checkRejoin records in the journal that the new binary has joined the cluster in its turn own, and returns why the
+// binary cannot be accepted. problem is zero if the binary is healthy. The error is that of checkHealth.
+func (t *Trial) checkRejoin(ctx context.Context, v *decide.View,
+	own *tracking.Turn) (reason string, problem journal.Failure, err error) {
+	limited, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
-	if member {
-		if err := t.Cluster.Sync(limit); err != nil {
-			reason = reasons.CatchingUp
-			f = journal.CauseOther.Failure("is catching up: %v", err)
-		}
+	journalErr := t.recordProgress(limited, *own, v)
+	if errors.Is(journalErr, journal.ErrRollingBack) {
+		problem = journal.CauseOther.Failure("is rolling back to the previous binary: %s %s",
+			v.TargetVersion(t.Self), t.journal().Why)
+		return reasons.PuttingBack, problem, nil
 	}
-	if reason == "" {
-		if err := t.Health.Ready(limit); err != nil && mustBeReady {
-			reason = reasons.ReadyHookNotReady
-			f = journal.NotReady(err)
-		}
+	if journalErr != nil {
+		problem = journal.CauseOther.Failure("cannot write its journal %s: %v",
+			binfile.JournalPath(t.Started.Program), swap.ErrnoOf(journalErr))
+		return reasons.JournalNotWritable, problem, nil
 	}
-	if failure := t.checkNextUpgrade(ctx, reason == ""); failure != "" {
+
+	// If the run waived readiness and the old binary was not ready, the new one need not be either. Older library
+	// versions do not set WasReady.
+	saved := t.journal()
+	wasReady := saved.Run == v.Run.ID && saved.WasReady
+	return t.checkHealth(ctx, healthCriteria{inCluster: true, mustBeReady: wasReady || !health.Waives(v.Run)})
+}
+
+// observeSoaking notes that the binary is healthy in its turn own, and adds to rejoin whether it is "soaking": it must
+// stay healthy for longer, or be analyzed further, before it is accepted.
+func (t *Trial) observeSoaking(ctx context.Context, v *decide.View, own *tracking.Turn, rejoin *tracking.Rejoin) {
+	if t.healthyAt.IsZero() {
+		t.healthyAt = time.Now()
+	}
+	minHealthy := v.Run.Rules.MinHealthy
+	soaked := time.Since(t.healthyAt) >= minHealthy
+
+	// A wait for the analysis is reported to last at least as long as MinHealthy.
+	until, awaits := t.extendForAnalysis(ctx, v, own, soaked)
+	soakEnd := t.healthyAt.Add(minHealthy)
+	if !until.IsZero() && until.Before(soakEnd) {
+		until = soakEnd
+	}
+	rejoin.AnalyzedUntil = until.UTC().Truncate(time.Second)
+	rejoin.Awaits = awaits
+
+	reportsMinHealthy := v.Fleet || !v.Standalone()
+	awaitsMinHealthy := reportsMinHealthy && !soaked
+	rejoin.Soaking = awaitsMinHealthy || !rejoin.AnalyzedUntil.IsZero()
+}
+
+// healthCriteria are what a binary on trial must meet to count as healthy, besides being upgradable again.
+type healthCriteria struct {
+	inCluster   bool // this server is a member, so it must have caught up with the cluster
+	mustBeReady bool // the Ready hook must pass
+}
+
+// checkHealth returns why the running binary is unhealthy; problem is zero if it is healthy. If the record is
+// unreadable, checkHealth returns an error instead, so that an outage does not count against the binary.
+func (t *Trial) checkHealth(ctx context.Context,
+	criteria healthCriteria) (reason string, problem journal.Failure, err error) {
+	reason, problem = t.checkServing(ctx, criteria)
+	healthy := reason == ""
+
+	if failure := t.checkNextUpgrade(ctx, healthy); failure != "" {
 		return reasons.PuttingBack, journal.CauseOther.Failure("%s", failure), ctx.Err()
 	}
-	if reason != "" && member { // the cached record may be from before an outage
+
+	// The cached record may be from before an outage, so read it before blaming the binary.
+	if !healthy && criteria.inCluster {
 		if _, err := t.Record.Revision(ctx); err != nil {
 			return "", journal.Failure{}, err
 		}
 	}
-	return reason, f, ctx.Err()
+	return reason, problem, ctx.Err()
+}
+
+// checkServing returns why the running binary has not caught up or is not ready, as far as criteria require that. Both
+// results are zero if it meets them.
+func (t *Trial) checkServing(ctx context.Context, criteria healthCriteria) (reason string, problem journal.Failure) {
+	limited, cancel := wait.Within(ctx, limits.ReadyTimeout)
+	defer cancel()
+
+	if criteria.inCluster {
+		if err := t.Cluster.Sync(limited); err != nil {
+			return reasons.CatchingUp, journal.CauseOther.Failure("is catching up: %v", err)
+		}
+	}
+
+	err := t.Health.Ready(limited)
+	if err != nil && criteria.mustBeReady {
+		return reasons.ReadyHookNotReady, journal.NotReady(err)
+	}
+	return "", journal.Failure{}
 }
 
 // deadlineSlack is by how much the deadline of the trial may move before the report is written
 // again. An application that is still starting may move it all the time.
 const deadlineSlack = time.Minute
 
-// reportedDeadline returns the time of the automatic rollback for this member's report. It keeps the value of last, the
-// current report, while the difference is below deadlineSlack. This avoids a write to the record each time the deadline
-// shifts slightly.
+// reportedDeadline returns the time of the automatic rollback for this member's report. last is the evidence in the
+// current report, or nil.
 func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
-	at := t.deadline()
-	if last != nil && last.Boot == t.Started.BootID && at.Sub(last.PutBackAt).Abs() < deadlineSlack {
+	deadline := t.deadline()
+	if last == nil || last.Boot != t.Started.BootID {
+		return deadline
+	}
+
+	// Avoid a write to the record each time the deadline shifts slightly.
+	if deadline.Sub(last.PutBackAt).Abs() < deadlineSlack {
 		return last.PutBackAt
 	}
-	return at
+	return deadline
 }
 
 // deadline returns when the binary on trial will be rolled back unless it is accepted. It uses whole seconds in UTC, so
@@ -228,54 +290,72 @@ func (t *Trial) deadline() time.Time { return t.Started.RollbackDeadline().UTC()
 // recordProgress records in the journal that the new binary has joined the cluster, or has been accepted, according to
 // its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts the observation.
 func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide.View) error {
-	j := t.journal()
-	r := v.Run
-	accepted := own.State == tracking.Accepted
-	if j.Phase == journal.PhaseReturning {
+	saved := t.journal()
+	if saved.Phase == journal.PhaseReturning {
 		return journal.ErrRollingBack
 	}
-	if j.Phase == journal.PhaseRunning && j.Run == r.ID && (j.Confirmed || !accepted) {
+
+	accepted := own.State == tracking.Accepted
+	joinRecorded := saved.Phase == journal.PhaseRunning && saved.Run == v.Run.ID
+	acceptanceIsNew := accepted && !saved.Confirmed
+	if joinRecorded && !acceptanceIsNew {
 		return nil
+	}
+
+	noteRunning := func(j *journal.Journal) {
+		j.Phase = journal.PhaseRunning
+		j.Confirmed = accepted
+		j.Run = v.Run.ID
+		j.Origin = v.Run.Origin
+		j.Attempt = own.Attempt
+		j.New = archive.Digest(own.Digest)
+		j.NewVersion = t.Started.Identity.Version
 	}
 	if !accepted {
 		// The old process skipped this cleanup after the rename, so that clients need not wait.
 		if err := t.Binaries.Discard(ctx); err != nil {
 			t.Log.Warn("cannot remove leftover installation files", "error", err)
 		}
+		return t.editJournal(noteRunning)
 	}
-	var bake journal.Bake
-	if accepted {
-		bake = t.newBake(ctx, v)
-	}
+
+	bake := t.newBake(ctx, v)
 	err := t.editJournal(func(j *journal.Journal) {
-		j.Phase = journal.PhaseRunning
-		j.Confirmed = accepted
-		j.Run = r.ID
-		j.Origin = r.Origin
-		j.Attempt = own.Attempt
-		j.New = archive.Digest(own.Digest)
-		j.NewVersion = t.Started.Identity.Version
-		if accepted {
-			j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
-			j.Accept()
-			j.Bake = bake
-		}
+		noteRunning(j)
+		j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
+		j.Accept()
+		j.Bake = bake
 	})
-	if err == nil && accepted {
-		t.Started.Watchdog.Over()
-		t.WatchBake(ctx)
-		t.finish(true)
+	if err != nil {
+		return err
 	}
-	return err
+
+	t.beginObservation(ctx)
+	return nil
 }
 
+// beginObservation follows the end of the trial in the journal. It replaces the watchdog of the trial with that of the
+// observation, if one is needed, and finishes the trial in this process.
+func (t *Trial) beginObservation(ctx context.Context) {
+	t.Started.Watchdog.Over()
+	t.WatchBake(ctx)
+	t.finish(watchdogStays)
+}
+
+// A watchdogFate says what becomes of the watchdog when a trial finishes.
+type watchdogFate int
+
+const (
+	watchdogStops watchdogFate = iota
+	watchdogStays              // it keeps observing the accepted binary
+)
+
 // finish signals that the running binary stays installed: it disarms the trial's automatic rollback, and releases an
-// old process that stands by. It also stops the watchdog, unless baking is set, in which case the watchdog keeps
-// observing the accepted binary.
-func (t *Trial) finish(baking bool) {
+// old process that stands by.
+func (t *Trial) finish(fate watchdogFate) {
 	t.Started.Trial.Settle()
 	t.Started.Trial.End()
-	if !baking {
+	if fate == watchdogStops {
 		t.Started.Watchdog.Over()
 	}
 	if t.c.Confirm != nil {

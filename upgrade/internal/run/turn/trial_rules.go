@@ -25,30 +25,46 @@ func (l Limits) confirmTimeout(took time.Duration) time.Duration {
 	if !l.Adaptive || took == 0 {
 		return l.ConfirmTimeout
 	}
-	return min(max(limits.ConfirmStartFactor*took, limits.MinConfirm+l.MinHealthy), l.ConfirmTimeout)
+
+	scaled := limits.ConfirmStartFactor * took
+	shortest := limits.MinConfirm + l.MinHealthy
+	return min(max(scaled, shortest), l.ConfirmTimeout)
 }
 
 // nextRules returns, for the journal, the limits that the next binary must meet to avoid an automatic rollback, and the
 // process settings that it is expected to start with. It returns nil if automatic rollback is off. rollback means that
 // the next binary is the kept previous one.
 func (t *Trial) nextRules(rollback bool) *journal.Guard {
-	s, l, took := t.Started, t.c.Limits, t.Health.StartTook()
-	if l.StartLimit < 0 {
+	started := t.Started
+	configured := t.c.Limits
+	if configured.StartLimit < 0 {
 		return nil
 	}
+
 	// A new binary gets the capabilities of the running file. The previous one has its own.
-	capabilitiesOf := s.Program.Path
+	capabilitiesOf := started.Program.Path
 	if rollback {
-		capabilitiesOf = s.Program.PreviousPath()
+		capabilitiesOf = started.Program.PreviousPath()
 	}
+
+	startTook := t.Health.StartTook()
 	rules := &journal.Guard{
-		Limit: l.StartLimit, Lasts: l.StartTime, Confirm: l.confirmTimeout(took), MinHealthy: l.MinHealthy, Took: took,
-		Longest: l.MemberTimeout, Companions: t.Binaries.Companions(), ArgsSum: journal.SumArgs(s.Start.Args),
-		Capabilities: s.Privileges.Expected(capabilitiesOf), Others: t.otherVoters(),
+		Limit:        configured.StartLimit,
+		Lasts:        configured.StartTime,
+		Confirm:      configured.confirmTimeout(startTook),
+		MinHealthy:   configured.MinHealthy,
+		Took:         startTook,
+		Longest:      configured.MemberTimeout,
+		Companions:   t.Binaries.Companions(),
+		ArgsSum:      journal.SumArgs(started.Start.Args),
+		Capabilities: started.Privileges.Expected(capabilitiesOf),
+		Others:       t.otherVoters(),
 	}
-	if dir, err := s.Start.WorkDir(); err == nil && s.Start.Umask != nil {
+
+	dir, err := started.Start.WorkDir()
+	if err == nil && started.Start.Umask != nil {
 		rules.Dir = []byte(dir)
-		rules.Umask = s.Start.Umask
+		rules.Umask = started.Start.Umask
 	}
 	return rules
 }
@@ -59,6 +75,7 @@ func (t *Trial) otherVoters() []string {
 	if !t.Peers.HasClient() { // there are none
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	members, err := t.Cluster.Members(ctx)

@@ -19,54 +19,78 @@ func (t *Trial) observeWithoutTurn(ctx context.Context, v decide.View) (*decide.
 	if !v.Local.OnTrial || !v.LostTurn() {
 		return nil, nil
 	}
-	_, member := v.MemberOf(t.Self)
-	state, err := t.evaluate(ctx, &v, member)
+
+	_, inCluster := v.MemberOf(t.Self)
+	state, err := t.evaluate(ctx, &v, inCluster)
 	state.Checked = t.c.Checker.result(v.Run.ID)
 	return &state, err
 }
 
 // evaluate checks the health of a binary whose trial no coordinator will decide, for example because the run has ended,
-// and returns the state of that trial. If member is set, the binary must also have caught up with the cluster. v holds
-// the last known run.
-func (t *Trial) evaluate(ctx context.Context, v *decide.View, member bool) (decide.Trial, error) {
-	j := t.journal()
-	r := v.Run
-	if j.Phase == journal.PhaseReplacing { // no turn has recorded that the new binary runs
-		if err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning }); err != nil {
+// and returns the state of that trial. If inCluster is set, the binary must also have caught up with the cluster. v
+// holds the last known run.
+func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (decide.Trial, error) {
+	saved := t.journal()
+	if saved.Phase == journal.PhaseReplacing { // no turn has recorded that the new binary runs
+		err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning })
+		if err != nil {
 			t.Log.Warn("cannot write the journal", "error", err)
 		}
 	}
-	// As in its turn, the binary need not be ready if the previous one was not.
-	skipped := j.Run == r.ID && health.Waives(r) || j.Run != r.ID && v.TargetWaivesReadiness()
-	// Nor need an outdated binary, which is too old to serve its fleet's clients and may never become ready.
-	waived := !j.WasReady && (j.IsRollback() || skipped) || v.Outdated() != ""
-	_, problem, err := t.checkHealth(ctx, member, !waived)
+
+	_, problem, err := t.checkHealth(ctx, healthCriteria{inCluster: inCluster, mustBeReady: mustBeReady(v, &saved)})
 	if err != nil {
 		return decide.Trial{}, err
 	}
 	t.Started.Trial.Judged(time.Now(), problem)
-	// Without rules there is no automatic rollback, and the trial still has to end.
+
+	// Without saved rules there is no automatic rollback, and the trial still has to end. It gets the shortest limit.
 	rules := journal.Guard{Confirm: t.c.Limits.confirmTimeout(time.Nanosecond), MinHealthy: t.c.Limits.MinHealthy}
-	if j.Guard != nil {
-		rules = *j.Guard
+	if saved.Guard != nil {
+		rules = *saved.Guard
 	}
-	state := decide.Trial{RollbackAt: t.deadline()}
+
 	// Passed: healthy for MinHealthy. Stays: it has not passed by its deadline, but cannot be rolled back.
+	state := decide.Trial{RollbackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
 	if state.Passed {
-		until, _ := t.extendForAnalysis(ctx, v, nil, true)
-		state.Passed = until.IsZero()
+		const soaked = true
+		analyzedUntil, _ := t.extendForAnalysis(ctx, v, nil, soaked)
+		state.Passed = analyzedUntil.IsZero()
 	}
 	return state, nil
+}
+
+// mustBeReady reports whether a binary that is on trial without a turn must pass the Ready hook. saved is its journal.
+func mustBeReady(v *decide.View, saved *journal.Journal) bool {
+	// An outdated binary is too old to serve its fleet's clients, and may never become ready.
+	if v.Outdated() != "" {
+		return false
+	}
+	if saved.WasReady {
+		return true
+	}
+
+	// The previous binary was not ready. As in its turn, this one need not be either, if its run waived readiness.
+	if saved.IsRollback() {
+		return false
+	}
+	if saved.Run == v.Run.ID {
+		return !health.Waives(v.Run)
+	}
+	return !v.TargetWaivesReadiness()
 }
 
 // evaluateRemoved runs one health check for the trial of a member that was removed from the cluster, and so cannot read
 // the record. It ends the trial once there is a verdict.
 func (t *Trial) evaluateRemoved(ctx context.Context, last *tracking.Run) {
 	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
-	state, err := t.evaluate(ctx, &decide.View{Run: *last}, false)
-	if s := state.Verdict(); err == nil && s.Do != decide.ActNothing {
-		err = t.End(ctx, &decide.View{}, s.Do == decide.ActAccept)
+
+	const inCluster = false
+	state, err := t.evaluate(ctx, &decide.View{Run: *last}, inCluster)
+	verdict := state.Verdict().Do
+	if err == nil && verdict != decide.ActNothing {
+		err = t.End(ctx, &decide.View{}, verdict == decide.ActAccept)
 	}
 	if err != nil && ctx.Err() == nil {
 		t.Log.Warn("cannot end the trial", "error", err)
@@ -97,20 +121,19 @@ func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 	if err != nil {
 		return fmt.Errorf("upgrade: end the trial: %w", err)
 	}
+
 	version := t.Started.Identity.Version
 	if accepted {
 		t.Log.Info("trial passed outside a run: this binary was healthy, and stays installed", "version", version)
 	} else {
 		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)
 	}
-	t.Started.Watchdog.Over()
-	t.WatchBake(ctx)
-	t.finish(true)
+	t.beginObservation(ctx)
 	return nil
 }
 
-// yieldToOldProcess makes this process exit if the old one of a hand-over still has all clients, and reports whether the
-// exit has begun. Ending the trial instead would pass the clients to a process that is not ready.
+// yieldToOldProcess makes this process exit if the old one of a hand-over still has all clients, and reports whether
+// the exit has begun. Ending the trial instead would pass the clients to a process that is not ready.
 func (t *Trial) yieldToOldProcess(ctx context.Context) bool {
 	warmingUp := t.c.Sockets != nil && t.c.Sockets.Deferred()
 	if !warmingUp || !t.Started.MayReject() {
@@ -123,13 +146,17 @@ func (t *Trial) yieldToOldProcess(ctx context.Context) bool {
 	return wait.For(ctx, parkTimeout) != nil // the guard ends ctx, unless it fails
 }
 
-// trialBlocks reports whether a trial prevents this member from running its checks for the rollback r. That happens if
-// r targets a version before the previous binary: the checks would replace the previous binary, which the trial may
-// still need.
-func (p *Parts) trialBlocks(r *tracking.Run) bool {
-	s := p.Started
-	to := r.Archive.Version
-	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
+// trialBlocks reports whether a trial prevents this member from running its checks for the rollback run. That happens
+// if run targets a version before the previous binary: the checks would replace the previous binary, which the trial
+// may still need.
+func (p *Parts) trialBlocks(run *tracking.Run) bool {
+	if !p.Started.OnTrial() {
+		return false
+	}
+
+	to := run.Archive.Version
+	runningOrPrevious := to == p.Started.Identity.Version || to == p.Started.UpgradedFrom
+	return !runningOrPrevious && slices.Contains(p.Binaries.Kept(), to)
 }
 
 // endForRollback ends the current trial without accepting the binary, if that trial blocks the rollback in v.Run. It
@@ -138,5 +165,6 @@ func (t *Trial) endForRollback(ctx context.Context, v *decide.View) error {
 	if !t.trialBlocks(&v.Run) {
 		return nil
 	}
-	return t.End(ctx, v, false)
+	const accepted = false
+	return t.End(ctx, v, accepted)
 }

@@ -57,35 +57,54 @@ func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c, departure: depa
 // previous versions, failures in the journal, pending cleanup, and the progress toward a restart. v.Local.Digest must
 // be set.
 func (t *Turn) Observe(v *decide.View) {
-	l := &v.Local
-	r := v.Run
-	j := t.journal()
-	own := r.Turn(t.Self)
-	running := archive.Digest(l.Digest)
-	l.Version, l.Addr, l.Zone = t.Started.Identity.Version, v.Addr(t.Self), t.Zone
-	l.OnTrial, l.CannotRollBack = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.StuckReason())
-	l.RunEndedInJournal, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && t.Started.Irreversible(running)
-	if target := j.Target(); target != nil {
-		l.Previous = target.OldVersion
-		l.Rebuilt = target.OldVersion == l.Version && target.New == running
+	local := &v.Local
+	run := v.Run
+	own := run.Turn(t.Self)
+	running := archive.Digest(local.Digest)
+	saved := t.journal()
+
+	local.Version = t.Started.Identity.Version
+	local.Addr = v.Addr(t.Self)
+	local.Zone = t.Zone
+	local.OnTrial = t.Started.OnTrial()
+	local.CannotRollBack = cmp.Or(t.Started.Stuck, t.Started.Trial.StuckReason())
+	local.RunEndedInJournal = saved.HasEnded(run.ID)
+	local.Irreversible = !v.Fleet && t.Started.Irreversible(running)
+
+	if target := saved.Target(); target != nil {
+		local.Previous = target.OldVersion
+		local.Rebuilt = target.OldVersion == local.Version && target.New == running
 	}
-	if j.Run == r.ID {
-		l.RollbackReason, l.InstalledManually = j.PutBack, t.Binaries.InstalledManually(j, running, own)
-		if j.Trouble != journal.ManualInstall {
-			l.RestartError = j.Trouble
+
+	// Failures in the journal count only for their own run.
+	if saved.Run == run.ID {
+		local.RollbackReason = saved.PutBack
+		local.InstalledManually = t.Binaries.InstalledManually(saved, running, own)
+		if saved.Trouble != journal.ManualInstall { // that text is stored while nothing is wrong
+			local.RestartError = saved.Trouble
 		}
 	}
-	unfinished := j.Phase == journal.PhaseClaimed ||
-		(j.Phase == journal.PhaseReplacing || j.Phase == journal.PhaseReturning) && running != j.New
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lastSeen = r
-	l.NeedsRollbackArchive = t.fetchFor == r.ID || t.c.Checker.usesArchive(*v)
-	t.commit.observe(l, decide.CommitKey(&r))
-	l.NeedsCleanup = !t.cleanedUp || t.request.drained || unfinished
-	t.observeRequest(l, r.ID, own)
-	t.transfer.observe(l)
+	t.lastSeen = run
+	local.NeedsRollbackArchive = t.fetchFor == run.ID || t.c.Checker.usesArchive(*v)
+	t.commit.observe(local, decide.CommitKey(&run))
+	local.NeedsCleanup = !t.cleanedUp || t.request.drained || hasOpenTurn(&saved, running)
+	t.observeRequest(local, run.ID, own)
+	t.transfer.observe(local)
+}
+
+// hasOpenTurn reports whether the journal saved has a turn that was begun, and that is not the trial of the running
+// binary.
+func hasOpenTurn(saved *journal.Journal, running archive.Digest) bool {
+	switch saved.Phase {
+	case journal.PhaseClaimed:
+		return true
+	case journal.PhaseReplacing, journal.PhaseReturning:
+		return running != saved.New
+	}
+	return false
 }
 
 // Apply writes the next state of the run, which the step s derives from v, to the shared record. If this member has
@@ -98,14 +117,24 @@ func (t *Turn) Apply(ctx context.Context, v *decide.View, s decide.Step) error {
 // applyAfterWork records the result of slow work in this member's turn, which began with the view v. Other members may
 // have changed the run meanwhile, so it rereads the run and reapplies step on conflicts, as long as this member's turn
 // is unchanged.
-func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(decide.View) decide.Step) (err error) {
-	for stale := v.InWaves(); ; stale = true {
-		if stale {
-			if v, err = t.Record.Reread(ctx, v); err != nil {
-				return err
-			}
+func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(decide.View) decide.Step) error {
+	// In waves, other members have probably changed the run, so a write from v would only conflict.
+	if !v.InWaves() {
+		err := t.Apply(ctx, &v, step(v))
+		if !errors.Is(err, tracking.ErrConflict) {
+			return err
 		}
-		if err = t.Apply(ctx, &v, step(v)); !errors.Is(err, tracking.ErrConflict) {
+	}
+
+	for {
+		var err error
+		v, err = t.Record.Reread(ctx, v) // fails if this member's turn has changed
+		if err != nil {
+			return err
+		}
+
+		err = t.Apply(ctx, &v, step(v))
+		if !errors.Is(err, tracking.ErrConflict) {
 			return err
 		}
 	}
@@ -113,26 +142,38 @@ func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(deci
 
 // fail marks this member's turn as failed in the record.
 func (t *Turn) fail(ctx context.Context, v *decide.View, reason, text string) error {
-	return t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step { return v.FailTurn(*v.Run.Turn(t.Self), reason, text) })
+	return t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
+		return v.FailTurn(*v.Run.Turn(t.Self), reason, text)
+	})
 }
 
 // LogInterrupted logs a warning if the server is shutting down in the middle of its turn. The other members see only
 // that it is unreachable, and refer the operator to its log.
 func (t *Turn) LogInterrupted() {
 	t.mu.Lock()
-	r := t.lastSeen
+	run := t.lastSeen
 	t.mu.Unlock()
-	if written, _ := t.Record.Written(); written.Rev > r.Rev {
-		r = written
+
+	// This member may have written the run since it last observed it.
+	if written, _ := t.Record.Written(); written.Rev > run.Rev {
+		run = written
 	}
-	own := r.Turn(t.Self)
-	if own == nil || own.State == tracking.Granted || r.Status != tracking.Working || t.Restarting() {
-		return // a turn that is only granted has changed nothing, and the guard logs an automatic rollback
+
+	own := run.Turn(t.Self)
+	if own == nil || run.Status != tracking.Working {
+		return
 	}
+	if own.State == tracking.Granted { // the turn has changed nothing yet
+		return
+	}
+	if t.Restarting() { // a restart is no interruption, and the guard logs an automatic rollback
+		return
+	}
+
 	resumes := "once this server is started again"
-	if limit := r.Rules.MemberTimeout; limit > 0 {
+	if limit := run.Rules.MemberTimeout; limit > 0 {
 		resumes += ", until " + own.Began.Add(limit).UTC().Format(time.RFC3339)
 	}
-	t.Log.Warn("upgrade interrupted: this server was asked to stop during its turn", "run", r.ID, "turn", own.State,
+	t.Log.Warn("upgrade interrupted: this server was asked to stop during its turn", "run", run.ID, "turn", own.State,
 		"runs", t.Started.Identity.Version, "goes_on", resumes)
 }

@@ -18,110 +18,158 @@ import (
 // stops the watchdog, and may be called repeatedly.
 func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	t.Started.Watchdog.Over() // stop the watchdog of an observation, which cannot monitor a trial
-	// In a hand-over, this process acts as the watchdog.
-	if t.journal().Waits != "" || !t.c.Trial.c.Watched() {
+
+	standsBy := t.journal().Waits != "" // in a hand-over, this process acts as the watchdog
+	if standsBy || !t.c.Trial.c.Watched() {
 		return func() {}, nil
 	}
-	s := t.Started
+
 	app := t.c.App
-	confirm := t.journal().Guard.Confirm // the limit that the next process has too
-	w, err := watchdog.Start(ctx, s, watchdog.Config{Confirm: confirm, Stop: app.DrainTimeout + app.StopTimeout})
+	config := watchdog.Config{
+		Confirm: t.journal().Guard.Confirm, // the limit that the next process has too
+		Stop:    app.DrainTimeout + app.StopTimeout,
+	}
+	process, err := watchdog.Start(ctx, t.Started, config)
 	if err != nil {
 		return nil, fmt.Errorf("start the watchdog for the new binary: %w", err)
 	}
-	w.Lend = app.Restart.Lend
-	s.Watchdog.Set(w)
+
+	process.Lend = app.Restart.Lend
+	t.Started.Watchdog.Set(process)
 	t.Log.Info("a watchdog process monitors the new binary until it is confirmed",
-		"pid", w.PID, "confirm_timeout", confirm)
-	return s.Watchdog.Over, nil
+		"pid", process.PID, "confirm_timeout", config.Confirm)
+	return t.Started.Watchdog.Over, nil
 }
 
 // watchRestart replaces any watchdog with one that starts the binary once more if it dies in the coming exec, unless a
-// supervisor would. A failure is only logged, since the restart usually succeeds without a watchdog.
+// supervisor would.
 func (t *Turn) watchRestart(ctx context.Context) {
-	s := t.Started
+	t.Started.Watchdog.Over()
 	app := t.c.App
-	s.Watchdog.Over()
 	if !app.Restart.InPlace || !t.c.Trial.c.Watched() {
 		return
 	}
 
-	w, err := watchdog.Start(ctx, s, watchdog.Config{Restart: true, Confirm: t.ConfirmTimeout(), Stop: app.StopTimeout})
+	config := watchdog.Config{Restart: true, Confirm: t.ConfirmTimeout(), Stop: app.StopTimeout}
+	process, err := watchdog.Start(ctx, t.Started, config)
 	if err != nil {
+		// Go on, since the restart usually succeeds without a watchdog.
 		t.Log.Warn("cannot start the watchdog for the restart", "error", err)
 		return
 	}
-	w.Lend = app.Restart.Lend
-	s.Watchdog.Set(w)
+
+	process.Lend = app.Restart.Lend
+	t.Started.Watchdog.Set(process)
 }
 
-// WatchBake keeps a watchdog process running while the accepted binary is observed. If something else restarts the
-// server, the watchdog is only a witness, which tells a crash from a clean exit. A bake time needs none, since every
-// exit counts there. Only the loop calls WatchBake, so it cannot race with the watchdog of a turn. The watchdog exits
-// on its own.
+// watchdogRetryDelay is the time between two attempts to start a watchdog outside a restart.
+const watchdogRetryDelay = time.Minute
+
+// WatchBake keeps a watchdog process running while the accepted binary is observed. Only the loop calls WatchBake, so
+// it cannot race with the watchdog of a turn. The watchdog exits on its own.
 func (t *Trial) WatchBake(ctx context.Context) {
-	s, b := t.Started, t.journal().Bake
+	started := t.Started
+	bake := t.journal().Bake
 	if t.journal().Escape.Armed {
 		t.watchEscape(ctx)
 		return
 	}
-	exitMayCount := b.CountsEveryExit() || b.Running
-	if !s.Observed() || !t.journal().Idle() || s.Ending() || !exitMayCount {
+
+	observed := started.Observed() && t.journal().Idle()
+	exitMayCount := bake.CountsEveryExit() || bake.Running
+	if !observed || started.Ending() || !exitMayCount {
 		return
 	}
-	if !s.Watchdog.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
-		c := watchdog.Config{Bake: true, Witness: !t.c.Watched(), Confirm: t.bakeTimeout()}
-		// No process outlives the first one of a container.
-		canWitness := s.Booted && runtime.GOOS == "linux" && os.Getpid() != 1
-		if c.Witness && (!b.IsWatch() || !canWitness) {
+
+	if t.watchdogIsDue() {
+		if ok := t.startBakeWatchdog(ctx, &bake); !ok {
 			return
 		}
-		w, err := watchdog.Start(ctx, s, c)
-		if err != nil {
-			t.watchdogFailedAt = time.Now()
-			time.AfterFunc(time.Minute, t.Record.Wake)
-			t.Log.Warn("cannot start the watchdog for the accepted binary, a crash may go unnoticed", "error", err)
-			return
-		}
-		s.Watchdog.Over()
-		s.Watchdog.Set(w)
-		_ = t.editJournal(func(j *journal.Journal) {
-			j.Bake.WatchdogPID = w.PID
+	}
+	t.wakeWhenWatchdogExits()
+
+	if t.journal().Bake.WitnessPID == 0 { // a witness only notes how the server exits
+		started.Watchdog.StartHeartbeats()
+		started.Watchdog.LendOnce(t.c.Lend)
+	}
+	if started.Ending() { // a shutdown has begun meanwhile
+		started.Watchdog.Over()
+	}
+}
+
+// watchdogIsDue reports whether no watchdog is running, and none has recently failed to start.
+func (t *Trial) watchdogIsDue() bool {
+	return !t.Started.Watchdog.Watched() && time.Since(t.watchdogFailedAt) >= watchdogRetryDelay
+}
+
+// startBakeWatchdog starts a watchdog for the observation bake, and reports whether it did.
+func (t *Trial) startBakeWatchdog(ctx context.Context, bake *journal.Bake) (ok bool) {
+	// If something else restarts the server, the watchdog is only a witness, which tells a crash from a clean exit.
+	witness := !t.c.Watched()
+	if witness && !bake.IsWatch() { // a bake time needs none, since every exit counts there
+		return false
+	}
+	// No process outlives the first one of a container.
+	canWitness := t.Started.Booted && runtime.GOOS == "linux" && os.Getpid() != 1
+	if witness && !canWitness {
+		return false
+	}
+
+	config := watchdog.Config{Bake: true, Witness: witness, Confirm: t.bakeTimeout()}
+	process, err := watchdog.Start(ctx, t.Started, config)
+	if err != nil {
+		t.watchdogFailedAt = time.Now()
+		time.AfterFunc(watchdogRetryDelay, t.Record.Wake)
+		t.Log.Warn("cannot start the watchdog for the accepted binary, a crash may go unnoticed", "error", err)
+		return false
+	}
+	t.Started.Watchdog.Over()
+	t.Started.Watchdog.Set(process)
+
+	// A witness has a field of its own, because put-back relies on WatchdogPID.
+	_ = t.editJournal(func(j *journal.Journal) {
+		if witness {
+			j.Bake.WatchdogPID = 0
+			j.Bake.WitnessPID = process.PID
+		} else {
+			j.Bake.WatchdogPID = process.PID
 			j.Bake.WitnessPID = 0
-			if c.Witness { // put-back relies on WatchdogPID
-				j.Bake.WatchdogPID = 0
-				j.Bake.WitnessPID = w.PID
-			}
-		})
-		t.Log.Info("a watchdog process monitors this binary while it is observed", "pid", w.PID, "restarts_it", !c.Witness)
+		}
+	})
+	t.Log.Info("a watchdog process monitors this binary while it is observed",
+		"pid", process.PID, "restarts_it", !witness)
+	return true
+}
+
+// wakeWhenWatchdogExits makes the exit of the current watchdog wake the control loop, since an idle loop would not
+// replace it.
+func (t *Trial) wakeWhenWatchdogExits() {
+	process := t.Started.Watchdog.Get()
+	if process == nil || process.PID == t.watchdogPID {
+		return
 	}
-	if k := s.Watchdog.Get(); k != nil && k.PID != t.watchdogPID {
-		t.watchdogPID = k.PID
-		go func() { <-k.Ended; t.Record.Wake() }() // an idle loop would not replace it
-	}
-	if t.journal().Bake.WitnessPID == 0 {
-		s.Watchdog.StartHeartbeats()
-		s.Watchdog.LendOnce(t.c.Lend)
-	}
-	if s.Ending() {
-		s.Watchdog.Over()
-	}
+
+	t.watchdogPID = process.PID
+	go func() {
+		<-process.Ended
+		t.Record.Wake()
+	}()
 }
 
 // watchEscape starts a watchdog for the last voter, if nothing else would restart it after a crash in Apply.
 func (t *Trial) watchEscape(ctx context.Context) {
-	s := t.Started
-	if !t.c.Watched() || s.Watchdog.Watched() || s.Ending() || time.Since(t.watchdogFailedAt) < time.Minute {
+	if !t.c.Watched() || !t.watchdogIsDue() || t.Started.Ending() {
 		return
 	}
-	w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true})
+
+	process, err := watchdog.Start(ctx, t.Started, watchdog.Config{Bake: true})
 	if err != nil {
 		t.watchdogFailedAt = time.Now()
 		t.Log.Warn("cannot start the watchdog for the wait under the new leader", "error", err)
 		return
 	}
-	s.Watchdog.Over()
-	s.Watchdog.Set(w)
+	t.Started.Watchdog.Over()
+	t.Started.Watchdog.Set(process)
 }
 
 // bakeTimeout returns how long a recently upgraded server may send no heartbeats before the watchdog restarts it.

@@ -41,54 +41,80 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 	if errors.Is(cause, cutoff.ErrNeedsExec) || t.shouldRetryByExec() {
 		return t.rollBackByExec(ctx, cause)
 	}
+
 	t.trace().End()
 	t.Log.Error("the new process failed", "error", cause)
-	giveUp := func(err error) error {
-		// The control loop finds the error in the journal, and fails the turn.
-		t.noteInJournal(markAborted(errors.Join(cause, err)))
-		return nil
-	}
+
+	// The new process has written the journal meanwhile.
 	if err := t.Started.Journal.Reload(); err != nil {
-		return giveUp(err)
+		return t.abandonRecovery(cause, err)
 	}
-	j := t.journal()
-	released := errors.Is(cause, restart.ErrNotReacquired)
-	if j.Confirmed || j.NoWayBack { // the new binary was accepted or has migrated the data, so this one must not serve
+	saved := t.journal()
+	if saved.Confirmed || saved.NoWayBack {
+		// The new binary was accepted or has migrated the data, so this one must not serve.
 		return t.restartByExec(ctx, cause)
 	}
+
+	// This process cannot serve if it failed to reacquire what it had released for the next one.
+	canServe := !errors.Is(cause, restart.ErrNotReacquired)
 	if err := t.Started.CheckRestorable(ctx); err != nil {
-		if err = fmt.Errorf("restore the previous binary: %w", err); released {
-			return t.restartByExec(ctx, errors.Join(cause, err))
+		restoreErr := fmt.Errorf("restore the previous binary: %w", err)
+		if !canServe {
+			return t.restartByExec(ctx, errors.Join(cause, restoreErr))
 		}
-		return giveUp(err)
+		return t.abandonRecovery(cause, restoreErr)
 	}
-	why := t.handOverFailure(cause)
-	if err := t.editJournal(func(j *journal.Journal) { j.BeginReturn(cmp.Or(j.Failure, why)) }); err != nil {
-		return giveUp(err)
-	}
-	targetKept, err := t.Binaries.Restore(ctx, j.Back)
+
+	targetKept, err := t.restoreAfterHandOver(ctx, cause, saved.Back)
 	if err != nil {
-		return giveUp(fmt.Errorf("restore the previous binary: %w", err))
+		return t.abandonRecovery(cause, err)
 	}
-	if released {
-		// This process could not reacquire what it had released for the next one. A new process of the same binary can,
-		// and reports the failure from the journal.
+	if !canServe {
+		// A new process of the same binary can serve, and reports the failure from the journal.
 		return t.restartByExec(ctx, cause)
 	}
-	if err := t.editJournal(func(j *journal.Journal) {
+
+	err = t.editJournal(func(j *journal.Journal) {
 		*j = j.RolledBack(targetKept)
 		j.Tell = nil // the application kept serving with its data, so it needs no notification
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	return fmt.Errorf("upgrade: the new binary has written the record: %w", tracking.ErrConflict)
+}
+
+// restoreAfterHandOver records that a hand-over has failed with cause, and then restores the running binary at its
+// path. If the hand-over was part of a rollback, targetKept reports whether its target is kept for another attempt.
+func (t *Turn) restoreAfterHandOver(ctx context.Context, cause error, rollback bool) (targetKept bool, err error) {
+	why := t.handOverFailure(cause)
+	err = t.editJournal(func(j *journal.Journal) {
+		j.BeginReturn(cmp.Or(j.Failure, why)) // prefer the reason that the new process has recorded
+	})
+	if err != nil {
+		return false, err
+	}
+
+	targetKept, err = t.Binaries.Restore(ctx, rollback)
+	if err != nil {
+		return false, fmt.Errorf("restore the previous binary: %w", err)
+	}
+	return targetKept, nil
+}
+
+// abandonRecovery records that the recovery from a hand-over, which had failed with cause, has failed with err. It
+// returns nil, because the control loop finds both errors in the journal, and fails the turn.
+func (t *Turn) abandonRecovery(cause, err error) error {
+	t.noteInJournal(markAborted(errors.Join(cause, err)))
+	return nil
 }
 
 // handOverFailure returns the reason for a rollback after a hand-over has failed with cause. A release is not barred
 // because somebody has stopped its process.
 func (t *Turn) handOverFailure(cause error) journal.Failure {
 	exited := errors.As(cause, new(linger.ExitError))
-	if !exited || crashlog.PeekExit(t.Started.Program) != crashlog.ExitRequested {
+	stoppedOnRequest := exited && crashlog.PeekExit(t.Started.Program) == crashlog.ExitRequested
+	if !stoppedOnRequest {
 		return journal.CauseOther.Failure("failed to take over: %v", cause)
 	}
 
@@ -98,20 +124,32 @@ func (t *Turn) handOverFailure(cause error) journal.Failure {
 }
 
 // shouldRetryByExec reports whether a rollback whose hand-over has failed should be retried by exec, because the target
-// may work once this process is gone. It should not if an operator stopped the new process, or that process reported a
-// fault of the machine.
+// may work once this process is gone.
 func (t *Turn) shouldRetryByExec() bool {
-	j := t.journal() // oldproc has reloaded it
-	return j.IsRollback() && t.c.App.Restart.Become != nil && !j.Confirmed && !j.Excused && !j.EndedByOperator()
+	saved := t.journal() // package oldproc has reloaded it
+	canExec := t.c.App.Restart.Become != nil
+	if !saved.IsRollback() || !canExec || saved.Confirmed {
+		return false
+	}
+
+	// An exec does not help if the new process reported a fault of the machine, or an operator stopped it.
+	return !saved.Excused && !saved.EndedByOperator()
 }
 
 // rollBackByExec retries a rollback after a failed hand-over. It resets the trial of the target, which is still
 // installed, and replaces this process with it.
 func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 	t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
-	t.noteInJournal(func(j *journal.Journal) { j.Waits, j.Failure, j.Starts, j.Unhealthy = "", journal.Failure{}, 0, 0 })
-	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning,
-		fmt.Sprintf("restarts by exec, because the hand-over failed: %.300s", cause.Error()))
+
+	t.noteInJournal(func(j *journal.Journal) {
+		j.Waits = "" // no old process stands by any more
+		j.Failure = journal.Failure{}
+		j.Starts = 0
+		j.Unhealthy = 0
+	})
+	warning := fmt.Sprintf("restarts by exec, because the hand-over failed: %.300s", cause.Error())
+	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning, warning)
+
 	if _, err := t.startWatchdog(ctx); err != nil {
 		t.Log.Warn("nothing restarts this server if the rollback target crashes", "error", err)
 	}
@@ -130,6 +168,7 @@ func (t *Turn) restartByExec(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return nil // shutting down; the next start continues
 	}
+
 	err := t.Started.StartOver()
 	return &FatalError{fmt.Errorf("the new binary failed, and this one can "+
 		"neither keep serving nor be restarted: %w", errors.Join(cause, err))}

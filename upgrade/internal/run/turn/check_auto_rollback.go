@@ -1,0 +1,137 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
+)
+
+// Vouches reports whether a hook of the application would detect data that the previous binary cannot use.
+func (c *Checker) Vouches() bool {
+	if c.Data != nil && c.Data.files.Attached.Load() {
+		return c.Data.files.Vouches()
+	}
+	return c.c.Readable != nil
+}
+
+// WhyNoRollback returns why this machine must not roll back to the previous binary automatically, or "" if it may.
+// known is false if the Readable hook gave no usable answer.
+func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
+	saved := c.journal()
+	var to string // the previous version
+	if target := saved.Target(); target != nil {
+		to = target.OldVersion
+	}
+
+	revokedKeys := c.Trust.Revoked()
+	barrier := c.Started.Barrier().Check(to, "")
+	facts := saved.TargetFacts()
+	facts[reversal.Disabled] = c.c.Machine.StartLimit < 0
+	facts[reversal.Barrier] = barrier != nil
+	facts[reversal.Revoked] = len(revokedKeys) > 0
+	facts[reversal.CopyAtRisk] = c.Data.Copies() && c.Data.previousHasOlderLibrary()
+	facts[reversal.Withdrawn] = c.withdrawn(to)
+
+	occasion := reversal.AfterAcceptance
+	if c.restored() {
+		occasion = reversal.AfterRollback
+	}
+
+	// The Readable hook may be slow, so it is asked only if nothing else forbids the rollback.
+	var unreadable string
+	if occasion == reversal.AfterAcceptance && reversal.Decide(facts, occasion).Allows() {
+		var answered bool
+		unreadable, answered = c.AskReadable(ctx, to)
+		facts[reversal.Unreadable] = answered && unreadable != ""
+		facts[reversal.Unanswered] = !answered
+	}
+
+	answer := reversal.Decide(facts, occasion)
+	switch answer.Reason {
+	case reversal.Disabled:
+		why = "the server's start limit turns automatic rollback off"
+	case reversal.NoTarget:
+		why = "no previous binary is kept"
+	case reversal.Migrated:
+		why = to + " cannot read the data any more"
+	case reversal.Barrier:
+		why = to + " cannot read the data: " + barrier.Error()
+	case reversal.Revoked:
+		why = to + " was signed by " + strings.Join(revokedKeys, " and ") + ", which is not trusted any more"
+	case reversal.Withdrawn:
+		why = to + " was withdrawn"
+	case reversal.CopyAtRisk:
+		why = to + " has an earlier version of the library, and might overwrite the data with the copy"
+	default:
+		why = unreadable
+	}
+	return why, answer.Verdict != reversal.Unknown
+}
+
+// restored reports whether the running binary is on trial or observed after a rollback to it.
+func (c *Checker) restored() bool {
+	saved := c.journal()
+	if c.Started.OnTrial() {
+		return saved.IsRollback()
+	}
+	return saved.Bake.Restored
+}
+
+// withdrawn reports whether the feed says that version was withdrawn.
+func (c *Checker) withdrawn(version string) bool {
+	return c.c.Machine.Withdrawn != nil && c.c.Machine.Withdrawn(version) != ""
+}
+
+// Unreadable returns why the previous binary could not read the data if the binary on trial were rolled back, or "" if
+// it could. known is false if that could not be determined.
+func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
+	// If the data were copied before the trial, the previous binary can always start with that copy. Replicated data
+	// are never restored from one.
+	if c.Data.Copies() {
+		members, err := c.Cluster.Members(ctx)
+		if !replicated(&decide.View{Self: c.Self, Members: members}) {
+			return "", err == nil
+		}
+	}
+	return c.AskReadable(ctx, c.journal().OldVersion)
+}
+
+// AskReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
+// "". known is false if the hook timed out, or the process is out of file descriptors.
+func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
+	// This binary was installed because the previous one crashed on an entry of the log. That the previous binary is
+	// at fault is known only once this one has applied the entry.
+	if c.journal().Escaped {
+		if !c.Health.CaughtUp(ctx, 0) {
+			return "", false
+		}
+		return version + " crashes on an entry of the log", true
+	}
+	if c.c.Readable == nil {
+		return "", true
+	}
+
+	err := c.readable(ctx, version)
+	if err == nil {
+		return "", ctx.Err() == nil
+	}
+
+	saved := c.journal()
+	if c.Started.OutOfDescriptors() {
+		// The hook could not open the data, so its last answer stands.
+		return cmp.Or(saved.Unreadable, saved.Bake.NoRollback), false
+	}
+	why = fmt.Sprintf("%s cannot read the data: %v", version, err)
+	return why, ctx.Err() == nil && !hookTimedOut(err)
+}
+
+// hookTimedOut reports whether err means that a hook gave no answer within its time limit.
+func hookTimedOut(err error) bool {
+	return errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded)
+}
