@@ -20,17 +20,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// jobs has the reason of each member that is busy.
+// jobs maps the ID of each busy member to its reason.
 type jobs struct{ sync.Map }
 
+// busyOn returns jobs that keep the members ids busy with a backup.
 func busyOn(ids ...string) *jobs {
-	j := &jobs{}
+	busy := &jobs{}
 	for _, id := range ids {
-		j.Store(id, "a backup")
+		busy.Store(id, "a backup")
 	}
-	return j
+	return busy
 }
 
+// inFleet configures the member id to delay its restart while it has a job, for at most five minutes.
 func (j *jobs) inFleet(id string, c *Config) {
 	c.MemberTimeout = time.Minute
 	c.BusyTimeout = 5 * time.Minute
@@ -40,18 +42,39 @@ func (j *jobs) inFleet(id string, c *Config) {
 	}
 }
 
+// inCluster is like inFleet for a member of a cluster.
 func (j *jobs) inCluster(c *Config) { j.inFleet(string(c.Cluster.Self()), c) }
 
-// wantBusy fails the test unless the run waits for the member id, after more than MemberTimeout.
-func wantBusy(t *testing.T, p func(string) *Proc, at, id string) *tracking.Waiting {
+// wantBusy lets more than MemberTimeout pass. It then ends the test unless the member asked reports that the run is
+// still waiting for the member busy, and returns that wait.
+func wantBusy(t *testing.T, at func(id string) *Proc, asked, busy string) *tracking.Waiting {
 	t.Helper()
 	time.Sleep(2 * time.Minute)
-	s, err := p(at).Status(t.Context())
-	w := s.Waiting
-	if err != nil || w == nil || w.Reason != reasons.MemberBusy || w.Member != id || !w.Until.After(time.Now()) {
-		t.Fatalf("%v, waits for %+v\n%v", err, w, s.Transcript)
+	status, err := at(asked).Status(t.Context())
+	must(t, err)
+
+	waiting := status.Waiting
+	if waiting == nil || waiting.Reason != reasons.MemberBusy || waiting.Member != busy {
+		t.Fatalf("the run waits for %+v, want the busy member %s\n%v", waiting, busy, status.Transcript)
 	}
-	return w
+	if !waiting.Until.After(time.Now()) {
+		t.Fatalf("the wait ends at %v, want a time after %v", waiting.Until, time.Now())
+	}
+	return waiting
+}
+
+// wantRestarts waits for the run to finish, and checks the order of the restarts and the time until the end.
+func wantRestarts(t *testing.T, cluster *Cluster, order string, within time.Duration) {
+	t.Helper()
+	began := time.Now()
+	run := cluster.Ends()
+	cluster.Rest()
+
+	wantFinished(t, run)
+	wantEqual(t, "order of the restarts", strings.Join(cluster.Out, " "), order)
+	if took := run.Ended.Sub(began); took > within {
+		t.Errorf("the run ended after %v, want at most %v\n%s", took, within, cluster.Machines["m1"].Transcript())
+	}
 }
 
 // olderLeader grants turns like a library version that does not know Turn.Yields.
@@ -62,185 +85,239 @@ func (s olderLeader) Swap(ctx context.Context, key string, old tracking.Revision
 	return s.Store.Swap(ctx, key, old, []byte(strings.ReplaceAll(string(value), `"yields":true`, `"yields":false`)))
 }
 
+// The application's Busy hook delays the restart of its member, within BusyTimeout.
 func TestBusy(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	start := func(t *testing.T, j *jobs, ids string) *Cluster {
-		f := NewClusterWith(t, j.inCluster, strings.Fields(ids)...)
-		f.Start("m1", StartOptions{})
-		return f
+	start := func(t *testing.T, busy *jobs, ids ...string) *Cluster {
+		cluster := NewClusterWith(t, busy.inCluster, ids...)
+		cluster.Start("m1", StartOptions{})
+		return cluster
 	}
-	// finishes waits for the end, and checks the order of the restarts and the time until the end.
-	finishes := func(f *Cluster, order string, within time.Duration) {
-		f.T.Helper()
-		began := time.Now()
-		r := f.Ends()
-		if f.Rest(); r.Status != tracking.Finished || strings.Join(f.Out, " ") != order || r.Ended.Sub(began) > within {
-			f.T.Fatalf("%v after %v\n%s", f.Out, r.Ended.Sub(began), f.Machines["m1"].Transcript())
-		}
-	}
+
 	InBubble(t, "others go first, and the leader last", func(t *testing.T) {
-		j := busyOn("m2")
-		f := start(t, j, "m1 m2 m3")
-		if w := wantBusy(t, f.At, "m3", "m2"); w.Message != "m2 is busy: a backup" {
-			t.Error(w.Message)
-		}
-		j.Delete("m2")
-		finishes(f, "m3 m2 m1", time.Minute)
+		busy := busyOn("m2")
+		cluster := start(t, busy, "m1", "m2", "m3")
+
+		waiting := wantBusy(t, cluster.At, "m3", "m2")
+		wantEqual(t, "message", waiting.Message, "m2 is busy: a backup")
+
+		busy.Delete("m2")
+		wantRestarts(t, cluster, "m3 m2 m1", time.Minute)
 	})
+
 	InBubble(t, "limit", func(t *testing.T) {
-		j := busyOn()
-		j.Store("m1", "\x1b[2J\u202e\xff\n"+strings.Repeat("ü", 9000))
-		f := start(t, j, "m1")
-		if w := wantBusy(t, f.At, "m1", "m1"); w.Message != "m1 is busy: [2J "+strings.Repeat("ü", 196) {
-			t.Errorf("%q", w.Message)
-		}
-		finishes(f, "m1", 3*time.Minute+20*time.Second)
-		f.TranscriptHas(decide.LineWarning, "still busy after BusyTimeout (5m0s)")
+		busy := busyOn()
+		busy.Store("m1", "\x1b[2J\u202e\xff\n"+strings.Repeat("ü", 9000))
+		cluster := start(t, busy, "m1")
+
+		// The reason is cleaned and shortened.
+		waiting := wantBusy(t, cluster.At, "m1", "m1")
+		wantEqual(t, "message", waiting.Message, "m1 is busy: [2J "+strings.Repeat("ü", 196))
+
+		// The job never ends, so the member restarts after the remaining three minutes.
+		wantRestarts(t, cluster, "m1", 3*time.Minute+20*time.Second)
+		cluster.TranscriptHas(decide.LineWarning, "still busy after BusyTimeout (5m0s)")
 	})
+
 	InBubble(t, "asked again before the drain", func(t *testing.T) {
-		j := busyOn()
-		f := NewClusterWith(t, j.inCluster, "m1", "m2", "m3")
-		f.Once(InState("m1", tracking.Prepared), func() { j.Store("m1", "a match") })
-		f.Start("m1", StartOptions{})
-		wantBusy(t, f.At, "m1", "m1")
-		if left := f.Machines["m1"].Leftovers(); len(left) > 0 {
-			t.Error(left)
-		}
-		j.Delete("m1")
-		finishes(f, "m2 m3 m1", time.Minute)
+		busy := busyOn()
+		cluster := NewClusterWith(t, busy.inCluster, "m1", "m2", "m3")
+		cluster.Once(InState("m1", tracking.Prepared), func() { busy.Store("m1", "a match") })
+
+		cluster.Start("m1", StartOptions{})
+		wantBusy(t, cluster.At, "m1", "m1")
+		wantNoLeftovers(t, cluster.Machines["m1"])
+
+		busy.Delete("m1")
+		wantRestarts(t, cluster, "m2 m3 m1", time.Minute)
 	})
+
 	InBubble(t, "no limit", func(t *testing.T) {
-		j := busyOn("m1")
-		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.BusyTimeout = math.MaxInt64 }, "m1")
-		f.Start("m1", StartOptions{})
-		wantBusy(t, f.At, "m1", "m1")
-		j.Store("m1", " \n") // is no reason
-		finishes(f, "m1", time.Minute)
+		busy := busyOn("m1")
+		cluster := NewClusterWith(t, func(c *Config) {
+			busy.inCluster(c)
+			c.BusyTimeout = math.MaxInt64
+		}, "m1")
+
+		cluster.Start("m1", StartOptions{})
+		wantBusy(t, cluster.At, "m1", "m1")
+
+		busy.Store("m1", " \n") // white space is no reason
+		wantRestarts(t, cluster, "m1", time.Minute)
 	})
+
 	InBubble(t, "skip-check", func(t *testing.T) {
-		f := NewClusterWith(t, busyOn("m1").inCluster, "m1")
-		f.Start("m1", StartOptions{Skip: []string{api.CheckBusy}})
-		finishes(f, "m1", time.Minute)
+		cluster := NewClusterWith(t, busyOn("m1").inCluster, "m1")
+
+		cluster.Start("m1", StartOptions{Skip: []string{api.CheckBusy}})
+
+		wantRestarts(t, cluster, "m1", time.Minute)
 	})
+
 	InBubble(t, "only a resume without a pause overrules", func(t *testing.T) {
-		f := start(t, busyOn("m2"), "m1 m2 m3")
-		wantBusy(t, f.At, "m1", "m2")
-		f.Must(f.At("m1").Pause(f.Ctx, PauseOptions{}))
-		f.Must(f.At("m1").Resume(f.Ctx, PauseOptions{}))
-		wantBusy(t, f.At, "m1", "m2")
-		f.Must(f.At("m3").Resume(f.Ctx, PauseOptions{}))
-		finishes(f, "m3 m2 m1", time.Minute)
+		cluster := start(t, busyOn("m2"), "m1", "m2", "m3")
+		wantBusy(t, cluster.At, "m1", "m2")
+
+		// This resume only ends the pause.
+		must(t, cluster.At("m1").Pause(cluster.Ctx, PauseOptions{}))
+		must(t, cluster.At("m1").Resume(cluster.Ctx, PauseOptions{}))
+		wantBusy(t, cluster.At, "m1", "m2")
+
+		must(t, cluster.At("m3").Resume(cluster.Ctx, PauseOptions{}))
+		wantRestarts(t, cluster, "m3 m2 m1", time.Minute)
 	})
+
 	InBubble(t, "leader change", func(t *testing.T) {
-		f := start(t, busyOn("m2"), "m1 m2 m3")
-		until := wantBusy(t, f.At, "m1", "m2").Until
-		f.Sim.Lead("m3")
-		if w := wantBusy(t, f.At, "m3", "m2"); !w.Until.Equal(until) {
-			t.Errorf("until %v, was %v", w.Until, until)
+		cluster := start(t, busyOn("m2"), "m1", "m2", "m3")
+		before := wantBusy(t, cluster.At, "m1", "m2")
+
+		cluster.Sim.Lead("m3")
+
+		after := wantBusy(t, cluster.At, "m3", "m2")
+		if !after.Until.Equal(before.Until) {
+			t.Errorf("under the new leader, the wait ends at %v, want %v as before", after.Until, before.Until)
 		}
-		finishes(f, "m3 m1 m2", 2*time.Minute)
+		wantRestarts(t, cluster, "m3 m1 m2", 2*time.Minute)
 	})
+
 	InBubble(t, "cancel", func(t *testing.T) {
-		f := start(t, busyOn("m1"), "m1")
-		wantBusy(t, f.At, "m1", "m1")
+		cluster := start(t, busyOn("m1"), "m1")
+		wantBusy(t, cluster.At, "m1", "m1")
+
 		began := time.Now()
-		if f.Unstage(); f.Machines["m1"].Run().Status != tracking.None || time.Since(began) > time.Second {
-			t.Error(f.Machines["m1"].Transcript())
+		cluster.Unstage()
+
+		wantEqual(t, "status of the run", cluster.Machines["m1"].Run().Status, tracking.None)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("cancelling took %v, want at most 1s", took)
 		}
 	})
+
 	InBubble(t, "rollback", func(t *testing.T) {
-		j := busyOn("m2")
-		f := start(t, j, "m1 m2 m3")
-		wantBusy(t, f.At, "m1", "m2")
-		j.Store("m3", "a backup")
-		_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{Now: true})
-		f.Must(err)
-		if time.Sleep(30 * time.Second); f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
-			t.Error(f.Machines["m1"].Transcript())
-		}
+		busy := busyOn("m2")
+		cluster := start(t, busy, "m1", "m2", "m3")
+		wantBusy(t, cluster.At, "m1", "m2")
+		busy.Store("m3", "a backup") // m3 is upgraded by now
+
+		_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{Now: true})
+		must(t, err)
+		time.Sleep(30 * time.Second)
+
+		wantVersions(t, cluster, "m1 1.0.0, m2 1.0.0, m3 1.0.0")
 	})
+
 	InBubble(t, "older leader", func(t *testing.T) {
-		j := busyOn("m2")
-		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.Tracking = olderLeader{c.Tracking} },
-			"m1", "m2", "m3")
-		f.Start("m1", StartOptions{})
-		f.Rest()
-		lines := f.Machines["m1"].Run().Lines
-		if wantBusy(t, f.At, "m1", "m2"); f.Machines["m1"].Run().Lines != lines {
-			t.Error(f.Machines["m1"].Transcript())
-		}
-		j.Delete("m2")
-		finishes(f, "m2 m3 m1", time.Minute)
+		busy := busyOn("m2")
+		cluster := NewClusterWith(t, func(c *Config) {
+			busy.inCluster(c)
+			c.Tracking = olderLeader{c.Tracking}
+		}, "m1", "m2", "m3")
+		cluster.Start("m1", StartOptions{})
+		cluster.Rest()
+
+		// The member keeps its turn, and the wait adds nothing to the transcript.
+		linesBefore := cluster.Machines["m1"].Run().Lines
+		wantBusy(t, cluster.At, "m1", "m2")
+		wantEqual(t, "lines of the transcript", cluster.Machines["m1"].Run().Lines, linesBefore)
+
+		busy.Delete("m2")
+		wantRestarts(t, cluster, "m2 m3 m1", time.Minute)
 	})
-	for name, hook := range map[string]func(*testing.T){
+
+	// A broken hook does not delay the restart. The warning says how it has failed.
+	for warning, fault := range map[string]func(*testing.T){
 		"panicked":       func(*testing.T) { panic("no map") },
 		"did not answer": func(t *testing.T) { <-t.Context().Done() },
 	} {
-		InBubble(t, name, func(t *testing.T) {
-			f := NewClusterWith(t, func(c *Config) {
-				c.Busy = func(context.Context) string { hook(t); return "x" }
+		InBubble(t, warning, func(t *testing.T) {
+			cluster := NewClusterWith(t, func(c *Config) {
+				c.Busy = func(context.Context) string {
+					fault(t)
+					return "x"
+				}
 			}, "m1")
-			f.Start("m1", StartOptions{})
-			finishes(f, "m1", 20*time.Second)
-			f.TranscriptHas(decide.LineWarning, name)
+
+			cluster.Start("m1", StartOptions{})
+
+			wantRestarts(t, cluster, "m1", 20*time.Second)
+			cluster.TranscriptHas(decide.LineWarning, warning)
 		})
 	}
 }
 
+// In a fleet, other members take the place of busy ones. A busy member also delays its catching up, unless it is
+// outdated.
 func TestBusyInAFleet(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, fetchByWave := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("waves, fetch by wave ", fetchByWave), func(t *testing.T) {
-			j := busyOn("b", "d")
+			busy := busyOn("b", "d")
+			fleet := NewServers(t, busy.inFleet, "a", "b", "c", "d", "e", "f")
+			release := strings.NewReader(string(fleet.Release("1.1.0")))
+			_, err := fleet.At("a").Stage(fleet.Ctx, release, StageOptions{FetchByWave: fetchByWave})
+			must(t, err)
+
 			waves := tracking.Rollout{Waves: "1,2", FetchByWave: fetchByWave}
-			f := NewServers(t, j.inFleet, "a", "b", "c", "d", "e", "f")
-			if _, err := f.At("a").Stage(f.Ctx, strings.NewReader(string(f.Release("1.1.0"))),
-				StageOptions{FetchByWave: fetchByWave}); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := f.At("a").Start(f.Ctx, StartOptions{Rollout: waves}); err != nil {
-				t.Fatal(err)
-			}
-			wantBusy(t, f.At, "a", "b")
-			f.Have("a 1.0.0, b 1.0.0, c 1.1.0, d 1.0.0, e 1.1.0, f 1.1.0")
-			s, _ := f.At("c").Status(f.Ctx)
-			found := fmt.Sprint(situation.Of(&s, s.ObservedAt).Findings)
-			if !strings.Contains(found, "d is busy a backup") {
-				t.Error(found)
-			}
-			j.Clear()
-			f.Ends(tracking.Finished)
-			if order := f.Restarts(); len(order) != 11 || !strings.HasSuffix(order, "a") {
-				t.Error(order)
+			_, err = fleet.At("a").Start(fleet.Ctx, StartOptions{Rollout: waves})
+			must(t, err)
+
+			// All others are upgraded, except for the coordinator a.
+			wantBusy(t, fleet.At, "a", "b")
+			fleet.Have("a 1.0.0, b 1.0.0, c 1.1.0, d 1.0.0, e 1.1.0, f 1.1.0")
+			status, _ := fleet.At("c").Status(fleet.Ctx)
+			findings := situation.Of(&status, status.ObservedAt).Findings
+			wantContains(t, "findings", fmt.Sprint(findings), "d is busy a backup")
+
+			busy.Clear()
+			fleet.Ends(tracking.Finished)
+			order := fleet.Restarts()
+			if len(order) != len("b c d e f a") || !strings.HasSuffix(order, "a") {
+				t.Errorf("restarts: got %q, want six, with a last", order)
 			}
 		})
 	}
+
 	InBubble(t, "catching up", func(t *testing.T) {
 		var calls atomic.Int32
-		f := NewServers(t, func(id string, c *Config) {
+		busyWhilePreparing := func(context.Context) string {
+			if calls.Add(1) == 1 {
+				return ""
+			}
+			return "job"
+		}
+		fleet := NewServers(t, func(id string, c *Config) {
 			c.BusyTimeout = 5 * time.Minute
-			if id == "c" { // it becomes busy while it prepares
-				c.Busy = func(context.Context) string { return strings.Repeat("job", min(1, int(calls.Add(1))-1)) }
+			if id == "c" {
+				c.Busy = busyWhilePreparing
 			}
 		}, "a", "b")
-		f.Upgrade("a", "1.1.0")
-		f.Add("c", "1.0.0")
-		f.Rest(4 * time.Minute)
-		m := f.Status("a", "c")
-		if m.Version != "1.0.0" || m.Until == nil || m.Behind != "" || len(f.Run().Fleet.CatchingUp) > 0 {
-			t.Errorf("%+v, %+v", m, f.Run().Fleet)
+		fleet.Upgrade("a", "1.1.0")
+
+		// Within BusyTimeout, the late member waits, and holds no permission to catch up.
+		fleet.Add("c", "1.0.0")
+		fleet.Rest(4 * time.Minute)
+		member := fleet.Status("a", "c")
+		wantEqual(t, "version of c", member.Version, "1.0.0")
+		wantEqual(t, "why c is behind", member.Behind, "")
+		if member.Until == nil {
+			t.Errorf("status of c: got %+v, want the end of its wait", member)
 		}
-		f.Rest(2 * time.Minute)
-		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+		if catchingUp := fleet.Run().Fleet.CatchingUp; len(catchingUp) > 0 {
+			t.Errorf("catching up: got %+v, want no member", catchingUp)
+		}
+
+		fleet.Rest(2 * time.Minute)
+		fleet.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})
+
 	InBubble(t, "outdated", func(t *testing.T) {
-		f := NewServers(t, busyOn("c").inFleet, "a", "b")
-		f.Upgrade("a", "1.1.0")
-		if err := f.At("a").Commit(f.Ctx, CommitOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		f.Add("c", "1.0.0")
-		f.Rest(time.Minute)
-		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+		fleet := NewServers(t, busyOn("c").inFleet, "a", "b")
+		fleet.Upgrade("a", "1.1.0")
+		must(t, fleet.At("a").Commit(fleet.Ctx, CommitOptions{}))
+
+		fleet.Add("c", "1.0.0")
+		fleet.Rest(time.Minute)
+
+		fleet.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})
 }

@@ -17,25 +17,34 @@ import (
 // library version would show it to every caller.
 func TestOutputOfAProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
-		s, err := f.At("m2").Status(f.Ctx)
-		f.Must(err)
-		f.Must(os.WriteFile(filepath.Join(filepath.Dir(s.ProgramPath), "broken"), nil, 0o600))
-		script := strings.Replace(Script("1.1.0"), "\n", "\nif [ -e \"${0%/*}/broken\" ]; then echo password=secret; exit 1; fi\n", 1)
-		_, err = f.At("m1").Stage(f.Ctx, strings.NewReader(string(PackedAs(t, "1.1.0", script))), upgrade.StageOptions{Size: -1})
-		f.Must(err)
-		f.Rest()
-		_, err = f.At("m1").Start(f.Ctx, upgrade.StartOptions{})
-		f.Must(err)
-		if r := f.Ends(); r.Status != tracking.Failed || r.FailedMember != "m2" {
-			t.Fatal(r.FinalState)
+		// The new binary prints a secret and fails, but only on m2, where a file named broken is next to it.
+		cluster := NewCluster(t, "m1", "m2", "m3")
+		status, err := cluster.At("m2").Status(cluster.Ctx)
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(filepath.Dir(status.ProgramPath), "broken"), nil, 0o600))
+		const failIfBroken = `if [ -e "${0%/*}/broken" ]; then echo password=secret; exit 1; fi`
+		script := strings.Replace(Script("1.1.0"), "\n", "\n"+failIfBroken+"\n", 1)
+		release := strings.NewReader(string(PackedAs(t, "1.1.0", script)))
+		_, err = cluster.At("m1").Stage(cluster.Ctx, release, upgrade.StageOptions{Size: -1})
+		must(t, err)
+		cluster.Rest()
+
+		_, err = cluster.At("m1").Start(cluster.Ctx, upgrade.StartOptions{})
+		must(t, err)
+		run := cluster.Ends()
+		if run.Status != tracking.Failed || run.FailedMember != "m2" {
+			t.Fatalf("the run is %s at %q, want failed at m2: %s", run.Status, run.FailedMember, run.FinalState)
 		}
-		if s, err = f.At("m2").Status(f.Ctx); err != nil || !slices.Equal(s.Members[1].Output, []string{"password=secret"}) {
-			t.Errorf("%v, %+v", err, s.Members)
+
+		status, err = cluster.At("m2").Status(cluster.Ctx)
+		must(t, err)
+		want := []string{"password=secret"}
+		if got := status.Members[1].Output; !slices.Equal(got, want) {
+			t.Errorf("output of m2: got %q, want %q", got, want)
 		}
-		for key, value := range f.BackUp() {
+		for key, value := range cluster.BackUp() {
 			if strings.Contains(string(value), "secret") {
-				t.Errorf("%s on record: %s", key, value)
+				t.Errorf("the record has the output under %s: %s", key, value)
 			}
 		}
 	})

@@ -29,180 +29,283 @@ func endlessStop(ctx context.Context) error {
 
 func failingStop(context.Context) error { return errors.New("two jobs are left") }
 
-func wantCut(t *testing.T, where string, c *tracking.CutWork, total int, text string) {
+// wantCut checks that the aborted work got, as reported in the place where, has total lines and mentions text.
+func wantCut(t *testing.T, where string, got *tracking.CutWork, total int, text string) {
 	t.Helper()
-	if c == nil || c.Total != total || !strings.Contains(situation.CutText(c), text) {
-		t.Errorf("%s: %+v, want %d lines with %q", where, c, total, text)
+	if got == nil || got.Total != total || !strings.Contains(situation.CutText(got), text) {
+		t.Errorf("%s: got %+v, want %d lines with %q", where, got, total, text)
 	}
 }
 
+// Work that a restart has aborted is reported once: to the Ended hook, in the status, and in the history.
 func TestCutWorkIsInTheResult(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	// on edits the members that run the version.
-	on := func(version string, edit func(*Config)) func(*Config) {
-		return func(c *Config) {
-			if c.Started.Identity.Version == version {
-				edit(c)
-			}
-		}
-	}
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name     string
+		version  string // the version that edit applies to
 		edit     func(*Config)
-		rollback bool
-		total    int
-		text     string
+		rollback bool // an operator rolls back after the upgrade
+
+		wantTotal int
+		wantText  string
+		hookOnly  bool // the work is reported again at every start, so only the hook has the run's own count
 	}{
-		"Stop is late": {on("1.0.0", func(c *Config) { c.Stop, c.StopTimeout = endlessStop, 20*time.Second }),
-			false, 3, "m2: the stop did not finish within StopTimeout (20s)"},
-		"Stop fails": {on("1.0.0", func(c *Config) { c.Stop = failingStop }), false, 3, "two jobs are left"},
-		"connections": {on("1.1.0", func(c *Config) {
-			c.Restart.Last = func() restart.Report { return restart.Report{Cut: 1, Hijacked: 2, Retired: 9} }
-		}), false, 3, "closed 3 connections"},
-		"requested rollback": {on("1.1.0", func(c *Config) { c.Stop = endlessStop }), true, 3, "RestartLease limits it"},
-		"automatic rollback": {on("1.1.0", func(c *Config) { c.Stop, c.Ready = failingStop, failingStop }),
-			false, 1, "m2: the stop failed"},
-	} {
-		InBubble(t, name, func(t *testing.T) {
+		{
+			name:    "Stop is late",
+			version: "1.0.0",
+			edit: func(c *Config) {
+				c.Stop = endlessStop
+				c.StopTimeout = 20 * time.Second
+			},
+			wantTotal: 3,
+			wantText:  "m2: the stop did not finish within StopTimeout (20s)",
+		},
+		{
+			name:      "Stop fails",
+			version:   "1.0.0",
+			edit:      func(c *Config) { c.Stop = failingStop },
+			wantTotal: 3,
+			wantText:  "two jobs are left",
+		},
+		{
+			name:    "connections",
+			version: "1.1.0",
+			edit: func(c *Config) {
+				c.Restart.Last = func() restart.Report { return restart.Report{Cut: 1, Hijacked: 2, Retired: 9} }
+			},
+			wantTotal: 3,
+			wantText:  "closed 3 connections",
+			hookOnly:  true,
+		},
+		{
+			name:      "requested rollback",
+			version:   "1.1.0",
+			edit:      func(c *Config) { c.Stop = endlessStop },
+			rollback:  true,
+			wantTotal: 3,
+			wantText:  "RestartLease limits it",
+		},
+		{
+			name:    "automatic rollback",
+			version: "1.1.0",
+			edit: func(c *Config) {
+				c.Stop = failingStop
+				c.Ready = failingStop
+			},
+			wantTotal: 1,
+			wantText:  "m2: the stop failed",
+		},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
 			var ended atomic.Pointer[Ending]
-			f := NewClusterWith(t, func(config *Config) {
-				config.ConfirmTimeout = time.Minute
-				config.Ended = func(_ context.Context, e Ending) error { ended.Store(&e); return nil }
-				c.edit(config)
+			cluster := NewClusterWith(t, func(c *Config) {
+				c.ConfirmTimeout = time.Minute
+				c.Ended = func(_ context.Context, e Ending) error {
+					ended.Store(&e)
+					return nil
+				}
+				if c.Started.Identity.Version == tt.version {
+					tt.edit(c)
+				}
 			}, "m1", "m2", "m3")
-			if f.Install("1.1.0"); c.rollback {
-				f.RollsBack("m1", RollbackOptions{})
+
+			cluster.Install("1.1.0")
+			if tt.rollback {
+				cluster.RollsBack("m1", RollbackOptions{})
 			}
-			f.Restart() // nothing is reported twice
-			s, err := f.At("m3").Status(f.Ctx)
-			f.Must(err)
-			history, err := f.At("m3").History(f.Ctx)
-			f.Must(err)
-			wantCut(t, "hook", ended.Load().Cut, c.total, c.text)
-			if name == "connections" { // this Last reports them at every start
+			cluster.Restart() // nothing is reported twice
+
+			status, err := cluster.At("m3").Status(cluster.Ctx)
+			must(t, err)
+			history, err := cluster.At("m3").History(cluster.Ctx)
+			must(t, err)
+			wantCut(t, "hook", ended.Load().Cut, tt.wantTotal, tt.wantText)
+			if tt.hookOnly {
 				return
 			}
-			wantCut(t, "status", s.Run.Cut, c.total, c.text)
-			wantCut(t, "history", history[0].Cut, c.total, c.text)
-			if found := fmt.Sprint(situation.Of(&s, s.ObservedAt).Findings); !strings.Contains(found, c.text) {
-				t.Errorf("findings: %s", found)
-			}
+			wantCut(t, "status", status.Run.Cut, tt.wantTotal, tt.wantText)
+			wantCut(t, "history", history[0].Cut, tt.wantTotal, tt.wantText)
+			findings := situation.Of(&status, status.ObservedAt).Findings
+			wantContains(t, "findings", fmt.Sprint(findings), tt.wantText)
 		})
 	}
 }
 
+// Closing idle connections aborts no work.
 func TestIdleConnectionsAreNoCutWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewClusterWith(t, func(c *Config) {
+		cluster := NewClusterWith(t, func(c *Config) {
 			c.Stop = func(context.Context) error { return nil }
 			c.Restart.Last = func() restart.Report { return restart.Report{Retired: 9} }
 		}, "m1")
-		if r := f.Install("1.1.0"); r.Cut != nil {
-			t.Errorf("%+v", r.Cut)
+
+		run := cluster.Install("1.1.0")
+
+		if run.Cut != nil {
+			t.Errorf("aborted work: got %+v, want none", run.Cut)
 		}
 	})
 }
 
+// Work that is aborted after its run has ended is added to that run's entry in the history.
 func TestCutWorkAfterTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1")
-		first := f.Install("1.1.0")
-		cut := func(lines int) {
+		cluster := NewCluster(t, "m1")
+		first := cluster.Install("1.1.0")
+		addCutLine := func(run *tracking.Run) bool {
+			run.Add(time.Now(), "m1", decide.LineCut, "closed a session")
+			return true
+		}
+		cutInFirstRun := func(lines int) {
+			shared := *Private[*record.Record](cluster.At("m1").Orchestrator)
 			for range lines {
-				found, err := (*Private[*record.Record](f.At("m1").Orchestrator)).EditRun(f.Ctx, first.ID,
-					func(r *tracking.Run) bool {
-						r.Add(time.Now(), "m1", decide.LineCut, "closed a session")
-						return true
-					})
-				if f.Must(err); !found {
-					t.Fatal("not found")
+				found, err := shared.EditRun(cluster.Ctx, first.ID, addCutLine)
+				must(t, err)
+				if !found {
+					t.Fatalf("the record does not have the run %s", first.ID)
 				}
 			}
 			synctest.Wait()
 		}
-		stored := func() *tracking.CutWork {
-			h, err := tracking.DecodeHistory(f.BackUp()[tracking.KeyHistory])
-			f.Must(err)
-			return h.Runs[0].Cut
+		cutInHistory := func() *tracking.CutWork {
+			history, err := tracking.DecodeHistory(cluster.BackUp()[tracking.KeyHistory])
+			must(t, err)
+			return history.Runs[0].Cut
 		}
-		cut(60) // more than the transcript keeps
-		wantCut(t, "after the run", stored(), 60, "And 52 more")
-		if next := f.Install("1.2.0"); next.CutWork() != nil {
-			t.Errorf("the next run has %+v", next.Cut)
+
+		cutInFirstRun(60) // more than the transcript keeps
+		wantCut(t, "after the run", cutInHistory(), 60, "And 52 more")
+
+		next := cluster.Install("1.2.0")
+		if next.CutWork() != nil {
+			t.Errorf("aborted work of the next run: got %+v, want none", next.Cut)
 		}
-		cut(1)
-		wantCut(t, "after the next run", stored(), 61, "closed a session")
+
+		cutInFirstRun(1)
+		wantCut(t, "after the next run", cutInHistory(), 61, "closed a session")
 	})
 }
 
+// A member that catches up has no run in the record, so it reports aborted work to the Notify hook.
 func TestCatchUpNotifiesOfCutWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		notices := make(chan string, 10)
-		f := NewServers(t, func(id string, c *Config) {
-			if id == "c" {
-				c.Stop = failingStop
-				c.Notify = func(_ context.Context, n Notice) error { notices <- n.Type + " " + n.Text; return nil }
+		fleet := NewServers(t, func(id string, c *Config) {
+			if id != "c" {
+				return
+			}
+			c.Stop = failingStop
+			c.Notify = func(_ context.Context, n Notice) error {
+				notices <- n.Type + " " + n.Text
+				return nil
 			}
 		}, "a", "b")
-		f.Upgrade("a", "1.1.0")
-		f.Add("c", "1.0.0")
-		f.Rest(time.Minute)
-		if len(notices) != 1 || !strings.HasPrefix(<-notices, "member.cut c: the stop failed") || f.Run().Cut != nil {
-			t.Errorf("%d more notices, %+v", len(notices), f.Run().Cut)
+		fleet.Upgrade("a", "1.1.0")
+
+		fleet.Add("c", "1.0.0")
+		fleet.Rest(time.Minute)
+
+		if len(notices) != 1 {
+			t.Fatalf("got %d notices, want 1", len(notices))
+		}
+		const want = "member.cut c: the stop failed"
+		if got := <-notices; !strings.HasPrefix(got, want) {
+			t.Errorf("notice: got %q, want the prefix %q", got, want)
+		}
+		if cut := fleet.Run().Cut; cut != nil {
+			t.Errorf("aborted work of the fleet's run: got %+v, want none", cut)
 		}
 	})
+}
+
+// wantStopping checks for almost five minutes that proc reports a harmless wait for a Stop hook that has ten minutes.
+func wantStopping(t *testing.T, proc *Proc) {
+	t.Helper()
+	time.Sleep(4 * time.Second)
+	for range 20 {
+		status, err := proc.Status(t.Context())
+		must(t, err)
+
+		waiting := status.Waiting
+		if waiting == nil || waiting.Reason != reasons.Stopping {
+			t.Fatalf("the run waits for %+v, want %s", waiting, reasons.Stopping)
+		}
+		if limit := waiting.Until.Sub(waiting.Since); limit != 10*time.Minute {
+			t.Fatalf("the wait is limited to %v, want 10m", limit)
+		}
+
+		advice := situation.Of(&status, status.ObservedAt)
+		if advice.Severity != situation.Info || strings.Contains(fmt.Sprint(advice.Next), "put-back") {
+			t.Fatalf("situation: got %+v, want information that does not suggest put-back", advice)
+		}
+		time.Sleep(14 * time.Second)
+	}
 }
 
 // Stop outlasts the defaults of RestartLease, of ConfirmTimeout, and of the time after which a member counts as hung.
 func TestLongStop(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	slow := func(c *Config) {
+	slowStop := func(c *Config) {
 		c.StopTimeout = 10 * time.Minute
 		c.ConfirmTimeout = time.Minute
-		c.Stop = func(context.Context) error { time.Sleep(5 * time.Minute); return nil }
-	}
-	watch := func(t *testing.T, p *Proc) {
-		time.Sleep(4 * time.Second)
-		for range 20 {
-			s, err := p.Status(t.Context())
-			sit := situation.Of(&s, s.ObservedAt)
-			if w := s.Waiting; err != nil || w == nil || w.Reason != reasons.Stopping ||
-				w.Until.Sub(w.Since) != 10*time.Minute || sit.Severity != situation.Info ||
-				strings.Contains(fmt.Sprint(sit.Next), "put-back") {
-				t.Fatalf("%v, %+v\n%+v", err, w, sit)
-			}
-			time.Sleep(14 * time.Second)
+		c.Stop = func(context.Context) error {
+			time.Sleep(5 * time.Minute)
+			return nil
 		}
 	}
-	for _, ids := range []string{"m1", "m1 m2 m3"} {
-		InBubble(t, ids, func(t *testing.T) {
-			f := NewClusterWith(t, slow, strings.Fields(ids)...)
-			f.Start("m1", StartOptions{})
-			if time.Sleep(time.Second); ids != "m1" {
-				f.Sim.SetHealthy("m2", false) // it has drained the port on which it is asked
-			}
-			watch(t, f.At("m1"))
-			if r := f.Ends(); r.Status != tracking.Finished || r.Cut != nil {
-				t.Fatal(f.Machines["m1"].Transcript())
-			}
-		})
+
+	wantFinishedWithoutCut := func(t *testing.T, run tracking.Run) {
+		t.Helper()
+		wantFinished(t, run)
+		if run.Cut != nil {
+			t.Errorf("aborted work: got %+v, want none", run.Cut)
+		}
 	}
-	InBubble(t, "fleet", func(t *testing.T) {
-		f := NewServers(t, func(_ string, c *Config) { slow(c) }, "a", "b")
-		f.Begin("a", "1.1.0")
-		f.Until(InState("b", tracking.Restarting))
-		watch(t, f.At("a"))
-		f.Ends(tracking.Finished)
-		f.Have("a 1.1.0, b 1.1.0")
+
+	InBubble(t, "m1", func(t *testing.T) {
+		cluster := NewClusterWith(t, slowStop, "m1")
+
+		cluster.Start("m1", StartOptions{})
+		time.Sleep(time.Second)
+
+		wantStopping(t, cluster.At("m1"))
+		wantFinishedWithoutCut(t, cluster.Ends())
 	})
+
+	InBubble(t, "m1 m2 m3", func(t *testing.T) {
+		cluster := NewClusterWith(t, slowStop, "m1", "m2", "m3")
+
+		cluster.Start("m1", StartOptions{})
+		time.Sleep(time.Second)
+		cluster.Sim.SetHealthy("m2", false) // it has drained the port on which it is asked
+
+		wantStopping(t, cluster.At("m1"))
+		wantFinishedWithoutCut(t, cluster.Ends())
+	})
+
+	InBubble(t, "fleet", func(t *testing.T) {
+		fleet := NewServers(t, func(_ string, c *Config) { slowStop(c) }, "a", "b")
+
+		fleet.Begin("a", "1.1.0")
+		fleet.Until(InState("b", tracking.Restarting))
+
+		wantStopping(t, fleet.At("a"))
+		fleet.Ends(tracking.Finished)
+		fleet.Have("a 1.1.0, b 1.1.0")
+	})
+
 	InBubble(t, "a shorter lease is logged", func(t *testing.T) {
 		var log strings.Builder
-		m := NewMachine(t)
-		m.Edit = func(c *Config) {
-			slow(c)
-			c.RestartLease, c.Logger = time.Minute, slog.New(slog.NewTextHandler(&log, nil))
+		machine := NewMachine(t)
+		machine.Edit = func(c *Config) {
+			slowStop(c)
+			c.RestartLease = time.Minute
+			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		}
-		if m.Boot().End(); !strings.Contains(log.String(), "StopTimeout exceeds RestartLease") {
-			t.Error(log.String())
-		}
+
+		machine.Boot().End()
+
+		wantContains(t, "log", log.String(), "StopTimeout exceeds RestartLease")
 	})
 }

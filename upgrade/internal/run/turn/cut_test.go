@@ -35,205 +35,262 @@ func (d *deadlock) hook(context.Context) error {
 
 func (d *deadlock) drain(ctx context.Context) (func(), error) { return nil, d.hook(ctx) }
 
-// in returns the edit that gives version 1.1.0 the flaw.
-func (d *deadlock) in(flaw func(*Config, *deadlock)) func(*Config) {
-	return func(c *Config) {
-		if c.Started.Identity.Version == "1.1.0" {
-			flaw(c, d)
-		}
+// A flaw breaks the hooks of a binary, for example by making them wait for a deadlock.
+type flaw func(*Config, *deadlock)
+
+// inject gives the binary of c the flaw, if its version is 1.1.0.
+func (d *deadlock) inject(c *Config, flaw flaw) {
+	if c.Started.Identity.Version == "1.1.0" {
+		flaw(c, d)
 	}
 }
 
 // deadlocked returns a cluster that has accepted 1.1.0, whose flaw now shows.
-func deadlocked(t *testing.T, flaw func(*Config, *deadlock), ids ...string) *Cluster {
-	d := &deadlock{t: t}
-	f := NewClusterWith(t, d.in(flaw), ids...)
-	f.Install("1.1.0")
-	f.Rest()
-	d.Store(true)
-	return f
+func deadlocked(t *testing.T, flaw flaw, ids ...string) *Cluster {
+	lock := &deadlock{t: t}
+	cluster := NewClusterWith(t, func(c *Config) { lock.inject(c, flaw) }, ids...)
+	cluster.Install("1.1.0")
+	cluster.Rest()
+	lock.Store(true)
+	return cluster
 }
 
 // rollBackFor asks for a rollback, and returns the run after d.
-func rollBackFor(f *Cluster, d time.Duration) tracking.Run {
-	f.T.Helper()
-	_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
-	f.Must(err)
+func rollBackFor(cluster *Cluster, d time.Duration) tracking.Run {
+	cluster.T.Helper()
+	_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{})
+	cluster.Must(err)
 	time.Sleep(d)
-	return f.Machines["m1"].Run()
+	return cluster.Machines["m1"].Run()
 }
 
+// hungLogger is a Logger whose Info waits for a deadlock.
 type hungLogger struct {
 	Logger
-	d *deadlock
+	lock *deadlock
 }
 
-func (l hungLogger) Info(string, ...any) { _ = l.d.hook(context.Background()) }
+func (l hungLogger) Info(string, ...any) { _ = l.lock.hook(context.Background()) }
 
-func allHooksHang(c *Config, d *deadlock) {
-	c.Drain = d.drain
-	c.Stop = d.hook
-	c.Ready = d.hook
-	c.Startable = d.hook
-	c.Logger = hungLogger{c.Logger, d}
-	c.Ended = func(ctx context.Context, _ Ending) error { return d.hook(ctx) }
-	c.Notify = func(ctx context.Context, _ Notice) error { return d.hook(ctx) }
+func allHooksHang(c *Config, lock *deadlock) {
+	c.Drain = lock.drain
+	c.Stop = lock.hook
+	c.Ready = lock.hook
+	c.Startable = lock.hook
+	c.Logger = hungLogger{c.Logger, lock}
+	c.Ended = func(ctx context.Context, _ Ending) error { return lock.hook(ctx) }
+	c.Notify = func(ctx context.Context, _ Notice) error { return lock.hook(ctx) }
 }
 
+// A requested rollback finishes although the hooks of the running binary hang or fail.
 func TestRollbackDespiteHooks(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, c := range map[string]struct {
-		flaw func(*Config, *deadlock)
-		line string
+	tests := []struct {
+		name        string
+		flaw        flaw
+		clusterInCI bool   // otherwise only the proof tier repeats the case with three members
+		wantCut     string // a line of the transcript, if any
 	}{
-		"all hang": {allHooksHang, "Drain failed: no answer within 30s"},
-		"Drain fails": {func(c *Config, _ *deadlock) {
-			c.Drain = func(context.Context) (func(), error) { return nil, errors.New("busy") }
-		}, "Drain failed: busy"},
-		"undo hangs": {flaw: func(c *Config, d *deadlock) {
-			c.Drain = func(ctx context.Context) (func(), error) { return func() { _ = d.hook(ctx) }, nil }
-		}},
-		"Restart does nothing": {flaw: func(c *Config, _ *deadlock) {
-			c.Restart.Restart = func(context.Context, string) error { return nil }
-		}},
-	} {
-		for _, ids := range []string{"m1", "m1 m2 m3"} {
-			if ids != "m1" && name != "all hang" && !tiertest.Runs(t, tiertest.Proof) {
-				continue
-			}
-			InBubble(t, name+"/"+ids, func(t *testing.T) {
-				f := deadlocked(t, c.flaw, strings.Fields(ids)...)
-				if r := rollBackFor(f, 8*time.Minute); r.Status != tracking.Finished {
-					t.Fatalf("%s\n%s", f.Versions(), f.Machines["m1"].Transcript())
+		{
+			name:        "all hang",
+			flaw:        allHooksHang,
+			clusterInCI: true,
+			wantCut:     "Drain failed: no answer within 30s",
+		},
+		{
+			name: "Drain fails",
+			flaw: func(c *Config, _ *deadlock) {
+				c.Drain = func(context.Context) (func(), error) { return nil, errors.New("busy") }
+			},
+			wantCut: "Drain failed: busy",
+		},
+		{
+			name: "undo hangs",
+			flaw: func(c *Config, lock *deadlock) {
+				c.Drain = func(ctx context.Context) (func(), error) {
+					undo := func() { _ = lock.hook(ctx) }
+					return undo, nil
 				}
-				if c.line != "" {
-					f.TranscriptHas("member.cut", c.line)
+			},
+		},
+		{
+			name: "Restart does nothing",
+			flaw: func(c *Config, _ *deadlock) {
+				c.Restart.Restart = func(context.Context, string) error { return nil }
+			},
+		},
+	}
+	for _, tt := range tests {
+		memberships := []string{"m1"}
+		if tt.clusterInCI || tiertest.Runs(t, tiertest.Proof) {
+			memberships = append(memberships, "m1 m2 m3")
+		}
+
+		for _, members := range memberships {
+			InBubble(t, tt.name+"/"+members, func(t *testing.T) {
+				cluster := deadlocked(t, tt.flaw, strings.Fields(members)...)
+
+				run := rollBackFor(cluster, 8*time.Minute)
+
+				wantFinished(t, run)
+				if tt.wantCut != "" {
+					cluster.TranscriptHas("member.cut", tt.wantCut)
 				}
 			})
 		}
 	}
 }
 
-// The first alarm is sent while the rollback is refused, and its Notify never returns.
+// An automatic rollback in the bake time is not held up by hung hooks. The first alarm is sent while the rollback is
+// refused, and its Notify never returns.
 func TestBakeRollbackDespiteHooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &deadlock{t: t}
+		lock := &deadlock{t: t}
 		readableAt := time.Now().Add(8 * time.Minute)
-		f := NewClusterWith(t, func(c *Config) {
-			d.in(allHooksHang)(c)
-			c.BakeTime, c.Readable = time.Hour, func(context.Context, string) error {
+		cluster := NewClusterWith(t, func(c *Config) {
+			lock.inject(c, allHooksHang)
+			c.BakeTime = time.Hour
+			c.Readable = func(context.Context, string) error {
 				if time.Now().Before(readableAt) {
 					return errors.New("not yet")
 				}
 				return nil
 			}
 		}, "m1")
-		f.Install("1.1.0")
-		d.Store(true)
-		if time.Sleep(20 * time.Minute); f.Versions() != "m1 1.0.0" {
-			t.Fatal(f.Machines["m1"].Transcript())
-		}
+		cluster.Install("1.1.0")
+
+		lock.Store(true)
+		time.Sleep(20 * time.Minute)
+
+		wantVersions(t, cluster, "m1 1.0.0")
 	})
 }
 
+// A member that has missed the rollback of its fleet catches up although its hooks hang.
 func TestCatchUpRollbackDespiteHooks(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		d := &deadlock{t: t}
-		f := NewServers(t, func(_ string, c *Config) { d.in(allHooksHang)(c) }, "a", "b", "c")
-		f.Upgrade("a", "1.1.0")
-		f.Terminate("c")
-		d.Store(true)
-		if _, err := f.At("a").Rollback(f.Ctx, RollbackOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		f.Ends(tracking.Finished)
-		f.Start("c")
-		f.Rest(5 * time.Minute)
-		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
+		lock := &deadlock{t: t}
+		fleet := NewServers(t, func(_ string, c *Config) { lock.inject(c, allHooksHang) }, "a", "b", "c")
+		fleet.Upgrade("a", "1.1.0")
+		fleet.Terminate("c")
+		lock.Store(true)
+		_, err := fleet.At("a").Rollback(fleet.Ctx, RollbackOptions{})
+		must(t, err)
+		fleet.Ends(tracking.Finished)
+
+		fleet.Start("c")
+		fleet.Rest(5 * time.Minute)
+
+		fleet.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 	})
 }
 
+// The connections that a local rollback has closed appear in the transcript.
 func TestLocalRollbackReportsCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &deadlock{t: t}
-		d.Store(true)
-		f := NewClusterWith(t, func(c *Config) {
-			d.in(allHooksHang)(c)
+		lock := &deadlock{t: t}
+		lock.Store(true)
+		cluster := NewClusterWith(t, func(c *Config) {
+			lock.inject(c, allHooksHang)
 			c.ConfirmTimeout = time.Minute
 			c.Restart.Last = func() restart.Report { return restart.Report{Cut: 2} }
 		}, "m1")
-		f.Install("1.1.0")
-		f.TranscriptHas("member.cut", "closed 2 connections")
+
+		cluster.Install("1.1.0")
+
+		cluster.TranscriptHas("member.cut", "closed 2 connections")
 	})
 }
 
+// hungReplacer is a Replacer whose PrepareBack waits for a deadlock.
 type hungReplacer struct {
 	Replacer
-	d *deadlock
+	lock *deadlock
 }
 
 func (r hungReplacer) PrepareBack(ctx context.Context) (Prepared, error) {
-	return Prepared{}, r.d.hook(ctx)
+	return Prepared{}, r.lock.hook(ctx)
 }
 
+// A rollback cannot do without the checks of the data or the Replacer. If they hang, it is refused or fails.
 func TestRollbackRefusedByTimeout(t *testing.T) {
-	InBubble(t, "Readable", func(t *testing.T) {
-		f := deadlocked(t, func(c *Config, d *deadlock) {
-			c.Readable = func(ctx context.Context, _ string) error { return d.hook(ctx) }
-		}, "m1")
-		refusesBack(f, RollbackOptions{}, reasons.DataNotReadable, "m1", "restart that server")
-	})
-	fails := func(f *Cluster, why string) {
-		r := rollBackFor(f, 5*time.Minute)
-		if r.Status != tracking.Failed || !strings.Contains(r.FinalState, why) || f.Versions() != "m1 1.1.0" {
-			f.T.Fatal(f.Machines["m1"].Transcript())
-		}
+	wantRollbackFails := func(t *testing.T, cluster *Cluster, why string) {
+		t.Helper()
+		run := rollBackFor(cluster, 5*time.Minute)
+		wantEqual(t, "status of the rollback", run.Status, tracking.Failed)
+		wantContains(t, "final state", run.FinalState, why)
+		wantVersions(t, cluster, "m1 1.1.0")
 	}
+
+	InBubble(t, "Readable", func(t *testing.T) {
+		cluster := deadlocked(t, func(c *Config, lock *deadlock) {
+			c.Readable = func(ctx context.Context, _ string) error { return lock.hook(ctx) }
+		}, "m1")
+
+		wantRollbackRefused(t, cluster, RollbackOptions{},
+			Refusal{Reason: reasons.DataNotReadable, Member: "m1", Remedy: "restart that server"})
+	})
+
 	InBubble(t, "Format", func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "data")
-		if err := os.WriteFile(path, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		fails(deadlocked(t, func(c *Config, d *deadlock) {
-			files := datafiles.New(datafiles.Config{Path: path, Version: "1.1.0", Logger: c.Logger,
-				Format: func(string) (string, error) { return "1", d.hook(t.Context()) }}, "")
+		must(t, os.WriteFile(path, nil, 0o600))
+		cluster := deadlocked(t, func(c *Config, lock *deadlock) {
+			files := datafiles.New(datafiles.Config{
+				Path:    path,
+				Version: "1.1.0",
+				Logger:  c.Logger,
+				Format:  func(string) (string, error) { return "1", lock.hook(t.Context()) },
+			}, "")
 			if err := c.Started.PrepareData(files); err != nil {
 				t.Error(err)
 			}
-		}, "m1"), "check the format of the data")
+		}, "m1")
+
+		wantRollbackFails(t, cluster, "check the format of the data")
 	})
+
 	InBubble(t, "Replacer", func(t *testing.T) {
-		fails(deadlocked(t, func(c *Config, d *deadlock) {
-			c.Replacer = hungReplacer{&Executable{Program: c.Started.Program}, d}
-		}, "m1"), "Replacer hangs")
+		cluster := deadlocked(t, func(c *Config, lock *deadlock) {
+			c.Replacer = hungReplacer{&Executable{Program: c.Started.Program}, lock}
+		}, "m1")
+
+		wantRollbackFails(t, cluster, "Replacer hangs")
 	})
 }
 
-// An upgrade still waits for its Drain, so this loop hangs.
+// A member whose control loop hangs says so, and refuses a rollback.
 func TestStalledEngineRefusesRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := deadlocked(t, func(c *Config, d *deadlock) { c.Drain = d.drain }, "m1")
-		stalledAfter := func(d time.Duration) bool {
-			time.Sleep(d)
-			s, err := f.At("m1").Status(f.Ctx)
-			f.Must(err)
-			return s.Waiting != nil && s.Waiting.Reason == reasons.NotRunning
+		cluster := deadlocked(t, func(c *Config, lock *deadlock) { c.Drain = lock.drain }, "m1")
+		stalled := func() bool {
+			status, err := cluster.At("m1").Status(cluster.Ctx)
+			must(t, err)
+			return status.Waiting != nil && status.Waiting.Reason == reasons.NotRunning
 		}
-		if stalledAfter(time.Hour) {
-			t.Fatal("stalled while idle")
+
+		time.Sleep(time.Hour)
+		if stalled() {
+			t.Fatal("an idle loop counts as stalled")
 		}
-		Stage(t, f.At("m1"), "1.2.0")
-		_, err := f.At("m1").Start(f.Ctx, StartOptions{})
-		f.Must(err)
-		if stalledAfter(3*time.Minute) || !stalledAfter(time.Minute) {
-			t.Fatal("want it stalled after 3m30s")
+
+		// An upgrade still waits for its Drain, so the loop hangs.
+		startUpgrade(t, cluster.At("m1"), "1.2.0")
+		time.Sleep(3 * time.Minute)
+		if stalled() {
+			t.Fatal("the loop counts as stalled after 3m, want only after 3m30s")
 		}
-		refusesBack(f, RollbackOptions{Now: true}, reasons.NotRunning, "m1", "put-back")
+		time.Sleep(time.Minute)
+		if !stalled() {
+			t.Fatal("the loop does not count as stalled after 4m, want it to after 3m30s")
+		}
+
+		wantRollbackRefused(t, cluster, RollbackOptions{Now: true},
+			Refusal{Reason: reasons.NotRunning, Member: "m1", Remedy: "put-back"})
+
 		// Another member gets the same answer.
-		report, err := f.At("m1").Check(f.Ctx, CheckOptions{Here: true, Rollback: "1.0.0"})
-		if f.Must(err); report.Rollback.Reason != reasons.NotRunning {
-			t.Errorf("%+v", report.Rollback)
-		}
+		report, err := cluster.At("m1").Check(cluster.Ctx, CheckOptions{Here: true, Rollback: "1.0.0"})
+		must(t, err)
+		wantEqual(t, "reason of the rollback check", report.Rollback.Reason, reasons.NotRunning)
 	})
 }

@@ -19,15 +19,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 )
 
-// dataFleet is a fleet whose members have data, into which each version writes its name as their format.
-// edit may be nil.
-func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Cluster, data func() string) {
+// clusterWithData returns a cluster whose members have data, into which each version writes its name as their format.
+// edit may be nil. kept lists the files that m1 keeps next to its data, each with its kind and its contents.
+func clusterWithData(t *testing.T, edit func(*Config), ids ...string) (_ *Cluster, kept func() string) {
 	dir := t.TempDir()
 	read := func(path string) (string, error) {
-		b, err := os.ReadFile(path)
-		return string(b), err
+		contents, err := os.ReadFile(path)
+		return string(contents), err
 	}
-	f = NewClusterWith(t, func(c *Config) {
+
+	configure := func(c *Config) {
 		path := filepath.Join(dir, string(c.Cluster.Self()))
 		version := c.Started.Identity.Version
 		files := datafiles.New(datafiles.Config{Path: path, Version: version, Format: read, Logger: c.Logger}, "")
@@ -37,6 +38,7 @@ func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Cluster, dat
 		if err := os.WriteFile(path, []byte(version), 0o600); err != nil {
 			t.Error(err)
 		}
+
 		c.Stop = func(context.Context) error { return nil }
 		c.Readable = files.Readable
 		c.Restart.Confirm = files.Confirmed
@@ -44,54 +46,69 @@ func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Cluster, dat
 		if edit != nil {
 			edit(c)
 		}
-	}, ids...)
-	return f, func() string { // returns the data outcome of m1: kind and text
+	}
+
+	kept = func() string {
 		var all []string
 		paths, _ := filepath.Glob(filepath.Join(dir, "m1.*"))
 		for _, path := range paths {
-			text, _ := read(path)
-			all = append(all, strings.Split(filepath.Base(path), ".")[1]+" "+text)
+			kind := strings.Split(filepath.Base(path), ".")[1]
+			contents, _ := read(path)
+			all = append(all, kind+" "+contents)
 		}
 		return strings.Join(all, ", ")
 	}
+	return NewClusterWith(t, configure, ids...), kept
 }
 
-func refusesBack(f *Cluster, opt RollbackOptions, reason, member, remedy string) {
-	f.T.Helper()
-	before := f.Machines["m1"].Run().ID
-	_, err := f.At("m1").Rollback(f.Ctx, opt)
-	var no *Refusal
-	if !errors.As(err, &no) || no.Reason != reason || no.Member != member || !strings.Contains(no.Remedy, remedy) ||
-		f.Machines["m1"].Run().ID != before {
-		f.T.Fatalf("want %s of %s before any run: %#v", reason, member, err)
+// wantRollbackRefused asks m1 for a rollback, and ends the test unless that is refused before any run begins. The
+// refusal must have the reason and the member of want, and its remedy must contain that of want.
+func wantRollbackRefused(t *testing.T, cluster *Cluster, opt RollbackOptions, want Refusal) {
+	t.Helper()
+	runBefore := cluster.Machines["m1"].Run().ID
+
+	_, err := cluster.At("m1").Rollback(cluster.Ctx, opt)
+
+	var got *Refusal
+	if !errors.As(err, &got) || got.Reason != want.Reason || got.Member != want.Member {
+		t.Fatalf("rollback: got %#v, want the refusal %s of %s", err, want.Reason, want.Member)
+	}
+	wantContains(t, "remedy", got.Remedy, want.Remedy)
+	if run := cluster.Machines["m1"].Run().ID; run != runBefore {
+		t.Fatalf("the record has the run %s, want still %s", run, runBefore)
 	}
 }
 
 // Each member restores its own copy of the data, which the status and the run's result report.
 func TestRollbackRestoresData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, kept := dataFleet(t, nil, "m1", "m2", "m3")
-		f.Install("1.1.0")
-		refusesBack(f, RollbackOptions{}, "DataNotReadable", "m1", "rollback --restore-data")
-		end, _ := f.RollsBack("m1", RollbackOptions{RestoreData: true}).Ending()
-		if d := end.Data; d.Outcome != tracking.DataReplaced || !strings.Contains(d.Text, d.Rest) ||
-			!strings.Contains(d.Rest, d.Member+".aside.") {
-			t.Errorf("the end of the run says %+v", d)
-		}
-		status, err := f.At("m2").Status(f.Ctx)
-		f.Must(err)
-		for _, m := range status.Members {
-			if m.Data == nil || m.Data.Outcome != tracking.DataReplaced || len(m.Data.Aside) != 1 {
-				t.Errorf("status says of %s: %+v", m.ID, m.Data)
+		cluster, kept := clusterWithData(t, nil, "m1", "m2", "m3")
+		cluster.Install("1.1.0")
+
+		// A plain rollback is refused, and names the option.
+		wantRollbackRefused(t, cluster, RollbackOptions{},
+			Refusal{Reason: "DataNotReadable", Member: "m1", Remedy: "rollback --restore-data"})
+
+		// With the option, the newer data are moved aside, and the result says where.
+		ending, _ := cluster.RollsBack("m1", RollbackOptions{RestoreData: true}).Ending()
+		wantEqual(t, "outcome for the data", ending.Data.Outcome, tracking.DataReplaced)
+		wantContains(t, "text of the outcome", ending.Data.Text, ending.Data.Rest)
+		wantContains(t, "path of the newer data", ending.Data.Rest, ending.Data.Member+".aside.")
+
+		status, err := cluster.At("m2").Status(cluster.Ctx)
+		must(t, err)
+		for _, member := range status.Members {
+			data := member.Data
+			if data == nil || data.Outcome != tracking.DataReplaced || len(data.Aside) != 1 {
+				t.Errorf("data of %s: got %+v, want them replaced, with one file aside", member.ID, data)
 			}
 		}
-		if got := kept(); got != "aside 1.1.0" {
-			t.Errorf("kept are: %s", got)
-		}
-		f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{}))
-		if f.Rest(); kept() != "" {
-			t.Errorf("after the commit: %s", kept())
-		}
+		wantEqual(t, "kept after the rollback", kept(), "aside 1.1.0")
+
+		// A commit deletes what was moved aside.
+		must(t, cluster.At("m1").Commit(cluster.Ctx, CommitOptions{}))
+		cluster.Rest()
+		wantEqual(t, "kept after the commit", kept(), "")
 	})
 }
 
@@ -109,45 +126,66 @@ func (r replica) Members(ctx context.Context) ([]cluster.Member, error) {
 // A member that cannot restore its data is named before anything begins.
 func TestRestoreIsRefused(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, c := range map[string]struct {
-		edit           func(*Config)
-		reason, member string
+	tests := []struct {
+		name string
+		edit func(*Config)
+		want Refusal
 	}{
-		"over raft": {func(c *Config) {
-			if c.Started.Identity.Version != "1.0.0" { // an older library version does not report this
-				c.Cluster = replica{c.Cluster}
-			}
-		}, "DataReplicated", "m1"},
-		"without copies": {func(c *Config) {
-			if c.Cluster.Self() == "m3" {
-				*Private[*datafiles.Set](c.Started) = nil
-			}
-		}, "NoCopy", "m3"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f, _ := dataFleet(t, c.edit, "m1", "m2", "m3")
-				f.Install("1.1.0")
-				refusesBack(f, RollbackOptions{RestoreData: true}, c.reason, c.member, "without restoring")
-			})
+		{
+			name: "over raft",
+			edit: func(c *Config) {
+				if c.Started.Identity.Version != "1.0.0" { // an older library version does not report this
+					c.Cluster = replica{c.Cluster}
+				}
+			},
+			want: Refusal{Reason: "DataReplicated", Member: "m1", Remedy: "without restoring"},
+		},
+		{
+			name: "without copies",
+			edit: func(c *Config) {
+				if c.Cluster.Self() == "m3" {
+					*Private[*datafiles.Set](c.Started) = nil
+				}
+			},
+			want: Refusal{Reason: "NoCopy", Member: "m3", Remedy: "without restoring"},
+		},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
+			cluster, _ := clusterWithData(t, tt.edit, "m1", "m2", "m3")
+			cluster.Install("1.1.0")
+
+			wantRollbackRefused(t, cluster, RollbackOptions{RestoreData: true}, tt.want)
 		})
 	}
 }
 
 // If the data turn out to be unreadable only after Stop, or may still be open, the same binary starts again.
 func TestRollbackIsCalledOffAfterStop(t *testing.T) {
-	for want, restore := range map[string]bool{"1.0.0 cannot read the data": false, "may still be open: busy": true} {
-		synctest.Test(t, func(t *testing.T) {
-			f, kept := dataFleet(t, func(c *Config) {
+	tests := []struct {
+		name        string
+		restoreData bool
+		wantState   string
+	}{
+		{name: "unreadable", restoreData: false, wantState: "1.0.0 cannot read the data"},
+		{name: "still open", restoreData: true, wantState: "may still be open: busy"},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
+			cluster, kept := clusterWithData(t, func(c *Config) {
 				c.Readable = nil // as where Format waits for the server's lock
 				c.Stop = func(context.Context) error { return errors.New("busy") }
 			}, "m1")
-			f.Install("1.1.0")
-			_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{RestoreData: restore})
-			f.Must(err)
-			if r := f.Ends(); !strings.Contains(r.FinalState, want) || f.Machines["m1"].Installed() != "1.1.0" ||
-				!strings.HasSuffix(kept(), " 1.0.0") {
-				t.Errorf("%s; kept are: %s", r.FinalState, kept())
+			cluster.Install("1.1.0")
+
+			_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{RestoreData: tt.restoreData})
+			must(t, err)
+			run := cluster.Ends()
+
+			wantContains(t, "final state", run.FinalState, tt.wantState)
+			wantInstalled(t, cluster.Machines["m1"], "1.1.0")
+			if got := kept(); !strings.HasSuffix(got, " 1.0.0") {
+				t.Errorf("kept: got %q, want still the copy of 1.0.0", got)
 			}
 		})
 	}
@@ -156,71 +194,88 @@ func TestRollbackIsCalledOffAfterStop(t *testing.T) {
 // If the copies of the data cannot be prepared, the turn fails with the cause, and nothing is stopped.
 func TestDataFailTheTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, _ := dataFleet(t, nil, "m1")
-		note := filepath.Join(filepath.Dir(f.Machines["m1"].Path), ".kvd.data.json")
-		f.Once(InState("m1", tracking.Claimed), func() { f.Must(errors.Join(os.RemoveAll(note), os.Mkdir(note, 0o700))) })
-		r := f.Install("1.1.0")
-		if r.Reason != "PrepareFailed" || !strings.Contains(r.FinalState, "copies of the data: ") ||
-			!strings.Contains(r.FinalState, note) || f.Machines["m1"].Installed() != "1.0.0" {
-			t.Errorf("%s: %s", r.Reason, r.FinalState)
-		}
+		cluster, _ := clusterWithData(t, nil, "m1")
+		machine := cluster.Machines["m1"]
+		stateFile := filepath.Join(filepath.Dir(machine.Path), ".kvd.data.json")
+		cluster.Once(InState("m1", tracking.Claimed), func() { // a directory in its place makes it unwritable
+			must(t, os.RemoveAll(stateFile))
+			must(t, os.Mkdir(stateFile, 0o700))
+		})
+
+		run := cluster.Install("1.1.0")
+
+		wantFailed(t, run, "PrepareFailed")
+		wantContains(t, "final state", run.FinalState, "copies of the data: ")
+		wantContains(t, "final state", run.FinalState, stateFile)
+		wantInstalled(t, machine, "1.0.0")
 	})
 }
 
 // A commit applies only once. It does not apply again when a restored backup brings it back into the record.
 func TestRestoredCommitRemovesNoData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, kept := dataFleet(t, func(c *Config) {
+		cluster, kept := clusterWithData(t, func(c *Config) {
 			c.ConfirmTimeout = 30 * time.Second
 			UnreadyAs(c, "1.2.0", "the port is taken")
 		}, "m1")
-		f.Install("1.1.0")
-		f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{}))
-		f.Rest()
-		backup := f.BackUp()
-		if end, _ := f.Install("1.2.0").Ending(); end.Reason != "PutBack" || end.Data.Outcome != tracking.DataReplaced {
-			t.Fatalf("%+v", end)
+
+		// The backup has the commit of 1.1.0.
+		cluster.Install("1.1.0")
+		must(t, cluster.At("m1").Commit(cluster.Ctx, CommitOptions{}))
+		cluster.Rest()
+		backup := cluster.BackUp()
+
+		// The next release fails, and its data are moved aside.
+		ending, _ := cluster.Install("1.2.0").Ending()
+		if ending.Reason != "PutBack" || ending.Data.Outcome != tracking.DataReplaced {
+			t.Fatalf("the run ended with %+v, want a local rollback that has replaced the data", ending)
 		}
-		if f.Restore(backup); kept() != "aside 1.2.0" {
-			t.Errorf("kept are: %s", kept())
-		}
+
+		cluster.Restore(backup)
+
+		wantEqual(t, "kept", kept(), "aside 1.2.0")
 	})
 }
 
-// With manual wiring, the record and the archives may be stored in the data directory.
+// With manual wiring, the record and the archives may be stored in the data directory. They are not copied.
 func TestOwnFilesAreNoData(t *testing.T) {
-	m := NewMachine(t)
+	machine := NewMachine(t)
 	dir := t.TempDir()
 	record, err := tracking.NewFile(filepath.Join(dir, "record.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer record.Close()
 	hosttest.WriteFile(t, dir, "archives/blob", "x")
 	hosttest.WriteFile(t, dir, "table", "x")
 	files := datafiles.New(datafiles.Config{Path: dir}, "")
-	m.Edit = func(c *Config) {
-		*Private[*datafiles.Set](c.Started), c.Tracking, c.StoreDir = files, record, filepath.Join(dir, "archives")
+	machine.Edit = func(c *Config) {
+		*Private[*datafiles.Set](c.Started) = files
+		c.Tracking = record
+		c.StoreDir = filepath.Join(dir, "archives")
 	}
-	p := m.Boot()
-	p.Kill(ErrKilled)
-	<-p.Ended
-	if n := files.Needs().Files; n != 2 { // the directory and the table
-		t.Errorf("%d files would be copied", n)
-	}
+
+	proc := machine.Boot()
+	proc.Kill(ErrKilled)
+	<-proc.Ended
+
+	wantEqual(t, "files to copy", files.Needs().Files, 2) // the directory and the table
 }
 
-// An earlier library restores the copy of data that it cannot read, also if their format is the same.
+// Crashes in the bake time cause no rollback to an older library version. That version restores the copy of data that
+// it cannot read, also if their format is the same.
 func TestBakeStaysAwayFromAnEarlierLibrary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, _ := dataFleet(t, func(c *Config) { c.BakeTime, c.Readable = time.Hour, nil }, "m1")
-		f.Install("1.1.0")
+		cluster, _ := clusterWithData(t, func(c *Config) {
+			c.BakeTime = time.Hour
+			c.Readable = nil
+		}, "m1")
+		cluster.Install("1.1.0")
+
 		for range 3 {
-			f.At("m1").Kill(ErrKilled)
+			cluster.At("m1").Kill(ErrKilled)
 			time.Sleep(time.Minute)
 		}
-		if b := f.At("m1").Snapshot().Bake; f.Versions() != "m1 1.1.0" || !strings.Contains(b.Alarm, "might overwrite the data with the copy") {
-			t.Errorf("%s, %+v", f.Versions(), b)
-		}
+
+		wantContains(t, "alarm", cluster.At("m1").Snapshot().Bake.Alarm, "might overwrite the data with the copy")
+		wantVersions(t, cluster, "m1 1.1.0")
 	})
 }

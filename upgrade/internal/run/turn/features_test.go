@@ -11,22 +11,28 @@ import (
 
 // Every process reports its features with its own ID, in the record and on request.
 func TestReportsNameFeatures(t *testing.T) {
+	want := []string{
+		"pause-after", "rollback-check", "feed", "bake", "waves", "fleet-rollback", "retry", "fetch-by-wave", "watch",
+		"restart", "snapshot", "installed", "drain",
+	}
 	synctest.Test(t, func(t *testing.T) {
-		f := Upgraded(t, "m1", "m2", "m3")
-		for id := range f.Machines {
-			data, _, err := f.Record.Load(t.Context(), tracking.MemberKey(id))
-			f.Must(err)
+		cluster := Upgraded(t, "m1", "m2", "m3")
+
+		for id := range cluster.Machines {
+			data, _, err := cluster.Record.Load(t.Context(), tracking.MemberKey(id))
+			must(t, err)
 			stored, err := tracking.DecodeReport(data)
-			f.Must(err)
-			asked, err := f.At(id).PeerReport(t.Context())
-			f.Must(err)
-			want := []string{
-				"pause-after", "rollback-check", "feed", "bake", "waves", "fleet-rollback", "retry", "fetch-by-wave", "watch",
-				"restart", "snapshot", "installed", "drain",
+			must(t, err)
+			asked, err := cluster.At(id).PeerReport(t.Context())
+			must(t, err)
+
+			if !slices.Equal(stored.Features, want) {
+				t.Errorf("features of %s in the record: got %q, want %q", id, stored.Features, want)
 			}
-			if !slices.Equal(stored.Features, want) || stored.FeaturesOf != asked.Boot || !slices.Equal(asked.Features, want) {
-				t.Errorf("%s runs as %s with %q; on record: %q of %s", id, asked.Boot, asked.Features, stored.Features, stored.FeaturesOf)
+			if !slices.Equal(asked.Features, want) {
+				t.Errorf("features of %s on request: got %q, want %q", id, asked.Features, want)
 			}
+			wantEqual(t, "process whose features "+id+" has in the record", stored.FeaturesOf, asked.Boot)
 		}
 	})
 }

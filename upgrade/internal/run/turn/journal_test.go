@@ -1,7 +1,6 @@
 package turn_test
 
 import (
-	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -23,36 +22,37 @@ func TestDamagedJournal(t *testing.T) {
 		"directory": func(path string) error { return os.Mkdir(path, 0o700) },
 		"link":      func(path string) error { return os.Symlink("/etc/hostname", path) },
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				m := NewMachine(t)
-				here, err := ProgramAt(m.Path)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := damage(binfile.JournalPath(Inner(here))); err != nil {
-					t.Fatal(err)
-				}
-				before, _ := os.Lstat(binfile.JournalPath(Inner(here)))
-				if _, err := BootAt(m.Path, Identity{Product: "kvd"}, Process{}); err == nil ||
-					!strings.Contains(err.Error(), binfile.JournalPath(Inner(here))) {
-					t.Errorf("error %v does not name the file", err)
-				}
-				m.Damaged = true
-				p := m.Boot()
-				defer p.End()
-				_, err = p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
-				no := WantRefusal(t, err, NotReady, "PrerequisiteFailed")
-				if !strings.Contains(no.Message, "journal on m1") || !strings.Contains(no.Message, binfile.JournalPath(Inner(here))) {
-					t.Errorf("the refusal does not name the journal: %s", no.Message)
-				}
-				if err := p.EditJournal(func(j *journal.Journal) { j.Floor = 1 }); err == nil {
-					t.Error("it was written over")
-				}
-				if after, err := os.Lstat(binfile.JournalPath(Inner(here))); err != nil || !os.SameFile(before, after) {
-					t.Errorf("it was replaced: %v, %v", after, err)
-				}
-			})
+		InBubble(t, name, func(t *testing.T) {
+			machine := NewMachine(t)
+			program, err := ProgramAt(machine.Path)
+			must(t, err)
+			path := binfile.JournalPath(Inner(program))
+			must(t, damage(path))
+			before, _ := os.Lstat(path)
+
+			// Boot reports the damage.
+			_, err = BootAt(machine.Path, Identity{Product: "kvd"}, Process{})
+			if err == nil || !strings.Contains(err.Error(), path) {
+				t.Errorf("Boot: got %v, want an error that names %s", err, path)
+			}
+
+			// The server runs nevertheless, and refuses an upload.
+			machine.Damaged = true
+			proc := machine.Boot()
+			defer proc.End()
+			_, err = proc.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+			refusal := WantRefusal(t, err, NotReady, "PrerequisiteFailed")
+			wantContains(t, "refusal", refusal.Message, "journal on m1")
+			wantContains(t, "refusal", refusal.Message, path)
+
+			// The file stays as it is.
+			if err := proc.EditJournal(func(j *journal.Journal) { j.Floor = 1 }); err == nil {
+				t.Error("an edit of the damaged journal succeeded, want an error")
+			}
+			after, err := os.Lstat(path)
+			if err != nil || !os.SameFile(before, after) {
+				t.Errorf("the journal is now %v (%v), want the same file as before", after, err)
+			}
 		})
 	}
 }
@@ -60,33 +60,29 @@ func TestDamagedJournal(t *testing.T) {
 // A journal that becomes unreadable during a turn is not overwritten either. The run fails, and gives the reason.
 func TestDamagedJournalInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMachine(t)
-		m.Leaving = func() { // as if a power cut had hit the file and the rename
-			here, err := ProgramAt(m.Path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := errors.Join(os.Rename(m.Path, here.NextPath()), os.Link(here.PreviousPath(), m.Path),
-				os.WriteFile(binfile.JournalPath(Inner(here)), []byte("{"), 0o600)); err != nil {
-				t.Fatal(err)
-			}
-			m.Damaged = true
+		machine := NewMachine(t)
+		machine.Leaving = func() { // as if a power failure had undone the rename, and damaged the journal
+			program, err := ProgramAt(machine.Path)
+			must(t, err)
+			must(t, os.Rename(machine.Path, program.NextPath()))
+			must(t, os.Link(program.PreviousPath(), machine.Path))
+			must(t, os.WriteFile(binfile.JournalPath(Inner(program)), []byte("{"), 0o600))
+			machine.Damaged = true
 		}
-		p := m.Boot()
-		Stage(t, p, "1.1.0")
-		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		<-p.Ended
-		r := m.RunToEnd()
-		if r.Status != tracking.Failed || !strings.Contains(r.FinalState, "journal") || !strings.Contains(r.FinalState, "damaged") {
-			t.Errorf("the run ends %s: %s", r.Status, r.FinalState)
-		}
-		if b, err := os.ReadFile(binfile.JournalPath(p.Guard.Program)); err != nil || string(b) != "{" {
-			t.Errorf("the journal was written over: %q, %v", b, err)
-		}
-		if left := m.Leftovers(); m.Installed() != "1.0.0" || len(left) > 0 {
-			t.Errorf("installed %s, beside it %v", m.Installed(), left)
-		}
+		proc := machine.Boot()
+
+		startUpgrade(t, proc, "1.1.0")
+		<-proc.Ended
+		run := machine.RunToEnd()
+
+		wantEqual(t, "status of the run", run.Status, tracking.Failed)
+		wantContains(t, "final state", run.FinalState, "journal")
+		wantContains(t, "final state", run.FinalState, "damaged")
+
+		contents, err := os.ReadFile(binfile.JournalPath(proc.Guard.Program))
+		must(t, err)
+		wantEqual(t, "contents of the journal", string(contents), "{")
+		wantInstalled(t, machine, "1.0.0")
+		wantNoLeftovers(t, machine)
 	})
 }

@@ -2,11 +2,8 @@ package turn_test
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -21,21 +18,26 @@ import (
 // hiddenReplacer is a custom Replacer that prepares its file at a path unknown to the engine.
 type hiddenReplacer struct {
 	Replacer
-	p Program
+	program Program
 }
 
-func (h hiddenReplacer) path() string { return filepath.Join(h.p.Dir(), ".hidden") }
+func useHiddenReplacer(c *Config) {
+	c.Replacer = hiddenReplacer{&Executable{Program: c.Started.Program}, c.Started.Program}
+}
 
-func (h hiddenReplacer) Prepare(ctx context.Context, v archive.Verified) (Prepared, error) {
-	p, err := h.Replacer.Prepare(ctx, v)
-	if err == nil {
-		p.Path, err = h.path(), os.Rename(h.p.NextPath(), h.path())
+func (h hiddenReplacer) path() string { return filepath.Join(h.program.Dir(), ".hidden") }
+
+func (h hiddenReplacer) Prepare(ctx context.Context, release archive.Verified) (Prepared, error) {
+	prepared, err := h.Replacer.Prepare(ctx, release)
+	if err != nil {
+		return prepared, err
 	}
-	return p, err
+	prepared.Path = h.path()
+	return prepared, os.Rename(h.program.NextPath(), h.path())
 }
 
 func (h hiddenReplacer) Commit(ctx context.Context) error {
-	if err := os.Rename(h.path(), h.p.NextPath()); err != nil {
+	if err := os.Rename(h.path(), h.program.NextPath()); err != nil {
 		return err
 	}
 	return h.Replacer.Commit(ctx)
@@ -50,165 +52,222 @@ func (h hiddenReplacer) Discard(ctx context.Context) error {
 // is repeated.
 func TestManualRepair(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	starts := map[string]func(t *testing.T, m *Machine){
+
+	// installNew returns a machine whose old process has installed 1.1.0 and exited.
+	installNew := func(t *testing.T, edit func(*Config)) *Machine {
+		machine := NewMachine(t)
+		machine.Edit = edit
+		proc := machine.Boot()
+		startUpgrade(t, proc, "1.1.0")
+		<-proc.Ended
+		return machine
+	}
+
+	// What has happened to the new binary before the repair.
+	newIdentity := Identity{Product: "kvd", Version: "1.1.0"}
+	histories := map[string]func(*testing.T, *Machine){
 		"it was never started": func(*testing.T, *Machine) {},
-		"it hung, and was stopped": func(t *testing.T, m *Machine) {
-			s, err := BootAt(m.Path, Identity{Product: "kvd", Version: "1.1.0"}, Process{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			s.AskedToEnd()
+		"it hung, and was stopped": func(t *testing.T, machine *Machine) {
+			started, err := BootAt(machine.Path, newIdentity, Process{})
+			must(t, err)
+			started.AskedToEnd()
 		},
-		"it hung, and was killed": func(t *testing.T, m *Machine) {
+		"it hung, and was killed": func(t *testing.T, machine *Machine) {
 			gone := make(chan struct{})
-			if _, err := BootAt(m.Path, Identity{Product: "kvd", Version: "1.1.0"}, Process{Gone: gone}); err != nil {
-				t.Fatal(err)
-			}
+			_, err := BootAt(machine.Path, newIdentity, Process{Gone: gone})
+			must(t, err)
 			close(gone)
 		},
 	}
-	previous := func(m *Machine) string { return filepath.Join(filepath.Dir(m.Path), ".kvd.previous") }
-	for name, c := range map[string]struct {
-		do   func(t *testing.T, m *Machine)
-		want string // the version that is installed in the end
+	replacers := map[string]func(*Config){
+		"":                   nil,
+		", another Replacer": useHiddenReplacer,
+	}
+	repairs := []struct {
+		name        string
+		repair      func(*testing.T, *Machine)
+		wantVersion string
 	}{
-		"the old one, by cp": {func(t *testing.T, m *Machine) {
-			if err := os.WriteFile(m.Path, []byte(Script("1.0.0")), 0o755); err != nil {
-				t.Fatal(err)
-			}
-		}, "1.0.0"},
-		"the old one, by mv": {func(t *testing.T, m *Machine) {
-			if err := os.Rename(previous(m), m.Path); err != nil {
-				t.Fatal(err)
-			}
-		}, "1.0.0"},
-		"a fixed one": {func(t *testing.T, m *Machine) { m.Put("1.2.0") }, "1.2.0"},
-		"a power cut takes the rename back": {func(t *testing.T, m *Machine) {
-			next := filepath.Join(filepath.Dir(m.Path), ".kvd.upgrade")
-			if err := errors.Join(os.Rename(m.Path, next), os.Link(previous(m), m.Path)); err != nil {
-				t.Fatal(err)
-			}
-		}, "1.1.0"},
-	} {
-		for start, began := range starts {
-			for _, own := range []bool{false, true} {
-				cut := strings.HasPrefix(name, "a power cut")
-				if cut && (own || start != "it was never started") {
-					continue // the new binary's first write makes the rename durable
-				}
-				label := name + ", " + start
-				if own {
-					label += ", another Replacer"
-				}
-				InBubble(t, label, func(t *testing.T) {
-					m := NewMachine(t)
-					if own {
-						m.Edit = func(c *Config) {
-							c.Replacer = hiddenReplacer{&Executable{Program: c.Started.Program}, c.Started.Program}
-						}
-					}
-					p := m.Boot()
-					Stage(t, p, "1.1.0")
-					if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-						t.Fatal(err)
-					}
-					<-p.Ended
-					began(t, m)
+		{
+			name: "the old one, by cp",
+			repair: func(t *testing.T, machine *Machine) {
+				must(t, os.WriteFile(machine.Path, []byte(Script("1.0.0")), 0o755))
+			},
+			wantVersion: "1.0.0",
+		},
+		{
+			name:        "the old one, by mv",
+			repair:      func(t *testing.T, machine *Machine) { must(t, os.Rename(previousOf(machine), machine.Path)) },
+			wantVersion: "1.0.0",
+		},
+		{
+			name:        "a fixed one",
+			repair:      func(_ *testing.T, machine *Machine) { machine.Put("1.2.0") },
+			wantVersion: "1.2.0",
+		},
+	}
+	for _, tt := range repairs {
+		for history, happen := range histories {
+			for replacer, useReplacer := range replacers {
+				InBubble(t, tt.name+", "+history+replacer, func(t *testing.T) {
+					machine := installNew(t, useReplacer)
+					happen(t, machine)
 					synctest.Wait()
-					c.do(t, m)
-					r := m.RunToEnd()
-					if got := m.Installed(); got != c.want || cut != (r.Status == tracking.Finished) || !cut && r.Reason != "WrongDigest" {
-						t.Errorf("%s lies at the path, want %s; %s %s", got, c.want, r.Status, r.FinalState)
-					}
+
+					tt.repair(t, machine)
+					run := machine.RunToEnd()
+
+					wantInstalled(t, machine, tt.wantVersion)
+					wantFailed(t, run, "WrongDigest")
 				})
 			}
 		}
 	}
+
+	// The new binary's first write makes the rename durable, so it can be lost only before that binary starts.
+	InBubble(t, "a power cut takes the rename back, it was never started", func(t *testing.T) {
+		machine := installNew(t, nil)
+		synctest.Wait()
+
+		must(t, os.Rename(machine.Path, filepath.Join(filepath.Dir(machine.Path), ".kvd.upgrade")))
+		must(t, os.Link(previousOf(machine), machine.Path))
+		run := machine.RunToEnd()
+
+		wantInstalled(t, machine, "1.1.0")
+		wantFinished(t, run)
+	})
 }
+
+// A manualOutcome is how an upgrade to 1.1.0 may end after a manual installation on one member.
+type manualOutcome int
+
+const (
+	// The run finishes, and every member has the release.
+	runFinishes manualOutcome = iota
+	// The turn of that member fails, and the manually installed binary stays.
+	binaryStays
+	// The member continues during the manual installation, and may already have prepared the new binary or made its
+	// last check. Either the run finishes, or it fails and the manually installed binary stays.
+	eitherOutcome
+)
 
 // A turn replaces only the binary that was running when the run began. Any other binary stays, whether or not it was
 // started, and in any state of the turn. The release's own binary counts as installed.
 func TestManualInstallStays(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	const release, same = "1.1.0", "1.0.0"
-	cases := tiertest.NewMatrix(t, "before its turn, 1.3.0, started", "granted, 1.3.0", "claimed, 1.3.0",
+	matrix := tiertest.NewMatrix(t, "before its turn, 1.3.0, started", "granted, 1.3.0", "claimed, 1.3.0",
 		"prepared, 1.3.0", "restarting, 1.3.0", "before its turn, 1.1.0", "prepared, 1.1.0, started",
 		"before its turn, 1.0.0", "prepared, 1.0.0")
-	for _, when := range []struct {
-		name string
-		is   func(tracking.Run) bool
+
+	// The moments at which the binary is installed on m3.
+	moments := map[string]func(tracking.Run) bool{
+		"before its turn": InState("m2", tracking.Claimed),
+		"granted":         InState("m3", tracking.Granted),
+		"claimed":         InState("m3", tracking.Claimed),
+		"prepared":        InState("m3", tracking.Prepared),
+		"restarting":      InState("m3", tracking.Restarting),
+	}
+	tests := []struct {
+		when    string
+		version string
+		started bool // m3 is restarted with that binary
+		want    manualOutcome
+
+		commitMayDetect bool // at the last moment, Commit detects the change, and the reason is RestartFailed
 	}{
-		{"before its turn", InState("m2", tracking.Claimed)},
-		{"granted", InState("m3", tracking.Granted)},
-		{"claimed", InState("m3", tracking.Claimed)},
-		{"prepared", InState("m3", tracking.Prepared)},
-		{"restarting", InState("m3", tracking.Restarting)},
-	} {
-		for _, version := range []string{"1.3.0", release, same} {
-			for _, started := range []bool{false, true} {
-				name := when.name + ", " + version
-				if started {
-					name += ", started"
+		// An unrelated binary always stays.
+		{when: "before its turn", version: "1.3.0", want: binaryStays},
+		{when: "before its turn", version: "1.3.0", started: true, want: binaryStays},
+		{when: "granted", version: "1.3.0", want: binaryStays},
+		{when: "granted", version: "1.3.0", started: true, want: binaryStays},
+		{when: "claimed", version: "1.3.0", want: binaryStays},
+		{when: "claimed", version: "1.3.0", started: true, want: binaryStays},
+		{when: "prepared", version: "1.3.0", want: binaryStays},
+		{when: "prepared", version: "1.3.0", started: true, want: binaryStays},
+		{when: "restarting", version: "1.3.0", want: binaryStays, commitMayDetect: true},
+		{when: "restarting", version: "1.3.0", started: true, want: binaryStays, commitMayDetect: true},
+
+		// The release's own binary counts as installed.
+		{when: "before its turn", version: "1.1.0", want: runFinishes},
+		{when: "before its turn", version: "1.1.0", started: true, want: runFinishes},
+		{when: "granted", version: "1.1.0", want: eitherOutcome},
+		{when: "granted", version: "1.1.0", started: true, want: runFinishes},
+		{when: "claimed", version: "1.1.0", want: eitherOutcome},
+		{when: "claimed", version: "1.1.0", started: true, want: runFinishes},
+		{when: "prepared", version: "1.1.0", want: eitherOutcome},
+		{when: "prepared", version: "1.1.0", started: true, want: runFinishes},
+		{when: "restarting", version: "1.1.0", want: eitherOutcome},
+		{when: "restarting", version: "1.1.0", started: true, want: eitherOutcome},
+
+		// Another copy of the running binary is replaced only if it was started, or installed before the new one was
+		// prepared. A change between Commit's last check and its rename cannot be detected.
+		{when: "before its turn", version: "1.0.0", want: runFinishes},
+		{when: "before its turn", version: "1.0.0", started: true, want: runFinishes},
+		{when: "granted", version: "1.0.0", want: eitherOutcome},
+		{when: "granted", version: "1.0.0", started: true, want: runFinishes},
+		{when: "claimed", version: "1.0.0", want: eitherOutcome},
+		{when: "claimed", version: "1.0.0", started: true, want: runFinishes},
+		{when: "prepared", version: "1.0.0", want: binaryStays},
+		{when: "prepared", version: "1.0.0", started: true, want: runFinishes},
+		{when: "restarting", version: "1.0.0", want: eitherOutcome},
+		{when: "restarting", version: "1.0.0", started: true, want: eitherOutcome},
+	}
+	for _, tt := range tests {
+		test := func(t *testing.T) {
+			cluster := NewCluster(t, "m1", "m2", "m3")
+			m3 := cluster.Machines["m3"]
+			cluster.Once(moments[tt.when], func() {
+				m3.Put(tt.version)
+				if tt.started {
+					cluster.At("m3").Kill(ErrKilled)
 				}
-				// Another copy of the running binary is replaced only if it was installed before the new one was
-				// prepared.
-				stays := version == "1.3.0" || version == same && !started && (when.name == "prepared" || when.name == "restarting")
-				test := func(t *testing.T) {
-					f := NewCluster(t, "m1", "m2", "m3")
-					m3 := f.Machines["m3"]
-					f.Once(when.is, func() {
-						m3.Put(version)
-						if started {
-							f.At("m3").Kill(ErrKilled)
-						}
-					})
-					f.Start("m1", StartOptions{})
-					r := f.Ends()
-					atLast := when.name == "restarting" && version != "1.3.0" // after the turn's last check
-					// The member continues during the manual installation, and may already have prepared the new binary
-					// or made its last check.
-					late := !started && (when.name == "granted" || when.name == "claimed" || when.name == "prepared" && version == release)
-					late = late && version != "1.3.0"
-					if (atLast || late) && r.Status == tracking.Failed && m3.Installed() == version {
-						return
-					}
-					// A change between Commit's last check and its rename cannot be detected.
-					unseen := when.name == "restarting" && version == same && !started && r.Status == tracking.Finished
-					if !stays || unseen {
-						if r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-							t.Errorf("%s %s: %s", r.Status, r.FinalState, f.Versions())
-						}
-						return
-					}
-					// At the last moment, Commit detects the change.
-					named := r.Reason == "WrongDigest" || when.name == "restarting" && r.Reason == "RestartFailed"
-					if !named || r.FailedMember != "m3" || f.Versions() != "m1 1.0.0, m2 1.1.0, m3 "+version {
-						t.Errorf("%s %s: %s", r.Status, r.FinalState, f.Versions())
-					}
-					if b, _ := os.ReadFile(filepath.Join(filepath.Dir(m3.Path), ".kvd.previous")); version != same &&
-						string(b) == Script(version) {
-						t.Error("it is kept as the program from before")
-					}
+			})
+
+			cluster.Start("m1", StartOptions{})
+			run := cluster.Ends()
+
+			switch {
+			case tt.want == binaryStays:
+				wantEqual(t, "failed member", run.FailedMember, "m3")
+				if detectedByCommit := tt.commitMayDetect && run.Reason == "RestartFailed"; !detectedByCommit {
+					wantFailed(t, run, "WrongDigest")
 				}
-				cases.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+				wantVersions(t, cluster, "m1 1.0.0, m2 1.1.0, m3 "+tt.version)
+				previous, _ := os.ReadFile(previousOf(m3))
+				if tt.version != "1.0.0" && string(previous) == Script(tt.version) {
+					t.Errorf("%s is kept as the previous binary, want it only at the path", tt.version)
+				}
+			case tt.want == eitherOutcome && run.Status == tracking.Failed:
+				wantInstalled(t, m3, tt.version)
+			default:
+				wantFinished(t, run)
+				wantVersions(t, cluster, "m1 1.1.0, m2 1.1.0, m3 1.1.0")
 			}
 		}
+
+		name := tt.when + ", " + tt.version
+		if tt.started {
+			name += ", started"
+		}
+		matrix.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 	}
 }
 
 // A member whose binary was replaced after its turn is not reported as running the release when the run ends.
 func TestManualInstallAfterTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
-		f.Once(InState("m3", tracking.Claimed), func() {
-			f.Machines["m2"].Put("1.0.0")
-			f.At("m2").Kill(ErrKilled)
+		cluster := NewCluster(t, "m1", "m2", "m3")
+		cluster.Once(InState("m3", tracking.Claimed), func() { // m2 has had its turn
+			cluster.Machines["m2"].Put("1.0.0")
+			cluster.At("m2").Kill(ErrKilled)
 		})
-		f.Start("m1", StartOptions{})
-		r := f.Ends()
-		if r.Reason != "WrongDigest" || r.FailedMember != "m2" || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.1.0" {
-			t.Errorf("%s %s: %s", r.Status, r.FinalState, f.Versions())
-		}
+
+		cluster.Start("m1", StartOptions{})
+		run := cluster.Ends()
+
+		wantFailed(t, run, "WrongDigest")
+		wantEqual(t, "failed member", run.FailedMember, "m2")
+		wantVersions(t, cluster, "m1 1.0.0, m2 1.0.0, m3 1.1.0")
 	})
 }
 
@@ -216,61 +275,71 @@ func TestManualInstallAfterTurn(t *testing.T) {
 // older binary.
 func TestManualReleaseAtLastMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMachine(t)
-		p := m.Boot()
-		Stage(t, p, "1.1.0")
-		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
+		machine := Swapped(t)
+		machine.RunToEnd() // 1.0.0 is the previous binary now
+		machine.Edit = func(c *Config) {
+			c.Stop = func(context.Context) error {
+				machine.Put("1.2.0")
+				return nil
+			}
 		}
-		<-p.Ended
-		m.RunToEnd() // 1.0.0 is the previous binary now
-		m.Edit = func(c *Config) { c.Stop = func(context.Context) error { m.Put("1.2.0"); return nil } }
-		q := m.Boot()
-		Stage(t, q, "1.2.0")
-		if _, err := q.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		<-q.Ended
-		if r := m.RunToEnd(); m.Installed() != "1.2.0" || r.Status != tracking.Finished {
-			t.Errorf("%s lies at the path; %s %s", m.Installed(), r.Status, r.FinalState)
-		}
+		proc := machine.Boot()
+
+		startUpgrade(t, proc, "1.2.0")
+		<-proc.Ended
+		run := machine.RunToEnd()
+
+		wantInstalled(t, machine, "1.2.0")
+		wantFinished(t, run)
 	})
 }
 
-// copyHook calls a function once while a binary is being prepared.
+// copyHook calls act once, when capabilities are next copied to a new binary.
 type copyHook struct {
 	capabilities.File
 	act func()
 }
 
-func (m *copyHook) Copy(ctx context.Context, dst, src string) error {
-	if act := m.act; act != nil {
-		m.act = nil
+func (h *copyHook) Copy(ctx context.Context, dst, src string) error {
+	if act := h.act; act != nil {
+		h.act = nil
 		act()
 	}
-	return m.File.Copy(ctx, dst, src)
+	return h.File.Copy(ctx, dst, src)
 }
 
 // A binary that is installed while the new one is being prepared is treated like one that was installed earlier.
 func TestManualInstallWhilePreparing(t *testing.T) {
-	for version, want := range map[string]string{"1.3.0": "1.3.0 failed WrongDigest", "1.1.0": "1.1.0 finished ", "1.0.0": "1.1.0 finished "} {
-		InBubble(t, version, func(t *testing.T) {
-			m := NewMachine(t)
-			by := &copyHook{act: func() { m.Put(version) }}
-			m.Edit = func(c *Config) { c.Capabilities = by }
-			p := m.Boot()
-			Stage(t, p, "1.1.0")
-			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			r, err := p.EndOfRun()
+	tests := []struct {
+		version     string // installed manually during the upgrade from 1.0.0 to 1.1.0
+		wantVersion string
+		wantStatus  tracking.Status
+		wantReason  string
+	}{
+		{version: "1.3.0", wantVersion: "1.3.0", wantStatus: tracking.Failed, wantReason: "WrongDigest"},
+		{version: "1.1.0", wantVersion: "1.1.0", wantStatus: tracking.Finished},
+		{version: "1.0.0", wantVersion: "1.1.0", wantStatus: tracking.Finished},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.version, func(t *testing.T) {
+			machine := NewMachine(t)
+			hook := &copyHook{act: func() { machine.Put(tt.version) }}
+			machine.Edit = func(c *Config) { c.Capabilities = hook }
+			proc := machine.Boot()
+
+			startUpgrade(t, proc, "1.1.0")
+			run, err := proc.EndOfRun()
 			if err != nil { // the process exits for the new binary
-				<-p.Ended
-				r = m.RunToEnd()
+				<-proc.Ended
+				run = machine.RunToEnd()
 			}
-			if got := fmt.Sprintf("%s %s %s", m.Installed(), r.Status, r.Reason); got != want || by.act != nil {
-				t.Errorf("%s, want %s: %s", got, want, r.FinalState)
+
+			if hook.act != nil {
+				t.Error("the manual installation did not take place")
 			}
+			wantInstalled(t, machine, tt.wantVersion)
+			wantEqual(t, "status of the run", run.Status, tt.wantStatus)
+			wantEqual(t, "reason", run.Reason, tt.wantReason)
 		})
 	}
 }
@@ -278,27 +347,28 @@ func TestManualInstallWhilePreparing(t *testing.T) {
 // A rollback does not replace a manually installed binary either.
 func TestManualInstallStaysInRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for _, started := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			f := Upgraded(t, "m1", "m2", "m3")
-			last := ""
-			f.Once(func(r tracking.Run) bool {
-				return r.Kind == tracking.KindRollback && len(r.Turns) > 0 && r.Turns[0].State == tracking.Claimed
-			}, func() {
-				// The leader goes last.
-				last = f.Leader()
-				f.Machines[last].Put("1.3.0")
+	firstTurnOfRollback := func(run tracking.Run) bool {
+		return run.Kind == tracking.KindRollback && len(run.Turns) > 0 && run.Turns[0].State == tracking.Claimed
+	}
+	for name, started := range map[string]bool{"only installed": false, "started": true} {
+		InBubble(t, name, func(t *testing.T) {
+			cluster := Upgraded(t, "m1", "m2", "m3")
+			var leader string // it goes last, so its turn is still to come
+			cluster.Once(firstTurnOfRollback, func() {
+				leader = cluster.Leader()
+				cluster.Machines[leader].Put("1.3.0")
 				if started {
-					f.At(last).Kill(ErrKilled)
+					cluster.At(leader).Kill(ErrKilled)
 				}
 			})
-			if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			r := f.Ends()
-			if r.Reason != "WrongDigest" || r.FailedMember != last || f.Machines[last].Installed() != "1.3.0" {
-				t.Errorf("%s %s: %s", r.Status, r.FinalState, f.Versions())
-			}
+
+			_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{})
+			must(t, err)
+			run := cluster.Ends()
+
+			wantFailed(t, run, "WrongDigest")
+			wantEqual(t, "failed member", run.FailedMember, leader)
+			wantInstalled(t, cluster.Machines[leader], "1.3.0")
 		})
 	}
 }
@@ -307,16 +377,19 @@ func TestManualInstallStaysInRollback(t *testing.T) {
 // then gets that information from the member's report.
 func TestManualInstallAfterOlderLibrary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewCluster(t, "m1", "m2", "m3")
-		m3 := f.Machines["m3"]
-		f.Once(InState("m2", tracking.Claimed), func() {
-			m3.ReplaceFile(".kvd.upgrade.json", "")
+		cluster := NewCluster(t, "m1", "m2", "m3")
+		m3 := cluster.Machines["m3"]
+		cluster.Once(InState("m2", tracking.Claimed), func() {
+			m3.ReplaceFile(".kvd.upgrade.json", "") // as if the checks had written no journal
 			m3.Put("1.3.0")
-			f.At("m3").Kill(ErrKilled)
+			cluster.At("m3").Kill(ErrKilled)
 		})
-		f.Start("m1", StartOptions{})
-		if r := f.Ends(); r.Reason != "WrongDigest" || r.FailedMember != "m3" || m3.Installed() != "1.3.0" {
-			t.Errorf("%s %s: %s", r.Status, r.FinalState, f.Versions())
-		}
+
+		cluster.Start("m1", StartOptions{})
+		run := cluster.Ends()
+
+		wantFailed(t, run, "WrongDigest")
+		wantEqual(t, "failed member", run.FailedMember, "m3")
+		wantInstalled(t, m3, "1.3.0")
 	})
 }

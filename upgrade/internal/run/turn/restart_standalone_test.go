@@ -19,21 +19,25 @@ import (
 // Clients are drained only once.
 func TestDrainOutlastsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		drained := 0
-		m, p := Begun(t, func(c *Config) {
+		drains := 0
+		machine, proc := Begun(t, func(c *Config) {
 			c.RestartLease = 5 * time.Second
 			c.DrainTimeout = time.Minute
 			c.Drain = func(context.Context) (func(), error) {
-				drained++
+				drains++
 				time.Sleep(20 * time.Second)
 				return nil, nil
 			}
 		})
-		<-p.Ended
-		if got := m.Installed(); got != "1.1.0" || drained != 1 || strings.Contains(m.Transcript(), "did not use its permission") {
-			t.Errorf("installed %s after %d drains:\n%s", got, drained, m.Transcript())
+
+		<-proc.Ended
+
+		wantInstalled(t, machine, "1.1.0")
+		wantEqual(t, "calls of Drain", drains, 1)
+		if transcript := machine.Transcript(); strings.Contains(transcript, "did not use its permission") {
+			t.Errorf("the server returned its permission, want it renewed:\n%s", transcript)
 		}
-		m.RunToEnd()
+		machine.RunToEnd()
 	})
 }
 
@@ -41,92 +45,94 @@ func TestDrainOutlastsLease(t *testing.T) {
 // Nothing of the upgrade remains, and the rollback target is unchanged.
 func TestCancelledDuringDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMachine(t)
-		var leaving atomic.Bool
-		drained := 0
-		undone := 0
-		var p *Proc
-		m.Edit = func(c *Config) {
-			if c.Started.Identity.Version != "1.1.0" {
-				return
+		var proc *Proc
+		var clientsWait atomic.Bool
+		var drains, undos int
+		forbidWritesWhileDrained := func(op, _ string) (bool, error) {
+			if op == trackingtest.OpSwap && clientsWait.Load() {
+				t.Error("the record is written while clients are waiting")
 			}
-			c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
-				if op == trackingtest.OpSwap && leaving.Load() {
-					t.Error("the record is written while clients are away")
-				}
-				return true, nil
-			})
-			c.Drain = func(context.Context) (func(), error) {
-				if drained++; drained > 1 {
-					return nil, nil
-				}
-				go func() { _ = p.Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
-				synctest.Wait()
-				leaving.Store(true)
-				return func() { undone++; leaving.Store(false) }, nil
+			return true, nil
+		}
+		cancelInFirstDrain := func(context.Context) (func(), error) {
+			drains++
+			if drains > 1 {
+				return nil, nil
+			}
+
+			go func() { _ = proc.Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
+			synctest.Wait()
+			clientsWait.Store(true)
+			undo := func() {
+				undos++
+				clientsWait.Store(false)
+			}
+			return undo, nil
+		}
+		machine := NewMachine(t)
+		machine.Edit = func(c *Config) {
+			if c.Started.Identity.Version == "1.1.0" {
+				c.Tracking = trackingtest.Faulty(c.Tracking, forbidWritesWhileDrained)
+				c.Drain = cancelInFirstDrain
 			}
 		}
-		p = m.Boot()
-		Stage(t, p, "1.1.0")
-		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		<-p.Ended
-		p = m.Boot()
-		defer func() { p.End() }()
-		if r, err := p.EndOfRun(); err != nil || r.Status != tracking.Finished {
-			t.Fatalf("%v: %s", err, r.FinalState)
-		}
-		Stage(t, p, "1.2.0")
-		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if r := m.Run(); r.Status != tracking.None || drained != 1 || undone != 1 || m.Installed() != "1.1.0" {
-			t.Errorf("%q with %s, drained %d times, let in again %d times\n%s", r.Status, m.Installed(), drained, undone, m.Transcript())
-		}
-		if left := m.Leftovers(); len(left) > 0 {
-			t.Errorf("left over: %v", left)
-		}
-		if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		<-p.Ended
-		if got := m.Installed(); got != "1.0.0" {
-			t.Errorf("the rollback goes to %s", got)
-		}
+
+		// An ordinary upgrade makes 1.0.0 the rollback target.
+		proc = machine.Boot()
+		startUpgrade(t, proc, "1.1.0")
+		<-proc.Ended
+		proc = machine.Boot()
+		defer proc.End()
+		run, err := proc.EndOfRun()
+		must(t, err)
+		wantFinished(t, run)
+
+		// The next upgrade is cancelled in its drain.
+		startUpgrade(t, proc, "1.2.0")
+		elapse(time.Minute)
+		wantEqual(t, "status of the run", machine.Run().Status, tracking.None)
+		wantEqual(t, "calls of Drain", drains, 1)
+		wantEqual(t, "undone drains", undos, 1)
+		wantInstalled(t, machine, "1.1.0")
+		wantNoLeftovers(t, machine)
+
+		// A rollback still goes to 1.0.0.
+		_, err = proc.Rollback(t.Context(), RollbackOptions{})
+		must(t, err)
+		<-proc.Ended
+		wantInstalled(t, machine, "1.0.0")
 	})
 }
 
 // While the record is unreachable, a standalone server does not restart, and accepts clients again.
 func TestRecordIsGoneWhileDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var broken atomic.Bool
-		drained := 0
-		undone := 0
-		m, p := Begun(t, func(c *Config) {
+		var unreachable atomic.Bool
+		var drains, undos int
+		machine, proc := Begun(t, func(c *Config) {
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(_, _ string) (bool, error) {
-				if broken.Load() {
+				if unreachable.Load() {
 					return false, syscall.EIO
 				}
 				return true, nil
 			})
 			c.Drain = func(context.Context) (func(), error) {
-				drained++
-				broken.Store(drained == 1)
-				return func() { undone++ }, nil
+				drains++
+				unreachable.Store(drains == 1)
+				return func() { undos++ }, nil
 			}
 		})
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if drained != 1 || undone != 1 || m.Installed() != "1.0.0" {
-			t.Errorf("installed %s, drained %d times, let in again %d times", m.Installed(), drained, undone)
-		}
-		broken.Store(false)
-		<-p.Ended
-		if r := m.RunToEnd(); r.Status != tracking.Finished || drained != 2 {
-			t.Errorf("%s after %d drains: %s", r.Status, drained, r.FinalState)
-		}
+
+		// The record fails from the first drain on.
+		elapse(time.Minute)
+		wantEqual(t, "calls of Drain", drains, 1)
+		wantEqual(t, "undone drains", undos, 1)
+		wantInstalled(t, machine, "1.0.0")
+
+		// Once it is back, the server drains again and restarts.
+		unreachable.Store(false)
+		<-proc.Ended
+		wantFinished(t, machine.RunToEnd())
+		wantEqual(t, "calls of Drain", drains, 2)
 	})
 }

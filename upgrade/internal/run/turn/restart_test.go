@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -19,235 +18,246 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
+// If the restart method fails while the application is still running, the old binary is restored and keeps serving.
 func TestRestartRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		undone := 0
-		m, p := Begun(t, func(c *Config) {
-			c.Drain = func(context.Context) (func(), error) { return func() { undone++ }, nil }
+		undos := 0
+		machine, proc := Begun(t, func(c *Config) {
+			c.Drain = func(context.Context) (func(), error) { return func() { undos++ }, nil }
 			c.Restart.Restart = func(context.Context, string) error { return syscall.ENOEXEC }
 		})
-		defer p.End()
-		r, err := p.EndOfRun()
-		if err != nil || r.Status != tracking.Failed || r.Reason != "RestartFailed" || r.FailedMember != "m1" {
-			t.Fatalf("%s %s %s: %v", r.Status, r.Reason, r.FinalState, err)
-		}
+		defer proc.End()
+
+		run, err := proc.EndOfRun()
+		must(t, err)
 		synctest.Wait()
-		if got := m.Installed(); got != "1.0.0" {
-			t.Errorf("installed %s", got)
-		}
-		if undone != 1 {
-			t.Errorf("Drain undone %d times", undone)
-		}
-		if left := m.Leftovers(); len(left) > 0 {
-			t.Errorf("left over: %v", left)
-		}
-		if !strings.Contains(r.FinalState, "exec format error") || !strings.Contains(r.FinalState, "m1 1.0.0") {
-			t.Errorf("final state: %s", r.FinalState)
-		}
+
+		wantFailed(t, run, "RestartFailed")
+		wantEqual(t, "failed member", run.FailedMember, "m1")
+		wantContains(t, "final state", run.FinalState, "exec format error")
+		wantContains(t, "final state", run.FinalState, "m1 1.0.0")
+		wantInstalled(t, machine, "1.0.0")
+		wantEqual(t, "undone drains", undos, 1)
+		wantNoLeftovers(t, machine)
 	})
 }
 
+// If the restart method fails after Stop, the old binary is restored and started, and fails the run.
 func TestRestartRefusedAfterStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tries := 0
-		m, p := Begun(t, func(c *Config) {
+		restarts := 0
+		machine, proc := Begun(t, func(c *Config) {
 			c.Stop = func(context.Context) error { return nil }
 			exec := c.Restart.Restart
 			c.Restart.Restart = func(ctx context.Context, path string) error {
-				if tries++; tries == 1 {
+				restarts++
+				if restarts == 1 {
 					return syscall.ENOEXEC
 				}
 				return exec(ctx, path)
 			}
 		})
-		<-p.Ended
-		if got := m.Installed(); got != "1.0.0" {
-			t.Errorf("installed %s when the old program is started over", got)
-		}
-		r := m.RunToEnd()
-		if r.Status != tracking.Failed || r.Reason != "RestartFailed" {
-			t.Fatalf("%s %s %s", r.Status, r.Reason, r.FinalState)
-		}
+
+		<-proc.Ended
+
+		wantInstalled(t, machine, "1.0.0")
+		wantFailed(t, machine.RunToEnd(), "RestartFailed")
 	})
 }
 
+// If neither binary can be started after Stop, Run returns the error, and the old binary is left at the path.
 func TestNothingStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, p := Begun(t, func(c *Config) {
+		machine, proc := Begun(t, func(c *Config) {
 			c.Stop = func(context.Context) error { return nil }
 			c.Restart.Restart = func(context.Context, string) error { return syscall.EPERM }
 		})
-		<-p.Ended
-		if !errors.Is(p.Err, syscall.EPERM) {
-			t.Errorf("Run returns %v", p.Err)
+		defer proc.End()
+
+		<-proc.Ended
+
+		if !errors.Is(proc.Err, syscall.EPERM) {
+			t.Errorf("Run returned %v, want %v", proc.Err, syscall.EPERM)
 		}
-		if got := m.Installed(); got != "1.0.0" {
-			t.Errorf("installed %s", got)
-		}
-		p.End()
+		wantInstalled(t, machine, "1.0.0")
 	})
 }
 
 // A member that cannot write the record lets its clients in again.
 func TestRecordFailsWhileDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var broken atomic.Bool
-		drained := 0
-		undone := 0
-		f := NewClusterWith(t, func(c *Config) {
+		var unwritable atomic.Bool
+		var drains, undos int
+		cluster := NewClusterWith(t, func(c *Config) {
 			if c.Cluster.Self() != "m2" {
 				return
 			}
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
-				if broken.Load() && op == trackingtest.OpSwap {
+				if unwritable.Load() && op == trackingtest.OpSwap {
 					return false, syscall.ENOSPC
 				}
 				return true, nil
 			})
 			c.Drain = func(context.Context) (func(), error) {
-				if drained++; drained == 1 {
-					broken.Store(true)
+				drains++
+				if drains == 1 {
+					unwritable.Store(true)
 				}
-				return func() { undone++ }, nil
+				return func() { undos++ }, nil
 			}
 		}, "m1", "m2", "m3")
-		f.Start("m1", StartOptions{})
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if drained < 2 || undone != drained {
-			t.Errorf("drained %d times, let in again %d times", drained, undone)
+
+		// From its first drain on, m2 cannot request its restart. It keeps trying.
+		cluster.Start("m1", StartOptions{})
+		elapse(time.Minute)
+		if drains < 2 {
+			t.Errorf("calls of Drain: got %d, want at least 2", drains)
 		}
-		broken.Store(false)
-		if r := f.Ends(); r.Status != tracking.Finished {
-			t.Errorf("%s: %s", r.Status, r.FinalState)
-		}
+		wantEqual(t, "undone drains", undos, drains)
+
+		unwritable.Store(false)
+		wantFinished(t, cluster.Ends())
 	})
 }
 
+// blockJournal makes the journal at path unwritable. A directory in its place cannot be renamed over, even by root.
+func blockJournal(t *testing.T, path string) {
+	t.Helper()
+	if err := errors.Join(os.Remove(path), os.MkdirAll(path+"/x", 0o755)); err != nil {
+		t.Error(err)
+	}
+}
+
+// If the restart cannot be recorded in the journal, the turn fails before any client is drained.
 func TestJournalFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var path string
-		var taken atomic.Bool
-		m, p := Begun(t, func(c *Config) {
-			here := Inner(c.Started.Program)
-			path = binfile.JournalPath(here)
+		var journalPath string
+		var blocked atomic.Bool
+		machine, proc := Begun(t, func(c *Config) {
+			program := Inner(c.Started.Program)
+			journalPath = binfile.JournalPath(program)
+
+			// Block the journal at the first write to the record after the new binary is prepared.
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
-				if _, err := os.Lstat(here.NextPath()); err == nil && op == trackingtest.OpSwap && !taken.Swap(true) {
-					// A directory in its place cannot be renamed over, even by root.
-					_ = os.Remove(path)
-					if err := os.MkdirAll(path+"/x", 0o755); err != nil {
-						t.Error(err)
-					}
+				_, err := os.Lstat(program.NextPath())
+				prepared := err == nil
+				if prepared && op == trackingtest.OpSwap && !blocked.Swap(true) {
+					blockJournal(t, journalPath)
 				}
 				return true, nil
 			})
 			c.Drain = func(context.Context) (func(), error) {
-				t.Error("clients leave, and the restart cannot be noted")
+				t.Error("clients are drained, although the restart cannot be recorded")
 				return nil, nil
 			}
 		})
-		defer p.End()
-		r, err := p.EndOfRun()
-		if err != nil || r.Status != tracking.Failed || r.Reason != "RestartFailed" || !strings.Contains(r.FinalState, "journal") {
-			t.Fatalf("%s %s %s: %v", r.Status, r.Reason, r.FinalState, err)
-		}
-		os.RemoveAll(path)
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if m.Installed() != "1.0.0" || len(m.Leftovers()) > 0 {
-			t.Errorf("installed %s, beside it %v", m.Installed(), m.Leftovers())
-		}
+		defer proc.End()
+
+		run, err := proc.EndOfRun()
+		must(t, err)
+		wantFailed(t, run, "RestartFailed")
+		wantContains(t, "final state", run.FinalState, "journal")
+
+		// The member cleans up once it can write its journal again.
+		os.RemoveAll(journalPath)
+		elapse(time.Minute)
+		wantInstalled(t, machine, "1.0.0")
+		wantNoLeftovers(t, machine)
 	})
 }
 
+// A binary that is installed manually during the drain stays, and the run fails.
 func TestReplacedByAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMachine(t)
-		p := m.Boot()
-		Stage(t, p, "1.1.0")
-		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		<-p.Ended
-		m.RunToEnd() // .previous is 1.0.0 now
-		m.Edit = func(c *Config) {
+		machine := Swapped(t)
+		machine.RunToEnd() // 1.0.0 is the previous binary now
+		machine.Edit = func(c *Config) {
 			c.Drain = func(context.Context) (func(), error) {
-				other := m.Path + ".new"
-				if err := errors.Join(os.WriteFile(other, []byte(Script("1.3.0")), 0o755), os.Rename(other, m.Path)); err != nil {
+				other := machine.Path + ".new"
+				writeErr := os.WriteFile(other, []byte(Script("1.3.0")), 0o755)
+				if err := errors.Join(writeErr, os.Rename(other, machine.Path)); err != nil {
 					t.Error(err)
 				}
 				return func() {}, nil
 			}
 		}
-		q := m.Boot()
-		defer q.End()
-		Stage(t, q, "1.2.0")
-		if _, err := q.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		r, err := q.EndOfRun()
-		if err != nil || r.Status != tracking.Failed || !strings.Contains(r.FinalState, "replaced or removed externally") {
-			t.Errorf("%s %s: %v", r.Status, r.FinalState, err)
-		}
-		if got := m.Installed(); got != "1.3.0" {
-			t.Errorf("%s lies at the path, not what somebody put there", got)
-		}
+		proc := machine.Boot()
+		defer proc.End()
+
+		startUpgrade(t, proc, "1.2.0")
+		run, err := proc.EndOfRun()
+		must(t, err)
+
+		wantEqual(t, "status of the run", run.Status, tracking.Failed)
+		wantContains(t, "final state", run.FinalState, "replaced or removed externally")
+		wantInstalled(t, machine, "1.3.0")
 	})
 }
 
+// A new binary that cannot write its journal is not accepted. The run waits until it times out or is cancelled.
 func TestJournalFailsAfterRestart(t *testing.T) {
-	for _, cancel := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			m, p := Begun(t, func(c *Config) { c.MemberTimeout = time.Minute })
-			<-p.Ended
-			m.Edit = func(c *Config) {
-				journal := binfile.JournalPath(Inner(c.Started.Program))
-				if err := errors.Join(os.Remove(journal), os.MkdirAll(journal+"/x", 0o755)); err != nil {
-					t.Error(err)
-				}
+	tests := []struct {
+		name       string
+		cancel     bool
+		wantReason string
+	}{
+		{name: "times out", cancel: false, wantReason: "MemberTimeout"},
+		{name: "is cancelled", cancel: true, wantReason: "Cancelled"},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
+			machine, old := Begun(t, func(c *Config) { c.MemberTimeout = time.Minute })
+			<-old.Ended
+			machine.Edit = func(c *Config) { blockJournal(t, binfile.JournalPath(Inner(c.Started.Program))) }
+			proc := machine.Boot()
+			defer proc.End()
+
+			proc.Until(t.Context(), waitsFor("JournalNotWritable"))
+			if tt.cancel {
+				must(t, proc.Unstage(t.Context(), UnstageOptions{}))
 			}
-			q := m.Boot()
-			defer q.End()
-			q.Until(t.Context(), func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "JournalNotWritable" })
-			if cancel {
-				if err := q.Unstage(t.Context(), UnstageOptions{}); err != nil {
-					t.Fatal(err)
-				}
-			}
-			r, err := q.EndOfRun()
-			want := map[bool]string{false: "MemberTimeout", true: "Cancelled"}[cancel]
-			if err != nil || r.Reason != want {
-				t.Errorf("%s %s %s: %v", r.Status, r.Reason, r.FinalState, err)
-			}
+			run, err := proc.EndOfRun()
+
+			must(t, err)
+			wantEqual(t, "reason", run.Reason, tt.wantReason)
 		})
 	}
 }
 
+// A failed drain is repeated up to decide.MaxAttempts times, and then fails the turn.
 func TestDrainFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tries := 0
-		m, p := Begun(t, func(c *Config) {
-			c.Drain = func(context.Context) (func(), error) { tries++; return nil, errors.New("2 uploads go on") }
+		drains := 0
+		machine, proc := Begun(t, func(c *Config) {
+			c.Drain = func(context.Context) (func(), error) {
+				drains++
+				return nil, errors.New("2 uploads go on")
+			}
 		})
-		defer p.End()
-		r, err := p.EndOfRun()
-		if err != nil || r.Reason != "DrainFailed" || !strings.Contains(r.FinalState, "2 uploads go on") || tries != decide.MaxAttempts {
-			t.Fatalf("%s %s after %d tries: %v", r.Status, r.FinalState, tries, err)
-		}
+		defer proc.End()
+
+		run, err := proc.EndOfRun()
+		must(t, err)
 		synctest.Wait()
-		if m.Installed() != "1.0.0" || len(m.Leftovers()) > 0 {
-			t.Errorf("installed %s, beside it %v", m.Installed(), m.Leftovers())
-		}
+
+		wantFailed(t, run, "DrainFailed")
+		wantContains(t, "final state", run.FinalState, "2 uploads go on")
+		wantEqual(t, "calls of Drain", drains, decide.MaxAttempts)
+		wantInstalled(t, machine, "1.0.0")
+		wantNoLeftovers(t, machine)
 	})
 }
 
+// An application without a Drain hook gets a grace time of two seconds before the restart.
 func TestGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		begin := time.Now()
-		_, p := Begun(t, func(c *Config) { c.Drain = nil })
-		<-p.Ended
-		if took := time.Since(begin); took != 2*time.Second {
-			t.Errorf("restarted after %v, the grace is 2s", took)
+		began := time.Now()
+		_, proc := Begun(t, func(c *Config) { c.Drain = nil })
+
+		<-proc.Ended
+
+		if took := time.Since(began); took != 2*time.Second {
+			t.Errorf("restarted after %v, want 2s", took)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package turn_test
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,25 +12,31 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// backup returns a function that restores the record to its current state.
-func backup(f *Cluster) (restore func()) {
+// backUpRecord returns a function that restores the record of cluster to its current state.
+func backUpRecord(cluster *Cluster) (restore func()) {
 	keys := []string{tracking.KeyPlan, tracking.KeyHistory}
-	for id := range f.Machines {
+	for id := range cluster.Machines {
 		keys = append(keys, tracking.MemberKey(id))
 	}
 	keys = append(keys, tracking.KeyRun)
+
 	values := map[string][]byte{}
 	for _, key := range keys {
-		values[key], _, _ = f.Record.Load(f.Ctx, key)
+		values[key], _, _ = cluster.Record.Load(cluster.Ctx, key)
 	}
 	return func() {
-		f.T.Helper()
 		for _, key := range keys {
-			for done := false; !done && f.Ctx.Err() == nil; { // a member may write in between
-				_, rev, _ := f.Record.Load(f.Ctx, key)
-				_, err := f.Record.Swap(f.Ctx, key, rev, values[key])
-				done = err == nil
-			}
+			overwrite(cluster, key, values[key])
+		}
+	}
+}
+
+// overwrite stores value under key in the record of cluster. It tries again if a member writes in between.
+func overwrite(cluster *Cluster, key string, value []byte) {
+	for cluster.Ctx.Err() == nil {
+		_, revision, _ := cluster.Record.Load(cluster.Ctx, key)
+		if _, err := cluster.Record.Swap(cluster.Ctx, key, revision, value); err == nil {
+			return
 		}
 	}
 }
@@ -39,52 +44,71 @@ func backup(f *Cluster) (restore func()) {
 // A run that a restored backup brings back does not continue, whatever its state and its later outcome.
 func TestRestoredRunIsEnded(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	rollBack := func(f *Cluster) {
-		if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
-			f.T.Fatal(err)
-		}
-		f.Ends()
-	}
-	for name, c := range map[string]struct {
-		at   func(tracking.Run) bool
-		then func(*Cluster)
-		runs string
+	tests := []struct {
+		name         string
+		backupAt     func(tracking.Run) bool
+		rollBack     bool // an operator rolls back after the run has finished
+		wantVersions string
 	}{
-		"staged, finished":        {func(r tracking.Run) bool { return r.Status == tracking.Staged }, func(*Cluster) {}, "1.1.0"},
-		"granted, finished":       {InState("m3", tracking.Granted), func(*Cluster) {}, "1.1.0"},
-		"granted, rolled back":    {InState("m2", tracking.Granted), rollBack, "1.0.0"},
-		"restarting, rolled back": {InState("m3", tracking.Restarting), rollBack, "1.0.0"},
-	} {
-		InBubble(t, name, func(t *testing.T) {
-			f := NewCluster(t, "m1", "m2", "m3")
+		{
+			name:         "staged, finished",
+			backupAt:     func(run tracking.Run) bool { return run.Status == tracking.Staged },
+			wantVersions: "m1 1.1.0, m2 1.1.0, m3 1.1.0",
+		},
+		{
+			name:         "granted, finished",
+			backupAt:     InState("m3", tracking.Granted),
+			wantVersions: "m1 1.1.0, m2 1.1.0, m3 1.1.0",
+		},
+		{
+			name:         "granted, rolled back",
+			backupAt:     InState("m2", tracking.Granted),
+			rollBack:     true,
+			wantVersions: "m1 1.0.0, m2 1.0.0, m3 1.0.0",
+		},
+		{
+			name:         "restarting, rolled back",
+			backupAt:     InState("m3", tracking.Restarting),
+			rollBack:     true,
+			wantVersions: "m1 1.0.0, m2 1.0.0, m3 1.0.0",
+		},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
+			// A backup is taken during a run, which then ends.
+			cluster := NewCluster(t, "m1", "m2", "m3")
 			backups := make(chan func(), 1)
-			f.Once(c.at, func() { backups <- backup(f) })
-			f.Start("m1", StartOptions{})
-			run := f.Ends().ID
-			c.then(f)
+			cluster.Once(tt.backupAt, func() { backups <- backUpRecord(cluster) })
+			cluster.Start("m1", StartOptions{})
+			runID := cluster.Ends().ID
+			if tt.rollBack {
+				_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{})
+				must(t, err)
+				cluster.Ends()
+			}
 			synctest.Wait()
-			restarts := len(f.Out)
-			(<-backups)()
-			time.Sleep(time.Minute)
-			synctest.Wait()
-			r := f.Machines["m1"].Run()
-			if r.ID != run || r.Status != tracking.Failed || r.Reason != "RecordRestored" || !strings.Contains(r.FinalState, run) {
-				t.Errorf("run %s is %s %s: %s", r.ID, r.Status, r.Reason, r.FinalState)
+			restartsBefore := len(cluster.Out)
+
+			restore := <-backups
+			restore()
+			elapse(time.Minute)
+
+			// The run fails, cannot be retried, and has restarted nothing.
+			run := cluster.Machines["m1"].Run()
+			wantEqual(t, "ID of the run", run.ID, runID)
+			wantFailed(t, run, "RecordRestored")
+			wantContains(t, "final state", run.FinalState, runID)
+			status, err := cluster.At("m2").Status(cluster.Ctx)
+			must(t, err)
+			if slices.Contains(status.Actions, "retry") {
+				t.Errorf("actions: got %q, want no retry", status.Actions)
 			}
-			if s, err := f.At("m2").Status(f.Ctx); err != nil || slices.Contains(s.Actions, "retry") {
-				t.Errorf("offers %v: %v", s.Actions, err)
-			}
-			if strings.Count(f.Versions(), c.runs) != 3 || len(f.Out) != restarts {
-				t.Errorf("%s, after the restarts of %v", f.Versions(), f.Out)
-			}
+			wantVersions(t, cluster, tt.wantVersions)
+			wantEqual(t, "restarts", len(cluster.Out), restartsBefore)
+
 			// The next run is not mistaken for a restored one.
-			Stage(t, f.At("m1"), "1.2.0")
-			if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			if r := f.Ends(); r.Status != tracking.Finished {
-				t.Error(r.FinalState)
-			}
+			startUpgrade(t, cluster.At("m1"), "1.2.0")
+			wantFinished(t, cluster.Ends())
 		})
 	}
 }
@@ -92,15 +116,16 @@ func TestRestoredRunIsEnded(t *testing.T) {
 // A member that missed the end of its run infers it from the run that replaced it.
 func TestRestoredRunWasReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := Swapped(t)
-		working := m.Run()
-		setRun(m, tracking.Run{ID: "LATER", Status: tracking.Failed})
-		p := m.Boot()
+		// The member sees a later run, but never the end of its own.
+		machine := Swapped(t)
+		working := machine.Run()
+		setRun(machine, tracking.Run{ID: "LATER", Status: tracking.Failed})
+		proc := machine.Boot()
 		synctest.Wait()
-		p.Dies()
-		setRun(m, working)
-		if r := m.RunToEnd(); r.Reason != "RecordRestored" {
-			t.Errorf("%s %s: %s", r.Status, r.Reason, r.FinalState)
-		}
+		proc.Dies()
+
+		setRun(machine, working)
+
+		wantFailed(t, machine.RunToEnd(), "RecordRestored")
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -28,50 +27,71 @@ import (
 // A failingServer is a machine whose new binary never becomes ready. It records how that binary shuts down.
 type failingServer struct {
 	*Machine
-	new func(c *Config, l *failingServer) // further configures the new binary
+	configure func(*Config) // further configures the new binary; may be nil
 
-	mu   sync.Mutex
-	did  []string      // the steps, in order
-	took time.Duration // from the first step to the start of the previous binary
-	from time.Time
+	mu    sync.Mutex
+	steps []string      // in order
+	began time.Time     // the time of the first step
+	took  time.Duration // from the first step to the last
 }
 
-// does records a step of the new binary, with the installed binary and the state of the journal at that time.
-func (l *failingServer) does(s *Started, what string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.did) == 0 {
-		l.from = time.Now()
+// record adds a step of the new binary, with the installed binary and the state of the journal at that time.
+func (s *failingServer) record(started *Started, step string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.steps) == 0 {
+		s.began = time.Now()
 	}
-	j, err := journal.Load(Inner(s.Program))
-	l.did = append(l.did, fmt.Sprintf("%s: %s, %s", what, l.Installed(), j.Phase))
-	l.took = time.Since(l.from)
+
+	saved, err := journal.Load(Inner(started.Program))
 	if err != nil {
-		l.T.Error(err)
+		s.T.Error(err)
 	}
+	s.steps = append(s.steps, fmt.Sprintf("%s: %s, %s", step, s.Installed(), saved.Phase))
+	s.took = time.Since(s.began)
 }
 
-// begin boots the new binary, which is rolled back half an hour later.
-func (l *failingServer) begin(t *testing.T) *Proc {
-	l.Machine = Swapped(t)
-	l.Edit = func(c *Config) {
-		s := c.Started
-		if s.Identity.Version != "1.1.0" {
+// boot starts the new binary, which is rolled back half an hour later.
+func (s *failingServer) boot(t *testing.T) *Proc {
+	s.Machine = Swapped(t)
+	s.Edit = func(c *Config) {
+		if c.Started.Identity.Version != "1.1.0" {
 			return
 		}
-		c.Ready = func(context.Context) error { return errors.New("no licence") }
-		c.Drain = func(context.Context) (func(), error) {
-			l.does(s, "drain")
-			return func() { l.does(s, "undo") }, nil
-		}
-		c.Stop = func(context.Context) error { l.does(s, "stop"); return nil }
-		start := GuardOf(s).Process.Start
-		GuardOf(s).Process.Start = func(path string) error { l.does(s, "start"); return start(path) }
-		if l.new != nil {
-			l.new(c, l)
+		neverReady(c)
+		s.recordSteps(c)
+		if s.configure != nil {
+			s.configure(c)
 		}
 	}
-	return l.Boot()
+	return s.Boot()
+}
+
+// recordSteps makes the binary of c record each step of its shutdown.
+func (s *failingServer) recordSteps(c *Config) {
+	started := c.Started
+	c.Drain = func(context.Context) (func(), error) {
+		s.record(started, "drain")
+		return func() { s.record(started, "undo") }, nil
+	}
+	c.Stop = func(context.Context) error {
+		s.record(started, "stop")
+		return nil
+	}
+
+	start := GuardOf(started).Process.Start
+	GuardOf(started).Process.Start = func(path string) error {
+		s.record(started, "start")
+		return start(path)
+	}
+}
+
+// wantSteps checks the steps that the new binary has recorded.
+func (s *failingServer) wantSteps(t *testing.T, want ...string) {
+	t.Helper()
+	if !slices.Equal(s.steps, want) {
+		t.Errorf("steps: got %q, want %q", s.steps, want)
+	}
 }
 
 // A binary that rolls itself back first makes that durable. It then drains its clients and stops the application,
@@ -79,15 +99,15 @@ func (l *failingServer) begin(t *testing.T) *Proc {
 func TestLocalRollbackShutsDown(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		l := &failingServer{}
-		p := l.begin(t)
-		<-p.Ended
+		server := &failingServer{}
+
+		proc := server.boot(t)
+		<-proc.Ended
 		synctest.Wait()
-		want := []string{"drain: 1.0.0, returning", "stop: 1.0.0, returning", "start: 1.0.0, returning"}
-		if !slices.Equal(l.did, want) || p.Err != nil {
-			t.Errorf("%q, %v; want %q", l.did, p.Err, want)
-		}
-		WantRolledBack(t, l.Machine, "no licence")
+
+		server.wantSteps(t, "drain: 1.0.0, returning", "stop: 1.0.0, returning", "start: 1.0.0, returning")
+		wantEqual(t, "error of Run", proc.Err, nil)
+		WantRolledBack(t, server.Machine, "no licence")
 	})
 }
 
@@ -95,41 +115,60 @@ func TestLocalRollbackShutsDown(t *testing.T) {
 func TestLocalRollbackDespiteHang(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		freed := make(chan struct{})
-		var hangs, hung atomic.Bool
-		l := &failingServer{new: func(c *Config, l *failingServer) {
-			c.DrainTimeout = time.Minute
-			c.StopTimeout = 20 * time.Second
-			s := c.Started
-			c.Drain = func(context.Context) (func(), error) { l.does(s, "drain"); <-freed; return nil, nil }
-			c.Stop = func(context.Context) error { l.does(s, "stop"); <-freed; return nil }
+		const drainTimeout, stopTimeout = time.Minute, 20 * time.Second
+
+		// Drain, Stop and the control loop ignore their contexts, and hang until the previous binary starts.
+		previousStarts := make(chan struct{})
+		var recordHangs, loopHangs atomic.Bool
+		server := &failingServer{}
+		server.configure = func(c *Config) {
+			started := c.Started
+			c.DrainTimeout = drainTimeout
+			c.StopTimeout = stopTimeout
+			c.Drain = func(context.Context) (func(), error) {
+				server.record(started, "drain")
+				<-previousStarts
+				return nil, nil
+			}
+			c.Stop = func(context.Context) error {
+				server.record(started, "stop")
+				<-previousStarts
+				return nil
+			}
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
-				if hangs.Load() {
-					hung.Store(true)
-					<-freed // ignores the context
+				if recordHangs.Load() {
+					loopHangs.Store(true)
+					<-previousStarts
 				}
 				return true, nil
 			})
-			start := GuardOf(s).Process.Start
-			GuardOf(s).Process.Start = func(path string) error {
-				if !hung.Load() {
-					t.Error("Run does not hang")
+
+			start := GuardOf(started).Process.Start
+			GuardOf(started).Process.Start = func(path string) error {
+				if !loopHangs.Load() {
+					t.Error("the control loop does not hang, so the test proves too little")
 				}
-				close(freed)
+				close(previousStarts)
 				return start(path)
 			}
-		}}
-		p := l.begin(t)
-		time.Sleep(30*time.Minute - time.Second)
-		hangs.Store(true)
-		p.Wake()
-		<-p.Ended
-		synctest.Wait()
-		const toPark, hookGrace = 5 * time.Second, time.Second
-		if want := time.Minute + 20*time.Second + toPark + 2*hookGrace; len(l.did) != 3 || l.took > want {
-			t.Errorf("%q took %v, want at most %v", l.did, l.took, want)
 		}
-		WantRolledBack(t, l.Machine, "no licence")
+
+		// The loop begins to hang just before the deadline of the trial.
+		proc := server.boot(t)
+		time.Sleep(30*time.Minute - time.Second)
+		recordHangs.Store(true)
+		proc.Wake()
+		<-proc.Ended
+		synctest.Wait()
+
+		const toPark, hookGrace = 5 * time.Second, time.Second
+		if limit := drainTimeout + stopTimeout + toPark + 2*hookGrace; server.took > limit {
+			t.Errorf("the shutdown took %v, want at most %v", server.took, limit)
+		}
+		if len(server.steps) != 3 {
+			t.Errorf("steps: got %q, want drain, stop and start", server.steps)
+		}
+		WantRolledBack(t, server.Machine, "no licence")
 	})
 }
 
@@ -137,24 +176,25 @@ func TestLocalRollbackDespiteHang(t *testing.T) {
 func TestLocalRollbackAskedToStop(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		var p *Proc
-		l := &failingServer{}
-		l.new = func(c *Config, l *failingServer) {
-			s := c.Started
+		var proc *Proc
+		server := &failingServer{}
+		server.configure = func(c *Config) {
+			started := c.Started
 			c.Drain = func(ctx context.Context) (func(), error) {
-				l.does(s, "drain")
-				p.Kill(ErrKilled)
+				server.record(started, "drain")
+				proc.Kill(ErrKilled)
 				<-ctx.Done()
 				return nil, context.Cause(ctx)
 			}
 		}
-		p = l.begin(t)
-		<-p.Ended
+
+		proc = server.boot(t)
+		<-proc.Ended
 		synctest.Wait()
-		if want := []string{"drain: 1.0.0, returning"}; !slices.Equal(l.did, want) || p.Err != nil {
-			t.Errorf("%q, %v; want %q", l.did, p.Err, want)
-		}
-		WantRolledBack(t, l.Machine, "no licence")
+
+		server.wantSteps(t, "drain: 1.0.0, returning")
+		wantEqual(t, "error of Run", proc.Err, nil)
+		WantRolledBack(t, server.Machine, "no licence")
 	})
 }
 
@@ -162,57 +202,104 @@ func TestLocalRollbackAskedToStop(t *testing.T) {
 // serving.
 func TestLocalRollbackCannotStart(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for _, stops := range []bool{true, false} {
-		InBubble(t, fmt.Sprint("stops ", stops), func(t *testing.T) {
-			l := &failingServer{new: func(c *Config, l *failingServer) {
-				GuardOf(c.Started).Process.Start = func(string) error { return syscall.EPERM }
-				if !stops {
-					c.Stop = nil
-				}
-			}}
-			p := l.begin(t)
-			defer p.End()
-			time.Sleep(31 * time.Minute)
-			synctest.Wait()
-			select {
-			case <-p.Ended:
-				if !stops || !errors.Is(p.Err, syscall.EPERM) || !strings.Contains(p.Err.Error(), "start the server again") {
-					t.Errorf("Run ended with %v", p.Err)
-				}
-			default:
-				if stops {
-					t.Error("a host that was stopped serves on")
-				}
-			}
-			if undone := slices.Contains(l.did, "undo: 1.0.0, returning"); undone == stops {
-				t.Errorf("%q", l.did)
-			}
-		})
+	const undoStep = "undo: 1.0.0, returning"
+	forbidExec := func(c *Config) {
+		GuardOf(c.Started).Process.Start = func(string) error { return syscall.EPERM }
 	}
+
+	InBubble(t, "stops true", func(t *testing.T) {
+		server := &failingServer{configure: forbidExec}
+
+		proc := server.boot(t)
+		defer proc.End()
+		elapse(31 * time.Minute)
+
+		select {
+		case <-proc.Ended:
+		default:
+			t.Fatal("Run goes on although the application was stopped, want it to return")
+		}
+		if !errors.Is(proc.Err, syscall.EPERM) {
+			t.Fatalf("Run returned %v, want %v", proc.Err, syscall.EPERM)
+		}
+		wantContains(t, "error of Run", proc.Err.Error(), "start the server again")
+		if slices.Contains(server.steps, undoStep) {
+			t.Errorf("steps: got %q, want no undo of the drain", server.steps)
+		}
+	})
+
+	InBubble(t, "stops false", func(t *testing.T) {
+		server := &failingServer{configure: func(c *Config) {
+			forbidExec(c)
+			c.Stop = nil
+		}}
+
+		proc := server.boot(t)
+		defer proc.End()
+		elapse(31 * time.Minute)
+
+		select {
+		case <-proc.Ended:
+			t.Errorf("Run returned %v, want it to go on", proc.Err)
+		default:
+		}
+		if !slices.Contains(server.steps, undoStep) {
+			t.Errorf("steps: got %q, want %q among them", server.steps, undoStep)
+		}
+	})
 }
 
 // The process execs the next binary with the application's method for passing on sockets, if there is one, and without
 // the sockets if that fails.
 func TestStartOverBySockets(t *testing.T) {
-	refused := errors.New("a restart is already in progress")
-	var by string
-	way := func(name string) func(context.Context, string) error {
-		return func(_ context.Context, path string) error { by = name + " " + filepath.Base(path); return refused }
+	errRefused := errors.New("a restart is already in progress")
+	var call string // the function of the restart method that was called, and with which file
+	refuse := func(function string) func(context.Context, string) error {
+		return func(_ context.Context, path string) error {
+			call = function + " " + filepath.Base(path)
+			return errRefused
+		}
 	}
-	for want, m := range map[string]*restart.Method{
-		"":             nil,
-		"restart gone": {Restart: way("restart"), Become: way("become"), InPlace: true},
-		"become gone":  {Restart: way("restart"), Become: way("become")},
-	} {
-		by = ""
-		s := guard.NewStarted(guard.Identity{})
-		s.Program = binfile.Program{Path: filepath.Join(t.TempDir(), "gone")}
-		if m != nil {
-			hosted, _ := WrapStarted(s, nil)
-			hosted.LeavesBy(*m)
-		}
-		if err := s.StartOver(); by != want || errors.Is(err, refused) != (m != nil) || !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("by %q: %v; want %q", by, err, want)
-		}
+
+	tests := []struct {
+		name        string
+		method      *restart.Method
+		wantCall    string
+		wantRefused bool
+	}{
+		{
+			name: "no method",
+		},
+		{
+			name:        "restarts in place",
+			method:      &restart.Method{Restart: refuse("restart"), Become: refuse("become"), InPlace: true},
+			wantCall:    "restart gone",
+			wantRefused: true,
+		},
+		{
+			name:        "restarts otherwise",
+			method:      &restart.Method{Restart: refuse("restart"), Become: refuse("become")},
+			wantCall:    "become gone",
+			wantRefused: true,
+		},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			call = ""
+			started := guard.NewStarted(guard.Identity{})
+			started.Program = binfile.Program{Path: filepath.Join(t.TempDir(), "gone")}
+			if tt.method != nil {
+				public, _ := WrapStarted(started, nil)
+				public.LeavesBy(*tt.method)
+			}
+
+			err := started.StartOver()
+
+			wantEqual(t, "call of the restart method", call, tt.wantCall)
+			wantEqual(t, "the error includes the refusal", errors.Is(err, errRefused), tt.wantRefused)
+			if !errors.Is(err, fs.ErrNotExist) { // the plain exec finds no file
+				t.Errorf("StartOver returned %v, want it to include %v", err, fs.ErrNotExist)
+			}
+		})
 	}
 }

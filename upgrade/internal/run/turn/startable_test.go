@@ -3,7 +3,6 @@ package turn_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,61 +13,76 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
+// settings are the application's settings, which a test can break.
+type settings struct{ broken atomic.Bool }
+
+// check returns why the server could not start with the settings.
+func (s *settings) check(context.Context) error {
+	if s.broken.Load() {
+		return errors.New("line 3 is no setting")
+	}
+	return nil
+}
+
 // A server that could not start again is refused by the check, and by its turn if that is found
 // only then. It is neither drained nor stopped, unless the operator skips the check.
 func TestUnstartableIsNotStopped(t *testing.T) {
-	for id, breaks := range map[string]func(c *Config, ask func(context.Context) error){
-		"next-start": func(c *Config, ask func(context.Context) error) { c.Startable = ask },
-		"restart-method": func(c *Config, ask func(context.Context) error) {
-			c.Restart.Check = func(ctx context.Context, _ string) error { return ask(ctx) }
+	for checkID, connect := range map[string]func(*Config, *settings){
+		"next-start": func(c *Config, s *settings) { c.Startable = s.check },
+		"restart-method": func(c *Config, s *settings) {
+			c.Restart.Check = func(ctx context.Context, _ string) error { return s.check(ctx) }
 		},
 	} {
-		InBubble(t, id, func(t *testing.T) {
-			m := NewMachine(t)
-			var broken, touched atomic.Bool
-			m.Edit = func(c *Config) {
-				c.Drain = func(context.Context) (func(), error) { touched.Store(true); return nil, nil }
-				c.Stop = func(context.Context) error { touched.Store(true); return nil }
-				breaks(c, func(context.Context) error {
-					if broken.Load() {
-						return errors.New("line 3 is no setting")
-					}
+		InBubble(t, checkID, func(t *testing.T) {
+			var settings settings
+			var drainedOrStopped atomic.Bool
+			machine := NewMachine(t)
+			machine.Edit = func(c *Config) {
+				c.Drain = func(context.Context) (func(), error) {
+					drainedOrStopped.Store(true)
+					return nil, nil
+				}
+				c.Stop = func(context.Context) error {
+					drainedOrStopped.Store(true)
 					return nil
-				})
+				}
+				connect(c, &settings)
 			}
 			failed := make(chan tracking.Run, 1)
-			m.Seen = func(r tracking.Run) {
-				if len(r.Turns) > 0 { // all checks of the run have passed
-					broken.Store(true)
+			machine.Seen = func(run tracking.Run) {
+				if len(run.Turns) > 0 { // all checks of the run have passed
+					settings.broken.Store(true)
 				}
-				if r.Status == tracking.Failed && len(failed) == 0 {
-					failed <- r
+				if run.Status == tracking.Failed && len(failed) == 0 {
+					failed <- run
 				}
 			}
-			p := m.Boot()
-			Stage(t, p, "1.1.0")
-			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-				t.Fatal(err)
-			}
+			proc := machine.Boot()
+
+			// The turn finds the broken settings.
+			startUpgrade(t, proc, "1.1.0")
 			select {
-			case <-p.Ended:
-				t.Fatal("it was restarted")
-			case r := <-failed:
-				if !strings.Contains(r.FinalState, "line 3 is no setting") || touched.Load() || m.Installed() != "1.0.0" {
-					t.Errorf("%s; touched: %v", r.FinalState, touched.Load())
-				}
+			case <-proc.Ended:
+				t.Fatal("the server was restarted, want its turn to fail")
+			case run := <-failed:
+				wantContains(t, "final state", run.FinalState, "line 3 is no setting")
 			}
-			c, err := p.Check(t.Context(), CheckOptions{})
-			if k := CheckOf(c.Checks, "m1", id); err != nil || c.Ready || k.Result != Fail || !k.Skippable {
-				t.Errorf("check: %v, %+v", err, k)
+			wantEqual(t, "drained or stopped", drainedOrStopped.Load(), false)
+			wantInstalled(t, machine, "1.0.0")
+
+			// So does the check from now on.
+			report, err := proc.Check(t.Context(), CheckOptions{})
+			must(t, err)
+			wantEqual(t, "ready for an upgrade", report.Ready, false)
+			if check := CheckOf(report.Checks, "m1", checkID); check.Result != Fail || !check.Skippable {
+				t.Errorf("check: got %+v, want a skippable failure", check)
 			}
-			if _, err := p.Retry(t.Context(), RetryOptions{Skip: []string{id}}); err != nil {
-				t.Fatal(err)
-			}
-			<-p.Ended
-			if r := m.RunToEnd(); r.Status != tracking.Finished {
-				t.Errorf("without the check: %s", r.FinalState)
-			}
+
+			// The operator can overrule it.
+			_, err = proc.Retry(t.Context(), RetryOptions{Skip: []string{checkID}})
+			must(t, err)
+			<-proc.Ended
+			wantFinished(t, machine.RunToEnd())
 		})
 	}
 }
@@ -76,35 +90,32 @@ func TestUnstartableIsNotStopped(t *testing.T) {
 // Settings that break during a long drain are found before Stop, and clients are let in again.
 func TestUnstartableAfterTheDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMachine(t)
-		var broken, undone atomic.Bool
-		m.Edit = func(c *Config) {
+		var settings settings
+		var undone atomic.Bool
+		machine := NewMachine(t)
+		machine.Edit = func(c *Config) {
+			c.Startable = settings.check
 			c.Drain = func(context.Context) (func(), error) {
 				time.Sleep(5 * time.Second)
-				broken.Store(true)
+				settings.broken.Store(true)
 				return func() { undone.Store(true) }, nil
 			}
-			c.Stop = func(context.Context) error { t.Error("it was stopped"); return nil }
-			c.Startable = func(context.Context) error {
-				if broken.Load() {
-					return errors.New("line 3 is no setting")
-				}
+			c.Stop = func(context.Context) error {
+				t.Error("the application was stopped, although it could not start again")
 				return nil
 			}
 		}
-		p := m.Boot()
-		defer p.End()
-		Stage(t, p, "1.1.0")
-		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		proc := machine.Boot()
+		defer proc.End()
+
+		startUpgrade(t, proc, "1.1.0")
 		time.Sleep(time.Minute)
-		r, err := p.Record(t.Context())
-		if err != nil || !strings.Contains(r.FinalState, "line 3 is no setting") || !undone.Load() || m.Installed() != "1.0.0" {
-			t.Errorf("%q, %v; the drain was undone: %v", r.FinalState, err, undone.Load())
-		}
-		if left := m.Leftovers(); len(left) > 0 {
-			t.Errorf("left over: %v", left)
-		}
+
+		run, err := proc.Record(t.Context())
+		must(t, err)
+		wantContains(t, "final state", run.FinalState, "line 3 is no setting")
+		wantEqual(t, "the drain was undone", undone.Load(), true)
+		wantInstalled(t, machine, "1.0.0")
+		wantNoLeftovers(t, machine)
 	})
 }

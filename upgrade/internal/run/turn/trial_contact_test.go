@@ -3,14 +3,11 @@ package turn_test
 import (
 	"errors"
 	"net/http"
-	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -20,46 +17,46 @@ import (
 // lost contact, and stays.
 func TestShutOut(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, cut := range map[string]bool{"others answer": false, "nobody answers": true} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
-				var out atomic.Bool
-				out.Store(true)
-				f.Machines["m2"].Edit = func(c *Config) {
-					if shortTimeout(c); c.Started.Identity.Version != "1.1.0" {
-						return
-					}
-					if cut {
-						c.PeerClient = &http.Client{Transport: disconnectedWire{}}
-					}
-					c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
-						if out.Load() {
-							return false, errors.New("unknown log entry")
-						}
-						return true, nil
-					})
-				}
-				f.Start("m1", StartOptions{})
-				if cut {
-					time.Sleep(5 * time.Minute)
-					synctest.Wait()
-					if got := f.Machines["m2"].Installed(); got != "1.1.0" {
-						t.Errorf("m2 runs %s: put back although it reached nobody", got)
-					}
-					return
-				}
-				r := f.Ends()
-				synctest.Wait()
-				if r.Status != tracking.Failed || r.Reason != "PutBack" || r.FailedMember != "m2" || !strings.Contains(r.FinalState, "m1 m3 answer and m1 is the leader: ") {
-					t.Errorf("%s %s: %s", r.Status, r.Reason, r.FinalState)
-				}
-				if got := f.Versions(); got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
-					t.Error(got)
-				}
+
+	// start begins an upgrade in which the new binary of m2 cannot use the record. If peers is not nil, that binary
+	// uses it to reach the other members.
+	start := func(t *testing.T, peers *http.Client) *Cluster {
+		cluster := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
+		cluster.Machines["m2"].Edit = func(c *Config) {
+			shortTimeout(c)
+			if c.Started.Identity.Version != "1.1.0" {
+				return
+			}
+			if peers != nil {
+				c.PeerClient = peers
+			}
+			c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
+				return false, errors.New("unknown log entry")
 			})
-		})
+		}
+		cluster.Start("m1", StartOptions{})
+		return cluster
 	}
+
+	InBubble(t, "others answer", func(t *testing.T) {
+		cluster := start(t, nil)
+
+		run := cluster.Ends()
+		synctest.Wait()
+
+		wantFailed(t, run, "PutBack")
+		wantEqual(t, "failed member", run.FailedMember, "m2")
+		wantContains(t, "final state", run.FinalState, "m1 m3 answer and m1 is the leader: ")
+		wantVersions(t, cluster, "m1 1.0.0, m2 1.0.0, m3 1.0.0")
+	})
+
+	InBubble(t, "nobody answers", func(t *testing.T) {
+		cluster := start(t, &http.Client{Transport: disconnectedWire{}})
+
+		elapse(5 * time.Minute) // longer than the trial
+
+		wantInstalled(t, cluster.Machines["m2"], "1.1.0")
+	})
 }
 
 // disconnectedWire reaches no member.

@@ -1,80 +1,78 @@
 package turn_test
 
 import (
-	"context"
-	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
-	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// externalChanges are changes to the files during a trial, each with the reason why the binary is then not rolled back.
-var externalChanges = map[string]struct {
-	does func(t *testing.T, m *Machine)
-	why  string
-	runs string // the version that is installed in the end
+// externalChanges are changes to the files during a trial, after which the binary is not rolled back.
+var externalChanges = []struct {
+	name        string
+	change      func(*testing.T, *Machine)
+	wantState   string // why there is no rollback
+	wantVersion string // the version that is installed in the end
 }{
-	"another binary is installed": {func(t *testing.T, m *Machine) {
-		installExternally(t, m.Path, Script("1.2.0"))
-	}, "was replaced externally, and is left in place", "1.2.0"},
-	"the previous binary is truncated": {func(t *testing.T, m *Machine) {
-		installExternally(t, previousOf(m), Script("1.0.0")[:5])
-	}, "is not the previous binary", "1.1.0"},
-	"the previous binary was replaced": {func(t *testing.T, m *Machine) {
-		installExternally(t, previousOf(m), Script("1.2.0"))
-	}, "is not the previous binary", "1.1.0"},
-	"the previous binary is gone": {func(t *testing.T, m *Machine) {
-		if err := os.Remove(previousOf(m)); err != nil {
-			t.Fatal(err)
-		}
-	}, "no previous binary is kept to roll back to", "1.1.0"},
+	{
+		name:        "another binary is installed",
+		change:      func(t *testing.T, m *Machine) { installExternally(t, m.Path, Script("1.2.0")) },
+		wantState:   "was replaced externally, and is left in place",
+		wantVersion: "1.2.0",
+	},
+	{
+		name:        "the previous binary is truncated",
+		change:      func(t *testing.T, m *Machine) { installExternally(t, previousOf(m), Script("1.0.0")[:5]) },
+		wantState:   "is not the previous binary",
+		wantVersion: "1.1.0",
+	},
+	{
+		name:        "the previous binary was replaced",
+		change:      func(t *testing.T, m *Machine) { installExternally(t, previousOf(m), Script("1.2.0")) },
+		wantState:   "is not the previous binary",
+		wantVersion: "1.1.0",
+	},
+	{
+		name:        "the previous binary is gone",
+		change:      func(t *testing.T, m *Machine) { must(t, os.Remove(previousOf(m))) },
+		wantState:   "no previous binary is kept to roll back to",
+		wantVersion: "1.1.0",
+	},
 }
-
-func previousOf(m *Machine) string { return Program{Path: m.Path}.PreviousPath() }
 
 // installExternally puts a binary at path, as a package manager does.
 func installExternally(t *testing.T, path, text string) {
 	t.Helper()
 	next := filepath.Join(hosttest.FastDir(t), "next")
-	if err := os.WriteFile(next, []byte(text), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(next, path); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(next, []byte(text), 0o755))
+	must(t, os.Rename(next, path))
 }
 
 // A rollback neither replaces a manually installed binary nor restores a damaged one. The failing binary is then left
 // in place, and its member's turn fails.
 func TestLocalRollbackRechecksFiles(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, c := range externalChanges {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				m := Swapped(t)
-				m.Edit = func(c *Config) { c.Ready = func(context.Context) error { return errors.New("no licence") } }
-				p := m.Boot()
-				defer p.End()
-				time.Sleep(time.Minute)
-				c.does(t, m)
-				r, err := p.EndOfRun()
-				if err != nil || r.Status != tracking.Failed || r.Reason != "NoWayBack" ||
-					!strings.Contains(r.FinalState, "no licence, 30m0s after its start, and is left in place") || !strings.Contains(r.FinalState, c.why) {
-					t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
-				}
-				if got := m.Installed(); got != c.runs {
-					t.Errorf("%s lies at the path, want %s", got, c.runs)
-				}
-			})
+	for _, tt := range externalChanges {
+		InBubble(t, tt.name, func(t *testing.T) {
+			machine := Swapped(t)
+			machine.Edit = neverReady
+			proc := machine.Boot()
+			defer proc.End()
+			time.Sleep(time.Minute)
+
+			tt.change(t, machine)
+			run, err := proc.EndOfRun()
+			must(t, err)
+
+			wantFailed(t, run, "NoWayBack")
+			wantContains(t, "final state", run.FinalState, "no licence, 30m0s after its start, and is left in place")
+			wantContains(t, "final state", run.FinalState, tt.wantState)
+			wantInstalled(t, machine, tt.wantVersion)
 		})
 	}
 }
@@ -82,42 +80,39 @@ func TestLocalRollbackRechecksFiles(t *testing.T) {
 // A binary that is still unhealthy is rolled back as soon as that becomes possible.
 func TestLocalRollbackIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := Swapped(t)
-		s, err := m.Start()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer GuardOf(s).Trial.End()
-		installExternally(t, previousOf(m), "oops")
-		time.Sleep(40 * time.Minute)
-		synctest.Wait()
-		if got := m.Installed(); got != "1.1.0" {
-			t.Fatalf("%s lies at the path", got)
-		}
-		installExternally(t, previousOf(m), Script("1.0.0"))
-		time.Sleep(5 * time.Minute)
-		synctest.Wait()
-		WantRolledBack(t, m, "did not become ready within 30m0s")
+		machine := Swapped(t)
+		started, err := machine.Start()
+		must(t, err)
+		defer GuardOf(started).Trial.End()
+
+		// At the deadline, the previous binary is damaged.
+		installExternally(t, previousOf(machine), "oops")
+		elapse(40 * time.Minute)
+		wantInstalled(t, machine, "1.1.0")
+
+		// An operator repairs it.
+		installExternally(t, previousOf(machine), Script("1.0.0"))
+		elapse(5 * time.Minute)
+		WantRolledBack(t, machine, "did not become ready within 30m0s")
 	})
 }
 
 // The old process of a hand-over makes the same checks before it restores its binary.
 func TestFailedHandOverRechecksFiles(t *testing.T) {
-	for name, c := range externalChanges {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				h := HandOverScenario{}
-				h.After = func(*Proc) { c.does(t, h.Machine) }
-				p := overlapping(t, &h)
-				defer p.End()
-				r, err := p.EndOfRun()
-				if err != nil || r.Status != tracking.Failed || r.Reason != "RestartFailed" || !strings.Contains(r.FinalState, c.why) {
-					t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
-				}
-				if got := h.Installed(); got != c.runs || h.Over != "" {
-					t.Errorf("%s lies at the path, want %s; started over: %q", got, c.runs, h.Over)
-				}
-			})
+	for _, tt := range externalChanges {
+		InBubble(t, tt.name, func(t *testing.T) {
+			var scenario HandOverScenario
+			scenario.After = func(*Proc) { tt.change(t, scenario.Machine) }
+
+			old := startHandOver(t, &scenario)
+			defer old.End()
+			run, err := old.EndOfRun()
+			must(t, err)
+
+			wantFailed(t, run, "RestartFailed")
+			wantContains(t, "final state", run.FinalState, tt.wantState)
+			wantInstalled(t, scenario.Machine, tt.wantVersion)
+			wantEqual(t, "path of an exec", scenario.Over, "")
 		})
 	}
 }

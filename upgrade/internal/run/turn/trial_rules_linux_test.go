@@ -7,7 +7,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
@@ -19,38 +18,42 @@ func TestGuardCapabilities(t *testing.T) {
 		rawSockets = capabilities.Set(1 << 13)
 		every      = ^capabilities.Set(0)
 	)
-	for name, c := range map[string]struct {
-		privileges *guard.Privileges
+	root := &guard.Privileges{Permitted: every}
+	restricted := &guard.Privileges{Permitted: lowPorts}
+
+	// The running file grants lowPorts and rawSockets, and the previous one only rawSockets.
+	tests := []struct {
+		name       string
+		privileges *guard.Privileges // of this process
 		rollback   bool
 		want       capabilities.Set
 	}{
-		"root":                     {&guard.Privileges{Permitted: every}, false, lowPorts | rawSockets},
-		"root, rollback":           {&guard.Privileges{Permitted: every}, true, rawSockets},
-		"not all took effect here": {&guard.Privileges{Permitted: lowPorts}, false, lowPorts},
-		"not those, rollback":      {&guard.Privileges{Permitted: lowPorts}, true, 0},
-		"not known":                {nil, false, 0},
-	} {
-		InBubble(t, name, func(t *testing.T) {
-			m := Swapped(t)
-			m.RunToEnd()
-			hosttest.Setcap(t, "cap_net_bind_service,cap_net_raw=ep", m.Path)
-			hosttest.Setcap(t, "cap_net_raw=ep", binfile.Program{Path: m.Path}.PreviousPath())
-			m.Edit = func(config *upgrade.Config) { GuardOf(config.Started).Privileges = c.privileges }
-			p := m.Boot()
-			defer p.End()
-			var err error
-			if c.rollback {
-				_, err = p.Rollback(t.Context(), upgrade.RollbackOptions{})
+		{name: "root", privileges: root, want: lowPorts | rawSockets},
+		{name: "root, rollback", privileges: root, rollback: true, want: rawSockets},
+		{name: "not all took effect here", privileges: restricted, want: lowPorts},
+		{name: "not those, rollback", privileges: restricted, rollback: true, want: 0},
+		{name: "not known", privileges: nil, want: 0},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
+			machine := Swapped(t)
+			machine.RunToEnd()
+			hosttest.Setcap(t, "cap_net_bind_service,cap_net_raw=ep", machine.Path)
+			hosttest.Setcap(t, "cap_net_raw=ep", previousOf(machine))
+			machine.Edit = func(c *upgrade.Config) { GuardOf(c.Started).Privileges = tt.privileges }
+			proc := machine.Boot()
+			defer proc.End()
+
+			if tt.rollback {
+				_, err := proc.Rollback(t.Context(), upgrade.RollbackOptions{})
+				must(t, err)
 			} else {
-				Stage(t, p, "1.2.0")
-				_, err = p.Start(t.Context(), upgrade.StartOptions{})
+				startUpgrade(t, proc, "1.2.0")
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			<-p.Ended
-			if got := p.Journal().Guard.Capabilities; got != c.want {
-				t.Errorf("the next binary must have %q, want %q", got, c.want)
+			<-proc.Ended
+
+			if got := proc.Journal().Guard.Capabilities; got != tt.want {
+				t.Errorf("the next binary must have %q, want %q", got, tt.want)
 			}
 		})
 	}

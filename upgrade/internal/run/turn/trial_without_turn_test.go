@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -36,52 +35,56 @@ type unreadyTrial struct {
 
 const trialTime = time.Minute
 
-// newUnreadyTrial returns once m2 has reported that it is not ready. edit configures all its processes.
-func newUnreadyTrial(t *testing.T, edit func(*Config)) *unreadyTrial {
-	return newUnreadyTrialWith(t, nil, edit)
+// newUnreadyTrial returns once m2 has reported that it is not ready. editM2 configures all its processes, or is nil.
+func newUnreadyTrial(t *testing.T, editM2 func(*Config)) *unreadyTrial {
+	return newUnreadyTrialWith(t, nil, editM2)
 }
 
-// newUnreadyTrialWith is like newUnreadyTrial, and also configures every member with all.
-func newUnreadyTrialWith(t *testing.T, all, edit func(*Config)) *unreadyTrial {
-	b := &unreadyTrial{}
-	b.Cluster = NewClusterWith(t, func(c *Config) {
+// newUnreadyTrialWith is like newUnreadyTrial, and also configures every member with editAll.
+func newUnreadyTrialWith(t *testing.T, editAll, editM2 func(*Config)) *unreadyTrial {
+	trial := &unreadyTrial{}
+	trial.Cluster = NewClusterWith(t, func(c *Config) {
 		c.ConfirmTimeout = trialTime
-		if all != nil {
-			all(c)
+		if editAll != nil {
+			editAll(c)
 		}
 		if c.Cluster.Self() != "m2" {
 			return
 		}
+
 		if c.Started.Identity.Version == "1.1.0" {
-			b.injectFaults(c)
+			trial.injectFaults(c)
 		}
-		if edit != nil {
-			edit(c)
+		if editM2 != nil {
+			editM2(c)
 		}
 	}, "m1", "m2", "m3")
-	b.Start("m1", StartOptions{})
-	b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "ReadyHookNotReady" })
-	b.began = time.Now()
-	return b
+
+	trial.Start("m1", StartOptions{})
+	trial.until(waitsFor("ReadyHookNotReady"))
+	trial.began = time.Now()
+	return trial
 }
 
-func (b *unreadyTrial) injectFaults(c *Config) {
+// injectFaults makes the binary of c obey the switches of u.
+func (u *unreadyTrial) injectFaults(c *Config) {
 	c.Ready = func(context.Context) error {
-		if b.ready.Load() {
+		if u.ready.Load() {
 			return nil
 		}
 		return errors.New("answers 500")
 	}
-	c.Restart.Confirm = func() { b.confirms.Add(1) }
+	c.Restart.Confirm = func() { u.confirms.Add(1) }
+
 	c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
-		if b.cutOff.Load() {
+		if u.cutOff.Load() {
 			return false, errors.New("no leader")
 		}
 		return true, nil
 	})
-	c.Tracking = flakyStore{c.Tracking, &b.leaderless, true}
-	c.Cluster = staleMembers{c.Cluster, &b.staleView}
-	c.PeerClient = &http.Client{Transport: guardedWire{c.PeerClient.Transport, &b.rejected}}
+	c.Tracking = flakyStore{Store: c.Tracking, until: &u.leaderless, blocks: true}
+	c.Cluster = staleMembers{c.Cluster, &u.staleView}
+	c.PeerClient = &http.Client{Transport: guardedWire{c.PeerClient.Transport, &u.rejected}}
 }
 
 // guardedWire is a wire on which the others may refuse the certificate of this member.
@@ -111,188 +114,225 @@ func (s staleMembers) Members(ctx context.Context) ([]cluster.Member, error) {
 	return all, err
 }
 
-// until waits until ok reports true for the run, and returns the run.
-func (b *unreadyTrial) until(ok func(tracking.Run) bool) tracking.Run {
-	b.T.Helper()
-	ctx, cancel := context.WithTimeout(b.Ctx, 10*trialTime)
+// until waits until the run meets the condition.
+func (u *unreadyTrial) until(condition func(tracking.Run) bool) {
+	u.T.Helper()
+	ctx, cancel := context.WithTimeout(u.Ctx, 10*trialTime)
 	defer cancel()
-	for since := tracking.Revision(""); ; {
-		_, now, err := b.Record.Wait(ctx, since)
+
+	var seen tracking.Revision
+	for {
+		_, revision, err := u.Record.Wait(ctx, seen)
 		if err != nil {
-			b.T.Fatalf("the run does not come to that state:\n%s", b.Machines["m1"].Transcript())
+			u.T.Fatalf("the run does not come to that state:\n%s", u.Machines["m1"].Transcript())
 		}
-		if r := b.Machines["m1"].Run(); ok(r) {
-			return r
+		if condition(u.Machines["m1"].Run()) {
+			return
 		}
-		since = now
+		seen = revision
 	}
 }
 
-func (b *unreadyTrial) cancel() {
-	b.T.Helper()
-	if err := b.At("m1").Unstage(b.Ctx, UnstageOptions{}); err != nil {
-		b.T.Fatal(err)
-	}
+// cancel cancels the run, which leaves the binary on trial without a turn.
+func (u *unreadyTrial) cancel() {
+	u.T.Helper()
+	u.Must(u.At("m1").Unstage(u.Ctx, UnstageOptions{}))
 }
 
-// after lets d pass, and waits until all members are idle.
-func (b *unreadyTrial) after(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+// startHotfix starts an upgrade to 1.2.0 at the member id, although m2 may not be ready.
+func (u *unreadyTrial) startHotfix(id string) {
+	u.T.Helper()
+	Stage(u.T, u.At(id), "1.2.0")
+	_, err := u.At(id).Start(u.Ctx, StartOptions{Skip: []string{"server-ready"}})
+	u.Must(err)
 }
 
-// want checks which version m2 has installed, whether 1.1.0 has raised its floor, and whether it has released the old
-// process.
-func (b *unreadyTrial) want(version string, accepted, confirmed bool) {
-	b.T.Helper()
-	m := b.Machines["m2"]
-	p, err := ProgramAt(m.Path)
-	if err != nil {
-		b.T.Fatal(err)
-	}
-	j, err := journal.Load(Inner(p))
-	if err != nil || m.Installed() != version || j.Floor > 0 != accepted || b.confirms.Load() > 0 != confirmed {
-		b.T.Fatalf("m2 has %s and the floor %d, and has confirmed %d times (%v); want %s, accepted %v, confirmed %v\n%s",
-			m.Installed(), j.Floor, b.confirms.Load(), err, version, accepted, confirmed, m.Transcript())
+// A trialState is what the trial of 1.1.0 has done to m2.
+type trialState struct {
+	version     string // the installed version
+	floorRaised bool   // 1.1.0 has raised the machine's downgrade protection
+	confirmed   bool   // 1.1.0 has released the old process
+}
+
+var (
+	onTrial    = trialState{version: "1.1.0"}
+	accepted   = trialState{version: "1.1.0", floorRaised: true, confirmed: true}
+	rolledBack = trialState{version: "1.0.0"}
+)
+
+// want ends the test unless m2 is in the given state.
+func (u *unreadyTrial) want(want trialState) {
+	u.T.Helper()
+	m2 := u.Machines["m2"]
+	program, err := ProgramAt(m2.Path)
+	u.Must(err)
+	saved, err := journal.Load(Inner(program))
+	u.Must(err)
+
+	got := trialState{version: m2.Installed(), floorRaised: saved.Floor > 0, confirmed: u.confirms.Load() > 0}
+	if got != want {
+		u.T.Fatalf("state of m2: got %+v, want %+v\n%s", got, want, m2.Transcript())
 	}
 }
 
 // However its run ends, a binary on trial stays only if it becomes healthy.
 func TestTrialOutlivesItsRun(t *testing.T) {
-	for name, end := range map[string]func(*unreadyTrial){
+	for name, endRun := range map[string]func(*unreadyTrial){
 		"cancelled": (*unreadyTrial).cancel,
-		"removed":   func(b *unreadyTrial) { b.Sim.Remove("m2") },
-		"removed and cut off": func(b *unreadyTrial) {
-			b.cutOff.Store(true)
-			b.Sim.Remove("m2")
+		"removed":   func(trial *unreadyTrial) { trial.Sim.Remove("m2") },
+		"removed and cut off": func(trial *unreadyTrial) {
+			trial.cutOff.Store(true)
+			trial.Sim.Remove("m2")
 		},
-		"removed unawares": func(b *unreadyTrial) {
-			b.cutOff.Store(true)
-			b.staleView.Store(true)
-			b.Sim.Remove("m2")
+		"removed unawares": func(trial *unreadyTrial) {
+			trial.cutOff.Store(true)
+			trial.staleView.Store(true)
+			trial.Sim.Remove("m2")
 		},
-		"removed and rejected": func(b *unreadyTrial) {
+		"removed and rejected": func(trial *unreadyTrial) {
 			never := time.Now().Add(24 * time.Hour)
-			b.leaderless.Store(&never)
-			b.staleView.Store(true)
-			b.rejected.Store(true)
-			b.Sim.Remove("m2")
+			trial.leaderless.Store(&never)
+			trial.staleView.Store(true)
+			trial.rejected.Store(true)
+			trial.Sim.Remove("m2")
 		},
 	} {
-		for _, outcome := range []string{"is put back", "gets healthy"} {
-			InBubble(t, name+" "+outcome, func(t *testing.T) {
-				b := newUnreadyTrial(t, nil)
-				end(b)
-				if r := b.Ends(); !strings.Contains(r.FinalState, "m2 is still on trial") {
-					t.Error(r.FinalState)
-				}
-				b.after(trialTime / 3)
-				b.want("1.1.0", false, false)
-				if outcome == "is put back" {
-					b.after(trialTime)
-					b.want("1.0.0", false, false)
-					return
-				}
-				b.ready.Store(true)
-				b.after(9 * time.Second)
-				b.want("1.1.0", false, false) // MinHealthy is ten
-				b.after(2 * trialTime)
-				b.want("1.1.0", true, true)
-			})
+		outliveRun := func(t *testing.T) *unreadyTrial {
+			trial := newUnreadyTrial(t, nil)
+			endRun(trial)
+			wantContains(t, "final state", trial.Ends().FinalState, "m2 is still on trial")
+			elapse(trialTime / 3)
+			trial.want(onTrial)
+			return trial
 		}
+
+		InBubble(t, name+" is put back", func(t *testing.T) {
+			trial := outliveRun(t)
+
+			elapse(trialTime)
+
+			trial.want(rolledBack)
+		})
+
+		InBubble(t, name+" gets healthy", func(t *testing.T) {
+			trial := outliveRun(t)
+
+			trial.ready.Store(true)
+			elapse(9 * time.Second) // MinHealthy is ten
+			trial.want(onTrial)
+
+			elapse(2 * trialTime)
+			trial.want(accepted)
+		})
 	}
 }
 
 // If the other members have never admitted a binary, it may be at fault. It is rolled back even if it is ready.
 func TestTrialOfARejectedBinary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &unreadyTrial{}
-		b.ready.Store(true)
-		b.cutOff.Store(true)
-		b.rejected.Store(true)
-		b.Cluster = NewClusterWith(t, func(c *Config) {
+		trial := &unreadyTrial{}
+		trial.ready.Store(true)
+		trial.cutOff.Store(true)
+		trial.rejected.Store(true)
+		trial.Cluster = NewClusterWith(t, func(c *Config) {
 			c.ConfirmTimeout = trialTime
 			if c.Started.Identity.Version == "1.1.0" {
-				b.injectFaults(c)
+				trial.injectFaults(c)
 			}
 		}, "m1", "m2", "m3")
-		b.Start("m1", StartOptions{})
-		if r := b.Ends(); r.Reason != "PutBack" || !strings.Contains(r.FinalState, "is rejected by m1 m3") {
-			t.Error(r.FinalState)
-		}
-		b.want("1.0.0", false, false)
+
+		trial.Start("m1", StartOptions{})
+		run := trial.Ends()
+
+		wantFailed(t, run, "PutBack")
+		wantContains(t, "final state", run.FinalState, "is rejected by m1 m3")
+		trial.want(rolledBack)
 	})
 }
 
 // A binary that first starts after its run has ended is still on trial.
 func TestTrialBeginsAfterItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := Swapped(t)
-		r := m.Run()
-		r.Status = tracking.Failed
-		r.Turns = nil
-		setRun(m, r)
-		m.Edit = func(c *Config) { c.Ready = func(context.Context) error { return errors.New("answers 500") } }
-		m.Boot().Dies()
+		machine := Swapped(t)
+		run := machine.Run()
+		run.Status = tracking.Failed
+		run.Turns = nil
+		setRun(machine, run)
+		machine.Edit = func(c *Config) { c.Ready = func(context.Context) error { return errors.New("answers 500") } }
+
+		// The binary crashes three times.
+		machine.Boot().Dies()
 		for range 2 {
-			p := m.Boot()
+			proc := machine.Boot()
 			synctest.Wait() // for what it cleans up
-			p.Dies()
+			proc.Dies()
 		}
-		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
-			t.Errorf("%s is installed after three starts that failed: %v", m.Installed(), err)
+
+		// The fourth start rolls back.
+		if _, err := machine.Start(); !errors.Is(err, ErrKilled) {
+			t.Errorf("the fourth start returned %v, want %v from the exec of the previous binary", err, ErrKilled)
 		}
+		wantInstalled(t, machine, "1.0.0")
 	})
 }
 
-// setRun replaces the run on record.
-func setRun(m *Machine, r tracking.Run) {
-	m.T.Helper()
-	data, err := r.Encode()
-	if err != nil {
-		m.T.Fatal(err)
-	}
-	_, rev, err := m.Record.Load(m.T.Context(), tracking.KeyRun)
-	if err == nil {
-		_, err = m.Record.Swap(m.T.Context(), tracking.KeyRun, rev, data)
-	}
-	if err != nil {
-		m.T.Fatal(err)
-	}
+// setRun replaces the run in the record of machine.
+func setRun(machine *Machine, run tracking.Run) {
+	t := machine.T
+	t.Helper()
+	data, err := run.Encode()
+	must(t, err)
+	_, revision, err := machine.Record.Load(t.Context(), tracking.KeyRun)
+	must(t, err)
+	_, err = machine.Record.Swap(t.Context(), tracking.KeyRun, revision, data)
+	must(t, err)
 }
 
 // The next run waits for the end of the trial and reports that, whichever member has started it.
 func TestNoTurnDuringATrial(t *testing.T) {
-	for _, c := range []struct {
-		at    string
-		ready bool
-	}{{"m1", false}, {"m2", false}, {"m1", true}} {
-		InBubble(t, "started at "+c.at, func(t *testing.T) {
-			b := newUnreadyTrial(t, nil)
-			b.cancel()
-			Stage(t, b.At(c.at), "1.2.0")
-			if _, err := b.At(c.at).Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
-				t.Fatal(err)
+	tests := []struct {
+		startAt   string
+		getsReady bool   // the binary on trial becomes ready while the next run waits
+		wantTurn  string // the upgrade of m2 in the next run
+	}{
+		{startAt: "m1", wantTurn: "1.0.0 -> 1.2.0"},
+		{startAt: "m2", wantTurn: "1.0.0 -> 1.2.0"},
+		{startAt: "m1", getsReady: true, wantTurn: "1.1.0 -> 1.2.0"},
+	}
+	for _, tt := range tests {
+		InBubble(t, "started at "+tt.startAt, func(t *testing.T) {
+			trial := newUnreadyTrial(t, nil)
+			trial.cancel()
+
+			trial.startHotfix(tt.startAt)
+			elapse(trialTime / 2)
+
+			// The run waits for m2, at most until the deadline of its trial.
+			status, err := trial.At("m3").Status(trial.Ctx)
+			must(t, err)
+			waiting := status.Waiting
+			if waiting == nil || waiting.Reason != "OnTrial" || waiting.Member != "m2" {
+				t.Fatalf("the run waits for %+v, want the trial of m2\n%s", waiting, trial.Machines["m1"].Transcript())
 			}
-			b.after(trialTime / 2)
-			s, err := b.At("m3").Status(b.Ctx)
-			if w := s.Waiting; err != nil || w == nil || w.Reason != "OnTrial" || w.Member != "m2" || w.Until.Sub(b.began) > trialTime {
-				t.Fatalf("waits for %+v: %v\n%s", w, err, b.Machines["m1"].Transcript())
+			if deadline := trial.began.Add(trialTime); waiting.Until.After(deadline) {
+				t.Errorf("the wait ends at %v, want at the latest %v", waiting.Until, deadline)
 			}
-			if r := b.Machines["m1"].Run(); r.LastMember != "" || !s.Members[1].OnTrial {
-				t.Fatalf("%q has had a turn; m2 is %+v", r.LastMember, s.Members[1])
+			wantEqual(t, "last member with a turn", trial.Machines["m1"].Run().LastMember, "")
+			wantEqual(t, "m2 is on trial in the status", status.Members[1].OnTrial, true)
+
+			// m2 withholds its checks. A coordinator with an older library version uses only this.
+			data, _, _ := trial.Record.Load(trial.Ctx, tracking.MemberKey("m2"))
+			report, err := tracking.DecodeReport(data)
+			must(t, err)
+			if report.Checked != nil && report.Checked.Run == status.Run.ID {
+				t.Fatalf("checks of m2: got %+v, want none for this run", report.Checked)
 			}
-			// A coordinator with an older library version uses only this.
-			data, _, _ := b.Record.Load(b.Ctx, tracking.MemberKey("m2"))
-			if r, err := tracking.DecodeReport(data); err != nil || r.Checked != nil && r.Checked.Run == s.Run.ID {
-				t.Fatalf("m2 has checked itself: %+v, %v", r.Checked, err)
-			}
-			b.ready.Store(c.ready)
-			if r := b.Ends(); r.Status != tracking.Finished || b.Versions() != "m1 1.2.0, m2 1.2.0, m3 1.2.0" {
-				t.Errorf("%s: %s", b.Versions(), r.FinalState)
-			}
-			from := map[bool]string{false: "1.0.0", true: "1.1.0"}[c.ready]
-			b.TranscriptHas("m2 member.prepared", from+" -> 1.2.0")
+
+			// The run goes on after the trial, with the binary that the trial has left.
+			trial.ready.Store(tt.getsReady)
+			wantFinished(t, trial.Ends())
+			wantVersions(t, trial.Cluster, "m1 1.2.0, m2 1.2.0, m3 1.2.0")
+			trial.TranscriptHas("m2 member.prepared", tt.wantTurn)
 		})
 	}
 }
@@ -300,48 +340,55 @@ func TestNoTurnDuringATrial(t *testing.T) {
 // A paused run stops reporting that it waits for a trial once the trial is over.
 func TestWaitForATrialEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newUnreadyTrial(t, nil)
-		b.cancel()
-		b.Start("m1", StartOptions{Skip: []string{"server-ready"}})
-		if err := b.At("m1").Pause(b.Ctx, PauseOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "OnTrial" })
-		b.ready.Store(true)
-		b.until(func(r tracking.Run) bool { return r.Waiting == nil })
-		b.want("1.1.0", true, true)
+		trial := newUnreadyTrial(t, nil)
+		trial.cancel()
+		trial.Start("m1", StartOptions{Skip: []string{"server-ready"}})
+		must(t, trial.At("m1").Pause(trial.Ctx, PauseOptions{}))
+		trial.until(waitsFor("OnTrial"))
+
+		trial.ready.Store(true)
+
+		trial.until(func(run tracking.Run) bool { return run.Waiting == nil })
+		trial.want(accepted)
 	})
 }
 
 // A rollback does not wait for a trial, and does not accept the binary on trial.
 func TestRollbackEndsATrial(t *testing.T) {
-	for name, c := range map[string]struct {
-		at         string
-		now, ready bool
+	tests := []struct {
+		name    string
+		askAt   string
+		now     bool // the rollback interrupts the run, which is otherwise cancelled first
+		healthy bool // the binary on trial is ready, and only waits for MinHealthy
 	}{
-		"after the run": {at: "m1"}, "asked on trial": {at: "m2"},
-		"now": {at: "m1", now: true}, "now, of a healthy binary": {at: "m1", now: true, ready: true},
-	} {
-		InBubble(t, name, func(t *testing.T) {
-			b := newUnreadyTrial(t, nil)
-			if b.ready.Store(c.ready); c.ready {
-				b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "Soaking" })
+		{name: "after the run", askAt: "m1"},
+		{name: "asked on trial", askAt: "m2"},
+		{name: "now", askAt: "m1", now: true},
+		{name: "now, of a healthy binary", askAt: "m1", now: true, healthy: true},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
+			trial := newUnreadyTrial(t, nil)
+			if tt.healthy {
+				trial.ready.Store(true)
+				trial.until(waitsFor("Soaking"))
 			}
-			if !c.now {
-				b.cancel()
+			if !tt.now {
+				trial.cancel()
 			}
+
 			asked := time.Now()
-			if _, err := b.At(c.at).Rollback(b.Ctx, RollbackOptions{Now: c.now}); err != nil {
-				t.Fatal(err)
-			}
-			b.until(func(r tracking.Run) bool { return r.Kind == tracking.KindRollback && r.LastMember == "m2" })
+			_, err := trial.At(tt.askAt).Rollback(trial.Ctx, RollbackOptions{Now: tt.now})
+			must(t, err)
+
+			trial.until(func(run tracking.Run) bool {
+				return run.Kind == tracking.KindRollback && run.LastMember == "m2"
+			})
 			if took := time.Since(asked); took > 2*time.Second {
-				t.Errorf("m2 gets its turn after %v", took)
+				t.Errorf("m2 got its turn after %v, want at most 2s", took)
 			}
-			if r := b.Ends(); r.Status != tracking.Finished {
-				t.Error(r.FinalState)
-			}
-			b.want("1.0.0", false, true)
+			wantFinished(t, trial.Ends())
+			trial.want(trialState{version: "1.0.0", floorRaised: false, confirmed: true})
 		})
 	}
 }
@@ -349,30 +396,26 @@ func TestRollbackEndsATrial(t *testing.T) {
 // A rollback also ends the trial of a hotfix whose previous binary is not the rollback target.
 func TestRollbackPastATrial(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for _, at := range []string{"m1", "m2"} {
-		InBubble(t, at, func(t *testing.T) {
-			b := newUnreadyTrial(t, func(c *Config) {
+	for _, askAt := range []string{"m1", "m2"} {
+		InBubble(t, askAt, func(t *testing.T) {
+			// m2 accepts 1.1.0 after its run, and then has the unready hotfix on trial, whose run is cancelled too.
+			trial := newUnreadyTrial(t, func(c *Config) {
 				if c.Started.Identity.Version == "1.2.0" {
 					c.Ready = func(context.Context) error { return errors.New("is worse") }
 				}
 			})
-			b.cancel()
-			b.ready.Store(true)
-			Stage(t, b.At("m1"), "1.2.0")
-			if _, err := b.At("m1").Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
-				t.Fatal(err)
-			}
-			b.until(InState("m2", tracking.Rejoining))
-			b.after(time.Second)
-			if err := b.At("m1").Unstage(b.Ctx, UnstageOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := b.At(at).Rollback(b.Ctx, RollbackOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			if r := b.Ends(); r.Status != tracking.Finished || b.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
-				t.Errorf("%s: %s", b.Versions(), r.FinalState)
-			}
+			trial.cancel()
+			trial.ready.Store(true)
+			trial.startHotfix("m1")
+			trial.until(InState("m2", tracking.Rejoining))
+			elapse(time.Second)
+			trial.cancel()
+
+			_, err := trial.At(askAt).Rollback(trial.Ctx, RollbackOptions{})
+			must(t, err)
+
+			wantFinished(t, trial.Ends())
+			wantVersions(t, trial.Cluster, "m1 1.0.0, m2 1.0.0, m3 1.0.0")
 		})
 	}
 }
@@ -380,19 +423,22 @@ func TestRollbackPastATrial(t *testing.T) {
 // A rollback that the member on trial refuses leaves its trial alone.
 func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newUnreadyTrial(t, func(c *Config) {
+		trial := newUnreadyTrial(t, func(c *Config) {
 			c.Readable = func(context.Context, string) error { return errors.New("unknown column") }
 		})
-		b.cancel()
-		refusesBack(b.Cluster, RollbackOptions{}, "DataNotReadable", "m2", "newer release")
-		b.want("1.1.0", false, false)
+		trial.cancel()
+
+		wantRollbackRefused(t, trial.Cluster, RollbackOptions{},
+			Refusal{Reason: "DataNotReadable", Member: "m2", Remedy: "newer release"})
+
+		trial.want(onTrial)
 	})
 }
 
 // A trial that cannot roll back ends when its time is up, so that a fix can be installed.
 func TestTrialWithoutRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, edit := range map[string]func(*Config){
+	for name, forbidRollback := range map[string]func(*Config){
 		"no guard": func(c *Config) { c.StartLimit = -1 },
 		"closed": func(c *Config) {
 			if c.Started.Identity.Version == "1.1.0" {
@@ -401,19 +447,17 @@ func TestTrialWithoutRollback(t *testing.T) {
 		},
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			b := newUnreadyTrial(t, edit)
-			b.cancel()
-			b.after(trialTime / 2)
-			b.want("1.1.0", false, false)
-			b.after(trialTime)
-			b.want("1.1.0", false, true)
-			Stage(t, b.At("m1"), "1.2.0")
-			if _, err := b.At("m1").Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
-				t.Fatal(err)
-			}
-			if r := b.Ends(); r.Status != tracking.Finished {
-				t.Error(r.FinalState)
-			}
+			trial := newUnreadyTrial(t, forbidRollback)
+			trial.cancel()
+			elapse(trialTime / 2)
+			trial.want(onTrial)
+
+			// The trial ends, and the binary stays without being accepted.
+			elapse(trialTime)
+			trial.want(trialState{version: "1.1.0", floorRaised: false, confirmed: true})
+
+			trial.startHotfix("m1")
+			wantFinished(t, trial.Ends())
 		})
 	}
 }
@@ -421,15 +465,14 @@ func TestTrialWithoutRollback(t *testing.T) {
 // A commit does not delete the previous binary while a trial may need it.
 func TestNoCommitDuringATrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, p := UnhealthyOnTrial(t, new(atomic.Bool))
-		defer p.Dies()
-		if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		_, proc := UnhealthyOnTrial(t, new(atomic.Bool))
+		defer proc.Dies()
+		must(t, proc.Unstage(t.Context(), UnstageOptions{}))
 		synctest.Wait()
-		if no := WantRefusal(t, p.Commit(t.Context(), CommitOptions{}), Conflict,
-			"NotFinished"); !strings.Contains(no.Message, "on trial") {
-			t.Errorf("%s\n%s", no.Message, m.Transcript())
-		}
+
+		err := proc.Commit(t.Context(), CommitOptions{})
+
+		refusal := WantRefusal(t, err, Conflict, "NotFinished")
+		wantContains(t, "refusal", refusal.Message, "on trial")
 	})
 }
