@@ -15,55 +15,95 @@ const (
 
 // MemberAlarms returns the alarms in a member's report: for the bake time of the version that it runs, and for a
 // damaged replica.
-func MemberAlarms(r *api.PeerReport) (all []api.Alarm) {
-	if b := r.Bake; b != nil && b.Alarm != "" && (b.Version == r.Version || b.Returned) {
-		all = append(all, api.Alarm{Source: AlarmBake, Version: b.Version, Member: r.Member, Text: b.Alarm})
+func MemberAlarms(report *api.PeerReport) []api.Alarm {
+	var alarms []api.Alarm
+
+	if bake := report.Bake; bake != nil && bake.Alarm != "" {
+		stillApplies := bake.Version == report.Version || bake.Returned
+		if stillApplies {
+			alarms = append(alarms, api.Alarm{
+				Source:  AlarmBake,
+				Version: bake.Version,
+				Member:  report.Member,
+				Text:    bake.Alarm,
+			})
+		}
 	}
-	if r.Damaged != "" {
-		all = append(all, api.Alarm{Source: AlarmDamage, Version: r.Version, Member: r.Member, Text: r.Damaged})
+
+	if report.Damaged != "" {
+		alarms = append(alarms, api.Alarm{
+			Source:  AlarmDamage,
+			Version: report.Version,
+			Member:  report.Member,
+			Text:    report.Damaged,
+		})
 	}
-	return all
+	return alarms
 }
 
-// Alarms returns the alarms of s. If s has no list, as from an older server, it collects them from the other fields.
-func Alarms(s *api.Status) (all []api.Alarm) {
+// Alarms returns the alarms of s.
+func Alarms(s *api.Status) []api.Alarm {
 	if s.Alarms != nil {
 		return s.Alarms
 	}
-	if a := analysis(s); a.Alarm != "" {
-		all = append(all, api.Alarm{Source: AlarmCanary, Version: a.Evidence.Version, Text: a.Alarm})
+
+	// An older server sends no list, so collect the alarms from the other fields.
+	var alarms []api.Alarm
+	if canary := analysis(s); canary.Alarm != "" {
+		alarms = append(alarms, api.Alarm{Source: AlarmCanary, Version: canary.Evidence.Version, Text: canary.Alarm})
 	}
 	for _, m := range s.Members {
-		all = append(all, MemberAlarms(&api.PeerReport{Member: m.ID, Version: m.Version, Bake: m.Bake, Damaged: m.Damaged})...)
+		report := api.PeerReport{Member: m.ID, Version: m.Version, Bake: m.Bake, Damaged: m.Damaged}
+		alarms = append(alarms, MemberAlarms(&report)...)
 	}
-	return all
+	return alarms
 }
 
 // AlarmOn reports whether one of alarms blames the release version. Damage belongs to its member instead.
 func AlarmOn(alarms []api.Alarm, version string) bool {
-	return slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Source != AlarmDamage && a.Version == version })
+	return slices.ContainsFunc(alarms, func(alarm api.Alarm) bool {
+		return alarm.Source != AlarmDamage && alarm.Version == version
+	})
 }
 
 // Outcome returns how a deploy has ended. Unlike Result, it is not StateOK for a run that has finished under an
 // alarm, or whose binary has failed every request.
 func Outcome(s *api.Status) State {
-	evidence := analysis(s).Evidence
-	onlyFailed := evidence.After.Requests > 0 && evidence.After.Failed == evidence.After.Requests
-	failing := len(Alarms(s)) > 0 || onlyFailed
-	if IsRollback(s.Run) { // what the other release has left behind is not its fault
-		targetFailed := onlyFailed && evidence.Version == s.Run.To
-		failing = AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s) || targetFailed
-	}
-	if Result(s) == StateOK && failing {
+	result := Result(s)
+	if result == StateOK && targetIsFailing(s) {
 		return StateAlarm
 	}
-	return Result(s)
+	return result
+}
+
+// targetIsFailing reports whether an alarm or failed requests count against the version that the run has installed.
+func targetIsFailing(s *api.Status) bool {
+	evidence := analysis(s).Evidence
+	allRequestsFailed := evidence.After.Requests > 0 && evidence.After.Failed == evidence.After.Requests
+	if !IsRollback(s.Run) {
+		return len(Alarms(s)) > 0 || allRequestsFailed
+	}
+
+	// The target of a rollback is not to blame for the alarms and failures that the other release has left behind.
+	failedOnTarget := allRequestsFailed && evidence.Version == s.Run.To
+	return AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s) || failedOnTarget
 }
 
 // Installed reports whether the archive with that digest is the target of a finished upgrade, and every member runs it.
 func Installed(s *api.Status, digest string) bool {
-	return Finished(s) && s.Run != nil && s.Run.Archive == digest && len(Tolerated(s)) == 0 &&
-		!slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-			return m.Version != s.Run.To || m.AtPath != "" || m.State != "done" && m.State != "skipped"
-		})
+	if !Finished(s) || s.Run == nil || s.Run.Archive != digest {
+		return false
+	}
+	if len(Tolerated(s)) > 0 {
+		return false
+	}
+
+	for _, member := range s.Members {
+		turnIsOver := member.State == "done" || member.State == "skipped"
+		binaryChanged := member.AtPath != ""
+		if !turnIsOver || binaryChanged || member.Version != s.Run.To {
+			return false
+		}
+	}
+	return true
 }

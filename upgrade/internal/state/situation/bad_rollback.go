@@ -1,7 +1,6 @@
 package situation
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -14,8 +13,11 @@ import (
 
 // AwaitsVerdict reports whether a rollback has finished, and requests have only failed on some member so far.
 func AwaitsVerdict(s *api.Status) bool {
-	a := analysis(s)
-	return IsRollback(s.Run) && Finished(s) && a.Alarm == "" && a.Evidence.Verdict == tracking.VerdictPending
+	if !IsRollback(s.Run) || !Finished(s) {
+		return false
+	}
+	canary := analysis(s)
+	return canary.Alarm == "" && canary.Evidence.Verdict == tracking.VerdictPending
 }
 
 // replicasDiffer reports whether the evidence of the analysis is the state of a replica.
@@ -40,50 +42,97 @@ func (p *plan) whileRollbackHeld() {
 	to := p.Run.To
 	p.rollBackTo(from, "undo the rollback, and return to "+from)
 
-	text := "roll the others back too, if " + to + " is not at fault"
-	if replicasDiffer(&p.Status) {
-		text = "roll the others back too, if the state of " + to + " is the right one"
+	// Resuming may cost data, so it is never the first command.
+	const stopHere = "stop here, to install a fixed release; changes no member"
+	hasCommand := slices.ContainsFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 })
+	if !hasCommand {
+		p.add(stopHere, "cancel")
 	}
 
-	const stop = "stop here, to install a fixed release; changes no member"
-	hasCommand := slices.ContainsFunc(p.all, func(s Step) bool { return len(s.Command) > 0 })
-	p.add(!hasCommand, stop, "cancel") // resuming may cost data, so it never comes first
-	p.add(true, text, "resume")
-	p.add(true, stop, "cancel")
+	if replicasDiffer(&p.Status) {
+		p.add("roll the others back too, if the state of "+to+" is the right one", "resume")
+	} else {
+		p.add("roll the others back too, if "+to+" is not at fault", "resume")
+	}
+
+	if hasCommand {
+		p.add(stopHere, "cancel")
+	}
 }
 
 // targetIsBad reports whether the run is a rollback whose target has raised an alarm, or could not stay up.
 func targetIsBad(s *api.Status) bool {
-	return IsRollback(s.Run) && (AlarmOn(Alarms(s), s.Run.To) || value(s.Run.Reason) == reasons.PutBack)
+	if !IsRollback(s.Run) {
+		return false
+	}
+	return AlarmOn(Alarms(s), s.Run.To) || value(s.Run.Reason) == reasons.PutBack
 }
 
-// leaveBadVersion adds the step that ends on a healthy version, if the default rollback target is none.
+// lastGood returns the last release that proved healthy, or "" if the server names none.
+func lastGood(s *api.Status) string {
+	if s.Rollback == nil {
+		return ""
+	}
+	return s.Rollback.LastGood
+}
+
+// leaveBadVersion adds the step that ends on a healthy version, if the default rollback target is not healthy.
 func (p *plan) leaveBadVersion() {
-	s := &p.Status
-	good := cmp.Or(s.Rollback, &api.StatusRollback{}).LastGood
-	switch {
-	case good != "" && good != Target(s) && len(Alarms(s)) > 0:
-		p.rollBackTo(good, "roll back to "+good+", the last good release")
-	case !targetIsBad(s), good != "":
-	case s.Run.Troubled, s.Fleet == nil && !allHave(s, s.Run.From):
-		p.add(AlarmOn(Alarms(s), s.Run.To), "install a fixed release", p.install()...)
-	case s.Versions[s.Run.To] > 0, s.Fleet != nil && Finished(s):
-		p.rollBackTo(s.Run.From, "undo the rollback, and return to "+s.Run.From)
-	case !Idle(*s):
-		p.add(AlarmOn(Alarms(s), s.Run.To), "stay on "+s.Run.From+", and dismiss the rollback", "unstage")
+	status := &p.Status
+
+	if good := lastGood(status); good != "" {
+		if good != Target(status) && len(Alarms(status)) > 0 {
+			p.rollBackTo(good, "roll back to "+good+", the last good release")
+		}
+		return
+	}
+	if targetIsBad(status) {
+		p.leaveBadTarget()
 	}
 }
 
-// allHave reports whether every member runs version, or has it as its previous binary.
+// leaveBadTarget adds the step that abandons a rollback whose target has failed.
+func (p *plan) leaveBadTarget() {
+	status := &p.Status
+	rollback := status.Run
+	alarmed := AlarmOn(Alarms(status), rollback.To)
+
+	// The version that the rollback left is no way out if it was failing too, or if a member no longer has it.
+	originMissing := status.Fleet == nil && !allHave(status, rollback.From)
+	if rollback.Troubled || originMissing {
+		if alarmed {
+			p.add("install a fixed release", p.installCommand()...)
+		}
+		return
+	}
+
+	targetRuns := status.Versions[rollback.To] > 0
+	fleetRolledBack := status.Fleet != nil && Finished(status)
+	if targetRuns || fleetRolledBack {
+		p.rollBackTo(rollback.From, "undo the rollback, and return to "+rollback.From)
+		return
+	}
+
+	// No member runs the target, so there is nothing to undo.
+	if alarmed && !Idle(*status) {
+		p.add("stay on "+rollback.From+", and dismiss the rollback", "unstage")
+	}
+}
+
+// allHave reports whether every member runs version, or has it as its previous binary. Excluded members do not count.
 func allHave(s *api.Status, version string) bool {
-	return !slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		return m.Version != version && value(m.Previous) != version && !Excluded(s, &m)
-	})
+	for _, member := range s.Members {
+		hasVersion := member.Version == version || value(member.Previous) == version
+		if !hasVersion && !Excluded(s, &member) {
+			return false
+		}
+	}
+	return true
 }
 
 // offerLastGood adds the rollback to the last good release, while its replacement has yet to prove healthy.
 func (p *plan) offerLastGood() {
-	good := cmp.Or(p.Rollback, &api.StatusRollback{}).LastGood
+	good := lastGood(&p.Status)
 	if good != Target(&p.Status) {
 		p.rollBackTo(good, "if needed, roll back to "+good+", the last good release")
 	}
@@ -91,7 +140,14 @@ func (p *plan) offerLastGood() {
 
 // rollBackTo adds a rollback that names its target, if the server has that version and it is advisable.
 func (p *plan) rollBackTo(version, text string) {
-	kept := p.Rollback != nil && (p.Rollback.To == version || slices.Contains(p.Rollback.ByName, version))
-	command := slices.Concat([]string{"rollback", "--to", version}, options(&p.Status, nil))
-	p.add(kept && p.advisable(version), text, command...)
+	if p.Rollback == nil {
+		return
+	}
+	available := p.Rollback.To == version || slices.Contains(p.Rollback.ByName, version)
+	if !available || !p.advisable(version) {
+		return
+	}
+
+	command := slices.Concat([]string{"rollback", "--to", version}, repeatedFlags(&p.Status, nil))
+	p.add(text, command...)
 }

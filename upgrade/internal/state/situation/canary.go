@@ -18,57 +18,79 @@ func Held(s *api.Status) bool { return analysis(s).Held && Working(s) && s.Pause
 
 // canaryFindings returns the status messages about canary analysis: an alarm, members on which the new version performs
 // worse (degraded), and members that have rolled back and await a second turn (deferred).
-func (m *moment) canaryFindings() (all []Finding) {
-	a := analysis(&m.Status)
+func (m *moment) canaryFindings() []Finding {
+	status := &m.Status
+	canary := analysis(status)
+	evidence := canary.Evidence
+
+	var findings []Finding
 	add := func(severity Severity, members []string, headline, detail string) {
-		all = append(all, Finding{Topic: TopicCanary, Severity: severity, Headline: headline, Detail: detail,
-			Members: members[:min(len(members), 50)]})
+		findings = append(findings, Finding{
+			Topic:    TopicCanary,
+			Severity: severity,
+			Headline: headline,
+			Detail:   detail,
+			Members:  truncateMembers(members),
+		})
 	}
-	version := a.Evidence.Version
+
+	// The current verdict gets at most one finding.
 	switch {
-	case Held(&m.Status) && IsRollback(m.Run):
-		add(Critical, a.Degraded, "An alarm has paused the rollback", a.Alarm+". "+explainHold(&m.Status))
-	case Held(&m.Status):
-		add(Critical, a.Degraded, "Canary analysis has paused the upgrade", a.Alarm)
-	case a.Alarm != "" && len(a.Degraded) == 0:
-		add(Critical, nil, "Canary analysis raised an alarm", a.Alarm+"; no member has shown a recovery")
-	case a.Alarm != "":
-		add(Critical, a.Degraded, "Canary analysis raised an alarm", a.Alarm)
-	case AwaitsVerdict(&m.Status):
-		add(Warning, []string{a.Evidence.Member}, "The rollback is waiting for a verdict",
-			"On "+a.Evidence.Member+", "+version+" "+a.Evidence.Text)
-	case len(a.Degraded) > 0:
-		add(Warning, a.Degraded, version+" is degraded on "+names(a.Degraded),
+	case Held(status) && IsRollback(m.Run):
+		add(Critical, canary.Degraded, "An alarm has paused the rollback", canary.Alarm+". "+explainHold(status))
+	case Held(status):
+		add(Critical, canary.Degraded, "Canary analysis has paused the upgrade", canary.Alarm)
+	case canary.Alarm != "" && len(canary.Degraded) == 0:
+		add(Critical, nil, "Canary analysis raised an alarm", canary.Alarm+"; no member has shown a recovery")
+	case canary.Alarm != "":
+		add(Critical, canary.Degraded, "Canary analysis raised an alarm", canary.Alarm)
+	case AwaitsVerdict(status):
+		add(Warning, []string{evidence.Member}, "The rollback is waiting for a verdict",
+			"On "+evidence.Member+", "+evidence.Version+" "+evidence.Text)
+	case len(canary.Degraded) > 0:
+		add(Warning, canary.Degraded, evidence.Version+" is degraded on "+names(canary.Degraded),
 			"Too few members are affected for an alarm, or it was overruled")
 	}
-	for _, alarm := range Alarms(&m.Status) {
-		if alarm.Source == AlarmCanary && (a.Alarm == "" || alarm.Version != a.Evidence.Version) {
+
+	// An earlier alarm still matters while its version runs.
+	for _, alarm := range Alarms(status) {
+		reportedAbove := canary.Alarm != "" && alarm.Version == evidence.Version
+		if alarm.Source == AlarmCanary && !reportedAbove {
 			add(Critical, nil, alarm.Version+", which still runs, has raised an alarm", alarm.Text)
 		}
 	}
-	if len(a.Deferred) > 0 && Working(&m.Status) {
-		add(Warning, a.Deferred, names(a.Deferred)+" failed canary analysis and rolled back",
+
+	if len(canary.Deferred) > 0 && Working(status) {
+		add(Warning, canary.Deferred, names(canary.Deferred)+" failed canary analysis and rolled back",
 			"A second turn follows at the end of the run")
 	}
-	return all
+	return findings
 }
 
 // whileHeld adds the commands to suggest to the operator while canary analysis has paused the run: roll back or cancel,
-// or resume. Resuming is not suggested if the maintainer has withdrawn the release.
-func (p *plan) whileHeld(withdrawn bool) {
+// or resume.
+func (p *plan) whileHeld() {
+	status := &p.Status
 	if IsRollback(p.Run) {
 		p.whileRollbackHeld()
 		return
 	}
 
-	s, reversible := p.Status, RollbackCancels(&p.Status) && p.rollbackAdvisable()
-	p.add(reversible, "cancel and roll back to "+Target(&s), RollbackCommand(&s)...)
-	p.add(!reversible, cancelFirst, "cancel")
-	text := "overrule the alarm for this run"
-	if mayBeIntended(analysis(&s).Evidence) {
-		text = "continue, if the change is intended"
+	if RollbackCancels(status) && p.rollbackAdvisable() {
+		p.add("cancel and roll back to "+Target(status), RollbackCommand(status)...)
+	} else {
+		p.add(cancelFirst, "cancel")
 	}
-	p.add(!withdrawn, text, "resume")
+
+	// Resuming would spread a release that its maintainer has withdrawn.
+	if upgradeWithdrawn(status) {
+		return
+	}
+	if mayBeIntended(analysis(status).Evidence) {
+		p.add("continue, if the change is intended", "resume")
+	} else {
+		p.add("overrule the alarm for this run", "resume")
+	}
 }
 
 // mayBeIntended reports whether the evidence for an alarm is a change in service, rather than a crash or a failed trial.
@@ -76,13 +98,18 @@ func mayBeIntended(a tracking.Analysis) bool { return a.Crashes == 0 && !a.Final
 
 // endAlarm adds the step that ends an alarm after its run, unless the release still crashes or is withdrawn.
 func (p *plan) endAlarm() {
-	a := analysis(&p.Status)
-	switch {
-	case a.Alarm == "":
-	case len(a.Degraded) == 0:
-		p.add(true, "end the alarm, if the release works", "resume")
-	case mayBeIntended(a.Evidence) && cmp.Or(p.Feed, &api.StatusFeed{}).Withdrawn == "":
-		p.add(true, "end the alarm, if the change is intended", "resume")
+	canary := analysis(&p.Status)
+	if canary.Alarm == "" {
+		return
+	}
+	if len(canary.Degraded) == 0 {
+		p.add("end the alarm, if the release works", "resume")
+		return
+	}
+
+	withdrawn := feedOf(&p.Status).Withdrawn != ""
+	if mayBeIntended(canary.Evidence) && !withdrawn {
+		p.add("end the alarm, if the change is intended", "resume")
 	}
 }
 
@@ -91,20 +118,24 @@ type Figures struct{ Rate, Errors, Rejected, Latency string }
 
 // FiguresOf formats t. Rate is in requests per second.
 func FiguresOf(t tracking.Traffic) Figures {
-	f := Figures{"-", "-", "-", "-"}
+	figures := Figures{Rate: "-", Errors: "-", Rejected: "-", Latency: "-"}
+
 	if t.Seconds > 0 {
-		f.Rate = rounded(float64(t.Requests) / float64(t.Seconds))
+		figures.Rate = rounded(float64(t.Requests) / float64(t.Seconds))
 	}
 	if t.Requests > 0 {
 		percent := func(n int64) string { return rounded(100*float64(n)/float64(t.Requests)) + "%" }
-		f.Errors, f.Rejected = percent(t.Failed), percent(t.Rejected)
+		figures.Errors = percent(t.Failed)
+		figures.Rejected = percent(t.Rejected)
 	}
-	if t.Latency >= time.Second {
-		f.Latency = rounded(t.Latency.Seconds()) + "s"
-	} else if t.Latency > 0 {
-		f.Latency = rounded(t.Latency.Seconds()*1000) + "ms"
+
+	switch {
+	case t.Latency >= time.Second:
+		figures.Latency = rounded(t.Latency.Seconds()) + "s"
+	case t.Latency > 0:
+		figures.Latency = rounded(t.Latency.Seconds()*1000) + "ms"
 	}
-	return f
+	return figures
 }
 
 // rounded formats x with one decimal below 10, and never shows a positive number as 0.
@@ -130,14 +161,15 @@ func Comparison(a tracking.Analysis) string {
 	if !HasTraffic(a) {
 		return "no requests"
 	}
-	was := FiguresOf(a.Before)
-	is := FiguresOf(a.After)
-	text := fmt.Sprintf("requests/s %s -> %s, errors %s -> %s", was.Rate, is.Rate, was.Errors, is.Errors)
-	if was.Rejected != is.Rejected && a.After.Rejected > 0 {
-		text += ", rejected " + was.Rejected + " -> " + is.Rejected
+
+	before := FiguresOf(a.Before)
+	after := FiguresOf(a.After)
+	text := fmt.Sprintf("requests/s %s -> %s, errors %s -> %s", before.Rate, after.Rate, before.Errors, after.Errors)
+	if before.Rejected != after.Rejected && a.After.Rejected > 0 {
+		text += ", rejected " + before.Rejected + " -> " + after.Rejected
 	}
 	if a.Before.Latency > 0 && a.After.Latency > 0 {
-		text += ", latency " + was.Latency + " -> " + is.Latency
+		text += ", latency " + before.Latency + " -> " + after.Latency
 	}
 	return text
 }

@@ -54,18 +54,23 @@ func RestartKind(r *tracking.Restart) string {
 	return "restart"
 }
 
-// CancelsRestart reports whether cancel applies to the restart or drain r, rather than to the run. If a rollback is in
-// progress beside a reservation (working), cancel applies to the drain only while the rollback's wait w is due to it.
-func CancelsRestart(r *tracking.Restart, working bool, w *tracking.Waiting) bool {
-	if !working || Holder(r) == "" {
+// CancelsRestart reports whether cancel applies to the restart or drain r, rather than to the run. working is whether a
+// run is in progress, and wait is what that run waits for.
+func CancelsRestart(r *tracking.Restart, working bool, wait *tracking.Waiting) bool {
+	holder := Holder(r)
+	rollbackBesideDrain := working && holder != ""
+	if !rollbackBesideDrain {
 		return r.InProgress()
 	}
-	return w != nil && slices.Contains(w.Because, Holder(r))
+
+	// Both are in progress. The drain is meant only while the rollback waits for the drained member.
+	return wait != nil && slices.Contains(wait.Because, holder)
 }
 
 // Restarts reports whether s is about a rolling restart or a drain, rather than about a rollback beside a reservation.
 func Restarts(s *api.Status) bool {
-	return s.RollingRestart.InProgress() && !(Working(s) && Holder(s.RollingRestart) != "")
+	rollbackBesideDrain := Working(s) && Holder(s.RollingRestart) != ""
+	return s.RollingRestart.InProgress() && !rollbackBesideDrain
 }
 
 // expectedAway reports whether member may be out of service because of its drain, without that being a problem.
@@ -101,49 +106,55 @@ func describeTurn(r *tracking.Restart, t *tracking.Turn) string {
 	return t.Member + " has its turn (" + string(t.State) + ")"
 }
 
-// addDrainDetail adds to f, the finding about the drain in s, what its reservation waits for and how urgent that is.
-func addDrainDetail(s *api.Status, f *Finding) {
-	r := s.RollingRestart
-	f.Severity = Info
-	f.Members = []string{Holder(r)}
-	if w := r.Turn.Waiting; w != nil {
-		f.Detail += "; " + w.Message
+// addDrainDetail adds to the finding about the drain in s what its reservation waits for, and how urgent that is.
+func addDrainDetail(s *api.Status, finding *Finding) {
+	drain := s.RollingRestart
+	finding.Members = []string{Holder(drain)}
+
+	if wait := drain.Turn.Waiting; wait != nil {
+		finding.Detail += "; " + wait.Message
 	}
-	if r.RollbackWaits {
-		f.Detail += "; it has blocked a rollback"
+	if drain.RollbackWaits {
+		finding.Detail += "; it has blocked a rollback"
 	}
 
 	switch {
-	case holderLost(r):
-		f.Severity = Critical
-	case DrainOverdue(r, s.ObservedAt):
-		f.Severity = Warning
+	case holderLost(drain):
+		finding.Severity = Critical
+	case DrainOverdue(drain, s.ObservedAt):
+		finding.Severity = Warning
 	default:
-		f.Then = "Unless it returns, the drain is overdue"
-		f.Deadline = r.Reserved.Add(r.Rules.MemberTimeout)
+		finding.Severity = Info
+		finding.Then = "Unless it returns, the drain is overdue"
+		finding.Deadline = drain.Reserved.Add(drain.Rules.MemberTimeout)
 	}
 }
 
-// whileReserved adds the next steps while an absence is reserved. They mention cancel only in words, because a command
-// is meant to follow the manual steps, and a cancellation after a reboot would let a second member stop.
+// whileReserved adds the next steps while a drain has reserved the absence of a member.
 func (p *plan) whileReserved() {
-	r := p.RollingRestart
-	holder := Holder(r)
+	drain := p.RollingRestart
+	holder := Holder(drain)
+
+	down := p.membersWith(Unresponsive, OutOfService)
+	othersDown := slices.DeleteFunc(down, func(id string) bool { return id == holder })
+	if len(othersDown) > 0 {
+		p.add("check the log of " + names(othersDown) + "; if it has exited, fix the cause and start it")
+	}
+
+	// These steps mention cancel only in words. A command is meant to follow the manual steps, and a cancellation
+	// after a reboot would let a second member stop.
 	waitsForReboot := slices.ContainsFunc(p.Members, func(m api.StatusMember) bool {
 		return m.ID == holder && m.NotServing == reasons.Drained
 	})
-
-	othersDown := slices.DeleteFunc(p.with(Unresponsive, OutOfService), func(id string) bool { return id == holder })
-	p.add(len(othersDown) > 0, "check the log of "+names(othersDown)+"; if it has exited, fix the cause and start it")
-
 	switch {
 	case waitsForReboot && len(othersDown) > 0:
-		p.add(true, "do not stop "+holder+" meanwhile; if its reboot is called off, return it to service with cancel")
+		p.add("do not stop " + holder + " meanwhile; if its reboot is called off, return it to service with cancel")
 	case waitsForReboot:
-		p.add(true, "reboot the machine of "+holder+"; or, if it is not going to stop, return it to service with cancel")
-	case holderLost(r), DrainOverdue(r, p.now):
-		p.add(true, "repair the machine of "+holder+", and start its server; "+
+		p.add("reboot the machine of " + holder + "; or, if it is not going to stop, return it to service with cancel")
+	case holderLost(drain), DrainOverdue(drain, p.now):
+		p.add("repair the machine of " + holder + ", and start its server; " +
 			"or, if it is permanently lost, end the reservation with cancel")
 	}
-	p.add(true, "wait for "+holder+" to return", "status", "--watch")
+
+	p.add("wait for "+holder+" to return", "status", "--watch")
 }

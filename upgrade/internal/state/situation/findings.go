@@ -28,80 +28,146 @@ const (
 // maxCacheAge is how long a cache may hold the feed without a warning: the default time between two polls.
 const maxCacheAge = time.Hour
 
+// feedGracePeriod is how long the feed may be unreachable without a warning. The alert rule waits just as long.
+const feedGracePeriod = 6 * time.Hour
+
+// maxFindingMembers is the most members that a Finding lists.
+const maxFindingMembers = 50
+
+// truncateMembers returns as many of members as a Finding lists.
+func truncateMembers(members []string) []string {
+	return members[:min(len(members), maxFindingMembers)]
+}
+
+// A findingList collects findings in the order of their importance.
+type findingList []Finding
+
+func (l *findingList) add(topic string, severity Severity, headline, detail string) {
+	*l = append(*l, Finding{Topic: topic, Severity: severity, Headline: headline, Detail: detail})
+}
+
 // findings returns the messages that the status shows to an operator about the run, the members, the release and
 // automatic updates. The caller adds the one about too few serving members. Among those of equal severity, the more
 // important comes first.
-func (m *moment) findings() (all []Finding) {
-	add := func(topic string, severity Severity, headline, detail string) {
-		all = append(all, Finding{Topic: topic, Severity: severity, Headline: headline, Detail: detail})
+func (m *moment) findings() []Finding {
+	status := &m.Status
+	var list findingList
+
+	restart := m.RollingRestart
+	if restart.InProgress() {
+		list = append(list, RestartFinding(status))
 	}
-	feed := cmp.Or(m.Feed, &api.StatusFeed{})
-	if feed.Withdrawn != "" {
-		add(TopicRelease, Critical, "A withdrawn release is running", feed.Withdrawn)
+	if withdrawn := feedOf(status).Withdrawn; withdrawn != "" {
+		list.add(TopicRelease, Critical, "A withdrawn release is running", withdrawn)
 	}
-	if version := lostRollback(&m.Status); version != "" && !Halted(&m.Status) {
-		add(TopicRelease, Warning, "The database has lost the rollback of "+version,
-			"No member catches up to "+Target(&m.Status)+" until you repeat it")
+	if version := lostRollback(status); version != "" && !Halted(status) {
+		list.add(TopicRelease, Warning, "The database has lost the rollback of "+version,
+			"No member catches up to "+Target(status)+" until you repeat it")
 	}
-	all = slices.Concat(all, []Finding{m.runFinding()}, m.memberFindings(), m.canaryFindings())
-	if w := m.Waiting; w != nil && !Working(&m.Status) {
-		add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", w.Message)
-	}
-	if m.Run != nil && m.Run.Cut != nil && m.Run.CommittedAt == nil && !Idle(m.Status) {
-		c := *m.Run.Cut
-		if Large(&m.Status) { // the history has more
-			c.Lines = c.Lines[:min(len(c.Lines), 1)]
-		}
-		add(TopicCut, Warning, "Work was cut", CutText(&c))
-	}
-	if why := m.unusableArchive(); why != "" && !Idle(m.Status) && !Finished(&m.Status) && !Working(&m.Status) {
-		add(TopicRelease, Warning, "The archive of "+m.Run.To+" can no longer be installed", why)
-	}
-	if to := Target(&m.Status); Withdrawal(&m.Status, to) != "" {
-		add(TopicRelease, Info, "The rollback target, "+to+", was withdrawn", Withdrawal(&m.Status, to))
-	}
+
+	list = append(list, m.runFinding())
+	list = append(list, m.memberFindings()...)
+	list = append(list, m.canaryFindings()...)
+	list = append(list, m.runNotices()...)
+
 	if m.Disabled != "" {
-		add(TopicRelease, Info, "Upgrades are disabled on "+m.ObservedBy, m.Disabled)
+		list.add(TopicRelease, Info, "Upgrades are disabled on "+m.ObservedBy, m.Disabled)
 	}
 	if m.Stale {
-		add(TopicStale, Warning, "This status may be outdated",
+		list.add(TopicStale, Warning, "This status may be outdated",
 			"The cluster did not respond, so "+m.ObservedBy+" reports its own copy")
 	}
-	trouble := cmp.Or(feed.Problem, cmp.Or(feed.Download, &api.FeedDownload{}).Failed)
-	trouble = cmp.Or(trouble, FeedBlocked(*feed))
-	if trouble != nil {
+	list = append(list, m.feedFindings()...)
+
+	restartEnded := restart != nil && !restart.InProgress()
+	if restartEnded && !Working(status) {
+		list = append(list, RestartFinding(status))
+	}
+	return list
+}
+
+// runNotices returns the findings that accompany the one about the run: what blocks upgrades, the work that restarts
+// have interrupted, and releases that should not be installed.
+func (m *moment) runNotices() []Finding {
+	status := &m.Status
+	var list findingList
+
+	if m.Waiting != nil && !Working(status) {
+		list.add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", m.Waiting.Message)
+	}
+
+	runIsOpen := m.Run != nil && m.Run.CommittedAt == nil && !Idle(*status)
+	if runIsOpen && m.Run.Cut != nil {
+		cut := *m.Run.Cut
+		if Large(status) {
+			// One line is enough here, since the history has more.
+			cut.Lines = cut.Lines[:min(len(cut.Lines), 1)]
+		}
+		list.add(TopicCut, Warning, "Work was cut", CutText(&cut))
+	}
+
+	archiveAwaitsRun := !Idle(*status) && !Finished(status) && !Working(status)
+	if why := m.whyArchiveUnusable(); why != "" && archiveAwaitsRun {
+		list.add(TopicRelease, Warning, "The archive of "+m.Run.To+" can no longer be installed", why)
+	}
+
+	target := Target(status)
+	if why := Withdrawal(status, target); why != "" {
+		list.add(TopicRelease, Info, "The rollback target, "+target+", was withdrawn", why)
+	}
+	return list
+}
+
+// feedFindings returns the findings about automatic updates.
+func (m *moment) feedFindings() []Finding {
+	feed := feedOf(&m.Status)
+	var list findingList
+
+	if problem := feedProblem(feed); problem != nil {
 		severity := Warning
-		if trouble.Reason == reasons.FeedUnreachable && m.now.Sub(trouble.Since) < 6*time.Hour { // as in the alert
+		if problem.Reason == reasons.FeedUnreachable && m.now.Sub(problem.Since) < feedGracePeriod {
 			severity = Info
 		}
-		add(TopicFeed, severity, "Updates from the feed are blocked: "+trouble.Message, trouble.Do)
+		list.add(TopicFeed, severity, "Updates from the feed are blocked: "+problem.Message, problem.Do)
 	}
-	if w := feed.Waiting; w != nil && w.Reason == reasons.TriedBefore {
-		add(TopicFeed, Warning, "A release is held back: "+w.Message, w.Do)
+
+	if wait := feed.Waiting; wait != nil && wait.Reason == reasons.TriedBefore {
+		list.add(TopicFeed, Warning, "A release is held back: "+wait.Message, wait.Do)
 	}
+
 	if feed.CacheAge > maxCacheAge {
 		const detail = "A cache had held it for %d minutes. Have its host serve it with Cache-Control: no-cache"
-		add(TopicRelease, Warning, "The feed may be outdated, and hide a withdrawal",
+		list.add(TopicRelease, Warning, "The feed may be outdated, and hide a withdrawal",
 			fmt.Sprintf(detail, feed.CacheAge/time.Minute))
 	}
-	if d := feed.Download; d != nil && d.Warning != "" && Staged(&m.Status) && m.Run != nil && m.Run.ID == d.Run {
-		add(TopicRelease, Warning, "Check the staged release before you start it", d.Warning)
+
+	if download := feed.Download; download != nil && download.Warning != "" {
+		downloadIsStaged := Staged(&m.Status) && m.Run != nil && m.Run.ID == download.Run
+		if downloadIsStaged {
+			list.add(TopicRelease, Warning, "Check the staged release before you start it", download.Warning)
+		}
 	}
-	if m.RollingRestart.InProgress() {
-		all = slices.Insert(all, 0, RestartFinding(&m.Status))
-	} else if m.RollingRestart != nil && !Working(&m.Status) {
-		all = append(all, RestartFinding(&m.Status))
+	return list
+}
+
+// feedProblem returns the first thing that blocks automatic updates, or nil.
+func feedProblem(feed *api.StatusFeed) *tracking.Waiting {
+	if feed.Problem != nil {
+		return feed.Problem
 	}
-	return all
+	if feed.Download != nil && feed.Download.Failed != nil {
+		return feed.Download.Failed
+	}
+	return FeedBlocked(*feed)
 }
 
 // CutText lists on one line the requests and jobs that restarts interrupted.
-func CutText(c *tracking.CutWork) string {
+func CutText(cut *tracking.CutWork) string {
 	var parts []string
-	for _, l := range c.Lines {
-		parts = append(parts, l.Member+": "+l.Text)
+	for _, line := range cut.Lines {
+		parts = append(parts, line.Member+": "+line.Text)
 	}
-	if more := c.Total - len(c.Lines); more > 0 {
+	if more := cut.Total - len(cut.Lines); more > 0 {
 		parts = append(parts, fmt.Sprintf("And %d more", more))
 	}
 	return strings.Join(parts, ". ")
@@ -115,44 +181,65 @@ func FeedBlocked(f api.StatusFeed) *tracking.Waiting {
 	return f.Waiting
 }
 
-// unusableArchive returns why no run can start with the archive on record; "" if one can.
-func (m *moment) unusableArchive() string {
-	switch who := ids(&m.Status, distrusts); {
-	case m.Run == nil || IsRollback(m.Run):
-	case Expired(&m.Status):
-		return "It expired on " + m.Run.Expires.UTC().Format("2006-01-02 15:04 UTC")
-	case Withdrawal(&m.Status, m.Run.To) != "":
-		return "It was withdrawn: " + Withdrawal(&m.Status, m.Run.To)
-	case len(who) > 0 && Staged(&m.Status):
-		return "It is not trusted by " + names(who)
+// whyArchiveUnusable returns why no run can start with the archive on record; "" if one can.
+func (m *moment) whyArchiveUnusable() string {
+	status := &m.Status
+	if m.Run == nil || IsRollback(m.Run) {
+		return ""
+	}
+
+	if Expired(status) {
+		return "It expired on " + formatTime(*m.Run.Expires)
+	}
+	if why := Withdrawal(status, m.Run.To); why != "" {
+		return "It was withdrawn: " + why
+	}
+	if rejecting := ids(status, distrusts); len(rejecting) > 0 && Staged(status) {
+		return "It is not trusted by " + names(rejecting)
 	}
 	return ""
 }
 
 // memberFindings merges identical problems of several members into one finding each. In a large cluster, it merges all
 // problems of the same kind and severity.
-func (m *moment) memberFindings() (all []Finding) {
-	index := map[[3]string]int{}
-	for _, t := range m.troubles {
-		key := [3]string{t.Topic + string(t.Severity), t.Headline, t.Detail}
-		if t.Topic == Failed && is(&m.Status, tracking.Failed) { // the finding about the run covers this
+func (m *moment) memberFindings() []Finding {
+	type mergeKey struct {
+		topic            string
+		severity         Severity
+		headline, detail string
+	}
+	var findings []Finding
+	position := map[mergeKey]int{}
+
+	for _, trouble := range m.troubles {
+		// The finding about a failed run already reports the failure.
+		if trouble.Topic == Failed && runFailed(&m.Status) {
 			continue
-		} else if Large(&m.Status) {
-			key[1] = ""
-			key[2] = ""
 		}
-		if _, seen := index[key]; !seen {
-			index[key], all = len(all), append(all, t.Finding)
+
+		key := mergeKey{topic: trouble.Topic, severity: trouble.Severity}
+		if !Large(&m.Status) {
+			key.headline = trouble.Headline
+			key.detail = trouble.Detail
 		}
-		all[index[key]].Members = append(all[index[key]].Members, t.Member.ID)
+		if _, seen := position[key]; !seen {
+			position[key] = len(findings)
+			findings = append(findings, trouble.Finding)
+		}
+		merged := &findings[position[key]]
+		merged.Members = append(merged.Members, trouble.Member.ID)
 	}
-	for i, f := range all {
-		all[i].Headline, all[i].Members = m.subject(f.Members[0])+" "+f.Headline, f.Members[:min(len(f.Members), 50)]
-		if len(f.Members) > 1 {
-			all[i].Headline += " (also " + names(f.Members[1:]) + ")"
+
+	// The headline of a Trouble has no subject yet.
+	for i := range findings {
+		finding := &findings[i]
+		finding.Headline = m.subject(finding.Members[0]) + " " + finding.Headline
+		if others := finding.Members[1:]; len(others) > 0 {
+			finding.Headline += " (also " + names(others) + ")"
 		}
+		finding.Members = truncateMembers(finding.Members)
 	}
-	return all
+	return findings
 }
 
 // subject returns the name of the member id in a headline, which is "The server" if it is standalone.
@@ -163,82 +250,119 @@ func (m *moment) subject(id string) string {
 	return id
 }
 
+// aboutRun returns a finding with the topic TopicRun.
+func aboutRun(severity Severity, headline, detail string) Finding {
+	return Finding{Topic: TopicRun, Severity: severity, Headline: headline, Detail: detail}
+}
+
 // runFinding returns the finding that describes the state of the current run, or that there is none.
 func (m *moment) runFinding() Finding {
-	s := m.Status
-	run := cmp.Or(m.Run, &api.StatusRun{})
-	to := cmp.Or(run.To, "the new release")
-	versions := m.versions()
-	title := "The " + Kind(run) + " to " + to
-	f := Finding{Topic: TopicRun, Severity: Info}
-	w := s.Waiting
+	status := &m.Status
+	run := runOf(status)
+	target := cmp.Or(run.To, "the new release")
+	title := "The " + Kind(run) + " to " + target
+
 	switch {
 	case run.GoesBack != nil:
-		f.Headline = "Cancelling the upgrade, then rolling back to " + run.GoesBack.To
-	case Cancelling(&s):
-		f.Headline = title + " is being cancelled"
-	case (Idle(s) || superseded(&s)) && len(versions) > 1:
-		f.Severity, f.Headline, f.Detail = Warning, "The members run different versions", names(versions)
-	case Idle(s), superseded(&s):
-		f.Severity = OK
-		f.Headline = "No upgrade is in progress"
-	case is(&s, tracking.Staging):
-		f.Headline = "Copying " + to + " to the members"
-	case Staged(&s):
-		f.Headline = title + " is staged"
-		f.Detail = "Nothing has been changed yet"
-		if run.Unsigned {
-			f.Severity = Warning
-			f.Detail = "The release is not signed"
-		}
-	case Working(&s) && s.Paused != nil:
-		f.Severity, f.Headline = Warning, strings.TrimSuffix("Paused by "+s.Paused.By, " by ")
-	case Working(&s) && NeedsIntervention(&s):
-		f.Severity = Warning
-		f.Headline = title + " needs manual intervention"
-		f.Detail = w.Message
-		f.Then = "The wait times out"
-		f.Deadline = w.Until
-	case Working(&s):
-		f.Headline = title + " is in progress"
-		if w != nil {
-			f.Detail = w.Message
-		} else if busy := InFlightIDs(&s); len(busy) > 0 && !Single(&s) {
-			f.Detail = "Now working on " + names(busy)
-		}
-	case Result(&s) == StateCancelled:
-		f.Severity = Warning
-		f.Headline = title + " was cancelled"
-	case Finished(&s):
-		f.Severity = OK
-		f.Headline = title + " has finished"
-		if run.CommittedAt != nil {
-			f.Detail = "It is committed; rollback is no longer possible"
-		} else if Allows(&s, "rollback") && Target(&s) != "" {
-			f.Detail = Target(&s) + " is kept for a rollback until you commit"
-		}
+		return aboutRun(Info, "Cancelling the upgrade, then rolling back to "+run.GoesBack.To, "")
+	case Cancelling(status):
+		return aboutRun(Info, title+" is being cancelled", "")
+	case Idle(*status), superseded(status):
+		return m.idleFinding()
+	case is(status, tracking.Staging):
+		return aboutRun(Info, "Copying "+target+" to the members", "")
+	case Staged(status) && run.Unsigned:
+		return aboutRun(Warning, title+" is staged", "The release is not signed")
+	case Staged(status):
+		return aboutRun(Info, title+" is staged", "Nothing has been changed yet")
+	case Working(status):
+		return m.workingFinding(title)
+	case Result(status) == StateCancelled:
+		return aboutRun(Warning, title+" was cancelled", "")
+	case Finished(status):
+		return m.finishedFinding(title)
 	default:
-		f.Severity, f.Headline, f.Detail = Critical, title+" has failed", Failure(&s)
-		if id := value(run.FailedMember); id != "" && !Single(&s) {
-			f.Headline += " on " + id
-			if Rollout(&s).Waves != "" && s.Waves.Current == 1 {
-				f.Headline += ", a canary"
-			}
-		}
-		if ReasonOf(value(run.Reason)).Contained {
-			f.Severity = Warning
+		return m.failedFinding(title)
+	}
+}
+
+// idleFinding describes a cluster that has no run to report.
+func (m *moment) idleFinding() Finding {
+	if versions := m.versions(); len(versions) > 1 {
+		return aboutRun(Warning, "The members run different versions", names(versions))
+	}
+	return aboutRun(OK, "No upgrade is in progress", "")
+}
+
+// workingFinding describes a run in progress. title names the run, as in "The upgrade to 1.1.0".
+func (m *moment) workingFinding(title string) Finding {
+	status := &m.Status
+
+	if m.Paused != nil {
+		headline := strings.TrimSuffix("Paused by "+m.Paused.By, " by ") // By may be empty
+		return aboutRun(Warning, headline, "")
+	}
+	if NeedsIntervention(status) {
+		finding := aboutRun(Warning, title+" needs manual intervention", m.Waiting.Message)
+		finding.Then = "The wait times out"
+		finding.Deadline = m.Waiting.Until
+		return finding
+	}
+
+	headline := title + " is in progress"
+	if m.Waiting != nil {
+		return aboutRun(Info, headline, m.Waiting.Message)
+	}
+	if inFlight := InFlightIDs(status); len(inFlight) > 0 && !Single(status) {
+		return aboutRun(Info, headline, "Now working on "+names(inFlight))
+	}
+	return aboutRun(Info, headline, "")
+}
+
+// finishedFinding describes a finished run, and whether it can still be rolled back. title names the run.
+func (m *moment) finishedFinding(title string) Finding {
+	status := &m.Status
+	finding := aboutRun(OK, title+" has finished", "")
+
+	switch {
+	case runOf(status).CommittedAt != nil:
+		finding.Detail = "It is committed; rollback is no longer possible"
+	case Allows(status, "rollback") && Target(status) != "":
+		finding.Detail = Target(status) + " is kept for a rollback until you commit"
+	}
+	return finding
+}
+
+// failedFinding describes a failed run. title names the run.
+func (m *moment) failedFinding(title string) Finding {
+	status := &m.Status
+	run := runOf(status)
+
+	headline := title + " has failed"
+	if member := value(run.FailedMember); member != "" && !Single(status) {
+		headline += " on " + member
+		inFirstWave := Rollout(status).Waves != "" && status.Waves.Current == 1
+		if inFirstWave {
+			headline += ", a canary"
 		}
 	}
-	return f
+
+	// A contained failure has left the member on a binary that works.
+	severity := Critical
+	if ReasonOf(value(run.Reason)).Contained {
+		severity = Warning
+	}
+	return aboutRun(severity, headline, Failure(status))
 }
 
 // versions returns the sorted, distinct versions of the members that respond.
-func (m *moment) versions() (all []string) {
+func (m *moment) versions() []string {
+	var versions []string
 	for _, member := range m.Members {
 		if member.Healthy && member.Version != "" {
-			all = append(all, member.Version)
+			versions = append(versions, member.Version)
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	slices.Sort(versions)
+	return slices.Compact(versions)
 }

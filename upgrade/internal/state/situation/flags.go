@@ -1,7 +1,6 @@
 package situation
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -13,59 +12,91 @@ import (
 // startCommand returns the command line to suggest for verb, which checks or starts an upgrade. It adds the flags
 // without which the server would refuse, such as skipping the readiness check, and the last run's rollout options.
 func startCommand(s *api.Status, verb string) []string {
-	words := append([]string{verb}, exclusions(s, nil)...)
-	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+	words := append([]string{verb}, exclusionFlags(s, nil)...)
+
+	someNotReady := slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.NotServing == reasons.ServerNotReady || m.NotServing == reasons.ReadyHookNotReady
-	}) {
+	})
+	if someNotReady {
 		words = append(words, "--skip-check", serverReady)
 	}
-	return append(words, strings.Fields(rollout.Flags(Rollout(s)))...)
+
+	return append(words, rolloutFlags(s)...)
 }
 
-// options returns the flags that repeat the last run's excluded members and skipped checks, since a new run inherits
-// neither. It also excludes the members in without.
-func options(s *api.Status, without []string) []string {
-	words := exclusions(s, without)
-	for _, check := range cmp.Or(s.Run, &api.StatusRun{}).Overrides {
-		if check != failedBefore && check != nextUpgrade && check != api.CheckBusy { // these skips apply only once
-			words = append(words, "--skip-check", check)
+// rolloutFlags returns the flags that repeat the waves and limits of the last run.
+func rolloutFlags(s *api.Status) []string { return strings.Fields(rollout.Flags(Rollout(s))) }
+
+// repeatedFlags returns the flags that repeat the last run's excluded members and skipped checks, since a new run
+// inherits neither. It also excludes the members in without.
+func repeatedFlags(s *api.Status, without []string) []string {
+	flags := exclusionFlags(s, without)
+	for _, check := range runOf(s).Overrides {
+		appliesOnce := check == failedBefore || check == nextUpgrade || check == api.CheckBusy
+		if !appliesOnce {
+			flags = append(flags, "--skip-check", check)
 		}
 	}
-	return words
+	return flags
 }
 
-// exclusions returns the --forget flags for the members in without, and for those that are already excluded and still
-// down. It adds --allow-outage if the remaining members cannot spare one, or if the last run allowed an outage and the
-// excluded members have not returned.
-func exclusions(s *api.Status, without []string) []string {
-	voters := 0
-	left := 0
-	named := slices.Sorted(slices.Values(without))
-	without = ids(s, func(m api.StatusMember) bool {
-		_, out := slices.BinarySearch(named, m.ID)
-		out = out || Excluded(s, &m) && !m.Healthy
-		if s.Fleet == nil && (m.Role == "voter" || m.Role == "leader") {
-			if voters++; !out || m.Healthy {
-				left++
-			}
-		}
-		return out
+// exclusionFlags returns the --forget flags for the members in without, and for those that are already excluded and
+// still down. It adds --allow-outage if a run needs that.
+func exclusionFlags(s *api.Status, without []string) []string {
+	sorted := slices.Sorted(slices.Values(without))
+	excluded := ids(s, func(m api.StatusMember) bool {
+		_, named := slices.BinarySearch(sorted, m.ID)
+		stillDown := Excluded(s, &m) && !m.Healthy
+		return named || stillDown
 	})
-	inherited := s.Run != nil && s.Run.AllowOutage && (len(s.Run.Forgotten) == 0 || len(without) > 0)
-	tight := voters > 0 && !Single(s) && left-1 <= voters/2 || s.Fleet != nil && len(s.Members) == s.Fleet.MinAvailable
-	if inherited || tight {
-		return append(forget(s, without), "--allow-outage")
+	flags := forgetFlags(s, excluded)
+
+	// An outage that the last run allowed stays allowed, unless the members that it excluded have returned.
+	lastRun := runOf(s)
+	allReturned := len(lastRun.Forgotten) > 0 && len(excluded) == 0
+	stillAllowed := lastRun.AllowOutage && !allReturned
+	if stillAllowed || needsOutage(s, excluded) {
+		flags = append(flags, "--allow-outage")
 	}
-	return forget(s, without)
+	return flags
 }
 
-// forget returns the --forget flags that exclude members. In a large cluster, a long list becomes the placeholder ID.
-func forget(s *api.Status, members []string) (words []string) {
-	if Large(s) && len(members) > 1 && len(strings.Join(members, " --forget ")) > 36 {
-		members = []string{"ID"}
+// needsOutage reports whether the cluster cannot spare a member for a restart, given the members that are excluded.
+func needsOutage(s *api.Status, excluded []string) bool {
+	if s.Fleet != nil {
+		return len(s.Members) == s.Fleet.MinAvailable
 	}
+	if Single(s) {
+		return false
+	}
+
+	var voters, remaining int
+	for _, member := range s.Members {
+		if member.Role != "voter" && member.Role != "leader" {
+			continue
+		}
+		voters++
+		// An excluded member still votes while it responds.
+		if member.Healthy || !slices.Contains(excluded, member.ID) {
+			remaining++
+		}
+	}
+
+	quorum := voters/2 + 1
+	return voters > 0 && remaining-1 < quorum
+}
+
+// forgetFlags returns the --forget flags that exclude members. In a large cluster, a long list becomes the placeholder
+// ID.
+func forgetFlags(s *api.Status, members []string) []string {
+	const maxLength = 36
+	if Large(s) && len(members) > 1 && len(strings.Join(members, " --forget ")) > maxLength {
+		return []string{"--forget", "ID"}
+	}
+
+	var flags []string
 	for _, id := range members {
-		words = append(words, "--forget", id)
+		flags = append(flags, "--forget", id)
 	}
-	return words
+	return flags
 }

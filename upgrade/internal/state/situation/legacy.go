@@ -22,9 +22,12 @@ func Failure(s *api.Status) string {
 	if s.Run != nil && s.Run.Message != "" {
 		return s.Run.Message
 	}
-	text := strings.TrimPrefix(strings.TrimSuffix(value(s.FinalState), "."), "failed: ")
-	for _, part := range []string{". Next: ", ". Now: "} {
-		if i := strings.LastIndex(text, part); i > 0 {
+
+	// An older server has only the final state: "failed: CAUSE. Now: VERSIONS. Next: ADVICE."
+	text := strings.TrimSuffix(value(s.FinalState), ".")
+	text = strings.TrimPrefix(text, "failed: ")
+	for _, marker := range []string{". Next: ", ". Now: "} {
+		if i := strings.LastIndex(text, marker); i > 0 {
 			text = text[:i]
 		}
 	}
@@ -46,23 +49,39 @@ func WithoutFailureCount(line string) string {
 // nothingToUndo reports whether an upgrade has failed and no member runs its version, so that no rollback should be
 // suggested. It applies only to older servers, whose status has no Rollback section.
 func nothingToUndo(s *api.Status) bool {
-	return s.Rollback == nil && s.Run != nil && Ended(s) && !Finished(s) && !IsRollback(s.Run) &&
-		!slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Version == s.Run.To })
+	if s.Rollback != nil {
+		return false
+	}
+	upgradeFailed := s.Run != nil && !IsRollback(s.Run) && runFailed(s)
+	if !upgradeFailed {
+		return false
+	}
+	return !anyRuns(s, s.Run.To)
 }
 
 // failedForData reports whether a rollback may have failed because the old version cannot read the current data, so
-// that repeating it with --restore-data might help. For older servers, which set no Run.Message, it searches the final
-// message.
+// that repeating it with --restore-data might help.
 func failedForData(s *api.Status) bool {
-	reason := value(s.Run.Reason)
-	text := value(s.FinalState)
-	restored := s.Run.RestoreData
-	unreadable := reason == reasons.RestartFailed || reason == reasons.PrepareFailed
-	if s.Run.Message == "" {
-		restored = strings.Contains(text, "that was restored")
-		unreadable = strings.Contains(text, "cannot read the data")
+	if !IsRollback(s.Run) {
+		return false
 	}
-	return IsRollback(s.Run) && !restored && (unreadable || reason == reasons.PutBack || reason == reasons.DataNotReadable)
+
+	reason := value(s.Run.Reason)
+	var alreadyRestored, unreadable bool
+	if s.Run.Message != "" {
+		alreadyRestored = s.Run.RestoreData
+		unreadable = reason == reasons.RestartFailed || reason == reasons.PrepareFailed
+	} else {
+		// An older server sets no Run.Message, and reports both only in the final state.
+		finalState := value(s.FinalState)
+		alreadyRestored = strings.Contains(finalState, "that was restored")
+		unreadable = strings.Contains(finalState, "cannot read the data")
+	}
+
+	if alreadyRestored {
+		return false
+	}
+	return unreadable || reason == reasons.PutBack || reason == reasons.DataNotReadable
 }
 
 // NotServing returns the reason why a member does not serve; "" if it does. Older servers do not report the reason, so
@@ -93,7 +112,11 @@ func tooOld(s *api.Status, v string) bool {
 // Expected returns the version that a member should run, if it runs another one; "" otherwise. For older servers, whose
 // status has no Rollback section, it is derived from the finished run.
 func Expected(s *api.Status, m *api.StatusMember) string {
-	if s.Rollback == nil && Finished(s) && m.Healthy && OffTarget(s, m) {
+	olderServer := s.Rollback == nil
+	if !olderServer {
+		return m.Expected
+	}
+	if Finished(s) && m.Healthy && OffTarget(s, m) {
 		return s.Run.To
 	}
 	return m.Expected
@@ -104,58 +127,91 @@ func Target(s *api.Status) string {
 	if s.Rollback != nil {
 		return s.Rollback.To
 	}
-	return value(cmp.Or(s.Run, &api.StatusRun{}).BackTo)
+	return value(runOf(s).BackTo)
 }
 
 // MayRestoreRejected reports whether a rollback may actually move forward, to a release that was itself rolled back, so
-// that it should not be suggested. Older servers do not report this, so it also compares the target with the running
-// versions. If versions have no order, it notices only while a rollback is on record.
+// that it should not be suggested.
 func MayRestoreRejected(s *api.Status) bool {
 	if s.Rollback != nil && s.Rollback.Forward {
 		return true
 	}
-	to := Target(s)
-	back := IsRollback(s.Run)
-	if to == "" || lostRollback(s) != "" || back && to == s.Run.To || !back && Undoes(s) && to == s.Run.From {
+
+	// Older servers do not report Forward, so the rest derives it. These rollbacks go back for certain.
+	target := Target(s)
+	if target == "" || lostRollback(s) != "" {
 		return false
 	}
-	forward := back
-	for runs := range s.Versions {
-		order, ok := version.Compare(to, runs)
-		if ok && order < 0 {
-			return back && to == s.Run.From
-		}
-		forward = forward || ok && order > 0
+	afterRollback := IsRollback(s.Run)
+	repeatsRollback := afterRollback && target == s.Run.To
+	undoesUpgrade := !afterRollback && Undoes(s) && target == s.Run.From
+	if repeatsRollback || undoesUpgrade {
+		return false
 	}
-	return forward
+
+	targetIsNewer := false
+	for running := range s.Versions {
+		order, ordered := version.Compare(target, running)
+		if ordered && order < 0 {
+			// An older version was rejected only if the last rollback has left it.
+			return afterRollback && target == s.Run.From
+		}
+		if ordered && order > 0 {
+			targetIsNewer = true
+		}
+	}
+
+	// If the versions have no order, a rollback on record is the only sign.
+	return targetIsNewer || afterRollback
 }
 
 // resumesRollback reports whether a finished rollback has left a member on another version that repeating it would roll
 // back. It applies only to older servers, whose status has no Rollback section and may not offer that action.
 func resumesRollback(s *api.Status) bool {
-	return IsRollback(s.Run) && s.Rollback == nil && Finished(s) && len(ids(s, func(m api.StatusMember) bool {
-		return OffTarget(s, &m) && (value(m.Previous) == s.Run.To || !slices.Contains(s.Run.Forgotten, m.ID))
-	})) > 0
+	if s.Rollback != nil || !IsRollback(s.Run) || !Finished(s) {
+		return false
+	}
+
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		hasTarget := value(m.Previous) == s.Run.To
+		excluded := slices.Contains(s.Run.Forgotten, m.ID)
+		canRollBack := hasTarget || !excluded
+		return OffTarget(s, &m) && canRollBack
+	})
 }
 
-// ArchiveReason returns why a check has rejected an archive; "" if the check is about something else. Older servers set
-// no c.Reason, so the code is then taken from the parentheses that end c.Seen, or guessed from the check's ID.
-func ArchiveReason(c api.Check) string {
-	guess, ofArchive := map[string]string{api.CheckSignature: archive.UnknownKey, api.CheckCounter: archive.RolledBack,
-		api.CheckExpiry: archive.Expired, api.CheckContents: ""}[c.ID]
-	if !ofArchive {
+// ArchiveReason returns why a check has rejected an archive; "" if the check is about something else.
+func ArchiveReason(check api.Check) string {
+	var likelyReason string
+	switch check.ID {
+	case api.CheckSignature:
+		likelyReason = archive.UnknownKey
+	case api.CheckCounter:
+		likelyReason = archive.RolledBack
+	case api.CheckExpiry:
+		likelyReason = archive.Expired
+	case api.CheckContents:
+		// It is about the archive, but has no typical reason.
+	default:
 		return ""
 	}
-	if i := strings.LastIndex(c.Seen, "("); i >= 0 && strings.HasSuffix(c.Seen, ")") {
-		guess = c.Seen[i+1 : len(c.Seen)-1]
+
+	if check.Reason != "" {
+		return check.Reason
 	}
-	return cmp.Or(c.Reason, guess)
+
+	// Older servers set no Reason, but may end the message with it, in parentheses.
+	open := strings.LastIndex(check.Seen, "(")
+	if open >= 0 && strings.HasSuffix(check.Seen, ")") {
+		return check.Seen[open+1 : len(check.Seen)-1]
+	}
+	return likelyReason
 }
 
 // RolloutUnsupported reports whether a server has refused a request because its library version predates the rollout
 // options, such as --waves.
-func RolloutUnsupported(no *api.Refusal) bool {
-	return no.Reason == reasons.BadRequest && strings.Contains(no.Message, `unknown field "rollout"`)
+func RolloutUnsupported(refusal *api.Refusal) bool {
+	return refusal.Reason == reasons.BadRequest && strings.Contains(refusal.Message, `unknown field "rollout"`)
 }
 
 // embeddedCommand is the form in which a remedy names a command. The commands of older library versions rely on it.
@@ -166,11 +222,16 @@ var embeddedCommand = lazy.Regexp(`\b(?:retry|rollback|start)(?: --(?:forget|ski
 // with the result of format, so that the operator sees a complete command line.
 func ExpandCommands(remedy string, format func(words ...string) string) string {
 	return embeddedCommand().ReplaceAllStringFunc(remedy, func(found string) string {
-		command, last := strings.CutPrefix(found, ": ")
-		if words, err := shellquote.Split(command); err == nil {
-			return map[bool]string{true: ":  "}[last] + format(words...)
+		command, afterColon := strings.CutPrefix(found, ": ")
+		words, err := shellquote.Split(command)
+		if err != nil {
+			return found
 		}
-		return found
+
+		if afterColon {
+			return ":  " + format(words...)
+		}
+		return format(words...)
 	})
 }
 

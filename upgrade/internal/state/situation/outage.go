@@ -9,15 +9,19 @@ import (
 
 // CutOff reports whether s is the stale status of a member that lacks a quorum, or cannot reach the record.
 func CutOff(s *api.Status) bool {
-	return s.Stale && (waitsFor(s, reasons.NoQuorum) || waitsFor(s, reasons.RecordUnavailable))
+	isolated := waitsFor(s, reasons.NoQuorum) || waitsFor(s, reasons.RecordUnavailable)
+	return s.Stale && isolated
 }
 
 // whileCutOff returns the situation of a stale status. It draws no conclusions from the run, which may have moved on,
 // and suggests no command that needs the record.
 func (m *moment) whileCutOff() Situation {
-	cause, next := m.recordUnreachable()
+	var cause Finding
+	var next []Step
 	if waitsFor(&m.Status, reasons.NoQuorum) {
 		cause, next = m.noQuorum()
+	} else {
+		cause, next = m.recordUnreachable()
 	}
 
 	return Situation{
@@ -59,7 +63,7 @@ func (m *moment) noQuorum() (Finding, []Step) {
 		Severity: Critical,
 		Headline: fmt.Sprintf(headline, answering, voters, verb, majority),
 		Detail:   "No answer reaches " + m.ObservedBy + " from " + names(absent),
-		Members:  absent[:min(len(absent), 50)],
+		Members:  truncateMembers(absent),
 	}
 	return finding, []Step{
 		step("check the log of " + names(absent) + ", and start the server there"),

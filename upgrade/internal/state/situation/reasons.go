@@ -1,7 +1,6 @@
 package situation
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +34,9 @@ const (
 	Restage             // upload the same archive again
 )
 
+// includes reports whether r has one of the given recoveries.
+func (r Recovery) includes(ways Recovery) bool { return r&ways != 0 }
+
 // A Reason is what a reason in a status means for an operator. docs/reference/reasons.md is generated from these.
 type Reason struct {
 	Summary   string // has no path or address, so read-only callers get it in place of the message
@@ -46,10 +48,13 @@ type Reason struct {
 
 // ReasonOf returns the meaning of a reason. For one that is not in the table, the advice is to retry.
 func ReasonOf(reason string) Reason {
-	if r, known := Table()[reason]; known {
-		return r
+	if meaning, known := Table()[reason]; known {
+		return meaning
 	}
-	return Reason{Summary: strings.ToLower(wordStart().ReplaceAllString(reason, "$1 $2")), Fix: fixError, Then: Retry}
+
+	// "SomeNewReason" becomes "some new reason".
+	summary := strings.ToLower(wordStart().ReplaceAllString(reason, "$1 $2"))
+	return Reason{Summary: summary, Fix: fixError, Then: Retry}
 }
 
 var wordStart = lazy.Regexp(`([a-z])([A-Z])`)
@@ -66,8 +71,13 @@ var Table = sync.OnceValue(func() map[string]Reason {
 	wait := func(w Wait, summary, fix string) Reason {
 		return Reason{Summary: summary, Wait: w, Fix: fix, Then: Retry}
 	}
-	fails := func(summary, fix string, then Recovery) Reason { return Reason{Summary: summary, Fix: fix, Then: then} }
-	contained := func(summary, fix string, then Recovery) Reason { return Reason{summary, 0, true, fix, then} }
+	fails := func(summary, fix string, then Recovery) Reason {
+		return Reason{Summary: summary, Fix: fix, Then: then}
+	}
+	contained := func(summary, fix string, then Recovery) Reason {
+		return Reason{Summary: summary, Contained: true, Fix: fix, Then: then}
+	}
+
 	return map[string]Reason{
 		reasons.Soaking:        wait(Routine, "healthy, and has to stay healthy", ""),
 		reasons.LeaderGoesLast: wait(Routine, "the leader restarts last", ""),
@@ -105,7 +115,8 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.AwaitsCommit:  {Wait: ManualFeed, Summary: "a commit is required", Fix: "commit the running release"},
 		reasons.MixedVersions: {Wait: ManualFeed, Summary: "versions differ", Fix: "finish the upgrade, or roll back"},
 		reasons.BelowFloor:    {Wait: ManualFeed, Summary: "the counter is too low", Fix: "ask for a higher release counter"},
-		reasons.NoPlatform:    {"a platform is missing", ManualFeed, false, "get a build for every platform", NewRelease},
+		reasons.NoPlatform: {Wait: ManualFeed, Summary: "a platform is missing",
+			Fix: "get a build for every platform", Then: NewRelease},
 
 		reasons.PutBack:            contained("the new binary failed, and was rolled back", "", NewRelease|RetrySame),
 		reasons.PrerequisiteFailed: contained("a check failed", "fix the failed check on the member", Retry),
@@ -141,48 +152,87 @@ var Table = sync.OnceValue(func() map[string]Reason {
 // QuotesNoError reports whether messages with this reason contain only fixed text, member IDs and versions, and so need
 // no redaction.
 func QuotesNoError(reason string) bool {
-	w := ReasonOf(reason).Wait
-	return w == Routine || w == ManualFeed || slices.Contains([]string{reasons.MemberUnhealthy, reasons.QuorumAtRisk,
-		reasons.TooManyDown, reasons.NotBackYet, reasons.OnTrial, reasons.CommitsLost, reasons.NotRunning, reasons.Forgotten,
-		reasons.UpToDate, reasons.PolicyTells, reasons.Withdrawn, reasons.ReleasePaused, reasons.TriedBefore,
-		reasons.VersionUnknown, reasons.BeyondPolicy, reasons.NotInPhase, reasons.TooYoung, reasons.OutsideWindow,
-		reasons.DailyLimit, reasons.Downloading, reasons.Baking, reasons.FeedNotRead, reasons.RunInProgress,
-		reasons.AlreadyStaged, reasons.StillStaging, reasons.NoProgress, reasons.NoQuorum}, reason)
+	if wait := ReasonOf(reason).Wait; wait == Routine || wait == ManualFeed {
+		return true
+	}
+	return slices.Contains(plainReasons, reason)
+}
+
+// plainReasons are the reasons whose messages quote no error, besides the waits of the kinds Routine and ManualFeed.
+var plainReasons = []string{
+	reasons.MemberUnhealthy, reasons.QuorumAtRisk, reasons.TooManyDown, reasons.NotBackYet, reasons.OnTrial,
+	reasons.CommitsLost, reasons.NotRunning, reasons.Forgotten, reasons.UpToDate, reasons.PolicyTells,
+	reasons.Withdrawn, reasons.ReleasePaused, reasons.TriedBefore, reasons.VersionUnknown, reasons.BeyondPolicy,
+	reasons.NotInPhase, reasons.TooYoung, reasons.OutsideWindow, reasons.DailyLimit, reasons.Downloading,
+	reasons.Baking, reasons.FeedNotRead, reasons.RunInProgress, reasons.AlreadyStaged, reasons.StillStaging,
+	reasons.NoProgress, reasons.NoQuorum,
 }
 
 // failureReason returns the meaning and advice for a failed run's reason code, adjusted for the failed check and for
 // whether the run had started.
 func failureReason(run *api.StatusRun) Reason {
-	r := ReasonOf(value(run.Reason))
-	switch check := value(run.FailedCheck); {
-	case check == failedBefore:
-		r = ReasonOf(reasons.PutBack)
-	case check == "new-program-starts":
-		r.Then |= NewRelease
-	case run.StartedAt == nil && r.Then == Retry:
-		r.Then = Restage
+	failedCheck := value(run.FailedCheck)
+	if failedCheck == failedBefore {
+		// This check refuses a binary that was rolled back, so the advice for that rollback applies.
+		return ReasonOf(reasons.PutBack)
 	}
-	return r
+
+	meaning := ReasonOf(value(run.Reason))
+	switch {
+	case failedCheck == "new-program-starts":
+		// The release itself may be broken.
+		meaning.Then |= NewRelease
+	case run.StartedAt == nil && meaning.Then == Retry:
+		// The run failed while it was staged, so there is nothing to retry.
+		meaning.Then = Restage
+	}
+	return meaning
 }
 
 // FixOn returns the advice r.Fix with the words "the member" replaced by the ID member, unless that is empty.
 func (r Reason) FixOn(member string) string {
-	return strings.Replace(r.Fix, "the member", cmp.Or(member, "the member"), 1)
+	if member == "" {
+		return r.Fix
+	}
+	return strings.Replace(r.Fix, "the member", member, 1)
 }
 
 // Remedy returns what to do about a failed run, as one clause for the record and for notifications. It names the manual
 // fix, followed by the commands that the bits of Reason.Then select.
 func Remedy(run *api.StatusRun) string {
-	r := failureReason(run)
-	ways := []string(nil)
-	for i, text := range []string{"retry", "retry --skip-check " + failedBefore, "stage a fixed release", "stage it again"} {
-		if r.Then&(1<<i) != 0 {
-			ways = slices.Insert(ways, 0, text)
-		}
+	meaning := failureReason(run)
+	member := value(run.FailedMember)
+
+	commands := meaning.Then.commands()
+	memberIsDown := value(run.Reason) == reasons.MemberUnhealthy && member != ""
+	if memberIsDown && meaning.Then == Retry {
+		commands += "; or, if it is permanently lost, retry --forget " + shellquote.Join(member)
 	}
-	parts := []string{r.FixOn(value(run.FailedMember)), strings.Join(ways, ", or ")}
-	if id := value(run.FailedMember); value(run.Reason) == reasons.MemberUnhealthy && r.Then == Retry && id != "" {
-		parts[1] += "; or, if it is permanently lost, retry --forget " + shellquote.Join(id)
+
+	fix := meaning.FixOn(member)
+	switch {
+	case fix == "":
+		return commands
+	case commands == "":
+		return fix
 	}
-	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; then ")
+	return fix + "; then " + commands
+}
+
+// commands lists the recoveries in r as alternatives.
+func (r Recovery) commands() string {
+	var ways []string
+	if r.includes(Restage) {
+		ways = append(ways, "stage it again")
+	}
+	if r.includes(NewRelease) {
+		ways = append(ways, "stage a fixed release")
+	}
+	if r.includes(RetrySame) {
+		ways = append(ways, "retry --skip-check "+failedBefore)
+	}
+	if r.includes(Retry) {
+		ways = append(ways, "retry")
+	}
+	return strings.Join(ways, ", or ")
 }

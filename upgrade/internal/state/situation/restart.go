@@ -12,26 +12,38 @@ import (
 
 // inRestart reports whether a rolling restart has taken a member out of service.
 func inRestart(s *api.Status, id string) bool {
-	r := s.RollingRestart
-	out := []tracking.State{tracking.Prepared, tracking.Restarting, tracking.Rejoining}
-	return r.InProgress() && r.Turn != nil && r.Turn.Member == id && slices.Contains(out, r.Turn.State)
+	restart := s.RollingRestart
+	if !restart.InProgress() || restart.Turn == nil || restart.Turn.Member != id {
+		return false
+	}
+	outOfService := []tracking.State{tracking.Prepared, tracking.Restarting, tracking.Rejoining}
+	return slices.Contains(outOfService, restart.Turn.State)
 }
 
-// DownAfterRestart reports whether the member on which a rolling restart has failed is still out of service. An outage
-// that began (Ill) long after the restart ended is considered unrelated.
+// DownAfterRestart reports whether the member on which a rolling restart has failed is still out of service.
 func DownAfterRestart(s *api.Status) bool {
-	r := s.RollingRestart
-	return r != nil && r.Status == tracking.Failed && r.Turn != nil && !Working(s) &&
-		slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-			return m.ID == r.Turn.Member && NotServing(s, &m) != "" && (m.Ill == nil || m.Ill.Sub(r.Ended) < LongWait)
-		})
+	restart := s.RollingRestart
+	failedOnMember := restart != nil && restart.Status == tracking.Failed && restart.Turn != nil
+	if !failedOnMember || Working(s) {
+		return false
+	}
+
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		if m.ID != restart.Turn.Member || NotServing(s, &m) == "" {
+			return false
+		}
+		// An outage that began long after the restart ended has another cause.
+		unrelated := m.Ill != nil && m.Ill.Sub(restart.Ended) >= LongWait
+		return !unrelated
+	})
 }
 
 // RestartFailed reports whether the last rolling restart has failed, rather than being cancelled, and no upgrade is
 // staged or running. The status keeps reporting that, because a bad configuration may also break the next start.
 func RestartFailed(s *api.Status) bool {
-	r := s.RollingRestart
-	return r != nil && r.Status == tracking.Failed && r.Reason != reasons.Cancelled && !Working(s) && !Staged(s)
+	restart := s.RollingRestart
+	failed := restart != nil && restart.Status == tracking.Failed && restart.Reason != reasons.Cancelled
+	return failed && !Working(s) && !Staged(s)
 }
 
 // RestartSucceeded reports whether r, which may be nil, has finished without a cancellation, so that the commands that
@@ -58,7 +70,8 @@ func PackageAdvice(member, from string, barred, certain bool) string {
 		install = "older versions cannot use the data any more, so install a fixed package"
 		flags = ""
 	case !certain:
-		install += " (but a fixed one, if no-way-back.json or unreadable.json in its upgrade directory names the new version)"
+		install += " (but a fixed one, if no-way-back.json or unreadable.json in its upgrade directory " +
+			"names the new version)"
 	}
 	return "look at the log of " + member + "; " + install + "; start " + member +
 		" if it is down; then run restart --installed" + flags
@@ -66,13 +79,17 @@ func PackageAdvice(member, from string, barred, certain bool) string {
 
 // Packaged reports whether something else installs the binary of a member.
 func Packaged(s *api.Status) bool {
-	return len(ids(s, func(m api.StatusMember) bool { return m.Packaged })) > 0
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Packaged })
 }
 
 // superseded reports whether a package has replaced the version of a finished run on any member.
 func superseded(s *api.Status) bool {
-	return Finished(s) && s.Run != nil &&
-		len(ids(s, func(m api.StatusMember) bool { return m.Packaged && m.Expected == "" && m.Version != s.Run.To })) > 0
+	if !Finished(s) || s.Run == nil {
+		return false
+	}
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return m.Packaged && m.Expected == "" && m.Version != s.Run.To
+	})
 }
 
 // awaitsRestart reports whether a packaged member does not run its installed file.
@@ -92,46 +109,81 @@ func RestartProgress(r *tracking.Restart) string {
 
 // RestartFinding describes s.RollingRestart, which must not be nil.
 func RestartFinding(s *api.Status) Finding {
-	r := s.RollingRestart
-	f, name := Finding{Topic: TopicRestart, Severity: Info, Detail: r.Result}, RestartName(r)
-	if r.Note.Reason != "" {
-		name += " (" + r.Note.Reason + ")"
+	restart := s.RollingRestart
+	name := RestartName(restart)
+	if restart.Note.Reason != "" {
+		name += " (" + restart.Note.Reason + ")"
 	}
-	if r.InProgress() {
-		f.Headline = "A " + name + " is " + RestartProgress(r)
-		if w := r.Waiting; w != nil {
-			f.Detail = w.Message
-			if w.Reason == reasons.Staggering {
-				f.Then = "The next member gets its turn"
-				f.Deadline = w.Until
-			}
-			if ReasonOf(w.Reason).Wait != Routine && s.ObservedAt.Sub(w.Since) >= LongWait {
-				f.Severity = Warning
-				f.Then = "The wait ends"
-				f.Deadline = w.Until
-			}
-		} else if t := r.Turn; t != nil {
-			f.Detail = describeTurn(r, t)
-		}
-		if Holder(r) != "" {
-			addDrainDetail(s, &f)
-		}
-		return f
+
+	if restart.InProgress() {
+		return activeRestartFinding(s, name)
 	}
-	outcome := string(r.Status)
-	if r.Reason == reasons.Cancelled {
+	return endedRestartFinding(s, name)
+}
+
+// activeRestartFinding describes the rolling restart or drain that is in progress, under the given name.
+func activeRestartFinding(s *api.Status, name string) Finding {
+	restart := s.RollingRestart
+	finding := Finding{
+		Topic:    TopicRestart,
+		Severity: Info,
+		Headline: "A " + name + " is " + RestartProgress(restart),
+		Detail:   restart.Result,
+	}
+
+	if wait := restart.Waiting; wait != nil {
+		finding.Detail = wait.Message
+		heldUp := ReasonOf(wait.Reason).Wait != Routine && s.ObservedAt.Sub(wait.Since) >= LongWait
+		switch {
+		case heldUp:
+			finding.Severity = Warning
+			finding.Then = "The wait ends"
+			finding.Deadline = wait.Until
+		case wait.Reason == reasons.Staggering:
+			finding.Then = "The next member gets its turn"
+			finding.Deadline = wait.Until
+		}
+	} else if restart.Turn != nil {
+		finding.Detail = describeTurn(restart, restart.Turn)
+	}
+
+	if Holder(restart) != "" {
+		addDrainDetail(s, &finding)
+	}
+	return finding
+}
+
+// endedRestartFinding describes how the last rolling restart or drain has ended, under the given name.
+func endedRestartFinding(s *api.Status, name string) Finding {
+	restart := s.RollingRestart
+	finished := restart.Status == tracking.Finished
+	cancelled := restart.Reason == reasons.Cancelled
+
+	outcome := string(restart.Status)
+	switch {
+	case cancelled:
 		outcome = "was cancelled"
-	} else if r.Drain && r.Status == tracking.Finished && r.Done == 0 {
+	case finished && restart.Drain && restart.Done == 0:
 		outcome = "ended"
 	}
-	f.Headline = "The last " + name + " " + outcome + " at " + r.Ended.UTC().Format("2006-01-02 15:04 UTC")
-	if r.Cut != nil {
-		f.Detail += ". Work was cut: " + CutText(r.Cut)
+
+	severity := Warning
+	switch {
+	case finished:
+		severity = OK
+	case cancelled && !DownAfterRestart(s):
+		severity = Info
 	}
-	if r.Status == tracking.Finished {
-		f.Severity = OK
-	} else if r.Reason != reasons.Cancelled || DownAfterRestart(s) {
-		f.Severity = Warning
+
+	detail := restart.Result
+	if restart.Cut != nil {
+		detail += ". Work was cut: " + CutText(restart.Cut)
 	}
-	return f
+
+	return Finding{
+		Topic:    TopicRestart,
+		Severity: severity,
+		Headline: "The last " + name + " " + outcome + " at " + formatTime(restart.Ended),
+		Detail:   detail,
+	}
 }

@@ -9,21 +9,27 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // Allows reports whether the server currently accepts the action verb. A rollback to a newer or rejected release does
 // not count.
 func Allows(s *api.Status, verb string) bool {
-	return slices.Contains(s.Actions, verb) && (verb != "rollback" || !MayRestoreRejected(s))
+	if !slices.Contains(s.Actions, verb) {
+		return false
+	}
+	if verb == "rollback" {
+		return !MayRestoreRejected(s)
+	}
+	return true
 }
 
 // PendingRollback returns the rollback that starts once the run is cancelled; nil if there is none.
-func PendingRollback(s *api.Status) *api.StatusBack { return cmp.Or(s.Run, &api.StatusRun{}).GoesBack }
+func PendingRollback(s *api.Status) *api.StatusBack { return runOf(s).GoesBack }
 
 // RollbackCancels reports whether a rollback has to cancel an upgrade first, or is doing so.
 func RollbackCancels(s *api.Status) bool {
-	return PendingRollback(s) != nil || s.Run != nil && !IsRollback(s.Run) && Working(s)
+	upgrading := s.Run != nil && !IsRollback(s.Run) && Working(s)
+	return upgrading || PendingRollback(s) != nil
 }
 
 // Undoes reports whether a rollback would undo the run of s: that run has started, and a member runs its version.
@@ -52,56 +58,85 @@ func Reversible(s *api.Status, m api.StatusMember) bool {
 // CanRestoreCopy reports whether m has rolled back without checking that the old version can read its data, and has a
 // pre-upgrade copy of unreplicated data. The status then suggests restoring that copy.
 func CanRestoreCopy(m api.StatusMember) bool {
-	d := m.Data
-	return d != nil && d.Outcome == tracking.DataUnchecked && !d.Replicated && d.CopyFor(m.Version) != nil
+	data := m.Data
+	if data == nil || data.Replicated {
+		return false
+	}
+	return data.Outcome == tracking.DataUnchecked && data.CopyFor(m.Version) != nil
 }
 
-// hasCopy reports whether the member id has a backup of its data from version to, which a rollback with --restore-data
-// could restore. That is not possible for replicated data, or after an irreversible migration (NoWayBack).
-func hasCopy(s *api.Status, id, to string) bool {
+// hasCopy reports whether the member id has a backup of its data from version, which a rollback with --restore-data
+// could restore.
+func hasCopy(s *api.Status, id, version string) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		return m.ID == id && m.Data.CopyFor(to) != nil && !m.Data.Replicated && !m.NoWayBack
+		if m.ID != id || m.Data.CopyFor(version) == nil {
+			return false
+		}
+		// A backup cannot be restored for replicated data, or after an irreversible migration.
+		return !m.Data.Replicated && !m.NoWayBack
 	})
 }
 
 // RollbackWarnings returns one sentence for each known risk of the rollback target. None of them blocks a rollback,
 // which may be the only way to restore service.
-func RollbackWarnings(s *api.Status) (all []string) {
-	to := Target(s)
-	if why := Withdrawal(s, to); why != "" {
-		all = append(all, to+" was withdrawn by its maintainer: "+strings.TrimSuffix(why, ".")+".")
+func RollbackWarnings(s *api.Status) []string {
+	target := Target(s)
+	var warnings []string
+	warn := func(text string) { warnings = append(warnings, text) }
+
+	if why := Withdrawal(s, target); why != "" {
+		warn(target + " was withdrawn by its maintainer: " + strings.TrimSuffix(why, ".") + ".")
 	}
 	if leftUnready(s) {
-		all = append(all, to+" may not become ready: the upgrade from it skipped the check "+serverReady+".")
+		warn(target + " may not become ready: the upgrade from it skipped the check " + serverReady + ".")
 	}
 	if cannotFollow(s) {
-		all = append(all, to+" may crash or lose writes: "+s.Run.NoRollback+". Prefer a fixed release.")
+		warn(target + " may crash or lose writes: " + s.Run.NoRollback + ". Prefer a fixed release.")
 	}
-	way := cmp.Or(s.Rollback, &api.StatusRollback{})
-	if to != "" && way.Unhealthy == to {
-		all = append(all, to+" was replaced under an alarm.")
-	}
-	if way.LastGood != "" && way.LastGood != to {
-		all = append(all, way.LastGood+" is the last good release, and --to "+way.LastGood+" restores it.")
-	}
-	if slices.Contains(way.Unobserved, to) {
-		all = append(all, to+" seems to have an earlier version of the library, which does not observe a rollback: "+
-			"check its requests and data yourself afterwards.")
-	}
-	var keys []string
-	who := ids(s, func(m api.StatusMember) bool {
-		revoked := len(m.Revoked) > 0 && m.Previous != nil && cmp.Or(to, *m.Previous) == *m.Previous && !Excluded(s, &m)
-		if revoked {
-			to, keys = *m.Previous, append(keys, m.Revoked...)
+
+	if rollback := s.Rollback; rollback != nil {
+		if target != "" && rollback.Unhealthy == target {
+			warn(target + " was replaced under an alarm.")
 		}
-		return revoked
-	})
-	slices.Sort(keys)
-	if len(who) > 0 {
-		all = append(all, to+" was signed by "+names(slices.Compact(keys))+", which is no longer trusted on "+
-			names(who)+". If that key was stolen, roll back only if nothing else restores service.")
+		if good := rollback.LastGood; good != "" && good != target {
+			warn(good + " is the last good release, and --to " + good + " restores it.")
+		}
+		if slices.Contains(rollback.Unobserved, target) {
+			warn(target + " seems to have an earlier version of the library, which does not observe a rollback: " +
+				"check its requests and data yourself afterwards.")
+		}
 	}
-	return all
+
+	if text := revokedKeyWarning(s); text != "" {
+		warn(text)
+	}
+	return warnings
+}
+
+// revokedKeyWarning returns the warning that members no longer trust a key that signed the rollback target, or "".
+func revokedKeyWarning(s *api.Status) string {
+	target := Target(s)
+	var keys, members []string
+	for _, member := range s.Members {
+		if len(member.Revoked) == 0 || member.Previous == nil || Excluded(s, &member) {
+			continue
+		}
+		// If the server names no target, the first such member supplies it.
+		if target == "" {
+			target = *member.Previous
+		}
+		if *member.Previous == target {
+			keys = append(keys, member.Revoked...)
+			members = append(members, member.ID)
+		}
+	}
+	if len(members) == 0 {
+		return ""
+	}
+
+	slices.Sort(keys)
+	return target + " was signed by " + names(slices.Compact(keys)) + ", which is no longer trusted on " +
+		names(members) + ". If that key was stolen, roll back only if nothing else restores service."
 }
 
 // cannotFollow reports whether the last upgrade has found that the previous version mishandles the new one's log entries.
@@ -110,7 +145,10 @@ func cannotFollow(s *api.Status) bool { return s.Run != nil && s.Run.NoRollback 
 // leftUnready reports whether the last upgrade skipped the readiness check of the version that a rollback would
 // restore. That version may have been unhealthy already, so the operator is warned that a rollback may not help.
 func leftUnready(s *api.Status) bool {
-	return s.Run != nil && !IsRollback(s.Run) && s.Run.From == Target(s) && slices.Contains(s.Run.Overrides, serverReady)
+	if s.Run == nil || IsRollback(s.Run) {
+		return false
+	}
+	return s.Run.From == Target(s) && slices.Contains(s.Run.Overrides, serverReady)
 }
 
 // Irreversible reports whether an irreversible data migration (NoWayBack) rules out any rollback.
@@ -121,18 +159,24 @@ func Irreversible(s *api.Status) bool {
 // RollbackCommand returns the words of the rollback command to suggest to the operator, with the flags that the server
 // would require and the options of the last run. Outside fleets, it excludes members that cannot roll back.
 func RollbackCommand(s *api.Status) []string {
-	words, without := []string{"rollback"}, []string(nil)
-	named := s.Rollback != nil && slices.Contains(s.Rollback.ByName, s.Rollback.To)
-	if Further(s) || named {
-		words = append(words, "--to", s.Rollback.To)
+	rollback := rollbackOf(s)
+
+	words := []string{"rollback"}
+	mustNameTarget := rollback.Further || slices.Contains(rollback.ByName, rollback.To)
+	if mustNameTarget {
+		words = append(words, "--to", rollback.To)
 	}
-	if s.Rollback != nil && len(s.Rollback.Members) > 0 && s.Fleet == nil {
-		without = s.Rollback.Cannot
+
+	var excluded []string
+	if s.Fleet == nil && len(rollback.Members) > 0 {
+		excluded = rollback.Cannot
 	}
-	if Working(s) { // it inherits the other options
-		return append(append(words, "--now"), forget(s, without)...)
+
+	if Working(s) {
+		// The rollback inherits the other options from the run that it cancels.
+		return slices.Concat(words, []string{"--now"}, forgetFlags(s, excluded))
 	}
-	return slices.Concat(words, options(s, without), strings.Fields(rollout.Flags(Rollout(s))))
+	return slices.Concat(words, repeatedFlags(s, excluded), rolloutFlags(s))
 }
 
 // lostRollback returns the version whose rollback the fleet's database has lost, so that an operator has to repeat it,
@@ -144,40 +188,72 @@ func restoreCommand(s *api.Status) []string { return append(RollbackCommand(s), 
 
 // AfterRefusal returns the step to suggest after the server refused the command verb, or the zero Step if the refusal's
 // own remedy is enough. s is the status before the request, and excluded has the values of its --forget flags.
-func AfterRefusal(s api.Status, verb string, no *api.Refusal, excluded ...string) Step {
-	way := cmp.Or(s.Rollback, &api.StatusRollback{})
-	excluded = append([]string{no.Member}, excluded...)
-	others := no.Member != "" && slices.ContainsFunc(way.Members, func(id string) bool { return !slices.Contains(excluded, id) })
-	switch no.Reason {
+func AfterRefusal(s api.Status, verb string, refusal *api.Refusal, excluded ...string) Step {
+	switch refusal.Reason {
 	case reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning, reasons.Committed:
-		if !others && s.Fleet != nil && way.To != "" && len(way.Members) == 0 && no.Reason == reasons.NoPrevious {
-			return step("upload the archive of "+way.To+", and roll back again", "stage", File)
-		}
-		if !others {
-			return step("to downgrade anyway, pack the old version with a higher --counter and install it",
-				startCommand(&s, File)...)
-		}
-		without := slices.Compact(slices.Sorted(slices.Values(append(excluded, way.Cannot...))))
-		s.Rollback = &api.StatusRollback{To: way.To, Members: way.Members, Cannot: without, Further: true}
-		return step("roll back without "+names(without), RollbackCommand(&s)...)
+		return afterMissingBinary(&s, refusal, excluded)
 	case reasons.DataNotReadable:
-		if Working(&s) && Migration(&s) == "" {
-			return step(cancelFirst, "cancel")
-		} else if hasCopy(&s, no.Member, way.To) {
-			return step(restoreCopy, restoreCommand(&s)...)
-		}
-		return step("stay on this version, or install a newer release", startCommand(&s, File)...)
+		return afterUnreadableData(&s, refusal.Member)
 	case reasons.RunInProgress:
-		if verb == "rollback" && !Working(&s) { // the run has started since s
-			return step("cancel it and roll back", "rollback", "--now")
-		} else if verb == "rollback" && RollbackCancels(&s) && Target(&s) != "" {
-			return step("cancel it and roll back", RollbackCommand(&s)...)
-		}
-		return step("watch the progress", "status", "--watch")
+		return afterRunInProgress(&s, verb)
 	case reasons.AlreadyStaged:
 		return step("remove the staged archive", "unstage")
 	case reasons.NotFinished, reasons.NothingToCommit, reasons.NotFailed:
 		return step("check the status", "status")
 	}
 	return Step{}
+}
+
+// afterMissingBinary returns the step after a rollback was refused for lack of a usable previous binary. excluded has
+// the members that the request already left out.
+func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) Step {
+	rollback := rollbackOf(s)
+
+	// If a single member has refused, the others may be able to roll back without it.
+	unable := append([]string{refusal.Member}, excluded...)
+	othersRemain := slices.ContainsFunc(rollback.Members, func(id string) bool { return !slices.Contains(unable, id) })
+	if refusal.Member != "" && othersRemain {
+		unable = append(unable, rollback.Cannot...)
+		slices.Sort(unable)
+		unable = slices.Compact(unable)
+
+		// Further makes the command name its target.
+		without := *s
+		without.Rollback = &api.StatusRollback{To: rollback.To, Members: rollback.Members, Cannot: unable, Further: true}
+		return step("roll back without "+names(unable), RollbackCommand(&without)...)
+	}
+
+	// A fleet can also roll back from an archive.
+	nobodyHasTarget := rollback.To != "" && len(rollback.Members) == 0
+	if s.Fleet != nil && nobodyHasTarget && refusal.Reason == reasons.NoPrevious {
+		return step("upload the archive of "+rollback.To+", and roll back again", "stage", File)
+	}
+
+	return step("to downgrade anyway, pack the old version with a higher --counter and install it",
+		startCommand(s, File)...)
+}
+
+// afterUnreadableData returns the step after a rollback was refused because its target cannot read the data of member.
+func afterUnreadableData(s *api.Status, member string) Step {
+	if Working(s) && Migration(s) == "" {
+		return step(cancelFirst, "cancel")
+	}
+	if hasCopy(s, member, rollbackOf(s).To) {
+		return step(restoreCopy, restoreCommand(s)...)
+	}
+	return step("stay on this version, or install a newer release", startCommand(s, File)...)
+}
+
+// afterRunInProgress returns the step after the command verb was refused because a run is in progress.
+func afterRunInProgress(s *api.Status, verb string) Step {
+	if verb == "rollback" {
+		if !Working(s) {
+			// The run has started since s was read, so its options are unknown.
+			return step("cancel it and roll back", "rollback", "--now")
+		}
+		if RollbackCancels(s) && Target(s) != "" {
+			return step("cancel it and roll back", RollbackCommand(s)...)
+		}
+	}
+	return step("watch the progress", "status", "--watch")
 }

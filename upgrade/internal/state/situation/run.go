@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -24,16 +25,42 @@ func Working(s *api.Status) bool { return is(s, tracking.Working) }
 func Finished(s *api.Status) bool { return is(s, tracking.Finished) }
 
 // Ended reports whether the run has finished or failed.
-func Ended(s *api.Status) bool { return Finished(s) || is(s, tracking.Failed) }
+func Ended(s *api.Status) bool { return Finished(s) || runFailed(s) }
 
+// runFailed reports whether the run has ended without success.
+func runFailed(s *api.Status) bool { return is(s, tracking.Failed) }
+
+// is reports whether the run has the given status.
+//
 //go:noinline
 func is(s *api.Status, status tracking.Status) bool { return s.Status == string(status) }
+
+// waitsFor reports whether s reports a wait with the given reason.
 func waitsFor(s *api.Status, reason string) bool {
 	return s.Waiting != nil && s.Waiting.Reason == reason
 }
 
+// waitsForOperator reports whether s reports a wait that may last until a person acts.
+func waitsForOperator(s *api.Status) bool {
+	return s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual
+}
+
 // value returns *text, or "" if text is nil.
-func value(text *string) string { return *cmp.Or(text, new(string)) }
+func value(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
+}
+
+// runOf returns the run of s, or an empty one. It never returns nil.
+func runOf(s *api.Status) *api.StatusRun { return cmp.Or(s.Run, &api.StatusRun{}) }
+
+// feedOf returns the state of automatic updates in s, or an empty one. It never returns nil.
+func feedOf(s *api.Status) *api.StatusFeed { return cmp.Or(s.Feed, &api.StatusFeed{}) }
+
+// rollbackOf returns what s reports about a possible rollback, or an empty report. It never returns nil.
+func rollbackOf(s *api.Status) *api.StatusRollback { return cmp.Or(s.Rollback, &api.StatusRollback{}) }
 
 // Cancelling reports whether the run is being cancelled, or was cancelled and is about to be removed.
 func Cancelling(s *api.Status) bool { return value(s.Phase) == "cancelling" }
@@ -84,13 +111,22 @@ func Expired(s *api.Status) bool {
 
 // Withdrawal returns why the maintainer has withdrawn a version; "" if that is not known to have happened.
 func Withdrawal(s *api.Status, version string) string {
-	return cmp.Or(s.Feed, &api.StatusFeed{}).WithdrawnReleases[version]
+	return feedOf(s).WithdrawnReleases[version]
+}
+
+// upgradeWithdrawn reports whether the run is an upgrade to a release that its maintainer has withdrawn.
+func upgradeWithdrawn(s *api.Status) bool {
+	return s.Run != nil && !IsRollback(s.Run) && Withdrawal(s, s.Run.To) != ""
 }
 
 // InFlight reports whether a member in that state is in the middle of its turn.
 func InFlight(state string) bool {
-	return slices.Contains([]tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting,
-		tracking.Rejoining, tracking.Accepted}, tracking.State(state))
+	switch tracking.State(state) {
+	case tracking.Granted, tracking.Claimed, tracking.Prepared,
+		tracking.Restarting, tracking.Rejoining, tracking.Accepted:
+		return true
+	}
+	return false
 }
 
 // InFlightIDs returns the members that are in the middle of their turns.
@@ -100,12 +136,17 @@ func InFlightIDs(s *api.Status) []string {
 
 // Restarting reports whether a member has left for its restart, and does not respond yet.
 func Restarting(m *api.StatusMember) bool {
-	return !m.Healthy && (m.State == string(tracking.Restarting) || m.State == string(tracking.Rejoining))
+	hasLeft := m.State == string(tracking.Restarting) || m.State == string(tracking.Rejoining)
+	return hasLeft && !m.Healthy
 }
 
 // Excluded reports whether an operator has excluded a member from the run, and it has not returned since.
 func Excluded(s *api.Status, m *api.StatusMember) bool {
-	return s.Run != nil && slices.Contains(s.Run.Forgotten, m.ID) && (!m.Healthy || Working(s))
+	if s.Run == nil || !slices.Contains(s.Run.Forgotten, m.ID) {
+		return false
+	}
+	// An exclusion lasts at least until the end of the run.
+	return Working(s) || !m.Healthy
 }
 
 // Down returns the members that do not respond, and are not excluded.
@@ -113,33 +154,65 @@ func Down(s *api.Status) []string {
 	return ids(s, func(m api.StatusMember) bool { return !m.Healthy && !Excluded(s, &m) })
 }
 
-// OffTarget reports whether a member runs a version other than the target of the run. After a finished run, it relies
-// on the server's verdict in m.Expected, except with older servers, whose status has no Rollback section.
+// anyRuns reports whether some member runs version.
+func anyRuns(s *api.Status, version string) bool {
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Version == version })
+}
+
+// OffTarget reports whether a member runs a version other than the target of the run.
 func OffTarget(s *api.Status, m *api.StatusMember) bool {
-	switch {
-	case s.Rollback != nil && Finished(s) && m.Healthy:
+	// After a finished run, the server has the verdict. Older servers, whose status has no Rollback section, do not.
+	if s.Rollback != nil && Finished(s) && m.Healthy {
 		return m.Expected != ""
-	case Large(s) && s.Fleet != nil && !m.Healthy: // it catches up when it returns
+	}
+
+	// An unreachable member of a large fleet catches up when it returns.
+	if Large(s) && s.Fleet != nil && !m.Healthy {
 		return false
 	}
-	return s.Run != nil && s.Run.To != "" && m.Version != "" && m.Version != s.Run.To && !Excluded(s, m)
+
+	target := runOf(s).To
+	if target == "" || m.Version == "" {
+		return false
+	}
+	return m.Version != target && !Excluded(s, m)
 }
 
 // leftBehind reports whether a finished rollback should count as failed, because a member still runs another version
-// although it was neither excluded by the operator nor tolerated under --max-failures. In a fleet only members that
-// serve count, and --max-failures also covers those that got no turn.
+// although it was neither excluded by the operator nor tolerated under --max-failures.
 func leftBehind(s *api.Status) bool {
-	left := len(ids(s, func(m api.StatusMember) bool {
-		return OffTarget(s, &m) && !slices.Contains(s.Run.Forgotten, m.ID) && !slices.Contains(Tolerated(s), m.ID) &&
-			(s.Fleet == nil || m.Healthy && !tooOld(s, m.Version))
-	}))
-	return left > 0 && (s.Fleet == nil || left+len(Tolerated(s)) > Rollout(s).MaxFailures)
+	tolerated := Tolerated(s)
+
+	behind := 0
+	for _, member := range s.Members {
+		if !OffTarget(s, &member) {
+			continue
+		}
+		if slices.Contains(s.Run.Forgotten, member.ID) || slices.Contains(tolerated, member.ID) {
+			continue
+		}
+		// In a fleet, only the members that serve count.
+		serves := member.Healthy && !tooOld(s, member.Version)
+		if s.Fleet == nil || serves {
+			behind++
+		}
+	}
+
+	if behind == 0 {
+		return false
+	}
+	if s.Fleet == nil {
+		return true
+	}
+	// In a fleet, --max-failures also covers the members that got no turn.
+	return behind+len(tolerated) > Rollout(s).MaxFailures
 }
 
 // ids returns the IDs of the members that match.
 //
 //go:noinline
-func ids(s *api.Status, match func(api.StatusMember) bool) (found []string) {
+func ids(s *api.Status, match func(api.StatusMember) bool) []string {
+	var found []string
 	for _, m := range s.Members {
 		if match(m) {
 			found = append(found, m.ID)
@@ -150,12 +223,19 @@ func ids(s *api.Status, match func(api.StatusMember) bool) (found []string) {
 
 // names lists the first few of ids, and counts the others.
 func names(ids []string) string {
-	shown := min(len(ids), 3)
-	for shown > 1 && len(strings.Join(ids[:shown], ", ")) > 40 {
+	const maxNames, maxLength = 3, 40
+
+	shown := min(len(ids), maxNames)
+	for shown > 1 && len(strings.Join(ids[:shown], ", ")) > maxLength {
 		shown--
 	}
+
+	list := strings.Join(ids[:shown], ", ")
 	if shown == len(ids) {
-		return strings.Join(ids, ", ")
+		return list
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(ids[:shown], ", "), len(ids)-shown)
+	return fmt.Sprintf("%s and %d more", list, len(ids)-shown)
 }
+
+// formatTime formats t for a finding, to the minute and in UTC.
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

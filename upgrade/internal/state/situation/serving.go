@@ -1,13 +1,11 @@
 package situation
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -25,42 +23,64 @@ func (s Serving) String() string {
 
 // CountServing counts the members of s that serve clients, and summarizes why the others do not.
 func CountServing(s *api.Status) Serving {
-	count := Serving{Total: len(s.Members), Needed: max(1, cmp.Or(s.Fleet, &api.StatusFleet{}).MinAvailable)}
-	out, parts := map[string][]string{}, []string(nil)
-	for _, m := range s.Members {
-		if reason := NotServing(s, &m); reason == "" {
-			count.Count++
-		} else {
-			out[reason] = append(out[reason], m.ID)
+	serving := Serving{Total: len(s.Members), Needed: 1}
+	if s.Fleet != nil {
+		serving.Needed = max(1, s.Fleet.MinAvailable)
+	}
+
+	membersByReason := map[string][]string{}
+	for _, member := range s.Members {
+		reason := NotServing(s, &member)
+		if reason == "" {
+			serving.Count++
+			continue
 		}
+		membersByReason[reason] = append(membersByReason[reason], member.ID)
 	}
-	for _, reason := range slices.Sorted(maps.Keys(out)) {
-		parts = append(parts, names(out[reason])+": "+ReasonOf(reason).Summary)
+
+	var causes []string
+	for _, reason := range slices.Sorted(maps.Keys(membersByReason)) {
+		causes = append(causes, names(membersByReason[reason])+": "+ReasonOf(reason).Summary)
 	}
-	count.Why = strings.Join(parts, "; ")
-	return count
+	serving.Why = strings.Join(causes, "; ")
+	return serving
 }
 
 // unavailable reports whether the status should report an outage (StateUnavailable): fewer members serve than are
 // needed, and not merely for the duration of a planned restart.
 func (m *moment) unavailable(serving Serving) bool {
-	// Outside a fleet, a running or failed run determines the state, and thus the exit code of the status command.
-	if m.Fleet == nil && (Working(&m.Status) || is(&m.Status, tracking.Failed)) {
+	status := &m.Status
+	if serving.Total == 0 || serving.Count >= serving.Needed {
 		return false
 	}
-	unplanned := Migration(&m.Status) != "" || !Working(&m.Status) && !m.RollingRestart.InProgress() ||
-		len(m.with(Overdue, Unready, Unresponsive, OutOfService)) > 0
-	return serving.Total > 0 && serving.Count < serving.Needed && unplanned
+
+	// Outside a fleet, a running or failed run determines the state, and thus the exit code of the status command.
+	runDecides := Working(status) || runFailed(status)
+	if m.Fleet == nil && runDecides {
+		return false
+	}
+
+	if Migration(status) != "" {
+		return true
+	}
+	restartsPlanned := Working(status) || m.RollingRestart.InProgress()
+	if !restartsPlanned {
+		return true
+	}
+
+	// A planned restart is an outage only once a member is late or has another problem.
+	return m.anyMemberWith(Overdue, Unready, Unresponsive, OutOfService)
 }
 
 // outage returns the critical finding that too few members are serving.
 func (m *moment) outage(serving Serving) Finding {
-	f := Finding{Topic: TopicServing, Severity: Critical, Headline: "No member is serving"}
+	finding := Finding{Topic: TopicServing, Severity: Critical, Headline: "No member is serving"}
 	switch {
 	case migrationFailed(&m.Status):
-		f.Detail = Migration(&m.Status) + " has started a schema migration (NoWayBack), and is not ready on any member"
+		version := Migration(&m.Status)
+		finding.Detail = version + " has started a schema migration (NoWayBack), and is not ready on any member"
 	case serving.Count > 0:
-		f.Headline = fmt.Sprintf("Only %s; at least %d must (MinAvailable)", serving, serving.Needed)
+		finding.Headline = fmt.Sprintf("Only %s; at least %d must (MinAvailable)", serving, serving.Needed)
 	}
-	return f
+	return finding
 }

@@ -6,7 +6,6 @@
 package situation
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -47,7 +46,15 @@ const (
 )
 
 // rank orders severities for sorting: Critical is highest, then Warning; Info and OK are equal.
-func (s Severity) rank() int { return slices.Index([]Severity{Warning, Critical}, s) }
+func (s Severity) rank() int {
+	switch s {
+	case Critical:
+		return 2
+	case Warning:
+		return 1
+	}
+	return 0
+}
 
 // A Situation is the meaning of one status. Its size does not grow with the number of members.
 type Situation struct {
@@ -92,23 +99,32 @@ type moment struct {
 const MinStartTime = 15 * time.Second
 
 // StopTime returns how much longer a client should wait before it reports the member that sent s as overdue, because
-// that member may be unreachable while its Stop hook shuts the application down. It is 0 if the member has already
-// restarted, or has responded during its Stop, since it is then expected to respond until Stop returns.
+// that member may be unreachable while its Stop hook shuts the application down.
 func StopTime(s *api.Status) time.Duration {
-	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		return m.ID == s.ObservedBy && (value(m.Reason) == reasons.Stopping || m.NewBoot)
-	}) {
-		return 0
+	for _, member := range s.Members {
+		if member.ID != s.ObservedBy {
+			continue
+		}
+		// A member that has responded during its Stop is expected to respond until Stop returns.
+		respondsWhileStopping := value(member.Reason) == reasons.Stopping
+		alreadyRestarted := member.NewBoot
+		if respondsWhileStopping || alreadyRestarted {
+			return 0
+		}
 	}
 	return s.StopTimeout
 }
 
 // at evaluates s at the time now: it derives the expected restart time, and finds each member's problems.
 func at(s *api.Status, now time.Time) *moment {
-	m := &moment{Status: *s, now: now, startTime: MinStartTime}
+	// Allow a restart twice as long as the slowest one so far.
+	startTime := MinStartTime
 	for _, member := range s.Members {
-		m.startTime = max(m.startTime, time.Duration(2*member.Away*float64(time.Second)))
+		allowed := time.Duration(2 * member.Away * float64(time.Second))
+		startTime = max(startTime, allowed)
 	}
+
+	m := &moment{Status: *s, now: now, startTime: startTime}
 	m.findTroubles()
 	return m
 }
@@ -124,85 +140,171 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 	if CutOff(s) {
 		return m.whileCutOff()
 	}
-	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime + StopTime(s), Next: m.steps()}
-	outage := m.unavailable(sit.Serving)
-	m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return id != "" && t.Member.ID != id })
-	part := *m
-	if i := slices.IndexFunc(s.Members, func(member api.StatusMember) bool { return member.ID == id }); i >= 0 && id != "" {
-		part.Members = s.Members[i : i+1]
+
+	// The next steps and an outage depend on the problems of all members.
+	result := Situation{
+		Serving: CountServing(s),
+		Left:    m.timeLeft(),
+		Start:   m.startTime + StopTime(s),
+		Next:    m.nextSteps(),
 	}
-	sit.State = part.state()
+	outage := m.unavailable(result.Serving)
+
+	// The findings and the state depend only on those of the member id.
+	if id != "" {
+		m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return t.Member.ID != id })
+	}
+
+	// A standalone server that does not serve has its own finding.
+	standalone := s.Fleet == nil && Single(s)
+	if outage && !standalone {
+		result.Findings = []Finding{m.outage(result.Serving)}
+	}
+	result.Findings = append(result.Findings, m.findings()...)
+	stable.Sort(result.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
+
+	worst := result.Findings[0]
+	result.Severity = worst.Severity
+	result.Headline = worst.Headline
+
 	if outage {
-		sit.State = StateUnavailable
-		if s.Fleet != nil || !Single(s) { // a standalone server has its own finding
-			sit.Findings = []Finding{m.outage(sit.Serving)}
-		}
+		result.State = StateUnavailable
+	} else {
+		result.State = escalate(m.only(id).state(), worst)
 	}
-	sit.Findings = append(sit.Findings, m.findings()...)
-	stable.Sort(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
-	sit.Severity, sit.Headline = sit.Findings[0].Severity, sit.Findings[0].Headline
-	if sit.State == StateOK && sit.Severity == Critical {
-		sit.State = StateMemberDown
-		if sit.Findings[0].Topic == TopicRelease || sit.Findings[0].Topic == Alarmed {
-			sit.State = StateAlarm
-		}
+	return result
+}
+
+// only returns m with the member id as its only member. If id is empty or unknown, it returns m.
+func (m *moment) only(id string) *moment {
+	if id == "" {
+		return m
 	}
-	return sit
+	i := slices.IndexFunc(m.Members, func(member api.StatusMember) bool { return member.ID == id })
+	if i < 0 {
+		return m
+	}
+
+	narrowed := *m
+	narrowed.Members = m.Members[i : i+1]
+	return &narrowed
+}
+
+// escalate returns the state to report beside the worst finding: never StateOK if that finding is critical.
+func escalate(state State, worst Finding) State {
+	if state != StateOK || worst.Severity != Critical {
+		return state
+	}
+	if worst.Topic == TopicRelease || worst.Topic == Alarmed {
+		return StateAlarm
+	}
+	return StateMemberDown
 }
 
 // state classifies the status for "status --exit-code". The first matching case wins.
 func (m *moment) state() State {
-	switch s := m.Status; {
-	case Halted(&s), Working(&s) && s.Paused != nil:
+	status := &m.Status
+	paused := Working(status) && m.Paused != nil
+
+	switch {
+	case paused, Halted(status):
 		return StatePaused
-	case Restarts(&s) && holderLost(s.RollingRestart):
+	case Restarts(status):
+		return m.stateDuringRestart()
+	case Working(status):
+		return m.stateDuringRun()
+	default:
+		return m.stateBetweenRuns()
+	}
+}
+
+// stateDuringRestart classifies a status with a rolling restart or a drain in progress.
+func (m *moment) stateDuringRestart() State {
+	restart := m.RollingRestart
+	switch {
+	case holderLost(restart):
 		return StateMemberDown
-	case Restarts(&s) && s.RollingRestart.Waiting == nil:
+	case restart.Waiting == nil:
 		return StateWorking
-	case Restarts(&s) && len(m.with(Unresponsive)) > 0:
+	case m.anyMemberWith(Unresponsive):
 		return StateStalled
-	case Restarts(&s) && Holder(s.RollingRestart) != "" && len(Alarms(&s)) > 0: // a reservation may last for hours
+	case Holder(restart) != "" && len(Alarms(&m.Status)) > 0:
+		// A reservation may last for hours, and must not hide an alarm for that long.
 		return StateAlarm
-	case Restarts(&s):
-		return StateWaiting
-	case DownAfterRestart(&s):
-		return StateMemberDown
-	case (Idle(s) || Finished(&s)) && len(m.with(Drifted, Duplicated)) > 0:
-		return StateDrift
-	case Ended(&s) && Result(&s) != StateOK:
-		return Result(&s)
-	case !Working(&s) && slices.ContainsFunc(Alarms(&s), func(a api.Alarm) bool { return m.shows(a.Member) }):
-		return StateAlarm
-	case Staged(&s):
-		return StateStaged
-	case RestartFailed(&s):
-		return StateFailed
-	case AwaitsVerdict(&s):
-		return StateWaiting
-	case !Working(&s):
-		return StateOK
-	case len(m.with(Overdue))+len(m.awaitedDown()) > 0:
-		return StateStalled
-	case s.Waiting != nil:
+	default:
 		return StateWaiting
 	}
-	return StateWorking
 }
 
-// shows reports whether the member id is one of those that m describes, or is "", which stands for all.
-func (m *moment) shows(id string) bool {
-	return id == "" || slices.ContainsFunc(m.Members, func(member api.StatusMember) bool { return member.ID == id })
-}
-
-// Result returns how the run of s has ended. A finished rollback does not count as a success if it has left members on
-// another version.
-func Result(s *api.Status) State {
+// stateDuringRun classifies a status whose run is in progress, and not paused.
+func (m *moment) stateDuringRun() State {
 	switch {
-	case s.Run != nil && value(s.Run.Result) == tracking.EndCancelled:
-		return StateCancelled
-	case Finished(s) && (!IsRollback(s.Run) || !leftBehind(s)):
+	case m.anyMemberWith(Overdue), len(m.awaitedDown()) > 0:
+		return StateStalled
+	case m.Waiting != nil:
+		return StateWaiting
+	default:
+		return StateWorking
+	}
+}
+
+// stateBetweenRuns classifies a status with neither a run nor a restart in progress. The first matching case wins.
+func (m *moment) stateBetweenRuns() State {
+	status := &m.Status
+	settled := Idle(*status) || Finished(status)
+
+	switch {
+	case DownAfterRestart(status):
+		return StateMemberDown
+	case settled && m.anyMemberWith(Drifted, Duplicated):
+		return StateDrift
+	case Ended(status) && Result(status) != StateOK:
+		return Result(status)
+	case m.hasAlarm():
+		return StateAlarm
+	case Staged(status):
+		return StateStaged
+	case RestartFailed(status):
+		return StateFailed
+	case AwaitsVerdict(status):
+		return StateWaiting
+	default:
 		return StateOK
-	case len(Down(s)) > 0 && (s.Fleet == nil || !Finished(s)):
+	}
+}
+
+// hasAlarm reports whether there is an alarm for the whole cluster, or for one of the members that m describes.
+func (m *moment) hasAlarm() bool {
+	for _, alarm := range Alarms(&m.Status) {
+		if alarm.Member == "" {
+			return true
+		}
+		if slices.ContainsFunc(m.Members, func(member api.StatusMember) bool { return member.ID == alarm.Member }) {
+			return true
+		}
+	}
+	return false
+}
+
+// Result returns how the run of s has ended.
+func Result(s *api.Status) State {
+	if s.Run != nil && value(s.Run.Result) == tracking.EndCancelled {
+		return StateCancelled
+	}
+
+	if Finished(s) {
+		// A rollback is no success if it has left members on another version.
+		incomplete := IsRollback(s.Run) && leftBehind(s)
+		if !incomplete {
+			return StateOK
+		}
+		// In a fleet, only members that serve are left behind, so those that are down are not the cause.
+		if s.Fleet != nil {
+			return StateFailed
+		}
+	}
+
+	if len(Down(s)) > 0 {
 		return StateMemberDown
 	}
 	return StateFailed
@@ -214,17 +316,24 @@ const LongWait = 30 * time.Second
 // HeldUp reports whether the run is blocked: it has a wait that is not routine, and either no member is upgrading or
 // the wait has lasted for LongWait.
 func HeldUp(s *api.Status) bool {
-	w := s.Waiting
-	return w != nil && ReasonOf(w.Reason).Wait != Routine &&
-		(len(InFlightIDs(s)) == 0 || s.ObservedAt.Sub(w.Since) >= LongWait)
+	wait := s.Waiting
+	if wait == nil || ReasonOf(wait.Reason).Wait == Routine {
+		return false
+	}
+	return len(InFlightIDs(s)) == 0 || s.ObservedAt.Sub(wait.Since) >= LongWait
 }
 
-// NeedsIntervention reports whether s waits for something that a person has to fix. A member that has just restarted
-// can cause such a wait for a moment, so it has to last.
+// NeedsIntervention reports whether s waits for something that a person has to fix.
 func NeedsIntervention(s *api.Status) bool {
-	w := s.Waiting
-	return w != nil && ReasonOf(w.Reason).Wait == Manual &&
-		(Halted(s) || w.Reason == reasons.UnknownState || s.ObservedAt.Sub(w.Since) >= MinStartTime)
+	if !waitsForOperator(s) {
+		return false
+	}
+	if Halted(s) || waitsFor(s, reasons.UnknownState) {
+		return true
+	}
+
+	// A member that has just restarted can cause the other waits for a moment, so they have to last.
+	return s.ObservedAt.Sub(s.Waiting.Since) >= MinStartTime
 }
 
 // TimeLeft estimates the remaining duration of the run, or returns 0 if it cannot.
@@ -232,9 +341,16 @@ func TimeLeft(s *api.Status) time.Duration { return at(s, s.ObservedAt).timeLeft
 
 // timeLeft estimates the remaining duration of the run. It returns 0 unless the run is making progress.
 func (m *moment) timeLeft() time.Duration {
-	s := m.Status
-	if !Working(&s) || HeldUp(&s) || s.Paused != nil || Cancelling(&s) || len(m.with(Overdue, Unready)) > 0 {
+	status := &m.Status
+	if !Working(status) || m.Paused != nil || Cancelling(status) {
 		return 0
 	}
-	return cmp.Or(cmp.Or(s.Waves, &api.Waves{}).Left, s.Left)
+	if HeldUp(status) || m.anyMemberWith(Overdue, Unready) {
+		return 0
+	}
+
+	if m.Waves != nil && m.Waves.Left != 0 {
+		return m.Waves.Left
+	}
+	return m.Left
 }

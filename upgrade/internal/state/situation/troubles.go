@@ -46,221 +46,345 @@ type Trouble struct {
 // Troubles returns what is wrong with each member, in the order of the kinds above.
 func Troubles(s *api.Status, now time.Time) []Trouble { return at(s, now).troubles }
 
+// troubleOrder has the kinds of a Trouble, the most important first.
+var troubleOrder = []string{
+	Damaged, Failed, Overdue, Unready, Alarmed, Replaced, Duplicated, Refusing, OutOfService, Drifted,
+	OnTrial, Unresponsive, Noted, TopicData, Lingering,
+}
+
 // findTroubles fills m.troubles with the problems of all members, sorted by kind.
 func (m *moment) findTroubles() {
 	for i := range m.Members {
-		member := &m.Members[i]
-		add := func(kind string, severity Severity, headline, detail string) *Trouble {
-			f := Finding{Topic: kind, Severity: severity, Headline: headline, Detail: strings.TrimSuffix(detail, ".")}
-			m.troubles = append(m.troubles, Trouble{f, member})
-			return &m.troubles[len(m.troubles)-1]
-		}
-		if member.Damaged != "" {
-			add(Damaged, Critical, "has a damaged replica", member.Damaged)
-		}
-		if member.Duplicate {
-			add(Duplicated, Warning, "is several servers with the same ID", "An upgrade reaches only one of them")
-		}
-		if text := describeOld(member); text != "" {
-			add(Lingering, Info, "still runs "+text, "An old process takes no new work, and blocks a commit")
-		}
-		for _, p := range member.Old {
-			if p.Accepting {
-				add(Lingering, Info, "serves from its old process "+strconv.Itoa(p.PID)+", with "+p.Version,
-					"The new process gets the clients once it is ready")
-			}
-		}
-		if Working(&m.Status) && InFlight(member.State) && m.Run != nil {
-			m.judgeTurn(member, add)
-		} else if !Excluded(&m.Status, member) && !m.justRestarted(member.ID) {
-			m.judgeService(member, add)
-			m.judgeFiles(member, add)
-		}
+		m.judge(&m.Members[i])
 	}
-	order := []string{Damaged, Failed, Overdue, Unready, Alarmed, Replaced, Duplicated, Refusing, OutOfService, Drifted,
-		OnTrial, Unresponsive, Noted, TopicData, Lingering}
 	stable.Sort(m.troubles, func(a, b Trouble) int {
-		return slices.Index(order, a.Topic) - slices.Index(order, b.Topic)
+		return slices.Index(troubleOrder, a.Topic) - slices.Index(troubleOrder, b.Topic)
 	})
+}
+
+// report adds a problem of member. The caller may amend the result until the next call.
+func (m *moment) report(member *api.StatusMember, kind string, severity Severity, headline, detail string) *Trouble {
+	finding := Finding{Topic: kind, Severity: severity, Headline: headline, Detail: strings.TrimSuffix(detail, ".")}
+	m.troubles = append(m.troubles, Trouble{Finding: finding, Member: member})
+	return &m.troubles[len(m.troubles)-1]
+}
+
+// judge adds the problems of one member.
+func (m *moment) judge(member *api.StatusMember) {
+	// These are reported whatever the member is doing.
+	if member.Damaged != "" {
+		m.report(member, Damaged, Critical, "has a damaged replica", member.Damaged)
+	}
+	if member.Duplicate {
+		m.report(member, Duplicated, Warning, "is several servers with the same ID",
+			"An upgrade reaches only one of them")
+	}
+	m.judgeOldProcesses(member)
+
+	// A member is expected to be out of service for a part of its turn.
+	hasTurn := Working(&m.Status) && m.Run != nil && InFlight(member.State)
+	if hasTurn {
+		m.judgeTurn(member)
+		return
+	}
+	if Excluded(&m.Status, member) || m.justRestarted(member.ID) {
+		return
+	}
+
+	m.judgeService(member)
+	m.judgeObservation(member)
+	m.judgeBusy(member)
+	m.judgeCommit(member)
+	m.judgeVersion(member)
+	m.judgeFiles(member)
 }
 
 // justRestarted reports whether a rolling restart has taken the member id out of service too recently to judge it.
 func (m *moment) justRestarted(id string) bool {
-	r := m.RollingRestart
-	return inRestart(&m.Status, id) && !r.Drain && m.now.Sub(r.Turn.Since) < m.startTime+m.StopTimeout
+	restart := m.RollingRestart
+	if !inRestart(&m.Status, id) || restart.Drain {
+		return false
+	}
+	return m.now.Sub(restart.Turn.Since) < m.startTime+m.StopTimeout
 }
 
-type addTrouble func(kind string, severity Severity, headline, detail string) *Trouble
+// judgeOldProcesses adds a notice for the processes that member still runs after hand-overs.
+func (m *moment) judgeOldProcesses(member *api.StatusMember) {
+	if text := describeOldProcesses(member); text != "" {
+		m.report(member, Lingering, Info, "still runs "+text, "An old process takes no new work, and blocks a commit")
+	}
+
+	for _, process := range member.Old {
+		if process.Accepting {
+			headline := "serves from its old process " + strconv.Itoa(process.PID) + ", with " + process.Version
+			m.report(member, Lingering, Info, headline, "The new process gets the clients once it is ready")
+		}
+	}
+}
 
 // judgeTurn adds a problem if an upgrading member has been unresponsive or unhealthy for longer than a restart may
 // take. It includes what will happen at the member's deadline.
-func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
-	var t *Trouble
-	switch reason := value(member.Reason); {
-	case member.Since == nil || m.now.Sub(*member.Since) < m.startTime:
+func (m *moment) judgeTurn(member *api.StatusMember) {
+	if member.Since == nil || m.now.Sub(*member.Since) < m.startTime {
 		return
+	}
+
+	rejoining := member.State == string(tracking.Rejoining)
+	reason := value(member.Reason)
+	unusualWait := reason != "" && ReasonOf(reason).Wait != Routine
+
+	var trouble *Trouble
+	switch {
 	case Restarting(member):
-		t = add(Overdue, Critical, "is not responding after its restart into "+m.Run.To, "")
-		if member.State == string(tracking.Rejoining) { // no request is sent to it before this state
-			t.Detail = member.Silent
+		trouble = m.report(member, Overdue, Critical, "is not responding after its restart into "+m.Run.To, "")
+		// No request is sent to the member before it rejoins, so there is no error to show until then.
+		if rejoining {
+			trouble.Detail = member.Silent
 		}
 	case !member.Healthy:
-		t = add(Unresponsive, Critical, "is not responding", member.Silent)
-	case member.State == string(tracking.Rejoining) && reason != "" && ReasonOf(reason).Wait != Routine:
-		t = add(Unready, Critical, "has not become healthy on "+m.Run.To, value(member.Message))
+		trouble = m.report(member, Unresponsive, Critical, "is not responding", member.Silent)
+	case rejoining && unusualWait:
+		trouble = m.report(member, Unready, Critical, "has not become healthy on "+m.Run.To, value(member.Message))
 	default:
 		return
 	}
-	if member.PutBackAt != nil && Reversible(&m.Status, *member) {
-		t.Severity, t.Deadline = Warning, *member.PutBackAt
-		t.Then = "Unless it recovers, it rolls back to " + m.Run.From
-	} else if member.Until != nil {
-		t.Then, t.Deadline = "Unless it recovers, its "+Kind(m.Run)+" fails", *member.Until
-		if !IsRollback(m.Run) && !Reversible(&m.Status, *member) {
-			t.Then = "NoWayBack rules out a rollback. " + t.Then
-		} else if m.Fleet != nil && !member.Healthy && (IsRollback(m.Run) || m.Run.GoesBack != nil) {
-			t.Then = "Unless it recovers, the rollback stops waiting for it"
-		}
+
+	switch {
+	case member.PutBackAt != nil && Reversible(&m.Status, *member):
+		// The member will restore its service without help.
+		trouble.Severity = Warning
+		trouble.Then = "Unless it recovers, it rolls back to " + m.Run.From
+		trouble.Deadline = *member.PutBackAt
+	case member.Until != nil:
+		trouble.Then = m.describeTimeout(member)
+		trouble.Deadline = *member.Until
 	}
 }
 
-// judgeService adds the problems with the health and version of a member that is not being upgraded.
-func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
-	s := m.Status
+// describeTimeout says what happens when the turn of member times out.
+func (m *moment) describeTimeout(member *api.StatusMember) string {
+	turnFails := "Unless it recovers, its " + Kind(m.Run) + " fails"
+	if !IsRollback(m.Run) && !Reversible(&m.Status, *member) {
+		return "NoWayBack rules out a rollback. " + turnFails
+	}
+
+	rollingBack := IsRollback(m.Run) || m.Run.GoesBack != nil
+	if m.Fleet != nil && rollingBack && !member.Healthy {
+		return "Unless it recovers, the rollback stops waiting for it"
+	}
+	return turnFails
+}
+
+// judgeService adds the problems with the last turn and the health of a member that is not being upgraded.
+func (m *moment) judgeService(member *api.StatusMember) {
+	status := &m.Status
+
+	if member.State == string(tracking.TurnFailed) && !Idle(*status) {
+		message := strings.TrimPrefix(value(member.Message), member.ID+" ")
+		m.report(member, Failed, Warning, "failed its "+Kind(m.Run), cmp.Or(message, value(member.Reason)))
+	}
+
+	if m.expectedAway(member) {
+		return
+	}
+
+	// In a fleet, the count of the members that serve decides whether an absence is critical.
 	severity := Critical
-	if s.Fleet != nil { // the count of those that serve decides whether that is critical
+	if m.Fleet != nil {
 		severity = Warning
 	}
-	if member.State == string(tracking.TurnFailed) && !Idle(s) {
-		message := strings.TrimPrefix(value(member.Message), member.ID+" ")
-		add(Failed, Warning, "failed its "+Kind(s.Run), cmp.Or(message, value(member.Reason)))
-	}
-	switch reason := NotServing(&s, member); {
-	case m.expectedAway(member):
+	reason := NotServing(status, member)
+	tooFewAvailable := waitsFor(status, reasons.TooManyDown) || waitsFor(status, reasons.QuorumAtRisk)
+
+	switch {
 	case reason == reasons.Drained:
-		add(OutOfService, Warning, "is still drained, and has not been stopped", "")
+		m.report(member, OutOfService, Warning, "is still drained, and has not been stopped", "")
 	case !member.Healthy:
-		add(Unresponsive, severity, "is not responding", member.Silent)
+		m.report(member, Unresponsive, severity, "is not responding", member.Silent)
 	case reason != "":
-		add(OutOfService, severity, "is not serving: "+ReasonOf(reason).Summary, "")
-	case (waitsFor(&s, reasons.TooManyDown) || waitsFor(&s, reasons.QuorumAtRisk)) && m.awaits(member.ID):
-		add(OutOfService, Warning, "counts as unavailable, and blocks the run", "")
+		m.report(member, OutOfService, severity, "is not serving: "+ReasonOf(reason).Summary, "")
+	case tooFewAvailable && m.awaits(member.ID):
+		m.report(member, OutOfService, Warning, "counts as unavailable, and blocks the run", "")
 	}
-	if b := member.Bake; b != nil && b.Returned {
-		add(Alarmed, Critical, "has undone its rollback", b.Alarm)
-	} else if b != nil && b.Alarm != "" {
-		t := add(Alarmed, Critical, "raised an alarm after its upgrade", b.Alarm)
-		if !slices.ContainsFunc(s.Members, func(o api.StatusMember) bool { return o.Version == b.Version }) {
-			t.Severity = Warning // the release has been rolled back everywhere
+}
+
+// judgeObservation adds the alarm and the crashes that member has seen since it accepted its binary.
+func (m *moment) judgeObservation(member *api.StatusMember) {
+	if bake := member.Bake; bake != nil {
+		switch {
+		case bake.Returned:
+			m.report(member, Alarmed, Critical, "has undone its rollback", bake.Alarm)
+		case bake.Alarm != "":
+			severity := Critical
+			if !anyRuns(&m.Status, bake.Version) {
+				// The release has been rolled back everywhere.
+				severity = Warning
+			}
+			m.report(member, Alarmed, severity, "raised an alarm after its upgrade", bake.Alarm)
 		}
 	}
-	if b := member.Observation; b != nil && b.Crashes > 0 {
-		add(Noted, Warning, "has had "+humanize.Count(b.Crashes, "crash", "crashes")+" of "+b.Version, "")
-	}
-	busy := value(member.Reason) == reasons.MemberBusy && member.Until != nil
-	if busy && s.Paused == nil && !(waitsFor(&s, reasons.MemberBusy) && s.Waiting.Member == member.ID) {
-		t := add(Noted, Info, "is busy", value(member.Message))
-		t.Then, t.Deadline = "Even if it stays busy, its upgrade goes on", *member.Until
-	}
-	m.judgeCommit(member, add)
-	if expected := Expected(&s, member); expected != "" {
-		relation := ", but should run "
-		if b := member.Bake; b != nil && b.Alarm != "" && b.Version == expected { // do not recommend a release that has failed
-			relation = " instead of "
-		}
-		t := add(Drifted, Warning, "runs "+member.Version+relation+expected, "")
-		if s.Fleet != nil && slices.Contains(s.Fleet.CatchingUp, member.ID) {
-			t.Severity = Info
-			t.Detail = "It is catching up"
-		} else if busy {
-			t.Severity = Info
-		} else if member.Behind != "" {
-			t.Detail = "It has not caught up: " + strings.TrimSuffix(member.Behind, ".")
-		}
-	}
-	if member.OnTrial {
-		add(OnTrial, Warning, "is still on trial with "+member.Version,
-			"It keeps that version if it becomes healthy, and otherwise rolls back if it can")
+
+	if observation := member.Observation; observation != nil && observation.Crashes > 0 {
+		crashes := humanize.Count(observation.Crashes, "crash", "crashes")
+		m.report(member, Noted, Warning, "has had "+crashes+" of "+observation.Version, "")
 	}
 }
 
 // slowCommit is how long a Committed hook runs before the status mentions it. Most return at once.
 const slowCommit = time.Second
 
-// judgeCommit notes that a member's Committed hook is still running, unless the run already shows that as its wait.
-func (m *moment) judgeCommit(member *api.StatusMember, add addTrouble) {
+// judgeCommit adds a notice if the Committed hook of member is still running.
+func (m *moment) judgeCommit(member *api.StatusMember) {
 	since := member.CommittingSince
 	if since == nil || m.now.Sub(*since) < slowCommit {
 		return
 	}
 	if waitsFor(&m.Status, reasons.Committing) && m.Waiting.Member == member.ID {
+		return // the finding about the run says so
+	}
+	m.report(member, Noted, Info, "is still running its Committed hook",
+		"It begins no upgrade or restart until that returns")
+}
+
+// isBusy reports whether a member postpones its upgrade, up to a deadline, because its application is busy.
+func isBusy(member *api.StatusMember) bool {
+	return value(member.Reason) == reasons.MemberBusy && member.Until != nil
+}
+
+// judgeBusy adds a notice if member postpones its upgrade.
+func (m *moment) judgeBusy(member *api.StatusMember) {
+	if !isBusy(member) || m.Paused != nil {
 		return
 	}
-	add(Noted, Info, "is still running its Committed hook", "It begins no upgrade or restart until that returns")
+	// The finding about the run reports the member that it waits for.
+	if waitsFor(&m.Status, reasons.MemberBusy) && m.Waiting.Member == member.ID {
+		return
+	}
+
+	trouble := m.report(member, Noted, Info, "is busy", value(member.Message))
+	trouble.Then = "Even if it stays busy, its upgrade goes on"
+	trouble.Deadline = *member.Until
+}
+
+// judgeVersion adds a problem if member runs an unexpected version, or one that is still on trial.
+func (m *moment) judgeVersion(member *api.StatusMember) {
+	if expected := Expected(&m.Status, member); expected != "" {
+		m.reportDrift(member, expected)
+	}
+	if member.OnTrial {
+		m.report(member, OnTrial, Warning, "is still on trial with "+member.Version,
+			"It keeps that version if it becomes healthy, and otherwise rolls back if it can")
+	}
+}
+
+// reportDrift adds the problem that member does not run the expected version.
+func (m *moment) reportDrift(member *api.StatusMember, expected string) {
+	headline := "runs " + member.Version + ", but should run " + expected
+	if bake := member.Bake; bake != nil && bake.Alarm != "" && bake.Version == expected {
+		// Do not recommend a release that has failed.
+		headline = "runs " + member.Version + " instead of " + expected
+	}
+
+	trouble := m.report(member, Drifted, Warning, headline, "")
+	switch {
+	case m.Fleet != nil && slices.Contains(m.Fleet.CatchingUp, member.ID):
+		trouble.Severity = Info
+		trouble.Detail = "It is catching up"
+	case isBusy(member):
+		trouble.Severity = Info
+	case member.Behind != "":
+		trouble.Detail = "It has not caught up: " + strings.TrimSuffix(member.Behind, ".")
+	}
 }
 
 // judgeFiles adds the problems with a member's binary, staged archive, certificate and data.
-func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
-	if member.AtPath == api.AtPathNone {
-		add(Replaced, Critical, "cannot restart: its binary was deleted", "Restore the file")
-	} else if awaitsRestart(*member) {
-		add(Replaced, Warning, "does not run the installed file", "It runs "+member.Version+" until its next restart")
-	} else if member.AtPath != "" {
-		add(Replaced, Warning, "had its binary replaced outside an upgrade",
+func (m *moment) judgeFiles(member *api.StatusMember) {
+	switch {
+	case member.AtPath == api.AtPathNone:
+		m.report(member, Replaced, Critical, "cannot restart: its binary was deleted", "Restore the file")
+	case awaitsRestart(*member):
+		m.report(member, Replaced, Warning, "does not run the installed file",
+			"It runs "+member.Version+" until its next restart")
+	case member.AtPath != "":
+		m.report(member, Replaced, Warning, "had its binary replaced outside an upgrade",
 			"Its next restart runs that file; restore the original unless that is intended")
 	}
-	if Staged(&m.Status) && (distrusts(*member) || !member.Holds && value(member.Message) != "") {
-		add(Refusing, Warning, "has not accepted the archive", cmp.Or(value(member.Message), value(member.Reason)))
+
+	if Staged(&m.Status) {
+		message := value(member.Message)
+		lacksArchive := !member.Holds && message != ""
+		if lacksArchive || distrusts(*member) {
+			m.report(member, Refusing, Warning, "has not accepted the archive", cmp.Or(message, value(member.Reason)))
+		}
 	}
-	if end := member.Certificate; end != nil {
-		add(Noted, Warning, "needs a new certificate: it is valid until "+end.UTC().Format("2006-01-02 15:04 UTC"),
+
+	if expiry := member.Certificate; expiry != nil {
+		m.report(member, Noted, Warning, "needs a new certificate: it is valid until "+formatTime(*expiry),
 			"A member cannot rejoin with an expired certificate")
 	}
-	if d := member.Data; d != nil && d.Outcome != "" && d.Outcome != tracking.DataKept {
-		add(TopicData, Warning, "has rolled back, and its data is "+d.Outcome, d.Text)
+
+	if data := member.Data; data != nil && data.Outcome != "" && data.Outcome != tracking.DataKept {
+		m.report(member, TopicData, Warning, "has rolled back, and its data is "+data.Outcome, data.Text)
 	}
 }
 
-// describeOld describes the old processes that m still runs after hand-overs, with their connections and jobs. It omits
-// one that only stands by during a trial, or still accepts the clients.
-func describeOld(m *api.StatusMember) string {
-	var texts []string
-	for _, p := range m.Old {
-		facts := []string{"process " + strconv.Itoa(p.PID)}
-		add := func(applies bool, fact string) {
-			if applies {
-				facts = append(facts, fact)
-			}
+// describeOldProcesses describes the old processes that member still runs after hand-overs, with their connections and
+// jobs. It omits one that only stands by during a trial, or still accepts the clients.
+func describeOldProcesses(member *api.StatusMember) string {
+	onTrial := member.OnTrial || InFlight(member.State)
+
+	var descriptions []string
+	for _, process := range member.Old {
+		standsByInTrial := process.State == api.OldStandby && onTrial
+		if standsByInTrial || process.Accepting {
+			continue
 		}
-		add(p.Connections > 0, humanize.Count(p.Connections, "connection", "connections"))
-		add(p.Jobs > 0, humanize.Count(p.Jobs, "job", "jobs"))
-		add(p.InStop && p.Connections+p.Jobs == 0, "in its stop function")
-		add(p.State == api.OldStopping, "being stopped")
-		add(!p.Until.IsZero(), "until "+p.Until.UTC().Format("2006-01-02 15:04 UTC"))
-		standsByInTrial := p.State == api.OldStandby && (m.OnTrial || InFlight(m.State))
-		if !standsByInTrial && !p.Accepting {
-			texts = append(texts, p.Version+" ("+strings.Join(facts, ", ")+")")
+
+		facts := []string{"process " + strconv.Itoa(process.PID)}
+		if process.Connections > 0 {
+			facts = append(facts, humanize.Count(process.Connections, "connection", "connections"))
 		}
+		if process.Jobs > 0 {
+			facts = append(facts, humanize.Count(process.Jobs, "job", "jobs"))
+		}
+		if process.InStop && process.Connections+process.Jobs == 0 {
+			facts = append(facts, "in its stop function")
+		}
+		if process.State == api.OldStopping {
+			facts = append(facts, "being stopped")
+		}
+		if !process.Until.IsZero() {
+			facts = append(facts, "until "+formatTime(process.Until))
+		}
+		descriptions = append(descriptions, process.Version+" ("+strings.Join(facts, ", ")+")")
 	}
-	return strings.Join(texts, " and ")
+	return strings.Join(descriptions, " and ")
 }
 
 // distrusts reports whether a member permanently rejects the staged archive, for example after its key was removed.
 func distrusts(m api.StatusMember) bool {
-	return m.Reason != nil && api.RefuseArchive(&archive.Error{Reason: *m.Reason}).Kind == api.Untrusted
+	if m.Reason == nil {
+		return false
+	}
+	refusal := api.RefuseArchive(&archive.Error{Reason: *m.Reason})
+	return refusal.Kind == api.Untrusted
 }
 
-// with returns the IDs of the members that have a problem of one of the given kinds.
+// membersWith returns the IDs of the members that have a problem of one of the given kinds.
 //
 //go:noinline
-func (m *moment) with(kinds ...string) (ids []string) {
-	for _, t := range m.troubles {
-		if slices.Contains(kinds, t.Topic) {
-			ids = append(ids, t.Member.ID)
+func (m *moment) membersWith(kinds ...string) []string {
+	var members []string
+	for _, trouble := range m.troubles {
+		if slices.Contains(kinds, trouble.Topic) {
+			members = append(members, trouble.Member.ID)
 		}
 	}
-	return ids
+	return members
 }
+
+// anyMemberWith reports whether some member has a problem of one of the given kinds.
+func (m *moment) anyMemberWith(kinds ...string) bool { return len(m.membersWith(kinds...)) > 0 }
 
 // awaits reports whether the member id is a cause of the run's current wait.
 func (m *moment) awaits(id string) bool {
@@ -270,7 +394,15 @@ func (m *moment) awaits(id string) bool {
 // awaitedDown returns the members that do not respond, and that the run waits for. The status reports such a run as
 // stalled.
 func (m *moment) awaitedDown() []string {
-	return slices.DeleteFunc(m.with(Unresponsive), func(id string) bool {
-		return !m.awaits(id) && (m.Waiting == nil || m.Waiting.Member != id)
-	})
+	if m.Waiting == nil {
+		return nil
+	}
+
+	var awaited []string
+	for _, id := range m.membersWith(Unresponsive) {
+		if m.awaits(id) || m.Waiting.Member == id {
+			awaited = append(awaited, id)
+		}
+	}
+	return awaited
 }
