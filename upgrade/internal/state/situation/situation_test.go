@@ -3,6 +3,7 @@ package situation
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,115 +14,270 @@ import (
 
 // upgraded returns a cluster of n members that has finished an upgrade.
 func upgraded(n int) api.Status {
-	s := api.Status{Status: "finished", ObservedAt: time.Unix(1e9, 0), Actions: []string{"commit", "rollback"},
-		Run: &api.StatusRun{From: "1.0.0", To: "1.1.0"}, Rollback: &api.StatusRollback{To: "1.0.0"}, Left: time.Minute}
-	for i := range n {
-		m := api.StatusMember{ID: fmt.Sprint("m", i+1), Healthy: true, Version: "1.1.0", State: "done"}
-		s.Members = append(s.Members, m)
+	status := api.Status{
+		Status:     "finished",
+		ObservedAt: time.Unix(1e9, 0),
+		Actions:    []string{"commit", "rollback"},
+		Run:        &api.StatusRun{From: "1.0.0", To: "1.1.0"},
+		Rollback:   &api.StatusRollback{To: "1.0.0"},
+		Left:       time.Minute,
 	}
-	return s
+	for i := range n {
+		member := api.StatusMember{ID: fmt.Sprint("m", i+1), Healthy: true, Version: "1.1.0", State: "done"}
+		status.Members = append(status.Members, member)
+	}
+	return status
 }
 
+// A summary is what an operator sees first of a Situation.
+type summary struct {
+	state    State
+	severity Severity
+	topic    string // of the leading finding
+}
+
+func summarize(s Situation) summary {
+	return summary{state: s.State, severity: s.Severity, topic: s.Findings[0].Topic}
+}
+
+// verbs returns the verb of each step's command, or "manual" for a step without one.
+func verbs(steps []Step) []string {
+	var all []string
+	for _, step := range steps {
+		if len(step.Command) == 0 {
+			all = append(all, "manual")
+		} else {
+			all = append(all, step.Command[0])
+		}
+	}
+	return all
+}
+
+// The worst finding comes first, and sets the severity. Some facts become worse as they last.
 func TestWorstFactLeads(t *testing.T) {
-	restarts := func(since time.Duration) func(*api.Status) {
+	// In a fleet that needs all three members, one has left for its restart.
+	restartingFor := func(d time.Duration) func(*api.Status) {
 		return func(s *api.Status) {
-			left := s.ObservedAt.Add(-since)
+			since := s.ObservedAt.Add(-d)
 			s.Status = "working"
 			s.Fleet = &api.StatusFleet{MinAvailable: 3}
-			s.Members[0].State, s.Members[0].Healthy, s.Members[0].Since = "restarting", false, &left
+			s.Members[0].State = "restarting"
+			s.Members[0].Healthy = false
+			s.Members[0].Since = &since
 		}
 	}
-	waits := func(since time.Duration) func(*api.Status) {
+	waitingFor := func(d time.Duration) func(*api.Status) {
 		return func(s *api.Status) {
-			s.Status, s.Waiting = "working", &tracking.Waiting{Reason: "HandOverRefused", Since: s.ObservedAt.Add(-since)}
+			s.Status = "working"
+			s.Waiting = &tracking.Waiting{Reason: "HandOverRefused", Since: s.ObservedAt.Add(-d)}
 		}
 	}
-	feedFails := func(since time.Duration) func(*api.Status) {
+	feedUnreachableFor := func(d time.Duration) func(*api.Status) {
 		return func(s *api.Status) {
-			s.Feed = &api.StatusFeed{Problem: &tracking.Waiting{Reason: "FeedUnreachable", Since: s.ObservedAt.Add(-since)}}
+			problem := &tracking.Waiting{Reason: "FeedUnreachable", Since: s.ObservedAt.Add(-d)}
+			s.Feed = &api.StatusFeed{Problem: problem}
 		}
 	}
-	for name, c := range map[string]struct {
-		edit func(*api.Status)
-		want string // state, severity, leading topic, members that serve, time left, steps
+
+	tests := []struct {
+		name        string
+		edit        func(*api.Status) // applies to a finished upgrade of three members
+		want        summary
+		wantServing int
+		wantLeft    time.Duration
+		wantSteps   []string
 	}{
-		"healthy": {func(*api.Status) {}, "ok ok run 3 0s commit rollback"},
-		"outdated, from a released server": {func(s *api.Status) { s.Fleet = &api.StatusFleet{Oldest: "1.2.0"} },
-			"unavailable critical serving 0 0s FILE"},
-		"one of a fleet is down": {func(s *api.Status) { s.Fleet, s.Members[0].Healthy = &api.StatusFleet{}, false },
-			"ok warning not answering 2 0s commit rollback"},
-		"a damaged replica": {func(s *api.Status) { s.Members[1].Damaged = "1.0.9 rejected log entry 7" },
-			"alarm critical damaged 3 0s manual repaired rollback"},
-		"a planned restart":  {restarts(time.Second), "working info run 2 1m0s status rollback"},
-		"an overdue restart": {restarts(time.Minute), "unavailable critical serving 2 0s put-back status"},
-		"a momentary wait":   {waits(time.Second), "waiting info run 3 0s manual status rollback cancel"},
-		"a lasting wait":     {waits(time.Minute), "waiting warning run 3 0s manual status rollback cancel"},
-		"one failed poll":    {feedFails(time.Minute), "ok ok run 3 0s commit rollback"},
-		"a day of them":      {feedFails(24 * time.Hour), "ok warning feed 3 0s commit rollback"},
-		"a withdrawn release": {func(s *api.Status) { s.Feed = &api.StatusFeed{Withdrawn: "1.1.0 was withdrawn"} },
-			"alarm critical release 3 0s available rollback"},
-	} {
-		s := upgraded(3)
-		c.edit(&s)
-		sit := Of(&s, s.ObservedAt)
-		got := fmt.Sprintf("%s %s %s %d %v", sit.State, sit.Severity, sit.Findings[0].Topic, sit.Serving.Count, sit.Left)
-		for _, st := range sit.Next {
-			got += " " + append(st.Command, "manual")[0]
-		}
-		if got != c.want {
-			t.Errorf("%s: %s, want %s", name, got, c.want)
-		}
+		{
+			name:        "healthy",
+			edit:        func(*api.Status) {},
+			want:        summary{state: "ok", severity: "ok", topic: "run"},
+			wantServing: 3,
+			wantSteps:   []string{"commit", "rollback"},
+		},
+		{
+			name:        "outdated, from a released server",
+			edit:        func(s *api.Status) { s.Fleet = &api.StatusFleet{Oldest: "1.2.0"} },
+			want:        summary{state: "unavailable", severity: "critical", topic: "serving"},
+			wantServing: 0,
+			wantSteps:   []string{"FILE"},
+		},
+		{
+			name: "one of a fleet is down",
+			edit: func(s *api.Status) {
+				s.Fleet = &api.StatusFleet{}
+				s.Members[0].Healthy = false
+			},
+			want:        summary{state: "ok", severity: "warning", topic: "not answering"},
+			wantServing: 2,
+			wantSteps:   []string{"commit", "rollback"},
+		},
+		{
+			name:        "a damaged replica",
+			edit:        func(s *api.Status) { s.Members[1].Damaged = "1.0.9 rejected log entry 7" },
+			want:        summary{state: "alarm", severity: "critical", topic: "damaged"},
+			wantServing: 3,
+			wantSteps:   []string{"manual", "repaired", "rollback"},
+		},
+		{
+			name:        "a planned restart",
+			edit:        restartingFor(time.Second),
+			want:        summary{state: "working", severity: "info", topic: "run"},
+			wantServing: 2,
+			wantLeft:    time.Minute,
+			wantSteps:   []string{"status", "rollback"},
+		},
+		{
+			name:        "an overdue restart",
+			edit:        restartingFor(time.Minute),
+			want:        summary{state: "unavailable", severity: "critical", topic: "serving"},
+			wantServing: 2,
+			wantSteps:   []string{"put-back", "status"},
+		},
+		{
+			name:        "a momentary wait",
+			edit:        waitingFor(time.Second),
+			want:        summary{state: "waiting", severity: "info", topic: "run"},
+			wantServing: 3,
+			wantSteps:   []string{"manual", "status", "rollback", "cancel"},
+		},
+		{
+			name:        "a lasting wait",
+			edit:        waitingFor(time.Minute),
+			want:        summary{state: "waiting", severity: "warning", topic: "run"},
+			wantServing: 3,
+			wantSteps:   []string{"manual", "status", "rollback", "cancel"},
+		},
+		{
+			name:        "one failed poll",
+			edit:        feedUnreachableFor(time.Minute),
+			want:        summary{state: "ok", severity: "ok", topic: "run"},
+			wantServing: 3,
+			wantSteps:   []string{"commit", "rollback"},
+		},
+		{
+			name:        "a day of failed polls",
+			edit:        feedUnreachableFor(24 * time.Hour),
+			want:        summary{state: "ok", severity: "warning", topic: "feed"},
+			wantServing: 3,
+			wantSteps:   []string{"commit", "rollback"},
+		},
+		{
+			name:        "a withdrawn release",
+			edit:        func(s *api.Status) { s.Feed = &api.StatusFeed{Withdrawn: "1.1.0 was withdrawn"} },
+			want:        summary{state: "alarm", severity: "critical", topic: "release"},
+			wantServing: 3,
+			wantSteps:   []string{"available", "rollback"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			status := upgraded(3)
+			test.edit(&status)
+
+			result := Of(&status, status.ObservedAt)
+
+			if got := summarize(result); got != test.want {
+				t.Errorf("got %+v, want %+v", got, test.want)
+			}
+			if result.Serving.Count != test.wantServing {
+				t.Errorf("members that serve: got %d, want %d", result.Serving.Count, test.wantServing)
+			}
+			if result.Left != test.wantLeft {
+				t.Errorf("time left: got %v, want %v", result.Left, test.wantLeft)
+			}
+			if got := verbs(result.Next); !slices.Equal(got, test.wantSteps) {
+				t.Errorf("steps: got %q, want %q", got, test.wantSteps)
+			}
+		})
 	}
 }
 
 // A member that has rolled itself back has drifted, but must not be told to run the release that failed.
 func TestDriftDoesNotRecommendAFailedRelease(t *testing.T) {
-	for failed, want := range map[string]string{"1.1.0": "1.0.0 instead of 1.1.0", "0.9.0": "but should run 1.1.0"} {
-		s := upgraded(1)
-		m := &s.Members[0]
-		m.Version = "1.0.0"
-		m.Expected = "1.1.0"
-		m.Bake = &api.StatusBake{Version: failed, Alarm: "crashed 3 times"}
-		if sit := Of(&s, s.ObservedAt); sit.State != "drift" || !strings.Contains(fmt.Sprint(sit.Findings), want) {
-			t.Errorf("after %s has failed: %s, %v; want drift, and %q", failed, sit.State, sit.Findings, want)
-		}
+	tests := []struct {
+		name          string
+		failedVersion string
+		wantFinding   string
+	}{
+		{name: "the expected release has failed", failedVersion: "1.1.0", wantFinding: "1.0.0 instead of 1.1.0"},
+		{name: "another release has failed", failedVersion: "0.9.0", wantFinding: "but should run 1.1.0"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			status := upgraded(1)
+			member := &status.Members[0]
+			member.Version = "1.0.0"
+			member.Expected = "1.1.0"
+			member.Bake = &api.StatusBake{Version: test.failedVersion, Alarm: "crashed 3 times"}
+
+			result := Of(&status, status.ObservedAt)
+
+			if result.State != "drift" {
+				t.Errorf("state: got %s, want drift", result.State)
+			}
+			if got := fmt.Sprint(result.Findings); !strings.Contains(got, test.wantFinding) {
+				t.Errorf("findings: got %s, want one with %q", got, test.wantFinding)
+			}
+		})
 	}
 }
 
+// After a failed run, a member that is down affects its own state and that of the fleet, but not that of other members.
 func TestStateOfOneMember(t *testing.T) {
-	s := upgraded(3)
-	s.Status = "failed"
-	s.Fleet = &api.StatusFleet{MinAvailable: 2}
-	s.Members[2].Healthy = false
-	for id, want := range map[string]State{"": StateMemberDown, "m1": StateFailed, "m3": StateMemberDown} {
-		if got := OfMember(&s, s.ObservedAt, id).State; got != want {
-			t.Errorf("%q: %s, want %s", id, got, want)
+	status := upgraded(3)
+	status.Status = "failed"
+	status.Fleet = &api.StatusFleet{MinAvailable: 2}
+	status.Members[2].Healthy = false
+
+	for id, want := range map[string]State{
+		"":   StateMemberDown, // the whole fleet
+		"m1": StateFailed,
+		"m3": StateMemberDown,
+	} {
+		if got := OfMember(&status, status.ObservedAt, id).State; got != want {
+			t.Errorf("state of %q: got %s, want %s", id, got, want)
 		}
 	}
 }
 
+// A Situation stays small even if each of many members has a different problem.
 func TestSizeIsBounded(t *testing.T) {
-	s := upgraded(20_000)
-	for i := range s.Members {
-		m := &s.Members[i]
-		m.Healthy = i%2 == 0
-		m.Silent = m.ID
-		m.Version = m.ID
-		m.Expected = "1.1.0"
-		m.Behind = m.ID
+	const maxSize = 4000
+	status := upgraded(20_000)
+	for i := range status.Members {
+		member := &status.Members[i]
+		member.Healthy = i%2 == 0
+		member.Expected = "1.1.0"
+		// The ID makes each of these texts unique.
+		member.Silent = member.ID
+		member.Version = member.ID
+		member.Behind = member.ID
 	}
-	if text, err := json.Marshal(Of(&s, s.ObservedAt)); err != nil || len(text) > 4000 {
-		t.Errorf("%d bytes, %v", len(text), err)
+
+	encoded, err := json.Marshal(Of(&status, status.ObservedAt))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if len(encoded) > maxSize {
+		t.Errorf("got %d bytes of JSON, want at most %d", len(encoded), maxSize)
 	}
 }
 
-func TestRollbackWarnsOfAnUnreadyTarget(t *testing.T) {
-	s := upgraded(1)
-	if got := RollbackWarnings(&s); got != nil {
-		t.Errorf("after an ordinary upgrade: %q", got)
+func TestRollbackOfAnOrdinaryUpgradeHasNoWarning(t *testing.T) {
+	status := upgraded(1)
+
+	if got := RollbackWarnings(&status); got != nil {
+		t.Errorf("got the warnings %q, want none", got)
 	}
-	s.Run.Overrides = []string{"server-ready"}
-	if len(RollbackWarnings(&s)) != 1 {
-		t.Errorf("after an upgrade from a server that was not ready: %q", RollbackWarnings(&s))
+}
+
+// If an upgrade had to skip the readiness check, the version that it replaced may not become ready either.
+func TestRollbackWarnsOfAnUnreadyTarget(t *testing.T) {
+	status := upgraded(1)
+	status.Run.Overrides = []string{"server-ready"}
+
+	if got := RollbackWarnings(&status); len(got) != 1 {
+		t.Errorf("got the warnings %q, want one", got)
 	}
 }
