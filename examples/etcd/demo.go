@@ -44,24 +44,30 @@ func exitAfterDemo(args []string) {
 	if len(args) == 0 || args[0] != "demo" {
 		return
 	}
-	f := flag.NewFlagSet("etcdkv demo", flag.ExitOnError)
-	broken := f.String("break", "", "install a bad release: LEADING fails as the leader, APPLY damages its replica")
-	f.Parse(args[1:])
+
+	flags := flag.NewFlagSet("etcdkv demo", flag.ExitOnError)
+	broken := flags.String("break", "", "install a bad release: LEADING fails as the leader, APPLY damages its replica")
+	flags.Parse(args[1:])
 	d := &demo{fault: strings.ToUpper(*broken), addr: freeAddresses()}
-	if f.NArg() > 0 || !slices.Contains([]string{"", faultLeading, faultApply}, d.fault) {
+	if flags.NArg() > 0 || !slices.Contains([]string{"", faultLeading, faultApply}, d.fault) {
 		fmt.Fprintf(os.Stderr, "error: unknown arguments %q; usage: etcdkv demo [--break LEADING|APPLY]\n", args[1:])
 		os.Exit(2)
 	}
+
 	dir, err := os.MkdirTemp("", "etcdkv-demo-")
 	must(err)
 	d.Scene = show.Scene{Out: os.Stdout, Dir: dir, Module: "examples/etcd"}
 	d.link = func(ctx context.Context, path, version, fault string) error {
 		return d.Build(ctx, path, ".", "main.version="+version, "main.fault="+fault)
 	}
+
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err = d.run(ctx)
 	show.AwaitInterrupt(ctx, err)
-	if d.stop(); err != nil && ctx.Err() == nil {
+	d.stop()
+
+	// The files are kept after a failure, but not after an interrupt.
+	if err != nil && ctx.Err() == nil {
 		d.Say("✗", "%v\n  The logs are in %s.", err, dir)
 		os.Exit(1)
 	}
@@ -176,40 +182,50 @@ func (d *demo) awaitAll(ctx context.Context, version string) error {
 
 // verify looks for every acknowledged write in every replica, and compares the result with the status.
 func (d *demo) verify(ctx context.Context) error {
-	l := d.load
-	l.stop()
+	load := d.load
+	load.stop()
 	fmt.Fprintf(d.Out, "\n%d writes acknowledged, the slowest after %.1f s; %d failed\n",
-		len(l.written), l.slowest.Seconds(), l.failed)
-	if l.failed > 0 {
-		d.Wrap("! ", "last failure: "+l.lastErr.Error())
+		len(load.written), load.slowest.Seconds(), load.failed)
+	if load.failed > 0 {
+		d.Wrap("! ", "last failure: "+load.lastErr.Error())
 	}
-	var wrong, named []string
-	for i, n := range d.nodes {
-		values, err := n.values(ctx)
+
+	var damaged, reported []string
+	for i, node := range d.nodes {
+		values, err := node.values(ctx)
 		if err != nil {
-			return fmt.Errorf("read the replica of %s: %w", n.id, err)
+			return fmt.Errorf("read the replica of %s: %w", node.id, err)
 		}
-		m := d.status.Members[i]
+		wrongValues := load.wrong(values)
+		member := d.status.Members[i]
+
 		mark := "✓"
-		if l.wrong(values) > 0 {
-			wrong = append(wrong, n.id)
+		if wrongValues > 0 {
+			damaged = append(damaged, node.id)
 			mark = "!"
 		}
-		if m.Damaged != "" {
-			named = append(named, m.ID)
+		if member.Damaged != "" {
+			reported = append(reported, member.ID)
 		}
-		d.Say(mark, "%s runs %s, with %d wrong or missing values", m.ID, m.Version, l.wrong(values))
+		d.Say(mark, "%s runs %s, with %d wrong or missing values", member.ID, member.Version, wrongValues)
 	}
+
+	if len(load.written) == 0 {
+		return errors.New("no write was acknowledged")
+	}
+
 	expected := 0
 	if d.fault == faultApply {
 		expected = 1 // the canary
 	}
-	switch run := d.status.Run; {
-	case len(l.written) == 0:
-		return errors.New("no write was acknowledged")
-	case len(wrong) != expected || !slices.Equal(wrong, named):
-		return fmt.Errorf("expected %d damaged replicas, but found %v, and the status names %v", expected, wrong, named)
-	case d.fault == faultLeading && (run == nil || run.RollbackOf == nil || l.failed == 0):
+	if len(damaged) != expected || !slices.Equal(damaged, reported) {
+		return fmt.Errorf("expected %d damaged replicas, but found %v, and the status names %v",
+			expected, damaged, reported)
+	}
+
+	run := d.status.Run
+	failedAsLeader := run != nil && run.RollbackOf != nil && load.failed > 0
+	if d.fault == faultLeading && !failedAsLeader {
 		return errors.New("the bad release was stopped, but not as the leader")
 	}
 	return nil

@@ -24,28 +24,40 @@ type load struct {
 func startLoad(ctx context.Context, nodes []*node, pause time.Duration) *load {
 	var clients sync.WaitGroup
 	running, cancel := context.WithCancel(ctx)
-	l := &load{written: map[string]string{}, stop: func() { cancel(); clients.Wait() }}
+	l := &load{written: map[string]string{}}
+	l.stop = func() {
+		cancel()
+		clients.Wait()
+	}
+
 	client := show.Client(true, nil)
-	for _, n := range nodes {
+	for _, node := range nodes {
 		clients.Go(func() {
 			for i := 0; running.Err() == nil; i++ {
-				key := fmt.Sprint(n.id, "-", i)
+				key := fmt.Sprint(node.id, "-", i)
 				value := fmt.Sprint("value ", i)
 				begin := time.Now()
-				err := n.api.Call(ctx, client, http.MethodPut, "/"+key, value, nil)
-				l.mu.Lock()
-				if err != nil {
-					l.failed = l.failed + 1
-					l.lastErr = err
-				} else {
-					l.written[key], l.slowest = value, max(l.slowest, time.Since(begin))
-				}
-				l.mu.Unlock()
+				err := node.api.Call(ctx, client, http.MethodPut, "/"+key, value, nil)
+				l.record(key, value, begin, err)
 				time.Sleep(pause)
 			}
 		})
 	}
 	return l
+}
+
+// record counts the result of a write that started at begin.
+func (l *load) record(key, value string, begin time.Time, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if err != nil {
+		l.failed++
+		l.lastErr = err
+		return
+	}
+	l.written[key] = value
+	l.slowest = max(l.slowest, time.Since(begin))
 }
 
 // wrong counts the acknowledged writes that are missing or different in values.

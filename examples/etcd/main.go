@@ -22,29 +22,36 @@ var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "etcdkv", Version: version})
 	exitAfterDemo(os.Args[1:])
-	o, err := parseFlags(os.Args[1:])
+	opts, err := parseFlags(os.Args[1:])
 	must(err)
-	self.Dir = filepath.Join(o.dir, "upgrades")
-	self.Keys = []string{o.releaseKey}
+
+	self.Dir = filepath.Join(opts.dir, "upgrades")
+	self.Keys = []string{opts.releaseKey}
 	must(self.Boot()) // may roll back, so it comes before etcd opens its files
 
-	mutualTLS, err := o.tls.ClientConfig()
+	mutualTLS, err := opts.tls.ClientConfig()
 	must(err)
-	must(self.ServePeers(o.upgradeAddr, mutualTLS))
-	etcd, err := startEtcd(o)
+	must(self.ServePeers(opts.upgradeAddr, mutualTLS))
+
+	etcd, err := startEtcd(opts)
 	must(err)
-	local := replica{etcd.Server, o.dir}
+	local := replica{etcd: etcd.Server, dir: opts.dir}
 	must(local.register(version))
 
-	up := &self.Upgrade
-	up.Cluster = newMembership(etcd.Server, up.PeerClient)
-	up.Tracking = store{etcd.Server, "upgrade/"}
-	up.Checksum = local.checksum
-	up.Readable = local.readable
-	up.MinHealthy = o.minHealthy
-	up.Stop = func(context.Context) error { etcd.Close(); return nil }
-	up.Startable = func(context.Context) error { return o.verifyCertificate() }
-	must(self.ListenAndServe(&http.Server{Addr: o.httpAddr, Handler: withDemoFault(etcd.Server, routes(etcd.Server))}))
+	config := &self.Upgrade
+	config.Cluster = newMembership(etcd.Server, config.PeerClient)
+	config.Tracking = store{etcd: etcd.Server, prefix: "upgrade/"}
+	config.Checksum = local.checksum
+	config.Readable = local.readable
+	config.MinHealthy = opts.minHealthy
+	config.Startable = func(context.Context) error { return opts.verifyCertificate() }
+	config.Stop = func(context.Context) error {
+		etcd.Close()
+		return nil
+	}
+
+	handler := withDemoFault(etcd.Server, routes(etcd.Server))
+	must(self.ListenAndServe(&http.Server{Addr: opts.httpAddr, Handler: handler}))
 	etcd.Close()
 }
 

@@ -18,7 +18,11 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-const probeInterval, probeTimeout, recheckTimeout = 250 * time.Millisecond, time.Second, 100 * time.Millisecond
+const (
+	probeInterval  = 250 * time.Millisecond
+	probeTimeout   = time.Second
+	recheckTimeout = 100 * time.Millisecond // of the probe that Members repeats for an unreachable member
+)
 
 // A membership is a cluster.Membership. etcd does not export which peers it can reach, so this probes their raft ports.
 type membership struct {
@@ -30,59 +34,79 @@ type membership struct {
 // newMembership probes the other members with client until etcd stops.
 func newMembership(etcd *etcdserver.EtcdServer, client *http.Client) *membership {
 	m := &membership{etcd: etcd, client: client}
-	go func() {
-		for {
-			var probes sync.WaitGroup
-			for _, peer := range etcd.Cluster().Members() {
-				if peer.ID != etcd.MemberID() {
-					probes.Go(func() { m.answered.Store(peer.ID, m.probe(peer.PeerURLs[0], probeTimeout)) })
-				}
-			}
-			probes.Wait()
-			select {
-			case <-time.After(probeInterval):
-			case <-etcd.StoppingNotify():
-				return
-			}
-		}
-	}()
+	go m.probeUntilStopped()
 	return m
 }
 
+// probeUntilStopped keeps m.answered up to date.
+func (m *membership) probeUntilStopped() {
+	for {
+		var probes sync.WaitGroup
+		for _, peer := range m.etcd.Cluster().Members() {
+			if peer.ID == m.etcd.MemberID() {
+				continue
+			}
+			probes.Go(func() {
+				reachable := m.probe(peer.PeerURLs[0], probeTimeout)
+				m.answered.Store(peer.ID, reachable)
+			})
+		}
+		probes.Wait()
+
+		select {
+		case <-time.After(probeInterval):
+		case <-m.etcd.StoppingNotify():
+			return
+		}
+	}
+}
+
+// probe reports whether the raft port at url responds within timeout.
 func (m *membership) probe(url string, timeout time.Duration) bool {
-	res, err := (&http.Client{Transport: m.client.Transport, Timeout: timeout}).Get(url + rafthttp.ProbingPrefix)
+	client := &http.Client{Transport: m.client.Transport, Timeout: timeout}
+	res, err := client.Get(url + rafthttp.ProbingPrefix)
 	if err != nil {
 		return false
 	}
 	defer res.Body.Close()
+
 	_, err = io.Copy(io.Discard, res.Body)
 	return err == nil && res.StatusCode == http.StatusOK
 }
 
 func (m *membership) Self() cluster.MemberID { return cluster.MemberID(m.etcd.Cfg.Name) }
 
-func (m *membership) Members(ctx context.Context) (all []cluster.Member, err error) {
+func (m *membership) Members(ctx context.Context) ([]cluster.Member, error) {
 	leader := m.etcd.Leader()
+
+	var members []cluster.Member
 	for _, peer := range m.etcd.Cluster().Members() {
-		answered, _ := m.answered.Load(peer.ID)
 		member := cluster.Member{
-			ID:    cluster.MemberID(cmp.Or(peer.Name, peer.ID.String())), // it has no name before its first start
-			Voter: !peer.IsLearner, Leader: peer.ID == leader, Healthy: answered == true, Replicated: true,
-		}
-		if peer.ID == m.etcd.MemberID() {
-			member.ID = m.Self()
-			member.Healthy = true
-		}
-		if !member.Healthy { // it may have restarted since the last probe
-			member.Healthy = m.probe(peer.PeerURLs[0], recheckTimeout)
+			ID:         cluster.MemberID(cmp.Or(peer.Name, peer.ID.String())), // it has no name before its first start
+			Voter:      !peer.IsLearner,
+			Leader:     peer.ID == leader,
+			Replicated: true,
 		}
 		if len(peer.ClientURLs) > 0 {
 			member.Addr = peer.ClientURLs[0]
 		}
-		all = append(all, member)
+
+		answered, _ := m.answered.Load(peer.ID)
+		switch {
+		case peer.ID == m.etcd.MemberID():
+			member.ID = m.Self()
+			member.Healthy = true
+		case answered == true:
+			member.Healthy = true
+		default:
+			// It may have restarted since the last probe.
+			member.Healthy = m.probe(peer.PeerURLs[0], recheckTimeout)
+		}
+		members = append(members, member)
 	}
-	slices.SortFunc(all, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
-	return all, context.Cause(ctx)
+
+	slices.SortFunc(members, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return members, context.Cause(ctx)
 }
 
 // Sync is a linearizable read of any key. Learners refuse that only over gRPC.
@@ -94,25 +118,33 @@ func (m *membership) Sync(ctx context.Context) error {
 func (m *membership) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	self := uint64(m.etcd.MemberID())
 	if ctx.Err() != nil || m.etcd.Lead() != self {
-		return context.Cause(ctx)
+		return context.Cause(ctx) // nil if another member leads already
 	}
-	others := map[cluster.MemberID]uint64{}
+
+	otherVoters := map[cluster.MemberID]uint64{}
 	for _, peer := range m.etcd.Cluster().Members() {
 		if !peer.IsLearner && uint64(peer.ID) != self {
-			others[cluster.MemberID(peer.Name)] = uint64(peer.ID)
+			otherVoters[cluster.MemberID(peer.Name)] = uint64(peer.ID)
 		}
 	}
-	switch {
-	case len(others) == 0:
+	if len(otherVoters) == 0 {
 		return fmt.Errorf("etcd has no other voter: %w", errors.ErrUnsupported)
-	case to == m.Self():
+	}
+	if to == m.Self() {
 		return nil
-	case others[to] == 0:
+	}
+	successor := otherVoters[to]
+	if successor == 0 {
 		return fmt.Errorf("cannot transfer leadership to %s, which is not a voter", to)
 	}
-	limited, cancel := context.WithTimeout(ctx, m.etcd.Cfg.ReqTimeout()) // MoveLeader does not notice a failure
+
+	// MoveLeader does not notice a failure, so it needs a timeout.
+	limited, cancel := context.WithTimeout(ctx, m.etcd.Cfg.ReqTimeout())
 	defer cancel()
-	if err := m.etcd.MoveLeader(limited, self, others[to]); err != nil && m.etcd.Lead() == self {
+	err := m.etcd.MoveLeader(limited, self, successor)
+
+	// An error does not matter if this member has lost the leadership anyway.
+	if err != nil && m.etcd.Lead() == self {
 		return fmt.Errorf("transfer leadership to %s: %w", to, cmp.Or(context.Cause(ctx), err))
 	}
 	return nil

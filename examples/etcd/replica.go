@@ -30,6 +30,7 @@ func (r replica) checksum(ctx context.Context, at tracking.Revision) (scheme str
 	if err != nil {
 		return "", nil, err
 	}
+
 	page := withPrefix(dataPrefix)
 	hash := sha256.New()
 	for {
@@ -40,9 +41,10 @@ func (r replica) checksum(ctx context.Context, at tracking.Revision) (scheme str
 		if err != nil {
 			return "", nil, err
 		}
+
 		for _, kv := range got.KVs {
 			fmt.Fprintf(hash, "%d %d %s%s", len(kv.Key), len(kv.Value), kv.Key, kv.Value)
-			page.Key = []byte(string(kv.Key) + "\x00")
+			page.Key = []byte(string(kv.Key) + "\x00") // the next page starts after this key
 		}
 		if len(got.KVs) < pageSize {
 			return "sha256-v1", hash.Sum(nil), nil
@@ -66,17 +68,30 @@ func (r replica) register(release string) error {
 // readable is upgrade.Config.Readable. Once all members run a new minor version, etcd raises its cluster version and
 // then its storage version, and the previous minor version no longer starts.
 func (r replica) readable(_ context.Context, release string) error {
-	var major, minor int64
-	text, err := os.ReadFile(r.versionFile(release))
-	if err == nil {
-		_, err = fmt.Sscanf(string(text), "%d.%d", &major, &minor)
-	}
+	major, minor, err := r.etcdVersionOf(release)
 	if err != nil {
 		return fmt.Errorf("the etcd version of %s is unknown; write it to %s: %w", release, r.versionFile(release), err)
 	}
-	if v := r.etcd.ClusterVersion(); v != nil && (v.Major > major || v.Major == major && v.Minor > minor) {
+
+	current := r.etcd.ClusterVersion()
+	if current == nil {
+		return nil
+	}
+	newerMajor := current.Major > major
+	newerMinor := current.Major == major && current.Minor > minor
+	if newerMajor || newerMinor {
 		return fmt.Errorf("%s has etcd %d.%d, but the cluster version is %v: run etcdctl downgrade enable first",
-			release, major, minor, v)
+			release, major, minor, current)
 	}
 	return nil
+}
+
+// etcdVersionOf returns the version of etcd that a release has registered.
+func (r replica) etcdVersionOf(release string) (major, minor int64, err error) {
+	text, err := os.ReadFile(r.versionFile(release))
+	if err != nil {
+		return 0, 0, err
+	}
+	_, err = fmt.Sscanf(string(text), "%d.%d", &major, &minor)
+	return major, minor, err
 }

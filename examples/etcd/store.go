@@ -20,6 +20,7 @@ type store struct {
 	prefix string
 }
 
+// revision converts a revision of etcd, in which 0 stands for a missing key.
 func revision(n int64) tracking.Revision {
 	if n == 0 {
 		return ""
@@ -48,6 +49,7 @@ func (s store) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	if err := tracking.Check(key, value); err != nil {
 		return "", err
 	}
+
 	kv, err := s.get(ctx, key)
 	if err != nil {
 		return "", err
@@ -55,11 +57,14 @@ func (s store) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	if revision(kv.GetModRevision()) != old {
 		return "", tracking.ErrConflict
 	}
+
 	// Every replica evaluates the condition itself. One that has missed or added a write counts revisions differently
 	// from then on, but still agrees on the key's version, so it can report its damage.
 	put := &pb.PutRequest{Key: []byte(s.prefix + key), Value: bytes.Clone(value)}
 	unchanged := &pb.Compare{
-		Key: put.Key, Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{Version: kv.GetVersion()},
+		Key:         put.Key,
+		Target:      pb.Compare_VERSION,
+		TargetUnion: &pb.Compare_Version{Version: kv.GetVersion()},
 	}
 	result, err := propose(ctx, s.etcd, s.etcd.Txn, &pb.TxnRequest{
 		Compare: []*pb.Compare{unchanged},
@@ -74,40 +79,53 @@ func (s store) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	return revision(result.Header.Revision), nil
 }
 
-// Wait finds changes by the keys' current revisions, and uses a watch only to wake up. Compaction cannot hide any.
+// Wait finds changes by the keys' current revisions, so compaction cannot hide any.
 func (s store) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
 	after, _ := strconv.ParseInt(string(since), 10, 64) // 0 if it is not a revision
-	r := withPrefix(s.prefix)
-	r.MinModRevision = after + 1
-	r.KeysOnly = true
-	r.Serializable = true
 	changed, err := call(ctx, s.etcd, func(ctx context.Context) (*pb.RangeResponse, error) {
-		watch := s.etcd.Watchable().NewWatchStream()
-		defer watch.Close()
-		if _, err := watch.Watch(ctx, clientv3.AutoWatchID, r.Key, r.RangeEnd, 0); err != nil {
-			return nil, err
-		}
-		got, err := s.etcd.Range(ctx, r)
-		switch {
-		case err != nil:
-			return nil, err
-		case after <= 0 || after > got.Header.Revision:
-			return &pb.RangeResponse{Header: got.Header}, nil // any key may have changed
-		case len(got.Kvs) > 0:
-			return got, nil
-		}
-		select {
-		case <-watch.Chan():
-			return s.etcd.Range(ctx, r)
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+		return s.awaitChanges(ctx, after)
 	})
 	if err != nil {
 		return nil, "", err
 	}
+
 	for _, kv := range changed.Kvs {
 		keys = append(keys, string(kv.Key[len(s.prefix):]))
 	}
 	return keys, revision(changed.Header.Revision), nil
+}
+
+// awaitChanges returns the keys that have changed since the revision after. If there are none, it waits for one.
+func (s store) awaitChanges(ctx context.Context, after int64) (*pb.RangeResponse, error) {
+	query := withPrefix(s.prefix)
+	query.MinModRevision = after + 1
+	query.KeysOnly = true
+	query.Serializable = true
+
+	// The watch serves only to wake up. It starts before the read, so that it sees every change that the read misses.
+	watch := s.etcd.Watchable().NewWatchStream()
+	defer watch.Close()
+	if _, err := watch.Watch(ctx, clientv3.AutoWatchID, query.Key, query.RangeEnd, 0); err != nil {
+		return nil, err
+	}
+
+	got, err := s.etcd.Range(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	unknownRevision := after <= 0 || after > got.Header.Revision
+	if unknownRevision {
+		// A response without keys means that any key may have changed.
+		return &pb.RangeResponse{Header: got.Header}, nil
+	}
+	if len(got.Kvs) > 0 {
+		return got, nil
+	}
+
+	select {
+	case <-watch.Chan():
+		return s.etcd.Range(ctx, query)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }

@@ -76,7 +76,10 @@ func (d *demo) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	d.sum.Dir, d.Binary, d.Module = d.Dir, filepath.Join(d.Dir, "shop"), "examples/fleet"
+	d.sum.Dir = d.Dir
+	d.Binary = filepath.Join(d.Dir, "shop")
+	d.Module = "examples/fleet"
+
 	if err := d.database.open(ctx, d.databaseURL); err != nil {
 		return err
 	}
@@ -192,23 +195,30 @@ func (d *demo) begin(ctx context.Context) error {
 // disturb kills a server that still waits for its turn, and adds one.
 func (d *demo) disturb(ctx context.Context) error {
 	status, err := d.awaitStatus(ctx, "the upgrade does not pause", func(s upgrade.Status) bool {
-		return s.Status != "working" || s.Paused != nil && s.Progress.Done > 0
+		pausedAfterFirst := s.Paused != nil && s.Progress.Done > 0
+		return pausedAfterFirst || s.Status != "working"
 	})
 	if err != nil {
 		return err
 	}
-	for _, s := range d.servers[1:] { // the operator's commands use the first server
-		if slices.ContainsFunc(status.Members, func(m upgrade.StatusMember) bool { return m.ID == s.ID && m.State == "pending" }) {
-			d.killed = s
+
+	for _, server := range d.servers[1:] { // the operator's commands use the first server
+		pending := slices.ContainsFunc(status.Members, func(m upgrade.StatusMember) bool {
+			return m.ID == server.ID && m.State == "pending"
+		})
+		if pending {
+			d.killed = server
 		}
 	}
 	if status.Status != "working" || d.killed == nil {
 		return fmt.Errorf("the upgrade did not pause after one server: it is %s", status.Status)
 	}
 	d.Say("✓", "paused    one server runs %s", demoNew)
+
 	d.balancer.markKilled(d.killed)
 	d.killed.process.Kill()
 	d.Say("!", "killed    %s  with SIGKILL, before its turn", d.killed.ID)
+
 	added, err := d.add(ctx)
 	if err != nil {
 		return err
@@ -230,11 +240,15 @@ func (d *demo) finish(ctx context.Context) error {
 
 // awaitEnd waits for the upgrade to end, records its result in the summary, and returns the status.
 func (d *demo) awaitEnd(ctx context.Context) (upgrade.Status, error) {
-	status, err := d.awaitStatus(ctx, "the upgrade has not ended", func(s upgrade.Status) bool { return s.FinalState != nil })
-	if err == nil {
-		d.sum.Status, d.sum.FinalState = status.Status, *status.FinalState
+	ended := func(s upgrade.Status) bool { return s.FinalState != nil }
+	status, err := d.awaitStatus(ctx, "the upgrade has not ended", ended)
+	if err != nil {
+		return status, err
 	}
-	return status, err
+
+	d.sum.Status = status.Status
+	d.sum.FinalState = *status.FinalState
+	return status, nil
 }
 
 // restartKilled starts the server that was killed, and waits until it has caught up.

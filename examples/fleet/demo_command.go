@@ -43,32 +43,39 @@ func demoCommand() *cobra.Command {
 			"it serves. With --break ERRORS it is ready, but answers every order with 500. In both cases, 0 means\n" +
 			"that the canary has rolled back and no other member was changed.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if d.size < 3 || d.size > 50 {
-				return fmt.Errorf("--members %d: a demo has 3 to 50", d.size)
-			}
-			d.broken = strings.ToUpper(d.broken)
-			if d.broken != "" && d.broken != breakStart && d.broken != breakErrors {
-				return fmt.Errorf("--break %s: use %s or %s", d.broken, breakErrors, breakStart)
-			}
-			d.Out = cmd.OutOrStdout()
-			if d.json {
-				d.Out = io.Discard
-			}
-			d.run(cmd.Context())
-			if cmd.Context().Err() != nil {
-				fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-				cmd.SilenceErrors = true // the message above is enough
-				return cmd.Context().Err()
-			}
-			return d.report(cmd.OutOrStdout())
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return d.execute(cmd) },
 	}
-	f := cmd.Flags()
-	f.IntVar(&d.size, "members", 5, "servers at the beginning: 3 to 50")
-	f.StringVar(&d.waves, "waves", "", "upgrade in waves of these `SIZES`, such as 1,10%,50%")
-	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+breakErrors+", "+breakStart)
-	f.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
-	f.StringVar(&d.databaseURL, "database", "", "`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
+
+	flags := cmd.Flags()
+	flags.IntVar(&d.size, "members", 5, "servers at the beginning: 3 to 50")
+	flags.StringVar(&d.waves, "waves", "", "upgrade in waves of these `SIZES`, such as 1,10%,50%")
+	flags.StringVar(&d.broken, "break", "", "what is to go wrong: "+breakErrors+", "+breakStart)
+	flags.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
+	flags.StringVar(&d.databaseURL, "database", "",
+		"`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
 	return cmd
+}
+
+// execute validates the flags, runs the demo, and prints its report.
+func (d *demo) execute(cmd *cobra.Command) error {
+	if d.size < 3 || d.size > 50 {
+		return fmt.Errorf("--members %d: a demo has 3 to 50", d.size)
+	}
+	d.broken = strings.ToUpper(d.broken)
+	if d.broken != "" && d.broken != breakStart && d.broken != breakErrors {
+		return fmt.Errorf("--break %s: use %s or %s", d.broken, breakErrors, breakStart)
+	}
+
+	d.Out = cmd.OutOrStdout()
+	if d.json {
+		d.Out = io.Discard
+	}
+	d.run(cmd.Context())
+
+	if err := cmd.Context().Err(); err != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
+		cmd.SilenceErrors = true // the message above is enough
+		return err
+	}
+	return d.report(cmd.OutOrStdout())
 }

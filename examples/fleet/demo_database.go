@@ -28,23 +28,29 @@ func (b *database) open(ctx context.Context, given string) (err error) {
 	if given == "" {
 		b.own, err = localpg.Start(ctx, "")
 		if errors.Is(err, exec.ErrNotFound) {
-			return errors.New("the demo needs a PostgreSQL, and none is installed: install one (apt-get install postgresql, or " +
-				"brew install postgresql), or name one that runs: --database postgres://USER:PASSWORD@HOST/DATABASE")
-		} else if err != nil {
+			return errors.New("the demo needs a PostgreSQL, and none is installed: " +
+				"install one (apt-get install postgresql, or brew install postgresql), " +
+				"or name one that runs: --database postgres://USER:PASSWORD@HOST/DATABASE")
+		}
+		if err != nil {
 			return err
 		}
 		given = b.own.URL()
 	}
-	u, err := url.Parse(given)
-	if err != nil || u.Scheme != "postgres" && u.Scheme != "postgresql" {
+
+	address, err := url.Parse(given)
+	if err != nil || !isPostgresScheme(address.Scheme) {
 		return errors.New("--database is no URL such as postgres://USER:PASSWORD@HOST/DATABASE")
 	}
+	b.where = address.Host
+
+	// All connections use a new schema, so that the demo touches nothing else in the database.
 	b.schema = "shop_demo_" + strings.ToLower(rand.Text()[:8])
-	b.where = u.Host
-	query := u.Query()
+	query := address.Query()
 	query.Set("search_path", b.schema)
-	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
-	b.url = u.String()
+	address.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
+	b.url = address.String()
+
 	db, err := sql.Open("pgx", b.url)
 	if err != nil {
 		return err
@@ -57,6 +63,8 @@ func (b *database) open(ctx context.Context, given string) (err error) {
 	b.db = db
 	return nil
 }
+
+func isPostgresScheme(scheme string) bool { return scheme == "postgres" || scheme == "postgresql" }
 
 // orders returns the number of stored orders.
 func (b *database) orders(ctx context.Context) (n int, err error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -47,47 +46,74 @@ func (s *summary) problem(format string, args ...any) {
 
 // verify stops the load and checks the requests, stored orders and versions. It records any problem in the summary.
 func (d *demo) verify(ctx context.Context) (err error) {
-	s := &d.sum
-	sent, failed := d.load.stop()
-	d.load = nil
-	answered := sent - len(failed)
-	failed = slices.DeleteFunc(failed, func(err error) bool { return errors.Is(err, errKilled) })
-	s.FailedAtKilled = sent - answered - len(failed)
-	failed = slices.DeleteFunc(failed, func(err error) bool { f, is := err.(failure); return is && d.broken != "" && f.at == s.Canary })
-	s.Requests = sent
-	s.Failed = len(failed)
-	s.FailedAtCanary = sent - answered - s.FailedAtKilled - len(failed)
-	if s.Failed > 0 {
-		s.FirstFailure = failed[0].Error()
-		s.problem("%d of %d requests failed, first: %s", s.Failed, sent, s.FirstFailure)
-	}
-	s.Orders, err = d.database.orders(ctx)
+	sum := &d.sum
+	confirmed := d.stopLoad()
+	sum.Orders, err = d.database.orders(ctx)
 	if err != nil {
 		return err
 	}
-	if s.Orders < answered || answered == 0 {
-		s.problem("%d orders were confirmed, and %d are stored", answered, s.Orders)
+	if sum.Orders < confirmed || confirmed == 0 {
+		sum.problem("%d orders were confirmed, and %d are stored", confirmed, sum.Orders)
 	}
-	want := demoNew
-	switch {
-	case d.broken != "":
-		if want, err = demoOld, d.verifyBadRelease(); err != nil {
+
+	if d.broken != "" {
+		if err := d.verifyBadRelease(); err != nil {
 			return err
 		}
-	case s.Status != "finished":
-		s.problem("the upgrade was to finish; it says: %s", s.FinalState)
-	case !strings.Contains(s.FinalState, s.Killed):
-		s.problem("the upgrade was to name %s; it says: %s", s.Killed, s.FinalState)
+		return d.verifyVersions(ctx, demoOld)
 	}
+
+	switch {
+	case sum.Status != "finished":
+		sum.problem("the upgrade was to finish; it says: %s", sum.FinalState)
+	case !strings.Contains(sum.FinalState, sum.Killed):
+		sum.problem("the upgrade was to name %s; it says: %s", sum.Killed, sum.FinalState)
+	}
+	return d.verifyVersions(ctx, demoNew)
+}
+
+// stopLoad stops the clients, and counts their failures by cause in the summary. It returns how many orders were
+// confirmed.
+func (d *demo) stopLoad() (confirmed int) {
+	sum := &d.sum
+	sent, failures := d.load.stop()
+	d.load = nil
+	sum.Requests = sent
+
+	// The killed server and the canary of a bad release are expected to fail requests.
+	var unexpected []error
+	for _, err := range failures {
+		order, hasServer := err.(failure)
+		switch {
+		case errors.Is(err, errKilled):
+			sum.FailedAtKilled++
+		case d.broken != "" && hasServer && order.at == sum.Canary:
+			sum.FailedAtCanary++
+		default:
+			unexpected = append(unexpected, err)
+		}
+	}
+
+	sum.Failed = len(unexpected)
+	if sum.Failed > 0 {
+		sum.FirstFailure = unexpected[0].Error()
+		sum.problem("%d of %d requests failed, first: %s", sum.Failed, sent, sum.FirstFailure)
+	}
+	return sent - len(failures)
+}
+
+// verifyVersions adds each server to the summary, and records a problem if it does not run the version want.
+func (d *demo) verifyVersions(ctx context.Context, want string) error {
 	for _, server := range d.servers {
 		version, err := server.version(ctx)
 		if err != nil {
 			return err
 		}
 		if version != want {
-			s.problem("%s is version %s now, not %s", server.ID, version, want)
+			d.sum.problem("%s is version %s now, not %s", server.ID, version, want)
 		}
-		s.Members = append(s.Members, memberSummary{ID: server.ID, VersionBefore: demoOld, VersionAfter: version})
+		member := memberSummary{ID: server.ID, VersionBefore: demoOld, VersionAfter: version}
+		d.sum.Members = append(d.sum.Members, member)
 	}
 	return nil
 }
@@ -116,6 +142,7 @@ func (d *demo) printSummary() {
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(d.Out, "  %-22s%s\n", name, fmt.Sprintf(format, args...))
 	}
+
 	fmt.Fprintln(d.Out, "What happened")
 	if d.fixedMembership() {
 		servers := map[string]int{}
@@ -124,16 +151,22 @@ func (d *demo) printSummary() {
 		}
 		row("servers", "%d run %s, %d run %s", servers[demoNew], demoNew, servers[demoOld], demoOld)
 	} else {
-		story := map[string]string{s.Killed: ", killed and skipped; caught up when it came back", s.Added: ", added during the upgrade"}
+		story := map[string]string{
+			s.Killed: ", killed and skipped; caught up when it came back",
+			s.Added:  ", added during the upgrade",
+		}
 		for _, m := range s.Members {
 			row("server "+m.ID, "%s -> %s%s", m.VersionBefore, m.VersionAfter, story[m.ID])
 		}
 	}
+
 	if d.broken != "" {
 		row("touched", "%s; no other server has started %s", strings.Join(s.Touched, ", "), demoNew)
 	} else if s.Waves != nil {
-		row("waves", "%d, of %s servers", len(s.Waves), strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Waves), "[]"), " ", ", "))
+		sizes := strings.Fields(strings.Trim(fmt.Sprint(s.Waves), "[]"))
+		row("waves", "%d, of %s servers", len(s.Waves), strings.Join(sizes, ", "))
 	}
+
 	row("requests", "%d sent, %d orders stored", s.Requests, s.Orders)
 	row("failed by the upgrade", "%d", s.Failed)
 	if s.Killed != "" {
@@ -142,6 +175,7 @@ func (d *demo) printSummary() {
 	if d.broken != "" {
 		row("failed by the release", "%d, sent to %s in the moments in which it served", s.FailedAtCanary, s.Canary)
 	}
+
 	row("final state", "%s", s.FinalState)
 	if s.OK {
 		row("everything lay in", "%s, removed", s.Dir)

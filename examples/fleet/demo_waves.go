@@ -33,7 +33,9 @@ func (d *demo) supervise(ctx context.Context) error {
 					return
 				case <-s.process.Ended:
 				}
-				if time.Sleep(100 * time.Millisecond); s.start() != nil {
+
+				time.Sleep(100 * time.Millisecond)
+				if err := s.start(); err != nil {
 					return // a later step reports that the server is down
 				}
 			}
@@ -53,15 +55,19 @@ func (d *demo) roll(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if err := d.operate(ctx, []string{"stage", demoArchive}, append([]string{"plan"}, waves...)); err != nil {
 		return err
 	}
 	err := d.operate(ctx, append([]string{"start", "--watch"}, waves...))
-	if exit := new(exec.ExitError); d.broken != "" && errors.As(err, &exit) && exit.Exited() {
+	var exit *exec.ExitError
+	commandFailed := errors.As(err, &exit) && exit.Exited()
+	if d.broken != "" && commandFailed {
 		fmt.Fprintln(d.Out) // the run is expected to fail, and so is the command
 	} else if err != nil {
 		return err
 	}
+
 	status, err := d.awaitEnd(ctx)
 	if err != nil {
 		return err
@@ -73,8 +79,11 @@ func (d *demo) roll(ctx context.Context) error {
 	if id := status.Run.FailedMember; id != nil {
 		d.sum.Canary = *id
 	}
+
 	_, err = d.awaitStatus(ctx, "not all servers serve", func(s upgrade.Status) bool {
-		return !slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return !m.Healthy || m.OnTrial || m.PutBackAt != nil })
+		return !slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool {
+			return !m.Healthy || m.OnTrial || m.PutBackAt != nil
+		})
 	})
 	return err
 }

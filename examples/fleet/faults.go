@@ -61,20 +61,24 @@ func injectFaults(self *httpserver.Server) {
 		}
 		return ready(ctx)
 	}
+
 	release, err := faults.New(spoilt, slog.Warn)
 	must(err)
-	if routes := http.DefaultServeMux; release.Is(faults.Errors) {
+	if release.Is(faults.Errors) {
+		routes := http.DefaultServeMux
 		http.DefaultServeMux = http.NewServeMux()
 		http.Handle("/", release.Handler(routes))
 	}
+
 	self.Serving = func() error {
 		if !dies.active() {
 			return release.Serving()
 		}
-		p, err := os.FindProcess(os.Getpid())
+		process, err := os.FindProcess(os.Getpid())
 		must(err)
-		return p.Kill()
+		return process.Kill()
 	}
+
 	if noDatabase.active() {
 		db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
 		must(err)
@@ -82,6 +86,8 @@ func injectFaults(self *httpserver.Server) {
 		self.Fleet = sqlcluster.New(db, sqlcluster.Config{})
 	}
 	self.Fleet = slowFleet{self.Fleet}
+
+	// The remaining faults take effect after the boot.
 	if self.Started == nil {
 		must(self.Boot())
 	}

@@ -25,6 +25,7 @@ var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "shop", Version: version, Keys: []string{"release.pub"}})
+
 	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // connects lazily, so an outage does not prevent a start
 	if err != nil {
 		log.Fatal(err)
@@ -44,7 +45,8 @@ func main() {
 	self.Upgrade.Ready = s.migrate        // a release that cannot migrate gets no clients, and is rolled back
 
 	rehearse(self, fleetDB) // for the demo and the tests: leave this line out of your copy
-	if err := self.ListenAndServe(&http.Server{Addr: cmp.Or(os.Getenv("SHOP_ADDR"), "127.0.0.1:8080")}); err != nil {
+	addr := cmp.Or(os.Getenv("SHOP_ADDR"), "127.0.0.1:8080")
+	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -61,6 +63,7 @@ func (s *shop) migrate(ctx context.Context) error {
 	if s.migrated.Load() {
 		return nil
 	}
+
 	_, err := s.db.ExecContext(ctx, `DO $$ BEGIN
 		PERFORM pg_advisory_xact_lock(hashtext('shop')); -- other servers may be starting too
 		CREATE TABLE IF NOT EXISTS orders (id bigserial PRIMARY KEY, item text NOT NULL, taken_by text NOT NULL);
@@ -68,22 +71,29 @@ func (s *shop) migrate(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("make the tables: %w", err)
 	}
+
 	s.migrated.Store(true)
 	return nil
 }
 
 // order stores an order, and answers with its number.
 func (s *shop) order(w http.ResponseWriter, r *http.Request) {
-	var id int64
-	err := s.migrate(r.Context())
-	if err == nil {
-		const insert = `INSERT INTO orders (item, taken_by) VALUES ($1, $2) RETURNING id`
-		err = s.db.QueryRowContext(r.Context(), insert, r.FormValue("item"), version).Scan(&id)
-	}
+	id, err := s.insertOrder(r)
 	if err != nil {
 		log.Printf("take an order: %v", err)
 		http.Error(w, "the order was not taken", http.StatusInternalServerError)
 		return
 	}
 	fmt.Fprintf(w, "order %d taken by shop %s\n", id, version)
+}
+
+// insertOrder stores the order in r, and returns its number.
+func (s *shop) insertOrder(r *http.Request) (id int64, err error) {
+	if err := s.migrate(r.Context()); err != nil {
+		return 0, err
+	}
+
+	const insert = `INSERT INTO orders (item, taken_by) VALUES ($1, $2) RETURNING id`
+	err = s.db.QueryRowContext(r.Context(), insert, r.FormValue("item"), version).Scan(&id)
+	return id, err
 }

@@ -50,51 +50,81 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	if text == "" {
 		return
 	}
-	var r rehearsal
-	must(json.Unmarshal([]byte(text), &r))
-	self.Fleet = sqlcluster.New(db, sqlcluster.Config{Name: r.Fleet, Schema: r.Schema, Heartbeat: r.Heartbeat, Evict: r.Evict})
-	if r.Traced {
-		self.Fleet = tracedFleet{self.Fleet}
-	}
-	self.HealthDelay, self.Restart.LameDuck = r.HealthDelay, r.HealthDelay
-	u := &self.Upgrade
-	u.MemberID = cluster.MemberID(r.ID)
-	u.MinAvailable = r.MinAvailable
-	u.MinHealthy = r.MinHealthy
-	u.ConfirmTimeout = r.ConfirmTimeout
-	self.Feed = r.Feed
-	u.FeedOptions.Interval = r.Heartbeat
-	if r.Keys[version] != nil {
-		self.Keys = r.Keys[version]
-	}
-	if r.NewID {
-		u.MemberID += cluster.MemberID("-" + rand.Text()[:6])
-	}
-	self.API.Page = r.Token != ""
-	if self.API.Page {
-		self.Admin = func(req *http.Request) error {
-			if subtle.ConstantTimeCompare([]byte(req.Header.Get("Authorization")), []byte("Bearer "+r.Token)) != 1 {
-				return httpapi.ErrUnauthenticated
-			}
-			return nil
-		}
-	}
-	if r.Unwatched {
-		u.Watch = upgrade.WatchNever
-	}
-	u.Notify = func(_ context.Context, n upgrade.Notice) error {
-		log.Printf("notice: %s: %s", n.Type, n.Text)
-		return nil
-	}
+
+	var settings rehearsal
+	must(json.Unmarshal([]byte(text), &settings))
+	settings.configureFleet(self, db)
+	settings.configureUpgrades(self)
+	settings.configurePage(self)
 	http.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(version)) })
-	if r.Daemon {
+
+	if settings.Daemon {
 		must(serveAsDaemon(self.Config))
 		os.Exit(0)
 	}
-	if r.CatchUp {
+	if settings.CatchUp {
 		must(self.CatchUp(context.Background()))
 	}
 	injectFaults(self)
+}
+
+// configureFleet sets the fleet that self joins, and its ID there.
+func (r *rehearsal) configureFleet(self *httpserver.Server, db *sql.DB) {
+	self.Fleet = sqlcluster.New(db, sqlcluster.Config{
+		Name:      r.Fleet,
+		Schema:    r.Schema,
+		Heartbeat: r.Heartbeat,
+		Evict:     r.Evict,
+	})
+	if r.Traced {
+		self.Fleet = tracedFleet{self.Fleet}
+	}
+
+	id := r.ID
+	if r.NewID {
+		id += "-" + rand.Text()[:6]
+	}
+	self.Upgrade.MemberID = cluster.MemberID(id)
+	self.Upgrade.MinAvailable = r.MinAvailable
+}
+
+// configureUpgrades sets the waits of self and the source of its releases, and logs its notices.
+func (r *rehearsal) configureUpgrades(self *httpserver.Server) {
+	self.HealthDelay = r.HealthDelay
+	self.Restart.LameDuck = r.HealthDelay
+	self.Upgrade.MinHealthy = r.MinHealthy
+	self.Upgrade.ConfirmTimeout = r.ConfirmTimeout
+	if r.Unwatched {
+		self.Upgrade.Watch = upgrade.WatchNever
+	}
+
+	self.Feed = r.Feed
+	self.Upgrade.FeedOptions.Interval = r.Heartbeat
+	if keys := r.Keys[version]; keys != nil {
+		self.Keys = keys
+	}
+
+	self.Upgrade.Notify = func(_ context.Context, n upgrade.Notice) error {
+		log.Printf("notice: %s: %s", n.Type, n.Text)
+		return nil
+	}
+}
+
+// configurePage enables the status page of self, if r has a token for it.
+func (r *rehearsal) configurePage(self *httpserver.Server) {
+	self.API.Page = r.Token != ""
+	if !self.API.Page {
+		return
+	}
+
+	want := []byte("Bearer " + r.Token)
+	self.Admin = func(req *http.Request) error {
+		got := []byte(req.Header.Get("Authorization"))
+		if subtle.ConstantTimeCompare(got, want) != 1 {
+			return httpapi.ErrUnauthenticated
+		}
+		return nil
+	}
 }
 
 // serveAsDaemon serves the same routes with package daemon, as an application without package httpserver would.
@@ -102,13 +132,15 @@ func serveAsDaemon(c httpserver.Config) error {
 	self := daemon.New(daemon.Config{Product: c.Product, Version: c.Version, Keys: c.Keys, Upgrade: c.Upgrade})
 	self.Fleet = c.Fleet
 	self.HealthDelay = c.HealthDelay
-	l, err := self.Listen("tcp", os.Getenv("SHOP_ADDR"))
+
+	listener, err := self.Listen("tcp", os.Getenv("SHOP_ADDR"))
 	if err != nil {
 		return err
 	}
+
 	http.Handle(c.Health, self.Health())
 	srv := &http.Server{}
-	self.Add(func() error { return srv.Serve(l) }, srv.Shutdown)
+	self.Add(func() error { return srv.Serve(listener) }, srv.Shutdown)
 	return self.Run(context.Background())
 }
 

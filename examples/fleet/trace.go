@@ -33,7 +33,10 @@ type tracedRecord struct{ tracking.Store }
 
 func (r tracedRecord) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	rev, err := r.Store.Swap(ctx, key, old, value)
-	if lost := errors.Is(err, tracking.ErrConflict); key == tracking.KeyRun && (err == nil || lost) {
+
+	lost := errors.Is(err, tracking.ErrConflict)
+	decided := err == nil || lost
+	if key == tracking.KeyRun && decided {
 		must(trace(value, lost))
 	}
 	return rev, err
@@ -45,10 +48,12 @@ func trace(value []byte, lost bool) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := os.OpenFile(traceFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
-	err = json.NewEncoder(f).Encode(swap{time.Now(), lost, run.Rev, run.Wave.Number, run.Turns})
+	entry := swap{At: time.Now(), Lost: lost, Rev: run.Rev, Wave: run.Wave.Number, Turns: run.Turns}
+	err = json.NewEncoder(f).Encode(entry)
 	return errors.Join(err, f.Close())
 }

@@ -33,6 +33,7 @@ var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "raftkv", Version: version, Keys: []string{"release.pub"}})
+
 	id := flag.String("id", "m1", "this member")
 	addr := flag.String("http", "127.0.0.1:8081", "where clients find it")
 	dir := flag.String("dir", "data", "where it keeps its data")
@@ -40,10 +41,12 @@ func main() {
 	certs := flag.String("certs", "", "directory with ca.pem, member.pem and member.key; without it no TLS")
 	flag.DurationVar(&self.Upgrade.MinHealthy, "min-healthy", 0, "length of a trial; 0 is the library's default")
 	flag.Parse()
+
 	self.Dir = filepath.Join(*dir, "upgrades")
 	if err := self.Boot(); err != nil {
 		log.Fatal(err)
 	}
+
 	s := &store{values: map[string]string{}}
 	if err := s.open(self, *id, *dir, *members, *certs); err != nil {
 		log.Fatal(err)
@@ -53,6 +56,7 @@ func main() {
 	}
 }
 
+// A store is the state machine, and serves its keys over HTTP.
 type store struct {
 	raft *raft.Raft
 
@@ -60,18 +64,12 @@ type store struct {
 	values map[string]string
 }
 
+// open starts raft, with its files in dir.
 func (s *store) open(self *httpserver.Server, id, dir, members, certs string) error {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(id)
-	var all raft.Configuration
-	var bind string
-	for _, member := range strings.Split(members, ",") {
-		name, at, _ := strings.Cut(member, "=")
-		all.Servers = append(all.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(at)})
-		if name == id {
-			bind = at
-		}
-	}
+	cluster, bind := parseMembers(members, id)
+
 	advertise, err := net.ResolveTCPAddr("tcp", bind)
 	if err != nil {
 		return err
@@ -81,9 +79,12 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 		return err
 	}
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		// MaxRPCsInFlight disables raft's pipeline, which can deadlock when the leader changes.
-		Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1,
+		Stream:          toRaft,
+		MaxPool:         3,
+		Timeout:         2 * time.Second,
+		MaxRPCsInFlight: 1, // disables raft's pipeline, which can deadlock when the leader changes
 	})
+
 	snapshots, err := raft.NewFileSnapshotStore(dir, 2, os.Stderr)
 	if err != nil {
 		return err
@@ -92,54 +93,79 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 	if err != nil {
 		return err
 	}
+
 	fsm := raftcluster.Wrap(s)
 	s.raft, err = raft.NewRaft(config, fsm, logs, logs, snapshots, transport)
 	if err != nil {
 		return err
 	}
-	s.raft.BootstrapCluster(all) // does nothing where there is a cluster already
+	s.raft.BootstrapCluster(cluster) // does nothing where there is a cluster already
+
 	node, err := raftcluster.Join(raftcluster.JoinConfig{
-		// self.Peers returns the handler for the other members' upgrade requests.
-		Raft: s.raft, Local: config.LocalID, FSM: fsm, Logs: logs, Members: toMembers, Upgrades: self.Peers(),
+		Raft:     s.raft,
+		Local:    config.LocalID,
+		FSM:      fsm,
+		Logs:     logs,
+		Members:  toMembers,
+		Upgrades: self.Peers(), // handles the other members' upgrade requests
 	})
 	if err != nil {
 		return err
 	}
+
 	self.Upgrade.Cluster = node.Cluster
 	self.Upgrade.Tracking = node.Tracking
 	self.Upgrade.PeerClient = node.PeerClient
 	self.Upgrade.Stop = func(context.Context) error { return errors.Join(s.raft.Shutdown().Error(), logs.Close()) }
 	if certs != "" {
-		self.Upgrade.Startable = func(context.Context) error { // refuses a restart with a half-replaced or invalid certificate
-			own, err := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
-			chain, err2 := os.ReadFile(filepath.Join(certs, "member.pem"))
-			ca, err3 := os.ReadFile(filepath.Join(certs, "ca.pem"))
-			opts := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
-			opts.DNSName, _, _ = net.SplitHostPort(bind)
-			if err != nil || !opts.Roots.AppendCertsFromPEM(ca) || !opts.Intermediates.AppendCertsFromPEM(chain) {
-				return errors.Join(fmt.Errorf("no usable certificates in %s", certs), err, err2, err3)
-			}
-			_, err = own.Leaf.Verify(opts) // as a server
-			opts.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-			_, err2 = own.Leaf.Verify(opts)
-			return cmp.Or(err, err2) // these errors do not block a rollback
-		}
+		self.Upgrade.Startable = func(context.Context) error { return verifyCertificate(certs, bind) }
 	}
 	return nil
 }
 
+// verifyCertificate prevents a restart with a half-replaced or invalid certificate.
+func verifyCertificate(certs, bind string) error {
+	own, keyErr := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
+	chain, chainErr := os.ReadFile(filepath.Join(certs, "member.pem"))
+	ca, caErr := os.ReadFile(filepath.Join(certs, "ca.pem"))
+	opts := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	if keyErr != nil || !opts.Roots.AppendCertsFromPEM(ca) || !opts.Intermediates.AppendCertsFromPEM(chain) {
+		return errors.Join(fmt.Errorf("no usable certificates in %s", certs), keyErr, chainErr, caErr)
+	}
+
+	opts.DNSName, _, _ = net.SplitHostPort(bind)
+	_, serverErr := own.Leaf.Verify(opts)
+	opts.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	_, clientErr := own.Leaf.Verify(opts)
+	return cmp.Or(serverErr, clientErr) // these errors do not block a rollback
+}
+
 // listen opens the port of the members, with mutual TLS if there are certificates.
 func listen(bind string, advertise net.Addr, certs string) (toRaft, toMembers raft.StreamLayer, err error) {
-	if certs != "" {
-		own, err := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
-		ca, err2 := os.ReadFile(filepath.Join(certs, "ca.pem"))
-		roots := x509.NewCertPool()
-		if err != nil || !roots.AppendCertsFromPEM(ca) {
-			return nil, nil, errors.Join(fmt.Errorf("no usable certificates in %s", certs), err, err2)
-		}
-		return raftcluster.ListenTLS(bind, advertise, &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots})
+	if certs == "" {
+		return raftcluster.ListenTCP(bind, advertise) // lets anybody in
 	}
-	return raftcluster.ListenTCP(bind, advertise) // lets anybody in
+
+	own, keyErr := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
+	ca, caErr := os.ReadFile(filepath.Join(certs, "ca.pem"))
+	roots := x509.NewCertPool()
+	if keyErr != nil || !roots.AppendCertsFromPEM(ca) {
+		return nil, nil, errors.Join(fmt.Errorf("no usable certificates in %s", certs), keyErr, caErr)
+	}
+	return raftcluster.ListenTLS(bind, advertise, &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots})
+}
+
+// parseMembers parses a list such as "m1=HOST:PORT,m2=HOST:PORT". It also returns the address of the member id.
+func parseMembers(members, id string) (cluster raft.Configuration, bind string) {
+	for _, member := range strings.Split(members, ",") {
+		name, addr, _ := strings.Cut(member, "=")
+		server := raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(addr)}
+		cluster.Servers = append(cluster.Servers, server)
+		if name == id {
+			bind = addr
+		}
+	}
+	return cluster, bind
 }
 
 // ServeHTTP reads a key on any member, and writes one on the leader.
@@ -150,22 +176,26 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, s.values[r.URL.Path])
 		return
 	}
+
 	value, err := io.ReadAll(r.Body)
-	if err == nil {
-		entry, _ := json.Marshal([]string{r.URL.Path, string(value)})
-		err = s.raft.Apply(entry, time.Second).Error()
-	}
 	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+
+	entry, _ := json.Marshal([]string{r.URL.Path, string(value)}) // cannot fail for strings
+	if err := s.raft.Apply(entry, time.Second).Error(); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	}
 }
 
 // Apply implements raft.FSM.
 func (s *store) Apply(l *raft.Log) any {
-	var entry []string
+	var entry []string // the key and the value
 	if err := json.Unmarshal(l.Data, &entry); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values[entry[0]] = entry[1]
@@ -185,6 +215,7 @@ func (s *store) Restore(r io.ReadCloser) error {
 	if err := json.NewDecoder(r).Decode(&values); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values = values

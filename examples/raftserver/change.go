@@ -30,25 +30,32 @@ func (c change) encode() []byte {
 	return append(b, c.value...)
 }
 
-func parseChange(b []byte) (c change, err error) {
-	if len(b) == 0 || b[0] != opPut && b[0] != opDelete {
-		return c, fmt.Errorf("an entry of %d bytes is no change of a key", len(b))
+func isOperation(b byte) bool { return b == opPut || b == opDelete }
+
+// parseChange decodes an entry of the log.
+func parseChange(entry []byte) (c change, err error) {
+	if len(entry) == 0 || !isOperation(entry[0]) {
+		return c, fmt.Errorf("an entry of %d bytes is no change of a key", len(entry))
 	}
-	r := bufio.NewReader(bytes.NewReader(b[1:]))
-	c.op = b[0]
-	c.key, err = readText(r)
+	c.op = entry[0]
+
+	rest := bufio.NewReader(bytes.NewReader(entry[1:]))
+	c.key, err = readText(rest)
 	if err != nil {
 		return c, fmt.Errorf("an entry ends within its key: %w", err)
 	}
-	value, err := io.ReadAll(r)
+
+	value, err := io.ReadAll(rest)
 	c.value = string(value)
 	return c, err
 }
 
+// appendText appends s with a length prefix.
 func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
+// readText reads a string that appendText has written.
 func readText(r *bufio.Reader) (string, error) {
 	n, err := binary.ReadUvarint(r)
 	if err != nil {
@@ -57,6 +64,7 @@ func readText(r *bufio.Reader) (string, error) {
 	if n > web.MaxValue {
 		return "", errors.New("a text is longer than any may be")
 	}
+
 	b := make([]byte, n)
 	_, err = io.ReadFull(r, b)
 	return string(b), err

@@ -61,44 +61,52 @@ func demoCommand() *cobra.Command {
 			"With --break something goes wrong, and 0 means that what the documentation promises for it was seen:\n" +
 			breakHelp(),
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			d.broken = strings.ToUpper(d.broken)
-			if err := d.validate(); err != nil {
-				return err
-			}
-			if d.broken == breakErrors && !cmd.Flags().Changed("min-healthy") {
-				d.minHealthy = 0 // the default trial lasts until there is evidence
-			}
-			d.memberTimeout = cmp.Or(d.memberTimeout, breaks[d.broken].timeout, 30*time.Second)
-			d.Out = cmd.OutOrStdout()
-			if d.json {
-				d.Out = io.Discard
-			}
-			d.sum.Break, d.sum.Promised = d.broken, strings.ReplaceAll(breaks[d.broken].promise, "\n", " ")
-			if b, ok := breaks[d.broken]; ok {
-				d.Wrap("Fault: ", b.does)
-			}
-			err := d.run(cmd.Context())
-			if err != nil {
-				d.sum.problem("%v", err)
-			}
-			if cmd.Context().Err() != nil {
-				fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-				cmd.SilenceErrors = true // the message above is enough
-				return cmd.Context().Err()
-			}
-			return d.report(cmd.OutOrStdout())
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return d.execute(cmd) },
 	}
-	f := cmd.Flags()
-	f.IntVar(&d.size, "members", 3, "members of the cluster: 1, 3 or 5")
-	f.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
-	f.BoolVar(&d.keep, "keep", false, "leave the cluster running, and print commands to continue manually")
-	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+strings.Join(breakNames(), ", "))
-	f.DurationVar(&d.minHealthy, "min-healthy", 1500*time.Millisecond, "time for which a new version must be well")
-	f.DurationVar(&d.memberTimeout, "member-timeout", 0,
-		"time that one member may take (default 30s; 10s with --break START or REJOIN, 2m with ERRORS, LEADING or APPLY)")
+
+	flags := cmd.Flags()
+	flags.IntVar(&d.size, "members", 3, "members of the cluster: 1, 3 or 5")
+	flags.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
+	flags.BoolVar(&d.keep, "keep", false, "leave the cluster running, and print commands to continue manually")
+	flags.StringVar(&d.broken, "break", "", "what is to go wrong: "+strings.Join(breakNames(), ", "))
+	flags.DurationVar(&d.minHealthy, "min-healthy", 1500*time.Millisecond, "time for which a new version must be well")
+	flags.DurationVar(&d.memberTimeout, "member-timeout", 0, "time that one member may take "+
+		"(default 30s; 10s with --break START or REJOIN, 2m with ERRORS, LEADING or APPLY)")
 	return cmd
+}
+
+// execute validates the flags, runs the demo, and prints its report.
+func (d *demo) execute(cmd *cobra.Command) error {
+	d.broken = strings.ToUpper(d.broken)
+	if err := d.validate(); err != nil {
+		return err
+	}
+
+	fault, hasFault := breaks[d.broken]
+	if d.broken == breakErrors && !cmd.Flags().Changed("min-healthy") {
+		d.minHealthy = 0 // the default trial lasts until there is evidence
+	}
+	d.memberTimeout = cmp.Or(d.memberTimeout, fault.timeout, 30*time.Second)
+	d.sum.Break = d.broken
+	d.sum.Promised = strings.ReplaceAll(fault.promise, "\n", " ")
+
+	d.Out = cmd.OutOrStdout()
+	if d.json {
+		d.Out = io.Discard
+	}
+	if hasFault {
+		d.Wrap("Fault: ", fault.does)
+	}
+	if err := d.run(cmd.Context()); err != nil {
+		d.sum.problem("%v", err)
+	}
+
+	if err := cmd.Context().Err(); err != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
+		cmd.SilenceErrors = true // the message above is enough
+		return err
+	}
+	return d.report(cmd.OutOrStdout())
 }
 
 func (d *demo) validate() error {
@@ -129,19 +137,24 @@ func (d *demo) run(ctx context.Context) (err error) {
 	d.Binary = filepath.Join(d.Dir, product)
 	d.archive = "./" + product + "-" + demoNew + ".zip"
 	d.Env = []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
+
 	defer func() {
 		show.AwaitInterrupt(ctx, err)
 		d.watch.end()
 		d.sum.OK = err == nil && len(d.sum.Problems) == 0
-		if d.keep && ctx.Err() == nil && d.nodes != nil {
+
+		interrupted := ctx.Err() != nil
+		if d.keep && !interrupted && d.nodes != nil {
 			d.sum.Kept = true
 			return
 		}
-		d.clean(ctx.Err() != nil)
+		d.clean(interrupted)
 	}()
-	for _, step := range []func(context.Context) error{
+
+	steps := []func(context.Context) error{
 		d.build, d.sign, d.start, d.measureBaseline, d.recordInitialState, d.startLoad, d.upgrade, d.endLoad, d.judge,
-	} {
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			if d.load != nil {
 				d.load.abort()

@@ -115,29 +115,43 @@ func (d *demo) stageBadArchives(ctx context.Context) error {
 		"--counter", "2", "--out", "unsigned.zip", "release"); err != nil {
 		return err
 	}
-	for _, file := range []string{"./damaged.zip", "./unsigned.zip"} {
-		cmd := d.Prepare(ctx, "upgrade", "stage", file)
-		out, err := cmd.CombinedOutput()
-		fmt.Fprintf(d.Out, "\n$ %s upgrade stage %s\n%s", product, file, out)
-		var exit *exec.ExitError
-		if err != nil && (!errors.As(err, &exit) || !exit.Exited()) {
-			return err
-		}
-		code := cmd.ProcessState.ExitCode()
-		want := map[string]int{"./damaged.zip": upgradecmd.CodeRefused, "./unsigned.zip": upgradecmd.CodeDenied}[file]
-		d.sum.addFinding(code == want, strings.TrimSuffix(file[2:], ".zip")+" archive is refused", "exit code %d (%s)", code, upgradecmd.ExitName(code))
+
+	if err := d.stageRefused(ctx, "damaged", upgradecmd.CodeRefused); err != nil {
+		return err
+	}
+	if err := d.stageRefused(ctx, "unsigned", upgradecmd.CodeDenied); err != nil {
+		return err
 	}
 	fmt.Fprintln(d.Out)
+
 	client, err := d.newClient()
 	if err != nil {
 		return err
 	}
-	s, err := client.Status(ctx)
+	status, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
-	d.sum.Status = s.Status
-	d.sum.addFinding(s.Status == "none", "the record is empty", "status %s", s.Status)
+	d.sum.Status = status.Status
+	d.sum.addFinding(status.Status == "none", "the record is empty", "status %s", status.Status)
+	return nil
+}
+
+// stageRefused stages the archive NAME.zip, and records whether the command exits with wantCode.
+func (d *demo) stageRefused(ctx context.Context, name string, wantCode int) error {
+	file := "./" + name + ".zip"
+	cmd := d.Prepare(ctx, "upgrade", "stage", file)
+	out, err := cmd.CombinedOutput()
+	fmt.Fprintf(d.Out, "\n$ %s upgrade stage %s\n%s", product, file, out)
+
+	var exit *exec.ExitError
+	hasExitCode := errors.As(err, &exit) && exit.Exited()
+	if err != nil && !hasExitCode {
+		return err
+	}
+
+	code := cmd.ProcessState.ExitCode()
+	d.sum.addFinding(code == wantCode, name+" archive is refused", "exit code %d (%s)", code, upgradecmd.ExitName(code))
 	return nil
 }
 
@@ -250,17 +264,25 @@ func (d *demo) checkAllUpgraded() {
 
 // checkUntouched checks that all members, except the named one, still run their original binary and process.
 func (d *demo) checkUntouched(except string) {
-	touched := []string{}
+	var touched []string
 	for _, m := range d.sum.Members {
-		if m.ID != except && (m.VersionAfter != demoOld || m.DigestAfter != m.DigestBefore || m.PIDAfter != m.PIDBefore || m.NewBoot || m.Restarts > 0) {
+		sameBinary := m.VersionAfter == demoOld && m.DigestAfter == m.DigestBefore
+		sameProcess := m.PIDAfter == m.PIDBefore && !m.NewBoot && m.Restarts == 0
+		untouched := sameBinary && sameProcess
+		if !untouched && m.ID != except {
 			touched = append(touched, m.ID)
 		}
 	}
-	text := "nobody is touched"
+
+	promise := "nobody is touched"
 	if except != "" {
-		text = "nobody else is touched"
+		promise = "nobody else is touched"
 	}
-	d.sum.addFinding(len(touched) == 0, text, "%d of %d members touched%s", len(touched), d.size, strings.Join(append([]string{""}, touched...), " "))
+	seen := fmt.Sprintf("%d of %d members touched", len(touched), d.size)
+	for _, id := range touched {
+		seen += " " + id
+	}
+	d.sum.addFinding(len(touched) == 0, promise, "%s", seen)
 }
 
 // checkNoClientErrors checks that every client request succeeded on its first attempt, and that no write was lost.

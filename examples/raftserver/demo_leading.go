@@ -43,36 +43,45 @@ func (d *demo) followRollback(ctx context.Context, client *httpapi.Client, ended
 // judgeLeading checks the outcome of a release that fails only as the leader: the old leader takes over again, and all
 // members end on the old version.
 func (d *demo) judgeLeading() {
-	s := &d.sum
-	e := d.watch.failed
-	s.Rollback = s.Status // the last run is the rollback
-	s.Status = e.Result
-	s.FinalState = e.Text
-	s.FailedMember = e.FailedMember
-	s.FailedReason = e.Reason
-	if e.Analysis != nil {
-		s.Analysis = &upgradeapi.StatusAnalysis{Evidence: *e.Analysis}
+	sum := &d.sum
+	failure := d.watch.failed
+
+	// The last run is the rollback, but the summary is about the upgrade that has failed.
+	sum.Rollback = sum.Status
+	sum.Status = failure.Result
+	sum.FinalState = failure.Text
+	sum.FailedMember = failure.FailedMember
+	sum.FailedReason = failure.Reason
+
+	analysis := failure.Analysis
+	if analysis != nil {
+		sum.Analysis = &upgradeapi.StatusAnalysis{Evidence: *analysis}
 	}
-	blamed := e.Analysis != nil && e.Analysis.Leader && e.Analysis.Verdict == tracking.VerdictFailed
-	s.addFinding(blamed, "the run fails because of the leader", "%s", e.Text)
-	leaders := []string{s.LeaderBefore}
-	for _, l := range s.Handoffs {
-		leaders = append(leaders, l.Member)
+	leaderBlamed := analysis != nil && analysis.Leader && analysis.Verdict == tracking.VerdictFailed
+	sum.addFinding(leaderBlamed, "the run fails because of the leader", "%s", failure.Text)
+
+	leaders := []string{sum.LeaderBefore}
+	for _, handoff := range sum.Handoffs {
+		leaders = append(leaders, handoff.Member)
 	}
-	s.addFinding(slices.Equal(leaders, []string{s.LeaderBefore, e.FailedMember, s.LeaderBefore}),
-		"the new leader gives up leadership", "%s", strings.Join(leaders, " -> "))
-	old := 0
-	for _, m := range s.Members {
-		if m.ID == s.LeaderBefore {
-			s.addFinding(!m.NewBoot, "the old leader is never replaced", "%s, pid %d", m.ID, m.PIDAfter)
+	leadershipReturned := slices.Equal(leaders, []string{sum.LeaderBefore, failure.FailedMember, sum.LeaderBefore})
+	sum.addFinding(leadershipReturned, "the new leader gives up leadership", "%s", strings.Join(leaders, " -> "))
+
+	onOldVersion := 0
+	for _, m := range sum.Members {
+		if m.ID == sum.LeaderBefore {
+			sum.addFinding(!m.NewBoot, "the old leader is never replaced", "%s, pid %d", m.ID, m.PIDAfter)
 		}
 		if m.VersionAfter == demoOld && m.DigestAfter == m.DigestBefore {
-			old++
+			onOldVersion++
 		}
 	}
-	s.addFinding(old == d.size && s.Rollback == string(tracking.Finished), "the rollback needs no operator",
-		"%s, %d of %d members run %s", s.Rollback, old, d.size, demoOld)
-	s.addFinding(s.Writes.Errors > 0 && s.Writes.Failed == 0 && s.Gap <= ms(maxWriteOutage), "clients write again within 25 s",
-		"after %s; %d writes sent, %d failed", s.Gap, s.Writes.Sent, s.Writes.Failed)
+	rolledBack := onOldVersion == d.size && sum.Rollback == string(tracking.Finished)
+	sum.addFinding(rolledBack, "the rollback needs no operator",
+		"%s, %d of %d members run %s", sum.Rollback, onOldVersion, d.size, demoOld)
+
+	writesRecovered := sum.Writes.Errors > 0 && sum.Writes.Failed == 0 && sum.Gap <= ms(maxWriteOutage)
+	sum.addFinding(writesRecovered, "clients write again within 25 s",
+		"after %s; %d writes sent, %d failed", sum.Gap, sum.Writes.Sent, sum.Writes.Failed)
 	d.checkNoLostWrites()
 }

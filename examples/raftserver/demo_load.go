@@ -137,21 +137,24 @@ func (l *load) read(ctx context.Context, h *loadClient) {
 // send sends a request to the client's home member, and counts the result in t. After a network or server error it
 // retries on the other members in turn, until the time limit.
 func (h *loadClient) send(ctx context.Context, t *tally, method, path, body string) error {
-	l := h.load
+	load := h.load
 	began := time.Now()
 	for try := 0; ; try++ {
-		n := l.target(method, h.home+try)
-		err := n.caller.Call(ctx, h.http, method, path, body, nil)
+		node := load.target(method, h.home+try)
+		err := node.caller.Call(ctx, h.http, method, path, body, nil)
 		if ctx.Err() != nil {
 			return err // the demo was interrupted, not the server
 		}
+
 		var status *show.StatusError
-		final := err == nil || errors.As(err, &status) && status.Code < 500 || time.Since(began) > l.limit
-		l.mu.Lock()
+		rejected := errors.As(err, &status) && status.Code < 500
+		final := err == nil || rejected || time.Since(began) > load.limit
+
+		load.mu.Lock()
 		if err != nil {
 			t.Errors++
 			if t.First == "" {
-				t.First = n.id + ": " + err.Error()
+				t.First = node.id + ": " + err.Error()
 			}
 		}
 		if final {
@@ -161,11 +164,13 @@ func (h *loadClient) send(ctx context.Context, t *tally, method, path, body stri
 				t.Failed++
 			}
 		}
-		l.mu.Unlock()
+		load.mu.Unlock()
+
 		if final {
 			return err
 		}
-		if try%len(l.nodes) == len(l.nodes)-1 {
+		triedAll := try%len(load.nodes) == len(load.nodes)-1
+		if triedAll {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}

@@ -73,11 +73,13 @@ func (n *node) start() error {
 
 func (n *node) startLocked() error {
 	cmd := exec.Command(n.binary, n.args...)
-	cmd.Dir, cmd.Env = n.dir, append(os.Environ(), n.env...)
+	cmd.Dir = n.dir
+	cmd.Env = append(os.Environ(), n.env...)
 	p, err := show.Start(cmd, filepath.Join(n.dir, product+".log"))
 	if err != nil {
 		return err
 	}
+
 	n.process = p
 	go n.supervise(p)
 	return nil

@@ -25,33 +25,14 @@ import (
 // every member serves.
 func (d *demo) start(ctx context.Context) error {
 	begin := time.Now()
-	authority, err := democerts.New()
+	memberFlags, err := d.installAll()
 	if err != nil {
 		return err
 	}
-	addrs, err := freeAddresses(2 * d.size)
-	if err != nil {
-		return err
-	}
-	accounts := filepath.Join(d.Dir, "accounts") // all members know the same users
-	if err := os.Mkdir(accounts, 0o700); err != nil {
-		return err
-	}
-	if _, err := web.Open(accounts); err != nil {
-		return err
-	}
-	var all []string // the --member flags
-	for i := range d.size {
-		m := member{id: fmt.Sprintf("m%d", i+1), peer: addrs[2*i], url: "https://" + addrs[2*i+1]}
-		all = append(all, "--member", fmt.Sprintf("%s=%s,%s", m.id, m.peer, m.url))
-		n, err := d.install(m, addrs[2*i+1], accounts, authority)
-		if err != nil {
-			return err
-		}
-		d.nodes = append(d.nodes, n)
-	}
+
+	// Start all members before waiting for any, since they need a quorum.
 	for _, n := range d.nodes {
-		n.args = slices.Concat(n.args, all, d.memberArgs)
+		n.args = slices.Concat(n.args, memberFlags, d.memberArgs)
 		n.env = d.memberEnv
 		n.onRestart = func(restarts int) { d.printRestart(n, restarts) }
 		if err := n.start(); err != nil {
@@ -64,6 +45,7 @@ func (d *demo) start(ctx context.Context) error {
 		}
 	}
 	d.sum.StartUp = ms(time.Since(begin))
+
 	var names []string
 	for _, n := range d.nodes {
 		d.sum.Members = append(d.sum.Members, memberSummary{ID: n.id, URL: n.url})
@@ -71,6 +53,40 @@ func (d *demo) start(ctx context.Context) error {
 	}
 	d.Say("✓", "serving   %s %s on %s", product, demoOld, strings.Join(names, " "))
 	return nil
+}
+
+// installAll installs every member, and adds it to d.nodes. It returns the --member flags that list them.
+func (d *demo) installAll() (memberFlags []string, err error) {
+	authority, err := democerts.New()
+	if err != nil {
+		return nil, err
+	}
+	addrs, err := freeAddresses(2 * d.size)
+	if err != nil {
+		return nil, err
+	}
+
+	// All members know the same users.
+	accounts := filepath.Join(d.Dir, "accounts")
+	if err := os.Mkdir(accounts, 0o700); err != nil {
+		return nil, err
+	}
+	if _, err := web.Open(accounts); err != nil {
+		return nil, err
+	}
+
+	for i := range d.size {
+		peerAddr := addrs[2*i]
+		clientAddr := addrs[2*i+1]
+		m := member{id: fmt.Sprintf("m%d", i+1), peer: peerAddr, url: "https://" + clientAddr}
+		n, err := d.install(m, clientAddr, accounts, authority)
+		if err != nil {
+			return nil, err
+		}
+		d.nodes = append(d.nodes, n)
+		memberFlags = append(memberFlags, "--member", fmt.Sprintf("%s=%s,%s", m.id, m.peer, m.url))
+	}
+	return memberFlags, nil
 }
 
 // recordInitialState starts observing the cluster, and records each member's version, process and digest before the
@@ -134,6 +150,7 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		return nil, err
 	}
+
 	host, _, err := net.SplitHostPort(listen)
 	if err != nil {
 		return nil, err
@@ -142,6 +159,7 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 	if err := authority.Write(dir, raft.ServerID(m.id)); err != nil {
 		return nil, err
 	}
+
 	for from, to := range map[string]string{
 		d.Binary:                             filepath.Join(dir, product),
 		filepath.Join(accounts, "users"):     filepath.Join(data, "users"),
@@ -152,14 +170,25 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 			return nil, err
 		}
 	}
+
 	n := &node{member: m, dir: dir, binary: filepath.Join(dir, product)}
 	n.args = []string{
-		"serve", "--id", m.id, "--data", data, "--listen", listen, "--listen-peers", m.peer,
-		"--tls-ca", filepath.Join(dir, democerts.CAFile), "--tls-cert", filepath.Join(dir, democerts.CertFile), "--tls-key", filepath.Join(dir, democerts.KeyFile),
-		"--upgrade-key", filepath.Join(d.Dir, "release.pub"), "--min-healthy", d.minHealthy.String(), "--member-timeout", d.memberTimeout.String(), "--restart-lease", "5s",
+		"serve",
+		"--id", m.id,
+		"--data", data,
+		"--listen", listen,
+		"--listen-peers", m.peer,
+		"--tls-ca", filepath.Join(dir, democerts.CAFile),
+		"--tls-cert", filepath.Join(dir, democerts.CertFile),
+		"--tls-key", filepath.Join(dir, democerts.KeyFile),
+		"--upgrade-key", filepath.Join(d.Dir, "release.pub"),
+		"--min-healthy", d.minHealthy.String(),
+		"--member-timeout", d.memberTimeout.String(),
+		"--restart-lease", "5s",
 		"--supervised", // by the demo
 	}
-	n.fresh, n.kept = show.Client(true, web.Trust(data)), show.Client(false, web.Trust(data))
+	n.fresh = show.Client(true, web.Trust(data))
+	n.kept = show.Client(false, web.Trust(data))
 	n.caller, err = show.CallerAt(m.url, data)
 	return n, err
 }

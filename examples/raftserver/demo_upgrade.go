@@ -65,12 +65,16 @@ func (d *demo) killLeader(s *upgrade.Status) {
 	if d.broken != "LEADER" || d.sum.Killed != "" || s.Progress.Done < d.size/2 {
 		return
 	}
+
 	for _, m := range s.Members {
 		switch tracking.State(m.State) {
 		case tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining:
-			d.sum.Killed, d.sum.KilledWhile = d.watch.leader(), fmt.Sprintf("%s was %s", m.ID, m.State)
+			d.sum.Killed = d.watch.leader()
+			d.sum.KilledWhile = fmt.Sprintf("%s was %s", m.ID, m.State)
 		}
 	}
+
+	// If no member is in its turn, Killed is still empty, and a later status gets another chance.
 	for _, n := range d.nodes {
 		if n.id == d.sum.Killed {
 			n.kill()
@@ -88,16 +92,31 @@ func (d *demo) recordFinalState(ctx context.Context) error {
 	if d.sum.Began.IsZero() {
 		d.sum.Handoffs = []leadership{}
 	}
+
 	for _, n := range d.nodes {
 		m := d.sum.member(n.id)
 		if err := d.recordMember(ctx, n, m); err != nil {
 			return err
 		}
 	}
-	s, err := d.watch.status()
+
+	status, err := d.watch.status()
 	if err != nil {
 		return nil // nothing was staged
 	}
+	d.recordRun(status)
+
+	d.watch.mu.Lock()
+	defer d.watch.mu.Unlock()
+	for _, line := range d.watch.lines {
+		text := fmt.Sprintf("%s %s %s", line.At.Format("15:04:05.000"), line.Member, line.Text)
+		d.sum.Transcript = append(d.sum.Transcript, strings.TrimSpace(text))
+	}
+	return nil
+}
+
+// recordRun copies the result and the durations of the run in s to the summary.
+func (d *demo) recordRun(s *upgrade.Status) {
 	d.sum.Status = s.Status
 	d.sum.Analysis = s.Analysis
 	if s.FinalState != nil {
@@ -109,18 +128,14 @@ func (d *demo) recordFinalState(ctx context.Context) error {
 	if s.Run.Reason != nil {
 		d.sum.FailedReason = *s.Run.Reason
 	}
+
 	if s.Run.StartedAt != nil && s.Run.FinishedAt != nil {
 		d.sum.Total = ms(s.Run.FinishedAt.Sub(*s.Run.StartedAt))
 	}
-	for _, sm := range s.Members {
-		if m := d.sum.member(sm.ID); m != nil {
-			m.Took, m.Away = ms(sm.Took*float64(time.Second)), ms(sm.Away*float64(time.Second))
+	for _, member := range s.Members {
+		if summary := d.sum.member(member.ID); summary != nil {
+			summary.Took = ms(member.Took * float64(time.Second))
+			summary.Away = ms(member.Away * float64(time.Second))
 		}
 	}
-	d.watch.mu.Lock()
-	defer d.watch.mu.Unlock()
-	for _, l := range d.watch.lines {
-		d.sum.Transcript = append(d.sum.Transcript, strings.TrimSpace(fmt.Sprintf("%s %s %s", l.At.Format("15:04:05.000"), l.Member, l.Text)))
-	}
-	return nil
 }

@@ -104,49 +104,61 @@ func (w *observer) end() {
 func (d *demo) follow(ctx context.Context, client *httpapi.Client, seen func(*upgrade.Status)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s := newScreen(d.Out)
-	d.setScreen(s)
+
+	screen := newScreen(d.Out)
+	d.setScreen(screen)
 	defer d.setScreen(nil)
-	ticks := time.NewTicker(250 * time.Millisecond)
-	defer ticks.Stop()
+
 	events := make(chan httpapi.Event)
 	go func() {
 		defer close(events)
-		for e, err := range client.Watch(ctx, httpapi.WatchOptions{Patience: time.Minute}) {
-			if err != nil {
-				cancel(err)
-				return
-			}
-			select {
-			case events <- e:
-			case <-ctx.Done():
-				return
-			}
+		if err := forwardEvents(ctx, client, events); err != nil {
+			cancel(err)
 		}
 	}()
+
+	// Redraw at every event, and regularly in between.
+	ticks := time.NewTicker(250 * time.Millisecond)
+	defer ticks.Stop()
 	for {
 		select {
 		case <-ticks.C:
-		case e, more := <-events:
+		case event, more := <-events:
 			if !more {
-				s.close()
+				screen.close()
 				if d.watch.latest != nil && runEnded(d.watch.latest) {
 					return nil
 				}
 				return context.Cause(ctx)
 			}
-			d.watch.note(e)
-			if e.Type == httpapi.EventStatus {
-				seen(e.Status)
+			d.watch.note(event)
+			if event.Type == httpapi.EventStatus {
+				seen(event.Status)
 			}
 		}
+
 		if d.watch.latest != nil {
-			p := d.frame(time.Now())
+			frame := d.frame(time.Now())
 			d.mu.Lock()
-			s.show(p, time.Now())
+			screen.show(frame, time.Now())
 			d.mu.Unlock()
 		}
 	}
+}
+
+// forwardEvents sends the events of the run to events, until the watch ends or fails, or ctx is done.
+func forwardEvents(ctx context.Context, client *httpapi.Client, events chan<- httpapi.Event) error {
+	for event, err := range client.Watch(ctx, httpapi.WatchOptions{Patience: time.Minute}) {
+		if err != nil {
+			return err
+		}
+		select {
+		case events <- event:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
 }
 
 func (d *demo) setScreen(s *screen) {
@@ -247,6 +259,7 @@ func (d *demo) frame(now time.Time) frame {
 // rowOf returns the row of member m in the progress table.
 func rowOf(s *upgrade.Status, m upgrade.StatusMember, now time.Time) row {
 	r := row{sign: " ", id: m.ID, role: m.Role, version: m.Version, state: m.State}
+
 	switch tracking.State(m.State) {
 	case tracking.Done, tracking.Skipped:
 		r.sign = "✓"
@@ -266,9 +279,12 @@ func rowOf(s *upgrade.Status, m upgrade.StatusMember, now time.Time) row {
 	default:
 		r.sign = ">"
 	}
-	if m.Since != nil && r.sign != " " {
+
+	hasBegun := tracking.State(m.State) != tracking.Pending
+	if hasBegun && m.Since != nil {
 		r.since = ms(max(0, now.Sub(*m.Since))).String()
 	}
+
 	switch {
 	case s.Waiting != nil && s.Waiting.Member == m.ID:
 		r.waits = s.Waiting.Message

@@ -27,27 +27,32 @@ func withTestHolds(c upgrade.Config) upgrade.Config {
 	if h.socket == "" {
 		return c
 	}
+
 	record := c.Tracking
-	c.Tracking = &heldStore{record, h}
-	c.Cluster = &heldCluster{c.Cluster.(*raftcluster.Member), h}
+	c.Tracking = &heldStore{Store: record, holder: h}
+	c.Cluster = &heldCluster{Member: c.Cluster.(*raftcluster.Member), holder: h}
+
 	drain := c.Drain
-	stop := c.Stop
-	ready := c.Ready
-	restart := c.Restart.Restart
 	c.Drain = func(ctx context.Context) (func(), error) {
 		h.awaitPermission(ctx, "drain", h.member)
 		return drain(ctx)
 	}
+
+	stop := c.Stop
 	c.Stop = func(ctx context.Context) error {
 		h.awaitPermission(ctx, "stop", h.member)
 		return stop(ctx)
 	}
+
+	ready := c.Ready
 	c.Ready = func(ctx context.Context) error {
 		if h.isRejoining(ctx, record) {
 			h.awaitPermission(ctx, "ready", h.member)
 		}
 		return ready(ctx)
 	}
+
+	restart := c.Restart.Restart
 	c.Restart.Restart = func(ctx context.Context, path string) error {
 		h.awaitPermission(ctx, "exec", h.member)
 		return restart(ctx, path)
@@ -60,9 +65,16 @@ const snapshotVariable = "RAFTKVD_SNAPSHOTS"
 
 // snapshotForTest asks r for snapshots until it shuts down, if a test wants that.
 func snapshotForTest(r *raft.Raft) {
-	every, err := time.ParseDuration(os.Getenv(snapshotVariable))
-	for err == nil && !errors.Is(r.Snapshot().Error(), raft.ErrRaftShutdown) {
-		time.Sleep(every)
+	interval, err := time.ParseDuration(os.Getenv(snapshotVariable))
+	if err != nil {
+		return // no test has set it
+	}
+
+	for {
+		if err := r.Snapshot().Error(); errors.Is(err, raft.ErrRaftShutdown) {
+			return
+		}
+		time.Sleep(interval)
 	}
 }
 
@@ -77,21 +89,30 @@ func (h holder) isRejoining(ctx context.Context, record tracking.Store) bool {
 		return false
 	}
 	run, err := tracking.DecodeRun(data)
-	t := run.Turn(h.member)
-	return err == nil && t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining)
+	if err != nil {
+		return false
+	}
+
+	turn := run.Turn(h.member)
+	if turn == nil {
+		return false
+	}
+	return turn.State == tracking.Restarting || turn.State == tracking.Rejoining
 }
 
 // awaitPermission sends the test the next step and the member that it concerns, and waits for permission to continue.
 // It returns at once if no test is listening.
-func (h holder) awaitPermission(ctx context.Context, what, whom string) {
-	c, err := net.Dial("unix", h.socket)
+func (h holder) awaitPermission(ctx context.Context, step, member string) {
+	conn, err := net.Dial("unix", h.socket)
 	if err != nil {
 		return
 	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	fmt.Fprintf(c, "%s %s %s\n", h.member, what, whom)
-	c.Read(make([]byte, 1)) // also returns when the test ends
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+
+	fmt.Fprintf(conn, "%s %s %s\n", h.member, step, member)
+	conn.Read(make([]byte, 1)) // also returns when the test ends
 }
 
 // A heldStore pauses before each write to the record that changes a turn. The step is named after the turn's new state.
@@ -102,34 +123,45 @@ type heldStore struct {
 
 // Swap implements tracking.Store.
 func (s *heldStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	// A write with an old revision will fail, and so changes no turn.
 	if before, rev, err := s.Load(ctx, key); err == nil && rev == old {
-		s.holdTransitions(ctx, key, before, value)
+		if key == tracking.KeyRun {
+			s.holdTurns(ctx, before, value)
+		} else {
+			s.holdReport(ctx, before, value)
+		}
 	}
 	return s.Store.Swap(ctx, key, old, value)
 }
 
-// holdTransitions compares the old and new values of a key. It waits for the test's permission for each turn that
-// changes its state, ends or reports its result.
-func (s *heldStore) holdTransitions(ctx context.Context, key string, before, after []byte) {
-	if key != tracking.KeyRun {
-		was, _ := tracking.DecodeReport(before)
-		is, _ := tracking.DecodeReport(after)
-		if is.Last != nil && (was.Last == nil || was.Last.Run != is.Last.Run) {
-			s.awaitPermission(ctx, "last-word", s.member)
+// holdTurns compares two values of the run. It waits for the test's permission for each turn that changes its state or
+// ends.
+func (s *heldStore) holdTurns(ctx context.Context, before, after []byte) {
+	oldRun, _ := tracking.DecodeRun(before)
+	newRun, _ := tracking.DecodeRun(after)
+
+	for _, turn := range newRun.Turns {
+		if old := oldRun.Turn(turn.Member); old == nil || old.State != turn.State {
+			s.awaitPermission(ctx, string(turn.State), turn.Member)
 		}
+	}
+	for _, turn := range oldRun.Turns {
+		if newRun.Turn(turn.Member) == nil {
+			s.awaitPermission(ctx, "end", turn.Member)
+		}
+	}
+}
+
+// holdReport compares two values of a member's report. It waits for the test's permission if the new one is the first
+// with the result of a turn.
+func (s *heldStore) holdReport(ctx context.Context, before, after []byte) {
+	oldReport, _ := tracking.DecodeReport(before)
+	newReport, _ := tracking.DecodeReport(after)
+	if newReport.Last == nil {
 		return
 	}
-	was, _ := tracking.DecodeRun(before)
-	is, _ := tracking.DecodeRun(after)
-	for _, t := range is.Turns {
-		if old := was.Turn(t.Member); old == nil || old.State != t.State {
-			s.awaitPermission(ctx, string(t.State), t.Member)
-		}
-	}
-	for _, t := range was.Turns {
-		if is.Turn(t.Member) == nil {
-			s.awaitPermission(ctx, "end", t.Member)
-		}
+	if oldReport.Last == nil || oldReport.Last.Run != newReport.Last.Run {
+		s.awaitPermission(ctx, "last-word", s.member)
 	}
 }
 

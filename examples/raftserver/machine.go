@@ -42,8 +42,11 @@ func (m *machine) Apply(l *raft.Log) any {
 	if err != nil {
 		return err
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
+	// The old value leaves the checksum, whether it is replaced or deleted.
 	if old, ok := m.data[c.key]; ok {
 		m.sum.toggle(c.key, old)
 	}
@@ -128,6 +131,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		w.Write(appendText(nil, key))
 		w.Write(appendText(nil, s.data[key]))
 	}
+
 	if err := w.Flush(); err != nil {
 		return errors.Join(fmt.Errorf("write the snapshot: %w", err), sink.Cancel())
 	}
@@ -144,10 +148,12 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("read the snapshot: %w", err)
 	}
+
 	var sum checksum
 	for key, value := range data {
 		sum.toggle(key, value)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.data = data
@@ -163,19 +169,23 @@ func readSnapshot(r *bufio.Reader) (map[string]string, error) {
 	if format != snapshotFormat {
 		return nil, fmt.Errorf("it has format %d, this program reads %d", format, snapshotFormat)
 	}
+
 	count, err := binary.ReadUvarint(r)
 	if err != nil {
 		return nil, err
 	}
+
 	data := map[string]string{}
 	for range count {
 		key, err := readText(r)
 		if err != nil {
 			return nil, err
 		}
-		if data[key], err = readText(r); err != nil {
+		value, err := readText(r)
+		if err != nil {
 			return nil, err
 		}
+		data[key] = value
 	}
 	return data, nil
 }

@@ -30,8 +30,10 @@ func identity() upgrade.Identity { return upgrade.Identity{Product: product, Ver
 
 func main() {
 	upgrade.Probe(identity()) // must come first: the previous binary may be probing this one's version
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	root := &cobra.Command{
 		Use:          product,
 		Short:        "A small replicated key-value store that upgrades itself",
@@ -39,15 +41,27 @@ func main() {
 	}
 	root.SetErrPrefix("error:") // consistent with the upgrade commands
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
-	root.AddCommand(serveCommand(), demoCommand(), upgradeCommand(), membersCommand(), web.TokenCommand(dataDir(), "RAFTKVD_DATA"), &cobra.Command{
+	root.AddCommand(
+		serveCommand(),
+		demoCommand(),
+		upgradeCommand(),
+		membersCommand(),
+		web.TokenCommand(dataDir(), "RAFTKVD_DATA"),
+		versionCommand(),
+	)
+
+	code := upgradecmd.Execute(ctx, root)
+	stop() // os.Exit skips deferred calls
+	os.Exit(code)
+}
+
+func versionCommand() *cobra.Command {
+	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		Run:   func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), version) },
-	})
-	code := upgradecmd.Execute(ctx, root)
-	stop()
-	os.Exit(code)
+	}
 }
 
 func upgradeCommand() *cobra.Command { return upgradecmd.New(commandConfig()) }
@@ -59,8 +73,12 @@ func commandConfig() upgradecmd.Config {
 	if endpoints == nil {
 		endpoints = []string{"https://127.0.0.1:8092"}
 	}
+
 	return upgradecmd.Config{
-		Product: product, Endpoints: endpoints, EnvPrefix: "RAFTKVD_", Connect: web.Connect(dataDir(), "RAFTKVD_DATA"),
+		Product:   product,
+		Endpoints: endpoints,
+		EnvPrefix: "RAFTKVD_",
+		Connect:   web.Connect(dataDir(), "RAFTKVD_DATA"),
 	}
 }
 

@@ -43,22 +43,33 @@ func parseMembers(texts []string) (members, error) {
 		}
 		ms = append(ms, m)
 	}
+
 	if len(ms) == 0 {
 		return nil, errors.New("no --member: name every member, this one too")
 	}
 	return ms, nil
 }
 
-func parseMember(text string) (m member, err error) {
+// parseMember reads id=host:port,url[,later].
+func parseMember(text string) (member, error) {
 	text = web.TrimSetting(text)
 	if strings.Count(text, "=") > 1 {
-		return m, fmt.Errorf("names several members, and each has a --member of its own: write %s", asMemberFlags(text))
+		return member{}, fmt.Errorf("names several members, and each has a --member of its own: write %s",
+			asMemberFlags(text))
 	}
-	id, rest, ok := strings.Cut(text, "=")
-	peer, url, ok2 := strings.Cut(rest, ",")
-	url, m.later = strings.CutSuffix(url, ",later")
-	m.id, m.peer, m.url = web.TrimSetting(id), web.TrimSetting(peer), strings.TrimRight(web.TrimSetting(url), "/")
-	if !ok || !ok2 || m.id == "" || m.peer == "" || m.url == "" {
+
+	// If a separator is missing, the parts after it are empty.
+	id, addresses, _ := strings.Cut(text, "=")
+	peer, rest, _ := strings.Cut(addresses, ",")
+	url, later := strings.CutSuffix(rest, ",later")
+	m := member{
+		id:    web.TrimSetting(id),
+		peer:  web.TrimSetting(peer),
+		url:   strings.TrimRight(web.TrimSetting(url), "/"),
+		later: later,
+	}
+
+	if m.id == "" || m.peer == "" || m.url == "" {
 		return m, errors.New("is not id=host:port,url, such as m1=127.0.0.1:9101,https://127.0.0.1:9111")
 	}
 	if err := web.CheckAddress(m.peer); err != nil {
@@ -69,9 +80,12 @@ func parseMember(text string) (m member, err error) {
 
 // asMemberFlags rewrites a list of several members as separate --member flags, to suggest in an error message.
 func asMemberFlags(list string) string {
+	isSeparator := func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }
+
 	var flags []string
-	for _, part := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
-		if strings.Contains(part, "=") || len(flags) == 0 {
+	for _, part := range strings.FieldsFunc(list, isSeparator) {
+		startsMember := strings.Contains(part, "=") || len(flags) == 0
+		if startsMember {
 			flags = append(flags, "--member "+part)
 		} else {
 			flags[len(flags)-1] += "," + part
@@ -102,12 +116,13 @@ func (ms members) servers() (list []raft.Server) {
 // bootstrap returns the initial raft configuration for member id. For a member that joins later, it instead returns the
 // peers to trust until it has received the configuration.
 func (ms members) bootstrap(id string) (bootstrap []raft.Server, trust []raft.ServerID) {
-	bootstrap = ms.servers()
+	initial := ms.servers()
 	if self, _ := ms.get(id); !self.later {
-		return bootstrap, nil
+		return initial, nil
 	}
-	for _, m := range bootstrap {
-		trust = append(trust, m.ID)
+
+	for _, server := range initial {
+		trust = append(trust, server.ID)
 	}
 	return nil, trust
 }

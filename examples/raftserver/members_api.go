@@ -21,27 +21,30 @@ import (
 // joinIfNew asks the other members to add this one to the cluster, and retries until one does or ctx is done. It does
 // nothing unless this member is marked "later" and has not joined yet.
 func (s *server) joinIfNew(ctx context.Context) {
-	self, _ := s.members.get(s.id)
-	if conf := s.node.Raft().GetConfiguration(); conf.Error() != nil || !self.later || slices.ContainsFunc(conf.Configuration().Servers, func(m raft.Server) bool {
-		return m.ID == raft.ServerID(s.id)
-	}) {
+	if !s.needsToJoin() {
 		return
 	}
-	client := &http.Client{Timeout: leaderTimeout, Transport: &http.Transport{
-		DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: s.tls.RootCAs, MinVersion: tls.VersionTLS12},
-	}}
+
+	client := &http.Client{
+		Timeout: leaderTimeout,
+		Transport: &http.Transport{
+			DisableKeepAlives: true,
+			TLSClientConfig:   &tls.Config{RootCAs: s.tls.RootCAs, MinVersion: tls.VersionTLS12},
+		},
+	}
 	for {
-		for _, m := range s.members {
-			if m.id == s.id {
+		for _, other := range s.members {
+			if other.id == s.id {
 				continue
 			}
-			err := s.requestJoin(ctx, client, m)
+			err := s.requestJoin(ctx, client, other)
 			if err == nil {
-				s.log.Info("joined the cluster", "through", m.id)
+				s.log.Info("joined the cluster", "through", other.id)
 				return
 			}
-			s.log.Warn("join the cluster", "through", m.id, "error", err)
+			s.log.Warn("join the cluster", "through", other.id, "error", err)
 		}
+
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
@@ -50,12 +53,28 @@ func (s *server) joinIfNew(ctx context.Context) {
 	}
 }
 
+// needsToJoin reports whether this member is marked "later", and is known to be missing from the raft configuration.
+func (s *server) needsToJoin() bool {
+	if self, _ := s.members.get(s.id); !self.later {
+		return false
+	}
+
+	future := s.node.Raft().GetConfiguration()
+	if future.Error() != nil {
+		return false
+	}
+	isSelf := func(server raft.Server) bool { return server.ID == raft.ServerID(s.id) }
+	return !slices.ContainsFunc(future.Configuration().Servers, isSelf)
+}
+
+// requestJoin asks the member m to add this one to the cluster.
 func (s *server) requestJoin(ctx context.Context, client *http.Client, m member) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, m.url+"/api/v3/members/"+s.id, nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+s.auth.Token(web.DefaultUser, time.Minute))
+
 	res, err := client.Do(req)
 	if err != nil {
 		return err
@@ -67,8 +86,11 @@ func (s *server) requestJoin(ctx context.Context, client *http.Client, m member)
 	return nil
 }
 
+// A userHandler handles the request of an authenticated user.
+type userHandler = func(w http.ResponseWriter, r *http.Request, user string)
+
 // forAdmin wraps f to reject read-only users with 403.
-func (a *api) forAdmin(f func(w http.ResponseWriter, r *http.Request, user string)) func(w http.ResponseWriter, r *http.Request, user string) {
+func (a *api) forAdmin(f userHandler) userHandler {
 	return func(w http.ResponseWriter, r *http.Request, user string) {
 		if user != web.DefaultUser {
 			web.Fail(w, r, http.StatusForbidden, user+" may look, and only "+web.DefaultUser+" may change the members")
@@ -105,43 +127,58 @@ func (a *api) listMembers(w http.ResponseWriter, r *http.Request, _ string) {
 	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
 	inTouch := a.node.Barrier(ctx) == nil // also waits for a recent membership change to arrive
 	cancel()
-	conf := a.node.Raft().GetConfiguration()
-	known, err := a.node.Membership().Members(r.Context())
-	if err = errors.Join(conf.Error(), err); err != nil {
+
+	configuration := a.node.Raft().GetConfiguration()
+	states, membersErr := a.node.Membership().Members(r.Context())
+	if err := errors.Join(configuration.Error(), membersErr); err != nil {
 		web.Fail(w, r, http.StatusServiceUnavailable, err.Error())
 		return
 	}
+
 	list := []clusterMember{}
-	for _, s := range conf.Configuration().Servers {
-		c := clusterMember{ID: string(s.ID), Role: "non-voter", Peer: string(s.Address), URL: a.members.apiURL(s)}
-		if s.Suffrage == raft.Voter {
-			c.Role = "voter"
+	for _, server := range configuration.Configuration().Servers {
+		entry := clusterMember{
+			ID:   string(server.ID),
+			Role: "non-voter",
+			Peer: string(server.Address),
+			URL:  a.members.apiURL(server),
 		}
-		for _, m := range known {
-			if string(m.ID) != c.ID {
+		if server.Suffrage == raft.Voter {
+			entry.Role = "voter"
+		}
+
+		for _, state := range states {
+			if string(state.ID) != entry.ID {
 				continue
 			}
-			c.Healthy = m.Healthy
-			if m.Leader {
-				c.Role = "leader"
+			entry.Healthy = state.Healthy
+			if state.Leader {
+				entry.Role = "leader"
 			}
-			inTouch = inTouch && (m.Healthy || c.ID != a.id)
+			// A view in which this member itself is unhealthy is not up to date.
+			if entry.ID == a.id && !state.Healthy {
+				inTouch = false
+			}
 		}
-		list = append(list, c)
+		list = append(list, entry)
 	}
 	web.Reply(w, http.StatusOK, clusterView{Members: list, By: a.id, InTouch: &inTouch})
 }
 
 // addMember adds a voter to the cluster. It must be listed in this server's --member flags.
 func (a *api) addMember(w http.ResponseWriter, r *http.Request, _ string) {
-	m, ok := a.members.get(r.PathValue("id"))
+	id := r.PathValue("id")
+	m, ok := a.members.get(id)
 	if !ok {
-		web.Fail(w, r, http.StatusNotFound, "no --member names "+r.PathValue("id")+" here: start this member again with the full list, "+r.PathValue("id")+" in it with ,later")
+		web.Fail(w, r, http.StatusNotFound,
+			"no --member names "+id+" here: start this member again with the full list, "+id+" in it with ,later")
 		return
 	}
+
+	const asVoter = true
 	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
-	if err := a.node.Join(ctx, raft.ServerID(m.id), raft.ServerAddress(m.peer), true); err != nil {
+	if err := a.node.Join(ctx, raft.ServerID(m.id), raft.ServerAddress(m.peer), asVoter); err != nil {
 		web.Fail(w, r, http.StatusServiceUnavailable, err.Error())
 		return
 	}
@@ -156,6 +193,7 @@ func (a *api) removeMember(w http.ResponseWriter, r *http.Request, _ string) {
 		web.Fail(w, r, http.StatusConflict, "this is "+id+" itself: ask another member to remove it")
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
 	if err := a.node.Remove(ctx, raft.ServerID(id)); err != nil {
@@ -171,6 +209,7 @@ func (s *server) withRepairAdvice(err error) error {
 	if !errors.Is(err, raftnode.ErrDamaged) || len(s.members) < 2 {
 		return err
 	}
+
 	self, _ := s.members.get(s.id)
 	dir := filepath.Join(s.dir, "raft")
 	what, _, _ := strings.Cut(err.Error(), "; the other members have them") // drop the library's generic advice

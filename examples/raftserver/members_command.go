@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/examples/internal/web"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -19,7 +21,6 @@ const membersPath = "/api/v3/members"
 
 // membersCommand returns the command "raftkvd members", which logs in like the upgrade commands.
 func membersCommand() *cobra.Command {
-	force := false
 	group := &cobra.Command{
 		Use:   "members",
 		Short: "List, add and remove the members of the cluster",
@@ -27,33 +28,9 @@ func membersCommand() *cobra.Command {
   raftkvd members remove m3`,
 		Args: cobra.NoArgs,
 	}
-	reach := upgradecmd.ServerFlags(commandConfig(), group)
-	// ask makes one change, if there is an id, and lists the members.
-	ask := func(cmd *cobra.Command, method, id string) error {
-		c, err := reach(cmd.Context(), cmd)
-		if err != nil {
-			return err
-		}
-		now, c, err := queryMembers(cmd.Context(), c)
-		if err != nil {
-			return err
-		}
-		if method == http.MethodDelete && !force {
-			if err := removable(now.Members, id); err != nil {
-				return web.UsageError(err)
-			}
-		}
-		if id != "" {
-			if err := web.Call(cmd.Context(), c, method, membersPath+"/"+url.PathEscape(id), nil); err != nil {
-				return err
-			}
-			if now, _, err = queryMembers(cmd.Context(), c); err != nil {
-				return err
-			}
-		}
-		return printMembers(cmd, now)
-	}
-	group.RunE = func(cmd *cobra.Command, _ []string) error { return ask(cmd, http.MethodGet, "") }
+	client := &membersClient{connect: upgradecmd.ServerFlags(commandConfig(), group)}
+	group.RunE = func(cmd *cobra.Command, _ []string) error { return client.run(cmd, http.MethodGet, "") }
+
 	add := &cobra.Command{
 		Use:   "add ID",
 		Short: "Add a member that the servers were told of with --member",
@@ -61,8 +38,9 @@ func membersCommand() *cobra.Command {
 its URL joins by itself when it is started first; this is for one that was removed.`,
 		Example: "  raftkvd members add m3",
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return ask(cmd, http.MethodPost, args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return client.run(cmd, http.MethodPost, args[0]) },
 	}
+
 	remove := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a member that is permanently lost",
@@ -70,13 +48,51 @@ its URL joins by itself when it is started first; this is for one that was remov
 longer counts for the quorum. One that still answers is removed only with --force.`,
 		Example: "  raftkvd members remove m3",
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return ask(cmd, http.MethodDelete, args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return client.run(cmd, http.MethodDelete, args[0]) },
 	}
-	remove.Flags().BoolVar(&force, "force", false, "remove it although it answers")
-	group.AddCommand(add, remove, &cobra.Command{
-		Use: "list", Short: "List the members", Args: cobra.NoArgs, RunE: group.RunE,
-	})
+	remove.Flags().BoolVar(&client.force, "force", false, "remove it although it answers")
+
+	list := &cobra.Command{Use: "list", Short: "List the members", Args: cobra.NoArgs, RunE: group.RunE}
+
+	group.AddCommand(add, remove, list)
 	return group
+}
+
+// A membersClient carries out the commands below "raftkvd members".
+type membersClient struct {
+	connect func(context.Context, *cobra.Command) (httpapi.ClientConfig, error)
+	force   bool // remove a member even if it responds
+}
+
+// run adds or removes the member id, as method says, unless id is empty. Then it lists the members.
+func (c *membersClient) run(cmd *cobra.Command, method, id string) error {
+	ctx := cmd.Context()
+	config, err := c.connect(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	view, config, err := queryMembers(ctx, config)
+	if err != nil {
+		return err
+	}
+
+	if method == http.MethodDelete && !c.force {
+		if err := removable(view.Members, id); err != nil {
+			return web.UsageError(err)
+		}
+	}
+	if id == "" {
+		return printMembers(cmd, view)
+	}
+
+	if err := web.Call(ctx, config, method, membersPath+"/"+url.PathEscape(id), nil); err != nil {
+		return err
+	}
+	changed, _, err := queryMembers(ctx, config)
+	if err != nil {
+		return err
+	}
+	return printMembers(cmd, changed)
 }
 
 // removable returns an error if member id is unknown or still healthy, and so should not be removed.
@@ -89,6 +105,7 @@ func removable(members []clusterMember, id string) error {
 		}
 		return fmt.Errorf("there is no member %q; the members are: %s", id, strings.Join(ids, " "))
 	}
+
 	if members[i].Healthy {
 		return errors.New(id + " answers: stop it first, or remove it all the same with --force")
 	}
@@ -96,36 +113,42 @@ func removable(members []clusterMember, id string) error {
 }
 
 // printMembers prints the table of members, with advice about those that have no contact with the leader.
-func printMembers(cmd *cobra.Command, now clusterView) error {
-	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "MEMBER\tROLE\tSTATE\tPEERS\tAPI")
-	var late []string
-	for _, m := range now.Members {
-		state := "up"
+func printMembers(cmd *cobra.Command, view clusterView) error {
+	out := cmd.OutOrStdout()
+
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "MEMBER\tROLE\tSTATE\tPEERS\tAPI")
+	var apart []string
+	for _, m := range view.Members {
+		var state string
 		switch {
 		case m.Healthy:
-		case slices.Contains(now.Apart, m.ID):
+			state = "up"
+		case slices.Contains(view.Apart, m.ID):
 			state = "not in touch"
-			late = append(late, m.ID)
+			apart = append(apart, m.ID)
 		default:
 			state = "no answer"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", m.ID, m.Role, state, m.Peer, m.URL)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", m.ID, m.Role, state, m.Peer, m.URL)
 	}
-	if err := w.Flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
-	for _, id := range late {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s runs, and is not in touch with the others. After a restart that takes some seconds. "+
+
+	for _, id := range apart {
+		fmt.Fprintf(out, "%s runs, and is not in touch with the others. After a restart that takes some seconds. "+
 			"If it stays so, see its log.\n", id)
 	}
-	if now.isInTouch() {
+
+	if view.isInTouch() {
 		return nil
 	}
-	if !slices.ContainsFunc(now.Members, func(m clusterMember) bool { return m.Role == "leader" }) {
-		_, err := fmt.Fprintln(cmd.OutOrStdout(), "No member leads: nobody can write now.")
+	if !view.hasLeader() {
+		_, err := fmt.Fprintln(out, "No member leads: nobody can write now.")
 		return err
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is not in touch with the leader yet, and no other member says more. Try again in a moment.\n", now.By)
+	_, err := fmt.Fprintf(out, "%s is not in touch with the leader yet, and no other member says more. "+
+		"Try again in a moment.\n", view.By)
 	return err
 }

@@ -25,8 +25,14 @@ func (v clusterView) isInTouch() bool {
 	if v.InTouch != nil {
 		return *v.InTouch
 	}
-	leads := slices.ContainsFunc(v.Members, func(m clusterMember) bool { return m.Role == "leader" })
-	return leads && slices.ContainsFunc(v.Members, func(m clusterMember) bool { return m.Healthy })
+
+	// An older version does not report it.
+	anyHealthy := slices.ContainsFunc(v.Members, func(m clusterMember) bool { return m.Healthy })
+	return v.hasLeader() && anyHealthy
+}
+
+func (v clusterView) hasLeader() bool {
+	return slices.ContainsFunc(v.Members, func(m clusterMember) bool { return m.Role == "leader" })
 }
 
 // A membersReply is one server's response to a request for the members.
@@ -37,72 +43,89 @@ type membersReply struct {
 }
 
 // queryMembers asks the servers of c for the members, and returns the first view from a server that has contact with
-// the leader. If a server is slow, the next one is asked concurrently. If none has contact, it returns the view of the
-// first server in c that responded, with all responders marked healthy. The returned configuration lists the chosen
-// server first.
+// the leader, or else a stale view. The returned configuration lists the chosen server first.
 func queryMembers(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.ClientConfig, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	answers := make(chan membersReply, len(c.Servers))
+
+	replies := make(chan membersReply, len(c.Servers))
 	asked := 0
-	ask := func() {
-		if asked == len(c.Servers) {
-			return
+	askNext := func() {
+		if asked < len(c.Servers) {
+			go askServer(ctx, c, asked, replies)
+			asked++
 		}
-		a := membersReply{from: asked}
-		one := c
-		one.Servers = c.Servers[asked : asked+1]
-		asked++
-		go func() {
-			a.err = web.Call(ctx, one, http.MethodGet, membersPath, &a.view)
-			answers <- a
-		}()
 	}
-	var known, failed []membersReply
-	var enough <-chan time.Time
-	next := time.NewTicker(hedgeDelay)
-	defer next.Stop()
-	ask()
-	for done := false; !done && len(known)+len(failed) < len(c.Servers); {
+
+	// Ask one server after another. If one is slow, ask the next concurrently.
+	hedge := time.NewTicker(hedgeDelay)
+	defer hedge.Stop()
+	var stale, failed []membersReply
+	var graceOver <-chan time.Time // nil until the first stale view
+	askNext()
+
+	for len(stale)+len(failed) < len(c.Servers) {
 		select {
-		case a := <-answers:
+		case reply := <-replies:
 			switch {
-			case a.err != nil:
-				failed = append(failed, a)
-			case a.view.isInTouch():
-				for _, other := range known {
-					a.view.Apart = append(a.view.Apart, other.view.By)
+			case reply.err != nil:
+				failed = append(failed, reply)
+			case reply.view.isInTouch():
+				for _, other := range stale {
+					reply.view.Apart = append(reply.view.Apart, other.view.By)
 				}
-				return a.view, startingWith(c, a.from), nil
+				return reply.view, startingWith(c, reply.from), nil
 			default:
-				known = append(known, a)
+				stale = append(stale, reply)
+				if graceOver == nil {
+					graceOver = time.After(staleViewGrace)
+				}
 			}
-			if len(known) == 1 && enough == nil {
-				enough = time.After(staleViewGrace)
-			}
-			ask()
-		case <-next.C:
-			ask()
-		case <-enough:
-			done = true
+			askNext()
+
+		case <-hedge.C:
+			askNext()
+
+		case <-graceOver:
+			best := bestStaleReply(stale)
+			return best.view, startingWith(c, best.from), nil
 		}
 	}
-	byServer := func(a, b membersReply) int { return a.from - b.from }
-	slices.SortFunc(known, byServer)
-	slices.SortFunc(failed, byServer)
-	if len(known) == 0 {
+
+	if len(stale) == 0 {
+		slices.SortFunc(failed, byServer)
 		return clusterView{}, c, queryError(failed)
 	}
-	best := known[0]
-	for i, m := range best.view.Members {
-		best.view.Members[i].Healthy = m.Healthy || slices.ContainsFunc(known, func(a membersReply) bool { return a.view.By == m.ID })
-	}
+	best := bestStaleReply(stale)
 	return best.view, startingWith(c, best.from), nil
+}
+
+// askServer asks the i-th server of c for the members, and sends its response to replies.
+func askServer(ctx context.Context, c httpapi.ClientConfig, i int, replies chan<- membersReply) {
+	c.Servers = c.Servers[i : i+1]
+	reply := membersReply{from: i}
+	reply.err = web.Call(ctx, c, http.MethodGet, membersPath, &reply.view)
+	replies <- reply
+}
+
+func byServer(a, b membersReply) int { return a.from - b.from }
+
+// bestStaleReply returns the reply of the first server that responded without contact to the leader. In its view, it
+// marks all such servers as healthy.
+func bestStaleReply(stale []membersReply) membersReply {
+	best := slices.MinFunc(stale, byServer)
+	for i, member := range best.view.Members {
+		responded := slices.ContainsFunc(stale, func(reply membersReply) bool { return reply.view.By == member.ID })
+		if responded {
+			best.view.Members[i].Healthy = true
+		}
+	}
+	return best
 }
 
 // startingWith returns c with its i-th server moved to the front.
 func startingWith(c httpapi.ClientConfig, i int) httpapi.ClientConfig {
-	c.Servers = append([]string{c.Servers[i]}, slices.Delete(slices.Clone(c.Servers), i, i+1)...)
+	c.Servers = slices.Concat(c.Servers[i:i+1], c.Servers[:i], c.Servers[i+1:])
 	return c
 }
 
@@ -110,12 +133,12 @@ func startingWith(c httpapi.ClientConfig, i int) httpapi.ClientConfig {
 // errors joined.
 func queryError(failed []membersReply) error {
 	var errs []error
-	for _, a := range failed {
+	for _, reply := range failed {
 		var statusErr *web.StatusError
-		if errors.As(a.err, &statusErr) && statusErr.Code != http.StatusServiceUnavailable {
-			return a.err
+		if errors.As(reply.err, &statusErr) && statusErr.Code != http.StatusServiceUnavailable {
+			return reply.err
 		}
-		errs = append(errs, a.err)
+		errs = append(errs, reply.err)
 	}
 	return errors.Join(errs...)
 }

@@ -110,34 +110,47 @@ func serveCommand() *cobra.Command {
 			})
 		},
 	}
-	f := cmd.Flags()
-	f.StringVar(&s.id, "id", "", "name of this member, in its certificate too")
-	f.StringVar(&s.dir, "data", "raftkvd-data", "directory for all data; made if it is not there")
-	f.StringVar(&s.listen, "listen", "127.0.0.1:8092", "address to listen on for clients")
-	f.StringVar(&s.listenPeers, "listen-peers", "127.0.0.1:8093", "address to listen on for the other members")
-	f.StringArrayVar(&s.memberTexts, "member", nil, "id=host:port,url: where a member listens for members, and where its API is (repeat it for all; ,later after one that joins by itself when it is started)")
-	f.StringVar(&s.cert, "tls-cert", "", "PEM file with the certificate of this member")
-	f.StringVar(&s.key, "tls-key", "", "PEM file with its private key")
-	f.StringVar(&s.ca, "tls-ca", "", "PEM file with the certificate that signs those of the members")
-	f.StringArrayVar(&s.keyFiles, "upgrade-key", nil, "minisign public key that may sign upgrades (repeatable)")
-	f.BoolVar(&s.allowUnsigned, "allow-unsigned", false, "take upgrades that nobody signed; for trials only")
-	f.StringVar(&s.restart, "restart", restarts[0], "how a new version is started: "+strings.Join(restarts, ", "))
-	f.BoolVar(&s.supervised, "supervised", false, "something starts the server again whenever it ends")
-	f.DurationVar(&s.minHealthy, "min-healthy", 0, "time for which a new version must be well (default 10s)")
-	f.DurationVar(&s.memberTimeout, "member-timeout", 0, "time that one member may take for its part of an upgrade (default 1h)")
-	f.DurationVar(&s.restartLease, "restart-lease", 0, "time for which the permission to restart holds (default 30s)")
-	f.IntVar(&s.startLimit, "start-limit", 0, "crashes allowed before the old version comes back (default 3)")
-	f.DurationVar(&s.startTime, "start-time", 0, "time that a start must last, else it counts as a crash (default 1m)")
-	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time in which a new version must become healthy, or it is rolled back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
-	s.releases.Flags(f)
-	s.monitoring.Flags(f)
-	s.logging.Flags(f)
+
+	flags := cmd.Flags()
+	flags.StringVar(&s.id, "id", "", "name of this member, in its certificate too")
+	flags.StringVar(&s.dir, "data", "raftkvd-data", "directory for all data; made if it is not there")
+	flags.StringVar(&s.listen, "listen", "127.0.0.1:8092", "address to listen on for clients")
+	flags.StringVar(&s.listenPeers, "listen-peers", "127.0.0.1:8093", "address to listen on for the other members")
+	flags.StringArrayVar(&s.memberTexts, "member", nil,
+		"id=host:port,url: where a member listens for members, and where its API is "+
+			"(repeat it for all; ,later after one that joins by itself when it is started)")
+	flags.StringVar(&s.cert, "tls-cert", "", "PEM file with the certificate of this member")
+	flags.StringVar(&s.key, "tls-key", "", "PEM file with its private key")
+	flags.StringVar(&s.ca, "tls-ca", "", "PEM file with the certificate that signs those of the members")
+
+	// Which releases are accepted, and how they are started.
+	flags.StringArrayVar(&s.keyFiles, "upgrade-key", nil, "minisign public key that may sign upgrades (repeatable)")
+	flags.BoolVar(&s.allowUnsigned, "allow-unsigned", false, "take upgrades that nobody signed; for trials only")
+	flags.StringVar(&s.restart, "restart", restarts[0], "how a new version is started: "+strings.Join(restarts, ", "))
+	flags.BoolVar(&s.supervised, "supervised", false, "something starts the server again whenever it ends")
+
+	// The limits of an upgrade.
+	flags.DurationVar(&s.minHealthy, "min-healthy", 0, "time for which a new version must be well (default 10s)")
+	flags.DurationVar(&s.memberTimeout, "member-timeout", 0,
+		"time that one member may take for its part of an upgrade (default 1h)")
+	flags.DurationVar(&s.restartLease, "restart-lease", 0,
+		"time for which the permission to restart holds (default 30s)")
+	flags.IntVar(&s.startLimit, "start-limit", 0, "crashes allowed before the old version comes back (default 3)")
+	flags.DurationVar(&s.startTime, "start-time", 0,
+		"time that a start must last, else it counts as a crash (default 1m)")
+	flags.DurationVar(&s.confirmTimeout, "confirm-timeout", 0,
+		"time in which a new version must become healthy, or it is rolled back "+
+			"(default ten times what this version took, at least two minutes, at most half of --member-timeout)")
+
+	s.releases.Flags(flags)
+	s.monitoring.Flags(flags)
+	s.logging.Flags(flags)
 	return cmd
 }
 
 // serve runs the member until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
-	// Only tests and the demo set a fault.
+	// Only tests and the demo set a fault. Without one, the calls of s.faults do nothing.
 	s.faults, err = faults.New(strings.TrimSpace(spoilt), s.log.Error)
 	if err != nil {
 		return err
@@ -145,6 +158,8 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err := s.faults.Begin(); err != nil {
 		return err
 	}
+
+	// Boot may roll back to the previous binary, so it comes before any data is opened.
 	started, err := upgrade.Boot(s.faults.Identity(identity()))
 	if err != nil {
 		s.log.Warn("the server is serving, but cannot upgrade itself", "error", err)
@@ -153,6 +168,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err := s.faults.Booted(ctx); err != nil {
 		return err
 	}
+
 	if err := s.open(); err != nil {
 		return err
 	}
@@ -176,34 +192,57 @@ func (s *server) serve(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
 	s.faults.Joined(func() bool { return s.node.Raft().State() == raft.Leader })
-	(&api{server: s, boot: started.BootID, since: started.At}).mount(mux)
-	s.http = &http.Server{
-		Handler: mux, TLSConfig: &tls.Config{Certificates: s.tls.Certificates, MinVersion: tls.VersionTLS12},
-		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 8 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log.StandardLogger(nil),
-	}
-	orchestrator, err := s.upgrades(mux, peers, started, sockets)
+
+	keys := &api{server: s, boot: started.BootID, since: started.At}
+	keys.mount(mux)
+	s.http = s.newHTTPServer(mux)
+
+	orchestrator, err := s.newOrchestrator(started, sockets)
 	if err != nil {
 		return err
 	}
+	if err := s.mountUpgrades(mux, peers, orchestrator, sockets); err != nil {
+		return err
+	}
 	go snapshotForTest(s.node.Raft())
-	(&web.API{Accounts: s.auth, Realm: product}).Metrics(mux, orchestrator, s.cert, s.key)
+	common := &web.API{Accounts: s.auth, Realm: product}
+	common.Metrics(mux, orchestrator, s.cert, s.key)
+
 	if err := sockets.Attach(s.http); err != nil {
 		return err
 	}
-	return web.Serve(ctx, s.http, func() error { return s.http.ServeTLS(clients, "", "") }, orchestrator.Run, func() error {
-		if err := s.faults.Serving(); err != nil {
-			return err
-		}
-		if err := web.Announce(s.dir, s.ca, s.members.urls(s.id)...); err != nil {
-			return err
-		}
-		if err := sockets.Ready(); err != nil {
-			return err
-		}
-		go s.joinIfNew(ctx)
-		s.log.Info("serving", "url", s.url, "version", version, "pid", os.Getpid())
-		return nil
-	})
+	serveClients := func() error { return s.http.ServeTLS(clients, "", "") } // TLSConfig has the certificate
+	serving := func() error { return s.beginServing(ctx, sockets) }
+	return web.Serve(ctx, s.http, serveClients, orchestrator.Run, serving)
+}
+
+// newHTTPServer returns the server for clients.
+func (s *server) newHTTPServer(handler http.Handler) *http.Server {
+	return &http.Server{
+		Handler:           handler,
+		TLSConfig:         &tls.Config{Certificates: s.tls.Certificates, MinVersion: tls.VersionTLS12},
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       8 * time.Second,
+		IdleTimeout:       2 * time.Minute,
+		ErrorLog:          s.log.StandardLogger(nil),
+	}
+}
+
+// beginServing publishes the members' URLs for the commands, lets clients in, and joins the cluster if necessary.
+func (s *server) beginServing(ctx context.Context, sockets *restart.Sockets) error {
+	if err := s.faults.Serving(); err != nil {
+		return err
+	}
+	if err := web.Announce(s.dir, s.ca, s.members.urls(s.id)...); err != nil {
+		return err
+	}
+	if err := sockets.Ready(); err != nil {
+		return err
+	}
+
+	go s.joinIfNew(ctx)
+	s.log.Info("serving", "url", s.url, "version", version, "pid", os.Getpid())
+	return nil
 }
 
 // open validates the settings, creates the data directory and loads the accounts.
@@ -211,6 +250,7 @@ func (s *server) open() (err error) {
 	if err := s.settings(); err != nil {
 		return web.UsageError(err)
 	}
+
 	s.dir, err = filepath.Abs(s.dir)
 	if err != nil {
 		return err
@@ -218,6 +258,7 @@ func (s *server) open() (err error) {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
+
 	s.auth, err = web.Open(s.dir)
 	return err
 }

@@ -19,6 +19,7 @@ func (s *server) settings() (err error) {
 	if err := web.CheckRestart(s.restart, restarts); err != nil {
 		return err
 	}
+
 	s.members, err = parseMembers(s.memberTexts)
 	if err != nil {
 		return err
@@ -31,6 +32,7 @@ func (s *server) settings() (err error) {
 	if err := s.checkAddresses(self); err != nil {
 		return err
 	}
+
 	s.keys, err = web.Keys(s.keyFiles, s.log)
 	if err != nil {
 		return err
@@ -40,20 +42,29 @@ func (s *server) settings() (err error) {
 		return err
 	}
 	if len(s.keys) == 0 && !s.allowUnsigned {
-		return fmt.Errorf("no --upgrade-key: this member could never be upgraded; make one with %q, or say --allow-unsigned",
-			product+" upgrade keygen")
+		return fmt.Errorf("no --upgrade-key: this member could never be upgraded; "+
+			"make one with %q, or say --allow-unsigned", product+" upgrade keygen")
 	}
+
+	return s.loadCertificate()
+}
+
+// loadCertificate loads the TLS files, and checks that the other members will accept the certificate for this member.
+func (s *server) loadCertificate() (err error) {
 	if s.ca == "" || s.cert == "" || s.key == "" {
-		return errors.New("members know each other by certificates: --tls-ca, --tls-cert and --tls-key are needed; serve --help says how to make them")
+		return errors.New("members know each other by certificates: --tls-ca, --tls-cert and --tls-key are needed; " +
+			"serve --help says how to make them")
 	}
 	s.tls, err = raftnode.LoadTLS(s.ca, s.cert, s.key)
 	if err != nil {
 		return err
 	}
+
 	if !signedByCA(s.tls) {
-		return fmt.Errorf("--tls-ca %s did not sign --tls-cert %s, so no other member would believe it: give the certificate of the authority that did",
-			s.ca, s.cert)
+		return fmt.Errorf("--tls-ca %s did not sign --tls-cert %s, so no other member would believe it: "+
+			"give the certificate of the authority that did", s.ca, s.cert)
 	}
+
 	named, err := raftnode.CertificateID(s.tls.Certificates[0].Leaf)
 	if err != nil {
 		return fmt.Errorf("--tls-cert %s: %w", s.cert, err)
@@ -68,39 +79,52 @@ func (s *server) settings() (err error) {
 func (s *server) startable() func(context.Context) error {
 	flags := *s
 	return func(context.Context) error {
-		next := flags
-		err := errors.Join(next.settings(), web.CheckUsers(next.dir))
-		if err != nil {
+		next := flags // settings changes its receiver, so each call needs a copy
+		if err := errors.Join(next.settings(), web.CheckUsers(next.dir)); err != nil {
 			return err
 		}
-		if time.Now().After(next.tls.Certificates[0].Leaf.NotAfter) {
-			expired := x509.CertificateInvalidError{Reason: x509.Expired, Detail: "renew it"} // does not block a rollback
-			return fmt.Errorf("--tls-cert %s has expired, so this member could not rejoin: %w", next.cert, expired)
-		}
-		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-			if err := verifyCertificate(next.tls, time.Now(), usage); err != nil {
-				return fmt.Errorf("--tls-cert %s must be valid now for both server and client authentication: %w", next.cert, err)
-			}
-		}
-		return nil
+		return next.checkCertificateValid()
 	}
 }
 
-func (s *server) checkAddresses(self member) error {
-	s.listen, s.listenPeers = web.TrimSetting(s.listen), web.TrimSetting(s.listenPeers)
-	for _, listen := range []struct{ flag, address, dialled string }{
-		{"--listen", s.listen, host(self.url)}, {"--listen-peers", s.listenPeers, self.peer},
-	} {
-		if err := web.CheckAddress(listen.address); err != nil {
-			return fmt.Errorf("%s: %w", listen.flag, err)
-		}
-		if err := web.CheckPort(listen.dialled, listen.address); err != nil {
-			return fmt.Errorf("--member %s: %w (%s)", self.id, err, listen.flag)
+// checkCertificateValid returns an error unless the certificate is valid now, for both ends of a connection.
+func (s *server) checkCertificateValid() error {
+	if time.Now().After(s.tls.Certificates[0].Leaf.NotAfter) {
+		// An error of this type does not block a rollback.
+		expired := x509.CertificateInvalidError{Reason: x509.Expired, Detail: "renew it"}
+		return fmt.Errorf("--tls-cert %s has expired, so this member could not rejoin: %w", s.cert, expired)
+	}
+
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		if err := verifyCertificate(s.tls, time.Now(), usage); err != nil {
+			return fmt.Errorf("--tls-cert %s must be valid now for both server and client authentication: %w",
+				s.cert, err)
 		}
 	}
 	return nil
 }
 
+// checkAddresses trims the listen addresses, and compares them with those that self advertises.
+func (s *server) checkAddresses(self member) error {
+	s.listen = web.TrimSetting(s.listen)
+	s.listenPeers = web.TrimSetting(s.listenPeers)
+
+	ports := []struct{ flag, listen, advertised string }{
+		{flag: "--listen", listen: s.listen, advertised: host(self.url)},
+		{flag: "--listen-peers", listen: s.listenPeers, advertised: self.peer},
+	}
+	for _, port := range ports {
+		if err := web.CheckAddress(port.listen); err != nil {
+			return fmt.Errorf("%s: %w", port.flag, err)
+		}
+		if err := web.CheckPort(port.advertised, port.listen); err != nil {
+			return fmt.Errorf("--member %s: %w (%s)", self.id, err, port.flag)
+		}
+	}
+	return nil
+}
+
+// host returns the host and port of a URL, or "" if it is invalid.
 func host(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -124,7 +148,12 @@ func verifyCertificate(c *tls.Config, at time.Time, usage x509.ExtKeyUsage) erro
 			intermediates.AddCert(cert)
 		}
 	}
-	_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: intermediates,
-		CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage}})
+
+	_, err := own.Leaf.Verify(x509.VerifyOptions{
+		Roots:         c.RootCAs,
+		Intermediates: intermediates,
+		CurrentTime:   at,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+	})
 	return err
 }

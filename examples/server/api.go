@@ -29,9 +29,15 @@ func (a *api) mount(mux *http.ServeMux) {
 
 func (a *api) facts(*http.Request) map[string]any {
 	return map[string]any{
-		"version": version, "features": []string{"two-phase-rolling-upgrades", "inline-upgrade"},
-		"os": runtime.GOOS, "arch": runtime.GOARCH, "id": "kvd",
-		"pid": os.Getpid(), "boot": a.boot, "since": a.since.UTC(), "keys": a.store.len(),
+		"version":  version,
+		"features": []string{"two-phase-rolling-upgrades", "inline-upgrade"},
+		"os":       runtime.GOOS,
+		"arch":     runtime.GOARCH,
+		"id":       "kvd",
+		"pid":      os.Getpid(),
+		"boot":     a.boot,
+		"since":    a.since.UTC(),
+		"keys":     a.store.len(),
 	}
 }
 
@@ -49,7 +55,7 @@ func (a *api) put(w http.ResponseWriter, r *http.Request, _ string) {
 	if !ok {
 		return
 	}
-	if err := a.store.put(change{r.PathValue("key"), &value}); err != nil {
+	if err := a.store.put(change{Key: r.PathValue("key"), Value: &value}); err != nil {
 		web.Fail(w, r, statusOf(err), err.Error())
 		return
 	}

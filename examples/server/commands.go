@@ -21,7 +21,11 @@ func upgradeCommand() *cobra.Command {
 	if endpoints == nil {
 		endpoints = []string{"http://127.0.0.1:8092"}
 	}
+
 	return upgradecmd.New(upgradecmd.Config{
-		Product: "kvd", Endpoints: endpoints, EnvPrefix: "KVD_", Connect: web.Connect(data, "KVD_DATA"),
+		Product:   "kvd",
+		Endpoints: endpoints,
+		EnvPrefix: "KVD_",
+		Connect:   web.Connect(data, "KVD_DATA"),
 	})
 }

@@ -42,6 +42,7 @@ func formatOf(path string) (int, error) {
 		return 0, err
 	}
 	defer f.Close()
+
 	line, err := bufio.NewReader(f).ReadBytes('\n')
 	if errors.Is(err, io.EOF) {
 		return 1, nil // no complete line yet
@@ -49,24 +50,29 @@ func formatOf(path string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	h := struct {
+
+	// In format 1, the first line is a change, which leaves this default in place.
+	var first struct {
 		Format int `json:"format"`
-	}{1}
-	if err := json.Unmarshal(withoutTorn(line), &h); err != nil {
+	}
+	first.Format = 1
+	if err := json.Unmarshal(withoutTorn(line), &first); err != nil {
 		return 0, fmt.Errorf("%w: the first line: %w", errUnreadable, err)
 	}
-	return h.Format, nil
+	return first.Format, nil
 }
 
 func (s *server) dataPath() string { return filepath.Join(s.dir, "kv.log") }
 
-// openData opens the store, and migrates it if it has an older format. Before that, it saves a copy of the data if this
-// binary is on trial, or ensures that the data is readable if it was rolled back to.
+// openData opens the store, and migrates it if it has an older format.
 func (s *server) openData(ctx context.Context, started *upgrade.Started) (err error) {
 	s.format, err = strconv.Atoi(format)
 	if err != nil {
 		return fmt.Errorf("this version was linked with the format %q: %w", format, err)
 	}
+
+	// Prepare saves a copy of the data if this binary is on trial. After a rollback, it ensures that the data is
+	// readable.
 	s.copies = s.newCopies()
 	if err := s.copies.Prepare(started); err != nil {
 		return err
@@ -74,27 +80,45 @@ func (s *server) openData(ctx context.Context, started *upgrade.Started) (err er
 	if err := os.Remove(s.dataPath() + ".new"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.log.Warn("remove what is left of a compaction or migration; the next one fails until it is gone", "error", err)
 	}
-	stored, err := formatOf(s.dataPath())
-	older := 0 < stored && stored < s.format
-	if err == nil && older && s.irreversible {
-		// Forbid a rollback before the migration changes the data.
-		if err = started.NoWayBack(ctx); err == nil {
-			err = s.copies.ForgetCopies()
-		}
-	}
-	if err == nil && older {
-		err = s.migrate(stored)
-	}
-	if err == nil {
-		s.store, err = openStore(s.dataPath(), s.format)
-	}
+
+	onTrial := started.UpgradedFrom != ""
+	s.store, err = s.migrateAndOpen(ctx, started)
 	if err != nil {
-		return s.explainOpenError(err, started.UpgradedFrom != "")
+		return s.explainOpenError(err, onTrial)
 	}
-	if started.UpgradedFrom == "" { // in an upgrade, clients are waiting and the previous binary has compacted
+
+	// In an upgrade, clients are waiting, and the previous binary has just compacted the data.
+	if !onTrial {
 		s.compact()
 	}
 	return nil
+}
+
+// migrateAndOpen brings the data to this version's format, and returns the open store.
+func (s *server) migrateAndOpen(ctx context.Context, started *upgrade.Started) (*store, error) {
+	stored, err := formatOf(s.dataPath())
+	if err != nil {
+		return nil, err
+	}
+	needsMigration := 0 < stored && stored < s.format
+	if !needsMigration {
+		return openStore(s.dataPath(), s.format)
+	}
+
+	if s.irreversible {
+		// Forbid a rollback before the migration changes the data.
+		if err := started.NoWayBack(ctx); err != nil {
+			return nil, err
+		}
+		if err := s.copies.ForgetCopies(); err != nil {
+			return nil, err
+		}
+	}
+
+	if err := s.migrate(stored); err != nil {
+		return nil, err
+	}
+	return openStore(s.dataPath(), s.format)
 }
 
 // compact compacts the data file to speed up the next start. A failure loses no data, so it is only logged.
@@ -107,8 +131,11 @@ func (s *server) compact() {
 // newCopies returns the manager of the data copies for rollbacks, with this version's checks of the format.
 func (s *server) newCopies() *datacopy.Data {
 	return datacopy.New(datacopy.Config{
-		Path: s.dataPath(), Version: version, Logger: s.log, NoCopy: s.irreversible,
-		Check: func(path string) error { return check(path, s.format) },
+		Path:    s.dataPath(),
+		Version: version,
+		Logger:  s.log,
+		NoCopy:  s.irreversible,
+		Check:   func(path string) error { return check(path, s.format) },
 		Format: func(path string) (string, error) {
 			stored, err := formatOf(path)
 			return strconv.Itoa(stored), err
@@ -124,18 +151,31 @@ func check(path string, format int) error {
 		return err
 	}
 	if stored > format {
-		return fmt.Errorf("%w: they are of format %d, and this version reads format %d", errUnreadable, stored, format)
+		return wrongFormat(stored, format)
 	}
-	f, err := os.Open(path)
+
+	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	whole, lines, err := (&store{format: stored, data: map[string]string{}, file: f}).replay()
-	if info, e := f.Stat(); err == nil && e == nil && lines == 0 && info.Size() > whole {
-		err = fmt.Errorf("%w: not a line is whole", errUnreadable)
+	defer file.Close()
+
+	scratch := &store{format: stored, data: map[string]string{}, file: file}
+	end, lines, err := scratch.replay()
+	if err != nil {
+		return err
 	}
-	return err
+
+	// A crash may truncate the last line. A file that has content but no complete line is not trusted.
+	if info, err := file.Stat(); err == nil && lines == 0 && info.Size() > end {
+		return fmt.Errorf("%w: not a line is whole", errUnreadable)
+	}
+	return nil
+}
+
+// wrongFormat returns the error for data in the format stored, if this version reads another one.
+func wrongFormat(stored, format int) error {
+	return fmt.Errorf("%w: they are of format %d, and this version reads format %d", errUnreadable, stored, format)
 }
 
 // migrate atomically rewrites the data file in this version's format.
@@ -145,19 +185,26 @@ func (s *server) migrate(from int) error {
 		return err
 	}
 	defer old.close()
+
 	s.log.Info("brings the data to a newer format", "from", from, "to", s.format)
-	return web.WriteAtomic(s.dataPath(), (&store{format: s.format, data: old.data}).snapshot())
+	migrated := &store{format: s.format, data: old.data}
+	return web.WriteAtomic(s.dataPath(), migrated.snapshot())
 }
 
 // explainOpenError adds the directory to an error from opening the data, and recovery advice if the operator has to
 // act.
 func (s *server) explainOpenError(err error, onTrial bool) error {
 	err = fmt.Errorf("in %s: %w", s.dir, err)
-	if !errors.Is(err, errUnreadable) || onTrial { // a binary on trial is rolled back automatically
+	if !errors.Is(err, errUnreadable) {
 		return err
 	}
-	if c, found := s.copies.CopyFor(version); found {
-		return fmt.Errorf("%w; a copy of them as %s left them is %s: move it to %s, and start the server again; what was written since is lost then", err, version, c, s.dataPath())
+	if onTrial {
+		return err // this binary is rolled back automatically
+	}
+
+	if backup, found := s.copies.CopyFor(version); found {
+		return fmt.Errorf("%w; a copy of them as %s left them is %s: move it to %s, and start the server again; "+
+			"what was written since is lost then", err, version, backup, s.dataPath())
 	}
 	return fmt.Errorf("%w; put a backup in their place, or start the version that wrote them", err)
 }
@@ -165,6 +212,7 @@ func (s *server) explainOpenError(err error, onTrial bool) error {
 // release closes the data and the record before a hand-over, because two processes cannot have them open at once.
 func (s *server) release(ctx context.Context) error {
 	if err := errors.Join(s.copies.Leave(), s.stop(ctx), s.record.Close()); err != nil {
+		// The hand-over is off, so this process has to keep serving.
 		return errors.Join(err, s.reacquire(ctx))
 	}
 	return nil
@@ -179,7 +227,8 @@ func (s *server) reacquire(context.Context) error {
 		return err
 	}
 	if err := s.store.reopen(); err != nil {
-		return s.explainOpenError(err, false)
+		const onTrial = false // nothing rolls this process back
+		return s.explainOpenError(err, onTrial)
 	}
 	return nil
 }

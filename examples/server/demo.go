@@ -65,28 +65,33 @@ func demoCommand() *cobra.Command {
 			"loopback, makes a key, packs and signs an archive, and upgrades the server through its API while\n" +
 			"a client keeps calling it. Ends with 0 only if everything went as promised. Needs Go.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			d.Out = cmd.OutOrStdout()
-			if d.json {
-				d.Out = io.Discard
-			}
-			err := d.run(cmd.Context())
-			if err != nil {
-				d.sum.Problems = append(d.sum.Problems, err.Error())
-			}
-			if cmd.Context().Err() != nil {
-				fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-				cmd.SilenceErrors = true // the message above is enough
-				return cmd.Context().Err()
-			}
-			return d.report(cmd.OutOrStdout())
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return d.execute(cmd) },
 	}
-	cmd.Flags().BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
-	cmd.Flags().BoolVar(&d.keep, "keep", false, "leave the server running, and print commands to continue manually")
-	cmd.Flags().BoolVar(&d.feed, "feed", false, "show releases that come by themselves, and a bad one that is rolled back")
+
+	flags := cmd.Flags()
+	flags.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
+	flags.BoolVar(&d.keep, "keep", false, "leave the server running, and print commands to continue manually")
+	flags.BoolVar(&d.feed, "feed", false, "show releases that come by themselves, and a bad one that is rolled back")
 	cmd.MarkFlagsMutuallyExclusive("feed", "keep")
 	return cmd
+}
+
+// execute runs the demo, and prints its report.
+func (d *demo) execute(cmd *cobra.Command) error {
+	d.Out = cmd.OutOrStdout()
+	if d.json {
+		d.Out = io.Discard
+	}
+	if err := d.run(cmd.Context()); err != nil {
+		d.sum.Problems = append(d.sum.Problems, err.Error())
+	}
+
+	if err := cmd.Context().Err(); err != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
+		cmd.SilenceErrors = true // the message above is enough
+		return err
+	}
+	return d.report(cmd.OutOrStdout())
 }
 
 // run runs the demo, except for the final report. It stops the server before it returns, unless --keep is set and the
@@ -99,18 +104,23 @@ func (d *demo) run(ctx context.Context) (err error) {
 	d.sum.Dir = d.Dir
 	d.Binary = filepath.Join(d.Dir, "installed", "kvd")
 	d.Env = []string{"KVD_DATA=" + filepath.Join(d.Dir, "data")}
+
 	defer func() {
 		show.AwaitInterrupt(ctx, err)
 		d.sum.OK = err == nil && len(d.sum.Problems) == 0
-		if d.keep && ctx.Err() == nil && d.server != nil {
+
+		interrupted := ctx.Err() != nil
+		if d.keep && !interrupted && d.server != nil {
 			d.sum.Kept = true
 			return
 		}
-		d.clean(ctx.Err() != nil)
+		d.clean(interrupted)
 	}()
+
 	if d.feed {
 		return d.followFeed(ctx)
 	}
+
 	if err := d.build(ctx); err != nil {
 		return err
 	}
@@ -120,6 +130,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	if err := d.start(ctx, "--min-healthy", "2s"); err != nil {
 		return err
 	}
+
 	load, err := d.startLoad(ctx)
 	if err != nil {
 		return err

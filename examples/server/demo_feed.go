@@ -25,38 +25,59 @@ const (
 
 // followFeed demonstrates automatic updates, with a good release and one that crashes after it was accepted.
 func (d *demo) followFeed(ctx context.Context) error {
-	begin := time.Now()
-	for _, b := range []struct {
-		out, version string
-		way          faults.Kind
-	}{
-		{d.Binary, demoOld, faults.None}, {d.built(demoNew), demoNew, faults.None}, {d.built(demoBad), demoBad, faults.ExitsAccepted},
-	} {
-		if err := d.Build(ctx, b.out, module+"/examples/server", "main.version="+b.version, "main.spoilt="+string(b.way)); err != nil {
-			return err
-		}
+	if err := d.buildFeedReleases(ctx); err != nil {
+		return err
 	}
-	d.Say("✓", "built     kvd %s, %s and %s, from source in %s", demoOld, demoNew, demoBad, show.Took(begin))
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+
+	// The feed is a directory on a web server.
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	site := &http.Server{Handler: http.FileServer(http.Dir(filepath.Join(d.Dir, "site"))), ReadHeaderTimeout: 5 * time.Second}
-	go site.Serve(l)
+	site := &http.Server{
+		Handler:           http.FileServer(http.Dir(filepath.Join(d.Dir, "site"))),
+		ReadHeaderTimeout: 5 * time.Second,
+	}
+	go site.Serve(listener)
 	defer site.Close()
-	for _, step := range []func() error{
-		func() error { return d.Command(ctx, "upgrade", "keygen", "--no-password", "--out", "release") },
-		func() error { return d.publish(ctx, demoNew, "Answers faster.", "--new") },
-		func() error {
-			return d.start(ctx, "--feed", "http://"+l.Addr().String(), "--feed-interval", demoPoll.String(), "--min-healthy", "1s")
-		},
-		func() error { return d.installGood(ctx) },
-		func() error { return d.surviveBad(ctx) },
-	} {
-		if err := step(); err != nil {
+	feedURL := "http://" + listener.Addr().String()
+
+	if err := d.Command(ctx, "upgrade", "keygen", "--no-password", "--out", "release"); err != nil {
+		return err
+	}
+	if err := d.publish(ctx, demoNew, "Answers faster.", "--new"); err != nil {
+		return err
+	}
+	if err := d.start(ctx, "--feed", feedURL, "--feed-interval", demoPoll.String(), "--min-healthy", "1s"); err != nil {
+		return err
+	}
+
+	if err := d.installGood(ctx); err != nil {
+		return err
+	}
+	return d.surviveBad(ctx)
+}
+
+// buildFeedReleases builds the installed version, the good release and the bad one.
+func (d *demo) buildFeedReleases(ctx context.Context) error {
+	begin := time.Now()
+	builds := []struct {
+		path, version string
+		fault         faults.Kind
+	}{
+		{path: d.Binary, version: demoOld, fault: faults.None},
+		{path: d.built(demoNew), version: demoNew, fault: faults.None},
+		{path: d.built(demoBad), version: demoBad, fault: faults.ExitsAccepted},
+	}
+	for _, build := range builds {
+		err := d.Build(ctx, build.path, module+"/examples/server",
+			"main.version="+build.version, "main.spoilt="+string(build.fault))
+		if err != nil {
 			return err
 		}
 	}
+
+	d.Say("✓", "built     kvd %s, %s and %s, from source in %s", demoOld, demoNew, demoBad, show.Took(begin))
 	return nil
 }
 
@@ -104,25 +125,38 @@ func (d *demo) surviveBad(ctx context.Context) error {
 	if err := d.publish(ctx, demoBad, "Has a fault that shows only after a while."); err != nil {
 		return err
 	}
-	refused := func(s upgrade.Status) bool {
-		return s.Members[0].Version == demoNew && s.Feed.Waiting != nil && strings.Contains(s.Feed.Waiting.Message, "not tried again")
+	skipsBadRelease := func(s upgrade.Status) bool {
+		wait := s.Feed.Waiting
+		return s.Members[0].Version == demoNew && wait != nil && strings.Contains(wait.Message, "not tried again")
 	}
-	var back upgrade.Status
-	err := d.await(ctx, demoBad+" was installed automatically and accepted, crashed three times, and "+demoNew+" is back",
-		func(s upgrade.Status) bool {
-			back = s
-			return refused(s) && s.Status == "finished" && s.Run.To == demoBad && s.Members[0].Bake != nil && s.Members[0].Bake.Crashes == 3
-		})
-	if err != nil {
+
+	var afterRollback upgrade.Status
+	rolledBack := func(s upgrade.Status) bool {
+		afterRollback = s
+		if !skipsBadRelease(s) || s.Status != "finished" || s.Run.To != demoBad {
+			return false
+		}
+		bake := s.Members[0].Bake
+		return bake != nil && bake.Crashes == 3
+	}
+	story := demoBad + " was installed automatically and accepted, crashed three times, and " + demoNew + " is back"
+	if err := d.await(ctx, story, rolledBack); err != nil {
 		return err
 	}
-	err = d.await(ctx, "the feed still offers "+demoBad+", and it is not tried again", func(s upgrade.Status) bool {
-		d.sum.Status, d.sum.VersionAfter = s.Status, s.Members[0].Version
-		return refused(s) && s.Run.ID == back.Run.ID && s.Feed.CheckedAt.After(back.ObservedAt.Add(3*demoPoll))
-	})
-	if err != nil {
+
+	// Three more polls of the feed must start no run.
+	staysSkipped := func(s upgrade.Status) bool {
+		d.sum.Status = s.Status
+		d.sum.VersionAfter = s.Members[0].Version
+		if !skipsBadRelease(s) || s.Run.ID != afterRollback.Run.ID {
+			return false
+		}
+		return s.Feed.CheckedAt.After(afterRollback.ObservedAt.Add(3 * demoPoll))
+	}
+	if err := d.await(ctx, "the feed still offers "+demoBad+", and it is not tried again", staysSkipped); err != nil {
 		return err
 	}
+
 	return d.Command(ctx, "upgrade", "available")
 }
 
@@ -130,22 +164,36 @@ func (d *demo) surviveBad(ctx context.Context) error {
 func (d *demo) await(ctx context.Context, means string, ok func(upgrade.Status) bool) error {
 	limit, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("not within two minutes"))
 	defer cancel()
-	for last := []byte(nil); ; {
-		var s upgrade.Status
-		c, err := show.NewCaller(filepath.Join(d.Dir, "data")) // reread, since the port may change after a crash
-		if err == nil && c.Call(limit, show.Client(true, nil), http.MethodGet, "/api/v3/system/upgrade/status?view=2", "", &s) == nil {
-			if last, _ = json.Marshal(s.Feed); ok(s) {
+
+	var lastFeed []byte
+	for {
+		// The server may be restarting, so an error only means to try again.
+		if status, err := d.fetchStatus(limit); err == nil {
+			lastFeed, _ = json.Marshal(status.Feed)
+			if ok(status) {
 				fmt.Fprintln(d.Out)
 				d.Say("✓", "%s", means)
 				return nil
 			}
 		}
+
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-limit.Done():
-			return fmt.Errorf("%s: %w; the feed: %s; the log:\n%s", means, context.Cause(limit), last, d.server.LastLog())
+			return fmt.Errorf("%s: %w; the feed: %s; the log:\n%s",
+				means, context.Cause(limit), lastFeed, d.server.LastLog())
 		}
 	}
+}
+
+// fetchStatus asks the server for its status. It rereads the address, since the port may change after a crash.
+func (d *demo) fetchStatus(ctx context.Context) (status upgrade.Status, err error) {
+	caller, err := show.NewCaller(filepath.Join(d.Dir, "data"))
+	if err != nil {
+		return status, err
+	}
+	err = caller.Call(ctx, show.Client(true, nil), http.MethodGet, "/api/v3/system/upgrade/status?view=2", "", &status)
+	return status, err
 }
 
 // stopSuccessor stops the process that is serving now, which after a crash is not the one that the demo started.

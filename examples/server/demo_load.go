@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"path/filepath"
 	"sync"
@@ -48,30 +47,35 @@ type load struct {
 
 // startLoad starts four clients that read and write, on new and on reused connections.
 func (d *demo) startLoad(ctx context.Context) (*load, error) {
-	c, err := show.NewCaller(filepath.Join(d.Dir, "data"))
+	caller, err := show.NewCaller(filepath.Join(d.Dir, "data"))
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	l := &load{cancel: cancel, last: time.Now()}
-	for i := range 4 {
-		method := http.MethodGet
-		body := ""
-		fresh := i%2 == 0
-		if i < 2 {
-			method = http.MethodPost
-			body = "value"
-		}
-		path := fmt.Sprintf("/api/v3/kv/demo-%d", i%2)
-		if err := c.Call(ctx, show.Client(true, nil), http.MethodPost, path, "value", nil); err != nil {
+
+	clients := []struct {
+		method, key, body string
+		newConnections    bool
+	}{
+		{method: http.MethodPost, key: "demo-0", body: "value", newConnections: true},
+		{method: http.MethodPost, key: "demo-1", body: "value"},
+		{method: http.MethodGet, key: "demo-0", newConnections: true},
+		{method: http.MethodGet, key: "demo-1"},
+	}
+	for _, c := range clients {
+		// The key has to exist before it is read.
+		path := "/api/v3/kv/" + c.key
+		if err := caller.Call(ctx, show.Client(true, nil), http.MethodPost, path, "value", nil); err != nil {
 			cancel()
 			return nil, err
 		}
-		client := show.Client(fresh, nil)
+
+		client := show.Client(c.newConnections, nil)
 		l.done.Go(func() {
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
-				err := c.Call(ctx, client, method, path, body, nil)
+				err := caller.Call(ctx, client, c.method, path, c.body, nil)
 				if ctx.Err() != nil {
 					return // cancelled by the demo, so not the server's fault
 				}

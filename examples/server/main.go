@@ -27,8 +27,10 @@ func identity() upgrade.Identity { return upgrade.Identity{Product: "kvd", Versi
 
 func main() {
 	upgrade.Probe(identity()) // must come first: the previous binary may be probing this one's version
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	root := &cobra.Command{
 		Use:          "kvd",
 		Short:        "A small key-value store that upgrades itself",
@@ -36,13 +38,24 @@ func main() {
 	}
 	root.SetErrPrefix("error:") // consistent with the upgrade commands
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
-	root.AddCommand(serveCommand(), demoCommand(), upgradeCommand(), web.TokenCommand(dataDir(), "KVD_DATA"), &cobra.Command{
+	root.AddCommand(
+		serveCommand(),
+		demoCommand(),
+		upgradeCommand(),
+		web.TokenCommand(dataDir(), "KVD_DATA"),
+		versionCommand(),
+	)
+
+	code := upgradecmd.Execute(ctx, root)
+	stop() // os.Exit skips deferred calls
+	os.Exit(code)
+}
+
+func versionCommand() *cobra.Command {
+	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		Run:   func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), version) },
-	})
-	code := upgradecmd.Execute(ctx, root)
-	stop()
-	os.Exit(code)
+	}
 }

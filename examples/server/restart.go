@@ -14,17 +14,29 @@ var restarts = []string{"exec", "hand-over", "exit"}
 func (s *server) method(sockets *restart.Sockets) restart.Method {
 	switch s.restart {
 	case "hand-over":
-		m := sockets.HandOver(restart.HandOverConfig{Release: s.release, Reacquire: s.reacquire, Trust: s.supervised})
-		handOver := m.Restart
-		m.Restart = func(ctx context.Context, path string) error {
-			s.compact() // a hand-over does its own draining, without the Drain hook
-			return handOver(ctx, path)
-		}
-		return m
+		return s.handOver(sockets)
 	case "exit":
 		return restart.Exit(restart.ExitConfig{Trust: s.supervised, Sockets: sockets})
+	default:
+		return sockets.Exec()
 	}
-	return sockets.Exec()
+}
+
+// handOver returns the restart method that passes the sockets to a new process.
+func (s *server) handOver(sockets *restart.Sockets) restart.Method {
+	method := sockets.HandOver(restart.HandOverConfig{
+		Release:   s.release,
+		Reacquire: s.reacquire,
+		Trust:     s.supervised,
+	})
+
+	// A hand-over does its own draining, without the Drain hook, so the compaction has to happen here.
+	startNext := method.Restart
+	method.Restart = func(ctx context.Context, path string) error {
+		s.compact()
+		return startNext(ctx, path)
+	}
+	return method
 }
 
 // drain returns the Drain hook, which compacts the data before it drains the sockets. Compaction pauses clients

@@ -70,39 +70,57 @@ func serveCommand() *cobra.Command {
 			})
 		},
 	}
-	f := cmd.Flags()
-	f.StringVar(&s.dir, "data", "kvd-data", "directory for all data; made if it is not there")
-	f.StringVar(&s.listen, "listen", "127.0.0.1:8092", "address to listen on")
-	f.StringVar(&s.cert, "tls-cert", "", "PEM file with the certificate; plain HTTP without")
-	f.StringVar(&s.key, "tls-key", "", "PEM file with the private key")
-	f.StringArrayVar(&s.keyFiles, "upgrade-key", nil, "minisign public key that may sign upgrades (repeatable)")
-	f.BoolVar(&s.allowUnsigned, "allow-unsigned", false, "take upgrades that nobody signed; for trials only")
-	f.StringVar(&s.restart, "restart", restarts[0], "how a new version is started: "+strings.Join(restarts, ", "))
-	f.BoolVar(&s.supervised, "supervised", false, "something starts the server again whenever it ends, and follows to the next process of it")
-	f.DurationVar(&s.minHealthy, "min-healthy", 0, "time for which a new version must be well (default 10s)")
-	f.DurationVar(&s.memberTimeout, "member-timeout", 0, "time that an upgrade may take in all (default 1h)")
-	f.IntVar(&s.startLimit, "start-limit", 0, "crashes allowed before the old version comes back (default 3)")
-	f.DurationVar(&s.startTime, "start-time", 0, "time for which a start must last (default 1m)")
-	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time in which a new version must become healthy, or it is rolled back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
-	f.StringArrayVar(&s.skipChecks, "skip-check", nil, "check that upgrades go on without, as of \"kvd upgrade check\" (repeatable)")
-	f.BoolVar(&s.irreversible, "no-way-back", false, "keep no copy of the data for the old version, and do not put it back once their format has changed")
-	s.releases.Flags(f)
-	s.monitoring.Flags(f)
-	s.logging.Flags(f)
+
+	flags := cmd.Flags()
+	flags.StringVar(&s.dir, "data", "kvd-data", "directory for all data; made if it is not there")
+	flags.StringVar(&s.listen, "listen", "127.0.0.1:8092", "address to listen on")
+	flags.StringVar(&s.cert, "tls-cert", "", "PEM file with the certificate; plain HTTP without")
+	flags.StringVar(&s.key, "tls-key", "", "PEM file with the private key")
+
+	// Which releases are accepted, and how they are started.
+	flags.StringArrayVar(&s.keyFiles, "upgrade-key", nil, "minisign public key that may sign upgrades (repeatable)")
+	flags.BoolVar(&s.allowUnsigned, "allow-unsigned", false, "take upgrades that nobody signed; for trials only")
+	flags.StringVar(&s.restart, "restart", restarts[0], "how a new version is started: "+strings.Join(restarts, ", "))
+	flags.BoolVar(&s.supervised, "supervised", false,
+		"something starts the server again whenever it ends, and follows to the next process of it")
+
+	// The limits and checks of an upgrade.
+	flags.DurationVar(&s.minHealthy, "min-healthy", 0, "time for which a new version must be well (default 10s)")
+	flags.DurationVar(&s.memberTimeout, "member-timeout", 0, "time that an upgrade may take in all (default 1h)")
+	flags.IntVar(&s.startLimit, "start-limit", 0, "crashes allowed before the old version comes back (default 3)")
+	flags.DurationVar(&s.startTime, "start-time", 0, "time for which a start must last (default 1m)")
+	flags.DurationVar(&s.confirmTimeout, "confirm-timeout", 0,
+		"time in which a new version must become healthy, or it is rolled back "+
+			"(default ten times what this version took, at least two minutes, at most half of --member-timeout)")
+	flags.StringArrayVar(&s.skipChecks, "skip-check", nil,
+		`check that upgrades go on without, as of "kvd upgrade check" (repeatable)`)
+	flags.BoolVar(&s.irreversible, "no-way-back", false,
+		"keep no copy of the data for the old version, and do not put it back once their format has changed")
+
+	s.releases.Flags(flags)
+	s.monitoring.Flags(flags)
+	s.logging.Flags(flags)
 	return cmd
 }
 
 // serve runs the server until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
-	s.faults, err = faults.New(spoilt, s.log.Error) // only tests and the demo set a fault
+	// Only tests and the demo set a fault. Without one, the calls of s.faults do nothing.
+	s.faults, err = faults.New(spoilt, s.log.Error)
 	if err != nil {
 		return err
 	}
 	if err := s.faults.Begin(); err != nil {
 		return err
 	}
+
+	// Boot may roll back to the previous binary, so it comes before the data is opened.
 	id := s.faults.Identity(identity())
-	self := &httpserver.Server{Config: httpserver.Config{Product: id.Product, Version: id.Version, Serving: s.faults.Serving}}
+	self := &httpserver.Server{Config: httpserver.Config{
+		Product: id.Product,
+		Version: id.Version,
+		Serving: s.faults.Serving,
+	}}
 	self.Upgrade.Logger = s.log
 	if err := self.Boot(); err != nil {
 		return err
@@ -111,6 +129,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err := s.faults.Booted(ctx); err != nil {
 		return err
 	}
+
 	if err := s.open(ctx, self.Started); err != nil {
 		return err
 	}
@@ -118,25 +137,45 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err := s.faults.Opened(ctx, s.dataPath()); err != nil {
 		return err
 	}
-	l, err := self.Sockets.Listen(ctx, "tcp", s.listen)
+
+	listener, err := self.Sockets.Listen(ctx, "tcp", s.listen)
 	if err != nil {
 		return err
 	}
-	defer l.Close()
-	s.url = s.scheme() + "://" + l.Addr().String()
+	defer listener.Close()
+	s.url = s.scheme() + "://" + listener.Addr().String()
 	if err := web.Announce(s.dir, s.cert, s.url); err != nil {
 		return err
 	}
-	mux := http.NewServeMux()
-	(&api{store: s.store, auth: s.auth, boot: self.Started.BootID, since: self.Started.At}).mount(mux)
-	(&web.API{Accounts: s.auth, Realm: "kvd"}).Metrics(mux, self, s.cert, s.key)
+
+	mux := s.routes(self)
 	s.wire(self, mux)
 	s.faults.Attach(&self.Upgrade)
-	srv := &http.Server{Handler: mux, TLSConfig: s.tls, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 8 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log.StandardLogger(nil)}
-	if s.tls != nil {
-		return self.ServeTLS(ctx, srv, l, "", "")
+
+	srv := &http.Server{
+		Handler:           mux,
+		TLSConfig:         s.tls,
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       8 * time.Second,
+		IdleTimeout:       2 * time.Minute,
+		ErrorLog:          s.log.StandardLogger(nil),
 	}
-	return self.Serve(ctx, srv, l)
+	if s.tls != nil {
+		return self.ServeTLS(ctx, srv, listener, "", "") // TLSConfig has the certificate
+	}
+	return self.Serve(ctx, srv, listener)
+}
+
+// routes returns the server's own routes: its API and its metrics.
+func (s *server) routes(self *httpserver.Server) *http.ServeMux {
+	mux := http.NewServeMux()
+
+	keys := &api{store: s.store, auth: s.auth, boot: self.Started.BootID, since: self.Started.At}
+	keys.mount(mux)
+
+	common := &web.API{Accounts: s.auth, Realm: "kvd"}
+	common.Metrics(mux, self, s.cert, s.key)
+	return mux
 }
 
 // settings validates the flags, and loads the release keys and the certificate.
@@ -148,6 +187,7 @@ func (s *server) settings() (err error) {
 	if err := web.CheckAddress(s.listen); err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
+
 	if (s.cert == "") != (s.key == "") {
 		return errors.New("--tls-cert and --tls-key go together")
 	}
@@ -155,6 +195,7 @@ func (s *server) settings() (err error) {
 	if err != nil {
 		return err
 	}
+
 	s.keys, err = web.Keys(s.keyFiles, s.log)
 	if err != nil {
 		return err
@@ -163,8 +204,10 @@ func (s *server) settings() (err error) {
 	if err != nil {
 		return err
 	}
+
 	if len(s.keys) == 0 && !s.allowUnsigned {
-		return errors.New("no --upgrade-key: this server could never be upgraded; make one with \"kvd upgrade keygen\", or say --allow-unsigned")
+		return errors.New("no --upgrade-key: this server could never be upgraded; " +
+			`make one with "kvd upgrade keygen", or say --allow-unsigned`)
 	}
 	return nil
 }
@@ -173,7 +216,7 @@ func (s *server) settings() (err error) {
 func (s *server) startable() func(context.Context) error {
 	flags := *s
 	return func(context.Context) error {
-		next := flags
+		next := flags // settings changes its receiver, so each call needs a copy
 		return errors.Join(next.settings(), web.CheckUsers(next.dir))
 	}
 }
@@ -183,6 +226,7 @@ func (s *server) open(ctx context.Context, started *upgrade.Started) (err error)
 	if err := s.settings(); err != nil {
 		return web.UsageError(err)
 	}
+
 	s.dir, err = filepath.Abs(s.dir)
 	if err != nil {
 		return err
@@ -190,6 +234,7 @@ func (s *server) open(ctx context.Context, started *upgrade.Started) (err error)
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
+
 	s.auth, err = web.Open(s.dir)
 	if err != nil {
 		return err

@@ -34,59 +34,80 @@ type change struct {
 	Value *string `json:"value"`
 }
 
-// openStore loads or creates the data file at path, which must have the given format. A last line truncated by a crash
-// was never acknowledged, and is dropped.
+// openStore loads or creates the data file at path, which must have the given format.
 func openStore(path string, format int) (*store, error) {
-	stored, err := formatOf(path)
-	if err == nil && stored != format && stored != 0 {
-		err = fmt.Errorf("%w: they are of format %d, and this version reads format %d", errUnreadable, stored, format)
-	}
-	s := &store{path: path, format: format, data: map[string]string{}}
-	if err == nil && stored == 0 && format > 1 {
-		err = web.WriteAtomic(path, header(format))
-	}
-	if err != nil {
+	if err := ensureFormat(path, format); err != nil {
 		return nil, fmt.Errorf("open the data in %s: %w", filepath.Base(path), err)
 	}
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open the data: %w", err)
 	}
-	s.file = f
-	good, lines, err := s.replay()
-	s.lines = lines
-	if err == nil {
-		err = f.Truncate(good)
-	}
-	if err == nil {
-		_, err = f.Seek(good, io.SeekStart)
-	}
-	if err != nil {
-		f.Close()
+
+	s := &store{path: path, format: format, data: map[string]string{}, file: file}
+	if err := s.load(); err != nil {
+		file.Close()
 		return nil, fmt.Errorf("read the data in %s: %w", filepath.Base(path), err)
 	}
 	return s, nil
 }
 
+// ensureFormat checks the format of the data file at path. If the file is missing, it writes the format's header.
+func ensureFormat(path string, format int) error {
+	stored, err := formatOf(path)
+	if err != nil {
+		return err
+	}
+
+	missing := stored == 0
+	if !missing && stored != format {
+		return wrongFormat(stored, format)
+	}
+	if missing && format > 1 { // format 1 has no header
+		return web.WriteAtomic(path, header(format))
+	}
+	return nil
+}
+
+// load reads the file into memory, and leaves it ready for the next change.
+func (s *store) load() error {
+	end, lines, err := s.replay()
+	if err != nil {
+		return err
+	}
+	s.lines = lines
+
+	// A last line that a crash has truncated was never acknowledged, so drop it.
+	if err := s.file.Truncate(end); err != nil {
+		return err
+	}
+	_, err = s.file.Seek(end, io.SeekStart)
+	return err
+}
+
 // replay applies every complete line of the file. It returns the offset after the last one, and their number.
-func (s *store) replay() (good int64, lines int, err error) {
-	r := bufio.NewReader(s.file)
+func (s *store) replay() (end int64, lines int, err error) {
+	reader := bufio.NewReader(s.file)
 	for {
-		line, err := r.ReadBytes('\n')
+		line, err := reader.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return good, lines, nil
+			return end, lines, nil
 		}
 		if err != nil {
-			return good, lines, err
+			return end, lines, err
 		}
+
 		var c change
 		if err := json.Unmarshal(withoutTorn(line), &c); err != nil {
-			return good, lines, fmt.Errorf("%w: at byte %d: %w", errUnreadable, good, err)
+			return end, lines, fmt.Errorf("%w: at byte %d: %w", errUnreadable, end, err)
 		}
-		if lines > 0 || s.format == 1 { // else it is the header
+		isHeader := lines == 0 && s.format != 1
+		if !isHeader {
 			s.apply(c)
 		}
-		good += int64(len(line))
+
+		end += int64(len(line))
 		lines++
 	}
 }
@@ -94,16 +115,27 @@ func (s *store) replay() (good int64, lines int, err error) {
 // withoutTorn strips a partially written change from the start of line. Earlier versions left such fragments when the
 // disk was full, and returned an error to the client.
 func withoutTorn(line []byte) []byte {
-	at := bytes.LastIndex(line, []byte(`{"key":`)) // inside a JSON string, the quotes would be escaped
-	if at <= 0 {
+	// This matches only the start of a change: inside a JSON string, the quotes would be escaped.
+	last := bytes.LastIndex(line, []byte(`{"key":`))
+	if last <= 0 {
 		return line
 	}
-	torn := withoutTorn(line[:at])
-	if json.NewDecoder(bytes.NewReader(torn)).Decode(new(change)) == io.ErrUnexpectedEOF ||
-		bytes.HasSuffix(torn, []byte("}")) && json.Valid(torn) {
-		return line[at:]
+
+	// Several writes in a row may have failed.
+	fragment := withoutTorn(line[:last])
+	if isTorn(fragment) {
+		return line[last:]
 	}
 	return line
+}
+
+// isTorn reports whether fragment is a change that was cut short, or that lacks only its newline.
+func isTorn(fragment []byte) bool {
+	err := json.NewDecoder(bytes.NewReader(fragment)).Decode(new(change))
+	if err == io.ErrUnexpectedEOF {
+		return true
+	}
+	return bytes.HasSuffix(fragment, []byte("}")) && json.Valid(fragment)
 }
 
 // snapshot returns the content of a data file with one line for each key.
@@ -112,7 +144,7 @@ func (s *store) snapshot() string {
 	b.WriteString(header(s.format))
 	lines := json.NewEncoder(&b)
 	for key, value := range s.data {
-		_ = lines.Encode(change{key, &value}) // cannot fail: it writes strings to memory
+		_ = lines.Encode(change{Key: key, Value: &value}) // cannot fail: it writes strings to memory
 	}
 	return b.String()
 }
@@ -125,29 +157,40 @@ const compactAbove = 100
 func (s *store) compact() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.lines <= max(compactAbove, 2*len(s.data)) {
 		return nil
 	}
+
 	dir, err := os.Open(filepath.Dir(s.path))
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
-	f, err := os.OpenFile(s.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+
+	next, err := os.OpenFile(s.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(s.snapshot())
-	if err = errors.Join(err, f.Sync()); err == nil {
-		err = os.Rename(f.Name(), s.path)
+	if err := s.installSnapshot(next); err != nil {
+		return errors.Join(err, next.Close(), os.Remove(next.Name()))
 	}
-	if err != nil {
-		return errors.Join(err, f.Close(), os.Remove(f.Name()))
-	}
-	s.file.Close() // f has all current data
-	s.file = f
+
+	s.file.Close() // next has all current data
+	s.file = next
 	s.lines = len(s.data)
-	return dir.Sync() // otherwise a power loss could restore the old file, without later changes
+
+	// Otherwise a power loss could restore the old file, without later changes.
+	return dir.Sync()
+}
+
+// installSnapshot writes a snapshot to file, and renames that to the data file. The caller holds s.mu.
+func (s *store) installSnapshot(file *os.File) error {
+	_, writeErr := file.WriteString(s.snapshot())
+	if err := errors.Join(writeErr, file.Sync()); err != nil {
+		return err
+	}
+	return os.Rename(file.Name(), s.path)
 }
 
 func (s *store) apply(c change) {
@@ -174,16 +217,22 @@ func (s *store) len() int {
 // errNotText rejects invalid UTF-8, which JSON encoding would alter.
 var errNotText = errors.New("keys and values are text in UTF-8: encode other bytes, in base64 for example")
 
+// put appends c to the file, and then applies it.
 func (s *store) put(c change) error {
-	if !utf8.ValidString(c.Key) || c.Value != nil && !utf8.ValidString(*c.Value) {
+	if !utf8.ValidString(c.Key) {
+		return errNotText
+	}
+	if c.Value != nil && !utf8.ValidString(*c.Value) {
 		return errNotText
 	}
 	line, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if n, err := s.file.Write(append(line, '\n')); err != nil {
 		// Remove any partial write, as on a full disk, so that it does not corrupt the next line.
 		if end, err := s.file.Seek(-int64(n), io.SeekCurrent); err == nil {
@@ -191,6 +240,7 @@ func (s *store) put(c change) error {
 		}
 		return fmt.Errorf("write the data: %w", err)
 	}
+
 	s.apply(c)
 	s.lines++
 	return nil
@@ -198,15 +248,16 @@ func (s *store) put(c change) error {
 
 // reopen reloads the data file after close, including any changes by another process.
 func (s *store) reopen() error {
-	now, err := openStore(s.path, s.format)
+	fresh, err := openStore(s.path, s.format)
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.data = now.data
-	s.file = now.file
-	s.lines = now.lines
+	s.data = fresh.data
+	s.file = fresh.file
+	s.lines = fresh.lines
 	return nil
 }
 

@@ -21,12 +21,18 @@ func fetch(ctx context.Context, server *net.UDPAddr, name, mode string, pause ti
 		return nil, err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if _, err := conn.WriteTo(fmt.Appendf([]byte{0, opRead}, "%s\x00%s\x00", name, mode), server); err != nil {
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+
+	request := fmt.Appendf([]byte{0, opRead}, "%s\x00%s\x00", name, mode)
+	if _, err := conn.WriteTo(request, server); err != nil {
 		return nil, err
 	}
+
 	var file []byte
-	for number, buf := uint16(1), make([]byte, 4+blockSize); ; {
+	buf := make([]byte, 4+blockSize)
+	number := uint16(1)
+	for {
 		conn.SetReadDeadline(time.Now().Add(patience))
 		n, from, err := conn.ReadFrom(buf)
 		if err != nil {
@@ -35,15 +41,18 @@ func fetch(ctx context.Context, server *net.UDPAddr, name, mode string, pause ti
 		if n >= 4 && buf[1] == opError {
 			return nil, fmt.Errorf("%s: error %d: %q", name, buf[3], bytes.TrimRight(buf[4:n], "\x00"))
 		}
-		block, next := bytes.CutPrefix(buf[:n], packet(opData, number, nil))
-		if !next {
-			continue
+		block, isNext := bytes.CutPrefix(buf[:n], packet(opData, number, nil))
+		if !isNext {
+			continue // such as a block that was sent again
 		}
+
 		time.Sleep(pause)
 		if _, err := conn.WriteTo(packet(opAck, number, nil), from); err != nil {
 			return nil, err
 		}
-		if file = append(file, block...); len(block) < blockSize {
+
+		file = append(file, block...)
+		if len(block) < blockSize {
 			return file, nil
 		}
 		number++

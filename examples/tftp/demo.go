@@ -35,19 +35,26 @@ type demo struct {
 func runDemo() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	dir, err := os.MkdirTemp("", "tftpd-demo-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
 	d := &demo{Scene: show.Scene{
-		Out: os.Stdout, Dir: dir, Binary: filepath.Join(dir, "installed", "tftpd"),
-		Env: []string{"TFTPD_DIR=" + filepath.Join(dir, "upgrades")},
+		Out:    os.Stdout,
+		Dir:    dir,
+		Binary: filepath.Join(dir, "installed", "tftpd"),
+		Env:    []string{"TFTPD_DIR=" + filepath.Join(dir, "upgrades")},
 	}}
-	if err = d.prepare(ctx); err == nil {
+	err = d.prepare(ctx)
+	if err == nil {
 		err = d.upgrade(ctx)
 	}
-	if show.AwaitInterrupt(ctx, err); ctx.Err() != nil {
+
+	show.AwaitInterrupt(ctx, err)
+	if ctx.Err() != nil {
 		return errors.New("demo: interrupted; everything it started has ended and its files are gone")
 	}
 	return err
@@ -63,6 +70,7 @@ func (d *demo) prepare(ctx context.Context) error {
 		}
 	}
 	d.Say("✓", "built     tftpd 1.0.0 and 1.1.0 from source in %s", show.Took(begin))
+
 	for _, line := range []string{
 		"upgrade keygen --no-password --out release",
 		"upgrade pack --version 1.1.0 --counter 2 --out tftpd-1.1.0.zip build",
@@ -72,6 +80,7 @@ func (d *demo) prepare(ctx context.Context) error {
 			return err
 		}
 	}
+
 	d.image = make([]byte, 50_000)
 	rand.Read(d.image)
 	files := filepath.Join(d.Dir, "files")
@@ -86,12 +95,15 @@ func (d *demo) start(ctx context.Context) (*show.Process, error) {
 	}
 	d.addr = free.LocalAddr().(*net.UDPAddr)
 	free.Close()
+
 	cmd := exec.Command(d.Binary, "-listen", d.addr.String(), "-min-healthy", "2s")
-	cmd.Dir, cmd.Env = d.Dir, append(os.Environ(), d.Env...)
+	cmd.Dir = d.Dir
+	cmd.Env = append(os.Environ(), d.Env...)
 	server, err := show.Start(cmd, filepath.Join(d.Dir, "tftpd.log"))
 	if err != nil {
 		return nil, err
 	}
+
 	return server, server.Await(ctx, 30*time.Second, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
@@ -108,15 +120,18 @@ func (d *demo) upgrade(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintln(d.Out)
 	d.Say("✓", "serving   tftpd 1.0.0, pid %d, UDP %v", server.PID, d.addr)
 	d.Say("✓", "fetching  %d slow clients get %s over and over, and never repeat a request", demoClients, demoFile)
+
 	slow := func() ([]byte, error) { return fetch(ctx, d.addr, demoFile, "octet", 3*time.Millisecond) }
 	clients := startLoad(d.image, slices.Repeat([]func() ([]byte, error){slow}, demoClients)...)
-	err = d.Command(ctx, "upgrade", "./tftpd-1.1.0.zip")
-	if err = errors.Join(err, clients.stop()); err != nil {
+	upgradeErr := d.Command(ctx, "upgrade", "./tftpd-1.1.0.zip")
+	if err := errors.Join(upgradeErr, clients.stop()); err != nil {
 		return fmt.Errorf("%w\nthe log of the server:\n%s", err, server.LastLog())
 	}
+
 	fmt.Fprintln(d.Out)
 	d.Say("✓", "upgraded  during transfers: all %d files have arrived whole, and no request was lost", clients.whole.Load())
 	return nil

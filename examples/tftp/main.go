@@ -28,10 +28,12 @@ var (
 
 func main() {
 	self := daemon.New(daemon.Config{Product: "tftpd", Version: version})
+
 	addr := flag.String("listen", ":69", "UDP `address` to listen on")
 	dir := flag.String("root", "files", "`directory` whose files are served")
 	key := flag.String("key", "release.pub", "public key that signs releases, or its `file`")
-	flag.DurationVar(&self.Upgrade.MinHealthy, "min-healthy", 0, "how long a new version must run to be accepted (default 10s)")
+	flag.DurationVar(&self.Upgrade.MinHealthy, "min-healthy", 0,
+		"how long a new version must run to be accepted (default 10s)")
 	flag.Parse()
 	self.Keys = []string{*key}
 
@@ -50,6 +52,7 @@ func main() {
 	}
 }
 
+// serve serves the files in dir until the process is stopped or replaces itself.
 func serve(self *daemon.Server, addr, dir string) error {
 	requests, err := self.ListenPacket("udp", addr)
 	if err != nil {
@@ -62,8 +65,14 @@ func serve(self *daemon.Server, addr, dir string) error {
 	if crashes != "" {
 		panic("this release crashes at its start")
 	}
+
 	srv := &server{requests: requests, root: root, report: self.Request}
 	self.Add(srv.serve, srv.stop)
-	self.Upgrade.Startable = func(context.Context) error { _, err := os.Stat(dir); return err }
+
+	// Refuse a restart after which the directory could not be opened.
+	self.Upgrade.Startable = func(context.Context) error {
+		_, err := os.Stat(dir)
+		return err
+	}
 	return self.Run(context.Background())
 }

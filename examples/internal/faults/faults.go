@@ -181,21 +181,25 @@ func (p *Injector) Serving() error {
 
 // Attach adds the fault ExitsAccepted, if selected, to the engine's configuration. Call it once c is complete.
 func (p *Injector) Attach(c *upgrade.Config) {
-	if confirm := c.Restart.Confirm; p.kind == ExitsAccepted {
-		c.Restart.Confirm = func() {
-			if confirm != nil {
-				confirm()
-			}
-			_ = os.WriteFile(acceptedMark, nil, 0o644)
-			time.AfterFunc(lateExitDelay/2, p.logAndExit)
+	if p.kind != ExitsAccepted {
+		return
+	}
+
+	confirm := c.Restart.Confirm
+	c.Restart.Confirm = func() {
+		if confirm != nil {
+			confirm()
 		}
+		_ = os.WriteFile(acceptedMark, nil, 0o644)
+		time.AfterFunc(lateExitDelay/2, p.logAndExit)
 	}
 }
 
 // Ready returns an error if the fault makes this readiness check fail.
 func (p *Injector) Ready() error {
-	n := p.calls.Add(1)
-	if p.kind == NeverReady || p.kind == Flaps && n%2 == 0 {
+	calls := p.calls.Add(1)
+	flapsNow := p.kind == Flaps && calls%2 == 0
+	if p.kind == NeverReady || flapsNow {
 		return p.err(nil)
 	}
 	return nil

@@ -92,7 +92,8 @@ var habits = map[string]func(h *application){
 		must(errors.Join(err, lock(syscall.LOCK_EX)(context.Background())))
 		h.Upgrade.Stop = lock(syscall.LOCK_UN)
 		if h.HandOver != nil {
-			h.HandOver.Release, h.HandOver.Reacquire = lock(syscall.LOCK_UN), lock(syscall.LOCK_EX)
+			h.HandOver.Release = lock(syscall.LOCK_UN)
+			h.HandOver.Reacquire = lock(syscall.LOCK_EX)
 		}
 	},
 	"drops root": func(h *application) {

@@ -62,8 +62,12 @@ var atStart = func() (s start) {
 		}
 	}
 	dir, _ := os.Getwd()
-	s.Dir, s.Umask = strconv.Quote(dir), syscall.Umask(0)
+	s.Dir = strconv.Quote(dir)
+
+	// The umask can be read only by setting it.
+	s.Umask = syscall.Umask(0)
 	syscall.Umask(s.Umask)
+
 	for _, which := range []unix.ItimerWhich{unix.ItimerReal, unix.ItimerVirtual, unix.ItimerProf} {
 		if timer, _ := unix.Getitimer(which); timer != (unix.Itimerval{}) {
 			s.Timers++
@@ -75,6 +79,7 @@ var atStart = func() (s start) {
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	self.Upgrade.MinHealthy = 100 * time.Millisecond
+
 	h := &application{Server: self, srv: &http.Server{Addr: os.Getenv("ADDR")}}
 	h.serve = func() error { return self.ListenAndServe(h.srv) }
 	h.srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -83,6 +88,7 @@ func main() {
 		}
 		json.NewEncoder(w).Encode(answer{version, os.Getpid(), r.URL.Path, h.value, atStart})
 	})
+
 	if limit, err := time.ParseDuration(os.Getenv("CONFIRM")); err == nil && version == "1.1.0" {
 		self.Upgrade.ConfirmTimeout = limit
 	}
@@ -93,12 +99,14 @@ func main() {
 		self.Upgrade.MinHealthy = 10 * time.Minute
 		self.Upgrade.ConfirmTimeout = 0
 	}
+
 	switch flaw {
 	case "crashes":
 		self.Serving = func() error { panic("this release is no good") }
 	case "never ready":
 		self.Upgrade.Ready = func(context.Context) error { return errors.New("this release is no good") }
 	}
+
 	if habit := habits[os.Getenv("HABIT")]; habit != nil {
 		habit(h)
 	}

@@ -77,10 +77,13 @@ func (p *Binary) find(values map[string]string) error {
 	if err != nil {
 		return err
 	}
-	p.order, p.word, p.at = f.ByteOrder, 8, map[string]stringOffsets{}
+	p.order = f.ByteOrder
+	p.word = 8
 	if f.Class == elf.ELFCLASS32 {
 		p.word = 4
 	}
+
+	p.at = map[string]stringOffsets{}
 	for name, value := range values {
 		at, found := p.locate(f.Section(".rodata"), value)
 		if !found {

@@ -76,11 +76,12 @@ func main() {
 	hooks := os.Getenv("HOOKS")
 	self.Data.Path = path
 	self.Upgrade.MinHealthy = 100 * time.Millisecond
+
 	if strings.Contains(hooks, "check") {
 		self.Data.Check = func(path string) error {
-			there, err := schemaOf(path)
-			if there > schema {
-				return fmt.Errorf("%w: they have schema %d", datacopy.ErrUnreadable, there)
+			stored, err := schemaOf(path)
+			if stored > schema {
+				return fmt.Errorf("%w: they have schema %d", datacopy.ErrUnreadable, stored)
 			}
 			return err
 		}
@@ -88,9 +89,11 @@ func main() {
 	if strings.Contains(hooks, "format") {
 		self.Data.Format = func(path string) (string, error) { return query(path, "pragma user_version") }
 	}
+
 	must(self.Boot())
 	migrate(path, schema)
 	log.Println("opened by", version)
+
 	switch flaw {
 	case "crashes":
 		log.Fatal("this release is no good")
@@ -99,20 +102,28 @@ func main() {
 	case "unready":
 		self.Upgrade.Ready = func(context.Context) error { return errors.New("this release is no good") }
 	}
-	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR"), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+
+	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR"), Handler: notesHandler(path, schema)}))
+}
+
+// notesHandler lists the notes in the database at path, or adds one. A request can also make the server crash.
+func notesHandler(path string, schema int) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("crash") != "" {
 			os.Exit(2) // the status of a panic, which raises the alarm at once
 		}
+
 		statement := fmt.Sprintf("select notes.c%d from notes", schema)
 		if note, err := strconv.Atoi(r.FormValue("add")); err == nil {
 			statement = fmt.Sprintf("insert into notes(c%d) values(%d)", schema, note)
 		}
+
 		answer, err := query(path, statement)
 		if err != nil {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		fmt.Fprintln(w, version, answer)
-	})}))
+	}
 }
 
 func must(err error) {

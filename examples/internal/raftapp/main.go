@@ -28,52 +28,71 @@ import (
 var version = oldVersion
 
 func main() {
-	self := httpserver.New(httpserver.Config{Product: "raftapp", Version: version, Keys: []string{"release.pub"}, Health: "/healthz"})
+	self := httpserver.New(httpserver.Config{
+		Product: "raftapp",
+		Version: version,
+		Keys:    []string{"release.pub"},
+		Health:  "/healthz",
+	})
 	s := &server{self: self, members: map[raft.ServerID]addresses{}}
-	up := &self.Upgrade
+
 	id := flag.String("id", "", "ID of this member")
 	addr := flag.String("http", "", "address for clients")
-	flag.Func("member", "ID,RAFT-ADDRESS,INTERNAL-ADDRESS of a member; repeatable", func(value string) error {
-		id, rest, _ := strings.Cut(value, ",")
-		toRaft, internal, _ := strings.Cut(rest, ",")
-		s.members[raft.ServerID(id)] = addresses{raft.ServerAddress(toRaft), internal}
-		return nil
-	})
-	flag.DurationVar(&up.MinHealthy, "min-healthy", 2*time.Second, "length of a trial")
-	flag.DurationVar(&up.ConfirmTimeout, "confirm-timeout", 0, "limit of a trial; 0 is the library's default")
-	flag.DurationVar(&self.SyncTimeout, "sync-timeout", 0, "how long clients wait at the start; 0 is the library's default")
+	flag.Func("member", "ID,RAFT-ADDRESS,INTERNAL-ADDRESS of a member; repeatable", s.addMember)
+	flag.DurationVar(&self.Upgrade.MinHealthy, "min-healthy", 2*time.Second, "length of a trial")
+	flag.DurationVar(&self.Upgrade.ConfirmTimeout, "confirm-timeout", 0, "limit of a trial; 0 is the library's default")
+	flag.DurationVar(&self.SyncTimeout, "sync-timeout", 0,
+		"how long clients wait at the start; 0 is the library's default")
 	flag.DurationVar(&self.HealthDelay, "health-delay", -1, "how long the health route fails before a restart")
 	flag.Parse()
+
 	self.Admin = func(*http.Request) error { return nil } // the test reads the status over loopback
-	if has(supervised) {
-		up.Watch = upgrade.WatchNever
-	}
-	if has(slowRestore) || has(slowReplay) {
-		up.ConfirmTimeout = shortConfirm
-	}
-	if has(slowMachine) {
-		up.ProbeTimeout = 2 * time.Minute
-		up.RestartLease = 2 * time.Minute
-	}
+	applySwitches(&self.Upgrade)
 	check(self.Boot())
 	note(started)
 
 	s.id = raft.ServerID(*id)
 	s.open()
-	up.Ready = s.ready
+	self.Upgrade.Ready = s.ready
 	if releaseHas(gatedKind) {
-		up.Committed = s.committed
+		self.Upgrade.Committed = s.committed
 	}
+
 	internal := must(net.Listen("tcp", s.members[s.id].internal))
 	go func() { check(http.Serve(internal, s.internalRoutes())) }()
 	go s.followElections()
 	check(self.ListenAndServe(&http.Server{Addr: *addr, Handler: s.clientRoutes()}))
 }
 
-// open starts raft, and connects it to the library.
-func (s *server) open() {
+// addMember parses one -member flag.
+func (s *server) addMember(value string) error {
+	id, rest, _ := strings.Cut(value, ",")
+	raftAddr, internalAddr, _ := strings.Cut(rest, ",")
+	s.members[raft.ServerID(id)] = addresses{raft: raft.ServerAddress(raftAddr), internal: internalAddr}
+	return nil
+}
+
+// applySwitches changes the library's settings as the switches require.
+func applySwitches(config *upgrade.Config) {
+	if has(supervised) {
+		config.Watch = upgrade.WatchNever
+	}
+	if has(slowRestore) || has(slowReplay) {
+		config.ConfirmTimeout = shortConfirm
+	}
+	if has(slowMachine) {
+		config.ProbeTimeout = 2 * time.Minute
+		config.RestartLease = 2 * time.Minute
+	}
+}
+
+// raftConfig returns the settings of raft for the member id.
+func raftConfig(id raft.ServerID) *raft.Config {
 	config := raft.DefaultConfig()
-	config.LocalID, config.LogLevel, config.NoSnapshotRestoreOnStart = s.id, "error", has(onDisk)
+	config.LocalID = id
+	config.LogLevel = "error"
+	config.NoSnapshotRestoreOnStart = has(onDisk)
+
 	if !has(defaultTimeouts) {
 		config.HeartbeatTimeout = 2 * time.Second
 		config.ElectionTimeout = 2 * time.Second
@@ -89,40 +108,60 @@ func (s *server) open() {
 		config.SnapshotInterval = 2 * time.Second
 		config.SnapshotThreshold = 8
 	}
+	return config
+}
+
+// open starts raft, and connects it to the library.
+func (s *server) open() {
+	config := raftConfig(s.id)
 	toRaft, toMembers, err := raftcluster.ListenTCP(string(s.members[s.id].raft), nil)
 	check(err)
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1,
+		Stream:          toRaft,
+		MaxPool:         3,
+		Timeout:         2 * time.Second,
+		MaxRPCsInFlight: 1,
 	})
+
 	logs := must(raftboltdb.New(raftboltdb.Options{Path: "raft.db", NoSync: true}))
-	files := must(raft.NewFileSnapshotStore(".", 2, os.Stderr))
-	if !must(raft.HasExistingState(logs, logs, files)) {
-		var all raft.Configuration
+	snapshotStore := must(raft.NewFileSnapshotStore(".", 2, os.Stderr))
+	bootstrapped := must(raft.HasExistingState(logs, logs, snapshotStore))
+	if !bootstrapped {
+		var initial raft.Configuration
 		for _, id := range memberIDs {
-			all.Servers = append(all.Servers, raft.Server{ID: id, Address: s.members[id].raft})
+			initial.Servers = append(initial.Servers, raft.Server{ID: id, Address: s.members[id].raft})
 		}
-		check(raft.BootstrapCluster(config, logs, logs, files, transport, all))
+		check(raft.BootstrapCluster(config, logs, logs, snapshotStore, transport, initial))
 	}
+
 	s.store = openStore(must(logs.LastIndex()))
 	fsm := s.store.wrap()
-	s.raft = must(raft.NewRaft(config, fsm, logs, logs, files, transport))
-	s.raft.RegisterObserver(raft.NewObserver(nil, false, noteTimeout))
+	s.raft = must(raft.NewRaft(config, fsm, logs, logs, snapshotStore, transport))
+	const blocking = false
+	s.raft.RegisterObserver(raft.NewObserver(nil, blocking, noteTimeout))
+
 	node := must(raftcluster.Join(raftcluster.JoinConfig{
-		Raft: s.raft, Local: s.id, FSM: fsm, Logs: logs, Members: toMembers, Upgrades: s.self.Peers(),
+		Raft:     s.raft,
+		Local:    s.id,
+		FSM:      fsm,
+		Logs:     logs,
+		Members:  toMembers,
+		Upgrades: s.self.Peers(),
 	}))
 	if has(compacts) {
 		check(node.Cluster.Sync(context.Background()))
 		log.Print("snapshot at the start: ", s.raft.Snapshot().Error())
 	}
-	up := &s.self.Upgrade
-	up.Cluster = node.Cluster
-	up.Tracking = node.Tracking
-	up.PeerClient = node.PeerClient
-	up.Stop = func(context.Context) (err error) {
+
+	s.self.Upgrade.Cluster = node.Cluster
+	s.self.Upgrade.Tracking = node.Tracking
+	s.self.Upgrade.PeerClient = node.PeerClient
+	s.self.Upgrade.Stop = func(context.Context) error {
+		var snapshotErr error
 		if has(snapshots) {
-			err = s.raft.Snapshot().Error()
+			snapshotErr = s.raft.Snapshot().Error()
 		}
-		return errors.Join(err, s.raft.Shutdown().Error(), logs.Close())
+		return errors.Join(snapshotErr, s.raft.Shutdown().Error(), logs.Close())
 	}
 }
 

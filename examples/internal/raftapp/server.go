@@ -50,11 +50,13 @@ func (s *server) clientRoutes() http.Handler {
 		}
 	})
 	mux.HandleFunc("PUT /keys/{key}", func(w http.ResponseWriter, r *http.Request) {
-		if _, leader := s.raft.LeaderWithID(); has(forwards) && leader != s.id && leader != "" {
+		_, leader := s.raft.LeaderWithID()
+		anotherLeads := leader != s.id && leader != ""
+		if has(forwards) && anotherLeads {
 			w.WriteHeader(call(http.MethodPut, s.members[leader].internal, r.URL.Path))
 			return
 		}
-		w.WriteHeader(s.write(r.PathValue("key"), false))
+		w.WriteHeader(s.write(r.PathValue("key"), fromClient))
 	})
 	return mux
 }
@@ -62,7 +64,9 @@ func (s *server) clientRoutes() http.Handler {
 // internalRoutes serves forwarded writes and the test. The library does not measure these requests.
 func (s *server) internalRoutes() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("PUT /keys/{key}", func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(s.write(r.PathValue("key"), true)) })
+	mux.HandleFunc("PUT /keys/{key}", func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(s.write(r.PathValue("key"), fromFollower))
+	})
 	mux.HandleFunc("GET /replica", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"Version":%q,"Leads":%t,"Items":%s}`, version, s.leads(), s.store.items())
 	})
@@ -79,23 +83,35 @@ func (s *server) internalRoutes() http.Handler {
 	return mux
 }
 
+// An origin is who has sent a write to this member.
+type origin int
+
+const (
+	fromClient origin = iota
+	fromFollower
+)
+
 // write creates a key if this member leads, and returns the status for the client.
-func (s *server) write(key string, forwarded bool) int {
+func (s *server) write(key string, from origin) int {
 	kind := s.entryKind()
 	if releaseHas(earlyKind) {
 		kind = newKind
 	}
+
 	switch {
 	case !s.leads():
 		return http.StatusMisdirectedRequest
 	case s.ready(context.Background()) != nil:
 		return http.StatusServiceUnavailable
-	case releaseHas(failsWrites), releaseHas(failsForwarded) && forwarded:
+	case releaseHas(failsWrites), releaseHas(failsForwarded) && from == fromFollower:
 		return http.StatusInternalServerError
 	}
-	if err := s.propose(kind, key); errors.Is(err, errExists) {
+
+	err := s.propose(kind, key)
+	if errors.Is(err, errExists) {
 		return http.StatusConflict
-	} else if err != nil {
+	}
+	if err != nil {
 		return http.StatusInternalServerError
 	}
 	return http.StatusOK
@@ -107,6 +123,7 @@ func (s *server) propose(kind, key string) error {
 	if err := future.Error(); err != nil {
 		return err
 	}
+
 	if r, ok := future.Response().(result); ok {
 		return r.err
 	}
@@ -131,15 +148,31 @@ func (s *server) followElections() {
 			continue
 		}
 		note(elected)
-		armed, _ := os.ReadFile("armed")
-		first := raft.ServerID(armed)
-		for end := time.Now().Add(warmUp); has(warmsUp) && first != "" && s.leads() && time.Now().Before(end); time.Sleep(time.Second) {
-			s.self.Started.StillStarting()
+
+		// Until the test has named the first leader, an election has no side effects.
+		content, _ := os.ReadFile("armed")
+		firstLeader := raft.ServerID(content)
+		armed := firstLeader != ""
+
+		if armed && has(warmsUp) {
+			s.warmUpWhileLeading()
 		}
 		s.warm.Store(s.leads())
-		if has(movesBack) && first != "" && first != s.id {
+
+		if armed && has(movesBack) && firstLeader != s.id {
 			time.Sleep(3 * time.Second)
-			log.Print("moving leadership back: ", s.raft.LeadershipTransferToServer(first, s.members[first].raft).Error())
+			err := s.raft.LeadershipTransferToServer(firstLeader, s.members[firstLeader].raft).Error()
+			log.Print("moving leadership back: ", err)
 		}
+	}
+}
+
+// warmUpWhileLeading reports to the library that this member is still starting, until the warm-up is over or it loses
+// the leadership.
+func (s *server) warmUpWhileLeading() {
+	end := time.Now().Add(warmUp)
+	for s.leads() && time.Now().Before(end) {
+		s.self.Started.StillStarting()
+		time.Sleep(time.Second)
 	}
 }

@@ -19,7 +19,10 @@ import (
 // A log entry is "KIND KEY", and creates that key. Only newVersion knows newKind.
 const oldKind, newKind = "put", "put-v2"
 
-var errExists, errFlaw = errors.New("the key exists"), errors.New("this release is faulty")
+var (
+	errExists = errors.New("the key exists")
+	errFlaw   = errors.New("this release is faulty")
+)
 
 // An item identifies the entry that has created a key.
 type item struct {
@@ -49,7 +52,11 @@ type store struct {
 }
 
 func openStore(logged uint64) *store {
-	s := &store{durable: has(onDisk) || has(replaySkipped) || has(replayFails), logged: logged, state: state{Items: map[string]item{}}}
+	s := &store{
+		durable: has(onDisk) || has(replaySkipped) || has(replayFails),
+		logged:  logged,
+		state:   state{Items: map[string]item{}},
+	}
 	if data, err := os.ReadFile("state.json"); err == nil {
 		check(json.Unmarshal(data, &s.state))
 	}
@@ -62,6 +69,7 @@ func (s *store) wrap() raft.FSM {
 	if has(noChecksum) {
 		fsm = s
 	}
+
 	if !has(onDisk) {
 		return raftcluster.Wrap(fsm)
 	}
@@ -92,50 +100,82 @@ func (s *store) items() []byte {
 
 func (s *store) Apply(l *raft.Log) any {
 	if has(slowReplay) && l.Index <= s.logged {
-		if s.replay.IsZero() {
-			s.replay = time.Now().Add(slowStart)
-		}
-		time.Sleep(min(time.Until(s.replay)/time.Duration(s.logged-l.Index+1), time.Second)) // the limit keeps the progress steady
+		s.delayReplay(l.Index)
 	}
+
 	kind, key, _ := strings.Cut(string(l.Data), " ")
-	err := s.apply(key, item{l.Index, kind})
+	err := s.apply(key, item{Index: l.Index, Kind: kind})
 	if has(inStruct) {
 		return result{err}
 	}
 	return err
 }
 
-func (s *store) apply(key string, it item) error {
+// delayReplay sleeps before the entry at index, so that the whole replay takes slowStart.
+func (s *store) delayReplay(index uint64) {
+	if s.replay.IsZero() {
+		s.replay = time.Now().Add(slowStart)
+	}
+
+	entriesLeft := s.logged - index + 1
+	share := time.Until(s.replay) / time.Duration(entriesLeft)
+	time.Sleep(min(share, time.Second)) // the limit keeps the progress steady
+}
+
+// apply creates key, unless a habit or a flaw prevents that.
+func (s *store) apply(key string, entry item) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.save()
-	replayed := it.Index <= s.state.Applied
-	unknown := it.Kind == newKind && version == oldVersion
-	if unknown && has(unknownFails) {
+
+	unknownKind := entry.Kind == newKind && version == oldVersion
+	if unknownKind && has(unknownFails) {
 		return errFlaw
 	}
-	if unknown && !has(unknownSkips) {
-		crash("unknown kind of entry: " + it.Kind)
+	if unknownKind && !has(unknownSkips) {
+		crash("unknown kind of entry: " + entry.Kind)
 	}
-	s.state.Applied = max(s.state.Applied, it.Index)
-	switch old, exists := s.state.Items[key]; {
-	case unknown, replayed && has(replaySkipped) && (!has(replayFails) || it.Index%2 == 0):
-	case releaseHas(rejectsAll) && !replayed:
+
+	replayed := entry.Index <= s.state.Applied
+	s.state.Applied = max(s.state.Applied, entry.Index)
+	if unknownKind {
+		return nil
+	}
+
+	if replayed {
+		// With both habits, replayed entries are skipped and fail in turn.
+		fails := has(replayFails)
+		if fails && has(replaySkipped) {
+			fails = entry.Index%2 != 0
+		}
+		if fails {
+			return errExists
+		}
+		if has(replaySkipped) {
+			return nil
+		}
+	} else if releaseHas(rejectsAll) {
 		return errFlaw
-	case replayed && has(replayFails), exists && old != it, releaseHas(rejectsSome) && it.Index%10 == 0:
+	}
+
+	if old, exists := s.state.Items[key]; exists && old != entry {
 		return errExists
-	default:
-		s.state.Items[key] = it
 	}
+	if releaseHas(rejectsSome) && entry.Index%10 == 0 {
+		return errExists
+	}
+	s.state.Items[key] = entry
 	return nil
 }
 
 func (s *store) Snapshot() (raft.FSMSnapshot, error) {
 	if releaseHas(snapshotPanics) {
 		crash("Snapshot is faulty")
-	} else if releaseHas(snapshotFails) {
+	}
+	if releaseHas(snapshotFails) {
 		return nil, errFlaw
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if has(onDisk) {
@@ -146,16 +186,21 @@ func (s *store) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 func (s *store) Restore(r io.ReadCloser) error {
-	const steps = 40
+	// A slow restore reads the first bytes one at a time.
 	var head bytes.Buffer
-	for i := 0; has(slowRestore) && i < steps; i++ {
-		time.Sleep(slowStart / steps)
-		must(io.CopyN(&head, r, 1))
+	if has(slowRestore) {
+		const steps = 40
+		for range steps {
+			time.Sleep(slowStart / steps)
+			must(io.CopyN(&head, r, 1))
+		}
 	}
+
 	var restored state
 	if err := json.NewDecoder(io.MultiReader(&head, r)).Decode(&restored); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if restored.Applied > s.state.Applied { // a durable state is usually ahead of its snapshot
@@ -180,9 +225,11 @@ func (snapshot) Release() {}
 func (data snapshot) Persist(sink raft.SnapshotSink) error {
 	if releaseHas(persistPanics) {
 		crash("Persist is faulty")
-	} else if releaseHas(persistFails) {
+	}
+	if releaseHas(persistFails) {
 		return errors.Join(errFlaw, sink.Cancel())
 	}
+
 	_, err := sink.Write(data)
 	return errors.Join(err, sink.Close())
 }

@@ -25,11 +25,15 @@ func deadlocking(addr, fault string) error {
 	configure(&self.Upgrade)
 	self.Restart = restart.Config{DrainBound: 2 * time.Second, Quiet: 100 * time.Millisecond, CloseAfter: restart.Never}
 	must(self.Boot())
+
 	if flaw == "crashes" {
 		os.Exit(3)
 	}
 	if fault == "log pipe fills in the checks" {
-		self.Upgrade.Startable = func(context.Context) error { blockStderr(); return nil }
+		self.Upgrade.Startable = func(context.Context) error {
+			blockStderr()
+			return nil
+		}
 	}
 	if fault == "Release fails" && version == "1.1.0" {
 		fails := func(context.Context) error { return errors.New("the store is locked") }
@@ -39,6 +43,7 @@ func deadlocking(addr, fault string) error {
 		self.Upgrade.Restart = handOver
 		self.Upgrade.Tracking = record
 	}
+
 	http.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) {
 		if fault == "full log pipe" {
 			blockStderr()
@@ -46,26 +51,43 @@ func deadlocking(addr, fault string) error {
 		w.(http.Flusher).Flush()
 		select {}
 	})
-	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil || fault != "outlives Run" {
+	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil {
 		return err
 	}
+
+	if fault == "outlives Run" {
+		return serveAPIAfterRun(self, addr)
+	}
+	return nil
+}
+
+// serveAPIAfterRun keeps serving the upgrade API, although the control loop has ended.
+func serveAPIAfterRun(self *httpserver.Server, addr string) error {
 	api, err := httpapi.New(httpapi.Config{
-		Upgrader: self.Orchestrator(), Authorize: func(*http.Request, httpapi.Right) error { return nil },
+		Upgrader:  self.Orchestrator(),
+		Authorize: func(*http.Request, httpapi.Right) error { return nil },
 	})
 	must(err)
-	l, err := net.Listen("tcp", addr)
+	listener, err := net.Listen("tcp", addr)
 	must(err)
+
 	log.Print("Run has returned")
-	return http.Serve(l, api)
+	return http.Serve(listener, api)
 }
 
 // blockStderr replaces standard error by a full pipe, which the next binary inherits.
 func blockStderr() {
 	var pipe [2]int
 	must(syscall.Pipe2(pipe[:], syscall.O_NONBLOCK))
-	for err := error(nil); err == nil; {
-		_, err = syscall.Write(pipe[1], make([]byte, os.Getpagesize()))
+
+	// The pipe does not block yet, so a write fails once it is full.
+	page := make([]byte, os.Getpagesize())
+	for {
+		if _, err := syscall.Write(pipe[1], page); err != nil {
+			break
+		}
 	}
+
 	must(syscall.SetNonblock(pipe[1], false))
 	must(syscall.Dup3(pipe[1], syscall.Stderr, 0))
 }

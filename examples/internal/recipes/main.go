@@ -20,25 +20,32 @@ var version, flaw string
 
 func main() {
 	addr := os.Getenv("ADDR")
-	if os.Getenv("RECIPE") == "httpserver" {
+	recipe := os.Getenv("RECIPE")
+
+	switch recipe {
+	case "httpserver":
 		must(besideHTTPServer(addr))
-		return
-	}
-	if os.Getenv("RECIPE") == "two listeners" {
+	case "two listeners":
 		twoListeners(os.Getenv("TLS_ADDR"), addr)
-		return
-	}
-	if os.Getenv("RECIPE") == "deadlock" {
+	case "deadlock":
 		must(deadlocking(addr, os.Getenv("FAULT")))
-		return
+	default:
+		must(runDaemon(recipe, addr))
 	}
+}
+
+// runDaemon runs one of the recipes that use package daemon.
+func runDaemon(recipe, addr string) error {
 	self := daemon.New(daemon.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	configure(&self.Upgrade)
-	self.OnStop(func(context.Context) error { pause("closes its database"); return nil })
-	switch os.Getenv("RECIPE") {
+	self.OnStop(func(context.Context) error {
+		pause("closes its database")
+		return nil
+	})
+
+	switch recipe {
 	case "framework":
-		must(underFramework(self, addr))
-		return
+		return underFramework(self, addr)
 	case "udp":
 		serveUDP(self, addr)
 	case "tcp":
@@ -46,6 +53,7 @@ func main() {
 	case "worker":
 		work(self)
 	}
+
 	switch flaw {
 	case "crashes":
 		pause("crashes")
@@ -53,15 +61,17 @@ func main() {
 	case "fails":
 		self.Serving = func() error { return errors.New("this release fails") }
 	}
-	must(self.Run(context.Background()))
+	return self.Run(context.Background())
 }
 
+// configure applies the limits that a test has set in the environment, and the flaw "never ready".
 func configure(c *upgrade.Config) {
 	c.MinHealthy = 100 * time.Millisecond
 	if d, err := time.ParseDuration(os.Getenv("MIN_HEALTHY")); err == nil {
 		c.MinHealthy = d
 	}
 	c.ConfirmTimeout, _ = time.ParseDuration(os.Getenv("CONFIRM"))
+
 	if flaw == "never ready" {
 		c.Ready = func(context.Context) error { return errors.New("this release is never ready") }
 	}
@@ -71,7 +81,10 @@ func configure(c *upgrade.Config) {
 func pause(where string) {
 	line := version + " " + where
 	log.Print(line)
-	for _, err := os.Stat(line); err == nil; _, err = os.Stat(line) {
+	for {
+		if _, err := os.Stat(line); err != nil {
+			return
+		}
 		time.Sleep(5 * time.Millisecond)
 	}
 }

@@ -37,6 +37,7 @@ func serveUDP(self *daemon.Server, addr string) {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	self.Add(func() error {
 		var answering sync.WaitGroup
 		defer answering.Wait()
@@ -57,7 +58,8 @@ func serveUDP(self *daemon.Server, addr string) {
 
 func handle(c net.Conn) {
 	defer c.Close()
-	for lines := bufio.NewScanner(c); lines.Scan(); {
+	lines := bufio.NewScanner(c)
+	for lines.Scan() {
 		c.Write(answer(lines.Bytes()))
 	}
 }
@@ -68,6 +70,7 @@ func serveTCP(self *daemon.Server, addr string) {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	self.Add(func() error {
 		for {
 			c, err := l.Accept()
@@ -91,12 +94,19 @@ func (q queue) Start(context.Context) error {
 	return nil
 }
 
-func (q queue) Stop(context.Context) error { close(q.stopping); <-q.stopped; return nil }
-func (q queue) Stopped() <-chan struct{}   { return q.stopped }
+func (q queue) Stop(context.Context) error {
+	close(q.stopping)
+	<-q.stopped
+	return nil
+}
+
+func (q queue) Stopped() <-chan struct{} { return q.stopped }
 
 func work(self *daemon.Server) {
-	client := queue{make(chan struct{}), make(chan struct{})}
-	self.Upgrade.StopTimeout, self.ShutdownTimeout = 5*time.Minute, 5*time.Minute // above the longest job
+	client := queue{stopping: make(chan struct{}), stopped: make(chan struct{})}
+
+	self.Upgrade.StopTimeout = 5 * time.Minute // above the longest job
+	self.ShutdownTimeout = 5 * time.Minute
 	self.Add(func() error {
 		if err := client.Start(context.Background()); err != nil { // cancelling this context would abort the jobs
 			return err
@@ -112,24 +122,34 @@ func besideHTTPServer(addr string) error {
 	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	configure(&self.Upgrade)
 	must(self.Boot())
-	pc, err1 := self.Sockets.ListenPacket(context.Background(), "udp", addr)
-	l, err2 := self.Sockets.Listen(context.Background(), "tcp", addr)
-	must(errors.Join(err1, err2))
+
+	packets, udpErr := self.Sockets.ListenPacket(context.Background(), "udp", addr)
+	listener, tcpErr := self.Sockets.Listen(context.Background(), "tcp", addr)
+	must(errors.Join(udpErr, tcpErr))
+
 	returned := make(chan struct{})
 	go func() {
 		defer close(returned)
 		query := make([]byte, 1500)
-		for n, from, err := pc.ReadFrom(query); err == nil; n, from, err = pc.ReadFrom(query) {
-			pc.WriteTo(fmt.Appendf(nil, "%s %s\n", query[:n], version), from)
+		for {
+			n, from, err := packets.ReadFrom(query)
+			if err != nil {
+				return
+			}
+			packets.WriteTo(fmt.Appendf(nil, "%s %s\n", query[:n], version), from)
 		}
 	}()
+
 	self.Upgrade.Stop = func(context.Context) error {
-		pc.SetReadDeadline(time.Now())
+		// The deadline ends the loop above, after it has answered its last query.
+		packets.SetReadDeadline(time.Now())
 		<-returned
-		defer pause("closes its database")
-		return errors.Join(pc.Close(), l.Close())
+
+		err := errors.Join(packets.Close(), listener.Close())
+		pause("closes its database")
+		return err
 	}
-	return self.Serve(context.Background(), &http.Server{Handler: http.HandlerFunc(serveHTTP)}, l)
+	return self.Serve(context.Background(), &http.Server{Handler: http.HandlerFunc(serveHTTP)}, listener)
 }
 
 func serveHTTP(w http.ResponseWriter, r *http.Request) { w.Write(answer([]byte(r.URL.Path[1:]))) }
@@ -139,23 +159,18 @@ func serveHTTP(w http.ResponseWriter, r *http.Request) { w.Write(answer([]byte(r
 func underFramework(self *daemon.Server, addr string) error {
 	root := &cobra.Command{Use: "app"}
 	root.PersistentFlags().String("dir", "", "the framework's own")
-	root.AddCommand(self.Command(), &cobra.Command{Use: "serve", RunE: func(*cobra.Command, []string) error {
-		l, err := self.Listen("tcp", addr)
-		if err != nil {
-			return err
-		}
-		srv := &http.Server{Handler: http.HandlerFunc(serveHTTP)}
-		self.OnStop(func(ctx context.Context) error { defer l.Close(); return srv.Shutdown(ctx) })
-		if err := errors.Join(self.Sockets.Attach(srv), self.Start()); err != nil || flaw == "fails" {
-			return err
-		}
-		return srv.Serve(l)
-	}})
+	serve := &cobra.Command{
+		Use:  "serve",
+		RunE: func(*cobra.Command, []string) error { return serveInFramework(self, addr) },
+	}
+	root.AddCommand(self.Command(), serve)
+
 	return self.Main(func() error {
 		signals := make(chan os.Signal, 1)
-		done := make(chan error, 1)
 		signal.Notify(signals, syscall.SIGTERM)
+		done := make(chan error, 1)
 		go func() { done <- root.Execute() }()
+
 		select {
 		case <-signals:
 		case <-done:
@@ -164,9 +179,32 @@ func underFramework(self *daemon.Server, addr string) error {
 	})
 }
 
+// serveInFramework is the framework's command "serve".
+func serveInFramework(self *daemon.Server, addr string) error {
+	listener, err := self.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+
+	srv := &http.Server{Handler: http.HandlerFunc(serveHTTP)}
+	self.OnStop(func(ctx context.Context) error {
+		defer listener.Close()
+		return srv.Shutdown(ctx)
+	})
+	if err := errors.Join(self.Sockets.Attach(srv), self.Start()); err != nil {
+		return err
+	}
+
+	if flaw == "fails" {
+		return nil // this release returns without serving
+	}
+	return srv.Serve(listener)
+}
+
 // twoListeners serves TLS on addr and plain HTTP on plainAddr. It uses the packages flag and log/slog.
 func twoListeners(addr, plainAddr string) {
 	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
+
 	flag.Bool("debug", false, "a flag of the application")
 	flag.Parse()
 	if flag.Arg(0) == "upgrade" {
@@ -177,9 +215,11 @@ func twoListeners(addr, plainAddr string) {
 		defer stop()
 		os.Exit(upgradecmd.Execute(ctx, root))
 	}
+
 	logFile := os.Stdout
 	self.Upgrade.Logger = slog.New(slog.NewJSONHandler(logFile, nil)).With("component", "upgrade")
 	configure(&self.Upgrade)
+
 	srv := &http.Server{Addr: addr, Handler: http.HandlerFunc(serveHTTP)}
 	if err := self.Boot(); err != nil {
 		log.Fatal(err)
@@ -188,6 +228,7 @@ func twoListeners(addr, plainAddr string) {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	srv.TLSConfig = &tls.Config{NextProtos: []string{"h2", "http/1.1"}} // or else Serve may turn HTTP/2 off
 	self.Serving = func() error { go srv.Serve(plain); return nil }
 	if err := self.ListenAndServeTLS(srv, "cert.pem", "key.pem"); err != nil {

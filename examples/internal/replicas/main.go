@@ -46,20 +46,23 @@ func main() {
 	must(err)
 	logs, err := raftboltdb.New(raftboltdb.Options{Path: "raft.db", NoSync: true})
 	must(err)
+
 	config := raft.DefaultConfig()
-	fsm := raftcluster.Wrap(emptyFSM{})
 	config.LocalID = raft.ServerID(*id)
 	config.LogLevel = "warn"
 	config.HeartbeatTimeout = 3 * time.Second
 	config.ElectionTimeout = 3 * time.Second
 	config.LeaderLeaseTimeout = 3 * time.Second
-	r, err := raft.NewRaft(config, fsm, logs, logs, raft.NewDiscardSnapshotStore(),
-		raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1,
-		}))
+
+	fsm := raftcluster.Wrap(emptyFSM{})
+	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1,
+	})
+	r, err := raft.NewRaft(config, fsm, logs, logs, raft.NewDiscardSnapshotStore(), transport)
 	must(err)
 	if *first {
-		r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(*bind)}}})
+		onlyServer := raft.Server{ID: config.LocalID, Address: raft.ServerAddress(*bind)}
+		r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{onlyServer}})
 	}
 	node, err := raftcluster.Join(raftcluster.JoinConfig{
 		Raft: r, Local: config.LocalID, FSM: fsm, Logs: logs, Members: toMembers, Upgrades: self.Peers(),
@@ -72,11 +75,14 @@ func main() {
 	up.PeerClient = node.PeerClient
 	up.AllowUnsigned = true
 	up.Watch = upgrade.WatchNever
-	up.MinHealthy, up.ConfirmTimeout, up.DrainTimeout = 300*time.Millisecond, *confirm, 5*time.Minute
+	up.MinHealthy = 300 * time.Millisecond
+	up.ConfirmTimeout = *confirm
+	up.DrainTimeout = 5 * time.Minute
 	up.Stop = func(context.Context) error { return errors.Join(r.Shutdown().Error(), logs.Close()) }
 	up.Drain = drain
 	up.Ready = ready
 	self.SyncTimeout = -1
+
 	must(self.ListenAndServe(&http.Server{Addr: *addr, Handler: control(r)}))
 }
 

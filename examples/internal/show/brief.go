@@ -22,7 +22,8 @@ func (s *Scene) Wrap(prefix, text string) {
 }
 
 func wrap(prefix, text string, width int) (lines []string) {
-	line, indent := prefix, strings.Repeat(" ", utf8.RuneCountInString(prefix))
+	indent := strings.Repeat(" ", utf8.RuneCountInString(prefix))
+	line := prefix
 	for i, word := range strings.Fields(text) {
 		switch {
 		case i == 0:
@@ -67,27 +68,31 @@ func (s *Scene) Check(ctx context.Context, archive string) error {
 		s.Out.Write(out) // an error, not a report
 		return err
 	}
-	passed := 0
-	warned := 0
-	failed := 0
-	verdict := "✓"
-	for _, c := range report.Checks {
-		text := fmt.Sprintf("%s %s: %s", c.Member, c.ID, c.Title)
-		if c.Seen != "" {
-			text += " (" + c.Seen + ")"
+
+	var passed, warned, failed int
+	for _, check := range report.Checks {
+		text := fmt.Sprintf("%s %s: %s", check.Member, check.ID, check.Title)
+		if check.Seen != "" {
+			text += " (" + check.Seen + ")"
 		}
+
 		switch {
-		case c.Result == api.NotRun:
-		case c.Result == api.Pass:
+		case check.Result == api.NotRun:
+			// It is neither listed nor counted.
+		case check.Result == api.Pass:
 			passed++
-		case c.Result == api.Fail && c.Severity == api.Blocker:
-			failed = failed + 1
-			verdict = "✗"
-			s.Wrap("✗ ", text+" "+c.Fix.Text+" "+c.Fix.Command)
+		case check.Result == api.Fail && check.Severity == api.Blocker:
+			failed++
+			s.Wrap("✗ ", text+" "+check.Fix.Text+" "+check.Fix.Command)
 		default:
 			warned++
 			s.Wrap("! ", text)
 		}
+	}
+
+	verdict := "✓"
+	if failed > 0 {
+		verdict = "✗"
 	}
 	s.Say(verdict, "checked   %d pass, %d warn, %d fail", passed, warned, failed)
 	return err

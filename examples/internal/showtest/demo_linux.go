@@ -30,18 +30,26 @@ type Demo struct {
 func Start(t testing.TB, binary string, env []string, args ...string) *Demo {
 	t.Helper()
 	d := &Demo{
-		t: t, Tmp: t.TempDir(), mark: fmt.Sprintf("SHOWTEST_MARK=%s-%d", t.Name(), time.Now().UnixNano()),
-		Out: NewOutput(t), Errs: NewOutput(t), end: make(chan error, 1),
+		t:    t,
+		Tmp:  t.TempDir(),
+		mark: fmt.Sprintf("SHOWTEST_MARK=%s-%d", t.Name(), time.Now().UnixNano()),
+		Out:  NewOutput(t),
+		Errs: NewOutput(t),
+		end:  make(chan error, 1),
 	}
+
 	d.cmd = exec.Command(binary, args...)
-	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.Tmp, d.mark), env...)
-	d.cmd.Stdout, d.cmd.Stderr = d.Out, d.Errs
+	d.cmd.Env = append(os.Environ(), "TMPDIR="+d.Tmp, d.mark)
+	d.cmd.Env = append(d.cmd.Env, env...)
+	d.cmd.Stdout = d.Out
+	d.cmd.Stderr = d.Errs
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	d.cmd.WaitDelay = 5 * time.Second // a server left by --keep does not hold our pipes
 	if err := d.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	go func() { d.end <- d.cmd.Wait() }()
+
 	t.Cleanup(func() {
 		for _, p := range proctest.Marked(d.mark) {
 			p.Kill()

@@ -27,20 +27,31 @@ func Call(ctx context.Context, c httpapi.ClientConfig, method, path string, v an
 	var errs []error
 	for _, server := range c.Servers {
 		err := callAt(ctx, c, method, strings.TrimRight(server, "/")+path, v)
-		var statusErr *StatusError
-		if err == nil || errors.As(err, &statusErr) && statusErr.Code != http.StatusConflict && statusErr.Code != http.StatusServiceUnavailable {
+		if err == nil || isFinal(err) {
 			return err
 		}
-		if errs = append(errs, err); ctx.Err() != nil {
+
+		errs = append(errs, err)
+		if ctx.Err() != nil {
 			break
 		}
 	}
 	return errors.Join(errs...)
 }
 
+// isFinal reports whether err is a response that another server would give too.
+func isFinal(err error) bool {
+	var statusErr *StatusError
+	if !errors.As(err, &statusErr) {
+		return false
+	}
+	return statusErr.Code != http.StatusConflict && statusErr.Code != http.StatusServiceUnavailable
+}
+
 func callAt(ctx context.Context, c httpapi.ClientConfig, method, url string, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return err
@@ -50,6 +61,7 @@ func callAt(ctx context.Context, c httpapi.ClientConfig, method, url string, v a
 			return err
 		}
 	}
+
 	res, err := c.HTTP.Do(req)
 	if err != nil {
 		return err
@@ -59,6 +71,7 @@ func callAt(ctx context.Context, c httpapi.ClientConfig, method, url string, v a
 	if err != nil {
 		return fmt.Errorf("%s: %w", url, err)
 	}
+
 	if res.StatusCode >= http.StatusBadRequest {
 		var reply struct{ Messages []string }
 		text := res.Status

@@ -64,9 +64,19 @@ func CheckURL(text, scheme string) error {
 // CheckPort returns an error if the advertised address has the same host as the listen address, but a different port.
 func CheckPort(address, listen string) error {
 	host, port, err := net.SplitHostPort(address)
-	at, listens, err2 := net.SplitHostPort(listen)
-	if err != nil || err2 != nil || host != at || port == listens || listens == "0" {
+	if err != nil {
+		return nil
+	}
+	listenHost, listenPort, err := net.SplitHostPort(listen)
+	if err != nil {
+		return nil
+	}
+
+	if host != listenHost {
 		return nil // a different host may be a gateway that maps ports
+	}
+	if port == listenPort || listenPort == "0" {
+		return nil
 	}
 	return fmt.Errorf("%s is another port than the one that is listened on, %s", address, listen)
 }

@@ -26,6 +26,7 @@ func main() {
 	dir := flag.String("dir", "data", "where it keeps its data")
 	members := flag.String("members", "m1=127.0.0.1:7081", "all members, and where they find each other")
 	flag.Parse()
+
 	s := &store{values: map[string]string{}}
 	if err := s.open(*id, *dir, *members); err != nil {
 		log.Fatal(err)
@@ -35,6 +36,7 @@ func main() {
 	}
 }
 
+// A store is the state machine, and serves its keys over HTTP.
 type store struct {
 	raft *raft.Raft
 
@@ -42,18 +44,12 @@ type store struct {
 	values map[string]string
 }
 
+// open starts raft, with its files in dir.
 func (s *store) open(id, dir, members string) error {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(id)
-	var all raft.Configuration
-	var bind string
-	for _, member := range strings.Split(members, ",") {
-		name, at, _ := strings.Cut(member, "=")
-		all.Servers = append(all.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(at)})
-		if name == id {
-			bind = at
-		}
-	}
+	cluster, bind := parseMembers(members, id)
+
 	advertise, err := net.ResolveTCPAddr("tcp", bind)
 	if err != nil {
 		return err
@@ -62,6 +58,7 @@ func (s *store) open(id, dir, members string) error {
 	if err != nil {
 		return err
 	}
+
 	snapshots, err := raft.NewFileSnapshotStore(dir, 2, os.Stderr)
 	if err != nil {
 		return err
@@ -70,12 +67,26 @@ func (s *store) open(id, dir, members string) error {
 	if err != nil {
 		return err
 	}
+
 	s.raft, err = raft.NewRaft(config, s, logs, logs, snapshots, transport)
 	if err != nil {
 		return err
 	}
-	s.raft.BootstrapCluster(all) // does nothing where there is a cluster already
+	s.raft.BootstrapCluster(cluster) // does nothing where there is a cluster already
 	return nil
+}
+
+// parseMembers parses a list such as "m1=HOST:PORT,m2=HOST:PORT". It also returns the address of the member id.
+func parseMembers(members, id string) (cluster raft.Configuration, bind string) {
+	for _, member := range strings.Split(members, ",") {
+		name, addr, _ := strings.Cut(member, "=")
+		server := raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(addr)}
+		cluster.Servers = append(cluster.Servers, server)
+		if name == id {
+			bind = addr
+		}
+	}
+	return cluster, bind
 }
 
 // ServeHTTP reads a key on any member, and writes one on the leader.
@@ -86,22 +97,26 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, s.values[r.URL.Path])
 		return
 	}
+
 	value, err := io.ReadAll(r.Body)
-	if err == nil {
-		entry, _ := json.Marshal([]string{r.URL.Path, string(value)})
-		err = s.raft.Apply(entry, time.Second).Error()
-	}
 	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+
+	entry, _ := json.Marshal([]string{r.URL.Path, string(value)}) // cannot fail for strings
+	if err := s.raft.Apply(entry, time.Second).Error(); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	}
 }
 
 // Apply implements raft.FSM.
 func (s *store) Apply(l *raft.Log) any {
-	var entry []string
+	var entry []string // the key and the value
 	if err := json.Unmarshal(l.Data, &entry); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values[entry[0]] = entry[1]
@@ -121,6 +136,7 @@ func (s *store) Restore(r io.ReadCloser) error {
 	if err := json.NewDecoder(r).Decode(&values); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values = values

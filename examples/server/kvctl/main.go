@@ -53,26 +53,32 @@ func run(data string, args []string, out io.Writer) error {
 	return errors.New(strings.TrimSpace(usage))
 }
 
+// call sends one request to the server with the data directory data, and prints the value in the response to out.
 func call(data, method, key, value string, out io.Writer) error {
-	base, err := firstLine(filepath.Join(data, "url"))
+	baseURL, err := firstLine(filepath.Join(data, "url"))
 	if err != nil {
 		return fmt.Errorf("where is the server? %w", err)
 	}
-	user, err := firstLine(filepath.Join(data, "users"))
+	account, err := firstLine(filepath.Join(data, "users"))
 	if err != nil {
 		return err
 	}
-	name, password, _ := strings.Cut(user, ":")
-	req, err := http.NewRequest(method, base+"/api/v3/kv/"+url.PathEscape(key), bytes.NewReader([]byte(value)))
+
+	req, err := http.NewRequest(method, baseURL+"/api/v3/kv/"+url.PathEscape(key), bytes.NewReader([]byte(value)))
 	if err != nil {
 		return err
 	}
+	name, password, _ := strings.Cut(account, ":")
 	req.SetBasicAuth(name, password)
-	res, err := (&http.Client{Timeout: time.Minute}).Do(req)
+
+	client := &http.Client{Timeout: time.Minute}
+	res, err := client.Do(req)
 	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
+
+	// The response to a deletion has no body.
 	var answer struct {
 		Value    string   `json:"value"`
 		Messages []string `json:"Messages"`
@@ -83,6 +89,7 @@ func call(data, method, key, value string, out io.Writer) error {
 	if res.StatusCode >= 400 {
 		return fmt.Errorf("%s: %s", res.Status, strings.Join(answer.Messages, "; "))
 	}
+
 	_, err = fmt.Fprintln(out, answer.Value)
 	return err
 }
