@@ -1,0 +1,172 @@
+package situation
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// afterFailure adds the steps for a failed run: the fix, and the ways to retry, replace the release or roll back.
+func (p *plan) afterFailure() {
+	status := &p.Status
+	run := p.Run
+	member := value(run.FailedMember)
+
+	advice := failureReason(run)
+	if value(run.Reason) == reasons.MemberTimeout && stuckOnRelease(status, member) {
+		// A retry would spread that release.
+		advice = ReasonOf(reasons.NoWayBack)
+	}
+	ways := advice.Then
+	canRetry := Allows(status, "retry") && p.whyArchiveUnusable() == ""
+	retry := retryCommand(status, ways)
+
+	// The commands are alternatives, with the most promising first.
+	p.fixCause(advice)
+	if canRetry && ways.includes(Retry) {
+		p.add("continue the "+Kind(run), slices.Concat(retry, repeatedFlags(status, nil))...)
+	}
+	p.replaceRelease(ways)
+	if canRetry && ways.includes(RetrySame) {
+		p.retrySameBinary(retry)
+	}
+	if canRetry && ways.includes(Retry|RetrySame) {
+		p.retryWithoutDownMembers(retry)
+	}
+	p.completeRollback(retry)
+
+	suggestsRollback := slices.ContainsFunc(p.steps, func(s Step) bool { return slices.Contains(s.Command, "rollback") })
+	if ways != 0 && !suggestsRollback {
+		p.rollback()
+	}
+	p.add("dismiss this run; changes no member", "unstage")
+}
+
+// retryCommand returns the command that retries the failed run, with the flags that the recoveries in ways need.
+func retryCommand(s *api.Status, ways Recovery) []string {
+	command := []string{"retry"}
+	if !ways.includes(RetrySame) {
+		return command
+	}
+
+	command = append(command, "--skip-check", failedBefore)
+	if failedNextUpgrade(s) {
+		// Otherwise the same binary fails in the same way.
+		command = append(command, "--skip-check", nextUpgrade)
+	}
+	return command
+}
+
+// fixCause adds the manual fix for the failure of the run, and the command that verifies the fix.
+func (p *plan) fixCause(advice Reason) {
+	run := p.Run
+	reason := value(run.Reason)
+
+	// The advice for these reasons is generic, and adds nothing to an earlier step that names the members.
+	generic := []string{
+		reasons.MemberUnhealthy, reasons.QuorumAtRisk, reasons.TooManyDown,
+		reasons.NoWayBack, reasons.LeaderFailed, reasons.MemberTimeout,
+	}
+	redundant := slices.Contains(generic, reason) && len(p.steps) > 0
+	if !redundant {
+		p.add(advice.FixOn(value(run.FailedMember)))
+	}
+	p.unblockFeed(reasons.RequiredFirst)
+
+	if reason == reasons.PrerequisiteFailed && advice.Then.includes(Retry) && !IsRollback(run) {
+		check := append([]string{"check"}, repeatedFlags(&p.Status, nil)...)
+		p.add("repeat the checks", check...)
+	}
+}
+
+// replaceRelease adds the steps after a failure whose cause may be the release or its archive.
+func (p *plan) replaceRelease(ways Recovery) {
+	run := p.Run
+	releaseIsBad := ways.includes(NewRelease)
+	archiveUsable := p.whyArchiveUnusable() == ""
+
+	// While members still run the bad release, the rollback comes first.
+	if releaseIsBad && Undoes(&p.Status) && !IsRollback(run) {
+		p.rollback()
+	}
+
+	if releaseIsBad || !archiveUsable {
+		text := "install a fixed release"
+		oldVersionWouldWork := ways == NewRelease && value(run.Reason) != reasons.DataNotReadable
+		if IsRollback(run) && oldVersionWouldWork {
+			text += ", or the old one repacked with a higher --counter"
+		}
+		p.add(text, p.installCommand()...)
+	}
+
+	if ways.includes(Restage) && archiveUsable {
+		p.add("upload the release again", p.installCommand()...)
+	}
+}
+
+// retrySameBinary adds the steps that give a failed binary another trial. They extend the command retry.
+func (p *plan) retrySameBinary(retry []string) {
+	status := &p.Status
+	flags := repeatedFlags(status, nil)
+
+	p.add("try the same binary again", slices.Concat(retry, flags)...)
+	if analysis(status).Evidence.Verdict == tracking.VerdictFailed {
+		overrule := slices.Concat(retry, []string{"--skip-check", api.CheckCanary}, flags)
+		p.add("overrule the analysis, if the release is not at fault", overrule...)
+	}
+}
+
+// retryWithoutDownMembers adds the step that excludes the members that are down. It extends the command retry.
+func (p *plan) retryWithoutDownMembers(retry []string) {
+	// A fleet skips those members anyway.
+	down := Down(&p.Status)
+	if len(down) == 0 || p.Fleet != nil {
+		return
+	}
+
+	command := slices.Concat(retry, repeatedFlags(&p.Status, down))
+	p.add("continue without "+names(down)+", if permanently lost", command...)
+}
+
+// completeRollback adds the ways past the member on which a rollback has failed, if the run is a rollback. The command
+// retry repeats that run.
+func (p *plan) completeRollback(retry []string) {
+	status := &p.Status
+	run := p.Run
+	if !IsRollback(run) {
+		return
+	}
+	member := value(run.FailedMember)
+	reason := value(run.Reason)
+
+	binaryLost := reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning ||
+		reason == reasons.PreviousChanged
+	othersCanRollBack := len(rollbackOf(status).Members) > 0
+	if binaryLost && othersCanRollBack && member != "" {
+		command := slices.Concat(retry, repeatedFlags(status, []string{member}))
+		p.add("roll back without "+member, command...)
+	}
+
+	if failedForData(status) && hasCopy(status, member, run.To) {
+		p.add(restoreCopy, restoreCommand(status)...)
+	}
+}
+
+// stuckOnRelease reports whether a member is out of service on the new binary, and will not roll back automatically.
+// The operator is then advised to install a fixed release rather than retry.
+func stuckOnRelease(s *api.Status, id string) bool {
+	if IsRollback(s.Run) {
+		return false
+	}
+
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		if m.ID != id || m.Version != s.Run.To {
+			return false
+		}
+		reason := NotServing(s, &m)
+		downAfterMigration := reason != "" && m.NoWayBack
+		return reason == reasons.ServerNotReady || downAfterMigration
+	})
+}

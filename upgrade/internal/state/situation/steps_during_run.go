@@ -1,0 +1,89 @@
+package situation
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// whileWorking adds the steps for a run that is in progress, being staged or being cancelled.
+func (p *plan) whileWorking() {
+	status := &p.Status
+	paused := p.Paused != nil
+	cancelling := Cancelling(status)
+
+	// First the manual steps. This advice is generic, so it is given only if there is no other.
+	membersDown := p.Fleet == nil && p.anyMemberWith(Unresponsive)
+	if paused && membersDown && len(p.steps) == 0 {
+		p.add(bringBack)
+	}
+	late := p.membersWith(Overdue, Unready)
+	reversible := ids(status, func(m api.StatusMember) bool {
+		return slices.Contains(late, m.ID) && Reversible(status, m)
+	})
+	someIrreversible := len(reversible) < len(late)
+	if someIrreversible {
+		p.add("check the log of " + names(late))
+	}
+	p.addLocal(reversible, "roll back immediately")
+
+	if Held(status) && len(late) == 0 && !cancelling {
+		p.whileHeld()
+		return
+	}
+
+	// Then the commands that let the run continue.
+	if paused {
+		if !upgradeWithdrawn(status) {
+			p.add("continue", "resume")
+		}
+	} else {
+		p.add("watch the progress", "status", "--watch")
+		if waitsFor(status, reasons.MemberBusy) && !cancelling {
+			p.add("stop waiting; may cut work", "resume")
+		}
+	}
+
+	// Last, the commands that end it.
+	if cancelling {
+		return
+	}
+	if someIrreversible && !p.anyMemberWith(Overdue) {
+		p.add(cancelFirst, "cancel")
+	}
+	// The remaining commands would wait for a late member.
+	if Working(status) && len(late) == 0 {
+		p.replaceOrStopRun()
+	}
+}
+
+// replaceOrStopRun adds the commands that end the run in progress: a retry without some members, a rollback, and a
+// cancellation.
+func (p *plan) replaceOrStopRun() {
+	status := &p.Status
+
+	down := p.awaitedDown()
+	retry := append([]string{"retry"}, exclusionFlags(status, down)...)
+	if len(down) > 0 && p.Fleet == nil {
+		p.add("continue without "+names(down)+", if permanently lost", retry...)
+	}
+	// Only a retry that excludes a member can replace a run in progress.
+	excludesMember := slices.Contains(retry, "--forget")
+	if len(down) == 0 && waitsFor(status, reasons.QuorumAtRisk) && excludesMember {
+		p.add("continue", retry...)
+	}
+
+	if RollbackCancels(status) && p.rollbackAdvisable() {
+		p.add("cancel and roll back to "+Target(status), RollbackCommand(status)...)
+	}
+
+	// A member that is out of resources may be unable to record a cancellation.
+	if waitsFor(status, reasons.OutOfResources) {
+		return
+	}
+	blocked := waitsForOperator(status) || waitsFor(status, reasons.MemberBusy)
+	if blocked || upgradeWithdrawn(status) {
+		p.add("stop the "+Kind(p.Run), "cancel")
+	}
+}
