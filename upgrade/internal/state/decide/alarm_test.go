@@ -15,40 +15,75 @@ func alarmed(members, gone int) View {
 	v.Local.Version = "1.1.0"
 	v.Run = tracking.Run{ID: "r1", Status: tracking.Finished}
 	v.Run.Analysis = tracking.RunAnalysis{Of: "r1", Alarm: "degraded", Evidence: &tracking.Analysis{Version: "1.1.0"}}
+
 	for i := range members {
 		id := fmt.Sprintf("m%04d", i)
 		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Healthy: true})
-		v.Reports[id] = tracking.Report{Analysis: &tracking.Analysis{Run: "r1", Member: id, Verdict: tracking.VerdictPassed}}
+		v.Reports[id] = tracking.Report{Analysis: &tracking.Analysis{
+			Run:     "r1",
+			Member:  id,
+			Verdict: tracking.VerdictPassed,
+		}}
 	}
+
 	for i := range gone {
 		v.Run.Analysis.Degraded = append(v.Run.Analysis.Degraded, fmt.Sprint("gone", i))
 	}
 	return v
 }
 
+// Degraded members that have left keep the alarm up, unless enough others have passed. If the list of degraded members
+// is full, more may be missing, so the alarm stays in any case.
 func TestMembersThatAreGoneKeepTheAlarm(t *testing.T) {
 	for _, c := range []struct {
-		members, gone int
-		ends          bool
-	}{{3, 1, false}, {4, 1, true}, {1400, maxListed - 1, true}, {1400, maxListed, false}} {
-		v := alarmed(c.members, c.gone)
-		if why := v.whyAlarmEnds(v.Run.Analysis, v.countVerdicts(v.analysisOf), v.analysisOf, false, true); (why != "") != c.ends {
-			t.Errorf("%+v: %q", c, why)
+		passed, gone int
+		wantEnds     bool
+	}{
+		{passed: 3, gone: 1, wantEnds: false},
+		{passed: 4, gone: 1, wantEnds: true},
+		{passed: 1400, gone: maxListed - 1, wantEnds: true},
+		{passed: 1400, gone: maxListed, wantEnds: false},
+	} {
+		v := alarmed(c.passed, c.gone)
+		const overruled, runOver = false, true
+
+		why := v.whyAlarmEnds(v.Run.Analysis, v.countVerdicts(v.analysisOf), v.analysisOf, overruled, runOver)
+
+		if ends := why != ""; ends != c.wantEnds {
+			t.Errorf("%d passed, %d gone: alarm ends = %t (%q), want %t", c.passed, c.gone, ends, why, c.wantEnds)
 		}
 	}
 }
 
+// A retry takes over the alarm as its own, but not the hold.
 func TestRetryInheritsTheAlarm(t *testing.T) {
 	v := alarmed(1, 1)
-	retry := tracking.Run{ID: "r2", RetryOf: "r1"}
-	other := tracking.Run{ID: "r3"}
 	v.Run.Analysis.Held = true
+	retry := tracking.Run{ID: "r2", RetryOf: "r1"}
+
 	v.CarryAlarm(&retry)
-	v.CarryAlarm(&other)
-	if a := retry.Analyzed(); a.Alarm == "" || a.Held || len(a.Degraded) != 1 || len(retry.Log) > 0 {
-		t.Errorf("the retry: %+v", retry)
+
+	got := retry.Analyzed()
+	if got.Alarm == "" || got.Held || len(got.Degraded) != 1 {
+		t.Errorf("analysis = %+v, want an alarm with one degraded member and no hold", got)
 	}
-	if other.Analyzed().Alarm != "" || len(other.Alarms) != 1 || !other.Alarms[0].Held {
-		t.Errorf("another run: %+v", other)
+	if len(retry.Log) > 0 {
+		t.Errorf("transcript = %+v, want none", retry.Log)
+	}
+}
+
+// Any other run lists the alarm as an earlier one, with its hold.
+func TestNextRunListsTheAlarm(t *testing.T) {
+	v := alarmed(1, 1)
+	v.Run.Analysis.Held = true
+	next := tracking.Run{ID: "r3"}
+
+	v.CarryAlarm(&next)
+
+	if got := next.Analyzed().Alarm; got != "" {
+		t.Errorf("own alarm = %q, want none", got)
+	}
+	if len(next.Alarms) != 1 || !next.Alarms[0].Held {
+		t.Errorf("earlier alarms = %+v, want one that is held", next.Alarms)
 	}
 }

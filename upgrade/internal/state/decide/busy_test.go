@@ -10,23 +10,50 @@ import (
 
 // A report that its member no longer updates does not hold the run for ever.
 func TestStaleBusyReport(t *testing.T) {
-	for name, edit := range map[string]func(*View, *tracking.Report){
-		"":                func(*View, *tracking.Report) {},
-		"another process": func(_ *View, r *tracking.Report) { r.Boot = "next" },
-		"another run":     func(v *View, _ *tracking.Report) { v.Run.ID = "next" },
-		"unreachable":     func(v *View, _ *tracking.Report) { v.Members[0].Healthy = false },
-		"hangs":           func(v *View, _ *tracking.Report) { v.Local.WaitedFor[""] = 2 * time.Hour },
+	for name, c := range map[string]struct {
+		edit      func(*View, *tracking.Report)
+		wantWaits bool
+	}{
+		"up to date": {
+			edit:      func(*View, *tracking.Report) {},
+			wantWaits: true,
+		},
+		"another process": {
+			edit:      func(_ *View, r *tracking.Report) { r.Boot = "next" },
+			wantWaits: false,
+		},
+		"another run": {
+			edit:      func(v *View, _ *tracking.Report) { v.Run.ID = "next" },
+			wantWaits: false,
+		},
+		"unreachable": {
+			edit:      func(v *View, _ *tracking.Report) { v.Members[0].Healthy = false },
+			wantWaits: false,
+		},
+		"hangs": {
+			edit:      func(v *View, _ *tracking.Report) { v.Local.WaitedFor[""] = 2 * time.Hour },
+			wantWaits: false,
+		},
 	} {
-		v := View{Self: "b", Run: tracking.Run{ID: "r", Status: tracking.Working},
+		// The leader b has waited for an hour for the member a, which reports a job.
+		v := View{
+			Self:    "b",
+			Run:     tracking.Run{ID: "r", Status: tracking.Working},
 			Members: []cluster.Member{{ID: "a", Healthy: true}},
-			Local:   Local{LocalTimers: LocalTimers{WaitedFor: map[string]time.Duration{"": time.Hour}}}}
+		}
+		v.Local.WaitedFor = map[string]time.Duration{"": time.Hour}
 		v.Plan.Rules.MemberTimeout = time.Hour
-		r := tracking.Report{Boot: "boot",
-			Busy: tracking.Busy{Run: "r", Boot: "boot", Reason: "a job", Limit: time.Hour}}
-		edit(&v, &r)
-		v.Reports = map[string]tracking.Report{"a": r}
-		if _, w := v.withoutBusy([]string{"a"}); (w != nil) != (name == "") {
-			t.Errorf("%s: %+v", name, w)
+		report := tracking.Report{
+			Boot: "boot",
+			Busy: tracking.Busy{Run: "r", Boot: "boot", Reason: "a job", Limit: time.Hour},
+		}
+		c.edit(&v, &report)
+		v.Reports = map[string]tracking.Report{"a": report}
+
+		_, wait := v.withoutBusy([]string{"a"})
+
+		if waits := wait != nil; waits != c.wantWaits {
+			t.Errorf("%s: waits = %t (%+v), want %t", name, waits, wait, c.wantWaits)
 		}
 	}
 }

@@ -11,11 +11,14 @@ import (
 // afterCanary is a run of four members after the turn of m2, which has got the verdict. Only m4 has client traffic.
 func afterCanary(verdict string) View {
 	v := watching("m2")
+
 	m4 := v.Reports["m3"]
 	m4.Member = "m4"
 	m4.Checked = &tracking.Checked{Run: "R", Target: "new", Waves: true, Traffic: true}
-	v.Reports["m4"], v.Plan.Members = m4, append(v.Plan.Members, "m4")
+	v.Reports["m4"] = m4
+	v.Plan.Members = append(v.Plan.Members, "m4")
 	v.Members = append(v.Members, cluster.Member{ID: "m4", Voter: true, Healthy: true})
+
 	v.Run.Rules.Rollout.Waves = "1,2"
 	v.Run.Wave = tracking.Wave{Of: "R", Number: 1, Size: 1, Ended: 1}
 	v.Run.Analysis.Of = "R"
@@ -23,46 +26,98 @@ func afterCanary(verdict string) View {
 	return v
 }
 
+// If the canary had no client requests, a member that has clients becomes another canary before the second wave begins.
 func TestFirstWaveLastsUntilClientsHaveJudged(t *testing.T) {
 	type grant struct {
 		member string
 		wave   int
 		canary bool
 	}
-	extended := grant{"m4", 1, true}
-	second := grant{"m3", 2, false}
-	noWaves := func(v *View) { v.Run.Rules.Rollout, v.Run.Wave = tracking.Rollout{}, tracking.Wave{} }
+	anotherCanary := grant{member: "m4", wave: 1, canary: true}
+	secondWave := grant{member: "m3", wave: 2, canary: false}
+
+	noWaves := func(v *View) {
+		v.Run.Rules.Rollout = tracking.Rollout{}
+		v.Run.Wave = tracking.Wave{}
+	}
 	asItIs := func(*View) {}
 	withRequests := func(v *View) {
-		e := v.Run.Analysis.Evidence
-		e.Before.Requests, e.After.Requests = 100, 100
+		evidence := v.Run.Analysis.Evidence
+		evidence.Before.Requests = 100
+		evidence.After.Requests = 100
 	}
 	const idle, passed, degraded = tracking.VerdictNotJudged, tracking.VerdictPassed, tracking.VerdictDegraded
+
 	for name, c := range map[string]struct {
 		verdict string
 		edit    func(*View)
 		want    grant
 	}{
-		"the canary had no clients":        {idle, asItIs, extended},
-		"the canary has passed":            {passed, asItIs, second},
-		"degraded by client requests":      {degraded, withRequests, second},
-		"degraded without client requests": {degraded, asItIs, extended},
-		"no member has clients":            {idle, func(v *View) { v.Reports["m4"].Checked.Traffic = false }, second},
-		"only the leader has clients": {idle, func(v *View) {
-			v.Reports["m4"].Checked.Traffic = false
-			v.Reports["m1"].Checked.Traffic = true
-		}, second},
-		"the release reports no analysis": {idle, func(v *View) { v.Run.Analysis.Evidence = nil }, second},
-		"canary analysis is skipped":      {idle, func(v *View) { v.Run.Overrides = []string{api.CheckCanary} }, second},
-		"no waves, no clients so far":     {idle, noWaves, grant{"m3", 0, true}},
-		"no waves, the canary has passed": {passed, noWaves, grant{"m3", 0, false}},
+		"the canary had no clients": {
+			verdict: idle,
+			edit:    asItIs,
+			want:    anotherCanary,
+		},
+		"the canary has passed": {
+			verdict: passed,
+			edit:    asItIs,
+			want:    secondWave,
+		},
+		"degraded by client requests": {
+			verdict: degraded,
+			edit:    withRequests,
+			want:    secondWave,
+		},
+		"degraded without client requests": {
+			verdict: degraded,
+			edit:    asItIs,
+			want:    anotherCanary,
+		},
+		"no member has clients": {
+			verdict: idle,
+			edit:    func(v *View) { v.Reports["m4"].Checked.Traffic = false },
+			want:    secondWave,
+		},
+		"only the leader has clients": {
+			verdict: idle,
+			edit: func(v *View) {
+				v.Reports["m4"].Checked.Traffic = false
+				v.Reports["m1"].Checked.Traffic = true
+			},
+			want: secondWave,
+		},
+		"the release reports no analysis": {
+			verdict: idle,
+			edit:    func(v *View) { v.Run.Analysis.Evidence = nil },
+			want:    secondWave,
+		},
+		"canary analysis is skipped": {
+			verdict: idle,
+			edit:    func(v *View) { v.Run.Overrides = []string{api.CheckCanary} },
+			want:    secondWave,
+		},
+		"no waves, no clients so far": {
+			verdict: idle,
+			edit:    noWaves,
+			want:    grant{member: "m3", canary: true},
+		},
+		"no waves, the canary has passed": {
+			verdict: passed,
+			edit:    noWaves,
+			want:    grant{member: "m3", canary: false},
+		},
 	} {
 		v := afterCanary(c.verdict)
 		c.edit(&v)
-		r := Next(v).Run
-		if len(r.Turns) != 1 {
-			t.Errorf("%s: turns %+v, want one", name, r.Turns)
-		} else if got := (grant{r.Turns[0].Member, r.Wave.Number, r.Turns[0].Canary}); got != c.want {
+
+		run := Next(v).Run
+
+		if len(run.Turns) != 1 {
+			t.Errorf("%s: turns %+v, want one", name, run.Turns)
+			continue
+		}
+		got := grant{member: run.Turns[0].Member, wave: run.Wave.Number, canary: run.Turns[0].Canary}
+		if got != c.want {
 			t.Errorf("%s: granted %+v, want %+v", name, got, c.want)
 		}
 	}

@@ -15,91 +15,197 @@ func TestDecideMember(t *testing.T) {
 		edit func(*View)
 		want outcome
 	}{
-		"granted: claims": {func(v *View) { v.turnOf2(tracking.Granted, nil) },
-			outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:claimed"}},
-		"granted and cancelled: waits": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Run.Wish = tracking.Cancel }, outcome{}},
-		"granted again after its failure, by a leader from before waves": {func(v *View) {
-			v.turnOf2(tracking.Granted, nil)
-			v.Run.Wave = tracking.Wave{Of: v.Run.ID, Failed: []tracking.Failure{{Member: "m2", Reason: "PutBack"}}}
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"claimed: prepares":             {func(v *View) { v.turnOf2(tracking.Claimed, nil) }, outcome{Do: ActPrepare}},
-		"claimed and cancelled":         {func(v *View) { v.turnOf2(tracking.Claimed, nil); v.Run.Wish = tracking.Cancel }, outcome{Do: ActSwap, Status: tracking.Working}},
-		"claimed by an earlier process": {func(v *View) { v.turnOf2(tracking.Claimed, func(t *tracking.Turn) { t.OldBoot = "b0" }) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:claimed"}},
-		"interrupted too often": {func(v *View) {
-			v.turnOf2(tracking.Claimed, func(t *tracking.Turn) { t.OldBoot, t.Attempt = "b0", MaxAttempts })
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"claimed, runs the new one": {func(v *View) { v.turnOf2(tracking.Claimed, nil); v.Local.Digest = "new" }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:rejoining"}},
-		"prepared: asks":            {func(v *View) { v.turnOf2(tracking.Prepared, nil) }, outcome{Do: ActRequestRestart}},
-		"prepared, in grace":        {func(v *View) { v.turnOf2(tracking.Prepared, nil); v.Local.GraceLeft = time.Second }, outcome{}},
-		"asked: waits": {func(v *View) {
-			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
-			v.Local.Drained = true
-			v.Local.Nonce = "n"
-		}, outcome{}},
-		"asked too long ago: asks again": {func(v *View) {
-			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
-			v.Local.Drained = true
-			v.Local.Nonce = "n"
-			v.Local.LeaseExpired = true
-		}, outcome{Do: ActRequestRestart}},
-		"answered: restarts": {func(v *View) {
-			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
-			v.Local.Drained = true
-			v.Local.Nonce = "n"
-		}, outcome{Do: ActInstallAndRestart}},
-		"answer is for an earlier process": {func(v *View) {
-			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
-		"answered too late": {func(v *View) {
-			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
-			v.Local.Drained = true
-			v.Local.Nonce = "n"
-			v.Local.LeaseExpired = true
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
-		"restart aborted": {func(v *View) {
-			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.RestartError = "exec format error"
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"rolled back: reports that before any other work": {func(v *View) {
-			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.RollbackReason = "ended 3 times"
-			v.Local.VerifiedSums = ""
-			v.Local.StaleBlobs = true
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"cannot roll back: reports that first": {func(v *View) {
-			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.Digest = "new"
-			v.Local.CannotRollBack = "ended 3 times, and no program is kept"
-			v.Local.StaleBlobs = true
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"installed manually: fails in any state": {func(v *View) {
-			v.turnOf2(tracking.Accepted, nil)
-			v.Local.InstalledManually = true
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"installed manually before the claim": {func(v *View) {
-			v.turnOf2(tracking.Granted, nil)
-			v.Local.InstalledManually = true
-		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"rejoining with the old binary": {func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"rejoining: reports its health": {func(v *View) {
-			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
-			v.Local.Digest = "new"
-			v.Local.Rejoin = &tracking.Rejoin{Run: "R", Boot: "b2"}
-		}, outcome{Do: ActReport}},
-		"accepted: reports its result":     {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Digest = "new" }, outcome{Do: ActReport}},
-		"lacks the release":                {func(v *View) { v.Local.VerifiedSums = "" }, outcome{Do: ActFetchRelease}},
-		"runs it, so it holds it":          {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Digest, v.Local.VerifiedSums = "new", "" }, outcome{Do: ActReport}},
-		"not checked yet":                  {func(v *View) { v.report("m2", func(r *tracking.Report) { r.Checked = nil }) }, outcome{Do: ActCheck}},
-		"turn gone, something left behind": {func(v *View) { v.Local.NeedsCleanup = true }, outcome{Do: ActCleanUp}},
+		// Before and after the turn.
+		"lacks the release": {
+			edit: func(v *View) { v.Local.VerifiedSums = "" },
+			want: outcome{Do: ActFetchRelease},
+		},
+		"runs it, so it holds it": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Accepted, nil)
+				v.Local.Digest = "new"
+				v.Local.VerifiedSums = ""
+			},
+			want: outcome{Do: ActReport},
+		},
+		"not checked yet": {
+			edit: func(v *View) { v.report("m2", withoutChecks) },
+			want: outcome{Do: ActCheck},
+		},
+		"turn gone, something left behind": {
+			edit: func(v *View) { v.Local.NeedsCleanup = true },
+			want: outcome{Do: ActCleanUp},
+		},
+
+		// Claiming and preparing.
+		"granted: claims": {
+			edit: func(v *View) { v.turnOf2(tracking.Granted, nil) },
+			want: writesTurns("m2:claimed"),
+		},
+		"granted and cancelled: waits": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Granted, nil)
+				v.Run.Wish = tracking.Cancel
+			},
+			want: outcome{Do: ActNothing},
+		},
+		"granted again after its failure, by a leader from before waves": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Granted, nil)
+				v.Run.Wave = tracking.Wave{Of: v.Run.ID, Failed: []tracking.Failure{{Member: "m2", Reason: "PutBack"}}}
+			},
+			want: writesTurns("m2:failed"),
+		},
+		"claimed: prepares": {
+			edit: func(v *View) { v.turnOf2(tracking.Claimed, nil) },
+			want: outcome{Do: ActPrepare},
+		},
+		"claimed and cancelled": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Claimed, nil)
+				v.Run.Wish = tracking.Cancel
+			},
+			want: writesTurns(""),
+		},
+		"claimed by an earlier process": {
+			edit: func(v *View) { v.turnOf2(tracking.Claimed, ofEarlierProcess) },
+			want: writesTurns("m2:claimed"),
+		},
+		"interrupted too often": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Claimed, func(t *tracking.Turn) {
+					t.OldBoot = "b0"
+					t.Attempt = MaxAttempts
+				})
+			},
+			want: writesTurns("m2:failed"),
+		},
+		"claimed, runs the new one": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Claimed, nil)
+				v.Local.Digest = "new"
+			},
+			want: writesTurns("m2:rejoining"),
+		},
+
+		// The permission to restart.
+		"prepared: asks": {
+			edit: func(v *View) { v.turnOf2(tracking.Prepared, nil) },
+			want: outcome{Do: ActRequestRestart},
+		},
+		"prepared, in grace": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Prepared, nil)
+				v.Local.GraceLeft = time.Second
+			},
+			want: outcome{Do: ActNothing},
+		},
+		"asked: waits": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Prepared, withRequest)
+				v.hasRequested()
+			},
+			want: outcome{Do: ActNothing},
+		},
+		"asked too long ago: asks again": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Prepared, withRequest)
+				v.hasRequested()
+				v.Local.LeaseExpired = true
+			},
+			want: outcome{Do: ActRequestRestart},
+		},
+		"answered: restarts": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Restarting, withAnswer)
+				v.hasRequested()
+			},
+			want: outcome{Do: ActInstallAndRestart},
+		},
+		"answer is for an earlier process": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Restarting, withAnswer)
+			},
+			want: writesTurns("m2:prepared"),
+		},
+		"answered too late": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Restarting, withAnswer)
+				v.hasRequested()
+				v.Local.LeaseExpired = true
+			},
+			want: writesTurns("m2:prepared"),
+		},
+
+		// Failures of the turn.
+		"restart aborted": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Restarting, ofEarlierProcess)
+				v.Local.RestartError = "exec format error"
+			},
+			want: writesTurns("m2:failed"),
+		},
+		"rolled back: reports that before any other work": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Restarting, ofEarlierProcess)
+				v.Local.RollbackReason = "ended 3 times"
+				v.Local.VerifiedSums = ""
+				v.Local.StaleBlobs = true
+			},
+			want: writesTurns("m2:failed"),
+		},
+		"cannot roll back: reports that first": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Restarting, ofEarlierProcess)
+				v.Local.Digest = "new"
+				v.Local.CannotRollBack = "ended 3 times, and no program is kept"
+				v.Local.StaleBlobs = true
+			},
+			want: writesTurns("m2:failed"),
+		},
+		"installed manually: fails in any state": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Accepted, nil)
+				v.Local.InstalledManually = true
+			},
+			want: writesTurns("m2:failed"),
+		},
+		"installed manually before the claim": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Granted, nil)
+				v.Local.InstalledManually = true
+			},
+			want: writesTurns("m2:failed"),
+		},
+		"rejoining with the old binary": {
+			edit: func(v *View) { v.turnOf2(tracking.Rejoining, nil) },
+			want: writesTurns("m2:failed"),
+		},
+
+		// After the restart.
+		"rejoining: reports its health": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
+				v.Local.Digest = "new"
+				v.Local.Rejoin = &tracking.Rejoin{Run: "R", Boot: "b2"}
+			},
+			want: outcome{Do: ActReport},
+		},
+		"accepted: reports its result": {
+			edit: func(v *View) {
+				v.turnOf2(tracking.Accepted, nil)
+				v.Local.Digest = "new"
+			},
+			want: outcome{Do: ActReport},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := three()
-			v.Self = "m2"
-			v.Boot = "b2"
-			v.Local.Addr = "http://m2"
+			v.seenByM2()
 			c.edit(&v)
+
 			if diff := cmp.Diff(c.want, outcomeOf(v)); diff != "" {
-				t.Error(diff)
+				t.Errorf("step (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -107,47 +213,47 @@ func TestDecideMember(t *testing.T) {
 
 // A standalone server that is not the leader yet keeps polling, because its election does not change the record.
 func TestDecideStandaloneWithoutLeader(t *testing.T) {
-	for _, leader := range []string{"m2", ""} {
-		v := three()
-		v.Self = "m2"
-		v.Boot = "b2"
-		v.Local.Addr = "http://m2"
-		v.Members = v.Members[1:2]
-		v.lead(leader)
-		v.turnOf2(tracking.TurnFailed, nil)
-		switch s := Next(v); {
-		case leader == "" && (s.Do != ActNothing || s.Wait <= 0):
-			t.Errorf("nobody leads: does %q, looks again after %v", s.Do, s.Wait)
-		case leader != "" && s.Do != ActSwap:
-			t.Errorf("it leads: does %q", s.Do)
-		}
+	v := three()
+	v.seenByM2()
+	v.Members = v.Members[1:2]
+	v.turnOf2(tracking.TurnFailed, nil)
+
+	v.lead("")
+	if step := Next(v); step.Do != ActNothing || step.Wait <= 0 {
+		t.Errorf("without a leader: step %q with a wait of %v, want only a wait", step.Do, step.Wait)
+	}
+
+	v.lead("m2")
+	if step := Next(v); step.Do != ActSwap {
+		t.Errorf("as the leader: step %q, want %q", step.Do, ActSwap)
 	}
 }
 
 // Drained clients wait only seconds for the coordinator's answer, and a little longer after each late answer.
 func TestAnswerTimeoutGrows(t *testing.T) {
 	for _, c := range []struct {
-		asked    time.Duration
-		silences int
-		want     Step
+		requestAge time.Duration
+		unanswered int // earlier requests
+		want       Step
 	}{
-		{4 * time.Second, 0, Step{Wait: 500 * time.Millisecond}},
-		{5 * time.Second, 0, Step{Do: ActUndrain, Wait: 5 * time.Second}},
-		{7 * time.Second, 1, Step{Wait: 500 * time.Millisecond}},
-		{10 * time.Second, 1, Step{Do: ActUndrain, Wait: 10 * time.Second}},
-		{20 * time.Second, 9, Step{Do: ActUndrain, Wait: time.Minute}},
+		{requestAge: 4 * time.Second, unanswered: 0, want: Step{Wait: 500 * time.Millisecond}},
+		{requestAge: 5 * time.Second, unanswered: 0, want: Step{Do: ActUndrain, Wait: 5 * time.Second}},
+		{requestAge: 7 * time.Second, unanswered: 1, want: Step{Wait: 500 * time.Millisecond}},
+		{requestAge: 10 * time.Second, unanswered: 1, want: Step{Do: ActUndrain, Wait: 10 * time.Second}},
+		{requestAge: 20 * time.Second, unanswered: 9, want: Step{Do: ActUndrain, Wait: time.Minute}},
 	} {
 		v := three()
-		v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
-		v.Self = "m2"
-		v.Boot = "b2"
-		v.Local.Addr = "http://m2"
-		v.Local.Drained = true
-		v.Local.Nonce = "n"
-		v.Local.RequestAge = c.asked
-		v.Local.UnansweredRequests = c.silences
-		if s := Next(v); s.Do != c.want.Do || s.Wait != c.want.Wait {
-			t.Errorf("asked %v ago, after %d in vain: %q, wait %v; want %q, %v", c.asked, c.silences, s.Do, s.Wait, c.want.Do, c.want.Wait)
+		v.seenByM2()
+		v.turnOf2(tracking.Prepared, withRequest)
+		v.hasRequested()
+		v.Local.RequestAge = c.requestAge
+		v.Local.UnansweredRequests = c.unanswered
+
+		got := Next(v)
+
+		if got.Do != c.want.Do || got.Wait != c.want.Wait {
+			t.Errorf("request %v old, after %d unanswered ones: step %q, wait %v; want %q, %v",
+				c.requestAge, c.unanswered, got.Do, got.Wait, c.want.Do, c.want.Wait)
 		}
 	}
 }

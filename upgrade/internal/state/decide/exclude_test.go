@@ -14,9 +14,10 @@ import (
 func TestExcludeCommandIsQuoted(t *testing.T) {
 	for _, id := range []string{"m1", "127.0.0.1:4112", "[::1]:4112", "rack 3's"} {
 		_, command, _ := strings.Cut(orRetryWithout(id), " is permanently removed, ")
+
 		words, err := shellquote.Split(command)
 		if err != nil || len(words) != 3 || words[2] != id {
-			t.Errorf("%s: %q, %v", id, words, err)
+			t.Errorf("a shell splits %q into %q, %v; want three words that end in %q", command, words, err, id)
 		}
 	}
 }
@@ -25,7 +26,7 @@ func TestExcludeCommandIsQuoted(t *testing.T) {
 func TestRefusalSuggestsExclusion(t *testing.T) {
 	for _, c := range []struct {
 		launch Launch
-		way    string
+		want   string
 	}{
 		{Launch{Rollback: true}, "if m2 and m3 are permanently removed, rollback --forget m2 --forget m3"},
 		{Launch{Retry: true}, "if m2 and m3 are permanently removed, retry --forget m2 --forget m3"},
@@ -34,12 +35,15 @@ func TestRefusalSuggestsExclusion(t *testing.T) {
 		v := three()
 		v.Members[1].Healthy = false
 		v.Members[2].Healthy = false
-		var no *api.Refusal
-		if !errors.As(v.Startable(c.launch), &no) || no.Reason != "MemberUnhealthy" {
-			t.Fatalf("%+v: %v", c.launch, no)
+
+		err := v.Startable(c.launch)
+
+		var refusal *api.Refusal
+		if !errors.As(err, &refusal) || refusal.Reason != "MemberUnhealthy" {
+			t.Fatalf("Startable(%+v) = %v, want a refusal for MemberUnhealthy", c.launch, err)
 		}
-		if _, way, _ := strings.Cut(no.Remedy, "; or, "); way != c.way {
-			t.Errorf("%+v: the way is %q", c.launch, way)
+		if _, got, _ := strings.Cut(refusal.Remedy, "; or, "); got != c.want {
+			t.Errorf("Startable(%+v) suggests %q, want %q", c.launch, got, c.want)
 		}
 	}
 }

@@ -10,42 +10,119 @@ import (
 // The rollback target follows from the cluster's version history. If that is missing, as after an older leader, it
 // follows from the members' binaries.
 func TestTargetFromHistory(t *testing.T) {
-	type has [3][]string // what each member runs, and then what it keeps
-	for _, c := range []struct {
-		name string
-		ran  []string
-		has  has
-		to   string
-	}{
-		{"all run the last one", []string{"1", "2"}, has{{"2", "1"}, {"2", "1"}, {"2", "1"}}, "1"},
-		{"a release stopped half-way", []string{"1", "2"}, has{{"2", "1"}, {"3", "2", "1"}, {"2", "1"}}, "2"},
-		{"another one after that", []string{"1", "2"}, has{{"2", "1"}, {"4", "3", "2", "1"}, {"3", "2"}}, "2"},
-		{"a rollback stopped half-way", []string{"1", "2"}, has{{"2", "1"}, {"1", "2"}, {"2", "1"}}, "2"},
-		{"one downgraded manually", []string{"1", "2"}, has{{"2", "1"}, {"1"}, {"2", "1"}}, "1"},
-		{"one downgraded further manually", []string{"1", "2"}, has{{"2", "1"}, {"0.9", "1"}, {"2", "1"}}, "1"},
-		{"a release stopped half-way, and 2 is lost", []string{"1", "2"}, has{{"2", "1"}, {"3", "1"}, {"2", "1"}}, "2"},
-		{"one has lost it", []string{"1", "2"}, has{{"2", "1"}, {"2"}, {"2", "1"}}, "1"},
-		{"nothing before", []string{"2"}, has{{"2"}, {"2"}, {"2"}}, ""},
-		{"all run one that is not on record", []string{"1", "2"}, has{{"3", "2"}, {"3", "2"}, {"3", "2"}}, "2"},
+	type has [3][]string // for each member, the version that it runs, and then those that it keeps
 
-		{"no history", nil, has{{"2", "1"}, {"2", "1"}, {"2", "1"}}, "1"},
-		{"no history, one ran a release that stopped", nil, has{{"3", "1"}, {"3", "2", "1"}, {"3", "1"}}, "1"},
-		{"no history, half-way", nil, has{{"2", "1"}, {"1"}, {"1", "0"}}, "1"},
-		{"history of deleted binaries", []string{"0", "1"}, has{{"3", "2"}, {"3", "2"}, {"3", "2"}}, "2"},
+	for _, c := range []struct {
+		name    string
+		history []string // the versions that ran on all members, oldest first
+		members has
+		want    string
+	}{
+		{
+			name:    "all run the last one",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"2", "1"}, {"2", "1"}},
+			want:    "1",
+		},
+		{
+			name:    "a release stopped half-way",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"3", "2", "1"}, {"2", "1"}},
+			want:    "2",
+		},
+		{
+			name:    "another one after that",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"4", "3", "2", "1"}, {"3", "2"}},
+			want:    "2",
+		},
+		{
+			name:    "a rollback stopped half-way",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"1", "2"}, {"2", "1"}},
+			want:    "2",
+		},
+		{
+			name:    "one downgraded manually",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"1"}, {"2", "1"}},
+			want:    "1",
+		},
+		{
+			name:    "one downgraded further manually",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"0.9", "1"}, {"2", "1"}},
+			want:    "1",
+		},
+		{
+			name:    "a release stopped half-way, and 2 is lost",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"3", "1"}, {"2", "1"}},
+			want:    "2",
+		},
+		{
+			name:    "one has lost it",
+			history: []string{"1", "2"},
+			members: has{{"2", "1"}, {"2"}, {"2", "1"}},
+			want:    "1",
+		},
+		{
+			name:    "nothing before",
+			history: []string{"2"},
+			members: has{{"2"}, {"2"}, {"2"}},
+			want:    "",
+		},
+		{
+			name:    "all run one that is not on record",
+			history: []string{"1", "2"},
+			members: has{{"3", "2"}, {"3", "2"}, {"3", "2"}},
+			want:    "2",
+		},
+
+		{
+			name:    "no history",
+			history: nil,
+			members: has{{"2", "1"}, {"2", "1"}, {"2", "1"}},
+			want:    "1",
+		},
+		{
+			name:    "no history, one ran a release that stopped",
+			history: nil,
+			members: has{{"3", "1"}, {"3", "2", "1"}, {"3", "1"}},
+			want:    "1",
+		},
+		{
+			name:    "no history, half-way",
+			history: nil,
+			members: has{{"2", "1"}, {"1"}, {"1", "0"}},
+			want:    "1",
+		},
+		{
+			name:    "history of deleted binaries",
+			history: []string{"0", "1"},
+			members: has{{"3", "2"}, {"3", "2"}, {"3", "2"}},
+			want:    "2",
+		},
 	} {
-		for turn := range 3 { // every member gives the same answer
+		// Rotating the members shows that each of them finds the same target.
+		for rotation := range 3 {
 			v := three()
-			v.Run.Ran = c.ran
+			v.Run.Ran = c.history
 			for i, id := range v.Plan.Members {
-				all := c.has[(i+turn)%3]
-				v.report(id, func(r *tracking.Report) { r.Version, r.Previous, r.Keeps = all[0], "", all[1:] })
+				versions := c.members[(i+rotation)%3]
+				v.report(id, func(r *tracking.Report) {
+					r.Version = versions[0]
+					r.Previous = ""
+					r.Keeps = versions[1:]
+				})
 				if id == v.Self {
-					v.Local.Version = all[0]
+					v.Local.Version = versions[0]
 					v.Local.Previous = ""
 				}
 			}
-			if to := v.TargetFromHistory(); to != c.to {
-				t.Errorf("%s, asked at another member (%d): back to %q, want %q", c.name, turn, to, c.to)
+
+			if got := v.TargetFromHistory(); got != c.want {
+				t.Errorf("%s, rotated by %d: target %q, want %q", c.name, rotation, got, c.want)
 			}
 		}
 	}
@@ -54,23 +131,38 @@ func TestTargetFromHistory(t *testing.T) {
 // After a partial upgrade, the upgraded members may be unreachable. That must not move the target one version further
 // back.
 func TestTargetWithUnreachableMember(t *testing.T) {
+	// Version 2 was rolled back earlier. Its second run has failed after upgrading m2, which is unreachable.
 	v := three()
-	v.Run.Status, v.Run.Archive.Version, v.Run.Ran = tracking.Failed, "2", []string{"2", "1"} // rolled back earlier
+	v.Run.Status = tracking.Failed
+	v.Run.Archive.Version = "2"
+	v.Run.Ran = []string{"2", "1"}
 	v.Local.Version = "1"
 	v.Local.Previous = "2"
-	v.report("m2", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
-	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "1", "2" })
+	v.report("m2", func(r *tracking.Report) {
+		r.Version = "2"
+		r.Previous = "1"
+	})
+	v.report("m3", func(r *tracking.Report) {
+		r.Version = "1"
+		r.Previous = "2"
+	})
 	v.Members[1].Healthy = false
-	if to := v.TargetFromHistory(); to != "1" {
-		t.Errorf("back to %q", to)
+
+	if got := v.TargetFromHistory(); got != "1" {
+		t.Errorf("only the unreachable member runs the release: target %q, want 1", got)
 	}
+
 	// If all reachable members run the release, it is the current version: the last old member has left.
 	v.Run.Ran = []string{"1", "2"}
 	v.Local.Version = "2"
 	v.Local.Previous = "1"
-	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
-	if to := v.TargetFromHistory(); to != "1" {
-		t.Errorf("all have the release: back to %q", to)
+	v.report("m3", func(r *tracking.Report) {
+		r.Version = "2"
+		r.Previous = "1"
+	})
+
+	if got := v.TargetFromHistory(); got != "1" {
+		t.Errorf("all members run the release: target %q, want 1", got)
 	}
 }
 
@@ -80,34 +172,39 @@ func TestTargetWithUnreportedVersion(t *testing.T) {
 	v.Run.Ran = []string{"0", "1"}
 	v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
 	v.report("m3", func(r *tracking.Report) { r.Version = "" })
-	if to := v.TargetFromHistory(); to != "0" {
-		t.Errorf("back to %q", to)
+
+	if got := v.TargetFromHistory(); got != "0" {
+		t.Errorf("target %q, want 0", got)
 	}
 }
 
 // The history holds the last two versions, without duplicates.
 func TestRanOnAll(t *testing.T) {
 	for _, c := range []struct {
-		ran  []string
-		now  string
-		want []string
+		history []string
+		onAll   string // the version that all members run now
+		want    []string
 	}{
-		{nil, "2", []string{"1", "2"}}, // derived from the members' previous binaries
-		{[]string{"2"}, "2", []string{"2"}},
-		{[]string{"0", "1"}, "2", []string{"1", "2"}},
-		{[]string{"1", "2"}, "2", []string{"1", "2"}},
-		{[]string{"1", "2"}, "1", []string{"2", "1"}},
-		{[]string{"1", "2"}, "", []string{"1", "2"}}, // they run several
+		{history: nil, onAll: "2", want: []string{"1", "2"}}, // derived from the members' previous binaries
+		{history: []string{"2"}, onAll: "2", want: []string{"2"}},
+		{history: []string{"0", "1"}, onAll: "2", want: []string{"1", "2"}},
+		{history: []string{"1", "2"}, onAll: "2", want: []string{"1", "2"}},
+		{history: []string{"1", "2"}, onAll: "1", want: []string{"2", "1"}},
+		{history: []string{"1", "2"}, onAll: "", want: []string{"1", "2"}}, // they run several
 	} {
 		v := three()
-		v.Run.Ran = c.ran
+		v.Run.Ran = c.history
 		for _, id := range v.Plan.Members {
-			v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
+			v.report(id, func(r *tracking.Report) {
+				r.Version = "2"
+				r.Previous = "1"
+			})
 		}
 		v.Local.Version = "2"
 		v.Local.Previous = "1"
-		if got := v.historyWith(c.now); !slices.Equal(got, c.want) {
-			t.Errorf("%q, then %q on all: %q, want %q", c.ran, c.now, got, c.want)
+
+		if got := v.historyWith(c.onAll); !slices.Equal(got, c.want) {
+			t.Errorf("history %q, then %q on all: got %q, want %q", c.history, c.onAll, got, c.want)
 		}
 	}
 }
@@ -121,24 +218,36 @@ func TestRanOnAllButOne(t *testing.T) {
 	v.Local.Version = "2"
 	for _, id := range []string{"m1", "m2"} {
 		v.done(id)
-		v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
+		v.report(id, func(r *tracking.Report) {
+			r.Version = "2"
+			r.Previous = "1"
+		})
 	}
 	v.Members[2].Healthy = false
-	if ran := v.historyWith(v.sharedVersion(v.participantIDs())); !slices.Equal(ran, []string{"1"}) {
-		t.Errorf("ran on all: %q", ran)
+
+	if got := v.historyWith(v.sharedVersion(v.participantIDs())); !slices.Equal(got, []string{"1"}) {
+		t.Errorf("history %q, want only 1", got)
 	}
-	if s := v.grant(); s.Run.Turn("m3") != nil || s.Run.Waiting == nil || !slices.Equal(s.Run.Waiting.Because, []string{"m3"}) {
-		t.Errorf("m3, which is away, gets a turn: %+v", s.Run)
+	if got := v.versionBeforeRun(); got != "1" {
+		t.Errorf("version before the run %q, want 1", got)
 	}
-	if to := v.versionBeforeRun(); to != "1" {
-		t.Errorf("back to %q", to)
+
+	run := v.grant().Run
+	waitsForM3 := run.Waiting != nil && slices.Equal(run.Waiting.Because, []string{"m3"})
+	if run.Turn("m3") != nil || !waitsForM3 {
+		t.Errorf("turns %+v and wait %+v, want no turn for the unreachable m3, and a wait for it",
+			run.Turns, run.Waiting)
 	}
 }
 
 // An older library version rolls back to the binary that it replaced, or not at all. If that misses the target, the
 // rollback fails before any member is changed.
 func TestRollbackNamesMemberWithOtherTarget(t *testing.T) {
-	for _, where := range []string{"1.5", ""} {
+	for name, checked := range map[string]tracking.Checked{
+		"m3 would roll back to 1.5": {Run: "R", Target: "old", Version: "1.5"},
+		"m3 would keep its binary":  {Run: "R", Target: "new", Version: ""},
+	} {
+		// A rollback from 2 to 1, for which all members have run their checks.
 		v := three()
 		v.Run.Kind = tracking.KindRollback
 		v.Run.From = "2"
@@ -153,14 +262,15 @@ func TestRollbackNamesMemberWithOtherTarget(t *testing.T) {
 				r.Checked = &tracking.Checked{Run: "R", Target: "old", Version: "1"}
 			})
 		}
-		v.report("m3", func(r *tracking.Report) {
-			r.Checked.Version = where
-			if where == "" {
-				r.Checked.Target = r.Program
-			}
-		})
-		if s := Next(v); s.Run.Status != tracking.Failed || s.Run.FailedMember != "m3" || s.Run.Reason != "NoPrevious" || len(s.Run.Turns) > 0 {
-			t.Errorf("it goes to %q: %s %s", where, s.Run.Status, s.Run.FinalState)
+		v.report("m3", func(r *tracking.Report) { r.Checked = &checked })
+
+		run := Next(v).Run
+
+		if run.Status != tracking.Failed || run.FailedMember != "m3" || run.Reason != "NoPrevious" {
+			t.Errorf("%s: the run is %s (%s), want a failure of m3 for NoPrevious", name, run.Status, run.FinalState)
+		}
+		if len(run.Turns) > 0 {
+			t.Errorf("%s: turns %+v, want none", name, run.Turns)
 		}
 	}
 }

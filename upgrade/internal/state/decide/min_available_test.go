@@ -12,43 +12,96 @@ import (
 // requires a quorum.
 func TestMinAvailable(t *testing.T) {
 	for _, c := range []struct {
-		enough, others int // MinAvailable of m1, and of the others
-		fixed          bool
-		spared         bool
-		check, cost    string // expected substrings
-	}{
-		{enough: 1, others: 1, fixed: true, spared: true, check: "1 of 2 servers must be up; any one can restart safely",
-			cost: "while a voter restarts, no other failure is tolerated: too few would be up until one is back"},
-		{enough: 2, others: 2, fixed: true, check: "Too few servers are up while m1 or m2 restarts", cost: "too few servers from m2's exit"},
-		{enough: 0, others: 0, check: "Writes are unavailable while m1 or m2 restarts", cost: "no writes from m2's exit"},
-		{enough: 1, others: 0, check: "Writes are unavailable while m1 or m2 restarts", cost: "no writes from m2's exit"},
-	} {
-		v := three()
-		v.Members, v.Plan.Members, v.Run.Joined = v.Members[:2], []string{"m1", "m2"}, nil
-		v.Members[0].MinAvailable, v.Members[1].MinAvailable = c.enough, c.others
+		name        string
+		minimum     [2]int // MinAvailable of the coordinator m1, and of m2
+		fixedLeader bool
 
-		checks := v.QuorumChecks(false)
-		if passed := checks[0].Result == api.Pass; passed != c.spared || !strings.Contains(checks[0].Title, c.check) {
-			t.Errorf("%+v: check %+v", c, checks[0])
-		}
-		var no *api.Refusal
-		if err := v.Startable(Launch{}); (err == nil) != c.spared || err != nil && !errors.As(err, &no) {
-			t.Errorf("%+v: start %v", c, err)
-		}
-		for _, gate := range []string{"A", "B"} {
-			if w := v.quorumWithout(gate, "m2"); (w == nil) != c.spared {
-				t.Errorf("%+v: gate %s %+v", c, gate, w)
+		wantSpared bool   // m2 may restart
+		wantCheck  string // in the title of the quorum check
+		wantImpact string // in the impact on clients
+		wantWrites bool   // that impact mentions writes
+	}{
+		{
+			name:        "one of two must be up",
+			minimum:     [2]int{1, 1},
+			fixedLeader: true,
+			wantSpared:  true,
+			wantCheck:   "1 of 2 servers must be up; any one can restart safely",
+			wantImpact:  "while a voter restarts, no other failure is tolerated: too few would be up until one is back",
+		},
+		{
+			name:        "both must be up",
+			minimum:     [2]int{2, 2},
+			fixedLeader: true,
+			wantSpared:  false,
+			wantCheck:   "Too few servers are up while m1 or m2 restarts",
+			wantImpact:  "too few servers from m2's exit",
+		},
+		{
+			name:       "no minimum",
+			wantSpared: false,
+			wantCheck:  "Writes are unavailable while m1 or m2 restarts",
+			wantImpact: "no writes from m2's exit",
+			wantWrites: true,
+		},
+		{
+			name:       "only one member has a minimum",
+			minimum:    [2]int{1, 0},
+			wantSpared: false,
+			wantCheck:  "Writes are unavailable while m1 or m2 restarts",
+			wantImpact: "no writes from m2's exit",
+			wantWrites: true,
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			v := three()
+			v.Members = v.Members[:2]
+			v.Plan.Members = []string{"m1", "m2"}
+			v.Members[0].MinAvailable = c.minimum[0]
+			v.Members[1].MinAvailable = c.minimum[1]
+
+			// The check, the start and both gates agree on whether a member can be spared.
+			const allowOutage = false
+			check := v.QuorumChecks(allowOutage)[0]
+			if passed := check.Result == api.Pass; passed != c.wantSpared {
+				t.Errorf("check passed = %t, want %t", passed, c.wantSpared)
 			}
-		}
-		costs := strings.Join(v.ClientImpact([]api.PlanStep{{Member: "m1"}, {Member: "m2"}}, 1, "exec", c.fixed), "\n")
-		if !strings.Contains(costs, c.cost) || strings.Contains(costs, "writes") == (c.enough > 0 && c.others > 0) {
-			t.Errorf("%+v: cost\n%s", c, costs)
-		}
-		// No member restarts while the other is down, whatever the minimum is.
-		v.Members[0].Healthy = false
-		v.Self = "m2"
-		if v.admissionGate("m2") == nil {
-			t.Errorf("%+v: m2 gets a turn while m1 is down", c)
-		}
+			if !strings.Contains(check.Title, c.wantCheck) {
+				t.Errorf("check %q, want %q in it", check.Title, c.wantCheck)
+			}
+
+			err := v.Startable(Launch{})
+			if starts := err == nil; starts != c.wantSpared {
+				t.Errorf("starts = %t (%v), want %t", starts, err, c.wantSpared)
+			}
+			var refusal *api.Refusal
+			if err != nil && !errors.As(err, &refusal) {
+				t.Errorf("Startable returned a %T, want a refusal", err)
+			}
+
+			for _, gate := range []string{"A", "B"} {
+				wait := v.quorumWithout(gate, "m2")
+				if open := wait == nil; open != c.wantSpared {
+					t.Errorf("gate %s open = %t (%+v), want %t", gate, open, wait, c.wantSpared)
+				}
+			}
+
+			// The plan describes the impact in terms of servers if there is a minimum, and otherwise of writes.
+			turns := []api.PlanStep{{Member: "m1"}, {Member: "m2"}}
+			impact := strings.Join(v.ClientImpact(turns, 1, "exec", c.fixedLeader), "\n")
+			if !strings.Contains(impact, c.wantImpact) {
+				t.Errorf("impact %q, want %q in it", impact, c.wantImpact)
+			}
+			if writes := strings.Contains(impact, "writes"); writes != c.wantWrites {
+				t.Errorf("impact %q mentions writes = %t, want %t", impact, writes, c.wantWrites)
+			}
+
+			// No member restarts while the other is down, whatever the minimum is.
+			v.Members[0].Healthy = false
+			v.Self = "m2"
+			if v.admissionGate("m2") == nil {
+				t.Error("m2 gets a turn while m1 is down, want a wait")
+			}
+		})
 	}
 }

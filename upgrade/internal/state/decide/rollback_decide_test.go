@@ -8,88 +8,166 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A rollback needs no archive. It skips members that already run the old binary, and fails before any change if a
-// member cannot roll back.
-func TestDecideRollback(t *testing.T) {
-	back := func() View {
-		v := three()
-		v.Run.Kind = tracking.KindRollback
-		v.Run.RollbackOf = "Q"
-		v.Run.From = "2"
-		v.Run.Archive = tracking.Archive{Product: "kvd", Version: "1"}
-		v.Local.Digest = "new"
-		v.Local.Version = "2"
-		v.Local.VerifiedSums = ""
-		for _, id := range v.Plan.Members {
-			v.report(id, func(r *tracking.Report) {
-				r.Program = "new"
-				r.Version = "2"
-				r.Holds = ""
-				r.Checked = &tracking.Checked{Run: "R", Target: "old", Version: "1"}
-			})
-		}
-		return v
-	}
-	v := back()
-	if s := Next(v); s.Do != ActSwap || len(s.Run.Turns) != 1 || s.Run.Turns[0].Member != "m2" || s.Run.Turns[0].Digest != "old" {
-		t.Errorf("%s %+v", s.Do, s.Run.Turns)
-	}
-	v.report("m2", func(r *tracking.Report) { r.Program, r.Version = "old", "1" })
-	if s := Next(v); s.Do != ActSwap || len(s.Run.Turns) != 1 || s.Run.Turns[0].Member != "m3" {
-		t.Errorf("m2 ran the old one before: %s %+v", s.Do, s.Run.Turns)
-	}
-	v = back()
-	v.report("m3", func(r *tracking.Report) { r.Checked.Reason, r.Checked.Text = "NoPrevious", "keeps nothing" })
-	if s := Next(v); s.Run.Status != tracking.Failed || s.Run.Reason != "NoPrevious" || !strings.Contains(s.Run.FinalState, "no member was changed") {
-		t.Errorf("m3 cannot: %+v", s.Run)
-	}
-	v = back()
-	v.report("m1", func(r *tracking.Report) { r.Checked = nil })
-	if s := Next(v); s.Do != ActCheck {
-		t.Errorf("not looked at yet: %s", s.Do)
-	}
+// rollbackOfThree is like three, for a rollback from version 2 to 1. No member holds an archive.
+func rollbackOfThree() View {
+	v := three()
+	v.Run.Kind = tracking.KindRollback
+	v.Run.RollbackOf = "Q"
+	v.Run.From = "2"
+	v.Run.Archive = tracking.Archive{Product: "kvd", Version: "1"}
+
+	v.Local.Digest = "new"
+	v.Local.Version = "2"
+	v.Local.VerifiedSums = ""
 	for _, id := range v.Plan.Members {
-		v = back()
-		v.report(id, func(r *tracking.Report) { r.Checked.Version = "0.9" })
-		if v.TargetVersion(id) != "0.9" || v.TargetVersion("m4") != "1" {
-			t.Errorf("%s goes to %s", id, v.TargetVersion(id))
-		}
+		v.report(id, func(r *tracking.Report) {
+			r.Program = "new"
+			r.Version = "2"
+			r.Holds = ""
+			r.Checked = &tracking.Checked{Run: "R", Target: "old", Version: "1"}
+		})
 	}
+	return v
+}
+
+func TestDecideRollback(t *testing.T) {
+	t.Run("grants a turn into the old binary without an archive", func(t *testing.T) {
+		step := Next(rollbackOfThree())
+
+		if step.Do != ActSwap || len(step.Run.Turns) != 1 {
+			t.Fatalf("step %q with the turns %+v, want a write of one turn", step.Do, step.Run.Turns)
+		}
+		if turn := step.Run.Turns[0]; turn.Member != "m2" || turn.Digest != "old" {
+			t.Errorf("turn of %s into the %s binary, want m2 and the old one", turn.Member, turn.Digest)
+		}
+	})
+
+	t.Run("skips a member that runs the old binary", func(t *testing.T) {
+		v := rollbackOfThree()
+		v.report("m2", func(r *tracking.Report) {
+			r.Program = "old"
+			r.Version = "1"
+		})
+
+		step := Next(v)
+
+		if step.Do != ActSwap || len(step.Run.Turns) != 1 || step.Run.Turns[0].Member != "m3" {
+			t.Errorf("step %q with the turns %+v, want a write of one turn, for m3", step.Do, step.Run.Turns)
+		}
+	})
+
+	t.Run("fails before any change if a member cannot roll back", func(t *testing.T) {
+		v := rollbackOfThree()
+		v.report("m3", func(r *tracking.Report) {
+			r.Checked.Reason = "NoPrevious"
+			r.Checked.Text = "keeps nothing"
+		})
+
+		run := Next(v).Run
+
+		if run.Status != tracking.Failed || run.Reason != "NoPrevious" {
+			t.Errorf("the run is %q for %q, want failed for NoPrevious", run.Status, run.Reason)
+		}
+		if want := "no member was changed"; !strings.Contains(run.FinalState, want) {
+			t.Errorf("final message %q, want %q in it", run.FinalState, want)
+		}
+	})
+
+	t.Run("begins with the checks", func(t *testing.T) {
+		v := rollbackOfThree()
+		v.report("m1", withoutChecks)
+
+		if got := Next(v).Do; got != ActCheck {
+			t.Errorf("step %q, want %q", got, ActCheck)
+		}
+	})
+
+	t.Run("takes a member's target from its checks", func(t *testing.T) {
+		for _, id := range []string{"m1", "m2", "m3"} {
+			v := rollbackOfThree()
+			v.report(id, func(r *tracking.Report) { r.Checked.Version = "0.9" })
+
+			if got := v.TargetVersion(id); got != "0.9" {
+				t.Errorf("target of %s = %q, want 0.9", id, got)
+			}
+			if got := v.TargetVersion("m4"); got != "1" {
+				t.Errorf("target of a member without checks = %q, want the run's version 1", got)
+			}
+		}
+	})
 }
 
 // The previous binary is deleted exactly once, after the committed run has ended and all other work is done.
 func TestCommitDeletesPreviousBinary(t *testing.T) {
-	at := time.Date(2026, 1, 2, 3, 5, 0, 0, time.UTC)
+	committed := time.Date(2026, 1, 2, 3, 5, 0, 0, time.UTC)
+
 	for name, c := range map[string]struct {
 		edit func(*View)
 		want action
 	}{
-		"finished":       {func(v *View) {}, ActDeletePrevious},
-		"not committed":  {func(v *View) { v.Run.Committed = time.Time{} }, ActNothing},
-		"an old process": {func(v *View) { v.Local.OldProcessRunning = true }, ActNothing},
-		"done":           {func(v *View) { v.Local.CommitApplied = true }, ActNothing},
-		"done and reported": {func(v *View) {
-			v.Local.CommitApplied = true
-			v.report("m1", func(r *tracking.Report) { r.Previous = "1" })
-		}, ActReport},
-		"not cleaned up": {func(v *View) { v.Local.NeedsCleanup = true }, ActCleanUp},
-		"works": {func(v *View) {
-			v.Run.Status = tracking.Working
-			v.Local.CommitApplied = false
-			v.Run.Wish = tracking.Pause
-		}, ActNothing},
-		"failed":             {func(v *View) { v.Run.Status = tracking.Failed }, ActNothing},
-		"removed":            {func(v *View) { v.Run.Status = tracking.None }, ActDeletePrevious},
-		"removed, leftovers": {func(v *View) { v.Run.Status = tracking.None; v.Local.StaleBlobs = true }, ActSweep},
-		"not a member":       {func(v *View) { v.Members = v.Members[1:] }, ActNothing},
+		"finished": {
+			edit: func(v *View) {},
+			want: ActDeletePrevious,
+		},
+		"not committed": {
+			edit: func(v *View) { v.Run.Committed = time.Time{} },
+			want: ActNothing,
+		},
+		"an old process": {
+			edit: func(v *View) { v.Local.OldProcessRunning = true },
+			want: ActNothing,
+		},
+		"done": {
+			edit: func(v *View) { v.Local.CommitApplied = true },
+			want: ActNothing,
+		},
+		"done and reported": {
+			edit: func(v *View) {
+				v.Local.CommitApplied = true
+				v.report("m1", func(r *tracking.Report) { r.Previous = "1" })
+			},
+			want: ActReport,
+		},
+		"not cleaned up": {
+			edit: func(v *View) { v.Local.NeedsCleanup = true },
+			want: ActCleanUp,
+		},
+		"works": {
+			edit: func(v *View) {
+				v.Run.Status = tracking.Working
+				v.Local.CommitApplied = false
+				v.Run.Wish = tracking.Pause
+			},
+			want: ActNothing,
+		},
+		"failed": {
+			edit: func(v *View) { v.Run.Status = tracking.Failed },
+			want: ActNothing,
+		},
+		"removed": {
+			edit: func(v *View) { v.Run.Status = tracking.None },
+			want: ActDeletePrevious,
+		},
+		"removed, leftovers": {
+			edit: func(v *View) {
+				v.Run.Status = tracking.None
+				v.Local.StaleBlobs = true
+			},
+			want: ActSweep,
+		},
+		"not a member": {
+			edit: func(v *View) { v.Members = v.Members[1:] },
+			want: ActNothing,
+		},
 	} {
 		v := three()
 		v.Run.Status = tracking.Finished
-		v.Run.Committed = at
+		v.Run.Committed = committed
 		v.report("m1", func(r *tracking.Report) { r.Previous = "" })
 		c.edit(&v)
-		if s := Next(v); s.Do != c.want {
-			t.Errorf("%s: %q, want %q", name, s.Do, c.want)
+
+		if got := Next(v).Do; got != c.want {
+			t.Errorf("%s: step %q, want %q", name, got, c.want)
 		}
 	}
 }

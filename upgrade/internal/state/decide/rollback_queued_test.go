@@ -8,18 +8,13 @@ import (
 
 // A queued rollback is stored in the run that it cancels, and applies to no other run.
 func TestQueuedRollback(t *testing.T) {
-	wants := func(edit func(*View)) View {
-		t.Helper()
-		v := three()
-		edit(&v)
-		r, err := v.QueueRollback(tracking.Back{Run: "S", By: "jane", Rules: v.Plan.Rules})
-		if err != nil {
-			t.Fatal(err)
-		}
-		v.Run = r
-		return v
+	noneUpgraded := func(*View) {}
+	m2Upgraded := func(v *View) {
+		v.report("m2", func(r *tracking.Report) {
+			r.Program = "new"
+			r.Version = "2"
+		})
 	}
-	upgraded := func(v *View) { v.report("m2", func(r *tracking.Report) { r.Program, r.Version = "new", "2" }) }
 	cancelled := func(v *View) {
 		v.Run.Status = tracking.Failed
 		v.Run.Reason = "Cancelled"
@@ -30,33 +25,146 @@ func TestQueuedRollback(t *testing.T) {
 		v.Run = v.Tombstone("").Run
 		v.Run.Back = back
 	}
+	const notBegun tracking.Status = ""
+
 	for name, c := range map[string]struct {
-		before, after func(*View)
-		status        tracking.Status // of S; "" if it does not begin
+		before, after func(*View)     // the rollback is queued in between
+		want          tracking.Status // of the rollback, after the next step
 	}{
-		"being cancelled":                {upgraded, func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, ""},
-		"cancelled":                      {upgraded, cancelled, tracking.Working},
-		"failed":                         {func(*View) {}, func(v *View) { cancelled(v); v.Run.Reason = "MemberTimeout" }, tracking.Working},
-		"nobody upgraded":                {func(*View) {}, cancelled, tracking.Finished},
-		"none upgraded, one unreachable": {func(v *View) { v.Members[2].Healthy = false }, cancelled, tracking.Finished},
-		"one unreachable in a retry":     {func(v *View) { v.Members[2].Healthy, v.Run.RetryOf = false, "Q" }, cancelled, tracking.Working},
-		"cancelled, another leads":       {upgraded, func(v *View) { cancelled(v); v.lead("m3") }, ""},
-		"removed":                        {upgraded, removed, tracking.Working},
-		"removed, another leads":         {upgraded, func(v *View) { removed(v); v.lead("m3") }, tracking.Working},
-		"removed, nobody upgraded":       {func(*View) {}, func(v *View) { removed(v); v.lead("m3") }, tracking.Working},
-		"carried along":                  {upgraded, func(v *View) { removed(v); v.Run.ID = "T" }, ""},
-		"removed, and not a member":      {upgraded, func(v *View) { removed(v); v.Members = v.Members[1:] }, ""},
-		"cancelled, carried into it ":    {upgraded, func(v *View) { cancelled(v); v.Run.Wish, v.Run.ID = "", "T" }, ""},
+		"being cancelled": {
+			before: m2Upgraded,
+			after:  func(v *View) { v.turnOf2(tracking.Rejoining, nil) },
+			want:   notBegun,
+		},
+		"cancelled": {
+			before: m2Upgraded,
+			after:  cancelled,
+			want:   tracking.Working,
+		},
+		"failed": {
+			before: noneUpgraded,
+			after: func(v *View) {
+				cancelled(v)
+				v.Run.Reason = "MemberTimeout"
+			},
+			want: tracking.Working,
+		},
+		"nobody upgraded": {
+			before: noneUpgraded,
+			after:  cancelled,
+			want:   tracking.Finished,
+		},
+		"none upgraded, one unreachable": {
+			before: func(v *View) { v.Members[2].Healthy = false },
+			after:  cancelled,
+			want:   tracking.Finished,
+		},
+		"one unreachable in a retry": {
+			before: func(v *View) {
+				v.Members[2].Healthy = false
+				v.Run.RetryOf = "Q"
+			},
+			after: cancelled,
+			want:  tracking.Working,
+		},
+		"cancelled, another leads": {
+			before: m2Upgraded,
+			after: func(v *View) {
+				cancelled(v)
+				v.lead("m3")
+			},
+			want: notBegun,
+		},
+		"removed": {
+			before: m2Upgraded,
+			after:  removed,
+			want:   tracking.Working,
+		},
+		"removed, another leads": {
+			before: m2Upgraded,
+			after: func(v *View) {
+				removed(v)
+				v.lead("m3")
+			},
+			want: tracking.Working,
+		},
+		"removed, nobody upgraded": {
+			before: noneUpgraded,
+			after: func(v *View) {
+				removed(v)
+				v.lead("m3")
+			},
+			want: tracking.Working,
+		},
+		"carried along": {
+			before: m2Upgraded,
+			after: func(v *View) {
+				removed(v)
+				v.Run.ID = "T"
+			},
+			want: notBegun,
+		},
+		"removed, and not a member": {
+			before: m2Upgraded,
+			after: func(v *View) {
+				removed(v)
+				v.Members = v.Members[1:]
+			},
+			want: notBegun,
+		},
+		"cancelled, carried into it": {
+			before: m2Upgraded,
+			after: func(v *View) {
+				cancelled(v)
+				v.Run.Wish = ""
+				v.Run.ID = "T"
+			},
+			want: notBegun,
+		},
 	} {
-		v := wants(c.before)
-		c.after(&v)
-		s := Next(v)
-		switch r := s.Run; {
-		case c.status == "" && r.ID == "S", c.status != "" && (r.ID != "S" || r.Status != c.status):
-			t.Errorf("%s: %s %s %s", name, s.Do, r.ID, r.Status)
-		case c.status != "" && (r.Kind != tracking.KindRollback || r.RollbackOf != "R" || r.Archive.Version != "1" || r.From != "2" || r.By != "jane" || r.GoesBack()):
-			t.Errorf("%s: %+v", name, r)
-		}
+		t.Run(name, func(t *testing.T) {
+			v := three()
+			c.before(&v)
+			queued, err := v.QueueRollback(tracking.Back{Run: "S", By: "jane", Rules: v.Plan.Rules})
+			if err != nil {
+				t.Fatal(err)
+			}
+			v.Run = queued
+			c.after(&v)
+
+			run := Next(v).Run
+
+			if c.want == notBegun {
+				if run.ID == "S" {
+					t.Errorf("the rollback is %s, want it not to begin", run.Status)
+				}
+				return
+			}
+
+			type summary struct {
+				id, kind, of, from, to, by string
+				status                     tracking.Status
+			}
+			got := summary{
+				id: run.ID, kind: run.Kind, of: run.RollbackOf, from: run.From, to: run.Archive.Version, by: run.By,
+				status: run.Status,
+			}
+			want := summary{
+				id:     "S",
+				kind:   tracking.KindRollback,
+				of:     "R",
+				from:   "2",
+				to:     "1",
+				by:     "jane",
+				status: c.want,
+			}
+			if got != want {
+				t.Errorf("run %+v, want %+v", got, want)
+			}
+			if run.GoesBack() {
+				t.Errorf("the rollback has queued %+v, want nothing", run.Back)
+			}
+		})
 	}
 }
 
@@ -66,33 +174,61 @@ func TestQueuedRollbackTarget(t *testing.T) {
 		edit func(*View)
 		want string
 	}{
-		"nobody upgraded": {func(*View) {}, "1"},
-		"none upgraded, one version unknown": {func(v *View) {
-			v.Run.Ran = []string{"0", "1"}
-			v.report("m3", func(r *tracking.Report) { r.Version = "" })
-		}, "1"},
-		"half-way": {func(v *View) {
-			v.Run.Ran = []string{"0", "1"}
-			v.report("m2", func(r *tracking.Report) { r.Version = "2" })
-		}, "1"},
-		"all upgraded, and not finished": {func(v *View) {
-			v.Run.Ran = []string{"0", "1"}
-			v.Local.Version = "2"
-			for id := range v.Reports {
-				v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
-			}
-		}, "1"},
-		"its rollback was cancelled, but had reached all": {func(v *View) { v.Run.Ran = []string{"1", "2"} }, "1"},
-		"another build of it": {func(v *View) {
-			v.Run.Ran = []string{"0", "1"}
-			v.Run.Archive.Version = "1"
-			v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
-		}, "1"},
+		"nobody upgraded": {
+			edit: func(*View) {},
+			want: "1",
+		},
+		"none upgraded, one version unknown": {
+			edit: func(v *View) {
+				v.Run.Ran = []string{"0", "1"}
+				v.report("m3", func(r *tracking.Report) { r.Version = "" })
+			},
+			want: "1",
+		},
+		"half-way": {
+			edit: func(v *View) {
+				v.Run.Ran = []string{"0", "1"}
+				v.report("m2", func(r *tracking.Report) { r.Version = "2" })
+			},
+			want: "1",
+		},
+		"all upgraded, and not finished": {
+			edit: func(v *View) {
+				v.Run.Ran = []string{"0", "1"}
+				v.Local.Version = "2"
+				for id := range v.Reports {
+					v.report(id, func(r *tracking.Report) {
+						r.Version = "2"
+						r.Previous = "1"
+					})
+				}
+			},
+			want: "1",
+		},
+		"its rollback was cancelled, but had reached all": {
+			edit: func(v *View) { v.Run.Ran = []string{"1", "2"} },
+			want: "1",
+		},
+		"another build of it": {
+			edit: func(v *View) {
+				v.Run.Ran = []string{"0", "1"}
+				v.Run.Archive.Version = "1"
+				v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
+			},
+			want: "1",
+		},
 	} {
 		v := three()
 		c.edit(&v)
-		if r, err := v.QueueRollback(tracking.Back{Run: "S"}); err != nil || r.Back.To != c.want || r.Wish != tracking.Cancel {
-			t.Errorf("%s: to %q, want %q: %v", name, r.Back.To, c.want, err)
+
+		run, err := v.QueueRollback(tracking.Back{Run: "S"})
+
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		if run.Back.To != c.want || run.Wish != tracking.Cancel {
+			t.Errorf("%s: target %q, wish %q; want %q, %q", name, run.Back.To, run.Wish, c.want, tracking.Cancel)
 		}
 	}
 }

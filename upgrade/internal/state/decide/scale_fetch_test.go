@@ -36,15 +36,18 @@ func (c *crowd) download(n *node, began time.Time) {
 	if c.link.hangs != nil && c.link.hangs(n) {
 		return
 	}
+
 	if c.link.reading == readers {
 		pause := min(max(c.now.Sub(began)/4, 25*time.Millisecond), c.heartbeat())
 		c.after(pause+c.within(pause), func() { c.download(n, began) })
 		return
 	}
+
 	c.link.reading++
 	c.readBatches(n, batches)
 }
 
+// readBatches reads the remaining batches of the archive for n, one after the other.
 func (c *crowd) readBatches(n *node, left int) {
 	if left == 0 {
 		c.link.reading--
@@ -53,7 +56,11 @@ func (c *crowd) readBatches(n *node, left int) {
 		c.wake(n, 0)
 		return
 	}
-	c.link.free = c.now.Add(max(c.link.free.Sub(c.now), 0) + downloadTime*time.Duration(max(1, c.slower))/batches)
+
+	// The batch queues behind those of the other readers.
+	queued := max(c.link.free.Sub(c.now), 0)
+	transfer := downloadTime * time.Duration(max(1, c.slower)) / batches
+	c.link.free = c.now.Add(queued + transfer)
 	c.after(c.link.free.Sub(c.now)+roundTrip, func() { c.readBatches(n, left-1) })
 }
 
@@ -64,6 +71,7 @@ func (c *crowd) hold(n *node) {
 		n.local.ArchiveMissing = false
 		return
 	}
+
 	n.local.Fetching = true
 	n.local.ArchiveMissing = true
 	c.download(n, c.now)
@@ -74,9 +82,11 @@ var byWave = tracking.Rollout{Waves: growing.Waves, FetchByWave: true}
 func TestThousandMembersFetchByWaveInTenMinutes(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
+
 	c := upgradeWithin(t, 1000, byWave, 10*time.Minute)
+
 	t.Logf("%v, the canary restarts after %v, %d swaps, %d lost, largest value %d bytes",
-		c.now.Sub(modelNow).Round(time.Second), c.firstRestart.Round(time.Second), c.swaps, c.lost, c.largest)
+		c.elapsed().Round(time.Second), c.firstRestart.Round(time.Second), c.swaps, c.lost, c.largest)
 }
 
 // It takes too long for a test.
@@ -89,27 +99,41 @@ func BenchmarkTenThousandMembersFetchByWave(b *testing.B) {
 }
 
 func TestCannotFetchByWave(t *testing.T) {
-	c := newCrowd(t, crowdConfig{members: 3, cluster: true})
-	if why := pointerTo(c.view(c.leader)).CannotFetchByWave(); !strings.Contains(why, "only a fleet") {
-		t.Errorf("a cluster: %q", why)
-	}
-	c = newCrowd(t, crowdConfig{members: 3})
-	id := string(c.list[2].ID)
-	earlier := c.reports[id]
-	earlier.Features = []string{features.Waves}
-	c.reports[id] = earlier
-	if why := pointerTo(c.view(c.leader)).CannotFetchByWave(); !strings.HasPrefix(why, id) {
-		t.Errorf("a fleet with an earlier binary: %q", why)
-	}
+	t.Run("a cluster", func(t *testing.T) {
+		c := newCrowd(t, crowdConfig{members: 3, cluster: true})
+		v := c.view(c.leader)
+
+		const want = "only a fleet"
+		if got := v.CannotFetchByWave(); !strings.Contains(got, want) {
+			t.Errorf("reason %q, want %q in it", got, want)
+		}
+	})
+
+	t.Run("a fleet with an older binary", func(t *testing.T) {
+		c := newCrowd(t, crowdConfig{members: 3})
+		older := string(c.list[2].ID)
+		report := c.reports[older]
+		report.Features = []string{FeatureWaves}
+		c.reports[older] = report
+		v := c.view(c.leader)
+
+		if got := v.CannotFetchByWave(); !strings.HasPrefix(got, older) {
+			t.Errorf("reason %q, want it to begin with %s", got, older)
+		}
+	})
 }
 
 // Four downloads together take 4.5 minutes, so members are queued for longer than a quarter of MemberTimeout.
 func TestSlowDownloadsSkipNoMember(t *testing.T) {
 	t.Parallel()
-	c := newCrowd(t, crowdConfig{members: 30, rollout: byWave, slower: 150})
+	const members = 30
+	c := newCrowd(t, crowdConfig{members: members, rollout: byWave, slower: 150})
 	c.run.Rules.MemberTimeout = 20 * time.Minute
-	if c.play(never); c.restarts != 30 {
-		t.Errorf("%d members have restarted: %s", c.restarts, c.run.FinalState)
+
+	c.playToEnd()
+
+	if c.restarts != members {
+		t.Errorf("%d members have restarted, want %d: %s", c.restarts, members, c.run.FinalState)
 	}
 }
 
@@ -119,36 +143,51 @@ func TestHangingDownloadsAreSkipped(t *testing.T) {
 	const members, hanging = 40, minFetchWindow + 2
 	c := newCrowd(t, crowdConfig{members: members, rollout: byWave})
 	c.link.hangs = func(n *node) bool { return n.id <= string(c.list[hanging].ID) }
-	c.play(never)
-	took := c.now.Sub(modelNow)
-	limit := 2 * c.run.Rules.MemberTimeout
-	if c.run.Status != tracking.Finished || c.restarts != members-hanging || took > limit {
-		t.Errorf("%d members have restarted in %v: %s", c.restarts, took, c.run.FinalState)
+
+	c.playToEnd()
+
+	if c.run.Status != tracking.Finished || c.restarts != members-hanging {
+		t.Errorf("the run is %s after %d restarts, want finished after %d: %s",
+			c.run.Status, c.restarts, members-hanging, c.run.FinalState)
+	}
+	if limit := 2 * c.run.Rules.MemberTimeout; c.elapsed() > limit {
+		t.Errorf("the run takes %v, want at most %v", c.elapsed(), limit)
 	}
 }
 
 // One late download must not let a later zone begin, although its members have run their checks.
 func TestFetchByWaveFinishesEachZone(t *testing.T) {
 	t.Parallel()
-	c := newCrowd(t, crowdConfig{members: 60,
-		rollout: tracking.Rollout{Waves: growing.Waves, ByZone: true, FetchByWave: true}})
+	const members = 60
+	c := newCrowd(t, crowdConfig{
+		members: members,
+		rollout: tracking.Rollout{Waves: growing.Waves, ByZone: true, FetchByWave: true},
+	})
+
+	// The download of one member in the first zone begins only after two minutes.
 	c.link.hangs = func(n *node) bool {
-		late := n.id == string(c.list[30].ID) && c.now.Sub(modelNow) < 2*time.Minute
+		late := n.id == string(c.list[30].ID) && c.elapsed() < 2*time.Minute
 		if late {
 			c.after(time.Second, func() { c.download(n, c.now) })
 		}
 		return late
 	}
-	zone := ""
-	c.decided = func(v View, s Step) {
-		for _, turn := range s.Run.Turns {
-			if turn.Zone < zone && turn.Member != string(c.list[0].ID) { // the first leader goes last
-				t.Fatalf("%s of %s has its turn after %s has begun", turn.Member, turn.Zone, zone)
+
+	// Zones take their turns in the order of their names, except that the first leader goes last.
+	firstLeader := c.leader.id
+	latestZone := ""
+	c.decided = func(_ View, step Step) {
+		for _, turn := range step.Run.Turns {
+			if turn.Zone < latestZone && turn.Member != firstLeader {
+				t.Fatalf("%s of %s has its turn after %s has begun", turn.Member, turn.Zone, latestZone)
 			}
-			zone = max(zone, turn.Zone)
+			latestZone = max(latestZone, turn.Zone)
 		}
 	}
-	if c.play(never); c.restarts != 60 {
-		t.Errorf("%d members have restarted: %s", c.restarts, c.run.FinalState)
+
+	c.playToEnd()
+
+	if c.restarts != members {
+		t.Errorf("%d members have restarted, want %d: %s", c.restarts, members, c.run.FinalState)
 	}
 }

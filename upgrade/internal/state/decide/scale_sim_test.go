@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"container/heap"
 	"fmt"
 	"math/rand/v2"
@@ -85,16 +84,27 @@ func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 		reports: map[string]tracking.Report{}, nodes: map[string]*node{}, decided: func(View, Step) {},
 	}
 	c.run = tracking.Run{
-		ID: "R0", Kind: tracking.KindUpgrade, Status: tracking.Working, Started: c.now, From: "1.0.0", Ran: []string{"1.0.0"},
+		ID:      "R0",
+		Kind:    tracking.KindUpgrade,
+		Status:  tracking.Working,
+		Started: c.now,
+		From:    "1.0.0",
+		Ran:     []string{"1.0.0"},
 		Archive: tracking.Archive{Product: "shop", Version: "1.1.0", Sums: "sums"},
 		Rules: tracking.Rules{
-			MaxUnavailable: 1, MemberTimeout: 10 * time.Minute, RestartLease: SkipTimeout, MinHealthy: 10 * time.Second, Rollout: c.rollout,
+			MaxUnavailable: 1,
+			MemberTimeout:  10 * time.Minute,
+			RestartLease:   SkipTimeout,
+			MinHealthy:     10 * time.Second,
+			Rollout:        c.rollout,
 		},
 	}
+
 	if c.rollout.FetchByWave {
 		c.now = c.now.Add(uploadTime)
 		c.run.Fetch.Of = c.run.ID
 	}
+
 	for range c.members {
 		c.add()
 	}
@@ -113,27 +123,39 @@ func (c *crowd) add() {
 	if !c.cluster {
 		id += strings.Repeat("x", 64-len(id))
 	}
-	n := &node{id: id, boot: fmt.Sprintf("%016x", c.rng.Uint64())}
+
+	n := &node{id: id, boot: c.randomID()}
 	n.local = Local{
 		Addr:         "https://" + id + ":7001",
+		Zone:         fmt.Sprint("zone-", i%3),
 		LocalBinary:  LocalBinary{Version: "1.0.0", Digest: binaryDigest("1.0.0")},
 		LocalRelease: LocalRelease{VerifiedSums: "sums"},
 	}
-	n.local.Zone = fmt.Sprint("zone-", i%3)
-	r := tracking.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
-	if 0 < i && i <= c.done {
-		n.local.Version, n.local.Digest = "1.1.0", binaryDigest("1.1.0")
-		r.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Digest}
+	report := tracking.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
+
+	// The first member leads, so it goes last, and it has received the upload.
+	follower := i > 0
+	if follower && i <= c.done {
+		n.local.Version = "1.1.0"
+		n.local.Digest = binaryDigest("1.1.0")
+		report.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Digest}
 	}
-	away := !c.cluster && i%100 == 99
-	if c.rollout.FetchByWave && i > 0 { // the first one has received the upload
+
+	unreachable := !c.cluster && i%100 == 99
+	if follower && c.rollout.FetchByWave {
 		n.local.VerifiedSums = ""
-	} else if !away {
-		r.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
+	} else if !unreachable {
+		report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
 	}
+
 	c.nodes[id] = n
-	c.reports[id] = r
-	c.list = append(c.list, cluster.Member{ID: cluster.MemberID(id), Addr: n.local.Addr, Voter: !c.cluster || i < 3, Healthy: !away})
+	c.reports[id] = report
+	c.list = append(c.list, cluster.Member{
+		ID:      cluster.MemberID(id),
+		Addr:    n.local.Addr,
+		Voter:   !c.cluster || i < 3,
+		Healthy: !unreachable,
+	})
 	c.report(n, View{})
 }
 
@@ -146,38 +168,51 @@ func (c *crowd) lead(id string) {
 	c.wake(c.leader, 0)
 }
 
-// play runs the simulation until the run ends, or stop reports true.
-func (c *crowd) play(stop func() bool) {
+// playUntil runs the simulation until the run ends, or stop reports true.
+func (c *crowd) playUntil(stop func() bool) {
 	for c.run.Status == tracking.Working && !stop() {
-		if len(c.agenda) == 0 || c.now.Sub(modelNow) > 3*time.Hour {
-			c.tb.Fatalf("after %v and %d restarts the run does not end: %+v", c.now.Sub(modelNow), c.restarts, c.run.Waiting)
+		if len(c.agenda) == 0 || c.elapsed() > 3*time.Hour {
+			c.tb.Fatalf("after %v and %d restarts the run does not end: %+v", c.elapsed(), c.restarts, c.run.Waiting)
 		}
-		e := heap.Pop(&c.agenda).(appointment)
-		c.now = e.at
-		e.do()
+
+		next := heap.Pop(&c.agenda).(appointment)
+		c.now = next.at
+		next.do()
 	}
 }
 
-func never() bool { return false }
+// playToEnd runs the simulation until the run ends.
+func (c *crowd) playToEnd() { c.playUntil(func() bool { return false }) }
 
+// elapsed returns the simulated time so far.
+func (c *crowd) elapsed() time.Duration { return c.now.Sub(modelNow) }
+
+// after schedules do.
 func (c *crowd) after(d time.Duration, do func()) {
-	heap.Push(&c.agenda, appointment{c.now.Add(d), do})
+	heap.Push(&c.agenda, appointment{at: c.now.Add(d), do: do})
 }
 
+// within returns a random duration below d.
 func (c *crowd) within(d time.Duration) time.Duration { return time.Duration(c.rng.Int64N(int64(d))) }
+
+// randomID returns a process ID or a nonce.
+func (c *crowd) randomID() string { return fmt.Sprintf("%016x", c.rng.Uint64()) }
 
 // wake schedules the next step of n after d, unless one is due earlier.
 func (c *crowd) wake(n *node, d time.Duration) {
 	if n == c.leader {
 		d = max(d, c.rested.Sub(c.now))
 	}
+
 	at := c.now.Add(d)
-	if n.busy || !n.next.IsZero() && !n.next.After(at) {
+	dueEarlier := !n.next.IsZero() && !n.next.After(at)
+	if n.busy || dueEarlier {
 		return
 	}
+
 	n.next = at
 	c.after(d, func() {
-		if n.next.Equal(at) {
+		if n.next.Equal(at) { // otherwise an earlier step has replaced this one
 			c.look(n)
 		}
 	})
@@ -190,11 +225,20 @@ func (c *crowd) hears(n *node, poll time.Duration) {
 	}
 }
 
+// view returns what n observes. Only the leader reads the reports of others.
 func (c *crowd) view(n *node) View {
 	v := View{
-		Now: c.now, Self: n.id, Boot: n.boot, Run: c.run, Plan: c.plan, Members: c.list, Reports: c.reports, Local: n.local,
-		Fleet: !c.cluster,
+		Now:     c.now,
+		Self:    n.id,
+		Boot:    n.boot,
+		Run:     c.run,
+		Plan:    c.plan,
+		Members: c.list,
+		Reports: c.reports,
+		Local:   n.local,
+		Fleet:   !c.cluster,
 	}
+
 	if v.Fleet {
 		v.MinAvailable = len(c.list) / 2
 	}
@@ -207,31 +251,39 @@ func (c *crowd) view(n *node) View {
 			Soaking: n.bad || c.now.Sub(n.booted) < c.run.Rules.MinHealthy,
 		}
 	}
+
 	if n == c.leader { // the others need no timers here, and theirs would take most of the time
 		n.timers.Observe(c.now, &v)
 	}
 	return v
 }
 
+// look lets n decide on its next step, and schedules the effect.
 func (c *crowd) look(n *node) {
 	v := c.view(n)
 	s := Next(v)
+	n.next = time.Time{}
+
 	takes := 2*time.Millisecond + c.within(6*time.Millisecond)
-	n.next = (time.Time{})
 	if n == c.leader {
 		c.decided(v, s)
 		c.rested = c.now.Add(leaderRest)
 		takes += time.Duration(len(c.list)) * 2 * time.Microsecond // it looks through all members
 	}
+
 	if s.Do == ActNothing {
-		if s.Wait > 0 && (n == c.leader || c.run.Turn(n.id) != nil) {
+		polls := n == c.leader || c.run.Turn(n.id) != nil
+		if polls && s.Wait > 0 {
 			c.wake(n, s.Wait)
 		}
 		return
 	}
-	if s.Do == ActCheck || s.Do == ActFetchRelease && n.stored {
+
+	verifies := s.Do == ActFetchRelease && n.stored
+	if verifies || s.Do == ActCheck {
 		takes += checkTime
 	}
+
 	n.busy = true
 	c.after(takes, func() {
 		n.busy = false
@@ -254,24 +306,11 @@ func (c *crowd) do(n *node, v View, s Step) {
 	case ActFetchRelease:
 		c.hold(n)
 	case ActCheck:
-		r := c.reports[n.id]
-		r.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
-		n.checked = c.now
-		c.reports[n.id] = r
-		c.hears(c.leader, turnPoll)
+		c.check(n)
 	case ActPrepare:
 		c.swap(v, v.TurnStep(n.id, tracking.Prepared, "prepared 1.0.0 -> 1.1.0", nil).Run)
 	case ActRequestRestart:
-		r := v.Draft()
-		nonce := fmt.Sprintf("%016x", c.rng.Uint64())
-		t := r.Turn(n.id)
-		t.Asked = nonce
-		t.Answer = ""
-		t.Confirm = trialLimit
-		n.local.Drained = true
-		if c.swap(v, r) {
-			n.local.Nonce = nonce
-		}
+		c.requestRestart(n, v)
 	case ActUndrain:
 		n.local.Drained = false
 		n.local.Nonce = ""
@@ -279,7 +318,9 @@ func (c *crowd) do(n *node, v View, s Step) {
 		c.lead(s.To)
 	case ActInstallAndRestart:
 		c.restarts++
-		c.firstRestart = cmp.Or(c.firstRestart, c.now.Sub(modelNow))
+		if c.firstRestart == 0 {
+			c.firstRestart = c.elapsed()
+		}
 		n.bad = c.good > 0 && c.restarts > c.good
 		c.restart(n, "1.1.0")
 	default:
@@ -287,18 +328,50 @@ func (c *crowd) do(n *node, v View, s Step) {
 	}
 }
 
+// check reports that n has passed its checks.
+func (c *crowd) check(n *node) {
+	report := c.reports[n.id]
+	report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
+	c.reports[n.id] = report
+
+	n.checked = c.now
+	c.hears(c.leader, turnPoll)
+}
+
+// requestRestart drains n, which has observed v, and requests its restart.
+func (c *crowd) requestRestart(n *node, v View) {
+	n.local.Drained = true
+	nonce := c.randomID()
+
+	run := v.Draft()
+	turn := run.Turn(n.id)
+	turn.Asked = nonce
+	turn.Answer = ""
+	turn.Confirm = trialLimit
+
+	if c.swap(v, run) {
+		n.local.Nonce = nonce
+	}
+}
+
 // restart replaces the process of n, without missing a heartbeat.
 func (c *crowd) restart(n *node, version string) {
 	n.busy = true
 	n.next = time.Time{}
+
 	c.after(startUp, func() {
-		n.busy, n.boot, n.booted, n.timers = false, fmt.Sprintf("%016x", c.rng.Uint64()), c.now, Timers{}
+		n.busy = false
+		n.boot = c.randomID()
+		n.booted = c.now
+		n.timers = Timers{}
 		n.local = Local{
 			Addr:         n.local.Addr,
 			Zone:         n.local.Zone,
+			LocalBinary:  LocalBinary{Version: version, Digest: binaryDigest(version)},
 			LocalRelease: LocalRelease{VerifiedSums: "sums"},
+			LocalTrial:   LocalTrial{OnTrial: version == "1.1.0"},
 		}
-		n.local.Version, n.local.Digest, n.local.OnTrial = version, binaryDigest(version), version == "1.1.0"
+
 		switch {
 		case version == "1.0.0":
 			n.local.RollbackReason = "was not healthy: " + strings.Repeat("<a long answer> ", 100)
@@ -309,12 +382,20 @@ func (c *crowd) restart(n *node, version string) {
 	})
 }
 
+// report writes the report of n, which has observed v.
 func (c *crowd) report(n *node, v View) {
 	r := c.reports[n.id]
 	if t := v.Run.Turn(n.id); t != nil && t.State == tracking.Accepted {
 		n.local.OnTrial = false
-		r.Last = &tracking.LastWord{Run: c.run.ID, Attempt: t.Attempt, State: tracking.Done, Version: "1.1.0", Program: n.local.Digest}
+		r.Last = &tracking.LastWord{
+			Run:     c.run.ID,
+			Attempt: t.Attempt,
+			State:   tracking.Done,
+			Version: "1.1.0",
+			Program: n.local.Digest,
+		}
 	}
+
 	r.Member = n.id
 	r.Addr = n.local.Addr
 	r.Boot = n.boot
@@ -325,6 +406,7 @@ func (c *crowd) report(n *node, v View) {
 	r.Rejoin = v.Local.Rejoin
 	r.OnTrial = ""
 	r.Holds = n.local.VerifiedSums
+
 	if n.local.OnTrial {
 		r.OnTrial = n.boot
 	}
@@ -340,45 +422,64 @@ func (c *crowd) swap(v View, r tracking.Run) bool {
 		}
 		return false
 	}
+
 	c.write(r)
 	return true
 }
 
-func (c *crowd) write(r tracking.Run) {
+// write replaces the run, and lets the members notice that.
+func (c *crowd) write(run tracking.Run) {
 	c.swaps++
-	if c.swaps%64 == 0 || r.Status != tracking.Working { // encoding each would take most of the time
-		c.measure("run", r)
+	c.widest = max(c.widest, len(run.Turns))
+	if c.swaps%64 == 0 || run.Status != tracking.Working { // encoding each would take most of the time
+		c.measure("run", run)
 	}
+
 	old := c.run
-	c.run = r
-	c.widest = max(c.widest, len(r.Turns))
+	c.run = run
 	c.run.Rev++
+
 	c.hears(c.leader, turnPoll)
-	// Any other member hears of a change with its heartbeat, or sooner if it has just written its report.
-	warn := func(n *node) {
-		if n.warned.IsZero() {
-			n.warned = c.now.Add(c.within(min(c.heartbeat(), c.now.Sub(n.checked)/4+time.Millisecond)))
-		}
-	}
-	if !slices.Equal(old.Fetch.Members, r.Fetch.Members) {
-		for _, id := range r.Fetch.Members {
+	c.wakeAffected(&old, &run)
+}
+
+// wakeAffected schedules a step for each member that is affected by the change from old to run.
+func (c *crowd) wakeAffected(old, run *tracking.Run) {
+	if !slices.Equal(old.Fetch.Members, run.Fetch.Members) {
+		for _, id := range run.Fetch.Members {
 			if !slices.Contains(old.Fetch.Members, id) {
 				c.wake(c.nodes[id], c.within(c.heartbeat()))
 			}
 		}
 	}
-	for _, id := range r.Wave.Next {
-		warn(c.nodes[id])
+
+	for _, id := range run.Wave.Next {
+		c.warn(c.nodes[id])
 	}
-	for _, t := range r.Turns {
-		switch n, was := c.nodes[t.Member], old.Turn(t.Member); {
-		case was != nil && was.State == t.State && was.Waiting == t.Waiting:
-		case t.State != tracking.Granted:
-			c.hears(n, turnPoll)
-		default:
-			warn(n)
-			c.wake(n, max(n.warned.Sub(c.now), c.within(nextPoll)))
+
+	for _, turn := range run.Turns {
+		was := old.Turn(turn.Member)
+		if was != nil && was.State == turn.State && was.Waiting == turn.Waiting {
+			continue
 		}
+
+		n := c.nodes[turn.Member]
+		if turn.State != tracking.Granted {
+			c.hears(n, turnPoll)
+			continue
+		}
+
+		// A member polls for its grant only once it has heard that it comes next.
+		c.warn(n)
+		c.wake(n, max(n.warned.Sub(c.now), c.within(nextPoll)))
+	}
+}
+
+// warn sets when n hears that it comes next: with its heartbeat, or sooner if it has just written its report.
+func (c *crowd) warn(n *node) {
+	if n.warned.IsZero() {
+		interval := min(c.heartbeat(), c.now.Sub(n.checked)/4+time.Millisecond)
+		n.warned = c.now.Add(c.within(interval))
 	}
 }
 

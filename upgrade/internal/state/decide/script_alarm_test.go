@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -24,18 +23,21 @@ import (
 //	roles ID ROLE...    expect these roles of a member: old-voter, unproven, unfit, bad-leader
 func (c *scriptCluster) executeAfterRun(command, arg string) {
 	id, rest, _ := strings.Cut(arg, " ")
+
 	switch command {
 	case "install":
 		c.install(arg)
 	case "undo":
 		c.undo(arg == "automatic")
+
+	// Events of a member.
 	case "find", "lead":
 		key, good, _ := strings.Cut(rest, " ")
-		a := c.judge(id, tracking.VerdictDegraded)
-		a.Findings = []string{key}
-		a.Text = key
-		a.LastGood = good
-		a.Leader = command == "lead"
+		analysis := c.judge(id, tracking.VerdictDegraded)
+		analysis.Findings = []string{key}
+		analysis.Text = key
+		analysis.LastGood = good
+		analysis.Leader = command == "lead"
 	case "pass":
 		c.judge(id, tracking.VerdictPassed)
 	case "settle":
@@ -49,13 +51,17 @@ func (c *scriptCluster) executeAfterRun(command, arg string) {
 		p.Standing = tracking.Standing{Boot: p.boot, Damaged: "rejected an entry"}
 	case "reboot":
 		c.start(id, c.process(id).Version)
+
+	// Assertions.
 	case "targets":
-		plan := pointerTo(c.view(c.shared.leader())).RollbackPlan()
+		leader := c.view(c.shared.leader())
+		plan := leader.RollbackPlan()
 		c.expect(strings.TrimSpace(plan.To+" "+plan.LastGood), arg)
 	case "compares":
 		c.expect(fmt.Sprint(c.shared.ComparesReplicas()), arg)
 	case "roles":
 		c.expect(c.roles(id), rest)
+
 	default:
 		c.fatalf("unknown command %q", command)
 	}
@@ -66,7 +72,13 @@ func (c *scriptCluster) judge(id, verdict string) *tracking.Analysis {
 	p := c.process(id)
 	run := &c.shared.Run
 	p.Observed = true
-	p.Analysis = &tracking.Analysis{Run: run.Chain(), Member: id, Version: p.Version, At: c.shared.Now, Verdict: verdict}
+	p.Analysis = &tracking.Analysis{
+		Run:     run.Chain(),
+		Member:  id,
+		Version: p.Version,
+		At:      c.shared.Now,
+		Verdict: verdict,
+	}
 	return p.Analysis
 }
 
@@ -103,6 +115,7 @@ func (c *scriptCluster) undo(automatic bool) {
 func (c *scriptCluster) roles(id string) string {
 	v := c.view(id)
 	leader := c.view(c.shared.leader())
+
 	var roles []string
 	if v.LeftOnOldVersion() {
 		roles = append(roles, "old-voter")
@@ -116,5 +129,9 @@ func (c *scriptCluster) roles(id string) string {
 	if FailedAsLeader(&v.Run, v.Local.Version) {
 		roles = append(roles, "bad-leader")
 	}
-	return cmp.Or(strings.Join(roles, " "), "none")
+
+	if len(roles) == 0 {
+		return "none"
+	}
+	return strings.Join(roles, " ")
 }

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -76,7 +75,8 @@ func (c *scriptCluster) elect(id string) {
 	for i := range c.shared.Members {
 		c.shared.Members[i].Leader = false
 	}
-	c.member(id).Leader, c.elected = true, c.shared.Now
+	c.member(id).Leader = true
+	c.elected = c.shared.Now
 }
 
 // start replaces the process of a member with a new one that runs version.
@@ -101,36 +101,47 @@ func (c *scriptCluster) sleep(d time.Duration) {
 
 // view returns what a member observes. As in the engine, only the leader reads the plan and the other reports.
 func (c *scriptCluster) view(id string) View {
-	v, p := c.shared, c.process(id)
+	process := c.process(id)
+	v := c.shared
 	v.Self = id
-	v.Boot = p.boot
-	v.Local = p.Local
+	v.Boot = process.boot
+	v.Local = process.Local
+
 	if !v.Leads() {
 		v.Reports = map[string]tracking.Report{id: v.Reports[id]}
 	}
 	if !v.Leads() || v.Plan.Run != v.Run.ID {
 		v.Plan = tracking.Plan{}
 	}
-	l := &v.Local
-	passed := p.trouble == "" && v.Now.Sub(p.started) >= scriptRules.MinHealthy
-	l.LeaseExpired = p.Nonce != "" && v.Now.Sub(p.requested) >= scriptRules.RestartLease
-	l.CanCatchUp = v.CatchUpKind() != ""
-	l.Restart.Confirmed = passed
-	if t := v.Run.Turn(id); t != nil && t.State == tracking.Rejoining {
-		l.Rejoin = &tracking.Rejoin{Run: v.Run.ID, Attempt: t.Attempt, Boot: p.boot, Program: p.Digest}
-		if p.trouble != "" {
-			l.Rejoin.Trouble = p.trouble
-			l.Rejoin.Reason = reasons.ServerNotReady
+
+	v.Local.LeaseExpired = process.Nonce != "" && v.Now.Sub(process.requested) >= scriptRules.RestartLease
+	v.Local.CanCatchUp = v.CatchUpKind() != ""
+	c.observeHealth(&v, process)
+
+	process.timers.Observe(v.Now, &v)
+	return v
+}
+
+// observeHealth adds the results of health checks and trials to v, which is the view of process.
+func (c *scriptCluster) observeHealth(v *View, process *scriptProcess) {
+	stayedHealthy := process.trouble == "" && v.Now.Sub(process.started) >= scriptRules.MinHealthy
+	v.Local.Restart.Confirmed = stayedHealthy
+
+	if turn := v.Run.Turn(v.Self); turn != nil && turn.State == tracking.Rejoining {
+		rejoin := &tracking.Rejoin{Run: v.Run.ID, Attempt: turn.Attempt, Boot: process.boot, Program: process.Digest}
+		if process.trouble != "" {
+			rejoin.Trouble = process.trouble
+			rejoin.Reason = reasons.ServerNotReady
 		}
+		v.Local.Rejoin = rejoin
 	}
-	if p.OnTrial && v.LostTurn() {
-		l.Trial = &Trial{Passed: passed}
+
+	if process.OnTrial && v.LostTurn() {
+		v.Local.Trial = &Trial{Passed: stayedHealthy}
 	}
 	if v.Leads() && v.Now.Sub(c.elected) >= scriptRules.MinHealthy {
-		l.LeaderTrial = &tracking.Analysis{Verdict: tracking.VerdictPassed}
+		v.Local.LeaderTrial = &tracking.Analysis{Verdict: tracking.VerdictPassed}
 	}
-	p.timers.Observe(v.Now, &v)
-	return v
 }
 
 // step performs the next step of a member, after updating its report if Next asks for that. It returns the step in
@@ -139,64 +150,96 @@ func (c *scriptCluster) step(id string) string {
 	if v := c.view(id); Next(v).Do == ActReport {
 		c.report(v)
 	}
+
 	v := c.view(id)
+	return c.perform(v, Next(v))
+}
+
+// perform carries out the step s of the member that has observed v. It returns the step in the words of the scripts.
+func (c *scriptCluster) perform(v View, s Step) string {
+	id := v.Self
 	p := c.process(id)
 	run := &c.shared.Run
-	switch s := Next(v); s.Do {
+
+	switch s.Do {
 	case ActNothing:
 		return "idle"
+
 	case ActSwap, ActRestartSwap:
 		*run = s.Run
 		return describeWrite(v.Run, s.Run)
+
 	case ActWritePlan:
 		c.shared.Plan = tracking.Plan{Run: run.ID, Rules: run.Rules, Members: v.PlanMembers()}
 		return "write plan"
+
 	case ActFetchRelease:
 		p.VerifiedSums = run.Archive.Sums
 		return "fetch release"
+
 	case ActCheck:
-		checked := &tracking.Checked{Run: run.ID, Target: run.Archive.Version, Version: run.Archive.Version, Waves: true}
+		checked := &tracking.Checked{
+			Run:     run.ID,
+			Target:  run.Archive.Version,
+			Version: run.Archive.Version,
+			Waves:   true,
+		}
 		c.shared.report(id, func(r *tracking.Report) { r.Checked = checked })
 		return "run checks"
+
 	case ActPrepare:
 		*run = v.TurnStep(id, tracking.Prepared, "prepared", nil).Run
 		p.NeedsCleanup = true
 		return describeWrite(v.Run, *run)
+
 	case ActTransferLeadership:
 		c.elect(s.To)
 		return "transfer leadership to " + s.To
+
 	case ActRequestRestart:
-		*run, p.Drained, p.Nonce, p.requested = v.Draft(), true, c.newID(), v.Now
-		t := run.Turn(id)
-		t.Asked = p.Nonce
-		t.Answer = ""
-		t.Waiting = nil
+		p.Drained = true
+		p.Nonce = c.newID()
+		p.requested = v.Now
+
+		*run = v.Draft()
+		turn := run.Turn(id)
+		turn.Asked = p.Nonce
+		turn.Answer = ""
+		turn.Waiting = nil
 		return "drain and ask to restart"
+
 	case ActUndrain:
 		p.LocalRequest = LocalRequest{}
 		return "serve again"
+
 	case ActInstallAndRestart:
 		next := c.start(id, run.Archive.Version)
 		next.OnTrial = true
 		next.Previous = p.Version
 		return "restart into " + run.Archive.Version
+
 	case ActCleanUp:
 		p.LocalRequest = LocalRequest{}
 		p.NeedsCleanup = false
 		return "clean up"
+
 	case ActAccept:
 		p.OnTrial = false
 		return "accept own binary"
+
 	case ActCatchUp:
 		c.start(id, run.Fleet.Target.Version).OnTrial = true
 		return "catch up to " + run.Fleet.Target.Version
+
 	case ActRestartAsk:
 		p.Restart.Nonce = c.newID()
 		*run = *v.AskRestart(run.Restart.ID, p.Restart.Nonce, time.Minute)
 		return "drain and ask to restart"
+
 	case ActRestart:
 		c.start(id, p.Version)
 		return "restart"
+
 	default:
 		c.fatalf("unexpected action %q of %s", s.Do, id)
 		return ""
@@ -208,22 +251,30 @@ func (c *scriptCluster) report(v View) {
 	p := c.process(v.Self)
 	c.shared.report(v.Self, func(r *tracking.Report) {
 		if t := v.AcceptedTurn(); t != nil {
-			p.OnTrial, v.Local.OnTrial = false, false
+			p.OnTrial = false
+			v.Local.OnTrial = false
 			r.Last = &tracking.LastWord{
 				Run: v.Run.ID, Attempt: t.Attempt, State: tracking.Done, Version: p.Version, Program: p.Digest,
 			}
 		}
-		r.Last = cmp.Or(v.LostBinary(), r.Last)
-		r.Observed = v.ObservedBoot()
-		r.Standing = p.Standing
-		r.Keeps = []string{LastGood(&v.Run)}
+		if lost := v.LostBinary(); lost != nil {
+			r.Last = lost
+		}
+
 		r.Boot = p.boot
 		r.Version = p.Version
 		r.Program = p.Digest
 		r.Previous = p.Previous
-		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.VerifiedSums, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
-		r.Features = features.OfMembers()
+		r.Keeps = []string{LastGood(&v.Run)}
+		r.Features = Features()
 		r.FeaturesOf = p.boot
+
+		r.Holds = p.VerifiedSums
+		r.HoldsFor = v.Run.ID
+		r.Rejoin = v.Local.Rejoin
+		r.OnTrial = v.TrialBoot()
+		r.Observed = v.ObservedBoot()
+		r.Standing = p.Standing
 		v.ReportAnalysis(r)
 	})
 }

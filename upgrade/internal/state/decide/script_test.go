@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,21 +47,30 @@ func TestScripts(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found no scripts: %v", err)
 	}
+
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			c := newScriptCluster(t)
-			for i, line := range strings.Split(string(text), "\n") {
-				c.position = fmt.Sprintf("%s:%d", file, i+1)
-				line, _, _ = strings.Cut(line, "#")
-				if words := strings.Fields(line); len(words) > 0 {
-					c.execute(words[0], strings.Join(words[1:], " "))
-				}
-			}
-		})
+		name := strings.TrimSuffix(filepath.Base(file), ".txt")
+		t.Run(name, func(t *testing.T) { runScript(t, file) })
+	}
+}
+
+// runScript executes the lines of a script in a new cluster.
+func runScript(t *testing.T, file string) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c := newScriptCluster(t)
+	for i, line := range strings.Split(string(text), "\n") {
+		code, _, _ := strings.Cut(line, "#")
+		words := strings.Fields(code)
+		if len(words) == 0 {
+			continue
+		}
+
+		c.position = fmt.Sprintf("%s:%d", file, i+1)
+		c.execute(words[0], strings.Join(words[1:], " "))
 	}
 }
 
@@ -72,13 +80,17 @@ func (c *scriptCluster) execute(command, arg string) {
 		c.expect(c.step(id), arg)
 		return
 	}
-	switch run := &c.shared.Run; command {
+
+	run := &c.shared.Run
+	switch command {
 	case "cluster", "fleet":
 		c.shared.Fleet = command == "fleet"
 		for id := range strings.FieldsSeq(arg) {
 			c.join(id)
 		}
 		c.elect(string(c.shared.Members[0].ID))
+
+	// Requests of an operator.
 	case "upgrade":
 		*run = tracking.Run{
 			ID: "upgrade", Kind: tracking.KindUpgrade, Status: tracking.Working, Started: c.shared.Now, From: scriptOld,
@@ -111,9 +123,12 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "cancel":
 		run.Wish = tracking.Cancel
 	case "rollback":
-		next, err := pointerTo(c.view(c.shared.leader())).QueueRollback(tracking.Back{Run: "rollback", Rules: scriptRules})
+		leader := c.view(c.shared.leader())
+		next, err := leader.QueueRollback(tracking.Back{Run: "rollback", Rules: scriptRules})
 		c.must(err)
 		*run = next
+
+	// Events of a member.
 	case "join":
 		c.join(arg)
 	case "down", "up":
@@ -125,31 +140,42 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "revert":
 		c.start(arg, c.process(arg).Previous).RollbackReason = "failed its trial"
 	case "crash", "recover":
-		a := &tracking.Analysis{Run: "upgrade", Member: arg, Version: scriptNew, At: c.shared.Now, Verdict: tracking.VerdictNotJudged}
+		a := &tracking.Analysis{
+			Run:     "upgrade",
+			Member:  arg,
+			Version: scriptNew,
+			At:      c.shared.Now,
+			Verdict: tracking.VerdictNotJudged,
+		}
 		if command == "crash" {
 			a.Verdict = tracking.VerdictDegraded
 			a.Crashes = 1
 			c.start(arg, scriptNew)
 		}
 		c.process(arg).Analysis = a
-	case "alarms":
-		var versions []string
-		for _, a := range c.shared.Alarms(nil) {
-			versions = append(versions, a.Version)
-		}
-		c.expect(strings.Join(versions, " "), arg)
+
+	// The passing of time.
 	case "sleep":
 		d, err := time.ParseDuration(arg)
 		c.must(err)
 		c.sleep(d)
 	case "until":
 		c.runUntil(arg)
+
+	// Assertions.
+	case "alarms":
+		var versions []string
+		for _, alarm := range c.shared.Alarms(nil) {
+			versions = append(versions, alarm.Version)
+		}
+		c.expect(strings.Join(versions, " "), arg)
 	case "versions":
 		var versions []string
 		for _, id := range memberIDs(c.shared.Members) {
 			versions = append(versions, c.process(id).Version)
 		}
 		c.expect(strings.Join(versions, " "), arg)
+
 	default:
 		c.executeAfterRun(command, arg)
 	}
@@ -160,19 +186,26 @@ func (c *scriptCluster) execute(command, arg string) {
 func (c *scriptCluster) runUntil(want string) {
 	var steps []string
 	for range 500 {
-		before := len(steps)
+		allIdle := true
 		for _, id := range memberIDsWhere(c.shared.Members, c.shared.Healthy) {
-			if got := c.step(id); id+": "+got == want {
+			step := c.step(id)
+			line := id + ": " + step
+			if line == want {
 				return
-			} else if got != "idle" {
-				steps = append(steps, id+": "+got)
+			}
+			if step != "idle" {
+				allIdle = false
+				steps = append(steps, line)
 			}
 		}
-		if len(steps) == before {
+
+		if allIdle {
 			c.sleep(time.Second)
 		}
 	}
-	c.fatalf("%q did not happen; the last steps were:\n%s", want, strings.Join(steps[max(0, len(steps)-20):], "\n"))
+
+	last := steps[max(0, len(steps)-20):]
+	c.fatalf("%q did not happen; the last steps were:\n%s", want, strings.Join(last, "\n"))
 }
 
 func (c *scriptCluster) expect(got, want string) {
@@ -196,6 +229,7 @@ func describeWrite(old, next tracking.Run) string {
 	if old.Restart.InProgress() {
 		return describeRestartWrite(old.Restart, next.Restart)
 	}
+
 	switch {
 	case next.ID != old.ID:
 		return "start " + next.Kind + " to " + next.Archive.Version
@@ -218,31 +252,45 @@ func describeWrite(old, next tracking.Run) string {
 	case !slices.Equal(next.Fleet.CatchingUp, old.Fleet.CatchingUp):
 		return fmt.Sprint("slots ", next.Fleet.CatchingUp)
 	}
+
+	if changes := describeTurns(&old, &next); changes != "" {
+		return changes
+	}
+	return describeWait(next.WaitsFor())
+}
+
+// describeTurns returns how the turns of a run have changed, or "" if they have not.
+func describeTurns(old, next *tracking.Run) string {
 	var changes []string
-	for _, t := range old.Turns {
-		if next.Turn(t.Member) == nil {
-			changes = append(changes, describeTurn(&t, nil))
+	for _, turn := range old.Turns {
+		if next.Turn(turn.Member) == nil {
+			changes = append(changes, describeTurn(&turn, nil))
 		}
 	}
-	for _, t := range next.Turns {
-		if change := describeTurn(old.Turn(t.Member), &t); change != "" {
+	for _, turn := range next.Turns {
+		if change := describeTurn(old.Turn(turn.Member), &turn); change != "" {
 			changes = append(changes, change)
 		}
 	}
-	return cmp.Or(strings.Join(changes, ", "), describeWait(next.WaitsFor()))
+	return strings.Join(changes, ", ")
 }
 
+// describeRestartWrite is like describeWrite, for a rolling restart.
 func describeRestartWrite(old, next *tracking.Restart) string {
 	if next.Status != old.Status {
 		return withReason("restart "+string(next.Status), next.Reason)
 	}
-	return cmp.Or(describeTurn(old.Turn, next.Turn), describeWait(next.Waiting))
+	if change := describeTurn(old.Turn, next.Turn); change != "" {
+		return change
+	}
+	return describeWait(next.Waiting)
 }
 
 // describeTurn returns how a turn has changed, or "" if it has not. A nil turn is not in the run.
 func describeTurn(old, next *tracking.Turn) string {
 	switch {
 	case old == nil && next == nil:
+		return ""
 	case next == nil && old.State == tracking.Accepted:
 		return old.Member + " done"
 	case next == nil:

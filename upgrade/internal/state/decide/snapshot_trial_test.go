@@ -25,32 +25,70 @@ func TestSnapshotTrialChoosesAFitFollower(t *testing.T) {
 	damaged := func(r *tracking.Report) {
 		r.Standing = tracking.Standing{Boot: r.Boot, Damaged: "has rejected an entry"}
 	}
-	older := func(r *tracking.Report) { r.Features = []string{features.Watch} }
+	older := func(r *tracking.Report) { r.Features = []string{FeatureWatch} }
+
 	for name, c := range map[string]struct {
-		edit     func(*View)
-		follower string
-		warns    bool
+		edit         func(*View)
+		wantFollower string // "" if there is no trial
+		wantWarning  bool
 	}{
-		"all are fit":           {func(*View) {}, "m2", false},
-		"one is damaged":        {func(v *View) { v.report("m2", damaged) }, "m3", false},
-		"one lacks the feature": {func(v *View) { v.report("m2", older) }, "m3", false},
-		"none is fit":           {func(v *View) { v.report("m2", damaged); v.report("m3", older) }, "", true},
-		"the trial is skipped":  {func(v *View) { v.Run.Overrides = append(v.Run.Overrides, api.CheckSnapshotTrial) }, "", false},
+		"all are fit": {
+			edit:         func(*View) {},
+			wantFollower: "m2",
+			wantWarning:  false,
+		},
+		"one is damaged": {
+			edit:         func(v *View) { v.report("m2", damaged) },
+			wantFollower: "m3",
+			wantWarning:  false,
+		},
+		"one lacks the feature": {
+			edit:         func(v *View) { v.report("m2", older) },
+			wantFollower: "m3",
+			wantWarning:  false,
+		},
+		"none is fit": {
+			edit: func(v *View) {
+				v.report("m2", damaged)
+				v.report("m3", older)
+			},
+			wantFollower: "",
+			wantWarning:  true,
+		},
+		"the trial is skipped": {
+			edit:         func(v *View) { v.Run.Overrides = append(v.Run.Overrides, api.CheckSnapshotTrial) },
+			wantFollower: "",
+			wantWarning:  false,
+		},
 	} {
 		v := beforeSnapshotTrial()
 		c.edit(&v)
-		r := Next(v).Run
-		if turn := r.Turn("m1"); turn == nil || turn.Snapshot != c.follower || v.AwaitsLeader(*turn) != (c.follower != "") {
-			t.Errorf("%s: the turn is %+v, want a snapshot on %q", name, turn, c.follower)
+
+		run := Next(v).Run
+
+		turn := run.Turn("m1")
+		if turn == nil || turn.Snapshot != c.wantFollower {
+			t.Errorf("%s: the turn is %+v, want a snapshot on %q", name, turn, c.wantFollower)
+			continue
 		}
-		if hasWarning(r) != c.warns {
-			t.Errorf("%s: the transcript is %+v, want a warning: %v", name, r.Log, c.warns)
+		chosen := turn.Snapshot != ""
+		if waits := v.AwaitsLeader(*turn); waits != chosen {
+			t.Errorf("%s: the turn waits = %t, want %t: it waits exactly if a follower was chosen", name, waits, chosen)
+		}
+		if got := hasWarning(run); got != c.wantWarning {
+			t.Errorf("%s: warning = %t, want %t; transcript %+v", name, got, c.wantWarning, run.Log)
 		}
 	}
 }
 
 func TestSnapshotTrialOutcomes(t *testing.T) {
-	type effects struct{ waits, warns, alarm, barred bool }
+	type effects struct {
+		waits  bool // the last voter does not restart yet
+		warns  bool // in the transcript
+		alarm  bool
+		barred bool // a rollback is forbidden
+	}
+
 	for outcome, want := range map[SnapshotOutcome]effects{
 		"":                 {waits: true},
 		SnapshotTaken:      {},
@@ -61,11 +99,22 @@ func TestSnapshotTrialOutcomes(t *testing.T) {
 		SnapshotNewDiffers: {waits: true, alarm: true},
 		SnapshotFailed:     {waits: true, alarm: true},
 	} {
+		// The leader chooses m2, which then reports the outcome.
 		v := beforeSnapshotTrial()
 		v.Run = Next(v).Run
-		v.report("m2", func(r *tracking.Report) { r.Snapshot, r.SnapshotOf = string(outcome), v.Run.ID })
-		r := Next(v).Run
-		got := effects{slices.ContainsFunc(r.Turns, v.AwaitsLeader), hasWarning(r), r.Analyzed().Alarm != "", RollbackBar(&r) != ""}
+		v.report("m2", func(r *tracking.Report) {
+			r.Snapshot = string(outcome)
+			r.SnapshotOf = v.Run.ID
+		})
+
+		run := Next(v).Run
+
+		got := effects{
+			waits:  slices.ContainsFunc(run.Turns, v.AwaitsLeader),
+			warns:  hasWarning(run),
+			alarm:  run.Analyzed().Alarm != "",
+			barred: RollbackBar(&run) != "",
+		}
 		if got != want {
 			t.Errorf("outcome %q: got %+v, want %+v", outcome, got, want)
 		}

@@ -11,23 +11,37 @@ import (
 func TestStagingWaitsForAll(t *testing.T) {
 	v := three()
 	v.Run.Status = tracking.Staging
-	if s := v.coordinateStaging(); s.Run.Status != tracking.Staged {
-		t.Errorf("all hold it, but the run is %q", s.Run.Status)
+
+	// All members hold the release.
+	if got := v.coordinateStaging().Run.Status; got != tracking.Staged {
+		t.Errorf("all hold it: the run is %q, want staged", got)
 	}
+
+	// m3 held it only for an earlier run.
 	v.report("m3", func(r *tracking.Report) { r.HoldsFor = "Q" })
-	if s := v.coordinateStaging(); s.Do != ActNothing {
-		t.Errorf("m3 held it for another run, but: %s %s", s.Do, s.Run.Status)
+	if step := v.coordinateStaging(); step.Do != ActNothing {
+		t.Errorf("m3 held it for another run: step %q to %q, want none", step.Do, step.Run.Status)
 	}
-	v.report("m3", func(r *tracking.Report) { r.Lacks = &tracking.Lack{Run: "R", Reason: "NoSpace", Text: "has no room"} })
-	if s := v.coordinateStaging(); s.Do != ActNothing {
-		t.Errorf("m3 still tries, but: %s %s", s.Do, s.Run.Status)
+
+	// m3 has failed to fetch it, and keeps trying.
+	v.report("m3", func(r *tracking.Report) {
+		r.Lacks = &tracking.Lack{Run: "R", Reason: "NoSpace", Text: "has no room"}
+	})
+	if step := v.coordinateStaging(); step.Do != ActNothing {
+		t.Errorf("m3 still tries: step %q to %q, want none", step.Do, step.Run.Status)
 	}
+
+	// m3 gives up.
 	v.report("m3", func(r *tracking.Report) { r.Lacks.Refused = true })
-	if s := v.coordinateStaging(); s.Run.Status != tracking.Failed || s.Run.FailedMember != "m3" || s.Run.Reason != "NoSpace" {
-		t.Errorf("m3 refuses it, but: %s %q %s", s.Do, s.Run.Status, s.Run.FailedMember)
+	run := v.coordinateStaging().Run
+	if run.Status != tracking.Failed || run.FailedMember != "m3" || run.Reason != "NoSpace" {
+		t.Errorf("m3 refuses it: the run is %q by %q for %q, want failed by m3 for NoSpace",
+			run.Status, run.FailedMember, run.Reason)
 	}
+
+	// An operator has excluded m3.
 	v.Run.Forgotten = []string{"m3"}
-	if s := v.coordinateStaging(); s.Run.Status != tracking.Staged {
-		t.Errorf("m3 is given up, but: %s %q", s.Do, s.Run.Status)
+	if got := v.coordinateStaging().Run.Status; got != tracking.Staged {
+		t.Errorf("m3 is excluded: the run is %q, want staged", got)
 	}
 }

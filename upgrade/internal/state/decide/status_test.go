@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,11 +13,13 @@ import (
 
 // from returns v as member id sees it.
 func (v View) from(id string) View {
-	v.Self, v.Boot = id, strings.Replace(id, "m", "b", 1)
-	r := v.Reports[id]
-	v.Local.Digest = r.Program
-	v.Local.Version = r.Version
-	v.Local.Addr = r.Addr
+	v.Self = id
+	v.Boot = strings.Replace(id, "m", "b", 1)
+
+	report := v.Reports[id]
+	v.Local.Digest = report.Program
+	v.Local.Version = report.Version
+	v.Local.Addr = report.Addr
 	return v
 }
 
@@ -32,34 +33,64 @@ func (v View) statusMembers() []api.StatusMember {
 
 // Every member reports the same status of the members.
 func TestStatusFromAnyMember(t *testing.T) {
+	// m2 is upgraded, and has gone down. m3 has been in its turn for a minute, and waits for m2.
 	v := three()
 	v.done("m2")
-	v.report("m2", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
-	v.Run.Turns = []tracking.Turn{{Member: "m3", Attempt: 1, State: tracking.Prepared, Since: v.Now, Began: v.Now.Add(-time.Minute),
-		Budget: time.Hour - time.Minute, Digest: "new", OldBoot: "b3", Text: "prepared 1 -> 2"}}
+	v.report("m2", func(r *tracking.Report) {
+		r.Version = "2"
+		r.Previous = "1"
+	})
 	v.Members[1].Healthy = false
-	v.Run.Waiting = &tracking.Waiting{Gate: "B", Reason: "QuorumAtRisk", Member: "m3", Because: []string{"m2"}, Message: "m2 is down", Since: v.Now.Add(-5 * time.Second)}
-	want := v.from("m1").statusMembers()
-	for _, id := range []string{"m2", "m3"} {
-		if got := v.from(id).statusMembers(); !cmp.Equal(want, got) {
-			t.Errorf("from %s:\n%s", id, cmp.Diff(want, got))
+	v.Run.Turns = []tracking.Turn{{
+		Member: "m3", Attempt: 1, State: tracking.Prepared, Digest: "new", OldBoot: "b3", Text: "prepared 1 -> 2",
+		Since: v.Now, Began: v.Now.Add(-time.Minute), Budget: time.Hour - time.Minute,
+	}}
+	downSince := v.Now.Add(-5 * time.Second)
+	v.Run.Waiting = &tracking.Waiting{
+		Gate:    "B",
+		Reason:  "QuorumAtRisk",
+		Member:  "m3",
+		Because: []string{"m2"},
+		Message: "m2 is down",
+		Since:   downSince,
+	}
+
+	fromLeader := v.from("m1").statusMembers()
+
+	// The leader's status is right.
+	type summary struct {
+		State, Reason, Role, Version, Previous string
+		Holds                                  bool
+		UnhealthySince, Deadline               *time.Time
+	}
+	got := map[string]summary{}
+	for _, m := range fromLeader {
+		got[m.ID] = summary{
+			State: m.State, Reason: deref(m.Reason), Role: m.Role, Version: m.Version, Previous: deref(m.Previous),
+			Holds: m.Holds, UnhealthySince: m.Ill, Deadline: m.Until,
 		}
 	}
-	for _, c := range []struct{ id, state, reason, role, version, previous string }{
-		{"m1", "pending", "LeaderGoesLast", "leader", "1", ""},
-		{"m2", "done", "", "voter", "2", "1"},
-		{"m3", "prepared", "QuorumAtRisk", "voter", "1", ""},
-	} {
-		i := slices.IndexFunc(want, func(s api.StatusMember) bool { return s.ID == c.id })
-		s := want[i]
-		if s.State != c.state || deref(s.Reason) != c.reason || s.Role != c.role || s.Version != c.version || deref(s.Previous) != c.previous || !s.Holds {
-			t.Errorf("%+v, want %+v", s, c)
-		}
-		if (s.Ill != nil) != (c.id == "m2") || s.Ill != nil && !s.Ill.Equal(v.Run.Waiting.Since) {
-			t.Errorf("%s is not well since %v", c.id, s.Ill)
-		}
-		if (s.Until != nil) != (c.id == "m3") || s.Until != nil && !s.Until.Equal(v.Now.Add(59*time.Minute)) {
-			t.Errorf("%s has until %v", c.id, s.Until)
+	deadline := v.Now.Add(59 * time.Minute)
+	want := map[string]summary{
+		"m1": {State: "pending", Reason: "LeaderGoesLast", Role: "leader", Version: "1", Holds: true},
+		"m2": {State: "done", Role: "voter", Version: "2", Previous: "1", Holds: true, UnhealthySince: &downSince},
+		"m3": {
+			State:    "prepared",
+			Reason:   "QuorumAtRisk",
+			Role:     "voter",
+			Version:  "1",
+			Holds:    true,
+			Deadline: &deadline,
+		},
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("status from the leader (-want +got):\n%s", diff)
+	}
+
+	// The followers agree with it.
+	for _, id := range []string{"m2", "m3"} {
+		if diff := cmp.Diff(fromLeader, v.from(id).statusMembers()); diff != "" {
+			t.Errorf("status (-leader +%s):\n%s", id, diff)
 		}
 	}
 }
@@ -76,109 +107,228 @@ func TestStatusOfPending(t *testing.T) {
 		edit func(*View)
 		want string // state and reason of m1, m2, m3
 	}{
-		"staged":        {func(v *View) { v.Run.Status = tracking.Staged }, "pending LeaderGoesLast, pending, pending"},
-		"one in flight": {func(v *View) { v.turnOf2(tracking.Claimed, nil) }, "pending LeaderGoesLast, claimed, pending OtherInFlight"},
-		"paused":        {func(v *View) { v.Run.Wish = tracking.Pause }, "pending LeaderGoesLast, pending Paused, pending Paused"},
-		"cancelling":    {func(v *View) { v.Run.Wish = tracking.Cancel }, "pending CancelPending, pending CancelPending, pending CancelPending"},
-		"admission gate": {func(v *View) {
-			v.Run.Waiting = &tracking.Waiting{Gate: "A", Reason: "MemberUnhealthy", Member: "m2", Message: "m3 is down"}
-		}, "pending LeaderGoesLast, pending MemberUnhealthy, pending"},
-		"ran it already": {func(v *View) {
-			v.report("m3", func(r *tracking.Report) { r.Program = "new" })
-		}, "pending LeaderGoesLast, pending, skipped"},
-		"forgotten": {func(v *View) { v.Run.Forgotten = []string{"m3"} }, "pending LeaderGoesLast, pending, skipped Forgotten"},
-		"failed": {func(v *View) {
-			v.done("m2")
-			v.Run.Status = tracking.Failed
-			v.Run.FailedMember = "m3"
-			v.Run.Reason = "BootFailed"
-		}, "pending, done, failed BootFailed"},
-		"gone": {func(v *View) { v.Run = tracking.Run{} }, "pending, pending, pending"},
+		"staged": {
+			edit: func(v *View) { v.Run.Status = tracking.Staged },
+			want: "pending LeaderGoesLast, pending, pending",
+		},
+		"one in flight": {
+			edit: func(v *View) { v.turnOf2(tracking.Claimed, nil) },
+			want: "pending LeaderGoesLast, claimed, pending OtherInFlight",
+		},
+		"paused": {
+			edit: func(v *View) { v.Run.Wish = tracking.Pause },
+			want: "pending LeaderGoesLast, pending Paused, pending Paused",
+		},
+		"cancelling": {
+			edit: func(v *View) { v.Run.Wish = tracking.Cancel },
+			want: "pending CancelPending, pending CancelPending, pending CancelPending",
+		},
+		"admission gate": {
+			edit: func(v *View) {
+				v.Run.Waiting = &tracking.Waiting{
+					Gate:    "A",
+					Reason:  "MemberUnhealthy",
+					Member:  "m2",
+					Message: "m3 is down",
+				}
+			},
+			want: "pending LeaderGoesLast, pending MemberUnhealthy, pending",
+		},
+		"ran it already": {
+			edit: func(v *View) {
+				v.report("m3", func(r *tracking.Report) { r.Program = "new" })
+			},
+			want: "pending LeaderGoesLast, pending, skipped",
+		},
+		"forgotten": {
+			edit: func(v *View) { v.Run.Forgotten = []string{"m3"} },
+			want: "pending LeaderGoesLast, pending, skipped Forgotten",
+		},
+		"failed": {
+			edit: func(v *View) {
+				v.done("m2")
+				v.Run.Status = tracking.Failed
+				v.Run.FailedMember = "m3"
+				v.Run.Reason = "BootFailed"
+			},
+			want: "pending, done, failed BootFailed",
+		},
+		"gone": {
+			edit: func(v *View) { v.Run = tracking.Run{} },
+			want: "pending, pending, pending",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := three()
 			c.edit(&v)
-			var got []string
-			for _, s := range v.statusMembers() {
-				got = append(got, strings.TrimSpace(s.State+" "+deref(s.Reason)))
+
+			var states []string
+			for _, member := range v.statusMembers() {
+				states = append(states, strings.TrimSpace(member.State+" "+deref(member.Reason)))
 			}
-			if s := strings.Join(got, ", "); s != c.want {
-				t.Errorf("%s, want %s", s, c.want)
+
+			if got := strings.Join(states, ", "); got != c.want {
+				t.Errorf("states %q, want %q", got, c.want)
 			}
 		})
 	}
 }
 
+// The phase of a run and the commands that apply to it, if no member keeps a previous binary.
 func TestPhaseAndActions(t *testing.T) {
+	const canCommit, canRollBack = false, false
+
 	for _, c := range []struct {
-		run   tracking.Run
-		phase string
-		verbs string
+		run         tracking.Run
+		wantPhase   string
+		wantActions string
 	}{
-		{tracking.Run{}, "", "stage"},
-		{tracking.Run{Status: tracking.Staging}, "replicating", "unstage"},
-		{tracking.Run{Status: tracking.Staged}, "", "start unstage"},
-		{tracking.Run{Status: tracking.Working}, "", "pause unstage"},
-		{tracking.Run{Status: tracking.Working, Turns: []tracking.Turn{{Member: "m1", To: "m2"}}}, "handing-off", "pause unstage"},
-		{tracking.Run{Status: tracking.Working, Wish: tracking.Pause, Turns: []tracking.Turn{{Member: "m1", To: "m2"}}}, "paused", "resume unstage"},
-		{tracking.Run{Status: tracking.Working, Wish: tracking.Cancel}, "cancelling", ""},
-		{tracking.Run{Status: tracking.Failed, Wish: tracking.Cancel}, "cancelling", ""},
-		{tracking.Run{Status: tracking.Failed, Wish: tracking.Pause}, "", "retry unstage"},
-		{tracking.Run{Status: tracking.Failed}, "", "retry unstage"},
-		{tracking.Run{Status: tracking.Finished}, "", "unstage"},
+		{
+			run:         tracking.Run{},
+			wantPhase:   "",
+			wantActions: "stage",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Staging},
+			wantPhase:   "replicating",
+			wantActions: "unstage",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Staged},
+			wantPhase:   "",
+			wantActions: "start unstage",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Working},
+			wantPhase:   "",
+			wantActions: "pause unstage",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Working, Turns: []tracking.Turn{{Member: "m1", To: "m2"}}},
+			wantPhase:   "handing-off",
+			wantActions: "pause unstage",
+		},
+		{
+			run: tracking.Run{
+				Status: tracking.Working,
+				Wish:   tracking.Pause,
+				Turns:  []tracking.Turn{{Member: "m1", To: "m2"}},
+			},
+			wantPhase:   "paused",
+			wantActions: "resume unstage",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Working, Wish: tracking.Cancel},
+			wantPhase:   "cancelling",
+			wantActions: "",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Failed, Wish: tracking.Cancel},
+			wantPhase:   "cancelling",
+			wantActions: "",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Failed, Wish: tracking.Pause},
+			wantPhase:   "",
+			wantActions: "retry unstage",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Failed},
+			wantPhase:   "",
+			wantActions: "retry unstage",
+		},
+		{
+			run:         tracking.Run{Status: tracking.Finished},
+			wantPhase:   "",
+			wantActions: "unstage",
+		},
 	} {
-		if got := PhaseOf(&c.run); got != c.phase {
-			t.Errorf("%s, wish %q: phase %q, want %q", c.run.Status, c.run.Wish, got, c.phase)
+		if got := PhaseOf(&c.run); got != c.wantPhase {
+			t.Errorf("%s, wish %q: phase %q, want %q", c.run.Status, c.run.Wish, got, c.wantPhase)
 		}
-		if got := strings.Join(Actions(&c.run, false, false), " "); got != c.verbs {
-			t.Errorf("%s, wish %q: %q, want %q", c.run.Status, c.run.Wish, got, c.verbs)
+		if got := strings.Join(Actions(&c.run, canCommit, canRollBack), " "); got != c.wantActions {
+			t.Errorf("%s, wish %q: actions %q, want %q", c.run.Status, c.run.Wish, got, c.wantActions)
 		}
 	}
-	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+}
+
+func TestActionsWithPreviousBinary(t *testing.T) {
+	const canCommit, canRollBack = true, true
+
 	for _, c := range []struct {
-		run   tracking.Run
-		verbs string
+		run  tracking.Run
+		want string
 	}{
 		{tracking.Run{}, "stage rollback commit"},
 		{tracking.Run{Status: tracking.Staged}, "start rollback unstage"},
 		{tracking.Run{Status: tracking.Failed}, "retry rollback unstage"},
 		{tracking.Run{Status: tracking.Finished}, "rollback commit unstage"},
 	} {
-		if got := strings.Join(Actions(&c.run, true, true), " "); got != c.verbs {
-			t.Errorf("%s %q, with a program to go back to: %q, want %q", c.run.Status, c.run.Kind, got, c.verbs)
+		if got := strings.Join(Actions(&c.run, canCommit, canRollBack), " "); got != c.want {
+			t.Errorf("status %q: actions %q, want %q", c.run.Status, got, c.want)
 		}
 	}
-	r := tracking.Run{Status: tracking.Working, Wish: tracking.Pause, PausedBy: "jane", PausedAt: at}
-	if got := Paused(&r); got == nil || got.By != "jane" || !got.Since.Equal(at) {
-		t.Errorf("paused: %+v", got)
+}
+
+// The status says who has paused a run and when, until the run ends.
+func TestPausedOnlyWhileWorking(t *testing.T) {
+	pausedAt := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	run := tracking.Run{Status: tracking.Working, Wish: tracking.Pause, PausedBy: "jane", PausedAt: pausedAt}
+
+	if got := Paused(&run); got == nil || got.By != "jane" || !got.Since.Equal(pausedAt) {
+		t.Errorf("working run: pause %+v, want one by jane since %v", got, pausedAt)
 	}
-	r.Status = tracking.Failed
-	if got := Paused(&r); got != nil {
-		t.Errorf("a run that failed is paused: %+v", got)
+
+	run.Status = tracking.Failed
+	if got := Paused(&run); got != nil {
+		t.Errorf("failed run: pause %+v, want none", got)
 	}
 }
 
 // Followers know a turn's deadline to within a minute, however often its budget was rewritten.
 func TestTurnDeadline(t *testing.T) {
-	v := three()
-	at := func(d time.Duration) time.Time { return v.Now.Add(d) }
 	for _, c := range []struct {
-		name                string
-		began, budget, want time.Duration // from now; spent is 20s
-		leads               bool
+		name     string
+		seenBy   string        // m1 coordinates
+		beganAgo time.Duration // the turn of m3
+		budget   time.Duration // as last written
+		wantLeft time.Duration
 	}{
-		{"the coordinator counts", -time.Minute, 59*time.Minute + 20*time.Second, 59 * time.Minute, true},
-		{"nothing was lost", -time.Minute, 59*time.Minute + 20*time.Second, 59 * time.Minute, false},
-		{"long outage of the record", -40 * time.Minute, 50 * time.Minute, 49*time.Minute - time.Second, false},
-		{"more than there was", 0, 30 * time.Minute, 30 * time.Minute, false},
+		{
+			name:     "the coordinator counts",
+			seenBy:   "m1",
+			beganAgo: time.Minute,
+			budget:   59*time.Minute + 20*time.Second,
+			wantLeft: 59 * time.Minute,
+		},
+		{
+			name:     "nothing was lost",
+			seenBy:   "m2",
+			beganAgo: time.Minute,
+			budget:   59*time.Minute + 20*time.Second,
+			wantLeft: 59 * time.Minute,
+		},
+		{
+			name:     "long outage of the record",
+			seenBy:   "m2",
+			beganAgo: 40 * time.Minute,
+			budget:   50 * time.Minute,
+			wantLeft: 49*time.Minute - time.Second,
+		},
+		{
+			name:     "more than there was",
+			seenBy:   "m2",
+			beganAgo: 0,
+			budget:   30 * time.Minute,
+			wantLeft: 30 * time.Minute,
+		},
 	} {
-		v := three()
-		v.Local.Spent = map[string]time.Duration{"m3": 20 * time.Second}
-		if !c.leads {
-			v = v.from("m2")
-		}
-		if got := v.turnDeadline(tracking.Turn{Member: "m3", Began: at(c.began), Budget: c.budget}); !got.Equal(at(c.want)) {
-			t.Errorf("%s: in %v, want %v", c.name, got.Sub(v.Now), c.want)
+		v := three().from(c.seenBy)
+		v.Local.Spent = map[string]time.Duration{"m3": 20 * time.Second} // since the budget was written
+		turn := tracking.Turn{Member: "m3", Began: v.Now.Add(-c.beganAgo), Budget: c.budget}
+
+		if left := v.turnDeadline(turn).Sub(v.Now); left != c.wantLeft {
+			t.Errorf("%s: deadline in %v, want in %v", c.name, left, c.wantLeft)
 		}
 	}
 }
@@ -186,43 +336,79 @@ func TestTurnDeadline(t *testing.T) {
 // While a new binary starts, every member shows the trial's deadline, because the rollback comes long before the turn
 // times out.
 func TestTurnDeadlineDuringTrial(t *testing.T) {
+	const ofTrial, ofTurn = "when 1 is restored, unless the new version is healthy", "the turn"
+
 	for _, c := range []struct {
-		name  string
-		state tracking.State
-		edit  func(*View, *tracking.Turn)
-		until time.Duration // from the last step on
-		owner string
+		name       string
+		state      tracking.State
+		trialLimit time.Duration // Turn.Confirm
+		elapsed    time.Duration // since the turn has entered its state
+		want       time.Duration // the deadline, from that time on
+		wantOwner  string        // what the deadline belongs to
 	}{
-		{"restarting", tracking.Restarting, nil, 2 * time.Minute, "when 1 is restored, unless the new version is healthy"},
-		{"rejoining", tracking.Rejoining, nil, 2 * time.Minute, "when 1 is restored, unless the new version is healthy"},
-		{"not gone yet", tracking.Prepared, nil, time.Hour, "the turn"},
-		{"no trial deadline", tracking.Restarting, func(_ *View, t *tracking.Turn) { t.Confirm = 0 }, time.Hour, "the turn"},
-		{"the member reports a later deadline", tracking.Restarting, func(v *View, _ *tracking.Turn) { v.Now = v.Now.Add(3 * time.Minute) }, time.Hour, "the turn"},
-		{"the turn ends before", tracking.Restarting, func(_ *View, t *tracking.Turn) { t.Confirm = 2 * time.Hour }, time.Hour, "the turn"},
+		{
+			name: "restarting", state: tracking.Restarting, trialLimit: 2 * time.Minute,
+			want: 2 * time.Minute, wantOwner: ofTrial,
+		},
+		{
+			name: "rejoining", state: tracking.Rejoining, trialLimit: 2 * time.Minute,
+			want: 2 * time.Minute, wantOwner: ofTrial,
+		},
+		{
+			name: "not gone yet", state: tracking.Prepared, trialLimit: 2 * time.Minute,
+			want: time.Hour, wantOwner: ofTurn,
+		},
+		{
+			name: "no trial deadline", state: tracking.Restarting, trialLimit: 0,
+			want: time.Hour, wantOwner: ofTurn,
+		},
+		{
+			name: "the member reports a later deadline", state: tracking.Restarting, trialLimit: 2 * time.Minute,
+			elapsed: 3 * time.Minute,
+			want:    time.Hour, wantOwner: ofTurn,
+		},
+		{
+			name: "the turn ends before", state: tracking.Restarting, trialLimit: 2 * time.Hour,
+			want: time.Hour, wantOwner: ofTurn,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := three()
 			began := v.Now
-			turn := tracking.Turn{Member: "m2", Attempt: 1, State: c.state, Since: v.Now, Began: v.Now, Asked: "n", Budget: time.Hour,
-				Digest: "new", OldBoot: "b2", From: "1", Confirm: 2 * time.Minute}
-			if c.edit != nil {
-				c.edit(&v, &turn)
+			v.Now = began.Add(c.elapsed)
+			v.turnOf2(c.state, func(turn *tracking.Turn) {
+				turn.Since = began
+				turn.Began = began
+				turn.Asked = "n"
+				turn.From = "1"
+				turn.Confirm = c.trialLimit
+				turn.Budget = time.Hour - c.elapsed
+			})
+			v.Run.Waiting = &tracking.Waiting{
+				Reason: "NotBackYet",
+				Member: "m2",
+				Since:  began,
+				Until:  began.Add(time.Hour),
+				Owner:  ofTurn,
 			}
-			turn.Budget -= v.Now.Sub(began)
-			v.Run.Turns = []tracking.Turn{turn}
-			v.Run.Waiting = &tracking.Waiting{Reason: "NotBackYet", Member: "m2", Since: began, Until: began.Add(time.Hour), Owner: "the turn"}
-			for _, asked := range []string{"m1", "m3"} {
-				v := v.from(asked)
-				m, _ := v.MemberOf("m2")
-				if s := v.StatusMember(m); s.Until == nil || !s.Until.Equal(began.Add(c.until)) {
-					t.Errorf("%s: until %v, want %v after %v", asked, s.Until, c.until, began)
+
+			want := began.Add(c.want)
+			for _, id := range []string{"m1", "m3"} {
+				seen := v.from(id)
+				m2, _ := seen.MemberOf("m2")
+
+				if got := seen.StatusMember(m2).Until; got == nil || !got.Equal(want) {
+					t.Errorf("seen by %s: m2 has until %v, want %v", id, got, want)
 				}
-				if w := v.Waiting(); !w.Until.Equal(began.Add(c.until)) || w.Owner != c.owner {
-					t.Errorf("%s: waits until %v, %s; want %v after %v, %s", asked, w.Until, w.Owner, c.until, began, c.owner)
+				if got := seen.Waiting(); !got.Until.Equal(want) || got.Owner != c.wantOwner {
+					t.Errorf("seen by %s: waits until %v (%s), want %v (%s)",
+						id, got.Until, got.Owner, want, c.wantOwner)
 				}
 			}
-			if v.Run.Waiting.Owner != "the turn" {
-				t.Error("what is on record was changed")
+
+			// The status must not change the run that it describes.
+			if got := v.Run.Waiting.Owner; got != ofTurn {
+				t.Errorf("owner of the wait on record %q, want still %q", got, ofTurn)
 			}
 		})
 	}

@@ -16,6 +16,7 @@ func timed(turn tracking.Turn, report tracking.Report) View {
 	turn.Digest = "new"
 	turn.OldBoot = "b2"
 	turn.NewBoot = "b3"
+
 	return View{
 		Self:    "m1",
 		Members: []cluster.Member{{ID: "m1", Leader: true, Healthy: true}, {ID: "m2", Healthy: true}},
@@ -29,31 +30,73 @@ func second(n int) time.Time { return time.Unix(int64(1000+n), 0) }
 // A member that restarts with the wrong binary gets a moment to report why, counted from the first report of its
 // process.
 func TestRestartedWithWrongBinary(t *testing.T) {
+	// The turn was claimed by the process b2, and b3 is the one that has rejoined.
 	for name, c := range map[string]struct {
-		state tracking.State
-		r     tracking.Report
-		want  bool
+		state     tracking.State
+		report    tracking.Report
+		wantTimer bool
 	}{
-		"the old binary, another process": {tracking.Restarting, tracking.Report{Boot: "b9", Program: "old"}, true},
-		"after it had rejoined":           {tracking.Rejoining, tracking.Report{Boot: "b9", Program: "old"}, true},
-		"after its failure":               {tracking.TurnFailed, tracking.Report{Boot: "b9", Program: "old"}, true},
-		"not restarted yet":               {tracking.Restarting, tracking.Report{Boot: "b2", Program: "old"}, false},
-		"it has not even asked":           {tracking.Prepared, tracking.Report{Boot: "b9", Program: "old"}, false},
-		"the new binary":                  {tracking.Restarting, tracking.Report{Boot: "b9", Program: "new"}, false},
-		"the process that rejoined":       {tracking.Rejoining, tracking.Report{Boot: "b3", Program: "old"}, false},
-		"no report":                       {tracking.Restarting, tracking.Report{}, false},
+		"the old binary, another process": {
+			state:     tracking.Restarting,
+			report:    tracking.Report{Boot: "b9", Program: "old"},
+			wantTimer: true,
+		},
+		"after it had rejoined": {
+			state:     tracking.Rejoining,
+			report:    tracking.Report{Boot: "b9", Program: "old"},
+			wantTimer: true,
+		},
+		"after its failure": {
+			state:     tracking.TurnFailed,
+			report:    tracking.Report{Boot: "b9", Program: "old"},
+			wantTimer: true,
+		},
+		"not restarted yet": {
+			state:     tracking.Restarting,
+			report:    tracking.Report{Boot: "b2", Program: "old"},
+			wantTimer: false,
+		},
+		"it has not even asked": {
+			state:     tracking.Prepared,
+			report:    tracking.Report{Boot: "b9", Program: "old"},
+			wantTimer: false,
+		},
+		"the new binary": {
+			state:     tracking.Restarting,
+			report:    tracking.Report{Boot: "b9", Program: "new"},
+			wantTimer: false,
+		},
+		"the process that rejoined": {
+			state:     tracking.Rejoining,
+			report:    tracking.Report{Boot: "b3", Program: "old"},
+			wantTimer: false,
+		},
+		"no report": {
+			state:     tracking.Restarting,
+			report:    tracking.Report{},
+			wantTimer: false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var timers Timers
-			v := timed(tracking.Turn{State: c.state}, c.r)
+			v := timed(tracking.Turn{State: c.state}, c.report)
+
 			timers.Observe(second(0), &v)
 			timers.Observe(second(1), &v)
-			if d, got := v.Local.WrongBinaryFor["m2"]; got != c.want || got && d != time.Second {
-				t.Errorf("back for %v, %v; want %v", d, got, c.want)
+
+			elapsed, hasTimer := v.Local.WrongBinaryFor["m2"]
+			if hasTimer != c.wantTimer {
+				t.Errorf("timer runs = %t, want %t", hasTimer, c.wantTimer)
 			}
+			if hasTimer && elapsed != time.Second {
+				t.Errorf("timer is at %v, want 1s", elapsed)
+			}
+
+			// No timer outlives the turn.
 			v.Run.Turns = nil
-			if timers.Observe(second(2), &v); len(v.Local.WrongBinaryFor)+len(v.Local.Spent)+len(v.Local.InStateFor) > 0 {
-				t.Errorf("timers outlive the turn: %+v", v.Local)
+			timers.Observe(second(2), &v)
+			if len(v.Local.WrongBinaryFor)+len(v.Local.Spent)+len(v.Local.InStateFor) > 0 {
+				t.Errorf("timers after the turn: %+v, want none", v.Local.LocalTimers)
 			}
 		})
 	}
@@ -65,19 +108,23 @@ func TestTimersSkipAnOutage(t *testing.T) {
 	v := timed(tracking.Turn{State: tracking.Rejoining},
 		tracking.Report{Boot: "b3", Rejoin: &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b3"}})
 	v.Run.Waiting = &tracking.Waiting{Gate: "C"}
-	wants := func(at int, spent, steady time.Duration) {
+
+	type reading struct{ spent, waited, healthy time.Duration }
+	observeAt := func(seconds int, want reading) {
 		t.Helper()
-		timers.Observe(second(at), &v)
-		if l := v.Local; l.Spent["m2"] != spent || l.WaitedFor[""] != spent || l.HealthyFor["m2"] != steady {
-			t.Errorf("at %d s: spent %v, waited %v, healthy for %v; want %v, %[5]v, %v",
-				at, l.Spent["m2"], l.WaitedFor[""], l.HealthyFor["m2"], spent, steady)
+		timers.Observe(second(seconds), &v)
+		got := reading{spent: v.Local.Spent["m2"], waited: v.Local.WaitedFor[""], healthy: v.Local.HealthyFor["m2"]}
+		if got != want {
+			t.Errorf("at %d s: timers %+v, want %+v", seconds, got, want)
 		}
 	}
-	wants(0, 0, 0)
-	wants(4, 4*time.Second, 4*time.Second)
+
+	observeAt(0, reading{})
+	observeAt(4, reading{spent: 4 * time.Second, waited: 4 * time.Second, healthy: 4 * time.Second})
+
 	timers.Interrupt()
-	wants(100, 4*time.Second, 0)
-	wants(101, 5*time.Second, time.Second)
+	observeAt(100, reading{spent: 4 * time.Second, waited: 4 * time.Second, healthy: 0})
+	observeAt(101, reading{spent: 5 * time.Second, waited: 5 * time.Second, healthy: time.Second})
 }
 
 // The time at a gate counts only for the leader of a run that is not paused.
@@ -90,13 +137,16 @@ func TestTimersRestartAtGates(t *testing.T) {
 		var timers Timers
 		v := timed(tracking.Turn{State: tracking.Granted}, tracking.Report{})
 		v.Run.Waiting = &tracking.Waiting{Gate: "A"}
+		interrupted := v
+		stop(&interrupted)
+
 		timers.Observe(second(0), &v)
-		between := v
-		stop(&between)
-		timers.Observe(second(10), &between)
-		timers.Observe(second(20), &v)
-		if timers.Observe(second(23), &v); v.Local.WaitedFor[""] != 3*time.Second {
-			t.Errorf("%s: waited %v, want 3s", name, v.Local.WaitedFor[""])
+		timers.Observe(second(10), &interrupted)
+		timers.Observe(second(20), &v) // the wait begins anew
+		timers.Observe(second(23), &v)
+
+		if got := v.Local.WaitedFor[""]; got != 3*time.Second {
+			t.Errorf("%s: waited %v, want 3s", name, got)
 		}
 	}
 }

@@ -9,26 +9,29 @@ import (
 
 // A state that only a newer library version knows is reported, and left unchanged.
 func TestUnknown(t *testing.T) {
-	for word, edit := range map[string]func(*View){
+	for want, edit := range map[string]func(*View){
 		`status "resting"`:         func(v *View) { v.Run.Status = "resting" },
 		`wish "hurry"`:             func(v *View) { v.Run.Wish = "hurry" },
 		`state of m2 "rehearsing"`: func(v *View) { v.turnOf2("rehearsing", nil) },
-		"":                         func(v *View) { v.turnOf2(tracking.Claimed, nil) },
 	} {
 		v := three()
 		edit(&v)
-		w := v.Unknown()
-		if word == "" {
-			if w != nil {
-				t.Errorf("it knows all of this: %+v", w)
-			}
-			continue
+
+		wait := v.Unknown()
+		if wait == nil || !strings.Contains(wait.Message, want) || !strings.Contains(wait.Message, "m1 runs 1") {
+			t.Errorf("wait %+v, want one that names the %s and the version of m1", wait, want)
 		}
-		if w == nil || !strings.Contains(w.Message, word) || !strings.Contains(w.Message, "m1 runs 1") {
-			t.Errorf("%s: %+v", word, w)
+		if step := v.Coordinate(); step.Do != ActNothing {
+			t.Errorf("with the %s: step %+v, want none", want, step)
 		}
-		if s := v.Coordinate(); s.Do != ActNothing {
-			t.Errorf("%s is not left alone: %+v", word, s)
-		}
+	}
+}
+
+func TestKnownStateIsNotReported(t *testing.T) {
+	v := three()
+	v.turnOf2(tracking.Claimed, nil)
+
+	if wait := v.Unknown(); wait != nil {
+		t.Errorf("wait %+v, want none", wait)
 	}
 }

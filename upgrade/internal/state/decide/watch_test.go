@@ -18,6 +18,7 @@ func watching(upgraded ...string) View {
 	v.Run.From = "1"
 	v.Run.Ran = []string{"1"}
 	v.Run.Rules = v.Plan.Rules
+
 	for id := range v.Reports {
 		v.report(id, func(r *tracking.Report) {
 			r.Features = features.OfMembers()
@@ -35,37 +36,44 @@ func watching(upgraded ...string) View {
 
 // Only a fleet goes on after an accepted member has rolled back, and only within MaxFailures and past the first wave.
 func TestLateFailureAndMaxFailures(t *testing.T) {
-	goesOn := outcome{Do: ActSwap, Status: tracking.Working, Turns: "m3:granted"}
-	fails := outcome{Do: ActSwap, Status: tracking.Failed, Reason: reasons.PutBack}
+	goesOn := writesTurns("m3:granted")
+	fails := failsRunFor(reasons.PutBack)
+
 	for name, c := range map[string]struct {
 		fleet             bool
 		wave, maxFailures int
-		before            []tracking.Failure
+		failedBefore      []tracking.Failure
 		want              outcome
+		wantTolerated     bool // the failure counts against MaxFailures
 	}{
-		"a fleet within its budget":    {true, 2, 1, nil, goesOn},
-		"a fleet without a budget":     {true, 2, 0, nil, fails},
-		"a fleet with a spent budget":  {true, 2, 1, []tracking.Failure{{Member: "m9"}}, fails},
-		"the canary of a fleet":        {true, 1, 1, nil, fails},
-		"a cluster within that budget": {false, 2, 1, nil, fails},
+		"a fleet within its budget":    {fleet: true, wave: 2, maxFailures: 1, want: goesOn, wantTolerated: true},
+		"a fleet without a budget":     {fleet: true, wave: 2, maxFailures: 0, want: fails},
+		"the canary of a fleet":        {fleet: true, wave: 1, maxFailures: 1, want: fails},
+		"a cluster within that budget": {fleet: false, wave: 2, maxFailures: 1, want: fails},
+		"a fleet with a spent budget": {
+			fleet: true, wave: 2, maxFailures: 1, failedBefore: []tracking.Failure{{Member: "m9"}}, want: fails,
+		},
 	} {
 		v := watching("m2")
 		v.Fleet = c.fleet
 		v.MinAvailable = 1
 		v.Run.Rules.Rollout = tracking.Rollout{Waves: "1", MaxFailures: c.maxFailures}
-		v.Run.Wave = tracking.Wave{Of: "R", Number: c.wave, Size: 1, Ended: 1, Failed: c.before}
+		v.Run.Wave = tracking.Wave{Of: "R", Number: c.wave, Size: 1, Ended: 1, Failed: c.failedBefore}
+
+		// m2 rolls back after its turn, and the leader records that.
 		v.report("m2", func(r *tracking.Report) {
 			r.Program = "old"
 			r.Version = "1"
 			r.Last.State = tracking.TurnFailed
 			r.Last.Reason = reasons.PutBack
 		})
-		v.Run = v.Coordinate().Run // the failure is put on record
+		v.Run = v.Coordinate().Run
+
 		if diff := cmp.Diff(c.want, outcomeOf(v)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
-		if counted := v.failure("m2") != nil; counted != (c.want == goesOn) {
-			t.Errorf("%s: counted against MaxFailures: %t", name, counted)
+		if tolerated := v.failure("m2") != nil; tolerated != c.wantTolerated {
+			t.Errorf("%s: failure tolerated = %t, want %t", name, tolerated, c.wantTolerated)
 		}
 	}
 }
