@@ -8,16 +8,19 @@ func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) 
 		emit(e, &w) // conflict: another write came first
 		return
 	}
+
 	if d.nonce > 0 && w.budget.fail > 0 {
 		lost := w // the swap happens, and its reply does not arrive
 		lost.budget.fail--
 		m.setRun(&lost, d.run, d.own)
 		emit(event{kind: "asks, and hears of no answer", who: i, by: byOthers}, &lost)
 	}
+
 	if d.nonce > 0 {
 		w.m[i].nonce = d.nonce
 		w.m[i].late = false
 	}
+
 	if m.variant == "by rpc" {
 		w.orders |= m.newlyGranted(w.run, d.run)
 	}
@@ -29,59 +32,76 @@ func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) 
 func (m *model) freeze(w world, i int, d pend, e event, emit func(event, *world)) {
 	switch {
 	case !d.done && !m.planned(&w) && d.id == runNumber(m.runs.all[w.run].ID):
+		// The reads have found no plan for the run. The write is a separate step.
 		w.m[i].pend = m.pends.id(pend{do: ActWritePlan, done: true, id: d.id, members: d.members, fresh: true})
+
 	case d.done && d.fresh:
 		w.plan = uint8(d.id) + 1
 		w.frozen = d.members
+
+		// Others that are about to write a plan now lose their swap.
 		for k := range m.n {
-			if p := m.pends.all[w.m[k].pend]; p.do == ActWritePlan && p.done {
-				p.fresh = false
-				w.m[k].pend = m.pends.id(p)
+			if other := m.pends.all[w.m[k].pend]; other.do == ActWritePlan && other.done {
+				other.fresh = false
+				w.m[k].pend = m.pends.id(other)
 			}
 		}
-		if m.runs.all[w.run].ID != runName(d.id) && m.runs.all[w.run].Status == tracking.Working {
+
+		if run := &m.runs.all[w.run]; run.ID != runName(d.id) && run.Status == tracking.Working {
 			e.bad = "12: the plan of an earlier run is written over that of this one"
 		}
 	}
+
 	emit(e, &w)
 }
 
 // report writes the report of member i.
 func (m *model) report(w *world, i int, d pend) {
 	p := &w.m[i]
-	r := m.reports.all[p.report]
-	r.boot = 0
-	r.bin = p.bin
-	r.rejoin = rejoinState{}
-	r.released = m.earlier && p.bin == oldBinary
-	r.standing = d.standing
-	r.trials = d.trials
-	if p.holds {
-		r.holds = d.id + 1
-	}
-	if int(p.checked) == d.id+1 {
-		r.checked = d.id + 1
-	}
-	if d.last > 0 {
+	run := d.id + 1 // as reports store it
+	accepted := d.last > 0
+
+	// Reporting an accepted turn ends the trial.
+	if accepted {
 		p.trial = false
 		p.was = 0
 	}
-	if p.trial && d.withholds && r.checked == d.id+1 {
+	p.returned = false
+
+	r := m.reports.all[p.report]
+	r.boot = 0
+	r.bin = p.bin
+	r.trial = p.trial
+	r.released = m.earlier && p.bin == oldBinary
+	r.standing = d.standing
+	r.trials = d.trials
+
+	if p.holds {
+		r.holds = run
+	}
+	if int(p.checked) == run {
+		r.checked = run
+	}
+	if p.trial && d.withholds && r.checked == run {
 		r.checked = 0
 	}
-	r.trial = p.trial
-	p.returned = false
+
+	r.rejoin = rejoinState{}
 	if d.rejoin > 0 {
-		r.rejoin = rejoinState{d.id + 1, d.rejoin, 0, d.unhealthy}
+		r.rejoin = rejoinState{id: run, attempt: d.rejoin, unhealthy: d.unhealthy}
 	}
-	if d.last > 0 {
-		r.last = [2]int{d.id + 1, d.last}
+
+	if accepted {
+		r.last = [2]int{run, d.last}
 		r.ended = p.bin
 		r.lost = ""
 	}
 	if d.lost != "" {
-		r.last[0], r.ended, r.lost = d.id+1, newBinary, d.lost
+		r.last[0] = run
+		r.ended = newBinary
+		r.lost = d.lost
 	}
+
 	p.report = m.reports.id(r)
 }
 
@@ -89,27 +109,32 @@ func (m *model) report(w *world, i int, d pend) {
 func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
 	t := m.runs.all[d.run].Turn(memberName(i))
-	if t == nil || t.OldBoot != bootName(i, 0) && m.variant != "own view" {
+	claimed := t != nil && (t.OldBoot == bootName(i, 0) || m.variant == "own view")
+	if !claimed {
 		e.bad = "4: files change without a claim of this process"
 	}
+
 	p.phase = atClaimed
 	p.trouble = false
-	p.marks = p.marks &^ escaping
+	p.marks &^= escaping
 	p.back = runNumber(m.runs.all[d.run].ID) >= firstBack
 	if t == nil || m.variant == "own view" {
 		emit(e, &w)
 		return
 	}
+
 	reported := pend{do: ActPrepare, done: true, own: true, fresh: d.fresh}
-	reported.run = m.next(nextKey{"prepared", d.run, i, 0}, func(v View) tracking.Run {
+	reported.run = m.next(nextKey{what: "prepared", run: d.run, who: i}, func(v View) tracking.Run {
 		return v.TurnStep(v.Self, tracking.Prepared, "", nil).Run
 	})
 	m.then(w, i, reported, e, emit)
+
+	// Preparing may fail instead.
 	if w.budget.fail > 0 {
 		w.budget.fail--
 		e.kind = "fails"
 		e.by = byOthers
-		reported.run = m.next(nextKey{"failed", d.run, i, 0}, func(v View) tracking.Run {
+		reported.run = m.next(nextKey{what: "failed", run: d.run, who: i}, func(v View) tracking.Run {
 			return v.FailTurn(*v.Run.Turn(v.Self), "PrepareFailed", "").Run
 		})
 		m.then(w, i, reported, e, emit)
@@ -127,44 +152,54 @@ func (m *model) then(w world, i int, d pend, e event, emit func(event, *world)) 
 // ask drains the clients, and then requests the restart.
 func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 	w.m[i].drained = true
+
+	// Choose the lowest nonce that differs from those of earlier requests.
 	asked := m.runs.all[d.run].Turn(memberName(i)).Asked
 	nonce := uint8(1)
 	for nonce == w.m[i].nonce || asked == nonceName(nonce) {
 		nonce++
 	}
-	next := m.next(nextKey{"ask", d.run, i, nonce}, func(v View) tracking.Run {
-		r := v.Draft()
-		n := r.Turn(v.Self)
-		n.Asked = nonceName(nonce)
-		n.Answer = ""
-		return r
+
+	next := m.next(nextKey{what: "ask", run: d.run, who: i, nonce: nonce}, func(v View) tracking.Run {
+		return withNewRequest(&v, nonce)
 	})
 	m.then(w, i, pend{do: ActRequestRestart, done: true, own: true, fresh: d.fresh, nonce: nonce, run: next}, e, emit)
+}
+
+// withNewRequest returns the run of v, with a new restart request in the member's own turn.
+func withNewRequest(v *View, nonce uint8) tracking.Run {
+	run := v.Draft()
+	turn := run.Turn(v.Self)
+	turn.Asked = nonceName(nonce)
+	turn.Answer = ""
+	return run
 }
 
 // transferLeadership emits each result of a transfer: leadership moves, stays, or becomes vacant.
 func (m *model) transferLeadership(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
-	p.drained = false
-	p.nonce = 0
-	p.late = false
+	p.undrain()
+
 	stays := w
 	if m.fixed {
 		stays.m[i].fixed = true
 		emit(e, &stays)
 		return
 	}
+
 	e.to = "stays"
 	emit(e, &stays)
 	if int(w.leader) != i {
 		return
 	}
+
 	if to := memberIndex(d.to); w.healthy(to) && w.in(to) && w.m[to].stall == applies {
 		moved := w
 		moved.leader = int8(to)
 		e.to = "moves"
 		emit(e, &moved)
 	}
+
 	w.leader = -1
 	e.to = "nobody"
 	emit(e, &w)

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,11 +17,13 @@ func (m *model) setRun(w *world, id uint32, own bool) string {
 		id = m.merged(before, id, own)
 	}
 	w.run = id
+
 	for i := range m.n {
 		if p := w.m[i].pend; p != 0 {
 			w.m[i].pend = m.stale(p, own)
 		}
 	}
+
 	for k := range w.ops {
 		if w.ops[k].who >= 0 {
 			w.ops[k] = operator{who: -1} // the operator rereads the run, and finds nothing to retry
@@ -37,24 +38,27 @@ func (m *model) stale(id uint32, own bool) uint32 {
 	if m.twoKeys() && d.own != own {
 		return id // another key has changed
 	}
+
 	to, ok := m.stales[id]
 	if !ok {
 		switch {
-		case d.do == ActWritePlan:
+		case d.do == ActWritePlan: // the plan has a key of its own
 			to = id
-		case d.do == ActSwap || d.done:
+		case d.do == ActSwap || d.done: // its swap would be lost
 			to = 0
 		case !d.fresh:
 			to = id
-		default:
+		default: // it still has its local effect
 			d.fresh = false
 			to = m.pends.id(d)
 		}
 		m.stales[id] = to
 	}
+
 	return to
 }
 
+// arrows lists the states that a turn may enter from each state, for invariant 11.
 var arrows = map[tracking.State]string{
 	"":                  "granted",
 	tracking.Granted:    "claimed failed",
@@ -70,39 +74,72 @@ func ended(s tracking.Status) bool { return s == tracking.Finished || s == track
 // judge checks one change of the run, and returns the violated invariant, if any.
 func (m *model) judge(before uint32, w *world) string {
 	old := &m.runs.all[before]
-	r := &m.runs.all[w.run]
-	for _, t := range r.Turns {
-		from := tracking.State("")
-		if p := old.Turn(t.Member); p != nil {
-			from = p.State
-		}
-		late := m.replaced(w, memberIndex(t.Member)) || t.Reason == reasons.LeaderFailed
-		if from == "" && t.State == tracking.TurnFailed && late {
-			continue // a failure after acceptance
-		}
-		if bad := m.duringTrial(w); from == "" && bad != "" && m.counts(bad) {
+	run := &m.runs.all[w.run]
+
+	for i := range run.Turns {
+		if bad := m.judgeTurn(w, old, &run.Turns[i]); bad != "" {
 			return bad
 		}
-		if i := memberIndex(t.Member); t.State == tracking.Accepted && !m.replaced(w, i) && w.m[i].bin != m.target(w) {
-			return "7: accepted, and does not run the target"
-		}
-		if from != t.State && !strings.Contains(arrows[from], string(t.State)) {
-			return fmt.Sprintf("11: the turn of %s goes from %q to %q", t.Member, from, t.State)
-		}
 	}
-	if old.ID == r.ID && ended(old.Status) && (r.Status == tracking.Working || len(r.Turns) > 0 && !slices.Equal(old.Turns, r.Turns)) {
-		return fmt.Sprintf("9: something is permitted after the run was %s", old.Status)
-	}
-	if r.Status == tracking.Finished && old.Status != r.Status {
-		for i := range m.n {
-			named := w.frozen>>i&1 > 0 || slices.Contains(r.Joined, memberName(i)) // otherwise it joined later
-			if named && w.in(i) && !m.replaced(w, i) && (w.m[i].bin != m.target(w) || w.m[i].file != m.target(w)) {
-				return fmt.Sprintf("8: finished, and %s does not run the target", memberName(i))
-			}
+
+	if old.ID == run.ID && ended(old.Status) {
+		turnsGoOn := len(run.Turns) > 0 && !slices.Equal(old.Turns, run.Turns)
+		if run.Status == tracking.Working || turnsGoOn {
+			return fmt.Sprintf("9: something is permitted after the run was %s", old.Status)
 		}
 	}
-	if r.Status == tracking.Failed && old.Status != r.Status && r.Reason == "Cancelled" || r.Status == tracking.None && old.Reason == "Cancelled" {
+
+	if run.Status == tracking.Finished && old.Status != run.Status {
+		return m.checkFinish(w, run)
+	}
+
+	cancels := run.Status == tracking.Failed && old.Status != run.Status && run.Reason == "Cancelled"
+	removesCancelled := run.Status == tracking.None && old.Reason == "Cancelled"
+	if cancels || removesCancelled {
 		return m.checkCancellation(w)
+	}
+	return ""
+}
+
+// judgeTurn checks a turn of the run that has replaced old, by invariants 7, 11 and 18.
+func (m *model) judgeTurn(w *world, old *tracking.Run, turn *tracking.Turn) string {
+	i := memberIndex(turn.Member)
+	var from tracking.State
+	if was := old.Turn(turn.Member); was != nil {
+		from = was.State
+	}
+
+	if from == "" {
+		failsLate := m.replaced(w, i) || turn.Reason == reasons.LeaderFailed
+		if turn.State == tracking.TurnFailed && failsLate {
+			return "" // not a grant, but a failure after acceptance
+		}
+		if bad := m.duringTrial(w); m.counts(bad) {
+			return bad
+		}
+	}
+
+	if turn.State == tracking.Accepted && !m.replaced(w, i) && w.m[i].bin != m.target(w) {
+		return "7: accepted, and does not run the target"
+	}
+	if from != turn.State && !strings.Contains(arrows[from], string(turn.State)) {
+		return fmt.Sprintf("11: the turn of %s goes from %q to %q", turn.Member, from, turn.State)
+	}
+	return ""
+}
+
+// checkFinish checks that every member of a finished run has the target installed, and runs it.
+func (m *model) checkFinish(w *world, run *tracking.Run) string {
+	target := m.target(w)
+	for i := range m.n {
+		inPlan := hasBit(w.frozen, i) || slices.Contains(run.Joined, memberName(i)) // otherwise it joined later
+		if !inPlan || !w.in(i) || m.replaced(w, i) {
+			continue
+		}
+
+		if w.m[i].bin != target || w.m[i].file != target {
+			return fmt.Sprintf("8: finished, and %s does not run the target", memberName(i))
+		}
 	}
 	return ""
 }
@@ -111,15 +148,20 @@ func (m *model) judge(before uint32, w *world) string {
 // that the previous run abandoned is down; that member takes no part until it has run its checks.
 func (m *model) checkCancellation(w *world) string {
 	run := runNumber(m.runs.all[w.run].ID)
+
 	for i := range m.n {
 		p := &w.m[i]
-		d := m.pends.all[p.pend]
-		switch {
-		case !w.in(i), p.returned, run >= firstBack && m.reports.all[p.report].checked != run+1:
-		case p.at == isLeaving || p.at == isGone || d.do == ActInstallAndRestart && !p.late || p.file != p.bin:
+		outsideRollback := run >= firstBack && m.reports.all[p.report].checked != run+1
+		if !w.in(i) || p.returned || outsideRollback {
+			continue
+		}
+
+		aboutToRestart := m.pends.all[p.pend].do == ActInstallAndRestart && !p.late
+		if aboutToRestart || p.downForTurn() || p.file != p.bin {
 			return fmt.Sprintf("14: cancelled, and %s still restarts", memberName(i))
-		case m.turn(w, i) != nil:
-			return fmt.Sprintf("14: cancelled, and the turn of %s is %s", memberName(i), m.turn(w, i).State)
+		}
+		if turn := m.turn(w, i); turn != nil {
+			return fmt.Sprintf("14: cancelled, and the turn of %s is %s", memberName(i), turn.State)
 		}
 	}
 	return ""
@@ -130,9 +172,13 @@ func (m *model) checkCancellation(w *world) string {
 func (m *model) reportsVersionsCorrectly(w *world, i int) bool {
 	run := runNumber(m.runs.all[w.run].ID) + 1
 	for k := range m.n {
-		r := &m.reports.all[m.known(w, i, k)]
-		heard := r.holds == run || r.checked == run || r.last[0] == run
-		if k != i && w.in(k) && !m.replaced(w, k) && heard && !r.trial && r.bin != w.m[k].bin {
+		if k == i || !w.in(k) || m.replaced(w, k) {
+			continue
+		}
+
+		report := &m.reports.all[m.known(w, i, k)]
+		ofThisRun := report.holds == run || report.checked == run || report.last[0] == run
+		if ofThisRun && !report.trial && report.bin != w.m[k].bin {
 			return false
 		}
 	}
@@ -141,53 +187,113 @@ func (m *model) reportsVersionsCorrectly(w *world, i int) bool {
 
 // counts reports whether a violation ends the search. All do, unless the search looks for one particular invariant.
 func (m *model) counts(bad string) bool {
-	number, _, _ := strings.Cut(bad, ":")
-	return bad != "" && (m.only == "" || m.only == number)
+	if bad == "" {
+		return false
+	}
+	return m.only == "" || m.only == invariantOf(bad)
+}
+
+// invariantOf returns the name of the invariant that the message bad begins with.
+func invariantOf(bad string) string {
+	name, _, _ := strings.Cut(bad, ":")
+	return name
 }
 
 // breaks returns the invariant that w violates, if any.
 func (m *model) breaks(w *world) string {
 	down := 0
 	for i := range m.n {
-		if at := w.m[i].at; w.in(i) && (at == isLeaving || at == isGone) {
+		if w.in(i) && w.m[i].downForTurn() {
 			down++
 		}
 	}
+
 	if down > m.plan.Rules.MaxUnavailable {
 		return fmt.Sprintf("1: %d members are down by our own hand", down)
 	}
-	return cmp.Or(m.lastOldVoter(w), m.breaksInWait(w))
+
+	if bad := m.lastOldVoter(w); bad != "" {
+		return bad
+	}
+	return m.breaksInWait(w)
 }
 
 // kind classifies w for the liveness checks.
-func (m *model) kind(w *world) (k liveKind) {
-	r := &m.runs.all[w.run]
-	k.finished = r.Status == tracking.Finished
-	k.ended = k.finished || r.Status == tracking.None && !(r.GoesBack() && m.anyNew(w)) || r.Status == tracking.Failed && r.Wish != tracking.Cancel
+func (m *model) kind(w *world) liveKind {
+	run := &m.runs.all[w.run]
+
 	// A cluster that has shrunk to two voters waits for a third, or for the operator.
-	k.paused = r.Wish == tracking.Pause || m.n > 2 && m.voters(w) == 2
-	k.mustFinish = r.Status == tracking.Working && r.Wish == tracking.Go && !k.paused
-	for _, t := range r.Turns {
-		if t.State == tracking.TurnFailed || !w.in(memberIndex(t.Member)) {
-			k.mustFinish = false
-		}
+	shrunk := m.n > 2 && m.voters(w) == 2
+	k := liveKind{
+		ended:    m.hasEnded(w),
+		finished: run.Status == tracking.Finished,
+		paused:   run.Wish == tracking.Pause || shrunk,
 	}
+
+	goesOn := run.Status == tracking.Working && run.Wish == tracking.Go && !k.paused
+	k.mustFinish = goesOn && !m.mayNotFinish(w)
+
 	for i := range m.n {
-		p := &w.m[i]
-		d := m.pends.all[p.pend]
-		if d.fresh && (d.do == ActSwap || d.done && d.do != ActWritePlan) {
-			next := &m.runs.all[d.run]
-			if next.Status == tracking.Failed || next.Turn(memberName(i)) != nil && next.Turn(memberName(i)).State == tracking.TurnFailed {
-				k.mustFinish = false // a timeout has expired, and only has to be recorded
-			}
+		if p := &w.m[i]; p.at == isUp && (p.needsCleanup() || p.trial) {
+			k.untidy = true
 		}
-		if p.trouble || p.unhealthy || m.replaced(w, i) || p.stall != applies && r.Kind != tracking.KindRollback {
-			k.mustFinish = false
-		}
-		k.untidy = k.untidy || p.at == isUp && (p.needsCleanup() || p.trial)
 	}
+
 	m.roleKind(w, &k)
 	return k
+}
+
+// hasEnded reports whether the run has ended, and neither its removal nor a queued rollback is due.
+func (m *model) hasEnded(w *world) bool {
+	run := &m.runs.all[w.run]
+	switch run.Status {
+	case tracking.Finished:
+		return true
+	case tracking.None:
+		return !run.GoesBack() || !m.anyNew(w)
+	case tracking.Failed:
+		return run.Wish != tracking.Cancel
+	}
+	return false
+}
+
+// mayNotFinish reports whether a failure in w exempts the run from L2.
+func (m *model) mayNotFinish(w *world) bool {
+	run := &m.runs.all[w.run]
+	for _, turn := range run.Turns {
+		if turn.State == tracking.TurnFailed || !w.in(memberIndex(turn.Member)) {
+			return true
+		}
+	}
+
+	for i := range m.n {
+		p := &w.m[i]
+		if p.trouble || p.unhealthy || m.replaced(w, i) {
+			return true
+		}
+		if p.stall != applies && run.Kind != tracking.KindRollback {
+			return true
+		}
+		if m.aboutToRecordFailure(w, i) { // a timeout has expired, and only has to be recorded
+			return true
+		}
+	}
+	return false
+}
+
+// aboutToRecordFailure reports whether the pending write of member i will fail the run, or its own turn.
+func (m *model) aboutToRecordFailure(w *world, i int) bool {
+	d := &m.pends.all[w.m[i].pend]
+	if !d.fresh || !d.writesRun() {
+		return false
+	}
+
+	next := &m.runs.all[d.run]
+	if next.Status == tracking.Failed {
+		return true
+	}
+	turn := next.Turn(memberName(i))
+	return turn != nil && turn.State == tracking.TurnFailed
 }
 
 // describe formats an event for a trace.
@@ -196,20 +302,9 @@ func (m *model) describe(e event) string {
 	if e.who >= 0 {
 		s = memberName(e.who) + " " + s
 	}
+
 	if e.kind == "loads" || e.kind == "does" || e.kind == "fails" {
-		d := m.pends.all[e.aux]
-		s += ": " + string(d.do)
-		if d.do == ActWritePlan {
-			s += " the plan of " + runName(d.id)
-		} else if d.do == ActSwap || d.done {
-			s += " -> " + m.describeRun(d.run)
-		}
-		if !d.fresh && (d.do == ActPrepare || d.do == ActRequestRestart || d.do == ActInstallAndRestart) {
-			s += " (as of an older run)"
-		}
-		if d.to != "" {
-			s += " to " + d.to
-		}
+		s += ": " + m.describePend(m.pends.all[e.aux])
 	}
 	if e.to != "" {
 		s += ": " + e.to
@@ -219,6 +314,26 @@ func (m *model) describe(e event) string {
 	}
 	if e.bad != "" {
 		s += "   <- " + e.bad
+	}
+	return s
+}
+
+// describePend formats a pending step for a trace.
+func (m *model) describePend(d pend) string {
+	s := string(d.do)
+	if d.do == ActWritePlan {
+		s += " the plan of " + runName(d.id)
+	}
+	if d.writesRun() {
+		s += " -> " + m.describeRun(d.run)
+	}
+
+	usesLoadedRun := d.do == ActPrepare || d.do == ActRequestRestart || d.do == ActInstallAndRestart
+	if usesLoadedRun && !d.fresh {
+		s += " (as of an older run)"
+	}
+	if d.to != "" {
+		s += " to " + d.to
 	}
 	return s
 }
@@ -233,6 +348,7 @@ func (m *model) describeRun(id uint32) string {
 	if r.Wish != "" {
 		s += " " + string(r.Wish)
 	}
+
 	for _, t := range r.Turns {
 		s += fmt.Sprintf(", %s %s", t.Member, t.State)
 		if t.Asked != "" {
@@ -251,6 +367,7 @@ func (m *model) describeRun(id uint32) string {
 			s += fmt.Sprintf(" attempt %d", t.Attempt)
 		}
 	}
+
 	if r.Waiting != nil {
 		s += ", waits"
 	}

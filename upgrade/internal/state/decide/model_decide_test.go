@@ -49,15 +49,18 @@ type nextKey struct {
 
 // next returns the run that make leads to, as member k.who sees the run k.run.
 func (m *model) next(k nextKey, make func(View) tracking.Run) uint32 {
-	id, ok := m.nexts[k]
-	if !ok {
-		v := View{Now: modelNow, Run: m.runs.all[k.run]}
-		if k.who >= 0 {
-			v.Self, v.Boot = memberName(k.who), bootName(k.who, 0)
-		}
-		id = m.runs.id(canonRun(make(v)))
-		m.nexts[k] = id
+	if id, ok := m.nexts[k]; ok {
+		return id
 	}
+
+	v := View{Now: modelNow, Run: m.runs.all[k.run]}
+	if k.who >= 0 {
+		v.Self = memberName(k.who)
+		v.Boot = bootName(k.who, 0)
+	}
+
+	id := m.runs.id(canonRun(make(v)))
+	m.nexts[k] = id
 	return id
 }
 
@@ -77,102 +80,163 @@ type decision struct {
 
 // decide returns what member i of w would do.
 func (m *model) decide(w *world, i int, c choice) decision {
-	p := &w.m[i]
-	k := memoKey{
-		run: w.run, planned: m.planned(w), leader: w.leader, up: w.up(m.n), out: w.out, frozen: w.frozen, who: uint8(i), choice: c,
-		bin: p.bin, flags: bit(p.needsCleanup(), 0) | bit(p.drained, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | bit(p.late, 5) | bit(p.unhealthy, 6) | bit(m.installedManually(w, i), 7), nonce: p.nonce,
-		unsettle: m.variant != "" && p.phase >= atClaimed,
-		trial:    p.trial, checked: p.trial && int(p.checked) == runNumber(m.runs.all[w.run].ID)+1,
+	key := m.memoKeyOf(w, i, c)
+	if d, ok := m.memo[key]; ok {
+		return d
 	}
-	for j := range m.n {
-		k.reports[j], k.stalls[j], k.watches[j] = m.known(w, i, j), w.m[j].stall, w.m[j].watch
-		k.marks[j] = w.m[j].marks
+
+	v := m.view(w, i, c)
+	step := m.confirmed(w, v)
+	if step.Do == ActSwap && v.Changes(step.Run) && m.runs.id(canonRun(step.Run)) == w.run {
+		// It writes a wait that the model does not keep. That must not hide the step after it.
+		v.Run.Waiting = step.Run.Waiting
+		step = m.confirmed(w, v)
 	}
-	d, ok := m.memo[k]
-	if !ok {
-		v := m.view(w, i, c)
-		s := m.confirmed(w, v)
-		if s.Do == ActSwap && v.Changes(s.Run) && m.runs.id(canonRun(s.Run)) == w.run {
-			// It writes a wait that the model does not keep. That must not hide the step after it.
-			v.Run.Waiting = s.Run.Waiting
-			s = m.confirmed(w, v)
-		}
-		d = m.interpret(w, i, v, s)
-		m.memo[k] = d
-	}
+
+	d := m.interpret(w, i, v, step)
+	m.memo[key] = d
 	return d
 }
 
+// memoKeyOf returns the key of the view that member i has of w.
+func (m *model) memoKeyOf(w *world, i int, c choice) memoKey {
+	p := &w.m[i]
+	flags := bit(p.needsCleanup(), 0) | bit(p.drained, 1) | bit(p.holds, 2) | bit(p.fixed, 3) |
+		bit(p.trouble, 4) | bit(p.late, 5) | bit(p.unhealthy, 6) | bit(m.installedManually(w, i), 7)
+
+	key := memoKey{
+		run:      w.run,
+		planned:  m.planned(w),
+		leader:   w.leader,
+		up:       w.up(m.n),
+		out:      w.out,
+		frozen:   w.frozen,
+		who:      uint8(i),
+		choice:   c,
+		bin:      p.bin,
+		flags:    flags,
+		nonce:    p.nonce,
+		unsettle: m.variant != "" && p.phase >= atClaimed,
+		trial:    p.trial,
+		checked:  p.trial && p.checked == m.runOf(w)+1,
+	}
+
+	for k := range m.n {
+		key.reports[k] = m.known(w, i, k)
+		key.stalls[k] = w.m[k].stall
+		key.watches[k] = w.m[k].watch
+		key.marks[k] = w.m[k].marks
+	}
+	return key
+}
+
 // interpret turns a step into what the member is about to do.
-func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
-	pd := pend{do: s.Do, fresh: true}
-	t := v.Run.Turn(v.Self)
-	switch s.Do {
+func (m *model) interpret(w *world, i int, v View, step Step) decision {
+	var d decision
+	pending := pend{do: step.Do}
+
+	switch step.Do {
 	case ActNothing:
-		return d
+		return decision{}
 	case ActSwap:
-		if s.Run.GoesBack() && !v.Run.GoesBack() && s.Run.ID == v.Run.ID { // the model knows a rollback by its name
-			s.Run.Back.Run = runName(max(runNumber(s.Run.ID)+1, firstBack))
-		}
-		pd.run = m.runs.id(canonRun(s.Run))
-		if pd.run == w.run {
-			d.idle = !v.Changes(s.Run)
-			return d // only fields that the model omits have changed
-		}
-		pd.own = t != nil && (m.runs.all[pd.run].Turn(v.Self) == nil || m.runs.all[pd.run].Turn(v.Self).State != t.State) && s.Run.Status == v.Run.Status
-		d.cancels = s.Run.Status == tracking.Failed && s.Run.Reason == "Cancelled"
-		d.ends = s.Run.Status == tracking.Finished && v.Run.Status == tracking.Working
-		d.fails = s.Run.Status == tracking.Failed && v.Run.Status == tracking.Working
-		if d.fails {
-			d.named = m.namedOnTrial(s.Run.FinalState)
-		}
-		for _, next := range s.Run.Turns {
-			old := v.Run.Turn(next.Member)
-			if next.State == tracking.Restarting && (old == nil || old.State != tracking.Restarting) {
-				d.permits = memberIndex(next.Member) + 1
-				pd.own = m.variant == "two keys"
-			}
-			if next.State == tracking.Accepted && old != nil && old.State != next.State {
-				d.accepts = memberIndex(next.Member) + 1
-			}
-			if old == nil && next.State != tracking.TurnFailed {
-				d.grants = memberIndex(next.Member) + 1
-			}
-		}
+		return m.interpretSwap(w, &v, step.Run)
 	case ActReport, ActCheck, ActWritePlan:
-		pd.id = runNumber(v.Run.ID)
-		pd.fresh = false
-		pd.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID) && m.variant != "checks on trial"
-		if s.Do == ActWritePlan {
-			pd.members = (1<<m.n - 1) &^ w.out
-		} else {
-			pd.standing, pd.trials = w.m[i].standing(), trialReportOf(&v)
-			if lost := v.LostBinary(); lost != nil {
-				pd.lost = lost.Reason
-			}
-		}
-		if v.AcceptedTurn() != nil {
-			pd.last = t.Attempt
-		}
-		if v.Local.Rejoin != nil {
-			pd.rejoin = v.Local.Rejoin.Attempt
-			pd.unhealthy = v.Local.Rejoin.Trouble != ""
-		}
+		pending = m.pendingReport(w, i, &v, step.Do)
 	case ActPrepare, ActRequestRestart, ActInstallAndRestart:
-		pd.run = w.run
-		pd.own = true
-		if s.Do == ActInstallAndRestart && (t.State != tracking.Restarting || t.Answer != v.Local.Nonce) {
+		pending.run = w.run
+		pending.fresh = true
+		pending.own = true
+	case ActAccept, ActEndTrial:
+		pending.id = runNumber(v.Run.ID)
+	case ActTransferLeadership:
+		pending.to = step.To
+	}
+
+	if step.Do == ActInstallAndRestart {
+		turn := v.Run.Turn(v.Self)
+		if turn.State != tracking.Restarting || turn.Answer != v.Local.Nonce {
 			d.leaves = i + 1
 		}
-	case ActAccept, ActEndTrial:
-		pd.id = runNumber(v.Run.ID)
-		pd.fresh = false
-	case ActTransferLeadership:
-		pd.to = s.To
-		pd.fresh = false
-	default:
-		pd.fresh = false
 	}
-	d.pend = m.pends.id(pd)
+
+	d.pend = m.pends.id(pending)
 	return d
+}
+
+// interpretSwap is like interpret, for a step that replaces the run of v with next.
+func (m *model) interpretSwap(w *world, v *View, next tracking.Run) decision {
+	queuesRollback := next.GoesBack() && !v.Run.GoesBack() && next.ID == v.Run.ID
+	if queuesRollback {
+		next.Back.Run = rollbackAfter(next.ID) // the model knows a rollback by its name
+	}
+
+	pending := pend{do: ActSwap, fresh: true, run: m.runs.id(canonRun(next))}
+	if pending.run == w.run { // at most, fields that the model omits have changed
+		return decision{idle: !v.Changes(next)}
+	}
+
+	if was := v.Run.Turn(v.Self); was != nil && next.Status == v.Run.Status {
+		is := next.Turn(v.Self)
+		pending.own = is == nil || is.State != was.State
+	}
+
+	working := v.Run.Status == tracking.Working
+	d := decision{
+		cancels: next.Status == tracking.Failed && next.Reason == "Cancelled",
+		ends:    working && next.Status == tracking.Finished,
+		fails:   working && next.Status == tracking.Failed,
+	}
+	if d.fails {
+		d.named = m.namedOnTrial(next.FinalState)
+	}
+
+	for _, turn := range next.Turns {
+		was := v.Run.Turn(turn.Member)
+		if was != nil && was.State == turn.State {
+			continue
+		}
+
+		member := memberIndex(turn.Member) + 1
+		if turn.State == tracking.Restarting {
+			d.permits = member
+			pending.own = m.variant == "two keys"
+		}
+		if was != nil && turn.State == tracking.Accepted {
+			d.accepts = member
+		}
+		if was == nil && turn.State != tracking.TurnFailed {
+			d.grants = member
+		}
+	}
+
+	d.pend = m.pends.id(pending)
+	return d
+}
+
+// pendingReport returns the pending step of member i that writes its report or the plan, as of its view v.
+func (m *model) pendingReport(w *world, i int, v *View, do action) pend {
+	pending := pend{
+		do:        do,
+		id:        runNumber(v.Run.ID),
+		withholds: v.Local.OnTrial && v.Withholds(v.Run.ID) && m.variant != "checks on trial",
+	}
+
+	if do == ActWritePlan {
+		pending.members = (1<<m.n - 1) &^ w.out
+	} else {
+		pending.standing = w.m[i].standing()
+		pending.trials = trialReportOf(v)
+		if lost := v.LostBinary(); lost != nil {
+			pending.lost = lost.Reason
+		}
+	}
+
+	if v.AcceptedTurn() != nil {
+		pending.last = v.Run.Turn(v.Self).Attempt
+	}
+	if rejoin := v.Local.Rejoin; rejoin != nil {
+		pending.rejoin = rejoin.Attempt
+		pending.unhealthy = rejoin.Trouble != ""
+	}
+	return pending
 }

@@ -94,7 +94,8 @@ func (x *drainExpansion) controlLoop(i int) {
 
 // elections reports how member i can become the leader without a transfer, whether or not it is drained.
 func (x *drainExpansion) elections(i int) {
-	if int(x.from.leader) == i || x.fixedLeader && i > 0 {
+	mayLead := !x.fixedLeader || i == 0
+	if !mayLead || int(x.from.leader) == i {
 		return
 	}
 

@@ -14,31 +14,51 @@ func (m *model) restart(w world, i int, d pend, readable bool, e event, emit fun
 	v := m.view(&w, i, 0)
 	v.Run = m.runs.all[d.run]
 	t := v.Run.Turn(v.Self)
+
 	// The journal records that the binary is being replaced. Until it is, that is equivalent to the claimed phase.
 	w.m[i].phase = atClaimed
+
+	// The member returns a permission that has expired, or that it may not use because it leads.
 	looks := t.State == tracking.Restarting && m.variant != "static leader" && m.variant != "no last look"
 	if looks && (v.Local.LeaseExpired || v.MustTransferLeadership(*t)) {
 		if readable {
-			m.then(w, i, pend{do: ActSwap, own: true, fresh: d.fresh, run: m.next(nextKey{"lapse", d.run, i, 0}, func(v View) tracking.Run { return v.ReturnPermission(*t).Run })}, e, emit)
+			returned := m.next(nextKey{what: "lapse", run: d.run, who: i}, func(v View) tracking.Run {
+				return v.ReturnPermission(*t).Run
+			})
+			m.then(w, i, pend{do: ActSwap, own: true, fresh: d.fresh, run: returned}, e, emit)
 		}
 		return
 	}
-	if (t.State != tracking.Restarting || t.OldBoot != v.Boot || t.Answer == "") && m.variant == "" {
+
+	permitted := t.State == tracking.Restarting && t.OldBoot == v.Boot && t.Answer != ""
+	if !permitted && m.variant == "" {
 		e.bad = "4: leaves without a permission for this process"
 	}
-	if int(w.leader) == i && m.voters(&w) > 1 && !(m.fixed && m.othersThere(&w, i)) {
+	if m.mustNotExit(&w, i) {
 		e.bad = "3: the leader ends its process while it leads"
 	}
 	m.stopApplication(&w, i, e, emit)
 }
 
+// mustNotExit reports whether member i leads, and invariant 3 has no exception for it.
+func (m *model) mustNotExit(w *world, i int) bool {
+	if int(w.leader) != i || m.voters(w) <= 1 {
+		return false
+	}
+
+	// A leader that cannot transfer leadership restarts once all others are done.
+	return !m.fixed || !m.othersThere(w, i)
+}
+
 // stopApplication stops the application of member i.
 func (m *model) stopApplication(w *world, i int, e event, emit func(event, *world)) {
-	if e.bad == "" && int(w.leader) == i && m.voters(w) > 1 && !(m.fixed && m.othersThere(w, i)) {
+	if e.bad == "" && m.mustNotExit(w, i) {
 		e.bad = "3: the leader ends its process while it leads"
 	}
+
 	m.exitProcess(w, i, isLeaving)
 	w.m[i].phase = atReplacing
+
 	if e.bad == "" && m.installedManually(w, i) {
 		e.bad = "15: a program is installed over one that was put there by hand"
 	}
@@ -48,13 +68,29 @@ func (m *model) stopApplication(w *world, i int, e event, emit func(event, *worl
 // exitProcess ends the process of member i, which loses its in-memory state.
 func (m *model) exitProcess(w *world, i int, at uint8) {
 	p := &w.m[i]
-	*p = peer{at: at, bin: p.bin, file: p.file, phase: p.phase, back: p.back, manual: p.manual, trouble: p.trouble, report: p.report,
-		trial: p.trial, was: p.was, returned: p.returned, watch: p.watch, marks: p.marks &^ inMemory}
+	*p = peer{
+		at:       at,
+		bin:      p.bin,
+		file:     p.file,
+		phase:    p.phase,
+		back:     p.back,
+		manual:   p.manual,
+		trouble:  p.trouble,
+		report:   p.report,
+		trial:    p.trial,
+		was:      p.was,
+		returned: p.returned,
+		watch:    p.watch,
+		marks:    p.marks &^ inMemory,
+	}
+
+	// The requests that the process was serving end with it.
 	for k := range w.ops {
 		if int(w.ops[k].who) == i {
 			w.ops[k] = operator{who: -1}
 		}
 	}
+
 	if int(w.leader) == i || m.lost(w) {
 		w.leader = -1
 	}
@@ -79,9 +115,13 @@ func (m *model) replace(w world, i int, emit func(event, *world)) {
 	if m.variant == "not atomic" && w.m[i].file == oldBinary {
 		next.m[i].file = partialBinary
 	} else {
-		next.m[i].at, next.m[i].trial, next.m[i].was = isGone, true, w.m[i].bin
+		next.m[i].at = isGone
+		next.m[i].trial = true
+		next.m[i].was = w.m[i].bin
 	}
 	emit(e, &next)
+
+	// The restart may fail instead, before the binary is replaced.
 	if w.budget.fail > 0 {
 		e.kind = "cannot be restarted"
 		e.by = byOthers
@@ -91,6 +131,7 @@ func (m *model) replace(w world, i int, emit func(event, *world)) {
 		w.m[i].trouble = true
 		emit(e, &w)
 	}
+
 	m.crash(w, i, emit)
 }
 
@@ -109,31 +150,15 @@ func (m *model) boot(w world, i int, emit func(event, *world)) {
 	if p.file == partialBinary {
 		e.bad = "5: what lies at the path is not whole"
 	}
+
 	p.at = isUp
 	p.bin = p.file
-	// Increase the age in every reference to the member's earlier processes.
-	w.run = m.older(i, 0, w.run, func(id uint32) uint32 { return m.runs.id(olderRun(m.runs.all[id], i)) })
-	p.report = m.olderReport(i, p.report)
-	for k := range m.n {
-		w.m[k].read = m.older(i, 3, w.m[k].read, func(id uint32) uint32 {
-			all := m.reads.all[id]
-			if all[i] > 0 {
-				all[i] = m.olderReport(i, all[i]-1<<20) + 1<<20
-			}
-			return m.reads.id(all)
-		})
-		w.m[k].pend = m.older(i, 2, w.m[k].pend, func(id uint32) uint32 {
-			d := m.pends.all[id]
-			if d.do == ActSwap || d.run != 0 {
-				d.run = m.runs.id(olderRun(m.runs.all[d.run], i))
-			}
-			return m.pends.id(d)
-		})
-	}
+	m.ageProcesses(&w, i)
 	if m.fixed && i == 0 {
 		w.leader = 0
 	}
 	emit(e, &w)
+
 	if w.budget.fail > 0 {
 		w.budget.fail--
 		p.unhealthy = true
@@ -141,8 +166,20 @@ func (m *model) boot(w world, i int, emit func(event, *world)) {
 	}
 }
 
+// ageProcesses increases the age in every reference to the earlier processes of member i.
+func (m *model) ageProcesses(w *world, i int) {
+	w.run = m.older(i, agedRuns, w.run, func(id uint32) uint32 { return m.runs.id(olderRun(m.runs.all[id], i)) })
+	w.m[i].report = m.olderReport(i, w.m[i].report)
+
+	for k := range m.n {
+		w.m[k].read = m.olderRead(i, w.m[k].read)
+		w.m[k].pend = m.olderPend(i, w.m[k].pend)
+	}
+}
+
+// olderReport returns the report id of member i, as it reads once that member has started another process.
 func (m *model) olderReport(i int, id uint32) uint32 {
-	return m.older(i, 1, id, func(id uint32) uint32 {
+	return m.older(i, agedReports, id, func(id uint32) uint32 {
 		r := m.reports.all[id]
 		r.boot++
 		if r.rejoin.id > 0 {
@@ -152,11 +189,42 @@ func (m *model) olderReport(i int, id uint32) uint32 {
 	})
 }
 
-func (m *model) older(i, what int, id uint32, make func(uint32) uint32) uint32 {
-	known := m.olders[what][i]
+// olderRead is like olderReport, for the reports that a process has read.
+func (m *model) olderRead(i int, id uint32) uint32 {
+	return m.older(i, agedReads, id, func(id uint32) uint32 {
+		all := m.reads.all[id]
+		if all[i] > 0 {
+			all[i] = m.olderReport(i, all[i]-readOffset) + readOffset
+		}
+		return m.reads.id(all)
+	})
+}
+
+// olderPend is like olderReport, for a pending step.
+func (m *model) olderPend(i int, id uint32) uint32 {
+	return m.older(i, agedPends, id, func(id uint32) uint32 {
+		d := m.pends.all[id]
+		if d.do == ActSwap || d.run != 0 {
+			d.run = m.runs.id(olderRun(m.runs.all[d.run], i))
+		}
+		return m.pends.id(d)
+	})
+}
+
+// The caches in model.olders.
+const (
+	agedRuns = iota
+	agedReports
+	agedPends
+	agedReads
+)
+
+// older returns age(id), which the given cache of member i remembers.
+func (m *model) older(i, cache int, id uint32, age func(uint32) uint32) uint32 {
+	known := m.olders[cache][i]
 	older, ok := known[id]
 	if !ok {
-		older = make(id)
+		older = age(id)
 		known[id] = older
 	}
 	return older
@@ -169,48 +237,72 @@ func (m *model) environment(w world, emit func(event, *world)) {
 			continue
 		}
 		m.crash(w, i, emit)
-		if !w.in(i) {
-			continue
-		}
-		m.misbehaves(w, i, emit)
-		m.duringWait(w, i, emit)
-		next := w
-		next.leader = int8(i)
-		switch {
-		case m.fixed || int(w.leader) == i || w.m[i].stall != applies:
-		case w.leader < 0 && !m.lost(&w):
-			emit(event{kind: "is elected", who: i, by: m.electionOf(&w, i)}, &next)
-		case w.leader >= 0 && w.budget.move > 0:
-			next.budget.move--
-			emit(event{kind: "takes leadership", who: i, by: byOthers}, &next)
+
+		if w.in(i) {
+			m.misbehaves(w, i, emit)
+			m.duringWait(w, i, emit)
+			m.elections(&w, i, emit)
 		}
 	}
+
+	// The remaining events need a leader.
 	if w.leader < 0 {
 		return
 	}
-	r := &m.runs.all[w.run]
-	e := event{kind: "operator cancels", who: -1, by: byOthers}
-	if w.budget.cancel > 0 && r.Wish != tracking.Cancel {
-		next := w
-		next.budget.cancel--
-		switch r.Status {
-		case tracking.Working:
-			e.bad = m.setRun(&next, m.next(nextKey{"cancel", w.run, -1, 0}, func(v View) tracking.Run {
-				v.Run.Wish = tracking.Cancel
-				return v.Run
-			}), false)
-			emit(e, &next)
-		case tracking.Failed, tracking.Finished:
-			e.kind = "operator unstages"
-			e.bad = m.setRun(&next, m.next(nextKey{"unstage", w.run, -1, 0}, func(v View) tracking.Run { return v.Tombstone("").Run }), false)
-			emit(e, &next)
-		}
-	}
+	m.cancels(&w, emit)
 	m.requestsRollback(w, emit)
 	m.manualInstalls(w, emit)
 	m.members(w, emit)
 	m.pauses(w, emit)
-	m.operators(w, emit)
+	m.operators(&w, emit)
+}
+
+// elections emits member i becoming the leader without a transfer.
+func (m *model) elections(w *world, i int, emit func(event, *world)) {
+	if m.fixed || int(w.leader) == i || w.m[i].stall != applies {
+		return
+	}
+
+	next := *w
+	next.leader = int8(i)
+	switch {
+	case w.leader < 0 && !m.lost(w):
+		emit(event{kind: "is elected", who: i, by: m.electionOf(w, i)}, &next)
+	case w.leader >= 0 && w.budget.move > 0:
+		next.budget.move--
+		emit(event{kind: "takes leadership", who: i, by: byOthers}, &next)
+	}
+}
+
+// cancels emits an operator cancelling a run in progress, or removing one that has ended.
+func (m *model) cancels(w *world, emit func(event, *world)) {
+	run := &m.runs.all[w.run]
+	if w.budget.cancel == 0 || run.Wish == tracking.Cancel {
+		return
+	}
+
+	e := event{who: -1, by: byOthers}
+	var written uint32
+	switch run.Status {
+	case tracking.Working:
+		e.kind = "operator cancels"
+		written = m.next(nextKey{what: "cancel", run: w.run, who: -1}, func(v View) tracking.Run {
+			v.Run.Wish = tracking.Cancel
+			return v.Run
+		})
+	case tracking.Failed, tracking.Finished:
+		e.kind = "operator unstages"
+		written = m.next(nextKey{what: "unstage", run: w.run, who: -1}, func(v View) tracking.Run {
+			return v.Tombstone("").Run
+		})
+	default:
+		return
+	}
+
+	next := *w
+	next.budget.cancel--
+	e.bad = m.setRun(&next, written, false)
+	emit(e, &next)
 }
 
 // requestsRollback emits an operator's request to cancel and roll back the upgrade in progress. The serving member may
@@ -221,13 +313,18 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 		return
 	}
 	w.budget.now--
+
 	for i := range m.n {
-		if !w.healthy(i) || !w.in(i) || m.earlier && w.m[i].bin == oldBinary {
+		lacksFeature := m.earlier && w.m[i].bin == oldBinary
+		if !w.healthy(i) || !w.in(i) || lacksFeature {
 			continue
 		}
+
+		v := m.view(&w, i, 0)
+		then, err := v.QueueRollback(tracking.Back{Run: rollbackAfter(r.ID), Rules: m.plan.Rules})
+
 		next := w
 		e := event{kind: "is asked to go back now", who: i, by: byOthers}
-		then, err := pointerTo(m.view(&w, i, 0)).QueueRollback(tracking.Back{Run: runName(max(runNumber(r.ID)+1, firstBack)), Rules: m.plan.Rules})
 		if err != nil {
 			e.bad = "16: " + err.Error()
 		} else {
@@ -246,6 +343,7 @@ func nextOfOlderLibrary(v View) Step {
 	if v.Local.Digest != modelDigest[oldBinary] {
 		return Next(v)
 	}
+
 	v.Reports = maps.Clone(v.Reports)
 	for id, r := range v.Reports {
 		if id != v.Self {
@@ -253,6 +351,7 @@ func nextOfOlderLibrary(v View) Step {
 			v.Reports[id] = r
 		}
 	}
+
 	carried := v.Run.Back
 	v.Run.Back = tracking.Back{}
 	s := Next(v)
@@ -266,28 +365,37 @@ func (m *model) manualInstalls(w world, emit func(event, *world)) {
 		return
 	}
 	w.budget.manual--
+
 	for i := range m.n {
-		if next := w; w.in(i) && w.m[i].at != isLeaving {
-			m.exitProcess(&next, i, isDead)
-			p := &next.m[i]
-			p.trial = false
-			p.was = 0
-			p.file, p.bin, p.manual = oldBinary, oldBinary, uint8(runNumber(m.runs.all[w.run].ID)+1)
-			emit(event{kind: "gets another program by hand", who: i, by: byOthers}, &next)
+		if !w.in(i) || w.m[i].at == isLeaving {
+			continue
 		}
+
+		next := w
+		m.exitProcess(&next, i, isDead)
+		p := &next.m[i]
+		p.file = oldBinary
+		p.bin = oldBinary
+		p.manual = m.runOf(&w) + 1
+		p.trial = false
+		p.was = 0
+		emit(event{kind: "gets another program by hand", who: i, by: byOthers}, &next)
 	}
 }
 
 // members emits members joining and being removed.
 func (m *model) members(w world, emit func(event, *world)) {
 	for i := range m.n {
+		newcomer := !w.in(i) && m.reports.all[w.m[i].report].boot == newcomerAge
+		follower := w.in(i) && int(w.leader) != i
+
 		next := w
 		next.out ^= 1 << i
 		switch {
-		case !w.in(i) && w.budget.join > 0 && w.healthy(i) && m.reports.all[w.m[i].report].boot == 9:
+		case newcomer && w.healthy(i) && w.budget.join > 0:
 			next.budget.join--
 			emit(event{kind: "joins the cluster", who: i, by: byOthers}, &next)
-		case w.in(i) && w.budget.part > 0 && int(w.leader) != i && m.voters(&w) > 2:
+		case follower && m.voters(&w) > 2 && w.budget.part > 0:
 			next.budget.part--
 			if m.lost(&next) {
 				next.leader = -1
@@ -299,95 +407,141 @@ func (m *model) members(w world, emit func(event, *world)) {
 
 // pauses emits operators pausing and resuming the run.
 func (m *model) pauses(w world, emit func(event, *world)) {
+	run := &m.runs.all[w.run]
+	if run.Status != tracking.Working {
+		return
+	}
+
 	e := event{kind: "operator resumes", who: -1, by: byOthers}
 	wish := tracking.Go
-	switch r := &m.runs.all[w.run]; {
-	case r.Status != tracking.Working, held(r) && m.release.cannotLead():
-		return
-	case held(r):
+	switch {
+	case held(run):
+		// Liveness may rely on an operator to resume a held run, unless the release cannot lead.
+		if m.release.cannotLead() {
+			return
+		}
 		e.by = byProtocol
-	case r.Wish == tracking.Pause:
-	case r.Wish == tracking.Go && w.budget.pause > 0:
+	case run.Wish == tracking.Pause:
+		// Resuming takes nothing from the budget.
+	case run.Wish == tracking.Go && w.budget.pause > 0:
 		e.kind = "operator pauses"
 		wish = tracking.Pause
 		w.budget.pause--
 	default:
 		return
 	}
-	e.bad = m.setRun(&w, m.next(nextKey{"wish" + string(wish), w.run, -1, 0}, func(v View) tracking.Run {
+
+	written := m.next(nextKey{what: "wish" + string(wish), run: w.run, who: -1}, func(v View) tracking.Run {
 		v.Run.Wish = wish
 		v.Run.PausedBy = ""
 		v.Run.PausedAt = time.Time{}
 		return v.Run
-	}), false)
+	})
+	e.bad = m.setRun(&w, written, false)
 	emit(e, &w)
 }
 
 // operators emits retries and rollbacks. An operator reads the run, and later starts another one if the run is
 // unchanged.
-func (m *model) operators(w world, emit func(event, *world)) {
-	r := m.runs.all[w.run]
-	e := event{who: -1, by: byOthers}
-	id := uint8(runNumber(r.ID)) + 1
-	for k, o := range w.ops {
-		if o.who < 0 {
-			continue
+func (m *model) operators(w *world, emit func(event, *world)) {
+	run := &m.runs.all[w.run]
+
+	// Operators that have read the run start theirs. The next one gets a number that none of them has.
+	nextID := m.runOf(w) + 1
+	for k, op := range w.ops {
+		if op.who >= 0 {
+			nextID = max(nextID, op.id+1)
+			m.operatorStarts(w, k, emit)
 		}
-		id = max(id, o.id+1)
-		next := w
-		next.ops[k] = operator{who: -1}
-		next.m[o.who].checked = o.id + 1
-		again := tracking.Run{
-			Leader: r.Leader, Boot: r.Boot, ID: runName(int(o.id)), RetryOf: r.ID, RollbackOf: r.RollbackOf, Kind: r.Kind, Archive: r.Archive, Ran: r.Ran,
-			Status: tracking.Working, Started: modelNow, Rules: m.plan.Rules,
-		}
-		if o.id >= firstBack && r.Kind != tracking.KindRollback {
-			v := m.view(&w, int(o.who), 0)
-			if m.variant == "no history" {
-				v.Run.Ran = nil
-			}
-			to := v.TargetFromHistory()
-			if !v.AnyRuns(r.Archive.Version) {
-				continue // refused: no member has reported anything to undo yet
-			}
-			again.RetryOf = ""
-			again.RollbackOf = r.ID
-			again.Kind = tracking.KindRollback
-			again.Archive = tracking.Archive{Version: to}
-		}
-		e.kind = fmt.Sprintf("operator at %s begins R%d", memberName(int(o.who)), o.id)
-		e.bad = m.setRun(&next, m.runs.id(canonRun(again)), false)
-		if to := again.Archive.Version; to != modelDigest[m.target(&next)] {
-			e.bad = fmt.Sprintf("16: a rollback goes to %q, which did not run on all members", to)
-		}
-		emit(e, &next)
 	}
-	if r.Wish == tracking.Cancel || !ended(r.Status) {
+
+	// Another operator reads a run that has ended, at any member that would accept the request.
+	if run.Wish == tracking.Cancel || !ended(run.Status) {
 		return
 	}
-	look := func(next world, i int, id uint8, what string) {
-		k := 0
-		if next.ops[0].who >= 0 {
-			k = 1
-		}
-		next.ops[k] = operator{who: int8(i), id: id}
-		emit(event{kind: fmt.Sprintf("operator at %s looks at what %s", memberName(i), what), who: -1, by: byOthers}, &next)
-	}
 	for i := range m.n {
-		if !w.healthy(i) || !w.in(i) || pointerTo(m.view(&w, i, 0)).Startable(Launch{Retry: true, StartOptions: api.StartOptions{AllowOutage: m.outage}}) != nil {
+		if !m.acceptsLaunch(w, i) {
 			continue
 		}
-		if w.budget.retry > 0 && r.Status == tracking.Failed {
-			next := w
+
+		if w.budget.retry > 0 && run.Status == tracking.Failed {
+			next := *w
 			next.budget.retry--
-			look(next, i, id, "failed")
+			operatorReads(&next, operator{who: int8(i), id: nextID}, "failed", emit)
 		}
-		if w.budget.back > 0 && r.Kind != tracking.KindRollback && m.anyNew(&w) {
-			next := w
+		if w.budget.back > 0 && run.Kind != tracking.KindRollback && m.anyNew(w) {
+			next := *w
 			next.budget.back--
-			look(next, i, max(id, firstBack), "is to be undone")
+			operatorReads(&next, operator{who: int8(i), id: max(nextID, firstBack)}, "is to be undone", emit)
 		}
 	}
+}
+
+// acceptsLaunch reports whether member i would let an operator start another run.
+func (m *model) acceptsLaunch(w *world, i int) bool {
+	if !w.healthy(i) || !w.in(i) {
+		return false
+	}
+
+	v := m.view(w, i, 0)
+	return v.Startable(Launch{Retry: true, StartOptions: api.StartOptions{AllowOutage: m.outage}}) == nil
+}
+
+// operatorReads adds op to w, and emits that. what describes the run for a trace.
+func operatorReads(w *world, op operator, what string, emit func(event, *world)) {
+	slot := 0
+	if w.ops[0].who >= 0 {
+		slot = 1
+	}
+	w.ops[slot] = op
+
+	kind := fmt.Sprintf("operator at %s looks at what %s", memberName(int(op.who)), what)
+	emit(event{kind: kind, who: -1, by: byOthers}, w)
+}
+
+// operatorStarts emits the operator w.ops[k] starting its retry or rollback.
+func (m *model) operatorStarts(w *world, k int, emit func(event, *world)) {
+	op := w.ops[k]
+	old := &m.runs.all[w.run]
+	run := tracking.Run{
+		ID:         runName(int(op.id)),
+		Kind:       old.Kind,
+		RetryOf:    old.ID,
+		RollbackOf: old.RollbackOf,
+		Status:     tracking.Working,
+		Started:    modelNow,
+		Rules:      m.plan.Rules,
+		Leader:     old.Leader,
+		Boot:       old.Boot,
+		Archive:    old.Archive,
+		Ran:        old.Ran,
+	}
+
+	if op.id >= firstBack && old.Kind != tracking.KindRollback {
+		v := m.view(w, int(op.who), 0)
+		if m.variant == "no history" {
+			v.Run.Ran = nil
+		}
+		if !v.AnyRuns(old.Archive.Version) {
+			return // refused: no member has reported anything to undo yet
+		}
+
+		run.Kind = tracking.KindRollback
+		run.RetryOf = ""
+		run.RollbackOf = old.ID
+		run.Archive = tracking.Archive{Version: v.TargetFromHistory()}
+	}
+
+	next := *w
+	next.ops[k] = operator{who: -1}
+	next.m[op.who].checked = op.id + 1
+
+	e := event{kind: fmt.Sprintf("operator at %s begins R%d", memberName(int(op.who)), op.id), who: -1, by: byOthers}
+	e.bad = m.setRun(&next, m.runs.id(canonRun(run)), false)
+	if to := run.Archive.Version; to != modelDigest[m.target(&next)] {
+		e.bad = fmt.Sprintf("16: a rollback goes to %q, which did not run on all members", to)
+	}
+	emit(e, &next)
 }
 
 // anyNew reports whether there is something to undo.

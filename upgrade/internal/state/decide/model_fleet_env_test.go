@@ -17,13 +17,6 @@ func (w *fleetWorld) remove(i int) {
 	w.m[i].report = 0
 }
 
-// An envChange is a change of a world by the environment.
-type envChange struct {
-	what   string
-	may    bool
-	budget *uint8 // in the world that it changes; nil if it is free
-}
-
 // environment emits the external events of all servers, and operator requests.
 func (m *fleetModel) environment(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	for i := range m.n {
@@ -39,60 +32,102 @@ func (m *fleetModel) environment(w fleetWorld, emit func(fleetEvent, fleetWorld)
 	}
 }
 
-// eventEmitter returns a function that tries a change of *next, emits the result and takes the change back.
-func eventEmitter(next *fleetWorld, who int, emit func(fleetEvent, fleetWorld)) func(envChange, func()) {
+// unlimited is the budget of an event that may occur any number of times.
+var unlimited *uint8
+
+// eventEmitter returns a function that applies change to *next, emits the result and takes the change back. That uses
+// up one unit of budget, which must point into *next. If the budget is spent, nothing happens.
+func eventEmitter(next *fleetWorld, who int, emit func(fleetEvent, fleetWorld)) func(string, *uint8, func()) {
 	before := *next
-	return func(h envChange, change func()) {
-		if !h.may || h.budget != nil && *h.budget == 0 {
-			return
+	return func(what string, budget *uint8, change func()) {
+		if budget != unlimited {
+			if *budget == 0 {
+				return
+			}
+			*budget--
 		}
-		if h.budget != nil {
-			*h.budget--
-		}
+
 		change()
-		emit(fleetEvent{who: who, what: h.what, by: byOthers}, *next)
+		emit(fleetEvent{who: who, what: what, by: byOthers}, *next)
 		*next = before
 	}
 }
 
 // serverEvents emits the external events of server i. A frozen or crashed server may never return.
 func (m *fleetModel) serverEvents(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
-	p, b, try := &w.m[i], &w.budget, eventEmitter(&w, i, emit)
-	up := p.at == running
-	try(envChange{"is added", p.at == unborn && w.m[i-min(i, 1)].at != unborn, &b.join}, func() { w = m.boot(w, i) })
-	try(envChange{"crashes", up || p.at == restarting, &b.crash}, func() {
+	p := &w.m[i]
+	try := eventEmitter(&w, i, emit)
+	crash := func() {
 		p.at = crashed
 		p.memory = memory{}
 		w.miss(i)
-	})
-	try(envChange{"is started again", p.at == crashed, nil}, func() { w = m.boot(w, i) })
-	try(envChange{"freezes", up, &b.freeze}, func() {
-		p.at = frozen
-		w.miss(i)
-	})
-	try(envChange{"goes on", p.at == frozen, nil}, func() { p.at, p.in, p.seen = running, true, true })
-	try(envChange{"is missed", p.at == restarting && p.seen, nil}, func() { w.miss(i) })
-	try(envChange{"is evicted", p.in && !m.isCluster() && (p.at == frozen || p.at == crashed), nil}, func() { w.remove(i) })
-	try(envChange{"starts, and is not well", p.at == restarting && p.trial, &b.unhealthy}, func() {
-		w = m.boot(w, i)
-		p.unready = true
-	})
-	try(envChange{"is not ready any more", up && !p.trial && !p.unready && m.reported(p), &b.unready}, func() {
-		p.unready = true
-		m.writeReport(&w, i, nil)
-	})
-	try(envChange{"is ready again", up && !p.trial && p.unready, nil}, func() { p.unready = false })
-	try(envChange{"finds that commits were lost", up, &b.lose}, func() { p.rewound = true })
-	try(envChange{"says goodbye", up, &b.goodbye}, func() {
-		l := m.look(&w, i, moment)
-		l.goodbye = true
-		if s := m.decide(l); s.do == ActSwap && !m.isCluster() { // from which it is just removed
-			m.setRun(&w, i, s)
+	}
+
+	switch p.at {
+	case unborn:
+		if i > 0 && w.m[i-1].at != unborn { // servers are added in order
+			try("is added", &w.budget.join, func() { w = m.boot(w, i) })
 		}
-		p.at = ending
-		p.owes = false
-		p.memory = memory{}
-	})
+
+	case running:
+		try("crashes", &w.budget.crash, crash)
+		try("freezes", &w.budget.freeze, func() {
+			p.at = frozen
+			w.miss(i)
+		})
+		if !p.trial && !p.unready && m.reported(p) {
+			try("is not ready any more", &w.budget.unready, func() {
+				p.unready = true
+				m.writeReport(&w, i, nil)
+			})
+		}
+		if !p.trial && p.unready {
+			try("is ready again", unlimited, func() { p.unready = false })
+		}
+		try("finds that commits were lost", &w.budget.lose, func() { p.rewound = true })
+		try("says goodbye", &w.budget.goodbye, func() { m.sayGoodbye(&w, i) })
+
+	case restarting:
+		try("crashes", &w.budget.crash, crash)
+		if p.seen {
+			try("is missed", unlimited, func() { w.miss(i) })
+		}
+		if p.trial {
+			try("starts, and is not well", &w.budget.unhealthy, func() {
+				w = m.boot(w, i)
+				p.unready = true
+			})
+		}
+
+	case crashed:
+		try("is started again", unlimited, func() { w = m.boot(w, i) })
+
+	case frozen:
+		try("goes on", unlimited, func() {
+			p.at = running
+			p.in = true
+			p.seen = true
+		})
+	}
+
+	unreachable := p.at == frozen || p.at == crashed
+	if unreachable && p.in && !m.isCluster() {
+		try("is evicted", unlimited, func() { w.remove(i) })
+	}
+}
+
+// sayGoodbye lets server i release its turn, and begin to leave.
+func (m *fleetModel) sayGoodbye(w *fleetWorld, i int) {
+	look := m.look(w, i, moment)
+	look.goodbye = true
+	if step := m.decide(look); step.do == ActSwap && !m.isCluster() { // a member of a cluster is just removed
+		m.setRun(w, i, step)
+	}
+
+	p := &w.m[i]
+	p.at = ending
+	p.owes = false
+	p.memory = memory{}
 }
 
 // reported reports whether the process of p has written its report.
@@ -103,37 +138,74 @@ func (m *fleetModel) reported(p *server) bool {
 
 // operates emits operator requests.
 func (m *fleetModel) operates(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
-	r, b, try := m.run(&w), &w.budget, eventEmitter(&w, -1, emit)
-	change := func(what string, f func(r *tracking.Run)) {
-		w.run = m.edit(&w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
-			f(&v.Run)
-			return v.Run
+	run := m.run(&w)
+	try := eventEmitter(&w, -1, emit)
+
+	if run.Fleet.Halted != "" {
+		try("an operator resumes", unlimited, func() {
+			m.operatorWrites(&w, "resume", func(r *tracking.Run) { r.Fleet.Halted = "" })
 		})
 	}
-	begin := func(what string, f func(next *tracking.Run, old tracking.Run)) {
-		change(what, func(next *tracking.Run) {
-			old := *next
-			*next = tracking.Run{
-				ID: runName(runNumber(old.ID) + 1), Kind: old.Kind, Archive: old.Archive, From: old.From, Ran: old.Ran, Fleet: old.Fleet,
-				Status: tracking.Working, Started: modelNow, Rules: m.rules,
-			}
-			f(next, old)
+	if run.Status == tracking.Working {
+		try("an operator cancels", &w.budget.cancel, func() {
+			m.operatorWrites(&w, "cancel", func(r *tracking.Run) { r.Wish = tracking.Cancel })
 		})
-		w.planned = 0
 	}
-	try(envChange{"an operator resumes", r.Fleet.Halted != "", nil}, func() {
-		change("resume", func(r *tracking.Run) { r.Fleet.Halted = "" })
-	})
-	try(envChange{"an operator cancels", r.Status == tracking.Working, &b.cancel}, func() {
-		change("cancel", func(r *tracking.Run) { r.Wish = tracking.Cancel })
-	})
-	try(envChange{"an operator retries", r.Status == tracking.Failed && r.Wish != tracking.Cancel, &b.retry}, func() {
-		begin("retry", func(next *tracking.Run, old tracking.Run) { next.RetryOf = old.ID })
-	})
-	try(envChange{"an operator rolls back", ended(r.Status) && r.Wish != tracking.Cancel && r.Kind != tracking.KindRollback, &b.back}, func() {
-		begin("back", func(next *tracking.Run, old tracking.Run) {
-			next.ID, next.Kind, next.RollbackOf, next.From = runName(firstBack), tracking.KindRollback, old.ID, old.Archive.Version
-			next.Archive = tracking.Archive{Version: modelDigest[oldBinary]}
+
+	// The remaining requests replace a run that has ended, and is not about to be removed.
+	if !ended(run.Status) || run.Wish == tracking.Cancel {
+		return
+	}
+	if run.Status == tracking.Failed {
+		try("an operator retries", &w.budget.retry, func() {
+			m.operatorWrites(&w, "retry", func(r *tracking.Run) { *r = m.retryOf(r) })
+			w.planned = 0
 		})
+	}
+	if run.Kind != tracking.KindRollback {
+		try("an operator rolls back", &w.budget.back, func() {
+			m.operatorWrites(&w, "back", func(r *tracking.Run) { *r = m.rollbackOf(r) })
+			w.planned = 0
+		})
+	}
+}
+
+// operatorWrites applies change to the run of w. what identifies the change for the cache.
+func (m *fleetModel) operatorWrites(w *fleetWorld, what string, change func(*tracking.Run)) {
+	w.run = m.edit(w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
+		change(&v.Run)
+		return v.Run
 	})
+}
+
+// retryOf returns a run that retries old.
+func (m *fleetModel) retryOf(old *tracking.Run) tracking.Run {
+	return tracking.Run{
+		ID:      runName(runNumber(old.ID) + 1),
+		Kind:    old.Kind,
+		RetryOf: old.ID,
+		From:    old.From,
+		Archive: old.Archive,
+		Ran:     old.Ran,
+		Fleet:   old.Fleet,
+		Status:  tracking.Working,
+		Started: modelNow,
+		Rules:   m.rules,
+	}
+}
+
+// rollbackOf returns a run that rolls old back.
+func (m *fleetModel) rollbackOf(old *tracking.Run) tracking.Run {
+	return tracking.Run{
+		ID:         runName(firstBack),
+		Kind:       tracking.KindRollback,
+		RollbackOf: old.ID,
+		From:       old.Archive.Version,
+		Archive:    tracking.Archive{Version: modelDigest[oldBinary]},
+		Ran:        old.Ran,
+		Fleet:      old.Fleet,
+		Status:     tracking.Working,
+		Started:    modelNow,
+		Rules:      m.rules,
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 // A fleetConfig configures one search of a fleet.
 type fleetConfig struct {
+	size    int // decides in which tiers the search runs: see searched
 	members int // at first
 	min     int // MinAvailable
 	budget  fleetBudgets
@@ -113,12 +114,26 @@ type fleetModel struct {
 const trialLimit = 5 * time.Minute
 
 func newFleetModel(c fleetConfig) *fleetModel {
-	m := &fleetModel{fleetConfig: c, n: c.members + int(c.budget.join), memo: map[fleetLook]fleetStep{}, edits: map[nextKey]uint32{}}
-	m.rules = tracking.Rules{MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: SkipTimeout, MinHealthy: 10 * time.Second}
+	m := &fleetModel{
+		fleetConfig: c,
+		n:           c.members + int(c.budget.join),
+		memo:        map[fleetLook]fleetStep{},
+		edits:       map[nextKey]uint32{},
+	}
+	m.rules = tracking.Rules{
+		MaxUnavailable: 1,
+		MemberTimeout:  time.Hour,
+		RestartLease:   SkipTimeout,
+		MinHealthy:     10 * time.Second,
+	}
+
 	if c.waves != nil {
-		m.rules.Rollout, m.rules.PauseAfter, m.waits = c.waves.rollout, c.waves.pauseAfter, map[string]*tracking.Waiting{}
+		m.rules.Rollout = c.waves.rollout
+		m.rules.PauseAfter = c.waves.pauseAfter
+		m.waits = map[string]*tracking.Waiting{}
 		m.rules.AllowOutage = m.isCluster() && strings.Count(c.waves.votes, "v") < 3
 	}
+
 	m.reports.id(fleetReport{}) // 0 is none
 	if m.next == nil {
 		m.next = Next
@@ -129,17 +144,31 @@ func newFleetModel(c fleetConfig) *fleetModel {
 // start is an upgrade that has just begun or, if there are late members, has finished. m0 leads.
 func (m *fleetModel) start() fleetWorld {
 	r := tracking.Run{
-		ID: "R0", Kind: "upgrade", Status: tracking.Working, Leader: "m0", Boot: bootName(0, 0), Started: modelNow, Rules: m.rules,
-		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]}, Ran: []string{modelDigest[oldBinary]},
+		ID:      "R0",
+		Kind:    "upgrade",
+		Status:  tracking.Working,
+		Leader:  "m0",
+		Boot:    bootName(0, 0),
+		Started: modelNow,
+		Rules:   m.rules,
+		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]},
+		Ran:     []string{modelDigest[oldBinary]},
 	}
 	if m.late > 0 {
-		r.Status, r.Ran = tracking.Finished, append(r.Ran, r.Archive.Version)
+		r.Status = tracking.Finished
+		r.Ran = append(r.Ran, r.Archive.Version)
 		r.Fleet = tracking.FleetState{Target: r.Archive, SetBy: r.ID, Past: r.Ran[:1]}
 	}
+
 	w := fleetWorld{run: m.intern(r), budget: m.budget}
 	for i := range m.members {
 		p := &w.m[i]
-		*p = server{at: running, in: true, seen: true, memory: memory{holds: true, checked: bit(m.checked || i == 0, 0)}}
+		*p = server{
+			at:     running,
+			in:     true,
+			seen:   true,
+			memory: memory{holds: true, checked: bit(m.checked || i == 0, 0)},
+		}
 		if m.late > 0 && i < m.members-m.late {
 			p.bin = newBinary
 		}
@@ -153,9 +182,12 @@ func (m *fleetModel) run(w *fleetWorld) *tracking.Run { return &m.runs.all[w.run
 // intern returns the ID of r, reduced to the fields that canonRun keeps and those that fleets need.
 func (m *fleetModel) intern(r tracking.Run) uint32 {
 	c := canonRun(r)
+
+	// It only matters whether any turn was granted.
 	if r.Status == tracking.Working && r.LastMember != "" {
 		c.LastMember = "somebody"
 	}
+
 	if r.Status != tracking.Working {
 		c.Leader = ""
 		c.Boot = ""
@@ -163,10 +195,12 @@ func (m *fleetModel) intern(r tracking.Run) uint32 {
 		c.Left = nil
 		c.Stalled = nil
 	}
+
 	if w := r.Waiting; w != nil {
 		c.Waiting = canonWaiting(w)
 	}
 	m.canonWaves(&c)
+
 	c.From = r.From
 	if c.Fleet.Halted != "" {
 		c.Fleet.Halted = "commits were lost"
@@ -178,21 +212,30 @@ func (m *fleetModel) intern(r tracking.Run) uint32 {
 }
 
 func canonWaiting(w *tracking.Waiting) *tracking.Waiting {
-	return &tracking.Waiting{Gate: w.Gate, Reason: w.Reason, Member: w.Member, Message: w.Message, Until: canonTime(w.Until)}
+	return &tracking.Waiting{
+		Gate:    w.Gate,
+		Reason:  w.Reason,
+		Member:  w.Member,
+		Message: w.Message,
+		Until:   canonTime(w.Until),
+	}
 }
 
 // edit returns the run of w after change, which depends on nothing but that run and k.
 func (m *fleetModel) edit(w *fleetWorld, k nextKey, change func(View) tracking.Run) uint32 {
 	k.run = w.run
-	id, known := m.edits[k]
-	if !known {
-		v := View{Now: modelNow, Run: *m.run(w)}
-		if k.who >= 0 {
-			v.Self, v.Boot = memberName(k.who), bootName(k.who, 0)
-		}
-		id = m.intern(change(v))
-		m.edits[k] = id
+	if id, known := m.edits[k]; known {
+		return id
 	}
+
+	v := View{Now: modelNow, Run: *m.run(w)}
+	if k.who >= 0 {
+		v.Self = memberName(k.who)
+		v.Boot = bootName(k.who, 0)
+	}
+
+	id := m.intern(change(v))
+	m.edits[k] = id
 	return id
 }
 
@@ -213,7 +256,8 @@ type fleetLook struct {
 func (m *fleetModel) look(w *fleetWorld, i int, waited time.Duration) fleetLook {
 	l := fleetLook{run: w.run, planned: uint32(w.planned), leader: w.leader, who: i, own: w.m[i], waited: waited}
 	for k, p := range w.m[:m.n] {
-		l.in, l.seen = l.in|bit(p.in, uint8(k)), l.seen|bit(p.seen, uint8(k))
+		l.in |= bit(p.in, uint8(k))
+		l.seen |= bit(p.seen, uint8(k))
 		l.voters |= bit(m.votes(w, k), uint8(k))
 		if k == i || int(w.leader) == i {
 			l.reports[k] = p.report
@@ -222,6 +266,7 @@ func (m *fleetModel) look(w *fleetWorld, i int, waited time.Duration) fleetLook 
 	return l
 }
 
+// view returns the view that l describes. All its timers stand at l.waited.
 func (m *fleetModel) view(l fleetLook) View {
 	r := m.runs.all[l.run]
 	p := l.own
@@ -229,18 +274,24 @@ func (m *fleetModel) view(l fleetLook) View {
 		Now: modelNow, Self: memberName(l.who), Boot: bootName(l.who, 0), Run: r, Reports: map[string]tracking.Report{},
 		Fleet: true, MinAvailable: m.min, Rewound: p.rewound,
 	}
+
 	if l.planned != 0 {
 		v.Plan = tracking.Plan{Run: r.ID, Rules: m.rules}
 	}
+
 	waits := map[string]time.Duration{"": l.waited}
-	stands := map[string]time.Duration{}
 	for k := range m.n {
 		name := memberName(k)
-		if l.planned>>k&1 > 0 {
+		if hasBit(uint8(l.planned), k) {
 			v.Plan.Members = append(v.Plan.Members, name)
 		}
-		if l.in>>k&1 > 0 {
-			member := cluster.Member{ID: cluster.MemberID(name), Voter: true, Leader: int(l.leader) == k, Healthy: l.seen>>k&1 > 0}
+		if hasBit(l.in, k) {
+			member := cluster.Member{
+				ID:      cluster.MemberID(name),
+				Voter:   true,
+				Leader:  int(l.leader) == k,
+				Healthy: hasBit(l.seen, k),
+			}
 			v.Members = append(v.Members, member)
 			waits[name] = l.waited
 		}
@@ -250,9 +301,12 @@ func (m *fleetModel) view(l fleetLook) View {
 			v.Reports[name] = report
 		}
 	}
+
+	stands := map[string]time.Duration{}
 	for _, t := range r.Turns {
 		stands[t.Member] = l.waited
 	}
+
 	v.Local = Local{
 		Addr:          "http://" + v.Self,
 		LocalBinary:   LocalBinary{Digest: modelDigest[p.bin], Version: modelDigest[p.bin], CommitApplied: true},
@@ -263,6 +317,7 @@ func (m *fleetModel) view(l fleetLook) View {
 		LocalTimers:   LocalTimers{WaitedFor: waits, InStateFor: stands, HealthyFor: stands, RequestedFor: stands},
 		LocalFleet:    LocalFleet{Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.rolledBackIn == 0},
 	}
+
 	m.local(&v, l)
 	if m.waves != nil {
 		m.inWaves(&v, l)
@@ -290,9 +345,11 @@ func (m *fleetModel) local(v *View, l fleetLook) {
 	if int(p.rolledBackIn) == runNumber(r.ID)+1 {
 		own.RollbackReason = "was not healthy"
 	}
+
 	if t := r.Turn(v.Self); t != nil && t.State == tracking.Rejoining && t.NewBoot == v.Boot {
 		own.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.bin, p.unready)
 	}
+
 	if p.trial && v.LostTurn() {
 		own.Trial = &Trial{Passed: !p.unready && l.waited >= m.rules.MinHealthy}
 		if n := runNumber(r.ID); int(p.checked) == n+1 {

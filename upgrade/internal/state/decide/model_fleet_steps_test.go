@@ -26,10 +26,14 @@ func (m *fleetModel) successors(w fleetWorld, emit func(fleetEvent, fleetWorld))
 	for i := range m.n {
 		m.ownSteps(w, i, moves)
 	}
+
+	// A limit expires when the members have nothing else to do, or at the cost of the budget slow.
 	busy := !rest
-	if w.leader >= 0 && w.m[w.leader].at == running && (rest || w.budget.slow > 0) {
+	hasLeader := w.leader >= 0 && w.m[w.leader].at == running
+	if hasLeader && (!busy || w.budget.slow > 0) {
 		m.timePasses(w, busy, moves)
 	}
+
 	m.environment(w, emit)
 	return rest
 }
@@ -42,38 +46,53 @@ func (m *fleetModel) timePasses(w fleetWorld, busy bool, emit func(fleetEvent, f
 		w.budget.slow--
 		by = byOthers
 	}
+
 	for k := range m.n {
 		w.m[k].stale = w.m[k].nonce > 0
 	}
+
 	plain := m.decide(m.look(&w, i, moment))
 	for _, waited := range m.limits() {
-		if s := m.decide(m.look(&w, i, waited)); s != plain && !(busy && s.fails) && !s.idle {
-			m.act(w, i, s, by, emit)
-			return
+		step := m.decide(m.look(&w, i, waited))
+		if step == plain || step.idle {
+			continue
 		}
+		if busy && step.fails { // members that are merely slow never fail the run
+			continue
+		}
+
+		m.act(w, i, step, by, emit)
+		return
 	}
 }
 
 // ownSteps emits the steps that server i takes without any external event.
 func (m *fleetModel) ownSteps(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
-	switch p := w.m[i]; p.at {
+	p := &w.m[i]
+	switch p.at {
 	case running:
 		m.act(w, i, m.decide(m.look(&w, i, moment)), byProtocol, emit)
-		if next := w; w.leader < 0 && m.votes(&w, i) {
+
+		if w.leader < 0 && m.votes(&w, i) {
+			next := w
 			next.leader = int8(i)
 			emit(fleetEvent{who: i, what: "takes over"}, next)
 		}
-		if q := &w.m[i]; p.trial && p.unready && !m.tooOld(&w, p.was) {
-			q.at = restarting
-			q.bin = p.was
-			q.trial = false
-			q.byTurn = false
-			q.memory = memory{}
-			q.rolledBackIn = uint8(runNumber(m.run(&w).ID)) + 1
+
+		// A failing trial ends in a local rollback, unless the previous binary is too old for the shared data.
+		if p.trial && p.unready && !m.tooOld(&w, p.was) {
+			p.at = restarting
+			p.bin = p.was
+			p.trial = false
+			p.byTurn = false
+			p.memory = memory{}
+			p.rolledBackIn = uint8(runNumber(m.run(&w).ID)) + 1
 			emit(fleetEvent{who: i, what: "puts the previous program back"}, w)
 		}
+
 	case restarting:
 		emit(fleetEvent{who: i, what: "starts"}, m.boot(w, i))
+
 	case ending:
 		w.remove(i)
 		w.m[i] = server{at: departed}
@@ -99,12 +118,12 @@ type reportNews struct {
 	withholds bool
 }
 
+// decide returns the step for the view that l describes.
 func (m *fleetModel) decide(l fleetLook) fleetStep {
-	d, known := m.memo[l]
-	if known {
+	if d, known := m.memo[l]; known {
 		return d
 	}
-	v := m.view(l)
+
 	next := m.next
 	switch {
 	case l.goodbye:
@@ -112,30 +131,45 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 	case !m.knows(l.who, l.own, l.own.bin):
 		next = nextOfRelease
 	}
-	s := next(v)
-	d = fleetStep{do: s.Do, to: s.To}
-	switch s.Do {
+
+	v := m.view(l)
+	step := next(v)
+
+	d := fleetStep{do: step.Do, to: step.To}
+	switch step.Do {
 	case ActSwap:
-		d.run, d.named = m.intern(s.Run), m.namedSkipped(s.Run.FinalState)
-		d.idle = m.waves != nil && !(&View{Run: withoutWaits(v.Run)}).Changes(withoutWaits(s.Run)) && len(s.Run.Turns) > 0
-		d.fails = s.Run.Status == tracking.Failed && v.Run.Status != tracking.Failed
+		d.run = m.intern(step.Run)
+		d.named = m.namedSkipped(step.Run.FinalState)
+		d.fails = step.Run.Status == tracking.Failed && v.Run.Status != tracking.Failed
+		if m.waves != nil && len(step.Run.Turns) > 0 {
+			before := View{Run: withoutWaits(v.Run)}
+			d.idle = !before.Changes(withoutWaits(step.Run))
+		}
 	case ActReport, ActCheck:
-		d.news.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID)
-		if e := v.Local.Rejoin; e != nil {
-			d.news.rejoin = rejoinState{id: runNumber(e.Run) + 1, attempt: e.Attempt, unhealthy: e.Trouble != ""}
-		}
-		if t := v.Run.Turn(v.Self); t != nil && t.State == tracking.Accepted {
-			d.news.last = t.Attempt
-		}
+		d.news = reportNewsOf(&v)
 	}
+
 	m.memo[l] = d
 	return d
+}
+
+// reportNewsOf returns what the member that has observed v would report.
+func reportNewsOf(v *View) reportNews {
+	news := reportNews{withholds: v.Local.OnTrial && v.Withholds(v.Run.ID)}
+	if e := v.Local.Rejoin; e != nil {
+		news.rejoin = rejoinState{id: runNumber(e.Run) + 1, attempt: e.Attempt, unhealthy: e.Trouble != ""}
+	}
+	if turn := v.Run.Turn(v.Self); turn != nil && turn.State == tracking.Accepted {
+		news.last = turn.Attempt
+	}
+	return news
 }
 
 // act has member i carry out s, as packages upgrade and turn do.
 func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(fleetEvent, fleetWorld)) {
 	e := fleetEvent{who: i, what: string(s.do), by: by}
 	p := &w.m[i]
+
 	switch s.do {
 	case ActNothing:
 		return
@@ -187,6 +221,7 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 	default:
 		panic("the search of fleets does not know the action " + s.do)
 	}
+
 	emit(e, w)
 }
 
@@ -199,7 +234,15 @@ func binaryOf(version string) uint8 {
 
 // restart ends the process, and puts the binary to on trial.
 func (p *server) restart(to uint8, byTurn bool) {
-	p.at, p.bin, p.was, p.trial, p.byTurn, p.owes, p.memory = restarting, to, p.bin, true, byTurn, byTurn, memory{}
+	p.at = restarting
+	p.memory = memory{}
+
+	p.was = p.bin
+	p.bin = to
+	p.trial = true
+
+	p.byTurn = byTurn
+	p.owes = byTurn
 }
 
 // ask drains the clients, and requests the restart.
@@ -209,42 +252,49 @@ func (m *fleetModel) ask(w *fleetWorld, i int) {
 	for nonce == p.nonce || m.run(w).Turn(memberName(i)).Asked == nonceName(nonce) {
 		nonce++
 	}
+
 	p.drained = true
 	p.nonce = nonce
 	p.stale = false
 	w.run = m.edit(w, nextKey{what: "ask", who: i, nonce: nonce}, func(v View) tracking.Run {
-		r := v.Draft()
-		t := r.Turn(v.Self)
-		t.Asked = nonceName(nonce)
-		t.Answer = ""
-		return r
+		return withNewRequest(&v, nonce)
 	})
 }
 
 // writeReport writes the report of member i. If news is nil, the fields about its turn are unchanged.
 func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
-	p, id := &w.m[i], runNumber(m.run(w).ID)+1
+	p := &w.m[i]
+	run := runNumber(m.run(w).ID) + 1 // as reports store it
+	target := targetOf(run - 1)
+
 	r := m.reports.all[p.report]
 	r.written = true
 	r.boot = 0
 	r.bin = p.bin
 	r.unready = p.unready
-	if p.holds {
-		r.holds = id
-	}
 	r.released = !m.knows(i, *p, p.bin)
-	if int(p.checked) == id {
-		r.checked, r.serial = id, r.released || !m.knows(i, *p, targetOf(id-1))
+
+	if p.holds {
+		r.holds = run
 	}
+	if int(p.checked) == run {
+		r.checked = run
+		r.serial = r.released || !m.knows(i, *p, target)
+	}
+
 	if news != nil {
 		r.rejoin = news.rejoin
-		if news.last > 0 {
-			r.last, r.ended, p.trial, p.was = [2]int{id, news.last}, targetOf(id-1), false, 0
+		if news.last > 0 { // reporting an accepted turn ends the trial
+			r.last = [2]int{run, news.last}
+			r.ended = target
+			p.trial = false
+			p.was = 0
 		}
-		if news.withholds && r.checked == id {
+		if news.withholds && r.checked == run {
 			r.checked = 0
 		}
 	}
+
 	r.trial = p.trial && !r.released
 	p.report = m.reports.id(r)
 }
@@ -256,6 +306,7 @@ func (m *fleetModel) boot(w fleetWorld, i int) fleetWorld {
 	p.in = true
 	p.seen = true
 	p.byTurn = false
+
 	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) tracking.Run { return olderRun(v.Run, i) })
 	if r := m.reports.all[p.report]; r.written {
 		r.boot++

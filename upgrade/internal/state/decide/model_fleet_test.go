@@ -3,7 +3,6 @@ package decide
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // The search for fleets: every order in which a few replicas restart, join, leave, miss heartbeats and are evicted,
@@ -11,8 +10,8 @@ import (
 //
 //   - A read of the record and the step that follows from it are one event. A member that decides to restart is down
 //     from then on.
-//   - A time limit is over only when nothing else can happen, or as often as the budget "slow" allows. So a run that fails
-//     does so because of an external event.
+//   - A time limit is over only when nothing else can happen, or as often as the budget "slow" allows. So a run that
+//     fails does so because of an external event.
 //   - A crash is seen at once. A member that restarts may look healthy all the while.
 //   - Commits are not really lost: a member finds that they were. The rest is for the simulation.
 //
@@ -41,51 +40,81 @@ type fleetEvent struct {
 }
 
 // explore searches everything that m can reach.
-func (m *fleetModel) explore() (v verdict) {
+func (m *fleetModel) explore() verdict {
 	worlds := []fleetWorld{m.start()}
 	index := map[fleetWorld]uint32{worlds[0]: 0}
-	r := &reached{parent: []uint32{0}}
-	var rests []bool
-	for i := 0; i < len(worlds) && v.broken == ""; i++ {
-		w := worlds[i]
-		r.first = append(r.first, uint32(len(r.edges)))
-		broken := func(bad string, last ...string) {
-			if number, _, _ := strings.Cut(bad, ":"); bad != "" && v.broken == "" && (m.only == "" || m.only == number) {
-				v.broken, v.trace = bad, append(m.traceTo(worlds, r.parent, i), last...)
+	graph := &reached{parent: []uint32{0}}
+	var atRest []bool // by world
+
+	var v verdict
+	for from := 0; from < len(worlds) && v.broken == ""; from++ {
+		w := worlds[from]
+		note := func(bad string, lastEvent ...string) {
+			if v.broken == "" && m.counts(bad) {
+				v.broken = bad
+				v.trace = append(m.traceTo(worlds, graph.parent, from), lastEvent...)
 			}
 		}
+
+		graph.first = append(graph.first, uint32(len(graph.edges)))
 		rest := m.successors(w, func(e fleetEvent, next fleetWorld) {
 			to, known := index[next]
 			if !known {
 				to = uint32(len(worlds))
-				index[next], worlds, r.parent = to, append(worlds, next), append(r.parent, uint32(i))
+				index[next] = to
+				worlds = append(worlds, next)
+				graph.parent = append(graph.parent, uint32(from))
 			}
-			r.edges = append(r.edges, to|uint32(e.by)<<edgeBits)
+			graph.edges = append(graph.edges, packEdge(to, e.by))
+
 			if e.bad != "" {
-				broken(e.bad, m.describe(e, w, next))
+				note(e.bad, m.describe(e, w, next))
 			}
 		})
-		if rests = append(rests, rest); rest {
-			broken(m.judgeRest(&w))
+
+		atRest = append(atRest, rest)
+		if rest {
+			note(m.judgeRest(&w))
 		}
 	}
+
 	v.states = len(worlds)
-	v.edges = len(r.edges)
+	v.edges = len(graph.edges)
 	if v.broken == "" {
-		r.first = append(r.first, uint32(len(r.edges)))
-		if i := slices.Index(r.canReach(rests, byTimeout), false); i >= 0 {
-			v.broken, v.trace = "FL: the members go round in circles", m.traceTo(worlds, r.parent, i)
-		}
-	}
-	if v.broken == "" && m.waves != nil {
-		if circle := r.findCycle(); circle != nil {
-			v.broken, v.trace = "WL: the members can go on for ever", append(m.traceTo(worlds, r.parent, circle[0]), "and round:")
-			for k, i := range circle[1:] {
-				v.trace = append(v.trace, m.between(worlds[circle[k]], worlds[i]))
-			}
-		}
+		graph.first = append(graph.first, uint32(len(graph.edges)))
+		v.broken, v.trace = m.liveness(worlds, graph, atRest)
 	}
 	return v
+}
+
+// counts reports whether a violation ends the search. All do, unless the search looks for one particular invariant.
+func (m *fleetModel) counts(bad string) bool {
+	if bad == "" {
+		return false
+	}
+	return m.only == "" || m.only == invariantOf(bad)
+}
+
+// liveness checks FL and, in waves, WL on a complete graph. It returns the violation, if any, and its events.
+func (m *fleetModel) liveness(worlds []fleetWorld, graph *reached, atRest []bool) (broken string, trace []string) {
+	canRest := graph.canReach(atRest, byTimeout)
+	if stuck := slices.Index(canRest, false); stuck >= 0 {
+		return "FL: the members go round in circles", m.traceTo(worlds, graph.parent, stuck)
+	}
+
+	if m.waves == nil {
+		return "", nil
+	}
+	cycle := graph.findCycle()
+	if cycle == nil {
+		return "", nil
+	}
+
+	trace = append(m.traceTo(worlds, graph.parent, cycle[0]), "and round:")
+	for k := 1; k < len(cycle); k++ {
+		trace = append(trace, m.between(worlds[cycle[k-1]], worlds[cycle[k]]))
+	}
+	return "WL: the members can go on for ever", trace
 }
 
 // traceTo returns the events that lead to world i.
@@ -119,6 +148,7 @@ func (m *fleetModel) describe(e fleetEvent, from, to fleetWorld) string {
 	if from.run == to.run {
 		return s
 	}
+
 	r := m.run(&to)
 	s += fmt.Sprintf(" -> %s %s %s", r.ID, r.Status, r.Reason)
 	for _, t := range r.Turns {
@@ -127,6 +157,7 @@ func (m *fleetModel) describe(e fleetEvent, from, to fleetWorld) string {
 			s += " (" + t.Waiting.Reason + ")"
 		}
 	}
+
 	if len(r.Fleet.CatchingUp) > 0 {
 		s += fmt.Sprint(", slots ", r.Fleet.CatchingUp)
 	}

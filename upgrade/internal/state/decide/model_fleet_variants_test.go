@@ -2,7 +2,6 @@ package decide
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -12,37 +11,120 @@ import (
 // Each variant lacks one rule for fleets, and must violate the corresponding invariant.
 func TestFleetModelVariants(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	type b = fleetBudgets
+
 	for _, c := range []struct {
-		name, breaks string
-		next         func(View) Step
-		fleetConfig
+		name   string
+		breaks string
+		next   func(View) Step
+		config fleetConfig
 	}{
-		{"a silent member loses its permission", "F1", dropsTurn(View.Healthy), fleetConfig{members: 3, min: 1}},
-		{"nobody has to serve", "F2", sees(func(v *View) { v.MinAvailable = 0 }), fleetConfig{members: 3, min: 2, budget: b{freeze: 1}}},
-		{"nobody has to be there", "F2", sees(func(v *View) { v.MinAvailable = 0 }), fleetConfig{members: 2, min: 2, late: 1}},
-		{"a heartbeat is enough", "F2", sees(othersReady), fleetConfig{members: 3, min: 2, budget: b{unready: 1}}},
-		{"an evicted member is passed over", "F3", dropsTurn(isMember), fleetConfig{members: 3, min: 1, budget: b{crash: 1}}},
-		{"everybody has to be up", "F4", waitsForAll, fleetConfig{members: 3, min: 1, budget: b{freeze: 1}}},
-		{"slots have no limit", "F5", takesAnySlot, fleetConfig{members: 5, min: 1, late: 4}},
-		{"slots are given during a run", "F6", catchesUpInRuns, fleetConfig{members: 3, min: 1, late: 1, budget: b{back: 1}}},
-		{"turns go on when halted", "F7", ignoresHalt, fleetConfig{members: 3, min: 1, budget: b{lose: 1}}},
-		{"slots are given when halted", "F7", ignoresHalt, fleetConfig{members: 3, min: 1, late: 1, budget: b{lose: 1}}},
-		{"no target is set", "F8", writes(func(r *tracking.Run) { r.Fleet.Target = tracking.Archive{} }), fleetConfig{members: 2, min: 1}},
-		{"nobody is named", "F8", writes(func(r *tracking.Run) { r.FinalState = "" }), fleetConfig{members: 3, budget: b{freeze: 1}}},
-		{"nobody catches up", "F9", sees(func(v *View) { v.Local.CanCatchUp = false }), fleetConfig{members: 3, budget: b{freeze: 1}}},
-		{"the limit is ignored", "F10", ignoresLimit, fleetConfig{members: 2, min: 1, budget: b{migrate: 1, back: 1}}},
-		{"a swap forgets a commit", "F11", writes(func(r *tracking.Run) { r.Fleet.Oldest = "" }),
-			fleetConfig{members: 2, min: 1, budget: b{commit: 1, join: 1}}},
-		{"silent members get turns", "FL", grantsToTheSilent, fleetConfig{members: 3, min: 1, checked: true, budget: b{freeze: 1}}},
+		{
+			name:   "a silent member loses its permission",
+			breaks: "F1",
+			next:   dropsTurn(View.Healthy),
+			config: fleetConfig{members: 3, min: 1},
+		},
+		{
+			name:   "nobody has to serve",
+			breaks: "F2",
+			next:   sees(func(v *View) { v.MinAvailable = 0 }),
+			config: fleetConfig{members: 3, min: 2, budget: fleetBudgets{freeze: 1}},
+		},
+		{
+			name:   "nobody has to be there",
+			breaks: "F2",
+			next:   sees(func(v *View) { v.MinAvailable = 0 }),
+			config: fleetConfig{members: 2, min: 2, late: 1},
+		},
+		{
+			name:   "a heartbeat is enough",
+			breaks: "F2",
+			next:   sees(othersReady),
+			config: fleetConfig{members: 3, min: 2, budget: fleetBudgets{unready: 1}},
+		},
+		{
+			name:   "an evicted member is passed over",
+			breaks: "F3",
+			next:   dropsTurn(isMember),
+			config: fleetConfig{members: 3, min: 1, budget: fleetBudgets{crash: 1}},
+		},
+		{
+			name:   "everybody has to be up",
+			breaks: "F4",
+			next:   waitsForAll,
+			config: fleetConfig{members: 3, min: 1, budget: fleetBudgets{freeze: 1}},
+		},
+		{
+			name:   "slots have no limit",
+			breaks: "F5",
+			next:   takesAnySlot,
+			config: fleetConfig{members: 5, min: 1, late: 4},
+		},
+		{
+			name:   "slots are given during a run",
+			breaks: "F6",
+			next:   catchesUpInRuns,
+			config: fleetConfig{members: 3, min: 1, late: 1, budget: fleetBudgets{back: 1}},
+		},
+		{
+			name:   "turns go on when halted",
+			breaks: "F7",
+			next:   ignoresHalt,
+			config: fleetConfig{members: 3, min: 1, budget: fleetBudgets{lose: 1}},
+		},
+		{
+			name:   "slots are given when halted",
+			breaks: "F7",
+			next:   ignoresHalt,
+			config: fleetConfig{members: 3, min: 1, late: 1, budget: fleetBudgets{lose: 1}},
+		},
+		{
+			name:   "no target is set",
+			breaks: "F8",
+			next:   writes(func(r *tracking.Run) { r.Fleet.Target = tracking.Archive{} }),
+			config: fleetConfig{members: 2, min: 1},
+		},
+		{
+			name:   "nobody is named",
+			breaks: "F8",
+			next:   writes(func(r *tracking.Run) { r.FinalState = "" }),
+			config: fleetConfig{members: 3, budget: fleetBudgets{freeze: 1}},
+		},
+		{
+			name:   "nobody catches up",
+			breaks: "F9",
+			next:   sees(func(v *View) { v.Local.CanCatchUp = false }),
+			config: fleetConfig{members: 3, budget: fleetBudgets{freeze: 1}},
+		},
+		{
+			name:   "the limit is ignored",
+			breaks: "F10",
+			next:   ignoresLimit,
+			config: fleetConfig{members: 2, min: 1, budget: fleetBudgets{migrate: 1, back: 1}},
+		},
+		{
+			name:   "a swap forgets a commit",
+			breaks: "F11",
+			next:   writes(func(r *tracking.Run) { r.Fleet.Oldest = "" }),
+			config: fleetConfig{members: 2, min: 1, budget: fleetBudgets{commit: 1, join: 1}},
+		},
+		{
+			name:   "silent members get turns",
+			breaks: "FL",
+			next:   grantsToTheSilent,
+			config: fleetConfig{members: 3, min: 1, checked: true, budget: fleetBudgets{freeze: 1}},
+		},
 	} {
 		t.Run(c.name+" breaks "+c.breaks, func(t *testing.T) {
 			t.Parallel()
-			c.fleetConfig.next = c.next
-			c.only = c.breaks
-			v := newFleetModel(c.fleetConfig).explore()
-			t.Logf("model: %v: %v", c.fleetConfig, v)
-			if got, _, _ := strings.Cut(v.broken, ":"); got != c.breaks {
+			config := c.config
+			config.next = c.next
+			config.only = c.breaks
+
+			v := newFleetModel(config).explore()
+
+			t.Logf("model: %v: %v", config, v)
+			if got := invariantOf(v.broken); got != c.breaks {
 				t.Errorf("broken: %q, want %q", got, c.breaks)
 			}
 		})
@@ -94,7 +176,8 @@ func dropsTurn(keeps func(View, string) bool) func(View) Step {
 
 // grants reports whether it is up to the local member to give the next turn.
 func grants(v View) bool {
-	return v.Leads() && v.Run.Boot == v.Boot && v.Run.Status == tracking.Working && v.Plan.Run != "" && len(v.Run.Turns) == 0
+	coordinates := v.Leads() && v.Run.Boot == v.Boot && v.Run.Status == tracking.Working
+	return coordinates && v.Plan.Run != "" && len(v.Run.Turns) == 0
 }
 
 func waitsForAll(v View) Step {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,27 +48,53 @@ type restartWorld struct {
 
 // lastRun has the fields that a restart must leave alone.
 func lastRun() tracking.Run {
-	return tracking.Run{ID: "R", Ran: []string{"1", "2"}, Rejected: []string{"3"}, Takeover: 4, Leader: "m1", Boot: "earlier",
-		Lines: 9, Waiting: &tracking.Waiting{Reason: "kept"}, Fleet: tracking.FleetState{SetBy: "R", Requested: 2}}
+	return tracking.Run{
+		ID:       "R",
+		Ran:      []string{"1", "2"},
+		Rejected: []string{"3"},
+		Takeover: 4,
+		Leader:   "m1",
+		Boot:     "earlier",
+		Lines:    9,
+		Waiting:  &tracking.Waiting{Reason: "kept"},
+		Fleet:    tracking.FleetState{SetBy: "R", Requested: 2},
+	}
 }
 
+// view returns what member i observes of w, while the restart on is on record.
 func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 	p := w.peers[i]
-	v := View{Self: memberName(i), Boot: fmt.Sprint("b", p.boot), Run: lastRun(), Fleet: c.fleet, MinAvailable: c.members - 1,
-		Reports: map[string]tracking.Report{}, Local: Local{LocalTransfer: LocalTransfer{TransferUnsupported: c.fixed}}}
-	v.Run.Restart, v.Local.Restart = on, LocalRestart{Nonce: p.nonce, Confirmed: !c.bad}
+	v := View{
+		Self:         memberName(i),
+		Boot:         fmt.Sprint("b", p.boot),
+		Run:          lastRun(),
+		Fleet:        c.fleet,
+		MinAvailable: c.members - 1,
+		Reports:      map[string]tracking.Report{},
+	}
+	v.Run.Restart = on
+	v.Local.TransferUnsupported = c.fixed
+	v.Local.Restart = LocalRestart{Nonce: p.nonce, Confirmed: !c.bad}
+
 	for k, other := range w.peers[:c.members] {
 		id := memberName(k)
 		boot := fmt.Sprint("b", other.boot)
-		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Voter: true, Healthy: !other.down, Leader: k == w.leader})
-		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{features.Restart}}
+		v.Members = append(v.Members, cluster.Member{
+			ID:      cluster.MemberID(id),
+			Voter:   true,
+			Healthy: !other.down,
+			Leader:  k == w.leader,
+		})
+		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{FeatureRestart}}
 	}
+
 	if c.bad && p.stopped {
 		v.Local.Restart.Obstacle = &tracking.Waiting{Reason: "unready"}
 	}
 	return v
 }
 
+// with returns w with r on record. Of a restart that has ended, it keeps only the status.
 func (w restartWorld) with(r *tracking.Restart) restartWorld {
 	kept := *r
 	if !r.InProgress() {
@@ -80,10 +105,18 @@ func (w restartWorld) with(r *tracking.Restart) restartWorld {
 	return w
 }
 
+// count returns the number of members that satisfy is.
 func (w restartWorld) count(is func(restartPeer) bool) int {
-	return len(slices.DeleteFunc(w.peers[:], func(p restartPeer) bool { return !is(p) }))
+	n := 0
+	for _, p := range w.peers {
+		if is(p) {
+			n++
+		}
+	}
+	return n
 }
 
+// exit returns w after the process of member i has exited.
 func (w restartWorld) exit(i int) restartWorld {
 	w.peers[i] = restartPeer{boot: w.peers[i].boot + 1, down: true, stopped: w.peers[i].stopped}
 	if w.leader == i {
@@ -92,99 +125,156 @@ func (w restartWorld) exit(i int) restartWorld {
 	return w
 }
 
-func isStopping(p restartPeer) bool { return p.pending == ActRestart }
+func (p restartPeer) isDown() bool        { return p.down }
+func (p restartPeer) isStopping() bool    { return p.pending == ActRestart }
+func (p restartPeer) wasStopped() bool    { return p.stopped }
+func (p restartPeer) hasNewProcess() bool { return p.boot > 0 }
 
 // apply performs the step s of member i, and returns the invariant that it breaks.
 func (c restartSearch) apply(w restartWorld, i int, v View, s Step) (restartWorld, string) {
-	was := v.Run.Restart
-	is := s.Run.Restart
-	down := w.count(func(p restartPeer) bool { return p.down })
 	switch s.Do {
 	case ActRestart:
-		if was.Turn.Answer != w.peers[i].nonce || w.count(isStopping) > 0 || w.leader == i && c.members > 1 && !c.fixed && down < 2 {
+		if !c.mayStop(w, i, v.Run.Restart) {
 			return w, "R1"
 		}
-		fallthrough
+		w.peers[i].pending = ActRestart
 	case ActRestartAsk:
-		w.peers[i].pending = s.Do
+		w.peers[i].pending = ActRestartAsk
 	case ActRestartUndrain:
 		w.peers[i].nonce = ""
 	case ActTransferLeadership:
 		w.leader = memberIndex(s.To)
 	case ActRestartSwap:
-		rest := s.Run
-		rest.Restart = nil
-		switch {
-		case !reflect.DeepEqual(rest, lastRun()) || reflect.DeepEqual(was, is):
-			return w, "R4"
-		case !Permitted(was.Turn) && Permitted(is.Turn) && (down > 1 || down == 1 && !w.peers[memberIndex(is.Turn.Member)].down):
-			return w, "R2"
-		case was.Turn == nil && is.Turn != nil && memberIndex(is.Turn.Member) == w.leader && len(is.Pending) > 1:
-			return w, "R3"
-		case is.Status == tracking.Finished && w.count(func(p restartPeer) bool { return p.boot > 0 }) < c.members,
-			c.bad && w.count(func(p restartPeer) bool { return p.stopped }) > 1:
-			return w, "R5"
-		case !is.InProgress() && w.count(isStopping) > 0:
-			return w, "R6"
+		if broken := c.judgeWrite(w, v.Run.Restart, s.Run); broken != "" {
+			return w, broken
 		}
-		w = w.with(is)
+		w = w.with(s.Run.Restart)
 	}
 	return w, ""
 }
 
+// mayStop reports whether R1 lets member i stop for the restart on.
+func (c restartSearch) mayStop(w restartWorld, i int, on *tracking.Restart) bool {
+	if on.Turn.Answer != w.peers[i].nonce || w.count(restartPeer.isStopping) > 0 {
+		return false
+	}
+
+	// The leader may stop only if no other member could take over.
+	canTransfer := c.members > 1 && !c.fixed && w.count(restartPeer.isDown) < 2
+	return w.leader != i || !canTransfer
+}
+
+// judgeWrite returns which of R2 to R6 is broken if run is written while the restart was is on record, or "".
+func (c restartSearch) judgeWrite(w restartWorld, was *tracking.Restart, run tracking.Run) string {
+	is := run.Restart
+	run.Restart = nil
+	if !reflect.DeepEqual(run, lastRun()) || reflect.DeepEqual(was, is) {
+		return "R4"
+	}
+
+	if Permitted(is.Turn) && !Permitted(was.Turn) {
+		othersDown := w.count(restartPeer.isDown)
+		if w.peers[memberIndex(is.Turn.Member)].down {
+			othersDown--
+		}
+		if othersDown > 0 {
+			return "R2"
+		}
+	}
+
+	granted := was.Turn == nil && is.Turn != nil
+	if granted && memberIndex(is.Turn.Member) == w.leader && len(is.Pending) > 1 {
+		return "R3"
+	}
+
+	if is.Status == tracking.Finished && w.count(restartPeer.hasNewProcess) < c.members {
+		return "R5"
+	}
+	if c.bad && w.count(restartPeer.wasStopped) > 1 {
+		return "R5"
+	}
+
+	if !is.InProgress() && w.count(restartPeer.isStopping) > 0 {
+		return "R6"
+	}
+	return ""
+}
+
 // successors calls next for each event that is possible in w.
 func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next visitor[restartWorld]) {
-	faulty := w
-	faulty.faults++
 	for i, p := range w.peers[:c.members] {
-		v := c.view(w, on, i)
-		n := w
+		name := memberName(i)
 		if p.down {
-			n.peers[i].down = false
-			next(v.Self+" starts", byProtocol, n, "")
+			started := w
+			started.peers[i].down = false
+			next(name+" starts", byProtocol, started, "")
 			continue
 		}
-		if c.mislead != nil {
-			c.mislead(&v)
-		}
-		try := func(from restartWorld, by class, s Step) {
-			to, broken := c.apply(from, i, v, s)
-			next(v.Self+" "+string(s.Do), by, to, broken)
-		}
-		n.leader = i
+
+		elected := w
+		elected.leader = i
 		if w.leader < 0 {
-			next(v.Self+" is elected", byProtocol, n, "")
+			next(name+" is elected", byProtocol, elected, "")
 		}
-		n.faults++
 		if w.faults < c.faults && on.InProgress() {
-			next(v.Self+" takes the lead", byOthers, n, "")
-			next(v.Self+" crashes", byOthers, faulty.exit(i), "")
+			next(name+" takes the lead", byOthers, elected.withFault(), "")
+			next(name+" crashes", byOthers, w.withFault().exit(i), "")
 		}
-		if on.InProgress() && on.Wish == tracking.Go {
-			try(w, byOthers, v.CancelRestart(""))
+
+		c.stepsOf(w, on, i, next)
+	}
+}
+
+// withFault returns w with one more fault counted.
+func (w restartWorld) withFault() restartWorld {
+	w.faults++
+	return w
+}
+
+// stepsOf calls next for each step that member i, which is up, can take in w.
+func (c restartSearch) stepsOf(w restartWorld, on *tracking.Restart, i int, next visitor[restartWorld]) {
+	v := c.view(w, on, i)
+	if c.mislead != nil {
+		c.mislead(&v)
+	}
+	try := func(from restartWorld, by class, s Step) {
+		to, broken := c.apply(from, i, v, s)
+		next(v.Self+" "+string(s.Do), by, to, broken)
+	}
+
+	if on.InProgress() && on.Wish == tracking.Go {
+		try(w, byOthers, v.CancelRestart(""))
+	}
+
+	// A member that has decided to stop or to drain does that before it decides again.
+	p := &w.peers[i]
+	switch p.pending {
+	case ActRestart:
+		p.stopped = true
+		next(v.Self+" exits", byProtocol, w.exit(i), "")
+		return
+	case ActRestartAsk:
+		p.pending = ""
+		p.nonce = fmt.Sprint(v.Self, v.Boot)
+		if r := v.AskRestart(on.ID, p.nonce, time.Minute); r != nil {
+			w = w.with(r.Restart)
 		}
-		switch n = w; p.pending {
-		case ActRestart:
-			n.peers[i].stopped = true
-			next(v.Self+" exits", byProtocol, n.exit(i), "")
-		case ActRestartAsk:
-			n.peers[i].pending, n.peers[i].nonce = "", fmt.Sprint(v.Self, v.Boot)
-			if r := v.AskRestart(on.ID, n.peers[i].nonce, time.Minute); r != nil {
-				n = n.with(r.Restart)
-			}
-			next(v.Self+" has drained", byProtocol, n, "")
-		default:
-			try(w, byProtocol, Next(v))
-			v.Local.Restart.RequestAge = time.Hour
-			if p.nonce != "" && w.faults < c.faults {
-				try(faulty, byOthers, Next(v))
-			}
-			// A limit outlasts the lease and Stop.
-			v.Local.Restart.Elapsed = 3 * time.Hour
-			if w.count(isStopping) == 0 {
-				try(w, byTimeout, Next(v))
-			}
-		}
+		next(v.Self+" has drained", byProtocol, w, "")
+		return
+	}
+
+	try(w, byProtocol, Next(v))
+
+	// A request that expires unanswered counts as a fault.
+	v.Local.Restart.RequestAge = time.Hour
+	if p.nonce != "" && w.faults < c.faults {
+		try(w.withFault(), byOthers, Next(v))
+	}
+
+	// A limit outlasts the lease and Stop.
+	v.Local.Restart.Elapsed = 3 * time.Hour
+	if w.count(restartPeer.isStopping) == 0 {
+		try(w, byTimeout, Next(v))
 	}
 }
 
@@ -225,12 +315,14 @@ func (c restartSearch) explore() (states int, broken string) {
 	return len(g.worlds), g.broken
 }
 
+// R1 to R7 hold for each kind of cluster.
 func TestModelRestart(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	faults := 1
 	if tiertest.Runs(t, tiertest.Proof) {
 		faults = 3
 	}
+
 	for name, c := range map[string]restartSearch{
 		"voters":       {members: 3, faults: faults},
 		"fleet":        {members: 3, faults: faults, fleet: true},
@@ -239,20 +331,33 @@ func TestModelRestart(t *testing.T) {
 		"standalone":   {members: 1, faults: faults + 2},
 	} {
 		states, broken := c.explore()
-		if t.Logf("%s: %d states", name, states); broken != "" {
-			t.Errorf("%s: %s", name, broken)
+
+		t.Logf("%s: %d states", name, states)
+		if broken != "" {
+			t.Errorf("%s: want no violation, got %s", name, broken)
 		}
 	}
-	for want, mislead := range map[string]func(*View){
-		"R1": func(v *View) { v.Local.TransferUnsupported = true },
-		"R2": func(v *View) { v.Members[2].Healthy = true },
-		"R4": func(v *View) { v.Run = v.Draft() },
-		"R5": func(v *View) { v.Local.Restart.Confirmed = true },
-		"R7": func(v *View) { v.Local.Restart.Standby = true },
+}
+
+// Each variant hides a fact from Next, and the search of rolling restarts must notice the result.
+func TestModelRestartNotices(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+
+	for _, c := range []struct {
+		mislead    func(*View)
+		badSetting bool
+		want       string
+	}{
+		{want: "R1", mislead: func(v *View) { v.Local.TransferUnsupported = true }},
+		{want: "R2", mislead: func(v *View) { v.Members[2].Healthy = true }},
+		{want: "R4", mislead: func(v *View) { v.Run = v.Draft() }},
+		{want: "R5", mislead: func(v *View) { v.Local.Restart.Confirmed = true }, badSetting: true},
+		{want: "R7", mislead: func(v *View) { v.Local.Restart.Standby = true }},
 	} {
-		c := restartSearch{members: 3, faults: 1, bad: want == "R5", mislead: mislead}
-		if _, broken := c.explore(); !strings.HasPrefix(broken, want) {
-			t.Errorf("the search found %q, want %s", broken, want)
+		search := restartSearch{members: 3, faults: 1, bad: c.badSetting, mislead: c.mislead}
+
+		if _, broken := search.explore(); !strings.HasPrefix(broken, c.want) {
+			t.Errorf("the search found %q, want %s", broken, c.want)
 		}
 	}
 }
@@ -265,8 +370,10 @@ func restartBeside(r *tracking.Run) (broken string) {
 	if err != nil {
 		return ""
 	}
+
 	next.Restart = nil
-	if len(r.Turns) > 0 || r.GoesBack() || r.Status == tracking.Working || !reflect.DeepEqual(next, r) {
+	mayRestart := len(r.Turns) > 0 || r.GoesBack() || r.Status == tracking.Working
+	if mayRestart || !reflect.DeepEqual(next, r) {
 		return "25: a rolling restart begins beside a run, or changes it"
 	}
 	return ""

@@ -58,7 +58,13 @@ func (s watchState) encode() (a, b uint8) {
 }
 
 func decodeWatch(a, b uint8) watchState {
-	return watchState{crashes: a & 3, leaderCrashes: a >> 2 & 3, leaderFailed: a&16 > 0, run: b & 15, rolledBack: b >> 4}
+	return watchState{
+		crashes:       a & 3,
+		leaderCrashes: a >> 2 & 3,
+		leaderFailed:  a&16 > 0,
+		run:           b & 15,
+		rolledBack:    b >> 4,
+	}
 }
 
 // A standingState is a tracking.Standing.
@@ -69,7 +75,12 @@ type standingState struct {
 
 func (p *peer) standing() standingState {
 	failed := p.watch.leaderFailed || p.marks.has(snapshotCrashed)
-	return standingState{p.stall == stalledNoticed, failed, p.watch.run, p.watch.leaderCrashes}
+	return standingState{
+		stalled:       p.stall == stalledNoticed,
+		leaderFailed:  failed,
+		run:           p.watch.run,
+		leaderCrashes: p.watch.leaderCrashes,
+	}
 }
 
 // of returns the standing as the process boot reports it.
@@ -97,7 +108,8 @@ func (w *world) accepted(i int) bool {
 // watched reports whether the binary of member i is under watch.
 func (m *model) watched(w *world, i int) bool {
 	r := &m.runs.all[w.run]
-	return w.accepted(i) && m.n > 1 && (r.Status == tracking.Working || r.GoesBack())
+	active := r.Status == tracking.Working || r.GoesBack()
+	return active && m.n > 1 && w.accepted(i)
 }
 
 // cannotLead reports whether member i would fail as the leader.
@@ -117,6 +129,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 	if m.rolledBack(w, i) && m.variant != "silent rollback" {
 		v.Local.RollbackReason = "was rolled back"
 	}
+
 	if !AnalyzesCanaries(&v.Run) || !v.Finished(v.Self) || v.Local.OnTrial {
 		return
 	}
@@ -133,9 +146,11 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 func (m *model) confirmed(w *world, v View) Step {
 	s := m.wraps(v)
 	witnesses, _ := v.Witnesses(s)
-	if len(witnesses) == 0 || m.earlier && v.Local.Digest == modelDigest[oldBinary] {
+	olderLibrary := m.earlier && v.Local.Digest == modelDigest[oldBinary]
+	if len(witnesses) == 0 || olderLibrary {
 		return s
 	}
+
 	v.Local.Unconfirmed = map[string]string{}
 	for _, member := range witnesses {
 		id := string(member.ID)
@@ -163,23 +178,29 @@ func (m *model) mayLead(w *world, i int) bool {
 
 // crashes ends the process of member i. The watch counts that, and rolls back at its limits.
 func (m *model) crashes(w *world, i int) {
-	s, run := &w.m[i].watch, m.runOf(w)
-	counts := m.watched(w, i) && (run < firstBack || m.release != "")
+	watch := &w.m[i].watch
+	run := m.runOf(w)
+	upgrading := run < firstBack
+	counts := m.watched(w, i) && (upgrading || m.release != "")
+
 	if counts && m.mayLead(w, i) {
-		if run < firstBack && s.run != run {
-			s.run = run
-			s.leaderCrashes = 0
+		if upgrading && watch.run != run { // each upgrade counts anew
+			watch.run = run
+			watch.leaderCrashes = 0
 		}
-		s.leaderCrashes++
+		watch.leaderCrashes++
 	}
 	if counts && m.release == crashesAsFollower { // no other search has enough crashes to reach the limit
-		s.crashes++
+		watch.crashes++
 	}
 	if w.m[i].marks.takingSnapshot() {
 		w.m[i].marks |= snapshotCrashed
 	}
+
 	m.exitProcess(w, i, isDead)
-	if counts && (s.crashes >= modelStartLimit || s.leaderCrashes >= limits.MaxLeaderCrashes) {
+
+	atLimit := watch.crashes >= modelStartLimit || watch.leaderCrashes >= limits.MaxLeaderCrashes
+	if counts && atLimit {
 		m.rollBack(w, i)
 	}
 }
@@ -203,6 +224,7 @@ func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
 	if w.budget.stall+w.budget.localRollback == 0 && m.release == "" && w.m[i].stall == applies {
 		return
 	}
+
 	happens := func(kind string, by class, change func(*world)) {
 		next := w
 		change(&next)
@@ -210,26 +232,38 @@ func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
 	}
 	leads := int(w.leader) == i
 	p := w.m[i]
+
+	// A follower stalls, and notices that later.
+	mayStall := !leads && (m.release != stallsAsFollower || w.accepted(i))
 	switch {
 	case p.stall == stalledUnnoticed:
 		happens("notices that it has stalled", byProtocol, func(w *world) { w.m[i].stall = stalledNoticed })
-	case p.stall == applies && w.budget.stall > 0 && !leads && (m.release != stallsAsFollower || w.accepted(i)):
+	case p.stall == applies && mayStall && w.budget.stall > 0:
 		happens("stops applying the log", byOthers, func(w *world) {
 			w.budget.stall--
 			w.m[i].stall = stalledUnnoticed
 		})
 	}
-	if w.budget.localRollback > 0 && m.watched(&w, i) {
+
+	// The remaining events happen only to an accepted binary.
+	if !m.watched(&w, i) {
+		return
+	}
+	if w.budget.localRollback > 0 {
 		happens("is rolled back by an operator", byOthers, func(w *world) {
 			w.budget.localRollback--
 			m.rollBack(w, i)
 		})
 	}
-	switch {
-	case !m.watched(&w, i):
-	case m.release == crashesAsFollower && !leads && i == crashingFollower:
+	if m.release == crashesAsFollower && !leads && i == crashingFollower {
 		happens("crashes as a follower", byOthers, func(w *world) { m.crashes(w, i) })
-	case !leads || !m.release.cannotLead():
+	}
+
+	// A leader that cannot lead either crashes, or notices its failure and then steps down.
+	if !leads || !m.release.cannotLead() {
+		return
+	}
+	switch {
 	case m.release == crashesAsLeader:
 		happens("crashes as the leader", byProtocol, func(w *world) { m.crashes(w, i) })
 	case !p.watch.leaderFailed:
@@ -253,13 +287,16 @@ func (m *model) stepsDown(w world, i int, emit func(event, *world)) {
 	if m.release == hangsAsLeader {
 		by = byOthers
 	}
+
 	for k := range m.n {
-		if next := w; w.healthy(k) && w.m[k].bin == oldBinary && w.m[k].stall == applies {
+		if w.healthy(k) && w.m[k].bin == oldBinary && w.m[k].stall == applies {
 			found = true
+			next := w
 			next.leader = int8(k)
 			emit(event{kind: "steps down", who: i, to: memberName(k), by: by}, &next)
 		}
 	}
+
 	if found && m.release == hangsAsLeader && m.spare(&w, i) {
 		m.rollBack(&w, i)
 		emit(event{kind: "cannot step down, and rolls back", who: i}, &w)
@@ -283,20 +320,29 @@ func (m *model) judgeRoles(w *world, i int, d decision) string {
 	if pend.do == ActTransferLeadership && w.m[memberIndex(pend.to)].stall != applies && m.counts("23") {
 		return "23: leadership is transferred to " + pend.to + ", which has stalled"
 	}
+
+	// The others apply only to upgrades.
 	if m.runOf(w) >= firstBack {
 		return ""
 	}
-	if d.fails && m.runs.all[pend.run].Reason == reasons.LeaderFailed && m.release == "" && m.budget.crash < 2 &&
-		!m.anyMarked(w, snapshotCrashed) {
+
+	blamesLeader := d.fails && m.runs.all[pend.run].Reason == reasons.LeaderFailed
+	goodRelease := m.release == "" && m.budget.crash < 2
+	if blamesLeader && goodRelease && !m.anyMarked(w, snapshotCrashed) {
 		return "24: a good release has failed as the leader"
 	}
+
+	// A stalled member may itself be permitted to restart. Any other permission relies on all members.
+	goesOn := d.permits > 0 || d.ends
+	reliesOnAll := d.permits > 0 && w.m[d.permits-1].stall == applies
 	for k := range m.n {
-		reported := m.rolledBack(w, k) && m.reports.all[m.known(w, i, k)].boot == 0 && w.healthy(k)
-		relied := d.accepts == k+1 || d.permits > 0 && w.m[d.permits-1].stall == applies
-		switch {
-		case reported && (d.permits > 0 || d.ends):
+		reportedRollback := m.rolledBack(w, k) && m.reports.all[m.known(w, i, k)].boot == 0 && w.healthy(k)
+		if reportedRollback && goesOn {
 			return fmt.Sprintf("20: the upgrade goes on after %s has reported its rollback", memberName(k))
-		case relied && w.in(k) && w.m[k].stall != applies:
+		}
+
+		reliedOn := reliesOnAll || d.accepts == k+1
+		if reliedOn && w.in(k) && w.m[k].stall != applies {
 			return fmt.Sprintf("22: the upgrade relies on %s, which has stalled", memberName(k))
 		}
 	}
@@ -305,37 +351,48 @@ func (m *model) judgeRoles(w *world, i int, d decision) string {
 
 // lastOldVoter judges a world by invariants 21 and 26.
 func (m *model) lastOldVoter(w *world) string {
-	bad := "26: every voter has installed a release that cannot take a snapshot"
-	switch {
-	case m.release.cannotLead() && !m.anyMarked(w, escaped):
-		bad = "21: every voter has installed a release that cannot lead"
-	case m.release == crashesInSnapshot, m.release == cannotPersist && !overruled(&m.runs.all[w.run]):
-	default:
-		return ""
-	}
 	for i := range m.n {
 		if p := &w.m[i]; p.file == oldBinary && p.watch.rolledBack == 0 {
-			return ""
+			return "" // this voter has never installed the release
 		}
 	}
-	return bad
+
+	if m.release.cannotLead() && !m.anyMarked(w, escaped) {
+		return "21: every voter has installed a release that cannot lead"
+	}
+
+	failsToPersist := m.release == cannotPersist && !overruled(&m.runs.all[w.run])
+	if failsToPersist || m.release == crashesInSnapshot {
+		return "26: every voter has installed a release that cannot take a snapshot"
+	}
+	return ""
 }
 
 // roleKind completes k for L3 and L4.
 func (m *model) roleKind(w *world, k *liveKind) {
+	rollingBack := m.runOf(w) >= firstBack
 	k.led = w.leader >= 0 && !m.cannotLead(w, int(w.leader))
-	k.undone = k.finished && k.led && m.runOf(w) >= firstBack && !m.anyNew(w)
-	if m.release.cannotLead() && held(&m.runs.all[w.run]) {
+
+	rolledBack := rollingBack && k.finished && !m.anyNew(w)
+	k.undone = rolledBack && k.led
+	if m.release.cannotLead() && held(&m.runs.all[w.run]) { // a held run counts too
 		k.ended = true
 		k.undone = true
 	}
-	k.mustUndo = m.release.mustBeUndone() || m.anyMarked(w, snapshotCrashed) && m.patient
-	if k.mustUndo || m.anyMarked(w, snapshotCrashed) {
+
+	crashedInSnapshot := m.anyMarked(w, snapshotCrashed)
+	k.mustUndo = m.release.mustBeUndone()
+	if crashedInSnapshot && m.patient {
+		k.mustUndo = true
+	}
+
+	// L2 does not apply to a release that has failed, or whose leaders have crashed twice in an upgrade.
+	leaderCrashes := uint8(0)
+	for i := range m.n {
+		leaderCrashes += w.m[i].watch.leaderCrashes
+	}
+	failedAsLeader := leaderCrashes >= 2 && !rollingBack
+	if k.mustUndo || crashedInSnapshot || failedAsLeader {
 		k.mustFinish = false
 	}
-	crashes := uint8(0)
-	for i := range m.n {
-		crashes += w.m[i].watch.leaderCrashes
-	}
-	k.mustFinish = k.mustFinish && (crashes < 2 || m.runOf(w) >= firstBack)
 }

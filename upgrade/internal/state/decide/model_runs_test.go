@@ -19,89 +19,115 @@ const (
 	large         // with -upgrade.model=large
 )
 
+// Every invariant and liveness property of model_test.go holds for a good release, in each of these configurations.
 func TestModel(t *testing.T) {
-	for _, c := range []struct {
-		modelConfig
-		size int
-	}{
-		{modelConfig{members: 1}, small},
-		{modelConfig{members: 1, budget: budgets{crash: 2, cancel: 1, retry: 1}}, small},
-		{modelConfig{members: 1, budget: budgets{crash: 1, cancel: 1, retry: 1, fail: 1}}, small},
-		{modelConfig{members: 1, budget: budgets{back: 1}}, small},
-		{modelConfig{members: 1, budget: budgets{back: 1, crash: 2, retry: 1}}, middle},
-		{modelConfig{members: 1, budget: budgets{back: 1, crash: 1, cancel: 1, fail: 1}}, middle},
-		{modelConfig{members: 1, budget: budgets{now: 1, crash: 1, cancel: 1, retry: 1}}, middle},
-		{modelConfig{members: 3, budget: budgets{now: 1}}, middle},
-		{modelConfig{members: 3, earlier: true, budget: budgets{now: 1}}, middle},
-		{modelConfig{members: 3, earlier: true, budget: budgets{now: 1, move: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{now: 1, cancel: 1}}, slow},
-		{modelConfig{members: 3, cached: true, budget: budgets{now: 1, move: 1}}, slow},
-		{modelConfig{members: 3, stray: true, budget: budgets{now: 1, fail: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{now: 1, crash: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{now: 1, retry: 1, move: 1}}, large},
-		{modelConfig{members: 1, budget: budgets{manual: 1, crash: 1, cancel: 1, retry: 1}}, middle},
-		{modelConfig{members: 3, budget: budgets{manual: 1}}, slow},
-		{modelConfig{members: 2, outage: true}, small},
-		{modelConfig{members: 2, outage: true, budget: budgets{back: 1}}, small},
-		{modelConfig{members: 2, outage: true, budget: budgets{back: 1, crash: 1}}, slow},
-		{modelConfig{members: 2, outage: true, budget: budgets{back: 1, move: 1, fail: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{back: 1}}, middle},
-		{modelConfig{members: 3, stray: true, budget: budgets{back: 1}}, middle},
-		{modelConfig{members: 3, stray: true, budget: budgets{back: 1, cancel: 1}}, slow},
-		{modelConfig{members: 2, outage: true, stray: true, budget: budgets{back: 1, crash: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{back: 1, cancel: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{back: 1, move: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{back: 1, crash: 1}}, large},
-		{modelConfig{members: 2, outage: true, budget: budgets{crash: 1, move: 1}}, middle},
-		{modelConfig{members: 3}, small},
-		{modelConfig{members: 3, budget: budgets{move: 1}}, small},
-		{modelConfig{members: 3, budget: budgets{cancel: 1, retry: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{move: 1, retry: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{retry: 2}}, large},
-		{modelConfig{members: 3, frozen: true, budget: budgets{move: 1, retry: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{crash: 1, retry: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{fail: 1, cancel: 1}}, middle},
-		{modelConfig{members: 2, outage: true, budget: budgets{fail: 1, retry: 1}}, middle},
-		{modelConfig{members: 3, earlier: true, budget: budgets{fail: 1, retry: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{fail: 1, part: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{fail: 2, retry: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{crash: 1, pause: 1}}, slow},
-		{modelConfig{members: 3, fixed: true, budget: budgets{crash: 1, cancel: 1}}, middle},
-		{modelConfig{members: 3, fixed: true, budget: budgets{cancel: 1, retry: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{crash: 1, move: 1, cancel: 1}}, slow},
-		{modelConfig{members: 3, budget: budgets{crash: 1, move: 1, cancel: 1, retry: 1}}, large},
-		{modelConfig{members: 3, cached: true, budget: budgets{move: 1}}, middle},
-		{modelConfig{members: 3, cached: true, budget: budgets{crash: 1}}, slow},
-		{modelConfig{members: 3, cached: true, budget: budgets{cancel: 1, retry: 1}}, slow},
-		{modelConfig{members: 3, cached: true, frozen: true, budget: budgets{move: 1, retry: 1}}, large},
-		{modelConfig{members: 3, cached: true, budget: budgets{crash: 1, move: 1}}, large},
-		{modelConfig{members: 3, budget: budgets{part: 1}}, middle},
-		{modelConfig{members: 4, budget: budgets{part: 1}}, slow},
-		{modelConfig{members: 4, budget: budgets{join: 1}}, slow},
-		{modelConfig{members: 5, checked: true}, slow},
-		{modelConfig{members: 5, checked: true, budget: budgets{move: 1}}, slow},
-		{modelConfig{members: 5, checked: true, budget: budgets{crash: 1}}, slow},
-		{modelConfig{members: 5, checked: true, budget: budgets{fail: 1}}, slow},
-		{modelConfig{members: 5, checked: true, budget: budgets{cancel: 1}}, slow},
-		{modelConfig{members: 5, checked: true, budget: budgets{part: 1}}, slow},
-		{modelConfig{members: 5, checked: true, budget: budgets{crash: 1, move: 1}}, large},
+	for _, c := range []modelConfig{
+		// A standalone server.
+		{size: small, members: 1},
+		{size: small, members: 1, budget: budgets{crash: 2, cancel: 1, retry: 1}},
+		{size: small, members: 1, budget: budgets{crash: 1, cancel: 1, retry: 1, fail: 1}},
+		{size: small, members: 1, budget: budgets{back: 1}},
+		{size: middle, members: 1, budget: budgets{back: 1, crash: 2, retry: 1}},
+		{size: middle, members: 1, budget: budgets{back: 1, crash: 1, cancel: 1, fail: 1}},
+		{size: middle, members: 1, budget: budgets{now: 1, crash: 1, cancel: 1, retry: 1}},
+
+		// A rollback of a run in progress.
+		{size: middle, members: 3, budget: budgets{now: 1}},
+		{size: middle, members: 3, earlier: true, budget: budgets{now: 1}},
+		{size: slow, members: 3, earlier: true, budget: budgets{now: 1, move: 1}},
+		{size: slow, members: 3, budget: budgets{now: 1, cancel: 1}},
+		{size: slow, members: 3, cached: true, budget: budgets{now: 1, move: 1}},
+		{size: slow, members: 3, stray: true, budget: budgets{now: 1, fail: 1}},
+		{size: slow, members: 3, budget: budgets{now: 1, crash: 1}},
+		{size: large, members: 3, budget: budgets{now: 1, retry: 1, move: 1}},
+
+		// A manually installed binary.
+		{size: middle, members: 1, budget: budgets{manual: 1, crash: 1, cancel: 1, retry: 1}},
+		{size: slow, members: 3, budget: budgets{manual: 1}},
+
+		// Two voters, with an allowed outage.
+		{size: small, members: 2, outage: true},
+		{size: small, members: 2, outage: true, budget: budgets{back: 1}},
+		{size: slow, members: 2, outage: true, budget: budgets{back: 1, crash: 1}},
+		{size: slow, members: 2, outage: true, budget: budgets{back: 1, move: 1, fail: 1}},
+		{size: middle, members: 2, outage: true, budget: budgets{crash: 1, move: 1}},
+
+		// A rollback of a run that has ended.
+		{size: middle, members: 3, budget: budgets{back: 1}},
+		{size: middle, members: 3, stray: true, budget: budgets{back: 1}},
+		{size: slow, members: 3, stray: true, budget: budgets{back: 1, cancel: 1}},
+		{size: slow, members: 2, outage: true, stray: true, budget: budgets{back: 1, crash: 1}},
+		{size: slow, members: 3, budget: budgets{back: 1, cancel: 1}},
+		{size: slow, members: 3, budget: budgets{back: 1, move: 1}},
+		{size: large, members: 3, budget: budgets{back: 1, crash: 1}},
+
+		// Crashes, elections, failed steps and requests of operators.
+		{size: small, members: 3},
+		{size: small, members: 3, budget: budgets{move: 1}},
+		{size: slow, members: 3, budget: budgets{cancel: 1, retry: 1}},
+		{size: slow, members: 3, budget: budgets{move: 1, retry: 1}},
+		{size: large, members: 3, budget: budgets{retry: 2}},
+		{size: slow, members: 3, frozen: true, budget: budgets{move: 1, retry: 1}},
+		{size: slow, members: 3, budget: budgets{crash: 1, retry: 1}},
+		{size: middle, members: 3, budget: budgets{fail: 1, cancel: 1}},
+		{size: middle, members: 2, outage: true, budget: budgets{fail: 1, retry: 1}},
+		{size: slow, members: 3, earlier: true, budget: budgets{fail: 1, retry: 1}},
+		{size: slow, members: 3, budget: budgets{fail: 1, part: 1}},
+		{size: slow, members: 3, budget: budgets{fail: 2, retry: 1}},
+		{size: slow, members: 3, budget: budgets{crash: 1, pause: 1}},
+		{size: middle, members: 3, fixed: true, budget: budgets{crash: 1, cancel: 1}},
+		{size: slow, members: 3, fixed: true, budget: budgets{cancel: 1, retry: 1}},
+		{size: slow, members: 3, budget: budgets{crash: 1, move: 1, cancel: 1}},
+		{size: large, members: 3, budget: budgets{crash: 1, move: 1, cancel: 1, retry: 1}},
+
+		// A leader with outdated reports.
+		{size: middle, members: 3, cached: true, budget: budgets{move: 1}},
+		{size: slow, members: 3, cached: true, budget: budgets{crash: 1}},
+		{size: slow, members: 3, cached: true, budget: budgets{cancel: 1, retry: 1}},
+		{size: large, members: 3, cached: true, frozen: true, budget: budgets{move: 1, retry: 1}},
+		{size: large, members: 3, cached: true, budget: budgets{crash: 1, move: 1}},
+
+		// Members that join or are removed.
+		{size: middle, members: 3, budget: budgets{part: 1}},
+		{size: slow, members: 4, budget: budgets{part: 1}},
+		{size: slow, members: 4, budget: budgets{join: 1}},
+
+		// Five voters.
+		{size: slow, members: 5, checked: true},
+		{size: slow, members: 5, checked: true, budget: budgets{move: 1}},
+		{size: slow, members: 5, checked: true, budget: budgets{crash: 1}},
+		{size: slow, members: 5, checked: true, budget: budgets{fail: 1}},
+		{size: slow, members: 5, checked: true, budget: budgets{cancel: 1}},
+		{size: slow, members: 5, checked: true, budget: budgets{part: 1}},
+		{size: large, members: 5, checked: true, budget: budgets{crash: 1, move: 1}},
 	} {
-		c.modelConfig.run(t, c.size)
+		c.run(t)
 	}
 }
 
+// String returns the name of the subtest.
 func (c modelConfig) String() string {
 	b := c.budget
 	s := fmt.Sprintf("%d members, crash=%d move=%d cancel=%d retry=%d", c.members, b.crash, b.move, b.cancel, b.retry)
 	for _, more := range []struct {
 		name string
 		n    uint8
-	}{{"back", b.back}, {"fail", b.fail}, {"pause", b.pause}, {"join", b.join}, {"part", b.part},
-		{"hand", b.manual}, {"now", b.now}, {"stall", b.stall}, {"put-back", b.localRollback}} {
+	}{
+		{name: "back", n: b.back},
+		{name: "fail", n: b.fail},
+		{name: "pause", n: b.pause},
+		{name: "join", n: b.join},
+		{name: "part", n: b.part},
+		{name: "hand", n: b.manual},
+		{name: "now", n: b.now},
+		{name: "stall", n: b.stall},
+		{name: "put-back", n: b.localRollback},
+	} {
 		if more.n > 0 {
 			s += fmt.Sprintf(" %s=%d", more.name, more.n)
 		}
 	}
+
 	if c.fixed {
 		s += ", fixed leadership"
 	}
@@ -120,6 +146,7 @@ func (c modelConfig) String() string {
 	if c.outage {
 		s += ", outage allowed"
 	}
+
 	if c.release != "" {
 		s += ", " + string(c.release)
 	}
@@ -132,6 +159,7 @@ func (c modelConfig) String() string {
 	if c.fatalEntry {
 		s += ", fatal entry"
 	}
+
 	if c.late {
 		s += ", from the last turn"
 	}
@@ -147,28 +175,39 @@ func (c modelConfig) String() string {
 // searched reports whether searches of that size are made in this run of the tests.
 func searched(t *testing.T, size int) bool {
 	switch {
-	case size == small || modelRace:
-		return size == small
+	case size == small:
+		return true
+	case modelRace:
+		return false
 	case *modelFlag == "large":
 		return true
 	case size == middle:
 		return tiertest.Runs(t, tiertest.CI)
+	case size == slow:
+		return tiertest.Runs(t, tiertest.Proof)
 	}
-	return size == slow && tiertest.Runs(t, tiertest.Proof)
+	return false
 }
 
-func (c modelConfig) run(t *testing.T, size int) {
-	if !searched(t, size) {
+// run expects a complete search of c to find no violation.
+func (c modelConfig) run(t *testing.T) {
+	if !searched(t, c.size) {
 		return
 	}
+
 	t.Run(c.String(), func(t *testing.T) {
 		t.Parallel()
-		began := time.Now()
+		const maxStates = 200_000_000
+
 		// After a timeout the run has ended, and nothing protects the cluster from a release that must be rolled back.
-		v := explore(newModel(c), 200_000_000, c.patient || !c.release.mustBeUndone())
+		checksLiveness := c.patient || !c.release.mustBeUndone()
+
+		began := time.Now()
+		v := explore(newModel(c), maxStates, checksLiveness)
 		t.Logf("model: %v: %d states, %d steps, %v", c, v.states, v.edges, time.Since(began).Round(time.Millisecond))
+
 		if v.broken != "" || len(v.ways) > 0 || v.full {
-			t.Error(v)
+			t.Errorf("want a complete search without violations, got %v", v)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strconv"
 	"strings"
@@ -28,7 +29,19 @@ type world struct {
 const modelMax = 5 // members
 
 // budgets limit how many more times each external event may occur.
-type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, manual, now, stall, localRollback uint8 }
+type budgets struct {
+	crash         uint8
+	move          uint8 // leadership moves without a transfer
+	cancel, retry uint8
+	fail          uint8 // a step of a turn fails, a reply is lost, or a new process is unhealthy
+	pause         uint8
+	join, part    uint8 // a member joins; a member is removed
+	back          uint8 // an operator rolls back a run that has ended
+	manual        uint8 // an operator installs a binary manually
+	now           uint8 // an operator rolls back a run in progress
+	stall         uint8 // a follower stops applying the log
+	localRollback uint8 // an operator rolls back one accepted member
+}
 
 // An operator is one Retry or Rollback: it looked at the run, and is about to begin another.
 type operator struct {
@@ -66,6 +79,10 @@ type peer struct {
 	marks marks
 }
 
+// downForTurn reports whether the process has stopped for its turn, and the next one has not started.
+func (p *peer) downForTurn() bool { return p.at == isLeaving || p.at == isGone }
+
+// States of a member's process.
 const (
 	isUp      uint8 = iota
 	isLeaving       // stopped for its turn; the binary is not replaced yet
@@ -112,6 +129,14 @@ type pend struct {
 	trials   trialReport   // ActReport, ActCheck
 }
 
+// writesRun reports whether all that is left of d is a swap of the run.
+func (d *pend) writesRun() bool {
+	if d.do == ActWritePlan {
+		return false
+	}
+	return d.do == ActSwap || d.done
+}
+
 // A table interns values.
 type table[T comparable] struct {
 	ids map[T]uint32
@@ -138,8 +163,11 @@ type runTable struct {
 }
 
 func (t *runTable) id(r tracking.Run) uint32 {
+	// Within a struct, a pointer prints as its address.
 	flat := r
-	flat.Waiting, flat.Analysis.Evidence = nil, nil // within a struct, a pointer prints as its address
+	flat.Waiting = nil
+	flat.Analysis.Evidence = nil
+
 	id := t.printed.id(fmt.Sprintf("%+v waiting %+v evidence %+v", flat, r.Waiting, r.Analysis.Evidence))
 	if int(id) == len(t.all) {
 		t.all = append(t.all, r)
@@ -161,20 +189,22 @@ func canonTime(t time.Time) time.Time {
 const modelTakeover = 1
 
 // canonRun drops what decides nothing: transcript, texts, counters, times.
-// Of Waiting only the pre-restart gate and the wait for a trial matter; the rest keeps the same wait from
-// being written twice.
 func canonRun(r tracking.Run) tracking.Run {
-	if w := r.Waiting; w != nil && w.Gate == "B" {
-		r.Waiting = &tracking.Waiting{Gate: "B", Member: w.Member}
-	} else if w != nil && w.Reason == reasons.OnTrial {
-		r.Waiting = &tracking.Waiting{Reason: w.Reason, Member: w.Member}
-	} else {
-		r.Waiting = nil
-	}
+	r.Waiting = canonRunWait(r.Waiting)
+
 	takeover := max(r.Takeover, modelTakeover)
+	turns := r.Turns
+	r.Turns = nil
+	for _, turn := range turns {
+		r.Turns = append(r.Turns, canonTurn(turn, turn.LeaderTrial == takeover))
+	}
+
+	// Counters.
 	r.Rev = 0
 	r.Takeover = 0
 	r.Lines = 0
+
+	// Texts, and what only operators read.
 	r.Log = nil
 	r.Overrides = nil
 	r.By = ""
@@ -186,33 +216,52 @@ func canonRun(r tracking.Run) tracking.Run {
 	r.CancelledBy = ""
 	r.Phase = ""
 	r.FailedMember = ""
-	r.Staged, r.Started, r.Ended, r.Removed = canonTime(r.Staged), canonTime(r.Started), canonTime(r.Ended), canonTime(r.Removed)
-	r.PausedAt = canonTime(r.PausedAt)
 	r.Archive = tracking.Archive{Sums: r.Archive.Sums, Version: r.Archive.Version} // a rollback has no sums
 	r.Back.By = ""
 	r.Back.Plan = ""
-	turns := r.Turns
-	r.Turns = nil
-	for _, t := range turns {
-		t.Since = modelNow
-		t.Began = modelNow
-		t.Text = ""
-		t.Addr = ""
-		t.From = ""
-		t.Handovers = 0
-		t.Budget = time.Hour
-		if t.LeaderTrial == takeover {
-			t.LeaderTrial = modelTakeover
-		} else {
-			t.LeaderTrial = 0
-		}
-		r.Turns = append(r.Turns, t)
-	}
+
+	// Times.
+	r.Staged = canonTime(r.Staged)
+	r.Started = canonTime(r.Started)
+	r.Ended = canonTime(r.Ended)
+	r.Removed = canonTime(r.Removed)
+	r.PausedAt = canonTime(r.PausedAt)
 	if r.Status == tracking.Finished || r.Status == tracking.None {
 		r.Started = time.Time{}
 		r.Ended = time.Time{}
 	}
 	return r
+}
+
+// canonRunWait is like canonRun, for the wait of a run. Only the pre-restart gate and the wait for a trial matter; the
+// rest keeps the same wait from being written twice.
+func canonRunWait(w *tracking.Waiting) *tracking.Waiting {
+	switch {
+	case w == nil:
+		return nil
+	case w.Gate == "B":
+		return &tracking.Waiting{Gate: "B", Member: w.Member}
+	case w.Reason == reasons.OnTrial:
+		return &tracking.Waiting{Reason: w.Reason, Member: w.Member}
+	}
+	return nil
+}
+
+// canonTurn is like canonRun, for a turn. awaitsTrial says whether it waits for the trial of the current leader.
+func canonTurn(t tracking.Turn, awaitsTrial bool) tracking.Turn {
+	t.Since = modelNow
+	t.Began = modelNow
+	t.Budget = time.Hour
+	t.Text = ""
+	t.Addr = ""
+	t.From = ""
+	t.Handovers = 0
+
+	t.LeaderTrial = 0
+	if awaitsTrial {
+		t.LeaderTrial = modelTakeover
+	}
+	return t
 }
 
 // The usual names are in tables, which saves the search an allocation for each use.
@@ -245,12 +294,14 @@ func older(boot string, i int) string {
 	return bootName(i, age+1)
 }
 
+// olderRun is like older, for every process that r names.
 func olderRun(r tracking.Run, i int) tracking.Run {
 	r.Boot = older(r.Boot, i)
 	turns := r.Turns
 	r.Turns = nil
 	for _, t := range turns {
-		t.OldBoot, t.NewBoot = older(t.OldBoot, i), older(t.NewBoot, i)
+		t.OldBoot = older(t.OldBoot, i)
+		t.NewBoot = older(t.NewBoot, i)
 		r.Turns = append(r.Turns, t)
 	}
 	return r
@@ -264,6 +315,12 @@ func runNumber(id string) int {
 	}
 	return int(id[1] - '0')
 }
+
+// rollbackAfter returns the ID of a rollback that follows the run id.
+func rollbackAfter(id string) string { return runName(max(runNumber(id)+1, firstBack)) }
+
+// newcomerAge is the age of the process in the report of a member that has not joined yet.
+const newcomerAge = 9
 
 // strayMember is the member that may run strayBinary at first.
 const strayMember = 1
@@ -307,10 +364,17 @@ var modelDigest = []string{"old", "new", "half", "stray"}
 // report makes the report that the shipped code reads.
 func (s reportState) report(i int) tracking.Report {
 	name := memberName(i)
-	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.bin], Version: modelDigest[s.bin]}
+	r := tracking.Report{
+		Member:  name,
+		Addr:    "http://" + name,
+		Boot:    bootName(i, s.boot),
+		Program: modelDigest[s.bin],
+		Version: modelDigest[s.bin],
+	}
 	r.Keeps = []string{"stray", "old"} // regardless of the member's history
 	r.Standing = s.standing.of(r.Boot)
 	s.trials.addTo(&r)
+
 	if !s.released {
 		r.Features = features.OfMembers()
 		r.FeaturesOf = r.Boot
@@ -318,15 +382,21 @@ func (s reportState) report(i int) tracking.Report {
 	if s.trial {
 		r.OnTrial = r.Boot
 	}
+
 	if s.holds > 0 {
-		r.Holds, r.HoldsFor = "sums", runName(s.holds-1)
+		r.Holds = "sums"
+		r.HoldsFor = runName(s.holds - 1)
 	}
 	if s.checked > 0 {
-		r.Checked = &tracking.Checked{Run: runName(s.checked - 1), Target: modelDigest[targetOf(s.checked-1)], Version: modelDigest[targetOf(s.checked-1)]}
+		target := modelDigest[targetOf(s.checked-1)]
+		r.Checked = &tracking.Checked{Run: runName(s.checked - 1), Target: target, Version: target}
 	}
+
 	if s.rejoin.id > 0 {
-		r.Rejoin = evidence(runName(s.rejoin.id-1), s.rejoin.attempt, bootName(i, s.rejoin.boot), s.bin, s.rejoin.unhealthy)
+		boot := bootName(i, s.rejoin.boot)
+		r.Rejoin = evidence(runName(s.rejoin.id-1), s.rejoin.attempt, boot, s.bin, s.rejoin.unhealthy)
 	}
+
 	if s.last[0] > 0 {
 		r.Last = &tracking.LastWord{
 			Run: runName(s.last[0] - 1), Attempt: s.last[1], State: tracking.Done,
@@ -340,6 +410,7 @@ func (s reportState) report(i int) tracking.Report {
 	return r
 }
 
+// evidence returns the health report of a new process.
 func evidence(run string, attempt int, boot string, bin uint8, unhealthy bool) *tracking.Rejoin {
 	e := &tracking.Rejoin{Run: run, Attempt: attempt, Boot: boot, Program: modelDigest[bin]}
 	if unhealthy {
@@ -348,9 +419,13 @@ func evidence(run string, attempt int, boot string, bin uint8, unhealthy bool) *
 	return e
 }
 
-// worldSize is how many bytes a world of n members is encoded in.
-func worldSize(n int) int { return 12 + 16*n }
+// A world is encoded as a header, followed by each member. These are their sizes in bytes.
+const headerSize, peerSize = 12, 16
 
+// worldSize is how many bytes a world of n members is encoded in.
+func worldSize(n int) int { return headerSize + peerSize*n }
+
+// bit returns a byte in which bit n is b.
 func bit(b bool, n uint8) uint8 {
 	if b {
 		return 1 << n
@@ -358,66 +433,121 @@ func bit(b bool, n uint8) uint8 {
 	return 0
 }
 
+// hasBit reports whether bit n of mask is set.
+func hasBit(mask uint8, n int) bool { return mask>>n&1 > 0 }
+
+func putUint24(b []byte, v uint32) {
+	binary.LittleEndian.PutUint16(b, uint16(v))
+	b[2] = byte(v >> 16)
+}
+
+func uint24(b []byte) uint32 { return uint32(binary.LittleEndian.Uint16(b)) | uint32(b[2])<<16 }
+
 // encode writes w into b: equal worlds, and only those, are equal bytes.
 func (w *world) encode(b []byte, n int) {
-	b[0], b[1], b[2] = byte(w.run), byte(w.run>>8), byte(w.run>>16)
+	putUint24(b, w.run)
 	b[3] = w.plan<<4 | w.budget.back<<3 | uint8(w.leader+1)
 	b[4] = w.budget.crash<<6 | w.budget.move<<4 | w.budget.cancel<<2 | w.budget.retry
 	b[5] = w.budget.fail<<6 | w.budget.pause<<4 | w.budget.join<<2 | w.budget.part
-	for k, o := range w.ops {
-		b[6+k] = uint8(o.who+1)<<4 | o.id
+	for k, op := range w.ops {
+		b[6+k] = uint8(op.who+1)<<4 | op.id
 	}
-	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].bin>>1<<7, w.out|w.budget.now<<6|w.budget.manual<<7
+
+	// A member has room for one bit of its binary. Only strayMember needs a second.
+	strays := w.m[strayMember].bin >> 1
+	b[8] = w.orders
+	b[9] = strays<<7 | w.frozen
+	b[10] = w.budget.manual<<7 | w.budget.now<<6 | w.out
 	b[11] = w.budget.stall<<2 | w.budget.localRollback
+
 	for i := range n {
-		p := &w.m[i]
-		c := b[12+16*i:]
-		c[14], c[15] = byte(p.marks), byte(p.marks>>8)
-		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4
-		c[12], c[13] = p.watch.encode()
-		c[0] = p.at | p.bin&1<<2 | p.file<<3 | p.phase<<5 | bit(p.unhealthy, 7)
-		c[1] = bit(p.drained, 0) | bit(p.tidied, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | p.nonce<<5 | bit(p.late, 7)
-		c[2] = p.checked | p.manual<<4 | bit(p.back, 7)
-		c[3], c[4], c[5] = byte(p.report), byte(p.report>>8), byte(p.report>>16)
-		c[6], c[7], c[8] = byte(p.pend), byte(p.pend>>8), byte(p.pend>>16)
-		c[9], c[10] = byte(p.read), byte(p.read>>8)
+		w.m[i].encode(b[headerSize+peerSize*i:])
 	}
 }
 
+// decode is the inverse of encode.
 func (w *world) decode(b []byte, n int) {
-	*w = world{}
-	w.run = uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16
-	w.plan, w.leader = b[3]>>4, int8(b[3]&7)-1
-	w.budget = budgets{
-		b[4] >> 6, b[4] >> 4 & 3, b[4] >> 2 & 3, b[4] & 3, b[5] >> 6, b[5] >> 4 & 3, b[5] >> 2 & 3, b[5] & 3,
-		b[3] >> 3 & 1, b[10] >> 7, b[10] >> 6 & 1, b[11] >> 2, b[11] & 3,
+	*w = world{
+		run:    uint24(b),
+		plan:   b[3] >> 4,
+		leader: int8(b[3]&7) - 1,
+		orders: b[8],
+		frozen: b[9] & 127,
+		out:    b[10] & 63,
+		budget: budgets{
+			back:          b[3] >> 3 & 1,
+			crash:         b[4] >> 6,
+			move:          b[4] >> 4 & 3,
+			cancel:        b[4] >> 2 & 3,
+			retry:         b[4] & 3,
+			fail:          b[5] >> 6,
+			pause:         b[5] >> 4 & 3,
+			join:          b[5] >> 2 & 3,
+			part:          b[5] & 3,
+			manual:        b[10] >> 7,
+			now:           b[10] >> 6 & 1,
+			stall:         b[11] >> 2,
+			localRollback: b[11] & 3,
+		},
 	}
 	for k := range w.ops {
-		w.ops[k] = operator{int8(b[6+k]>>4) - 1, b[6+k] & 15}
+		w.ops[k] = operator{who: int8(b[6+k]>>4) - 1, id: b[6+k] & 15}
 	}
-	w.orders, w.frozen, w.out = b[8], b[9]&127, b[10]&63
+
 	for i := range n {
-		p := &w.m[i]
-		c := b[12+16*i:]
-		p.marks = marks(c[14]) | marks(c[15])<<8
-		p.stall, p.watch = c[11]>>4, decodeWatch(c[12], c[13])
-		p.was, p.trial, p.returned = c[11]&3, c[11]&4 > 0, c[11]&8 > 0
-		p.at, p.bin, p.file, p.phase = c[0]&3, c[0]>>2&1, c[0]>>3&3, c[0]>>5&3
-		p.unhealthy = c[0]&128 > 0
-		if i == strayMember {
-			p.bin |= b[9] >> 7 << 1
-		}
-		f := c[1]
-		p.drained = f&1 > 0
-		p.tidied = f&2 > 0
-		p.holds = f&4 > 0
-		p.fixed = f&8 > 0
-		p.trouble = f&16 > 0
-		p.nonce = f >> 5 & 3
-		p.late = f&128 > 0
-		p.checked, p.manual, p.back = c[2]&15, c[2]>>4&7, c[2]&128 > 0
-		p.report = uint32(c[3]) | uint32(c[4])<<8 | uint32(c[5])<<16
-		p.pend = uint32(c[6]) | uint32(c[7])<<8 | uint32(c[8])<<16
-		p.read = uint32(c[9]) | uint32(c[10])<<8
+		w.m[i].decode(b[headerSize+peerSize*i:])
+	}
+	strays := b[9] >> 7
+	w.m[strayMember].bin |= strays << 1
+}
+
+// encode writes p into the first peerSize bytes of b.
+func (p *peer) encode(b []byte) {
+	b[0] = p.at | (p.bin&1)<<2 | p.file<<3 | p.phase<<5 | bit(p.unhealthy, 7)
+	b[1] = bit(p.drained, 0) | bit(p.tidied, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) |
+		p.nonce<<5 | bit(p.late, 7)
+	b[2] = p.checked | p.manual<<4 | bit(p.back, 7)
+
+	putUint24(b[3:], p.report)
+	putUint24(b[6:], p.pend)
+	binary.LittleEndian.PutUint16(b[9:], uint16(p.read))
+
+	b[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4
+	b[12], b[13] = p.watch.encode()
+	binary.LittleEndian.PutUint16(b[14:], uint16(p.marks))
+}
+
+// decode is the inverse of encode.
+func (p *peer) decode(b []byte) {
+	*p = peer{
+		at:        b[0] & 3,
+		bin:       b[0] >> 2 & 1,
+		file:      b[0] >> 3 & 3,
+		phase:     b[0] >> 5 & 3,
+		unhealthy: hasBit(b[0], 7),
+
+		drained: hasBit(b[1], 0),
+		tidied:  hasBit(b[1], 1),
+		holds:   hasBit(b[1], 2),
+		fixed:   hasBit(b[1], 3),
+		trouble: hasBit(b[1], 4),
+		nonce:   b[1] >> 5 & 3,
+		late:    hasBit(b[1], 7),
+
+		checked: b[2] & 15,
+		manual:  b[2] >> 4 & 7,
+		back:    hasBit(b[2], 7),
+
+		report: uint24(b[3:]),
+		pend:   uint24(b[6:]),
+		read:   uint32(binary.LittleEndian.Uint16(b[9:])),
+
+		was:      b[11] & 3,
+		trial:    hasBit(b[11], 2),
+		returned: hasBit(b[11], 3),
+		stall:    b[11] >> 4,
+
+		watch: decodeWatch(b[12], b[13]),
+		marks: marks(binary.LittleEndian.Uint16(b[14:])),
 	}
 }

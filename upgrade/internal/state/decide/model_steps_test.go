@@ -5,6 +5,7 @@ import "github.com/leaderlast/leaderlast/tracking"
 // successors calls emit for everything that may happen next in w.
 func (m *model) successors(w world, emit func(event, *world)) {
 	m.environment(w, emit)
+
 	badLeader := w.leader >= 0 && m.cannotLead(&w, int(w.leader))
 	readable := w.leader >= 0 && !(badLeader && m.release == hangsAsLeader) // the record can be read and written
 	step := emit
@@ -14,20 +15,15 @@ func (m *model) successors(w world, emit func(event, *world)) {
 			emit(e, next)
 		}
 	}
+
 	for i := range m.n {
 		switch p := w.m[i]; {
 		case p.at == isUp && p.pend == 0 && readable:
 			if m.cached && int(w.leader) == i {
-				if all := m.readAll(&w, i); p.read == 0 {
-					w.m[i].read = all // at the first look as the leader
-				} else if all != p.read {
-					next := w
-					next.m[i].read = all
-					emit(event{kind: "reads all reports", who: i}, &next)
-				}
+				m.readReports(&w, i, emit)
 			}
 			m.load(w, i, step)
-			w.m[i].read = p.read
+			w.m[i].read = p.read // the events of other members start from the unchanged world
 		case p.at == isUp && p.pend != 0:
 			m.act(w, i, m.pends.all[p.pend], readable, step)
 		case p.at == isLeaving:
@@ -35,6 +31,7 @@ func (m *model) successors(w world, emit func(event, *world)) {
 		case p.at == isGone || p.at == isDead:
 			m.boot(w, i, emit)
 		}
+
 		m.rollBackTrial(w, i, emit)
 		if m.ordered(&w, i) {
 			next := w
@@ -44,86 +41,125 @@ func (m *model) successors(w world, emit func(event, *world)) {
 	}
 }
 
+// readReports lets the leader i read the reports of the others. The first read is part of its next look, so it changes
+// w. A later read is an event of its own.
+func (m *model) readReports(w *world, i int, emit func(event, *world)) {
+	current := m.readAll(w, i)
+	if w.m[i].read == 0 {
+		w.m[i].read = current
+		return
+	}
+
+	if current != w.m[i].read {
+		next := *w
+		next.m[i].read = current
+		emit(event{kind: "reads all reports", who: i}, &next)
+	}
+}
+
 // load lets member i read the record and decide, once for each choice of expired timers.
 func (m *model) load(w world, i int, emit func(event, *world)) {
 	if m.reactsToRun(w, i, emit) {
 		return
 	}
+
+	// Other choices are events only if they change the step.
 	plain := m.decide(&w, i, 0)
 	m.loaded(w, i, plain, byProtocol, emit)
-	t := m.turn(&w, i)
-	turns := m.runs.all[w.run].Turns
 	try := func(c choice, by class) {
 		if d := m.decide(&w, i, c); d.pend != plain.pend {
 			m.loaded(w, i, d, by, emit)
 		}
 	}
+
+	// The timers of the member itself.
+	leads := int(w.leader) == i
 	if m.onDetachedTrial(&w, i) {
 		try(minHealthyOver, byProtocol)
 	}
-	if t != nil && t.State == tracking.Prepared && int(w.leader) == i {
-		for n := 1; n < m.n-1; n++ { // as many as there may be successors
-			try(choice(n)<<tryShift, byProtocol)
+	if own := m.turn(&w, i); own != nil {
+		if leads && own.State == tracking.Prepared {
+			for n := 1; n < m.n-1; n++ { // as many as there may be successors
+				try(choice(n)<<tryShift, byProtocol)
+			}
+		}
+
+		hasLease := w.m[i].nonce > 0 && !w.m[i].late
+		if hasLease && (own.State == tracking.Prepared || own.State == tracking.Restarting) {
+			try(leaseOver, byTimeout)
 		}
 	}
-	if t != nil && w.m[i].nonce > 0 && !w.m[i].late && (t.State == tracking.Prepared || t.State == tracking.Restarting) {
-		try(leaseOver, byTimeout)
+
+	// The timers of the coordinator.
+	run := &m.runs.all[w.run]
+	if !leads || run.Status != tracking.Working {
+		return
 	}
-	if int(w.leader) == i && m.runs.all[w.run].Status == tracking.Working {
-		later := w
-		for k := range m.n {
-			// Time passes for all members, unless they are frozen.
-			later.m[k].late = later.m[k].nonce > 0 && !m.frozen
+
+	later := w
+	for k := range m.n {
+		// Time passes for all members, unless they are frozen.
+		later.m[k].late = later.m[k].nonce > 0 && !m.frozen
+	}
+	if d := m.decide(&later, i, budgetOver); d.pend != plain.pend && !m.patient {
+		m.loaded(later, i, d, byTimeout, emit)
+	}
+
+	for _, turn := range run.Turns {
+		if turn.State == tracking.Rejoining || turn.LeaderTrial != 0 {
+			try(minHealthyOver, byProtocol)
 		}
-		if d := m.decide(&later, i, budgetOver); d.pend != plain.pend && !m.patient {
-			m.loaded(later, i, d, byTimeout, emit)
-		}
-		for _, t := range turns {
-			if t.State == tracking.Rejoining || t.LeaderTrial != 0 {
-				try(minHealthyOver, byProtocol)
-			}
-			if !w.healthy(memberIndex(t.Member)) {
-				try(justNow, byProtocol)
-			}
+		if !w.healthy(memberIndex(turn.Member)) {
+			try(justNow, byProtocol)
 		}
 	}
 }
 
 // loaded emits w with the decision d pending on member i.
 func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *world)) {
-	e := event{kind: "loads", who: i, aux: d.pend, by: by}
 	before := w.m[i]
 	w.m[i].pend = d.pend
-	if m.rejoins(&w, i) != nil || m.onDetachedTrial(&w, i) { // observing also checks health, which updates the journal
-		w.m[i].phase = atRunning
+	if m.rejoins(&w, i) != nil || m.onDetachedTrial(&w, i) {
+		w.m[i].phase = atRunning // observing also checks health, which updates the journal
 	}
 	if w.m[i] == before && d.pend == 0 && !d.idle {
 		return
 	}
-	switch {
-	case d.idle:
-		e.bad = "13: writes a run in which nothing changes"
-	case d.permits > 0 && !m.spare(&w, d.permits-1):
-		e.bad = "2: a restart is permitted that leaves less than a quorum"
-	case d.leaves > 0 && !m.spare(&w, i):
-		e.bad = "2: a restart that nobody permitted leaves less than a quorum"
-	case d.cancels && !m.reportsVersionsCorrectly(&w, i):
-		e.bad = "14: cancelled, and the line is wrong about who runs what"
-	case d.fails && !(m.earlier && w.m[i].bin == oldBinary) && m.unnamed(&w, d.named):
-		e.bad = "19: the final line does not name a member that is on trial"
-	case d.grants > 0 && d.grants-1 == int(w.leader) && !m.othersThere(&w, d.grants-1):
-		e.bad = "6: the leader is granted its turn before all others are done"
+
+	bad := m.judgeDecision(&w, i, d)
+	if !m.counts(bad) {
+		bad = m.judgeRoles(&w, i, d)
 	}
-	if !m.counts(e.bad) {
-		e.bad = m.judgeRoles(&w, i, d)
+	if !m.counts(bad) {
+		bad = m.judgeWait(&w, i, d)
 	}
-	if !m.counts(e.bad) {
-		e.bad = m.judgeWait(&w, i, d)
-	}
+
 	if d.grants > 0 && m.variant == "signal first" {
 		w.orders |= 1 << (d.grants - 1)
 	}
-	emit(e, &w)
+	emit(event{kind: "loads", who: i, aux: d.pend, by: by, bad: bad}, &w)
+}
+
+// judgeDecision judges the decision d of member i by invariants 2, 6, 13, 14 and 19.
+func (m *model) judgeDecision(w *world, i int, d decision) string {
+	olderLibrary := m.earlier && w.m[i].bin == oldBinary
+	grantsLeader := d.grants > 0 && d.grants-1 == int(w.leader)
+
+	switch {
+	case d.idle:
+		return "13: writes a run in which nothing changes"
+	case d.permits > 0 && !m.spare(w, d.permits-1):
+		return "2: a restart is permitted that leaves less than a quorum"
+	case d.leaves > 0 && !m.spare(w, i):
+		return "2: a restart that nobody permitted leaves less than a quorum"
+	case d.cancels && !m.reportsVersionsCorrectly(w, i):
+		return "14: cancelled, and the line is wrong about who runs what"
+	case d.fails && !olderLibrary && m.unnamed(w, d.named):
+		return "19: the final line does not name a member that is on trial"
+	case grantsLeader && !m.othersThere(w, int(w.leader)):
+		return "6: the leader is granted its turn before all others are done"
+	}
+	return ""
 }
 
 // spare reports whether the healthy others are a quorum, or were not needed.
@@ -134,13 +170,23 @@ func (m *model) spare(w *world, i int) bool {
 			others++
 		}
 	}
-	n := m.voters(w)
-	return n == 1 || others >= n/2+1 || m.outage && others == n-1
+
+	voters := m.voters(w)
+	if voters == 1 || others >= voters/2+1 {
+		return true
+	}
+
+	// An allowed outage covers only this member.
+	return m.outage && others == voters-1
 }
 
+// othersThere reports whether all members except i run the target, or have lost it without a turn.
 func (m *model) othersThere(w *world, i int) bool {
 	for k := range m.n {
-		if k != i && w.in(k) && !m.replaced(w, k) && w.m[k].bin != m.target(w) {
+		if k == i || !w.in(k) || m.replaced(w, k) {
+			continue
+		}
+		if w.m[k].bin != m.target(w) {
 			return false
 		}
 	}
@@ -152,52 +198,66 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 	e := event{kind: "does", who: i, aux: w.m[i].pend}
 	p := &w.m[i]
 	p.pend = 0
-	switch {
-	case d.do == ActWritePlan:
-		if readable {
-			m.freeze(w, i, d, e, emit)
-		}
-	case d.do == ActSwap || d.done:
-		if readable {
-			m.swap(w, i, d, e, emit)
-		}
-	case d.do == ActReport, d.do == ActCheck:
-		if readable {
-			if d.do == ActCheck {
-				p.checked = uint8(d.id) + 1
-			}
-			m.report(&w, i, d)
-			emit(e, &w)
-		}
-	case d.do == ActFetchRelease:
+
+	// A step that needs the record waits until that is available.
+	if !readable && d.needsRecord() {
+		return
+	}
+	if d.writesRun() {
+		m.swap(w, i, d, e, emit)
+		return
+	}
+
+	switch d.do {
+	case ActWritePlan:
+		m.freeze(w, i, d, e, emit)
+	case ActCheck:
+		p.checked = uint8(d.id) + 1
+		m.report(&w, i, d)
+		emit(e, &w)
+	case ActReport:
+		m.report(&w, i, d)
+		emit(e, &w)
+	case ActFetchRelease:
 		p.holds = true
 		emit(e, &w)
-	case d.do == ActCleanUp:
-		p.drained = false
-		p.nonce = 0
-		p.late = false
+	case ActCleanUp:
+		p.undrain()
 		p.tidied = true
-		if !p.trial && (p.phase == atClaimed || p.phase == atReplacing) {
+		turnOpen := p.phase == atClaimed || p.phase == atReplacing
+		if turnOpen && !p.trial {
 			p.phase = atNone
 			p.trouble = false
 		}
 		emit(e, &w)
-	case d.do == ActAccept, d.do == ActEndTrial:
+	case ActAccept, ActEndTrial:
 		m.endTrial(w, i, d, e, emit)
-	case d.do == ActUndrain:
-		p.drained = false
-		p.nonce = 0
-		p.late = false
+	case ActUndrain:
+		p.undrain()
 		emit(e, &w)
-	case d.do == ActPrepare:
+	case ActPrepare:
 		m.prepare(w, i, d, e, emit)
-	case d.do == ActRequestRestart:
+	case ActRequestRestart:
 		m.ask(w, i, d, e, emit)
-	case d.do == ActTransferLeadership:
-		if readable {
-			m.transferLeadership(w, i, d, e, emit)
-		}
-	case d.do == ActInstallAndRestart:
+	case ActTransferLeadership:
+		m.transferLeadership(w, i, d, e, emit)
+	case ActInstallAndRestart:
 		m.restart(w, i, d, readable, e, emit)
 	}
+}
+
+// needsRecord reports whether d can be carried out only while the record is available.
+func (d *pend) needsRecord() bool {
+	switch d.do {
+	case ActWritePlan, ActReport, ActCheck, ActTransferLeadership:
+		return true
+	}
+	return d.writesRun()
+}
+
+// undrain lets the process serve again, and makes it forget its restart request.
+func (p *peer) undrain() {
+	p.drained = false
+	p.nonce = 0
+	p.late = false
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"strings"
 )
 
@@ -116,25 +117,36 @@ func (r *reached) add(w []byte, parent int) (int, bool) {
 	if 2*r.len() >= len(r.index) {
 		r.grow()
 	}
+
 	mask := uint64(len(r.index) - 1)
-	for h := maphash.Bytes(r.seed, w) & mask; ; h = (h + 1) & mask {
-		i := r.index[h]
-		if i == 0 {
-			if r.len()>>pieceBits == len(r.worlds) {
-				r.worlds = append(r.worlds, make([]byte, 0, r.size<<pieceBits))
-			}
-			last := &r.worlds[len(r.worlds)-1]
-			*last = append(*last, w...)
-			r.parent = append(r.parent, uint32(parent))
-			r.index[h] = uint32(r.len())
-			return r.len() - 1, true
-		}
-		if bytes.Equal(r.at(int(i-1)), w) {
-			return int(i - 1), false
+	slot := maphash.Bytes(r.seed, w) & mask
+	for ; r.index[slot] != 0; slot = (slot + 1) & mask {
+		if i := int(r.index[slot] - 1); bytes.Equal(r.at(i), w) {
+			return i, false
 		}
 	}
+
+	if r.len()>>pieceBits == len(r.worlds) { // the last piece is full
+		r.worlds = append(r.worlds, make([]byte, 0, r.size<<pieceBits))
+	}
+	last := &r.worlds[len(r.worlds)-1]
+	*last = append(*last, w...)
+	r.parent = append(r.parent, uint32(parent))
+	r.index[slot] = uint32(r.len())
+	return r.len() - 1, true
 }
 
+// edgesFrom returns the edges that leave world i.
+func (r *reached) edgesFrom(i int) []uint32 { return r.edges[r.first[i]:r.first[i+1]] }
+
+// packEdge returns the edge into the world to, as reached.edges holds it.
+func packEdge(to uint32, by class) uint32 { return to | uint32(by)<<edgeBits }
+
+func edgeTarget(edge uint32) int { return int(edge & (1<<edgeBits - 1)) }
+
+func edgeClass(edge uint32) class { return class(edge >> edgeBits) }
+
+// grow doubles the index.
 func (r *reached) grow() {
 	r.index = make([]uint32, 2*len(r.index))
 	mask := uint64(len(r.index) - 1)
@@ -164,50 +176,51 @@ type verdict struct {
 // explore searches everything that m can reach, up to limit states. Liveness is
 // judged if live is set; that takes memory for the edges.
 func explore(m *model, limit int, live bool) verdict {
-	r := newReached(m.n)
+	graph := newReached(m.n)
+	buf := make([]byte, graph.size)
 	start := m.start()
-	buf := make([]byte, r.size)
 	start.encode(buf, m.n)
-	r.add(buf, 0)
+	graph.add(buf, 0)
+
 	v := verdict{ways: map[string][]string{}}
 	var w world
-	for i := 0; i < r.len(); i++ {
-		if r.len() > limit {
+	for from := 0; from < graph.len() && v.broken == ""; from++ {
+		if graph.len() > limit {
 			v.full = true
 			break
 		}
-		w.decode(r.at(i), m.n)
-		r.first = append(r.first, uint32(len(r.edges)))
-		bad := ""
+
+		w.decode(graph.at(from), m.n)
+		graph.first = append(graph.first, uint32(len(graph.edges)))
 		m.successors(w, func(e event, next *world) {
 			v.edges++
 			next.encode(buf, m.n)
-			to, fresh := r.add(buf, i)
+			to, isNew := graph.add(buf, from)
 			if live {
-				r.edges = append(r.edges, uint32(to)|uint32(e.by)<<edgeBits)
+				graph.edges = append(graph.edges, packEdge(uint32(to), e.by))
 			}
-			if m.counts(e.bad) && !m.counts(bad) {
-				bad = e.bad
-				v.trace = append(m.traceTo(r, i), m.describe(e))
+
+			// Some invariants are about the event, and others about the world, which needs checking only once.
+			bad := e.bad
+			if isNew && !m.counts(bad) {
+				bad = m.breaks(next)
 			}
-			if fresh && !m.counts(bad) {
-				if bad = m.breaks(next); m.counts(bad) {
-					v.trace = append(m.traceTo(r, i), m.describe(e))
-				}
+			if v.broken == "" && m.counts(bad) {
+				v.broken = bad
+				v.trace = append(m.traceTo(graph, from), m.describe(e))
 			}
 		})
-		if m.counts(bad) {
-			v.broken = bad
-			break
-		}
 	}
+	v.states = graph.len()
+
+	// Invariant 25 depends only on the run, so it is checked once for each run that has occurred.
 	for i := 0; i < len(m.runs.all) && v.broken == "" && m.variant == ""; i++ {
 		v.broken = restartBeside(&m.runs.all[i])
 	}
-	v.states = r.len()
+
 	if live && v.broken == "" && !v.full {
-		r.first = append(r.first, uint32(len(r.edges)))
-		m.liveness(r, &v)
+		graph.first = append(graph.first, uint32(len(graph.edges)))
+		m.liveness(graph, &v)
 	}
 	return v
 }
@@ -216,96 +229,108 @@ func explore(m *model, limit int, live bool) verdict {
 func (m *model) traceTo(r *reached, i int) []string {
 	var steps []string
 	buf := make([]byte, r.size)
-	for i != 0 {
-		p := int(r.parent[i])
-		var w world
-		w.decode(r.at(p), m.n)
+
+	// The graph stores no events, so each is found again among the successors of the parent.
+	for ; i != 0; i = int(r.parent[i]) {
+		var parent world
+		parent.decode(r.at(int(r.parent[i])), m.n)
+
 		found := false
-		m.successors(w, func(e event, next *world) {
+		m.successors(parent, func(e event, next *world) {
 			next.encode(buf, m.n)
 			if !found && bytes.Equal(buf, r.at(i)) {
 				found = true
 				steps = append(steps, m.describe(e))
 			}
 		})
-		i = p
 	}
-	for a, b := 0, len(steps)-1; a < b; a, b = a+1, b-1 {
-		steps[a], steps[b] = steps[b], steps[a]
-	}
+
+	slices.Reverse(steps)
 	return steps
 }
 
 // canReach returns, for each world, whether one of goal can be reached from it
 // over edges of the classes up to last.
 func (r *reached) canReach(goal []bool, last class) []bool {
-	can := append([]bool(nil), goal...)
-	for again := true; again; {
-		again = false
+	can := slices.Clone(goal)
+	leadsToGoal := func(edge uint32) bool { return edgeClass(edge) <= last && can[edgeTarget(edge)] }
+
+	for changed := true; changed; {
+		changed = false
 		for i := r.len() - 1; i >= 0; i-- {
-			if can[i] {
-				continue
-			}
-			for _, e := range r.edges[r.first[i]:r.first[i+1]] {
-				if class(e>>edgeBits) <= last && can[e&(1<<edgeBits-1)] {
-					can[i] = true
-					again = true
-					break
-				}
+			if !can[i] && slices.ContainsFunc(r.edgesFrom(i), leadsToGoal) {
+				can[i] = true
+				changed = true
 			}
 		}
 	}
 	return can
 }
 
-// liveness checks L1 and L2, and that after a run every member eventually cleans up and finishes its trial.
+// liveness checks L1 to L4, and that after a run every member eventually cleans up and finishes its trial.
 func (m *model) liveness(r *reached, v *verdict) {
-	ends := make([]bool, r.len())
-	finished := make([]bool, r.len())
-	led := make([]bool, r.len())
-	undone := make([]bool, r.len())
-	kind := make([]liveKind, r.len())
+	kinds := make([]liveKind, r.len())
 	var w world
-	for i := range r.len() {
+	for i := range kinds {
 		w.decode(r.at(i), m.n)
-		kind[i] = m.kind(&w)
-		ends[i], finished[i] = kind[i].ended, kind[i].finished
-		led[i], undone[i] = kind[i].led, kind[i].undone
+		kinds[i] = m.kind(&w)
 	}
-	canEnd := r.canReach(ends, byTimeout)
-	canFinish := r.canReach(finished, byProtocol)
-	canLead := r.canReach(led, byProtocol)
-	canUndo := r.canReach(undone, byProtocol)
-	note := func(name string, i int, count *int) {
-		if *count++; *count == 1 {
-			v.ways[name] = m.traceTo(r, i)
+
+	canReach := func(last class, isGoal func(liveKind) bool) []bool {
+		goal := make([]bool, len(kinds))
+		for i, kind := range kinds {
+			goal[i] = isGoal(kind)
+		}
+		return r.canReach(goal, last)
+	}
+	canEnd := canReach(byTimeout, func(k liveKind) bool { return k.ended })
+	canFinish := canReach(byProtocol, func(k liveKind) bool { return k.finished })
+	canLead := canReach(byProtocol, func(k liveKind) bool { return k.led })
+	canUndo := canReach(byProtocol, func(k liveKind) bool { return k.undone })
+
+	// Only the first violation of each property gets a trace.
+	violates := func(property string, i int, count *int) {
+		*count++
+		if *count == 1 {
+			v.ways[property] = m.traceTo(r, i)
 		}
 	}
-	for i, k := range kind {
-		if !canEnd[i] && !k.paused {
-			note("L1", i, &v.stuck)
+	byMembers := func(edge uint32) bool { return edgeClass(edge) != byOthers }
+
+	for i, kind := range kinds {
+		if !kind.paused && !canEnd[i] {
+			violates("L1", i, &v.stuck)
 		}
-		if k.mustFinish && !canFinish[i] {
-			note("L2", i, &v.unfinished)
+		if kind.mustFinish && !canFinish[i] {
+			violates("L2", i, &v.unfinished)
 		}
 		if !canLead[i] {
-			note("L3", i, &v.leaderless)
+			violates("L3", i, &v.leaderless)
 		}
-		if k.mustUndo && !canUndo[i] {
-			note("L4", i, &v.notUndone)
+		if kind.mustUndo && !canUndo[i] {
+			violates("L4", i, &v.notUndone)
 		}
-		standalone := true
-		for _, e := range r.edges[r.first[i]:r.first[i+1]] {
-			standalone = standalone && class(e>>edgeBits) == byOthers
-		}
-		if standalone && k.ended && k.untidy {
-			note("unquiet", i, &v.unquiet)
+		if kind.ended && kind.untidy && !slices.ContainsFunc(r.edgesFrom(i), byMembers) {
+			violates("unquiet", i, &v.unquiet)
 		}
 	}
 }
 
 // A liveKind classifies a world for the liveness checks.
-type liveKind struct{ ended, finished, mustFinish, paused, untidy, led, undone, mustUndo bool }
+type liveKind struct {
+	ended  bool // the goal of L1
+	paused bool // L1 does not apply
+
+	finished   bool // the goal of L2
+	mustFinish bool // L2 applies
+
+	led bool // the goal of L3
+
+	undone   bool // the goal of L4
+	mustUndo bool // L4 applies
+
+	untidy bool // a member has yet to clean up, or is on trial
+}
 
 func (v verdict) String() string {
 	s := fmt.Sprintf("%d states, %d steps", v.states, v.edges)

@@ -12,7 +12,10 @@ import (
 
 // onDetachedTrial reports whether member i is on trial without a turn.
 func (m *model) onDetachedTrial(w *world, i int) bool {
-	return w.m[i].trial && (m.runs.all[w.run].Status != tracking.Working || m.turn(w, i) == nil || !w.in(i))
+	if !w.m[i].trial {
+		return false
+	}
+	return m.runs.all[w.run].Status != tracking.Working || m.turn(w, i) == nil || !w.in(i)
 }
 
 // trialView returns the state of the trial of member i, as turn.Trial.Observe does.
@@ -31,24 +34,30 @@ func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
 // rollBackTrial models the guard rolling back an unhealthy binary. It needs no permission, and does not wait for the
 // member's pending step.
 func (m *model) rollBackTrial(w world, i int, emit func(event, *world)) {
-	if p := &w.m[i]; p.at == isUp && p.unhealthy && m.onDetachedTrial(&w, i) {
-		m.exitProcess(&w, i, isGone)
-		p.file = p.was
-		p.phase = atNone
-		p.trial = false
-		p.was = 0
-		p.returned = true
-		emit(event{kind: "puts the previous program back", who: i, by: byTimeout}, &w)
+	p := &w.m[i]
+	if p.at != isUp || !p.unhealthy || !m.onDetachedTrial(&w, i) {
+		return
 	}
+
+	m.exitProcess(&w, i, isGone)
+	p.file = p.was
+	p.phase = atNone
+	p.trial = false
+	p.was = 0
+	p.returned = true
+	emit(event{kind: "puts the previous program back", who: i, by: byTimeout}, &w)
 }
 
 // endTrial confirms the binary of member i without a turn.
 func (m *model) endTrial(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
 	undone := d.id >= firstBack && p.bin != targetOf(d.id)
-	if d.do == ActAccept && p.unhealthy || d.do == ActEndTrial && !undone {
+	acceptsUnhealthy := d.do == ActAccept && p.unhealthy
+	endsWithoutRollback := d.do == ActEndTrial && !undone
+	if acceptsUnhealthy || endsWithoutRollback {
 		e.bad = "17: a program is confirmed that has not passed its trial, and no rollback takes it away"
 	}
+
 	p.trial = false
 	p.was = 0
 	emit(e, &w)
@@ -68,7 +77,8 @@ func (m *model) duringTrial(w *world) string {
 func (m *model) namedOnTrial(line string) (mask uint8) {
 	for i := range m.n {
 		name := memberName(i)
-		mask |= bit(strings.Contains(line, name+" is still on trial") || strings.Contains(line, name+" may be on trial"), uint8(i))
+		named := strings.Contains(line, name+" is still on trial") || strings.Contains(line, name+" may be on trial")
+		mask |= bit(named, uint8(i))
 	}
 	return mask
 }
@@ -77,11 +87,18 @@ func (m *model) namedOnTrial(line string) (mask uint8) {
 // that does not count.
 func (m *model) unnamed(w *world, named uint8) bool {
 	for i := range m.n {
-		t := m.turn(w, i)
-		if w.m[i].trial && named>>i&1 == 0 && t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining) {
+		if !w.m[i].trial || hasBit(named, i) {
+			continue
+		}
+
+		turn := m.turn(w, i)
+		if isPermitted(turn) {
 			return true
 		}
-		if w.m[i].trial && named>>i&1 == 0 && t == nil && w.in(i) && m.reports.all[w.m[i].report].trial && !m.cached {
+
+		// Without a turn, the coordinator knows of the trial only from a current report.
+		reported := m.reports.all[w.m[i].report].trial && !m.cached
+		if turn == nil && w.in(i) && reported {
 			return true
 		}
 	}

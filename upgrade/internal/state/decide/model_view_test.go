@@ -10,6 +10,7 @@ import (
 
 // A modelConfig configures one search.
 type modelConfig struct {
+	size    int // decides in which tiers the search runs: see searched
 	members int
 	budget  budgets
 	fixed   bool // m0 always leads, and cannot transfer leadership
@@ -47,17 +48,30 @@ type model struct {
 }
 
 func newModel(c modelConfig) *model {
-	m := &model{modelConfig: c, n: c.members, memo: map[memoKey]decision{}, stales: map[uint32]uint32{}, nexts: map[nextKey]uint32{}}
+	m := &model{
+		modelConfig: c,
+		n:           c.members,
+		memo:        map[memoKey]decision{},
+		stales:      map[uint32]uint32{},
+		nexts:       map[nextKey]uint32{},
+	}
 	for k := range m.olders {
 		for i := range m.olders[k] {
 			m.olders[k][i] = map[uint32]uint32{}
 		}
 	}
+
 	m.plan = tracking.Plan{Rules: tracking.Rules{
-		MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: 30 * time.Second, MinHealthy: 10 * time.Second, AllowOutage: c.outage,
+		MaxUnavailable: 1,
+		MemberTimeout:  time.Hour,
+		RestartLease:   30 * time.Second,
+		MinHealthy:     10 * time.Second,
+		AllowOutage:    c.outage,
 	}}
+
 	m.pends.id(pend{}) // 0 is nothing
 	m.reads.id([modelMax]uint32{})
+
 	m.wraps = Next
 	if c.earlier {
 		m.wraps = nextOfOlderLibrary
@@ -72,9 +86,17 @@ func newModel(c modelConfig) *model {
 func (m *model) start() world {
 	w := world{budget: m.budget}
 	w.run = m.runs.id(canonRun(tracking.Run{
-		ID: "R0", Kind: "upgrade", Status: tracking.Working, Leader: "m0", Boot: bootName(0, 0), Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]}, Ran: []string{modelDigest[oldBinary]},
-		Started: modelNow, Rules: m.plan.Rules,
+		ID:      "R0",
+		Kind:    "upgrade",
+		Status:  tracking.Working,
+		Leader:  "m0",
+		Boot:    bootName(0, 0),
+		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]},
+		Ran:     []string{modelDigest[oldBinary]},
+		Started: modelNow,
+		Rules:   m.plan.Rules,
 	}))
+
 	report := reportState{holds: 1, released: m.earlier}
 	if m.checked {
 		report.checked = 1
@@ -82,29 +104,41 @@ func (m *model) start() world {
 	for i := range m.n {
 		w.m[i] = peer{tidied: true, holds: true, report: m.reports.id(report), checked: bit(m.checked || i == 0, 0)}
 	}
-	for i := 1; m.late && i < m.n; i++ {
+
+	if m.late {
 		done := reportState{bin: newBinary, holds: 1, checked: 1, last: [2]int{1, 1}, ended: newBinary}
-		p := &w.m[i]
-		p.bin, p.file, p.phase, p.checked, p.report = newBinary, newBinary, atRunning, 0, m.reports.id(done)
+		for i := 1; i < m.n; i++ {
+			p := &w.m[i]
+			p.bin = newBinary
+			p.file = newBinary
+			p.phase = atRunning
+			p.checked = 0
+			p.report = m.reports.id(done)
+		}
 	}
+
 	if m.stray {
 		p := &w.m[strayMember]
 		report.bin = strayBinary
-		p.bin, p.file, p.report = strayBinary, strayBinary, m.reports.id(report)
+		p.bin = strayBinary
+		p.file = strayBinary
+		p.report = m.reports.id(report)
 	}
+
 	for k := range w.ops {
 		w.ops[k].who = -1
 	}
+
 	// The last are newcomers: they run the old binary, and have not joined yet.
 	for i := m.n - int(m.budget.join); i < m.n; i++ {
 		w.out |= 1 << i
-		w.m[i] = peer{tidied: true, report: m.reports.id(reportState{boot: 9})}
+		w.m[i] = peer{tidied: true, report: m.reports.id(reportState{boot: newcomerAge})}
 	}
 	return w
 }
 
 // in reports whether member i belongs to the cluster.
-func (w *world) in(i int) bool { return w.out>>i&1 == 0 }
+func (w *world) in(i int) bool { return !hasBit(w.out, i) }
 
 // voters returns how many members belong to the cluster.
 func (m *model) voters(w *world) int { return m.n - bits.OnesCount8(w.out) }
@@ -123,7 +157,10 @@ func (m *model) turn(w *world, i int) *tracking.Turn { return m.runs.all[w.run].
 
 // needsCleanup computes Local.NeedsCleanup as the engine does.
 func (p *peer) needsCleanup() bool {
-	return !p.tidied || p.drained || p.phase == atClaimed || p.phase == atReplacing && p.bin != p.goal()
+	if !p.tidied || p.drained || p.phase == atClaimed {
+		return true
+	}
+	return p.phase == atReplacing && p.bin != p.goal()
 }
 
 // goal returns the binary that the turn in the journal installs.
@@ -153,10 +190,14 @@ func (m *model) rejoins(w *world, i int) *tracking.Turn {
 	return nil
 }
 
+// readOffset is added to the reports in model.reads, so that an entry is never all zero, which means that none were
+// read.
+const readOffset = 1 << 20
+
 // known is the report of member k that member i knows.
 func (m *model) known(w *world, i, k int) uint32 {
 	if read := w.m[i].read; read != 0 && k != i {
-		return m.reads.all[read][k] - 1<<20
+		return m.reads.all[read][k] - readOffset
 	}
 	return w.m[k].report
 }
@@ -166,7 +207,7 @@ func (m *model) readAll(w *world, i int) uint32 {
 	all := [modelMax]uint32{}
 	for k := range m.n {
 		if k != i {
-			all[k] = w.m[k].report + 1<<20 // never all zero
+			all[k] = w.m[k].report + readOffset
 		}
 	}
 	return m.reads.id(all)
@@ -174,60 +215,87 @@ func (m *model) readAll(w *world, i int) uint32 {
 
 // view is what member i sees of w.
 func (m *model) view(w *world, i int, c choice) View {
-	p := &w.m[i]
-	r := m.runs.all[w.run]
-	v := View{Now: modelNow, Self: memberName(i), Boot: bootName(i, 0), Run: r, Reports: map[string]tracking.Report{}}
+	v := View{
+		Now:     modelNow,
+		Self:    memberName(i),
+		Boot:    bootName(i, 0),
+		Run:     m.runs.all[w.run],
+		Reports: map[string]tracking.Report{},
+	}
 	v.Run.Takeover = modelTakeover
+
 	if m.planned(w) {
 		v.Plan = m.plan
-		v.Plan.Run = r.ID
+		v.Plan.Run = v.Run.ID
 		for k := range m.n {
-			if w.frozen>>k&1 > 0 {
+			if hasBit(w.frozen, k) {
 				v.Plan.Members = append(v.Plan.Members, memberName(k))
 			}
 		}
 	}
+
 	for k := range m.n {
 		if !w.in(k) {
 			continue
 		}
 		name := memberName(k)
 		v.Members = append(v.Members, cluster.Member{
-			ID: cluster.MemberID(name), Addr: "http://" + name, Voter: true, Leader: int(w.leader) == k, Healthy: w.healthy(k),
+			ID:      cluster.MemberID(name),
+			Addr:    "http://" + name,
+			Voter:   true,
+			Leader:  int(w.leader) == k,
+			Healthy: w.healthy(k),
 		})
 		v.Reports[name] = m.reports.all[m.known(w, i, k)].report(k)
 	}
+
+	m.observeProcess(w, i, c, &v)
+	m.observeRoles(w, i, c, &v)
+	m.observeWait(w, i, c, &v)
+	m.observeTimers(c, &v)
+	return v
+}
+
+// observeProcess sets v.Local from the process and the files of member i.
+func (m *model) observeProcess(w *world, i int, c choice, v *View) {
+	p := &w.m[i]
 	v.Local = Local{
 		Addr:          "http://" + v.Self,
 		LocalBinary:   LocalBinary{Digest: modelDigest[p.bin], Version: modelDigest[p.bin]},
-		LocalTurn:     LocalTurn{NeedsCleanup: p.needsCleanup()},
+		LocalTurn:     LocalTurn{NeedsCleanup: p.needsCleanup(), InstalledManually: m.installedManually(w, i)},
 		LocalRequest:  LocalRequest{Drained: p.drained, LeaseExpired: c&leaseOver > 0 || p.late},
-		LocalTransfer: LocalTransfer{TransferUnsupported: p.fixed},
-		LocalTimers: LocalTimers{
-			Spent: map[string]time.Duration{}, HealthyFor: map[string]time.Duration{}, RequestedFor: map[string]time.Duration{},
-		},
+		LocalTransfer: LocalTransfer{TransferUnsupported: p.fixed, TransferAttempts: int(c >> tryShift)},
 	}
+
 	if v.Local.LeaseExpired {
 		v.Local.RequestAge = m.plan.Rules.RestartLease
 	}
 	if p.holds {
 		v.Local.VerifiedSums = "sums"
 	}
-	v.Local.InstalledManually = m.installedManually(w, i)
 	if p.nonce > 0 {
 		v.Local.Nonce = nonceName(p.nonce)
 	}
 	if p.trouble {
 		v.Local.RestartError = "could not be started"
 	}
-	if t := m.rejoins(w, i); t != nil {
-		v.Local.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.bin, p.unhealthy)
+	if turn := m.rejoins(w, i); turn != nil {
+		v.Local.Rejoin = evidence(v.Run.ID, turn.Attempt, v.Boot, p.bin, p.unhealthy)
 	}
-	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
-	m.observeRoles(w, i, c, &v)
-	m.observeWait(w, i, c, &v)
-	v.Local.InStateFor = map[string]time.Duration{}
-	v.Local.WaitedFor = map[string]time.Duration{}
+
+	v.Local.Trial = m.trialView(w, i, c, *v)
+	v.Local.OnTrial = p.trial
+}
+
+// observeTimers sets the timers of v, so that those in c have expired.
+func (m *model) observeTimers(c choice, v *View) {
+	local := &v.Local
+	local.Spent = map[string]time.Duration{}
+	local.HealthyFor = map[string]time.Duration{}
+	local.RequestedFor = map[string]time.Duration{}
+	local.InStateFor = map[string]time.Duration{}
+	local.WaitedFor = map[string]time.Duration{}
+
 	since := 10 * time.Second // long enough to be missed, and less than a lease
 	switch {
 	case c&justNow > 0:
@@ -237,25 +305,22 @@ func (m *model) view(w *world, i int, c choice) View {
 		if v.Run.Waiting == nil { // restore the wait that the model omits
 			v.Run.Waiting = &tracking.Waiting{Gate: "A"}
 		}
-		v.Local.WaitedFor[""] = since
-		for _, x := range v.Members {
-			v.Local.WaitedFor[string(x.ID)] = since
+		local.WaitedFor[""] = since
+		for _, member := range v.Members {
+			local.WaitedFor[string(member.ID)] = since
 		}
 	}
-	for _, t := range v.Run.Turns {
-		v.Local.InStateFor[t.Member] = since
-	}
-	v.Local.TransferAttempts = int(c >> tryShift)
-	for _, t := range r.Turns {
+
+	for _, turn := range v.Run.Turns {
+		local.InStateFor[turn.Member] = since
 		if c&budgetOver > 0 {
-			v.Local.Spent[t.Member] = t.Budget
-			v.Local.RequestedFor[t.Member] = m.plan.Rules.RestartLease
+			local.Spent[turn.Member] = turn.Budget
+			local.RequestedFor[turn.Member] = m.plan.Rules.RestartLease
 		}
 		if c&minHealthyOver > 0 {
-			v.Local.HealthyFor[t.Member] = m.plan.Rules.MinHealthy
+			local.HealthyFor[turn.Member] = m.plan.Rules.MinHealthy
 		}
 	}
-	return v
 }
 
 func nonceName(n uint8) string { return string("0abc"[n]) }

@@ -66,7 +66,12 @@ type trialReport struct {
 func trialReportOf(v *View) trialReport {
 	r := v.Reports[v.Self]
 	v.ReportTrials(&r)
-	return trialReport{r.Snapshot, r.SnapshotOf, r.LostLeadership, v.Local.Analysis != nil}
+	return trialReport{
+		snapshot:       r.Snapshot,
+		snapshotOf:     r.SnapshotOf,
+		lostLeadership: r.LostLeadership,
+		degraded:       v.Local.Analysis != nil,
+	}
 }
 
 func (t trialReport) addTo(r *tracking.Report) {
@@ -81,7 +86,12 @@ func (t trialReport) addTo(r *tracking.Report) {
 
 func degradedLeader(id string) *tracking.Analysis {
 	return &tracking.Analysis{
-		Run: runName(0), Member: id, Version: modelDigest[newBinary], Verdict: tracking.VerdictDegraded, At: modelNow, Leader: true,
+		Run:     runName(0),
+		Member:  id,
+		Version: modelDigest[newBinary],
+		Verdict: tracking.VerdictDegraded,
+		At:      modelNow,
+		Leader:  true,
 	}
 }
 
@@ -94,10 +104,14 @@ func (m *model) observeWait(w *world, i int, c choice, v *View) {
 	if c&minHealthyOver > 0 {
 		v.Local.CoordinatedFor = limits.LeaderReportWait
 	}
-	v.Local.Snapshots, v.Local.MayCrashAgain = m.snapshots, p.marks.has(crashedInApply)
+
+	v.Local.Snapshots = m.snapshots
+	v.Local.MayCrashAgain = p.marks.has(crashedInApply)
 	if m.runOf(w) == 0 {
-		v.Local.Snapshot, v.Local.Escaped = p.marks.outcome(), p.marks.has(escaped) && p.trial
+		v.Local.Snapshot = p.marks.outcome()
+		v.Local.Escaped = p.marks.has(escaped) && p.trial
 	}
+
 	if p.marks.has(degradedAsLeader) {
 		v.Local.Analysis = degradedLeader(v.Self)
 		v.Local.LeaderTrial = v.Local.Analysis
@@ -107,31 +121,39 @@ func (m *model) observeWait(w *world, i int, c choice, v *View) {
 	}
 }
 
-// reactsToRun emits the effect that reading the run has on member i before it decides, and reports whether there is one.
+// reactsToRun emits the effect that reading the run has on member i before it decides, and reports whether there is
+// one.
 func (m *model) reactsToRun(w world, i int, emit func(event, *world)) bool {
 	if !m.snapshots && !m.fatalEntry {
 		return false
 	}
-	v := View{Self: memberName(i), Run: m.runs.all[w.run]}
+
 	p := &w.m[i]
-	e := event{who: i}
+	v := View{Self: memberName(i), Run: m.runs.all[w.run]}
 	v.Run.Takeover = modelTakeover
 	v.Reports = map[string]tracking.Report{v.Self: m.reports.all[p.report].report(i)}
-	t := v.Run.Turn(v.Self)
-	inTurn := t != nil && m.runOf(&w) == 0 && p.phase == atClaimed && v.Run.Wish != tracking.Cancel
-	switch armed := p.marks.has(escapeArmed); {
+
+	turn := v.Run.Turn(v.Self)
+	upgrading := m.runOf(&w) == 0 && v.Run.Wish != tracking.Cancel
+	inTurn := upgrading && turn != nil && p.phase == atClaimed
+	armed := p.marks.has(escapeArmed)
+	mayArm := m.fatalEntry && inTurn && turn.State == tracking.Prepared
+
+	e := event{who: i}
+	switch {
 	case v.SnapshotDue() && !p.marks.has(snapshotBegun|snapshotCrashed):
 		e.kind = "begins a snapshot"
-		p.marks = p.marks | snapshotBegun | snapshotEverBegun
+		p.marks |= snapshotBegun | snapshotEverBegun
 	case armed && !inTurn:
 		e.kind = "disarms its escape"
-		p.marks = p.marks &^ escaping
-	case m.fatalEntry && !armed && inTurn && t.State == tracking.Prepared && v.FollowsRelease():
+		p.marks &^= escaping
+	case !armed && mayArm && v.FollowsRelease():
 		e.kind = "arms its escape"
-		p.marks = p.marks | escapeArmed
+		p.marks |= escapeArmed
 	default:
 		return false
 	}
+
 	emit(e, &w)
 	return true
 }
@@ -141,57 +163,67 @@ func (m *model) duringWait(w world, i int, emit func(event, *world)) {
 	if !m.snapshots && !m.fatalEntry && m.release != failsFollowers {
 		return
 	}
+
 	p := w.m[i]
-	leads := int(w.leader) == i
 	sets := func(kind string, k marks) {
 		next := w
 		next.m[i].marks |= k
 		emit(event{kind: kind, who: i}, &next)
 	}
-	switch {
-	case !p.marks.takingSnapshot():
-	case m.release == crashesInSnapshot:
-		next := w
-		m.crashes(&next, i)
-		emit(event{kind: "crashes in its snapshot", who: i}, &next)
-	case m.release == cannotPersist:
-		sets("cannot persist its snapshot", snapshotFailed)
-	default:
-		sets("completes its snapshot", snapshotTaken)
-		sets("is refused its snapshot", snapshotRefused)
-		sets("stops waiting for its snapshot", snapshotSlow)
+
+	// The snapshot trial.
+	if p.marks.takingSnapshot() {
+		switch m.release {
+		case crashesInSnapshot:
+			next := w
+			m.crashes(&next, i)
+			emit(event{kind: "crashes in its snapshot", who: i}, &next)
+		case cannotPersist:
+			sets("cannot persist its snapshot", snapshotFailed)
+		default:
+			sets("completes its snapshot", snapshotTaken)
+			sets("is refused its snapshot", snapshotRefused)
+			sets("stops waiting for its snapshot", snapshotSlow)
+		}
 	}
-	switch {
-	case m.release != failsFollowers || !leads || !m.watched(&w, i):
-	case !p.marks.has(degradedAsLeader):
-		sets("finds that its followers fail", degradedAsLeader)
-	case !overruled(&m.runs.all[w.run]):
-		next := w
-		next.m[i].marks |= yielded
-		m.stepsDown(next, i, emit)
+
+	// A leader whose followers fail notices that, and then yields unless an operator has overruled the alarm.
+	if m.release == failsFollowers && int(w.leader) == i && m.watched(&w, i) {
+		if !p.marks.has(degradedAsLeader) {
+			sets("finds that its followers fail", degradedAsLeader)
+		} else if !overruled(&m.runs.all[w.run]) {
+			next := w
+			next.m[i].marks |= yielded
+			m.stepsDown(next, i, emit)
+		}
 	}
-	switch {
-	case !p.marks.has(escapeArmed) || p.phase != atClaimed: // without the escape, the crashes would never end
-	case p.marks.has(hasFatalEntry):
-		m.crashInApply(&w, i)
-		emit(event{kind: "crashes in Apply", who: i}, &w)
-	case w.leader >= 0 && w.accepted(int(w.leader)):
-		sets("receives an entry that it cannot apply", hasFatalEntry)
+
+	// The fatal entry. Without the escape, the crashes would never end.
+	if p.marks.has(escapeArmed) && p.phase == atClaimed {
+		if p.marks.has(hasFatalEntry) {
+			m.crashInApply(&w, i)
+			emit(event{kind: "crashes in Apply", who: i}, &w)
+		} else if w.leader >= 0 && w.accepted(int(w.leader)) {
+			sets("receives an entry that it cannot apply", hasFatalEntry)
+		}
 	}
 }
 
 // crashInApply ends the process of member i. At the limit, the escape installs the prepared binary.
 func (m *model) crashInApply(w *world, i int) {
 	m.exitProcess(w, i, isDead)
-	if p := &w.m[i]; !p.marks.has(crashedInApply) {
+
+	p := &w.m[i]
+	if !p.marks.has(crashedInApply) {
 		p.marks |= crashedInApply
-	} else {
-		p.marks = p.marks&^escaping | escaped
-		p.file = newBinary
-		p.phase = atReplacing
-		p.trial = true
-		p.was = oldBinary
+		return
 	}
+
+	p.marks = p.marks&^escaping | escaped
+	p.file = newBinary
+	p.phase = atReplacing
+	p.trial = true
+	p.was = oldBinary
 }
 
 // held reports whether an alarm has paused the run.
@@ -199,31 +231,51 @@ func held(r *tracking.Run) bool { return (&View{Run: *r}).pausedForAlarm() }
 
 // judgeWait judges the decision d of member i by invariants 27, 28, 30 and 31.
 func (m *model) judgeWait(w *world, i int, d decision) string {
-	r := &m.runs.all[w.run]
-	pend := m.pends.all[d.pend]
-	t := m.turn(w, i)
-	a := r.Analyzed()
-	forTrial := pend.do == ActTransferLeadership && t != nil && t.LeaderTrial != 0
-	if forTrial && (t.Returns >= limits.MaxLeadershipReturns || a.Evidence != nil && a.Evidence.Final && a.Evidence.Leader) {
-		return "28: leadership is transferred for a trial after it has returned twice"
+	run := &m.runs.all[w.run]
+	pending := &m.pends.all[d.pend]
+	own := m.turn(w, i)
+
+	transfersForTrial := pending.do == ActTransferLeadership && own != nil && own.LeaderTrial != 0
+	if transfersForTrial {
+		evidence := run.Analyzed().Evidence
+		finalVerdict := evidence != nil && evidence.Final && evidence.Leader
+		if own.Returns >= limits.MaxLeadershipReturns || finalVerdict {
+			return "28: leadership is transferred for a trial after it has returned twice"
+		}
 	}
+
 	for k := range m.n {
 		name := memberName(k)
 		report := &m.reports.all[m.known(w, i, k)]
-		asks := func(t tracking.Turn) bool { return t.Snapshot == name }
-		chosen := m.snapshots && pend.do == ActSwap && !slices.ContainsFunc(r.Turns, asks) &&
-			slices.ContainsFunc(m.runs.all[pend.run].Turns, asks) && report.trials.snapshot == ""
-		crashed := w.m[k].marks.has(snapshotCrashed) && w.m[k].bin == newBinary && int(w.leader) != k
-		switch {
-		case chosen && (int(w.leader) == k || !m.spare(w, k)):
-			return fmt.Sprintf("27: %s is chosen for the snapshot, and is not a follower that the quorum can spare", name)
-		case forTrial && report.trials.degraded && !overruled(r):
+		leads := int(w.leader) == k
+
+		chosen := m.choosesForSnapshot(run, pending, name) && report.trials.snapshot == ""
+		if chosen && (leads || !m.spare(w, k)) {
+			return fmt.Sprintf("27: %s is chosen for the snapshot, and is not a follower that the quorum can spare",
+				name)
+		}
+
+		if transfersForTrial && report.trials.degraded && !overruled(run) {
 			return fmt.Sprintf("30: leadership is transferred for a trial after %s has reported an alarm", name)
-		case crashed && d.grants > 0 && d.grants != k+1 && m.runOf(w) >= firstBack:
+		}
+
+		crashed := w.m[k].marks.has(snapshotCrashed) && w.m[k].bin == newBinary && !leads
+		grantsAnother := d.grants > 0 && d.grants != k+1
+		if crashed && grantsAnother && m.runOf(w) >= firstBack {
 			return fmt.Sprintf("31: another member rolls back before %s, which has crashed in its snapshot", name)
 		}
 	}
 	return ""
+}
+
+// choosesForSnapshot reports whether pending is a write of run that newly asks member for the snapshot.
+func (m *model) choosesForSnapshot(run *tracking.Run, pending *pend, member string) bool {
+	if !m.snapshots || pending.do != ActSwap {
+		return false
+	}
+
+	asks := func(t tracking.Turn) bool { return t.Snapshot == member }
+	return !slices.ContainsFunc(run.Turns, asks) && slices.ContainsFunc(m.runs.all[pending.run].Turns, asks)
 }
 
 // breaksInWait judges a world by invariants 27, 29 and 30.
@@ -233,6 +285,7 @@ func (m *model) breaksInWait(w *world) string {
 	for i := range m.n {
 		snapshots += bit(w.m[i].marks.has(snapshotEverBegun), 0)
 	}
+
 	switch {
 	case snapshots > 1:
 		return "27: a second member takes a snapshot"

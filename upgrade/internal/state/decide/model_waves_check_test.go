@@ -18,11 +18,11 @@ import (
 //	W2   the second wave begins only after an accepted canary
 //	W3   a member that holds a quorum is granted its turn alone, and does not restart while another one does
 //	W4   the leader gets its turn last, and alone
-//	W5   at most MaxDown members are down, and MinAvailable serve: at a grant without all that have a turn, at a permission
-//	     without all that have one. An older leader may overlook those that are down for another reason
+//	W5   at most MaxDown members are down, and MinAvailable serve: at a grant without all that have a turn, at a
+//	     permission without all that have one. An older leader may overlook those that are down for another reason
 //	W6   no two zones are touched at once
-//	W7   past the budget of failures no member gets a turn or a permission, and the run fails once the other turns have ended;
-//	     within it the run goes on, without those that have failed. An older leader may end it at once
+//	W7   past the budget of failures no member gets a turn or a permission, and the run fails once the other turns
+//	     have ended; within it the run goes on, without those that have failed. An older leader may end it at once
 //	W8   several turns are granted only if the running and the target binary of every participant support waves
 //	W9   at rest no member is drained, on trial or left with a bad release, and no run is active unless it is paused
 //	W10  no member gets a turn against the wish of the operator, or beyond PauseAfter
@@ -55,30 +55,41 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 	if old == r {
 		return fmt.Sprintf("WL: %s writes a run that says nothing new", memberName(i))
 	}
+
 	released := !m.knows(i, w.m[i], w.m[i].bin)
 	var granted, permitted []int
 	for k := range m.n {
 		was := old.Turn(memberName(k))
 		is := r.Turn(memberName(k))
 		m.count(w, k, was, r, released)
+
 		switch {
-		case was == nil && is != nil:
+		case is == nil:
+			continue
+		case was == nil:
 			granted = append(granted, k)
-		case isPermitted(is) && !isPermitted(was) && is.State == tracking.Restarting:
+		case is.State == tracking.Restarting && !isPermitted(was):
 			permitted = append(permitted, k)
 		}
 	}
-	switch {
-	case r.Status != tracking.Working:
-		defer func() { w.tally = tally{} }()
-		return m.judgeWavesEnd(w, old, r, released)
-	case len(granted)+len(permitted) == 0:
+
+	if r.Status != tracking.Working {
+		bad := m.judgeWavesEnd(w, old, r, released)
+		w.tally = tally{}
+		return bad
+	}
+	if len(granted)+len(permitted) == 0 {
 		return ""
-	case w.tally.spent && (!released || len(granted) > 0):
+	}
+
+	// An older leader may still give permissions past the budget.
+	grants := len(granted) > 0
+	if w.tally.spent && (grants || !released) {
 		return fmt.Sprintf("W7: %v get a turn and %v a permission, past the budget", granted, permitted)
 	}
-	bad := []string{m.judgeDown(w, r, len(granted) > 0, released), m.judgeZones(w, r, released)}
-	if len(granted) > 0 && !released {
+
+	bad := []string{m.judgeDown(w, r, grants, released), m.judgeZones(w, r, released)}
+	if grants && !released {
 		bad = append(bad, m.judgeWave(w, r, granted), m.judgeConcurrency(w, r, granted))
 	}
 	return m.first(bad...)
@@ -87,7 +98,7 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 // first returns the first of the invariants that are broken, and are looked at.
 func (m *fleetModel) first(all ...string) string {
 	for _, bad := range all {
-		if bad != "" && (m.only == "" || strings.HasPrefix(bad, m.only+":")) {
+		if m.counts(bad) {
 			return bad
 		}
 	}
@@ -96,52 +107,78 @@ func (m *fleetModel) first(all ...string) string {
 
 // count notes in the tally how the turn of member k ends with the swap for r, if it does.
 func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking.Run, released bool) {
-	n := &w.tally
+	tally := &w.tally
+	if !isOpen(was) || hasBit(tally.failed, k) {
+		return
+	}
+
 	is := r.Turn(memberName(k))
-	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f tracking.Failure) bool { return f.Member == memberName(k) })
-	switch {
-	case !isOpen(was) || n.failed>>k&1 > 0:
-	case is != nil && is.State == tracking.Accepted:
-		n.accepted++
+	if is != nil && is.State == tracking.Accepted {
+		tally.accepted++
 		if !released { // an older leader counts no waves
-			n.ended++
+			tally.ended++
 		}
-	case is != nil && is.State == tracking.TurnFailed, tolerated:
-		n.failed = n.failed | 1<<k
-		n.ended = n.ended + 1
-		unknown := m.isCluster() && is != nil && is.Reason != reasons.PutBack // the member might still restart
-		n.spent = n.spent || n.wave <= 1 || bits.OnesCount8(n.failed) > m.waves.rollout.MaxFailures || unknown
+		return
+	}
+
+	failed := is != nil && is.State == tracking.TurnFailed
+	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f tracking.Failure) bool { return f.Member == memberName(k) })
+	if !failed && !tolerated {
+		return
+	}
+	tally.failed |= 1 << k
+	tally.ended++
+
+	canary := tally.wave <= 1
+	tooMany := bits.OnesCount8(tally.failed) > m.waves.rollout.MaxFailures
+	mayStillRestart := m.isCluster() && is != nil && is.Reason != reasons.PutBack
+	if canary || tooMany || mayStillRestart {
+		tally.spent = true
 	}
 }
 
 // size returns the size of the wave with the given number.
 func (c *waveConfig) size(number uint8) uint8 {
 	sizes := strings.Split(c.rollout.Waves, ",")
-	n, _ := strconv.Atoi(sizes[min(max(int(number), 1), len(sizes))-1])
+	wave := min(max(int(number), 1), len(sizes)) // the last size repeats
+	n, _ := strconv.Atoi(sizes[wave-1])
 	return uint8(max(n, 1))
 }
 
 // judgeWave judges how many members are granted their turns.
 func (m *fleetModel) judgeWave(w *fleetWorld, r *tracking.Run, granted []int) string {
-	n := &w.tally
+	tally := &w.tally
 	open := uint8(0)
 	for _, t := range r.Turns {
 		open += bit(isOpen(&t), 0)
 	}
-	if next := uint8(r.Wave.Number); next != n.wave {
-		short := n.wave > 0 && n.ended < m.waves.size(n.wave) && granted[0] != int(w.leader) && !n.ofLeader
-		switch {
-		case next > 1 && n.accepted == 0:
+
+	if next := uint8(r.Wave.Number); next != tally.wave {
+		if next > 1 && tally.accepted == 0 {
 			return "W2: the second wave begins, and nobody was accepted"
-		case next != n.wave+1 || int(open) > len(granted) || short:
-			return fmt.Sprintf("W1: wave %d begins, and wave %d has not ended", next, n.wave)
 		}
-		n.wave, n.ended, n.ofLeader = next, 0, granted[0] == int(w.leader)
+
+		// A wave may end short of its size only before or after the leader's own.
+		forLeader := granted[0] == int(w.leader)
+		notFull := tally.wave > 0 && tally.ended < m.waves.size(tally.wave)
+		cutShort := notFull && !forLeader && !tally.ofLeader
+		earlierOpen := int(open) > len(granted)
+		if next != tally.wave+1 || earlierOpen || cutShort {
+			return fmt.Sprintf("W1: wave %d begins, and wave %d has not ended", next, tally.wave)
+		}
+
+		tally.wave = next
+		tally.ended = 0
+		tally.ofLeader = forLeader
 	}
-	switch after := r.Rules.PauseAfter; {
-	case n.ended+open > m.waves.size(n.wave):
-		return fmt.Sprintf("W1: in wave %d, %d turns have ended and %d are open", n.wave, n.ended, open)
-	case r.Wish != tracking.Go, after > 0 && int(n.accepted+open) > after:
+
+	if tally.ended+open > m.waves.size(tally.wave) {
+		return fmt.Sprintf("W1: in wave %d, %d turns have ended and %d are open", tally.wave, tally.ended, open)
+	}
+
+	after := r.Rules.PauseAfter
+	pastPause := after > 0 && int(tally.accepted+open) > after
+	if r.Wish != tracking.Go || pastPause {
 		return fmt.Sprintf("W10: %v get a turn; the wish is %q, and the pause is due after %d", granted, r.Wish, after)
 	}
 	return ""
@@ -149,28 +186,52 @@ func (m *fleetModel) judgeWave(w *fleetWorld, r *tracking.Run, granted []int) st
 
 // judgeConcurrency checks which members are granted turns together.
 func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *tracking.Run, granted []int) string {
-	several, leader, target := len(r.Turns) > 1, slices.Contains(granted, int(w.leader)), targetOf(runNumber(r.ID))
+	several := len(r.Turns) > 1
+	grantsLeader := slices.Contains(granted, int(w.leader))
+	target := targetOf(runNumber(r.ID))
+
 	var bad []string
 	for k, p := range w.m[:m.n] {
 		name := memberName(k)
-		failed := w.tally.failed>>k&1 > 0
-		takesPart := p.in && (m.isCluster() || p.at == running && p.report != 0 && !slices.Contains(r.Stalled, name))
+		failed := hasBit(w.tally.failed, k)
+		takesPart := m.takesPart(w, r, k)
+
 		if several && r.Turn(name) != nil && m.holdsQuorum(w, k) {
 			bad = append(bad, fmt.Sprintf("W3: %v get a turn, and the voter %s has one of several", granted, name))
 		}
-		if leader && k != int(w.leader) && (several || takesPart && p.bin != target && !failed) {
-			bad = append(bad, fmt.Sprintf("W4: the leader gets its turn, and %s is not done", name))
+
+		if grantsLeader && k != int(w.leader) {
+			pending := takesPart && p.bin != target && !failed
+			if several || pending {
+				bad = append(bad, fmt.Sprintf("W4: the leader gets its turn, and %s is not done", name))
+			}
 		}
+
 		if failed && slices.Contains(granted, k) {
 			bad = append(bad, fmt.Sprintf("W7: %s has failed, and gets another turn", name))
 		}
-		if several && takesPart && (!m.knows(k, p, p.bin) || !m.knows(k, p, target)) {
+
+		supportsWaves := m.knows(k, p, p.bin) && m.knows(k, p, target)
+		if several && takesPart && !supportsWaves {
 			bad = append(bad, fmt.Sprintf("W8: %v get a turn, and %s does not support waves", granted, name))
 		}
 	}
 	return m.first(bad...)
 }
 
+// takesPart reports whether the run r must not skip member k. A cluster skips none of its members.
+func (m *fleetModel) takesPart(w *fleetWorld, r *tracking.Run, k int) bool {
+	p := &w.m[k]
+	if !p.in {
+		return false
+	}
+	if m.isCluster() {
+		return true
+	}
+	return p.at == running && p.report != 0 && !slices.Contains(r.Stalled, memberName(k))
+}
+
+// holdsQuorum reports whether member k is a voter in a cluster that needs a quorum.
 func (m *fleetModel) holdsQuorum(w *fleetWorld, k int) bool {
 	return m.isCluster() && m.min == 0 && m.votes(w, k)
 }
@@ -180,68 +241,113 @@ func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant, released b
 	down := 0
 	serving := 0
 	for k, p := range w.m[:m.n] {
-		switch t := r.Turn(memberName(k)); {
-		case !p.in:
-		case isPermitted(t), grant && isOpen(t), !released && !p.serving() && !(p.at == running && t != nil && t.State == tracking.Accepted):
+		if !p.in {
+			continue
+		}
+
+		turn := r.Turn(memberName(k))
+		downForTurn := isPermitted(turn)
+		if grant {
+			downForTurn = isOpen(turn)
+		}
+
+		// An accepted member serves, even before it has learned of that. An older leader sees only the turns.
+		accepted := p.at == running && turn != nil && turn.State == tracking.Accepted
+		downOtherwise := !p.serving() && !accepted && !released
+
+		if downForTurn || downOtherwise {
 			down++
-		case m.votes(w, k):
+		} else if m.votes(w, k) {
 			serving++
 		}
 	}
-	if most, err := strconv.Atoi(m.waves.rollout.MaxDown); err == nil && down > most || serving < m.min {
+
+	maxDown, err := strconv.Atoi(m.waves.rollout.MaxDown)
+	tooManyDown := err == nil && down > maxDown
+	if tooManyDown || serving < m.min {
 		return fmt.Sprintf("W5: %d members would be down, and %d would serve", down, serving)
 	}
 	return ""
 }
 
-// judgeZones checks the zones at a grant or a permission. A member that reports being on trial may restart without a
-// turn.
+// judgeZones checks the zones at a grant or a permission.
 func (m *fleetModel) judgeZones(w *fleetWorld, r *tracking.Run, released bool) string {
+	if !m.waves.rollout.ByZone {
+		return ""
+	}
+
+	current := m.zone(memberIndex(r.Turns[0].Member))
 	for k, p := range w.m[:m.n] {
-		touched := r.Turn(memberName(k)) != nil || p.at == running && m.reports.all[p.report].trial && !released
-		if own := m.zone(memberIndex(r.Turns[0].Member)); m.waves.rollout.ByZone && touched && m.zone(k) != own {
-			return fmt.Sprintf("W6: the zones %s and %s are touched", own, m.zone(k))
+		// A member that reports being on trial may restart without a turn.
+		onTrial := p.at == running && m.reports.all[p.report].trial && !released
+		touched := onTrial || r.Turn(memberName(k)) != nil
+		if touched && m.zone(k) != current {
+			return fmt.Sprintf("W6: the zones %s and %s are touched", current, m.zone(k))
 		}
 	}
 	return ""
 }
 
+// judgeWavesLeave judges the restart of member i in its turn.
 func (m *fleetModel) judgeWavesLeave(w *fleetWorld, i int) string {
 	for k, p := range w.m[:m.n] {
-		if p.at == restarting && p.byTurn && m.holdsQuorum(w, i) && m.holdsQuorum(w, k) {
+		downForTurn := p.at == restarting && p.byTurn
+		if downForTurn && m.holdsQuorum(w, i) && m.holdsQuorum(w, k) {
 			return fmt.Sprintf("W3: %s restarts while %s does, and both have a vote", memberName(i), memberName(k))
 		}
 	}
-	if w.tally.failed>>i&1 > 0 {
+
+	if hasBit(w.tally.failed, i) {
 		return fmt.Sprintf("W7: %s has failed, and restarts again", memberName(i))
 	}
 	return ""
 }
 
+// judgeWavesEnd judges the write of r, which ends the working run old.
 func (m *fleetModel) judgeWavesEnd(w *fleetWorld, old, r *tracking.Run, released bool) string {
+	// An older leader may end a failing run at once.
+	mustAwaitTurns := r.Status == tracking.Failed && old.Wish != tracking.Cancel && !released
+
 	for k, p := range w.m[:m.n] {
 		name := memberName(k)
-		switch waitedFor := p.at == running || p.at == restarting; {
-		case r.Status == tracking.Failed && !released && waitedFor && old.Wish != tracking.Cancel && isPermitted(old.Turn(name)):
+		alive := p.at == running || p.at == restarting
+		if mustAwaitTurns && alive && isPermitted(old.Turn(name)) {
 			return fmt.Sprintf("W7: the run fails, and the turn of %s has not ended", name)
-		case r.Status == tracking.Finished && (w.tally.spent || isOpen(old.Turn(name))):
+		}
+
+		if r.Status != tracking.Finished {
+			continue
+		}
+		if w.tally.spent || isOpen(old.Turn(name)) {
 			return fmt.Sprintf("W7: the run finishes past its budget, or in the turn of %s", name)
-		case r.Status == tracking.Finished && m.isCluster() && p.in && p.bin != targetOf(runNumber(r.ID)) && w.tally.failed>>k&1 == 0:
+		}
+		pending := p.in && p.bin != targetOf(runNumber(r.ID)) && !hasBit(w.tally.failed, k)
+		if pending && m.isCluster() {
 			return fmt.Sprintf("W9: the run finishes without %s", name)
 		}
 	}
+
 	if r.Reason == reasons.PutBack && !released && !w.tally.spent {
 		return "W7: the run fails within its budget"
 	}
 	return ""
 }
 
+// judgeWavesRest judges by W9 a world in which nothing happens any more. Without a leader, nothing has to.
 func (m *fleetModel) judgeWavesRest(w *fleetWorld) string {
-	if r := m.run(w); w.leader >= 0 && (r.Status == tracking.Working && r.Wish != tracking.Pause || r.GoesBack()) {
+	if w.leader < 0 {
+		return ""
+	}
+
+	r := m.run(w)
+	active := r.Status == tracking.Working && r.Wish != tracking.Pause
+	if active || r.GoesBack() {
 		return "W9: the run has not ended, and nothing happens any more"
 	}
+
 	for i, p := range w.m[:m.n] {
-		if w.leader >= 0 && p.at == running && (p.trial || p.drained || p.unready) {
+		unsettled := p.trial || p.drained || p.unready
+		if p.at == running && unsettled {
 			return fmt.Sprintf("W9: %s stays drained, on trial or with a bad release", memberName(i))
 		}
 	}
@@ -250,15 +356,18 @@ func (m *fleetModel) judgeWavesRest(w *fleetWorld) string {
 
 // findCycle returns a cycle of worlds that the members can repeat without any timeout, or nil if there is none.
 func (r *reached) findCycle() (worlds []int) {
+	// onward returns a successor of world i that is not known to come to an end, or -1.
 	ends := make([]bool, r.len())
 	onward := func(i int) int {
-		for _, e := range r.edges[r.first[i]:r.first[i+1]] {
-			if to := int(e & (1<<edgeBits - 1)); class(e>>edgeBits) == byProtocol && !ends[to] {
+		for _, edge := range r.edgesFrom(i) {
+			if to := edgeTarget(edge); edgeClass(edge) == byProtocol && !ends[to] {
 				return to
 			}
 		}
 		return -1
 	}
+
+	// A world comes to an end if all its successors do.
 	for again := true; again; {
 		again = false
 		for i := r.len() - 1; i >= 0; i-- {
@@ -268,6 +377,8 @@ func (r *reached) findCycle() (worlds []int) {
 			}
 		}
 	}
+
+	// Any path through the remaining worlds runs into a cycle.
 	for i := slices.Index(ends, false); i >= 0; i = onward(i) {
 		if first := slices.Index(worlds, i); first >= 0 {
 			return append(worlds[first:], i)

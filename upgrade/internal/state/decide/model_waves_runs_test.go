@@ -7,76 +7,306 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
+// Every invariant of model_waves_check_test.go holds in each of these configurations.
 func TestWaveModel(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	type (
-		b = fleetBudgets
-		x = waveBudgets
-		r = tracking.Rollout
-	)
-	pair := r{Waves: "1,2"}
-	tolerant := r{Waves: "1,2", MaxFailures: 1}
+	pair := tracking.Rollout{Waves: "1,2"}
+	tolerant := tracking.Rollout{Waves: "1,2", MaxFailures: 1}
+
 	for _, c := range []struct {
 		name         string
 		size         int
 		members, min int
 		budget       fleetBudgets
-		waveConfig
+		waves        waveConfig
 	}{
-		{"growing waves", small, 5, 0, b{}, waveConfig{rollout: pair}},
-		{"a canary leaves", middle, 4, 0, b{goodbye: 1}, waveConfig{rollout: pair}},
-		{"a failure", small, 4, 0, b{unhealthy: 1}, waveConfig{rollout: pair}},
-		{"a budget", middle, 4, 0, b{unhealthy: 2}, waveConfig{rollout: tolerant}},
-		{"a budget in a wave of three", slow, 5, 0, b{unhealthy: 2}, waveConfig{rollout: r{Waves: "1,3", MaxFailures: 1}}},
-		{"a budget and a crash", large, 4, 0, b{crash: 1}, waveConfig{rollout: tolerant}},
-		{"max-down", small, 4, 0, b{}, waveConfig{rollout: r{Waves: "3", MaxDown: "2"}}},
-		{"max-down of one", middle, 3, 0, b{freeze: 1}, waveConfig{rollout: r{Waves: "2", MaxDown: "1"}}},
-		{"max-down and a silent member", slow, 4, 0, b{freeze: 1}, waveConfig{rollout: r{Waves: "3", MaxDown: "2"}}},
-		{"MinAvailable", small, 4, 2, b{}, waveConfig{rollout: r{Waves: "3"}}},
-		{"MinAvailable of one", slow, 3, 1, b{freeze: 1}, waveConfig{rollout: r{Waves: "2"}}},
-		{"MinAvailable and a silent member", large, 4, 2, b{freeze: 1}, waveConfig{rollout: r{Waves: "3"}}},
-		{"zones", small, 4, 0, b{}, waveConfig{rollout: r{Waves: "3", ByZone: true}, zones: "aaba"}},
-		{"zones and a trial without a turn", slow, 4, 0, b{freeze: 1},
-			waveConfig{rollout: r{Waves: "1,2", ByZone: true, MaxFailures: 1}, zones: "baab"}},
-		{"pause-after", small, 4, 0, b{}, waveConfig{rollout: r{Waves: "3"}, pauseAfter: 2}},
-		{"pause", small, 4, 0, b{waveBudgets: x{pause: 1}}, waveConfig{rollout: r{Waves: "2"}}},
-		{"cancel", middle, 3, 0, b{cancel: 1, unhealthy: 1}, waveConfig{rollout: r{Waves: "2"}}},
-		{"rollback now", middle, 3, 0, b{waveBudgets: x{now: 1}}, waveConfig{rollout: r{Waves: "2"}}},
-		{"leadership moves", middle, 4, 0, b{waveBudgets: x{move: 1}}, waveConfig{rollout: r{Waves: "2"}}},
-		{"lost swaps", small, 3, 0, b{waveBudgets: x{lost: 2}}, waveConfig{rollout: r{Waves: "2"}}},
-		{"a slow wave", small, 3, 0, b{slow: 1}, waveConfig{rollout: r{Waves: "2"}}},
-		{"a newcomer", middle, 3, 0, b{join: 1}, waveConfig{rollout: r{Waves: "2"}}},
-		{"released target in a fleet", small, 3, 0, b{}, waveConfig{rollout: r{Waves: "2"}, releasedTarget: true}},
+		// Fleets.
+		{
+			name:    "growing waves",
+			size:    small,
+			members: 5,
+			waves:   waveConfig{rollout: pair},
+		},
+		{
+			name:    "a canary leaves",
+			size:    middle,
+			members: 4,
+			budget:  fleetBudgets{goodbye: 1},
+			waves:   waveConfig{rollout: pair},
+		},
+		{
+			name:    "a failure",
+			size:    small,
+			members: 4,
+			budget:  fleetBudgets{unhealthy: 1},
+			waves:   waveConfig{rollout: pair},
+		},
+		{
+			name:    "a budget",
+			size:    middle,
+			members: 4,
+			budget:  fleetBudgets{unhealthy: 2},
+			waves:   waveConfig{rollout: tolerant},
+		},
+		{
+			name:    "a budget in a wave of three",
+			size:    slow,
+			members: 5,
+			budget:  fleetBudgets{unhealthy: 2},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "1,3", MaxFailures: 1}},
+		},
+		{
+			name:    "a budget and a crash",
+			size:    large,
+			members: 4,
+			budget:  fleetBudgets{crash: 1},
+			waves:   waveConfig{rollout: tolerant},
+		},
+		{
+			name:    "max-down",
+			size:    small,
+			members: 4,
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3", MaxDown: "2"}},
+		},
+		{
+			name:    "max-down of one",
+			size:    middle,
+			members: 3,
+			budget:  fleetBudgets{freeze: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2", MaxDown: "1"}},
+		},
+		{
+			name:    "max-down and a silent member",
+			size:    slow,
+			members: 4,
+			budget:  fleetBudgets{freeze: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3", MaxDown: "2"}},
+		},
+		{
+			name:    "MinAvailable",
+			size:    small,
+			members: 4,
+			min:     2,
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3"}},
+		},
+		{
+			name:    "MinAvailable of one",
+			size:    slow,
+			members: 3,
+			min:     1,
+			budget:  fleetBudgets{freeze: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "MinAvailable and a silent member",
+			size:    large,
+			members: 4,
+			min:     2,
+			budget:  fleetBudgets{freeze: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3"}},
+		},
+		{
+			name:    "zones",
+			size:    small,
+			members: 4,
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3", ByZone: true}, zones: "aaba"},
+		},
+		{
+			name:    "zones and a trial without a turn",
+			size:    slow,
+			members: 4,
+			budget:  fleetBudgets{freeze: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "1,2", ByZone: true, MaxFailures: 1}, zones: "baab"},
+		},
+		{
+			name:    "pause-after",
+			size:    small,
+			members: 4,
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3"}, pauseAfter: 2},
+		},
+		{
+			name:    "pause",
+			size:    small,
+			members: 4,
+			budget:  fleetBudgets{waveBudgets: waveBudgets{pause: 1}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "cancel",
+			size:    middle,
+			members: 3,
+			budget:  fleetBudgets{cancel: 1, unhealthy: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "rollback now",
+			size:    middle,
+			members: 3,
+			budget:  fleetBudgets{waveBudgets: waveBudgets{now: 1}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "leadership moves",
+			size:    middle,
+			members: 4,
+			budget:  fleetBudgets{waveBudgets: waveBudgets{move: 1}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "lost swaps",
+			size:    small,
+			members: 3,
+			budget:  fleetBudgets{waveBudgets: waveBudgets{lost: 2}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "a slow wave",
+			size:    small,
+			members: 3,
+			budget:  fleetBudgets{slow: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "a newcomer",
+			size:    middle,
+			members: 3,
+			budget:  fleetBudgets{join: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
+		},
+		{
+			name:    "released target in a fleet",
+			size:    small,
+			members: 3,
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, releasedTarget: true},
+		},
 
-		{"voters", small, 5, 0, b{}, waveConfig{rollout: r{Waves: "4"}, votes: "vvv--"}},
-		{"promotions", small, 5, 0, b{waveBudgets: x{promote: 2}}, waveConfig{rollout: r{Waves: "2"}, votes: "vv---"}},
-		{"a crash in a cluster", slow, 5, 0, b{crash: 1}, waveConfig{rollout: r{Waves: "2", MaxDown: "2"}, votes: "vvv--"}},
-		{"two crashes in a cluster", large, 4, 0, b{crash: 2}, waveConfig{rollout: r{Waves: "2", MaxDown: "2"}, votes: "v---"}},
-		{"a member is removed", slow, 4, 0, b{goodbye: 1, unhealthy: 1}, waveConfig{rollout: tolerant, votes: "v---"}},
-		{"voters without a quorum", small, 4, 2, b{}, waveConfig{rollout: r{Waves: "3"}, votes: "vvvv"}},
-		{"voters without a quorum, one silent", slow, 4, 2, b{freeze: 1}, waveConfig{rollout: r{Waves: "3"}, votes: "vvvv"}},
-		{"rollback now in a cluster", slow, 3, 0, b{unhealthy: 1, waveBudgets: x{now: 1}}, waveConfig{rollout: r{Waves: "2"}, votes: "v--"}},
-		{"released target", small, 3, 0, b{unhealthy: 2}, waveConfig{rollout: r{Waves: "2"}, votes: "v--", releasedTarget: true}},
-		{"released member", small, 4, 0, b{waveBudgets: x{downgrade: 1}}, waveConfig{rollout: pair, votes: "v---"}},
-		{"released leader", slow, 3, 0, b{join: 1, unhealthy: 1, waveBudgets: x{move: 1}},
-			waveConfig{rollout: r{Waves: "2"}, votes: "v--v", releasedJoins: true}},
-		{"released leader and limits", middle, 4, 0, b{join: 1, waveBudgets: x{move: 1}},
-			waveConfig{rollout: r{Waves: "3", MaxDown: "2", ByZone: true}, votes: "v---v", zones: "aaaba", releasedJoins: true}},
-		{"released leader and promotions", slow, 3, 0, b{join: 1, waveBudgets: x{move: 1, promote: 2}},
-			waveConfig{rollout: r{Waves: "2"}, votes: "v--v", releasedJoins: true}},
-		{"released leader whose own failure was tolerated", small, 2, 0, b{join: 1, unhealthy: 1, waveBudgets: x{move: 1}},
-			waveConfig{rollout: tolerant, votes: "v-v", releasedJoins: true}},
-		{"released leader and a budget", slow, 4, 0, b{join: 1, unhealthy: 1, waveBudgets: x{move: 1}},
-			waveConfig{rollout: tolerant, votes: "v---v", releasedJoins: true}},
+		// Clusters.
+		{
+			name:    "voters",
+			size:    small,
+			members: 5,
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "4"}, votes: "vvv--"},
+		},
+		{
+			name:    "promotions",
+			size:    small,
+			members: 5,
+			budget:  fleetBudgets{waveBudgets: waveBudgets{promote: 2}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "vv---"},
+		},
+		{
+			name:    "a crash in a cluster",
+			size:    slow,
+			members: 5,
+			budget:  fleetBudgets{crash: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2", MaxDown: "2"}, votes: "vvv--"},
+		},
+		{
+			name:    "two crashes in a cluster",
+			size:    large,
+			members: 4,
+			budget:  fleetBudgets{crash: 2},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2", MaxDown: "2"}, votes: "v---"},
+		},
+		{
+			name:    "a member is removed",
+			size:    slow,
+			members: 4,
+			budget:  fleetBudgets{goodbye: 1, unhealthy: 1},
+			waves:   waveConfig{rollout: tolerant, votes: "v---"},
+		},
+		{
+			name:    "voters without a quorum",
+			size:    small,
+			members: 4,
+			min:     2,
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3"}, votes: "vvvv"},
+		},
+		{
+			name:    "voters without a quorum, one silent",
+			size:    slow,
+			members: 4,
+			min:     2,
+			budget:  fleetBudgets{freeze: 1},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "3"}, votes: "vvvv"},
+		},
+		{
+			name:    "rollback now in a cluster",
+			size:    slow,
+			members: 3,
+			budget:  fleetBudgets{unhealthy: 1, waveBudgets: waveBudgets{now: 1}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--"},
+		},
+
+		// Clusters in which a binary lacks wave support.
+		{
+			name:    "released target",
+			size:    small,
+			members: 3,
+			budget:  fleetBudgets{unhealthy: 2},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--", releasedTarget: true},
+		},
+		{
+			name:    "released member",
+			size:    small,
+			members: 4,
+			budget:  fleetBudgets{waveBudgets: waveBudgets{downgrade: 1}},
+			waves:   waveConfig{rollout: pair, votes: "v---"},
+		},
+		{
+			name:    "released leader",
+			size:    slow,
+			members: 3,
+			budget:  fleetBudgets{join: 1, unhealthy: 1, waveBudgets: waveBudgets{move: 1}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--v", releasedJoins: true},
+		},
+		{
+			name:    "released leader and limits",
+			size:    middle,
+			members: 4,
+			budget:  fleetBudgets{join: 1, waveBudgets: waveBudgets{move: 1}},
+			waves: waveConfig{
+				rollout:       tracking.Rollout{Waves: "3", MaxDown: "2", ByZone: true},
+				votes:         "v---v",
+				zones:         "aaaba",
+				releasedJoins: true,
+			},
+		},
+		{
+			name:    "released leader and promotions",
+			size:    slow,
+			members: 3,
+			budget:  fleetBudgets{join: 1, waveBudgets: waveBudgets{move: 1, promote: 2}},
+			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--v", releasedJoins: true},
+		},
+		{
+			name:    "released leader whose own failure was tolerated",
+			size:    small,
+			members: 2,
+			budget:  fleetBudgets{join: 1, unhealthy: 1, waveBudgets: waveBudgets{move: 1}},
+			waves:   waveConfig{rollout: tolerant, votes: "v-v", releasedJoins: true},
+		},
+		{
+			name:    "released leader and a budget",
+			size:    slow,
+			members: 4,
+			budget:  fleetBudgets{join: 1, unhealthy: 1, waveBudgets: waveBudgets{move: 1}},
+			waves:   waveConfig{rollout: tolerant, votes: "v---v", releasedJoins: true},
+		},
 	} {
 		if !searched(t, c.size) {
 			continue
 		}
+
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			v := newFleetModel(fleetConfig{members: c.members, min: c.min, budget: c.budget, checked: true, waves: &c.waveConfig}).explore()
-			if t.Logf("model: %d states, %d steps", v.states, v.edges); v.broken != "" {
-				t.Error(v)
+			config := fleetConfig{members: c.members, min: c.min, budget: c.budget, checked: true, waves: &c.waves}
+
+			v := newFleetModel(config).explore()
+
+			t.Logf("model: %d states, %d steps", v.states, v.edges)
+			if v.broken != "" {
+				t.Errorf("want no violation, got %v", v)
 			}
 		})
 	}

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/features"
@@ -60,25 +59,31 @@ func (m *fleetModel) knows(i int, p server, bin uint8) bool {
 
 // inWaves completes the view of a fleet.
 func (m *fleetModel) inWaves(v *View, l fleetLook) {
-	v.Fleet, v.Local.Zone, v.Local.CanCatchUp = !m.isCluster(), m.zone(l.who), false
+	v.Fleet = !m.isCluster()
+	v.Local.Zone = m.zone(l.who)
+	v.Local.CanCatchUp = false
 	v.Local.OnTrial = v.Local.OnTrial && m.knows(l.who, l.own, l.own.bin)
 	if v.Run.Kind == tracking.KindRollback {
 		v.Local.ReadinessWaived = true
 		v.Local.NotReadyReason = ""
 	}
+
 	for i := range v.Members {
 		member := &v.Members[i]
 		k := memberIndex(string(member.ID))
 		if m.isCluster() {
-			member.Voter = l.voters>>k&1 > 0
+			member.Voter = hasBit(l.voters, k)
 			member.MinAvailable = m.min
 		}
+
 		r, written := v.Reports[string(member.ID)]
 		if !written {
 			continue
 		}
 		reported := m.reports.all[l.reports[k]]
-		r.Zone, r.Features, r.FeaturesOf = m.zone(k), features.OfMembers(), r.Boot
+		r.Zone = m.zone(k)
+		r.Features = Features()
+		r.FeaturesOf = r.Boot
 		if reported.released {
 			r.FeaturesOf = "an earlier process"
 		}
@@ -95,12 +100,14 @@ func nextOfRelease(v View) Step {
 	if v.Run.Turn(v.Self) == nil {
 		v.Local.RollbackReason = "" // that version reports a rollback only in its turn
 	}
+
 	switch {
 	case v.Local.Trial != nil:
 		return Step{Do: ActAccept}
 	case len(v.Run.Turns) == 0:
 		return seeingOnly(v, "", Next)
 	}
+
 	s := seeingOnly(v, v.Self, View.memberStep)
 	for _, t := range v.Run.Turns {
 		if s.Do == ActNothing {
@@ -113,6 +120,8 @@ func nextOfRelease(v View) Step {
 // seeingOnly is the step that next decides on if it sees no waves, and no turn but that of member.
 func seeingOnly(v View, member string, next func(View) Step) Step {
 	whole := v.Run
+
+	// Hide what that version does not read.
 	v.Run.Rules.Rollout = tracking.Rollout{}
 	v.Run.Rules.PauseAfter = 0
 	v.Run.Wave = tracking.Wave{}
@@ -121,10 +130,13 @@ func seeingOnly(v View, member string, next func(View) Step) Step {
 		v.Run.Turns = []tracking.Turn{*t}
 		v.Run.Turns[0].Waiting = nil
 	}
+
 	s := next(v)
 	if s.Do != ActSwap {
 		return s
 	}
+
+	// Restore the hidden fields, which that version preserves.
 	s.Run.Wave = whole.Wave
 	if s.Run.ID == whole.ID {
 		s.Run.Rules = whole.Rules
@@ -132,6 +144,8 @@ func seeingOnly(v View, member string, next func(View) Step) Step {
 	if s.Run.Status != tracking.Working || len(whole.Turns) == 0 {
 		return s
 	}
+
+	// The other turns stay as they were.
 	changed := s.Run.Turn(member)
 	s.Run.Turns = nil
 	for _, t := range whole.Turns {
@@ -156,47 +170,70 @@ func (m *fleetModel) flickers(w *fleetWorld, i int, s fleetStep) bool {
 
 // serverEventsInWaves emits the additional external events of server i in a search for waves.
 func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
-	p, b, try := &w.m[i], &w.budget.waveBudgets, eventEmitter(&w, i, emit)
-	up := p.at == running
+	p := &w.m[i]
+	try := eventEmitter(&w, i, emit)
 	inTurn := m.run(&w).Turn(memberName(i)) != nil
-	try(envChange{"is promoted", inTurn && !m.votes(&w, i), &b.promote}, func() { p.promoted = true })
-	try(envChange{"comes to lead", up && int(w.leader) != i && m.votes(&w, i), &b.move}, func() { w.leader = int8(i) })
-	try(envChange{"comes back as a released program", up && !inTurn && p.bin == oldBinary, &b.downgrade}, func() {
-		p.downgraded = true
-		p.memory = memory{holds: true}
-		w = m.boot(w, i)
-		m.writeReport(&w, i, nil)
-	})
-	if !up || b.lost == 0 {
+
+	if inTurn && !m.votes(&w, i) {
+		try("is promoted", &w.budget.promote, func() { p.promoted = true })
+	}
+	if p.at != running {
 		return
 	}
-	do := m.decide(m.look(&w, i, moment)).do
-	try(envChange{"prepares, and its swap is lost", do == ActPrepare, &b.lost}, func() { p.prepared = true })
-	try(envChange{"drains, and its swap is lost", do == ActRequestRestart, &b.lost}, func() { p.drained = true })
-	try(envChange{"asks, and the reply to its swap is lost", do == ActRequestRestart, &b.lost}, func() {
-		m.ask(&w, i)
-		p.drained = false
-		p.nonce = 0
-	})
+
+	if int(w.leader) != i && m.votes(&w, i) {
+		try("comes to lead", &w.budget.move, func() { w.leader = int8(i) })
+	}
+	if !inTurn && p.bin == oldBinary {
+		try("comes back as a released program", &w.budget.downgrade, func() {
+			p.downgraded = true
+			p.memory = memory{holds: true}
+			w = m.boot(w, i)
+			m.writeReport(&w, i, nil)
+		})
+	}
+
+	// A step has its local effect, but its write or the reply is lost.
+	if w.budget.lost == 0 {
+		return
+	}
+	switch m.decide(m.look(&w, i, moment)).do {
+	case ActPrepare:
+		try("prepares, and its swap is lost", &w.budget.lost, func() { p.prepared = true })
+	case ActRequestRestart:
+		try("drains, and its swap is lost", &w.budget.lost, func() { p.drained = true })
+		try("asks, and the reply to its swap is lost", &w.budget.lost, func() {
+			m.ask(&w, i)
+			p.drained = false
+			p.nonce = 0
+		})
+	}
 }
 
 // operatesInWaves emits the additional operator requests in a search for waves.
 func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
-	r, b, try := m.run(&w), &w.budget.waveBudgets, eventEmitter(&w, -1, emit)
-	wish := func(what string, wish tracking.Wish, back tracking.Back) func() {
-		return func() {
-			w.run = m.edit(&w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
-				v.Run.Wish = wish
-				v.Run.Back = back
-				return v.Run
-			})
-		}
+	run := m.run(&w)
+	try := eventEmitter(&w, -1, emit)
+	setWish := func(what string, wish tracking.Wish, back tracking.Back) {
+		m.operatorWrites(&w, what, func(r *tracking.Run) {
+			r.Wish = wish
+			r.Back = back
+		})
 	}
-	inWave := r.Wish == tracking.Go && len(r.Turns) > 1
-	back := tracking.Back{Of: r.ID, Run: runName(firstBack), To: modelDigest[oldBinary], Rules: m.rules}
-	try(envChange{"an operator pauses", inWave, &b.pause}, wish("pause", tracking.Pause, tracking.Back{}))
-	try(envChange{"an operator resumes", r.Status == tracking.Working && r.Wish == tracking.Pause, nil}, wish("go", tracking.Go, tracking.Back{}))
-	try(envChange{"an operator rolls back now", inWave, &b.now}, wish("now", tracking.Cancel, back))
+
+	if run.Status == tracking.Working && run.Wish == tracking.Pause {
+		try("an operator resumes", unlimited, func() { setWish("go", tracking.Go, tracking.Back{}) })
+	}
+
+	// The other requests are of interest only while several turns are in flight.
+	if run.Wish != tracking.Go || len(run.Turns) <= 1 {
+		return
+	}
+	try("an operator pauses", &w.budget.pause, func() { setWish("pause", tracking.Pause, tracking.Back{}) })
+	try("an operator rolls back now", &w.budget.now, func() {
+		back := tracking.Back{Of: run.ID, Run: runName(firstBack), To: modelDigest[oldBinary], Rules: m.rules}
+		setWish("now", tracking.Cancel, back)
+	})
 }
 
 func withoutWaits(r tracking.Run) tracking.Run {
@@ -213,14 +250,18 @@ func (m *fleetModel) canonWaves(r *tracking.Run) {
 	if r.Status != tracking.Working {
 		r.Wave = tracking.Wave{}
 	}
+
 	r.Wave.Failed = slices.Clone(r.Wave.Failed)
 	for i := range r.Wave.Failed {
 		r.Wave.Failed[i].Text = ""
 	}
+
 	for i, t := range r.Turns {
 		if w := t.Waiting; w != nil {
 			key := w.Gate + w.Reason + w.Member + w.Message
-			m.waits[key] = cmp.Or(m.waits[key], canonWaiting(w))
+			if m.waits[key] == nil {
+				m.waits[key] = canonWaiting(w)
+			}
 			r.Turns[i].Waiting = m.waits[key]
 		}
 	}

@@ -295,6 +295,7 @@ func (c *crowd) look(n *node) {
 // do carries out a step, as packages upgrade and turn do.
 func (c *crowd) do(n *node, v View, s Step) {
 	switch s.Do {
+	// Writes of the record.
 	case ActSwap:
 		c.swap(v, s.Run)
 	case ActWritePlan:
@@ -303,6 +304,8 @@ func (c *crowd) do(n *node, v View, s Step) {
 	case ActReport:
 		c.report(n, v)
 		c.hears(c.leader, turnPoll)
+
+	// The steps of a member before its turn, and in it.
 	case ActFetchRelease:
 		c.hold(n)
 	case ActCheck:
