@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -221,7 +222,7 @@ func TestOlderLastVoterIsReported(t *testing.T) {
 		wantTrial   bool
 		wantWarning bool
 	}{
-		"current library": {features: Features(), wantTrial: true, wantWarning: false},
+		"current library": {features: features.OfMembers(), wantTrial: true, wantWarning: false},
 		"older library":   {features: nil, wantTrial: false, wantWarning: true},
 	} {
 		v := watching("m1", "m2")

@@ -82,7 +82,7 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 		}
 		reported := m.reports.all[l.reports[k]]
 		r.Zone = m.zone(k)
-		r.Features = Features()
+		r.Features = features.OfMembers()
 		r.FeaturesOf = r.Boot
 		if reported.released {
 			r.FeaturesOf = "an earlier process"

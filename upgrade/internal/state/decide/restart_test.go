@@ -26,7 +26,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 			Healthy: true,
 			Leader:  id == v.Self,
 		})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: Features()}
+		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: features.OfMembers()}
 	}
 
 	rules := tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}

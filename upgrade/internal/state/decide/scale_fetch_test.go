@@ -113,7 +113,7 @@ func TestCannotFetchByWave(t *testing.T) {
 		c := newCrowd(t, crowdConfig{members: 3})
 		older := string(c.list[2].ID)
 		report := c.reports[older]
-		report.Features = []string{FeatureWaves}
+		report.Features = []string{features.Waves}
 		c.reports[older] = report
 		v := c.view(c.leader)
 

@@ -266,7 +266,7 @@ func (c *scriptCluster) report(v View) {
 		r.Program = p.Digest
 		r.Previous = p.Previous
 		r.Keeps = []string{LastGood(&v.Run)}
-		r.Features = Features()
+		r.Features = features.OfMembers()
 		r.FeaturesOf = p.boot
 
 		r.Holds = p.VerifiedSums

@@ -23,7 +23,7 @@ func withMembers(n int, listed ...string) View {
 			Voter:   i < 3,
 			Leader:  i == 0,
 		})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: features}
+		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: listed}
 	}
 	v.Self = string(v.Members[0].ID)
 	return v
@@ -36,7 +36,7 @@ func isTooMany(err error) bool {
 
 func TestLimitOnMembers(t *testing.T) {
 	for members, wantRefused := range map[int]bool{MaxMembers: false, MaxMembers + 1: true} {
-		v := withMembers(members, FeatureWaves)
+		v := withMembers(members, features.Waves)
 
 		err := v.Startable(Launch{})
 
@@ -50,21 +50,21 @@ func TestLimitOnMembers(t *testing.T) {
 func TestPlanListsMembersForOlderBinaries(t *testing.T) {
 	for name, c := range map[string]struct {
 		members     int
-		features    []string // of the running binaries
+		listed      []string // of the running binaries
 		targetWaves bool     // the target binary supports waves
 		wantListed  int
 		wantRefused bool
 	}{
-		"few":                     {members: 100, features: Features(), targetWaves: true, wantListed: 100},
-		"many":                    {members: 7000, features: Features(), targetWaves: true, wantListed: 0},
-		"many that run earlier":   {members: 7000, features: nil, targetWaves: true, wantListed: 7000},
-		"many that go to earlier": {members: 7000, features: Features(), targetWaves: false, wantListed: 7000},
-		"more than a value holds": {members: 10_000, features: Features(), targetWaves: true, wantListed: 0},
-		"as many, run earlier":    {members: 10_000, features: nil, targetWaves: true, wantRefused: true},
-		"as many, go to earlier":  {members: 10_000, features: Features(), targetWaves: false, wantRefused: true},
+		"few":                     {members: 100, listed: features.OfMembers(), targetWaves: true, wantListed: 100},
+		"many":                    {members: 7000, listed: features.OfMembers(), targetWaves: true, wantListed: 0},
+		"many that run earlier":   {members: 7000, listed: nil, targetWaves: true, wantListed: 7000},
+		"many that go to earlier": {members: 7000, listed: features.OfMembers(), targetWaves: false, wantListed: 7000},
+		"more than a value holds": {members: 10_000, listed: features.OfMembers(), targetWaves: true, wantListed: 0},
+		"as many, run earlier":    {members: 10_000, listed: nil, targetWaves: true, wantRefused: true},
+		"as many, go to earlier":  {members: 10_000, listed: features.OfMembers(), targetWaves: false, wantRefused: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := withMembers(c.members, c.features...)
+			v := withMembers(c.members, c.listed...)
 			checked := tracking.Checked{Run: "R0", Waves: c.targetWaves}
 			v.report(v.Self, func(r *tracking.Report) { r.Checked = &checked })
 

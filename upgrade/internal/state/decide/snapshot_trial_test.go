@@ -25,7 +25,7 @@ func TestSnapshotTrialChoosesAFitFollower(t *testing.T) {
 	damaged := func(r *tracking.Report) {
 		r.Standing = tracking.Standing{Boot: r.Boot, Damaged: "has rejected an entry"}
 	}
-	older := func(r *tracking.Report) { r.Features = []string{FeatureWatch} }
+	older := func(r *tracking.Report) { r.Features = []string{features.Watch} }
 
 	for name, c := range map[string]struct {
 		edit         func(*View)
