@@ -12,7 +12,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // markedFeatures lists the features that have a marker, with the first release that has each.
@@ -51,7 +50,7 @@ func probeFeatures(t *testing.T, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var answer api.Answer
+	var answer struct{ Features string }
 	if err := json.Unmarshal(text, &answer); err != nil {
 		t.Fatal(err)
 	}

@@ -156,7 +156,9 @@ func (s *session) foreseenRefusal(before *api.Status) error {
 		return nil
 	}
 	refuse := func(reason, message string) error {
-		return s.advise(&api.Refusal{Kind: api.NotReady, Reason: reason, Message: message}, before)
+		refusal := &api.Refusal{Kind: api.NotReady, Reason: reason}
+		refusal.Message = message
+		return s.advise(refusal, before) // adds the remedy
 	}
 
 	if target.To == "" {
