@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -66,6 +67,20 @@ func waitScenes() []adviceScene {
 			},
 			enter: func(d *drill) {
 				d.begin("1.1.0")
+				d.until("the wait", func(s api.Status) bool { return s.Waiting != nil })
+			}},
+		{reason: reasons.Committing, on: standalone, code: CodeWaiting,
+			advice: "status --watch; rollback --now",
+			config: func(d *drill, _ string, c *upgrade.Config) {
+				c.Committed = func(context.Context) error {
+					_ = wait.For(d.T.Context(), time.Minute)
+					return nil
+				}
+			},
+			enter: func(d *drill) {
+				d.install("1.1.0")
+				d.exits(CodeOK, "commit")
+				d.begin("1.2.0")
 				d.until("the wait", func(s api.Status) bool { return s.Waiting != nil })
 			}},
 		{reason: reasons.NotBackYet, code: CodeStalled, advice: "put-back; status --watch",
