@@ -35,20 +35,26 @@ func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 // updateFirstSeen stores when each offered release was first seen, which is when its minimum age begins. In a fleet
 // only the leader does so, because other members may have an outdated feed or a different clock.
 func (f *Follower) updateFirstSeen(ctx context.Context, s *survey) {
-	switch known := s.fleet; {
-	case s.feed == nil:
-	case !s.view.Fleet:
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if f.signed == nil || f.signed.Serial != s.feed.Serial { // the next round has the new feed
-			return
+	if s.feed == nil {
+		return
+	}
+	if s.view.Fleet {
+		known := s.fleet // a copy, to see whether a write is needed
+		if s.view.Leads() && known.updateSeen(s) {
+			f.editFleetState(ctx, func(m *fleetState) bool { return m.updateSeen(s) })
 		}
-		if seen := s.firstSeen(f.local.Seen); !maps.EqualFunc(seen, f.local.Seen, time.Time.Equal) {
-			f.local.Seen = seen
-			f.stored = f.saveLocal() == nil
-		}
-	case s.view.Leads() && known.updateSeen(s):
-		f.editFleetState(ctx, func(m *fleetState) bool { return m.updateSeen(s) })
+		return
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.signed == nil || f.signed.Serial != s.feed.Serial { // the next round has the new feed
+		return
+	}
+	seen := s.firstSeen(f.local.Seen)
+	if !maps.EqualFunc(seen, f.local.Seen, time.Time.Equal) {
+		f.local.Seen = seen
+		f.stored = f.saveLocal() == nil
 	}
 }
 

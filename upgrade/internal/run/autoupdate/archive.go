@@ -38,21 +38,27 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 	if f.source == nil {
 		return nil, errNotInFeed
 	}
-	sh, err := f.loadShared(ctx)
+	shared, err := f.loadShared(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r, err := f.c.Record.Run(ctx)
+	run, err := f.c.Record.Run(ctx)
 	if err != nil {
 		return nil, err
 	}
-	fromFeed := r.Kind != tracking.KindRollback && sh.Download != nil && sh.Download.Digest == string(d)
-	switch {
-	case sh.policy.Mode == api.AutoOff:
+	if shared.policy.Mode == api.AutoOff {
 		return nil, fmt.Errorf("the update policy is off, so the feed is not read: %w", fs.ErrNotExist)
-	case !slices.Contains(decide.NeededArchives(&r), string(d)): // there is no other source
+	}
+
+	inDatabase := slices.Contains(decide.NeededArchives(&run), string(d))
+	if !inDatabase {
+		// There is no other source, so even a slow host must do.
 		return f.download(ctx, d, func(int64, int64) {})
-	case decide.UnderWay(&r) && r.Archive.Digest == string(d) && !fromFeed: // an upload or a rollback
+	}
+
+	beingInstalled := decide.UnderWay(&run) && run.Archive.Digest == string(d)
+	fromFeed := run.Kind != tracking.KindRollback && shared.Download != nil && shared.Download.Digest == string(d)
+	if beingInstalled && !fromFeed { // an upload or a rollback
 		return nil, errNotInFeed
 	}
 	return f.downloadQuickly(ctx, d)
@@ -61,27 +67,34 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 // downloadQuickly downloads the archive d, but fails early if the host is slow or has failed recently, so that the
 // caller can use the fleet's database instead.
 func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
-	if at := f.hostFailed.Load(); at != nil && time.Since(*at) < hostPause {
+	if failedAt := f.hostFailed.Load(); failedAt != nil && time.Since(*failedAt) < hostPause {
 		return nil, errNotInFeed
 	}
-	limited, cancel := context.WithCancel(ctx) // a deadline would count as a failed poll, and block updates
+
+	// Cancel the download unless it advances by a step in each stepTime. A deadline would count as a failed poll, and
+	// block updates.
+	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timer := time.AfterFunc(stepTime, cancel)
 	defer timer.Stop()
-	var reached int64
-	body, err := f.download(limited, d, func(have, size int64) {
-		if have-reached >= min(stepSize, size/4) {
-			reached = have
+	var lastStep int64
+	onProgress := func(have, size int64) {
+		if have-lastStep >= min(stepSize, size/4) {
+			lastStep = have
 			timer.Reset(stepTime)
 		}
-	})
+	}
+
+	body, err := f.download(limited, d, onProgress)
 	if err == nil || ctx.Err() != nil {
 		return body, err
 	}
-	if limited.Err() != nil {
+
+	if limited.Err() != nil { // the timer has fired
 		err = errSlowHost
 	}
-	if now := time.Now(); err != errNotInFeed {
+	if err != errNotInFeed {
+		now := time.Now()
 		f.hostFailed.Store(&now)
 	}
 	return nil, err
@@ -91,38 +104,46 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 // file exists at a time. It refreshes the feed first if the known copy does not list d.
 func (f *Follower) download(ctx context.Context, d archive.Digest,
 	progress func(have, size int64)) (io.ReadCloser, error) {
-	a, found := f.findArchive(d)
+	entry, found := f.findArchive(d)
 	if !found && f.mayPollAgain() {
 		f.pollNow(ctx)
-		a, found = f.findArchive(d)
+		entry, found = f.findArchive(d)
 	}
 	if !found {
 		return nil, errNotInFeed
 	}
-	path := filepath.Join(f.c.Dir, "archive.fetching") // a fixed name, so crashes leave at most one file
+
+	// The name is fixed, so that crashes leave at most one file. Wait until it is free.
+	path := filepath.Join(f.c.Dir, "archive.fetching")
 	select {
 	case f.fetching <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	end := func() {
+	cleanUp := func() {
 		_ = os.Remove(path)
 		<-f.fetching
 	}
-	_ = os.Remove(path)
-	err := f.prepareDownloadDir(path, a, nil)
-	if err == nil {
-		err = f.source.Archive(ctx, a, path, func(have int64) { progress(have, a.Size) })
-	}
-	var file *os.File
-	if err == nil {
-		file, err = os.Open(path)
-	}
+
+	file, err := f.downloadTo(ctx, path, entry, progress)
 	if err != nil {
-		end()
+		cleanUp()
 		return nil, err
 	}
-	return tempFile{file, end}, nil
+	return tempFile{File: file, end: cleanUp}, nil
+}
+
+// downloadTo replaces the file at path with the archive that entry describes, and opens it.
+func (f *Follower) downloadTo(ctx context.Context, path string, entry feed.Archive,
+	progress func(have, size int64)) (*os.File, error) {
+	_ = os.Remove(path)
+	if err := f.prepareDownloadDir(path, entry, nil); err != nil {
+		return nil, err
+	}
+	if err := f.source.Archive(ctx, entry, path, func(have int64) { progress(have, entry.Size) }); err != nil {
+		return nil, err
+	}
+	return os.Open(path)
 }
 
 // findArchive looks up the archive with the digest d in this member's copy of the feed.

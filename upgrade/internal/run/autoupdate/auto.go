@@ -26,45 +26,73 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	if s.shared.rev == "" || s.shared.unreadable != nil {
 		return nil
 	}
-	if changed, err := f.stopRun(ctx, s.view, s.shared); changed || err != nil {
+
+	// A step that writes to the record makes the survey out of date, and so ends the round.
+	runChanged, err := f.stopRun(ctx, s.view, s.shared)
+	if runChanged || err != nil {
 		return err
 	}
-	if changed, err := f.reconcile(ctx, s); changed || err != nil {
-		if err == nil {
-			f.wakeAll(ctx, s.view.Members)
-		}
+	reconciled, err := f.reconcile(ctx, s)
+	if err != nil {
 		return err
 	}
-	step := s.nextStep()
-	own := s.answers[f.c.Self].Feed
-	var err error
-	switch {
-	case step.why != nil:
-	case step.blockedOn(own) && s.clock.Since(own.Obstacle.Since) < own.Obstacle.Until.Sub(own.Obstacle.Since):
-		// Wait out the retry delay after a blocked attempt.
+	if reconciled {
+		f.wakeAll(ctx, s.view.Members)
 		return nil
-	case step.start:
-		err = f.start(ctx, s.shared.policy.Rollout, s.checksToSkip(step.release.Version))
-	default:
-		// The checks cover the archive in the record, whose faults must not block the release that replaces it.
-		if !s.staged() && (s.run.Status != tracking.Failed || s.run.Archive.Version == step.release.Version) {
-			_, err = f.checkUnattended(ctx, s.shared.policy.Rollout, s.checksToSkip(step.release.Version))
-		}
-		if err == nil {
-			_, err = f.requestDownload(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
+	}
+
+	next := s.nextStep()
+	if next.why != nil { // there is nothing to do
+		f.setObstacle(ctx, next, nil)
+		return nil
+	}
+	if own := s.answers[f.c.Self].Feed; next.blockedOn(own) {
+		retryDelay := own.Obstacle.Until.Sub(own.Obstacle.Since)
+		if s.clock.Since(own.Obstacle.Since) < retryDelay {
+			return nil
 		}
 	}
+	err = f.takeStep(ctx, s, next)
+	f.setObstacle(ctx, next, err)
+	return nil
+}
+
+// takeStep starts the run of the step's release, or requests its download.
+func (f *Follower) takeStep(ctx context.Context, s *survey, next step) error {
+	waves := s.shared.policy.Rollout
+	skip := s.checksToSkip(next.release.Version)
+	if next.start {
+		return f.start(ctx, waves, skip)
+	}
+
+	// The checks cover the archive in the record, whose faults must not block the release that replaces it.
+	otherVersionFailed := s.run.Status == tracking.Failed && s.run.Archive.Version != next.release.Version
+	if !s.staged() && !otherVersionFailed {
+		if _, err := f.checkUnattended(ctx, waves, skip); err != nil {
+			return err
+		}
+	}
+
+	_, err := f.requestDownload(ctx, s, *next.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
+	return err
+}
+
+// setObstacle keeps err, the result of the step tried, for the status and for the retry delay. It clears the obstacle
+// if the step has succeeded, was out of date, or was interrupted.
+func (f *Follower) setObstacle(ctx context.Context, tried step, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.own.Obstacle = nil
-	f.own.ObstacleVersion = ""
-	if err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
-		obstacle := until(time.Now().Add(min(obstaclePause, f.c.Interval)), asWaiting(err))
-		obstacle.Message = step.release.Version + " is not installed automatically: " + obstacle.Message
-		f.own.Obstacle = obstacle
-		f.own.ObstacleVersion = step.release.Version
+	if err == nil || errors.Is(err, errChanged) || ctx.Err() != nil {
+		f.own.Obstacle = nil
+		f.own.ObstacleVersion = ""
+		return
 	}
-	return nil
+
+	retryAt := time.Now().Add(min(obstaclePause, f.c.Interval))
+	obstacle := until(retryAt, asWaiting(err))
+	obstacle.Message = tried.release.Version + " is not installed automatically: " + obstacle.Message
+	f.own.Obstacle = obstacle
+	f.own.ObstacleVersion = tried.release.Version
 }
 
 // blockedOn reports whether the member's last attempt to install the release of this step was blocked. If so, the
@@ -76,48 +104,80 @@ func (s step) blockedOn(member *api.PeerFeed) bool {
 // reconcile does one housekeeping task on the record, and reports whether one was due. It unstages a withdrawn or
 // rolled-back release, reassigns the download of an unreachable member, or stores which releases have been tried.
 func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err error) {
-	j := s.shared.Download
-	if j != nil && j.Run == s.run.ID && s.staged() && s.predatesRollback(j) {
+	download := s.shared.Download
+	stagedByDownload := s.staged() && download != nil && download.Run == s.run.ID
+	if stagedByDownload && s.predatesRollback(download) {
 		// The lost rollback returned to the record after the download's last check, so the release was still staged.
 		return true, f.unstage(ctx, s.run.ID, func(v *decide.View) tracking.Run {
-			return v.RemoveRestored(j.Version + " was rolled back")
+			return v.RemoveRestored(download.Version + " was rolled back")
 		})
 	}
-	if ours := j != nil && j.Run == s.run.ID || s.run.By == autoBy; ours && s.staged() && f.Withdrawn(s.run.Archive.Version) != "" {
-		remove := func(v *decide.View) tracking.Run { return v.Tombstone("the feed, which has withdrawn it").Run }
-		if err := f.unstage(ctx, s.run.ID, remove); err != nil {
-			return false, err
-		}
-		// Otherwise an operator would seem to have unstaged it.
-		return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) {
-			if !sh.Download.running() {
-				sh.Download = nil
-			}
-		})
+
+	stagedByPolicy := s.staged() && s.run.By == autoBy
+	stagedFromFeed := stagedByDownload || stagedByPolicy
+	if stagedFromFeed && f.Withdrawn(s.run.Archive.Version) != "" {
+		return f.unstageWithdrawn(ctx, s)
 	}
-	if !j.running() || s.answers[j.Member].Feed != nil {
+
+	downloaderAbsent := download.running() && s.answers[download.Member].Feed == nil
+	canReassign := s.downloader != "" && s.run.Status != tracking.Working
+	switch {
+	case !downloaderAbsent:
 		f.absentSince = time.Time{}
-	} else if f.absentSince.IsZero() {
+	case f.absentSince.IsZero():
 		f.absentSince = time.Now()
-	} else if time.Since(f.absentSince) >= takeoverAfter && s.downloader != "" && s.run.Status != tracking.Working {
-		return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) { sh.Download.Member = s.downloader })
+	case canReassign && time.Since(f.absentSince) >= takeoverAfter:
+		return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) { shared.Download.Member = s.downloader })
 	}
+
+	return f.storeAttempts(ctx, s)
+}
+
+// unstageWithdrawn discards the staged release, which the feed has withdrawn, and then its finished download. It
+// reports whether the first step has succeeded.
+func (f *Follower) unstageWithdrawn(ctx context.Context, s *survey) (changed bool, err error) {
+	remove := func(v *decide.View) tracking.Run { return v.Tombstone("the feed, which has withdrawn it").Run }
+	if err := f.unstage(ctx, s.run.ID, remove); err != nil {
+		return false, err
+	}
+
+	// If the download stayed in the record, an operator would seem to have unstaged the release.
+	return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) {
+		if !shared.Download.running() {
+			shared.Download = nil
+		}
+	})
+}
+
+// storeAttempts writes to the record which releases have been tried, and reports whether a write was due.
+func (f *Follower) storeAttempts(ctx context.Context, s *survey) (changed bool, err error) {
+	if s.run.Status == tracking.Working || s.unready != nil {
+		return false, nil
+	}
+
 	// Only releases that could still be chosen are kept, so the value stays small.
 	tried := map[string]string{}
-	for version, why := range s.tried {
-		if r := s.feed.Find(version); r != nil && s.isUpgrade(*r) || s.feed == nil {
-			tried[version] = why
+	for version, outcome := range s.tried {
+		release := s.feed.Find(version)
+		couldBeChosen := release != nil && s.isUpgrade(*release)
+		if couldBeChosen || s.feed == nil {
+			tried[version] = outcome
 		}
 	}
 	kept := maps.Clone(s.attempts)
-	maps.DeleteFunc(kept, func(version string, a attempts) bool { // an installed retry may still fail in its bake time
-		return tried[version] == "" && (a.Cause == 0 || !slices.Contains(s.versions, version))
+	maps.DeleteFunc(kept, func(version string, a attempts) bool {
+		// An installed retry may still fail in its bake time.
+		installedRetry := a.Cause != 0 && slices.Contains(s.versions, version)
+		return tried[version] == "" && !installedRetry
 	})
-	same := maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(kept, s.shared.Attempts, attempts.equal)
-	if s.run.Status == tracking.Working || s.unready != nil || same {
+
+	if maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(kept, s.shared.Attempts, attempts.equal) {
 		return false, nil
 	}
-	return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) { sh.Tried, sh.Attempts = tried, kept })
+	return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) {
+		shared.Tried = tried
+		shared.Attempts = kept
+	})
 }
 
 // updateIfUnchanged applies change to the shared state in the record. It does nothing if that state has changed since s
@@ -137,7 +197,8 @@ func (f *Follower) updateIfUnchanged(ctx context.Context, s *survey, change func
 func (f *Follower) unstage(ctx context.Context, run string, remove func(*decide.View) tracking.Run) error {
 	defer f.c.Record.Wake()
 	return f.c.Record.Update(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
-		if v.Run.ID != run || v.Run.Status != tracking.Staged && v.Run.Status != tracking.Staging {
+		notStarted := v.Run.Status == tracking.Staged || v.Run.Status == tracking.Staging
+		if v.Run.ID != run || !notStarted {
 			return nil, nil
 		}
 		next := remove(&v)
@@ -152,24 +213,43 @@ func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, 
 	if err != nil {
 		return report, err
 	}
+
 	// A fleet skips members that are unfit or do not answer. The start limits how many.
 	skipped := decide.Excused(report.Checks)
-	checks := slices.DeleteFunc(slices.Clone(report.Checks), func(k api.Check) bool {
-		return skipped[k.Member] && k.Severity != api.Blocker || k.ID == api.CheckOwn && f.c.Peers.Relayed()
-	})
-	for i, k := range checks {
-		needsConfirmation := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature || k.ID == precheck.DataCopy
-		// A container image or package manager would restore its own version. That blocks automatic updates even if the
-		// check is skipped.
-		owned := k.ID == precheck.Container || k.ID == precheck.InPackage
-		if k.Result == api.Fail && (needsConfirmation || owned) || k.Result == api.Skipped && owned || k.Result == api.NotRun && k.ID == api.CheckOwn {
-			checks[i].Severity, checks[i].Result = api.Blocker, api.Fail
+	var checks []api.Check
+	for _, check := range report.Checks {
+		if skipped[check.Member] && check.Severity != api.Blocker {
+			continue
 		}
-		if k.Member == "" {
-			checks[i].Member = "the cluster"
+		if check.ID == api.CheckOwn && f.c.Peers.Relayed() {
+			continue
 		}
+
+		if blocksUnattended(check) {
+			check.Severity = api.Blocker
+			check.Result = api.Fail
+		}
+		if check.Member == "" {
+			check.Member = "the cluster"
+		}
+		checks = append(checks, check)
 	}
 	return report, precheck.Refuse(checks)
+}
+
+// blocksUnattended reports whether check blocks an automatic update, whatever its severity.
+func blocksUnattended(check api.Check) bool {
+	switch check.ID {
+	case api.CheckNextStart, api.CheckOlder, api.CheckSignature, precheck.DataCopy:
+		// An operator would have to confirm the warning.
+		return check.Result == api.Fail
+	case precheck.Container, precheck.InPackage:
+		// A container image or package manager would restore its own version, even if the check is skipped.
+		return check.Result == api.Fail || check.Result == api.Skipped
+	case api.CheckOwn:
+		return check.Result == api.NotRun
+	}
+	return false
 }
 
 // start runs all checks and polls the feed once more, and then starts the upgrade to the staged release. It returns
@@ -183,15 +263,21 @@ func (f *Follower) start(ctx context.Context, waves tracking.Rollout, skip []str
 	if err != nil {
 		return err
 	}
+
+	// The feed, the policy or the staged archive may have changed during the checks.
 	f.poll(ctx)
 	s, err := f.survey(ctx)
 	if err != nil {
 		return err
 	}
-	same := func(r *archive.Release) bool { return r != nil && string(r.Archive) == s.run.Archive.Digest }
-	if !s.nextStep().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) || s.shared.policy.Rollout != waves {
+	if !s.nextStep().start || !s.view.Leads() || s.shared.policy.Rollout != waves {
 		return errChanged
 	}
+	isStaged := func(r *archive.Release) bool { return r != nil && string(r.Archive) == s.run.Archive.Digest }
+	if !isStaged(report.Archive) || !isStaged(plan.Archive) {
+		return errChanged
+	}
+
 	_, err = f.c.Engine.Start(ctx, api.StartOptions{
 		By: autoBy, Plan: plan.ID, BakeTime: s.shared.policy.BakeTime, Rollout: waves, Skip: skip,
 	})

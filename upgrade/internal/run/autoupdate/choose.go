@@ -83,15 +83,23 @@ func (x *facts) newer() (all []feed.Release) {
 
 // isUpgrade reports whether r would upgrade at least one member and downgrade none. r counts as newer than a version
 // with which it cannot be compared.
-func (x *facts) isUpgrade(r feed.Release) (isUpgrade bool) {
+func (x *facts) isUpgrade(r feed.Release) bool {
+	upgradesOne := false
 	for _, running := range x.versions {
 		order, known := x.compare(r, running)
 		if known && order < 0 {
 			return false
 		}
-		isUpgrade = isUpgrade || !known || order > 0
+		if !known || order > 0 {
+			upgradesOne = true
+		}
 	}
-	return isUpgrade
+	return upgradesOne
+}
+
+// requiredBefore reports whether earlier is a release that no server may skip on its way to target.
+func requiredBefore(earlier, target feed.Release) bool {
+	return earlier.Required && earlier.Withdrawn == "" && earlier.Counter < target.Counter
 }
 
 // withdrawn reports whether the feed has withdrawn version.
@@ -128,21 +136,42 @@ func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 		return waiting(reasons.NoPlatform, "ask the maintainer for that build", "%s has no archive for %s", r.Version,
 			strings.Join(x.platforms, " and "))
 	}
-	for _, step := range slices.Backward(x.newer()) {
-		if step.Required && step.Withdrawn == "" && step.Counter < r.Counter && step.Counter >= x.floor {
-			if why := x.whyNotRetried(step.Version); why != "" {
-				return waiting(reasons.RequiredFirst,
-					"have the maintainer withdraw "+step.Version+", or try it again: "+retryCommand(step.Version),
-					"%s is blocked by the required release %s, which %s", r.Version, step.Version, why)
-			}
-			return waiting(reasons.RequiredFirst, "install that release", "%s has to be installed before %s", step.Version, r.Version)
+
+	if why := x.whyRequiredFirst(r); why != nil {
+		return why
+	}
+	return x.whyAwaitsCommit(r)
+}
+
+// whyRequiredFirst explains which required release has to be installed before r, naming the oldest. It returns nil if
+// there is none.
+func (x *facts) whyRequiredFirst(r feed.Release) *tracking.Waiting {
+	for _, earlier := range slices.Backward(x.newer()) {
+		if !requiredBefore(earlier, r) || earlier.Counter < x.floor {
+			continue
 		}
+		if outcome := x.whyNotRetried(earlier.Version); outcome != "" {
+			return waiting(reasons.RequiredFirst,
+				"have the maintainer withdraw "+earlier.Version+", or try it again: "+retryCommand(earlier.Version),
+				"%s is blocked by the required release %s, which %s", r.Version, earlier.Version, outcome)
+		}
+		return waiting(reasons.RequiredFirst, "install that release",
+			"%s has to be installed before %s", earlier.Version, r.Version)
+	}
+	return nil
+}
+
+// whyAwaitsCommit explains which running release has to be committed before r is installed. It returns nil if there is
+// none.
+func (x *facts) whyAwaitsCommit(r feed.Release) *tracking.Waiting {
+	if !x.hasPrevious { // there is nothing to commit
+		return nil
 	}
 	for _, running := range x.versions {
 		own := x.feed.Find(running)
-		needsCommit := own != nil && own.Required && own.Commit && own.Withdrawn == ""
-		if needsCommit && own.Counter < r.Counter && x.hasPrevious {
-			return waiting(reasons.AwaitsCommit, "if the release is healthy: commit", "%s has to be committed before %s is installed", running, r.Version)
+		if own != nil && own.Commit && requiredBefore(*own, r) {
+			return waiting(reasons.AwaitsCommit, "if the release is healthy: commit",
+				"%s has to be committed before %s is installed", running, r.Version)
 		}
 	}
 	return nil
@@ -168,32 +197,59 @@ func (x *facts) whyNotAutomatic(r feed.Release) *tracking.Waiting {
 	if len(x.versions) > 1 && !slices.Contains(x.versions, r.Version) {
 		return x.mixedVersions()
 	}
-	const installManually = "to install it now: latest"
-	p := x.shared.policy
-	for _, running := range x.versions {
-		_, ordered := x.compare(r, running)
-		switch allowed, measured := withinStepLimit(p.Only, running, r.Version); {
-		case !ordered || !measured:
-			return waiting(reasons.VersionUnknown, installManually, "the size of the step from %s to %s is unknown", running, r.Version)
-		case !allowed:
-			return waiting(reasons.BeyondPolicy, installManually, "the step from %s to %s is larger than the policy allows", running, r.Version)
-		}
+	if why := x.whyStepTooLarge(r); why != nil {
+		return why
 	}
 	if why := x.lostVariant(r); why != nil {
 		return why
 	}
-	oldEnough := x.now.Add(minAge(p))
-	inPhase := x.rolloutTime(r)
-	if seen, ok := x.seen[seenKey(r)]; ok {
-		oldEnough = x.clock.Correct(seen).Add(minAge(p))
-	}
-	switch {
-	case inPhase.After(x.now) && inPhase.After(oldEnough):
-		return until(inPhase, waiting(reasons.NotInPhase, installManually, "the rollout of %s has not reached this cluster yet", r.Version))
-	case oldEnough.After(x.now) && minAge(p) > 0:
-		return until(oldEnough, waiting(reasons.TooYoung, installManually, "%s was first seen less than the minimum age ago", r.Version))
+	if why := x.whyTooEarly(r); why != nil {
+		return why
 	}
 	return x.retryWait(r.Version)
+}
+
+// installManually is the advice for a release that only the update policy holds back.
+const installManually = "to install it now: latest"
+
+// whyStepTooLarge returns why the policy does not allow the step from a running version to r, or nil if it does.
+func (x *facts) whyStepTooLarge(r feed.Release) *tracking.Waiting {
+	for _, running := range x.versions {
+		_, ordered := x.compare(r, running)
+		allowed, measured := withinStepLimit(x.shared.policy.Only, running, r.Version)
+		if !ordered || !measured {
+			return waiting(reasons.VersionUnknown, installManually,
+				"the size of the step from %s to %s is unknown", running, r.Version)
+		}
+		if !allowed {
+			return waiting(reasons.BeyondPolicy, installManually,
+				"the step from %s to %s is larger than the policy allows", running, r.Version)
+		}
+	}
+	return nil
+}
+
+// whyTooEarly returns the wait for the phased rollout of r or for its minimum age, whichever ends later. It returns nil
+// if both have ended.
+func (x *facts) whyTooEarly(r feed.Release) *tracking.Waiting {
+	inPhaseAt := x.rolloutTime(r)
+
+	firstSeen := x.now
+	if seen, ok := x.seen[seenKey(r)]; ok {
+		firstSeen = x.clock.Correct(seen)
+	}
+	requiredAge := minAge(x.shared.policy)
+	oldEnoughAt := firstSeen.Add(requiredAge)
+
+	if inPhaseAt.After(x.now) && inPhaseAt.After(oldEnoughAt) {
+		return until(inPhaseAt, waiting(reasons.NotInPhase, installManually,
+			"the rollout of %s has not reached this cluster yet", r.Version))
+	}
+	if oldEnoughAt.After(x.now) && requiredAge > 0 {
+		return until(oldEnoughAt, waiting(reasons.TooYoung, installManually,
+			"%s was first seen less than the minimum age ago", r.Version))
+	}
+	return nil
 }
 
 // mixedVersions returns the status entry for members that run different versions.
@@ -206,12 +262,22 @@ func (x *facts) mixedVersions() *tracking.Waiting {
 // "major". The default is minor, or patch before 1.0. measured is false if the answer depends on a version that cannot
 // be parsed.
 func withinStepLimit(only, from, to string) (allowed, measured bool) {
-	a, aok := version.Numbers(from)
-	b, bok := version.Numbers(to)
-	if only == "patch" || only == "" && a[0] == 0 {
-		return a[0] == b[0] && a[1] == b[1], aok && bok
+	if only == "major" {
+		return true, true
 	}
-	return only == "major" || a[0] == b[0] || version.IsDate(from) && version.IsDate(to), only == "major" || aok && bok
+
+	fromNumbers, fromOK := version.Numbers(from)
+	toNumbers, toOK := version.Numbers(to)
+	measured = fromOK && toOK
+	sameMajor := fromNumbers[0] == toNumbers[0]
+	sameMinor := fromNumbers[1] == toNumbers[1]
+
+	patchByDefault := only == "" && fromNumbers[0] == 0
+	if only == "patch" || patchByDefault {
+		return sameMajor && sameMinor, measured
+	}
+	bothDates := version.IsDate(from) && version.IsDate(to) // a new year is not a major step
+	return sameMajor || bothDates, measured
 }
 
 // rolloutTime returns when the phased rollout of r reaches this cluster. The cluster's position, from 0 (first) to 1
@@ -233,19 +299,38 @@ func (x *facts) rolloutTime(r feed.Release) time.Time {
 // usually that of the release that becomes eligible first.
 func (x *facts) pick(whyNot func(feed.Release) *tracking.Waiting) (*feed.Release, *tracking.Waiting) {
 	var best *tracking.Waiting
-	for _, r := range x.newer() {
-		switch why := whyNot(r); {
-		case why == nil:
-			return &r, nil
-		case best != nil && best.Reason == reasons.RequiredFirst &&
-			(!r.Required || why.Reason == reasons.TriedBefore || why.Reason == reasons.Withdrawn):
-			// Keep "an earlier release is required first", unless that release has a more specific reason.
-		case best == nil, best.Reason == reasons.RequiredFirst, why.Reason == reasons.AwaitsCommit,
-			!why.Until.IsZero() && (best.Until.IsZero() || why.Until.Before(best.Until)):
+	for _, release := range x.newer() {
+		why := whyNot(release)
+		if why == nil {
+			return &release, nil
+		}
+		if best == nil || moreUseful(why, best, release) {
 			best = why
 		}
 	}
-	return nil, cmp.Or(best, x.upToDate())
+
+	if best == nil {
+		return nil, x.upToDate()
+	}
+	return nil, best
+}
+
+// moreUseful reports whether why, the reason against release, is more useful to the operator than best, the reason
+// against a newer release.
+func moreUseful(why, best *tracking.Waiting, release feed.Release) bool {
+	if best.Reason == reasons.RequiredFirst {
+		// Keep "an earlier release is required first", unless that release has a more specific reason.
+		return release.Required && why.Reason != reasons.TriedBefore && why.Reason != reasons.Withdrawn
+	}
+	if why.Reason == reasons.AwaitsCommit {
+		return true
+	}
+
+	// Prefer the wait that ends first.
+	if why.Until.IsZero() {
+		return false
+	}
+	return best.Until.IsZero() || why.Until.Before(best.Until)
 }
 
 // upToDate returns the status entry for a feed that has nothing newer. It mentions if the policy's channel has no
@@ -293,35 +378,56 @@ type step struct {
 
 // nextStep returns the action that the update policy calls for now, or the reason why there is none.
 func (x *facts) nextStep() step {
-	p := x.shared.policy
-	job := x.shared.Download
-	latest, why := x.latest()
+	if why := x.whyNoStep(); why != nil {
+		return step{why: why}
+	}
+	return x.automaticStep()
+}
+
+// whyNoStep returns why the policy, the feed or the state of the cluster rules out any automatic step, or nil if a
+// release may be picked.
+func (x *facts) whyNoStep() *tracking.Waiting {
+	mode := x.shared.policy.Mode
+	download := x.shared.Download
 	switch {
 	case x.shared.unreadable != nil:
-		why = x.shared.unreadable
-	case job.running():
-		why = waiting(reasons.Downloading, "", "%s is downloading %s", job.Member, job.Version)
-	case p.Mode == api.AutoOff:
-		why = waiting(reasons.PolicyTells, "to check now: available", "the policy is off: the feed is not read")
+		return x.shared.unreadable
+	case download.running():
+		return waiting(reasons.Downloading, "", "%s is downloading %s", download.Member, download.Version)
+	case mode == api.AutoOff:
+		return waiting(reasons.PolicyTells, "to check now: available", "the policy is off: the feed is not read")
 	case x.run.Status == tracking.Working:
-		why = waiting(reasons.RunInProgress, "", "run %s is in progress", x.run.ID)
-	case latest != nil && x.run.Restart.InProgress():
-		why = waiting(reasons.RestartInProgress, "", "a rolling restart is in progress")
-	case latest != nil && x.staged() && x.run.By != autoBy:
-		why = waiting(reasons.AlreadyStaged, "start it, or unstage it", "%s was staged by an operator, so automatic updates leave it alone", x.run.Archive.Version)
-	case latest != nil && p.Mode == api.AutoNotify:
-		why = waiting(reasons.PolicyTells, "to install it: latest", "%s is available; the policy is to notify", latest.Version)
-	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.whyFeedUnusable() != nil:
-	case x.run.Fleet.Halted != "": // the database may have lost a change of the policy
-		why = waiting(reasons.CommitsLost, "check the policy, and resume", "%s", x.run.Fleet.Halted)
-	case x.unready != nil:
-		why = x.unready
-	case len(x.versions) > 1 && !x.retryCompletesUpgrade():
-		why = x.mixedVersions()
-	default:
-		return x.automaticStep()
+		return waiting(reasons.RunInProgress, "", "run %s is in progress", x.run.ID)
 	}
-	return step{why: why}
+
+	latest, whyNoLatest := x.latest()
+	if latest == nil {
+		if mode == api.AutoNotify || len(x.newer()) == 0 || x.whyFeedUnusable() != nil {
+			return whyNoLatest
+		}
+	} else {
+		switch {
+		case x.run.Restart.InProgress():
+			return waiting(reasons.RestartInProgress, "", "a rolling restart is in progress")
+		case x.staged() && x.run.By != autoBy:
+			return waiting(reasons.AlreadyStaged, "start it, or unstage it",
+				"%s was staged by an operator, so automatic updates leave it alone", x.run.Archive.Version)
+		case mode == api.AutoNotify:
+			return waiting(reasons.PolicyTells, "to install it: latest",
+				"%s is available; the policy is to notify", latest.Version)
+		}
+	}
+
+	// The policy is to download or install, and the feed has a newer release. Is the cluster ready?
+	switch {
+	case x.run.Fleet.Halted != "": // the database may have lost a change of the policy
+		return waiting(reasons.CommitsLost, "check the policy, and resume", "%s", x.run.Fleet.Halted)
+	case x.unready != nil:
+		return x.unready
+	case len(x.versions) > 1 && !x.retryCompletesUpgrade():
+		return x.mixedVersions()
+	}
+	return nil
 }
 
 // staged reports whether an archive is staged, or being staged, for a run that has not started.
@@ -332,31 +438,52 @@ func (x *facts) staged() bool {
 // automaticStep picks a release, and decides whether to download it, start its run, or wait. The caller has checked
 // that the policy is download or install, and that the cluster is idle and ready.
 func (x *facts) automaticStep() step {
-	r, why := x.pick(x.whyNotAutomatic)
-	if r == nil {
+	release, why := x.pick(x.whyNotAutomatic)
+	if release == nil {
 		return step{why: why}
 	}
-	a, _ := r.For(x.platforms)
-	job, dailyLimitEnd := x.shared.Download, x.lastAuto.Add(autoGap)
-	switch ours := x.staged() && x.run.Archive.Digest == string(a.Digest()); {
-	case ours && x.run.Status == tracking.Staging:
-		why = waiting(reasons.StillStaging, "", "the members are fetching %s", r.Version)
-	case ours && x.shared.policy.Mode == api.AutoDownload:
-		why = waiting(reasons.PolicyTells, "to install it: start", "%s is staged; the policy is to download", r.Version)
-	case ours:
-		why = x.whyOutsideWindow(r.Version)
-		if why == nil {
-			return step{release: r, start: true}
+	entry, _ := release.For(x.platforms)
+	digest := string(entry.Digest())
+
+	if x.staged() && x.run.Archive.Digest == digest {
+		if why := x.whyNotStart(release.Version); why != nil {
+			return step{why: why}
 		}
-	case dailyLimitEnd.After(x.now) && x.run.Committed.IsZero() && !x.staged():
-		why = until(dailyLimitEnd, waiting(reasons.DailyLimit, "if the release is healthy: commit; or, to install it now: latest",
-			"%s waits: the last automatic upgrade began less than a day ago", r.Version))
-	case job != nil && job.Failed != nil && job.Digest == string(a.Digest()) && job.Failed.Until.After(x.now):
-		why = job.Failed
-	default:
-		return step{release: r}
+		return step{release: release, start: true}
 	}
-	return step{why: why}
+
+	if why := x.whyNotDownload(release.Version, digest); why != nil {
+		return step{why: why}
+	}
+	return step{release: release}
+}
+
+// whyNotStart returns why the run of the staged version must not start automatically now, or nil if it may.
+func (x *facts) whyNotStart(staged string) *tracking.Waiting {
+	if x.run.Status == tracking.Staging {
+		return waiting(reasons.StillStaging, "", "the members are fetching %s", staged)
+	}
+	if x.shared.policy.Mode == api.AutoDownload {
+		return waiting(reasons.PolicyTells, "to install it: start", "%s is staged; the policy is to download", staged)
+	}
+	return x.whyOutsideWindow(staged)
+}
+
+// whyNotDownload returns why the archive of version, which has that digest, must not be downloaded automatically now.
+// It returns nil if it may be.
+func (x *facts) whyNotDownload(version, digest string) *tracking.Waiting {
+	dailyLimitEnd := x.lastAuto.Add(autoGap)
+	if dailyLimitEnd.After(x.now) && x.run.Committed.IsZero() && !x.staged() {
+		return until(dailyLimitEnd, waiting(reasons.DailyLimit,
+			"if the release is healthy: commit; or, to install it now: latest",
+			"%s waits: the last automatic upgrade began less than a day ago", version))
+	}
+
+	last := x.shared.Download
+	if last.failedFor(digest) && last.Failed.Until.After(x.now) { // its retry is not due yet
+		return last.Failed
+	}
+	return nil
 }
 
 // whyOutsideWindow returns why the maintenance window keeps the staged version from being installed now. It returns nil

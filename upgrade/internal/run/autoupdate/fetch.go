@@ -23,35 +23,54 @@ func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownl
 	if err := cmp.Or(f.checkEnabled(), precheck.ValidateSkip(o.Skip)); err != nil {
 		return api.FeedDownload{}, err
 	}
+
 	s, err := f.refresh(ctx)
 	if err != nil {
 		return api.FeedDownload{}, err
 	}
-	r, why := s.resolve(o.Version)
+	release, why := s.resolve(o.Version)
 	if why != nil {
 		return api.FeedDownload{}, api.RefuseFeed(why)
 	}
-	j, err := f.requestDownload(ctx, s, *r, job{
-		FeedDownload: api.FeedDownload{By: o.By}, Skip: o.Skip, Forget: o.Forget, Note: o.Note,
-		FetchByWave: o.FetchByWave,
+
+	download, err := f.requestDownload(ctx, s, *release, job{
+		FeedDownload: api.FeedDownload{By: o.By},
+		Skip:         o.Skip,
+		Forget:       o.Forget,
+		Note:         o.Note,
+		FetchByWave:  o.FetchByWave,
 	})
-	for err == nil && o.Wait && j.running() {
-		var now sharedState
-		if err = wait.For(ctx, min(f.c.Interval, time.Second)); err == nil {
-			now, err = f.loadShared(ctx)
-		}
-		switch {
-		case err != nil:
-		case now.Download == nil || now.Download.ID != j.ID:
-			j.Failed = waiting(reasons.Downloading, "look at the status", "another download has replaced the download of %s", j.Version)
-		default:
-			j = *now.Download
-		}
+	if err == nil && o.Wait {
+		download, err = f.awaitDownload(ctx, download)
 	}
-	if err == nil && j.Failed != nil {
-		err = api.RefuseFeed(j.Failed)
+	if err != nil {
+		return download.FeedDownload, err
 	}
-	return j.FeedDownload, err
+	if download.Failed != nil {
+		return download.FeedDownload, api.RefuseFeed(download.Failed)
+	}
+	return download.FeedDownload, nil
+}
+
+// awaitDownload waits until download has completed, failed or been replaced, and returns its last known state.
+func (f *Follower) awaitDownload(ctx context.Context, download job) (job, error) {
+	for download.running() {
+		if err := wait.For(ctx, min(f.c.Interval, time.Second)); err != nil {
+			return download, err
+		}
+		shared, err := f.loadShared(ctx)
+		if err != nil {
+			return download, err
+		}
+
+		if shared.Download == nil || shared.Download.ID != download.ID {
+			download.Failed = waiting(reasons.Downloading, "look at the status",
+				"another download has replaced the download of %s", download.Version)
+			return download, nil
+		}
+		download = *shared.Download
+	}
+	return download, nil
 }
 
 // resolve returns the release for an operator who requests version, or the latest release if version is "". A non-nil
@@ -73,17 +92,27 @@ func (x *facts) resolve(version string) (*feed.Release, *tracking.Waiting) {
 // checkConflict returns a refusal if staging the archive of j would conflict with a run, a rolling restart, or an
 // archive that is already staged.
 func (s *survey) checkConflict(j job) error {
-	switch r, digest := s.run, j.Digest; {
-	case r.Restart.InProgress():
+	run := &s.run
+	if run.Restart.InProgress() {
 		return s.view.Restarting()
-	case j.By != autoBy && s.view.Replaceable():
+	}
+	if j.By != autoBy && s.view.Replaceable() {
 		// An operator may replace a stuck upgrade whose migration has left no member serving.
-	case r.Status == tracking.Working && r.Archive.Digest != digest:
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Message: "run " + r.ID + " is in progress",
-			Remedy: "wait until it has ended"}
-	case s.staged() && r.Archive.Digest != digest && (r.By != autoBy || r.Status == tracking.Staging):
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged, Message: r.Archive.Version + " is already staged",
-			Remedy: "start it, or unstage it first"}
+		return nil
+	}
+	if run.Archive.Digest == j.Digest {
+		return nil
+	}
+
+	if run.Status == tracking.Working {
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
+			Message: "run " + run.ID + " is in progress", Remedy: "wait until it has ended"}
+	}
+	// Only a release that the policy has finished staging may be replaced.
+	replaceable := run.By == autoBy && run.Status != tracking.Staging
+	if s.staged() && !replaceable {
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged,
+			Message: run.Archive.Version + " is already staged", Remedy: "start it, or unstage it first"}
 	}
 	return nil
 }
@@ -93,63 +122,103 @@ func (x *facts) hasArchive(digest string) bool {
 	return x.run.Archive.Digest == digest && (x.run.Status == tracking.Staged || x.run.Status == tracking.Working)
 }
 
-// requestDownload writes a job to the record that assigns the download of r to a member, and returns that job. j
-// supplies the requester, the note and the options. If the archive is already staged, it returns a completed job and
-// writes nothing.
-func (f *Follower) requestDownload(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
-	a, _ := r.For(s.platforms)
-	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.downloader
-	known := s.lastRollback(r.Version)
-	j.KnownRollback = &known
-	if s.view.Fleet && f.Report().Problem == nil { // the others have not seen the feed that this one has just read
-		j.Member = f.c.Self
+// requestDownload writes a job to the record that assigns the download of release to a member, and returns that job.
+// request supplies the requester, the note and the options. If the archive is already staged, it returns a completed
+// job and writes nothing.
+func (f *Follower) requestDownload(ctx context.Context, s *survey, release feed.Release, request job) (job, error) {
+	download := f.newJob(s, release, request)
+	if s.hasArchive(download.Digest) {
+		download.Run = s.run.ID
+		download.Received = download.Size
+		return download, nil
 	}
-	if lost := s.lostVariant(r); lost != nil {
-		j.Warning = lost.Message
+
+	if err := f.checkJob(ctx, s, download); err != nil {
+		return download, err
 	}
-	if s.hasArchive(j.Digest) {
-		j.Run = s.run.ID
-		j.Received = j.Size
-		return j, nil
+	if err := f.storeJob(ctx, s, &download); err != nil {
+		return download, err
 	}
-	if err := cmp.Or(s.checkConflict(j), s.view.CheckExcludable(j.Forget)); err != nil {
-		return j, err
-	}
-	if limit := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > limit {
-		return j, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: "raise Config.MaxArchive",
-			Message: fmt.Sprintf("the archive of %s has %d bytes, the limit is %d", r.Version, a.Size, limit)}
-	}
-	need := a.Size
-	if skipsSpace(j.Skip) {
-		need = 0
-	}
-	if err := f.c.Peers.RequireAnswer(ctx, s.view.Without(j.Forget), need); err != nil {
-		return j, err
-	}
-	err := f.updateShared(ctx, func(sh *sharedState) (bool, error) {
-		switch last := sh.Download; {
-		case j.By == autoBy && sh.rev != s.shared.rev:
-			return false, errChanged
-		case last.running() && last.Digest == j.Digest && last.By == j.By:
-			j = *last
-			return false, nil
-		case last.running() && last.Digest == j.Digest: // an operator takes over the job, and its partial download
-			if m, ok := s.view.MemberOf(last.Member); ok && m.Healthy {
-				j.Member = last.Member
-			}
-		case last != nil && last.Failed != nil && last.Digest == j.Digest:
-			j.Tries = last.Tries + 1
+	if download.By != autoBy && s.view.Fleet {
+		if err := f.updateRunAfterRequest(ctx); err != nil {
+			return download, err
 		}
-		sh.Download = &j
+	}
+
+	f.wakeAll(ctx, s.view.Members)
+	return download, nil
+}
+
+// newJob completes request with the archive of release, and with the member that is to download it.
+func (f *Follower) newJob(s *survey, release feed.Release, request job) job {
+	entry, _ := release.For(s.platforms)
+	knownRollback := s.lastRollback(release.Version)
+
+	download := request
+	download.ID = rand.Text()
+	download.Version = release.Version
+	download.Digest = string(entry.Digest())
+	download.Size = entry.Size
+	download.KnownRollback = &knownRollback
+
+	download.Member = s.downloader
+	if s.view.Fleet && f.Report().Problem == nil { // the others have not seen the feed that this one has just read
+		download.Member = f.c.Self
+	}
+	if lost := s.lostVariant(release); lost != nil {
+		download.Warning = lost.Message
+	}
+	return download
+}
+
+// checkJob returns a refusal if the archive of download could not be staged.
+func (f *Follower) checkJob(ctx context.Context, s *survey, download job) error {
+	if err := s.checkConflict(download); err != nil {
+		return err
+	}
+	if err := s.view.CheckExcludable(download.Forget); err != nil {
+		return err
+	}
+
+	limit := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize)
+	if download.Size > limit {
+		return &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: "raise Config.MaxArchive",
+			Message: fmt.Sprintf("the archive of %s has %d bytes, the limit is %d",
+				download.Version, download.Size, limit)}
+	}
+
+	spaceNeeded := download.Size
+	if skipsSpace(download.Skip) {
+		spaceNeeded = 0
+	}
+	return f.c.Peers.RequireAnswer(ctx, s.view.Without(download.Forget), spaceNeeded)
+}
+
+// storeJob writes download to the record, after adapting it to an earlier job for the same archive. If the same
+// requester's job is still running, download becomes that job, and nothing is written.
+func (f *Follower) storeJob(ctx context.Context, s *survey, download *job) error {
+	return f.updateShared(ctx, func(shared *sharedState) (bool, error) {
+		if download.By == autoBy && shared.rev != s.shared.rev {
+			return false, errChanged
+		}
+
+		last := shared.Download
+		alreadyRunning := last.running() && last.Digest == download.Digest
+		switch {
+		case alreadyRunning && last.By == download.By:
+			*download = *last
+			return false, nil
+		case alreadyRunning:
+			// An operator takes over the job, and its partial download.
+			if member, ok := s.view.MemberOf(last.Member); ok && member.Healthy {
+				download.Member = last.Member
+			}
+		case last.failedFor(download.Digest):
+			download.Tries = last.Tries + 1
+		}
+		shared.Download = download
 		return true, nil
 	})
-	if err == nil && j.By != autoBy && s.view.Fleet {
-		err = f.updateRunAfterRequest(ctx)
-	}
-	if err == nil {
-		f.wakeAll(ctx, s.view.Members)
-	}
-	return j, err
 }
 
 // errChanged ends a step of the leader whose facts are out of date.

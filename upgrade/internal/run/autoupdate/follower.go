@@ -100,10 +100,16 @@ func New(c Config) *Follower {
 	if c.Interval <= 0 {
 		c.Interval = defaultInterval
 	}
-	f := &Follower{c: c, wakeup: make(chan struct{}, 1), polling: make(chan struct{}, 1), fetching: make(chan struct{}, 1)}
+	f := &Follower{
+		c:        c,
+		wakeup:   make(chan struct{}, 1),
+		polling:  make(chan struct{}, 1),
+		fetching: make(chan struct{}, 1),
+	}
 	if c.Location == "" {
 		return f
 	}
+
 	var err error
 	f.source, err = download.Open(c.Location, c.Product, c.Download)
 	if err != nil {
@@ -157,15 +163,11 @@ func (f *Follower) Run(ctx context.Context) {
 		return
 	}
 	defer f.stopWorker()
+
 	// Delay the first poll: a starting server has other work, and one in a crash loop must not flood the source.
 	pause := min(f.c.Interval, roundPause)
-	f.mu.Lock()
-	f.loadLocal()
-	f.nextPoll = time.Now().Add(jitter(pause))
-	if due := f.own.CheckedAt.Add(f.c.Interval); due.After(f.nextPoll) && time.Until(due) <= f.c.Interval {
-		f.nextPoll = due
-	}
-	f.mu.Unlock()
+	f.scheduleFirstPoll(pause)
+
 	timer := time.NewTimer(min(pause, 5*time.Second))
 	defer timer.Stop()
 	for {
@@ -175,11 +177,27 @@ func (f *Follower) Run(ctx context.Context) {
 		case <-timer.C:
 		case <-f.wakeup:
 		}
-		next, err := f.round(ctx)
+
+		delay, err := f.round(ctx)
 		if err != nil && ctx.Err() == nil {
 			f.c.Log.Warn("cannot follow the feed, retrying", "error", err)
 		}
-		timer.Reset(cmp.Or(next, pause))
+		timer.Reset(cmp.Or(delay, pause))
+	}
+}
+
+// scheduleFirstPoll schedules the first poll of this process after pause, or an interval after the last poll in the
+// state file if that is later.
+func (f *Follower) scheduleFirstPoll(pause time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.loadLocal()
+
+	f.nextPoll = time.Now().Add(jitter(pause))
+	due := f.own.CheckedAt.Add(f.c.Interval)
+	plausible := time.Until(due) <= f.c.Interval // the last poll is not dated in the future
+	if due.After(f.nextPoll) && plausible {
+		f.nextPoll = due
 	}
 }
 
@@ -196,47 +214,68 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	if f.behind.Swap(false) && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
+
+	// Another fleet member has a newer feed, which this one can get only from the source.
+	wasBehind := f.behind.Swap(false)
+	if wasBehind && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
 		f.pollWithin(ctx, askTimeout)
 		if s, err = f.loopSurvey(ctx); err != nil {
 			return 0, err
 		}
 	}
-	f.reconcileWorker(loop, s.shared.Download)
-	polls := f.shouldPoll(s)
-	if polls && f.pollDue() {
+
+	f.reconcileWorker(loop, s.shared.Download) // a download outlives the round
+
+	isPoller := f.shouldPoll(s)
+	if isPoller && f.pollDue() {
 		f.poll(ctx)
 		if s, err = f.loopSurvey(ctx); err != nil {
 			return 0, err
 		}
 	}
+
 	f.updateFirstSeen(ctx, s)
 	status := f.status(s)
 	f.last.Store(&status)
+
 	if s.view.Leads() {
 		err = f.lead(ctx, s)
 	}
-	if s.view.Leads() || polls && s.leaderFeed() == nil {
+	standsInForLeader := isPoller && s.leaderFeed() == nil
+	if s.view.Leads() || standsInForLeader {
 		f.notify(ctx, s, status)
 	}
-	next := min(f.c.Interval, roundPause*time.Duration(max(1, len(s.view.Members)/10)))
-	if w := status.Waiting; w != nil && time.Until(w.Until) > 0 {
-		next = min(next, time.Until(w.Until))
+	return f.roundDelay(len(s.view.Members), status.Waiting), err
+}
+
+// roundDelay returns the time until the next round, which grows with the number of members. If the wait in the status
+// ends earlier, the round runs then. pending may be nil.
+func (f *Follower) roundDelay(members int, pending *tracking.Waiting) time.Duration {
+	delay := min(f.c.Interval, roundPause*time.Duration(max(1, members/10)))
+	if pending != nil && time.Until(pending.Until) > 0 {
+		return min(delay, time.Until(pending.Until))
 	}
-	return next, err
+	return delay
 }
 
 // shouldPoll reports whether this member is responsible for polling the feed's source. The leader is. The first three
 // healthy followers stand in if the leader has no feed or keeps failing.
 func (f *Follower) shouldPoll(s *survey) bool {
-	switch leader := s.leaderFeed(); {
-	case s.shared.policy.Mode == api.AutoOff:
-		return false
-	case s.view.Leads():
-		return true
-	case leader != nil && leader.Failures < maxFailures, s.run.Status == tracking.Working:
+	if s.shared.policy.Mode == api.AutoOff {
 		return false
 	}
-	others := slices.DeleteFunc(slices.Clone(s.view.Members), func(m cluster.Member) bool { return m.Leader || !m.Healthy })
-	return slices.ContainsFunc(others[:min(len(others), 3)], func(m cluster.Member) bool { return string(m.ID) == f.c.Self })
+	if s.view.Leads() {
+		return true
+	}
+	leader := s.leaderFeed()
+	leaderPolls := leader != nil && leader.Failures < maxFailures
+	if leaderPolls || s.run.Status == tracking.Working {
+		return false
+	}
+
+	healthyFollowers := slices.DeleteFunc(slices.Clone(s.view.Members), func(m cluster.Member) bool {
+		return m.Leader || !m.Healthy
+	})
+	standIns := healthyFollowers[:min(len(healthyFollowers), 3)]
+	return slices.ContainsFunc(standIns, func(m cluster.Member) bool { return string(m.ID) == f.c.Self })
 }

@@ -40,7 +40,9 @@ func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 // loadLocal reads this machine's state file, which holds the newest feed that it has seen, on the first call. Later
 // calls discard the cached feed if an operator has deleted the file. The caller holds f.mu.
 func (f *Follower) loadLocal() {
-	if _, err := os.Stat(statePath(f.c.Dir)); f.stored && errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Stat(statePath(f.c.Dir))
+	deleted := f.stored && errors.Is(err, fs.ErrNotExist)
+	if deleted {
 		f.signed = nil
 		f.local.File = nil
 		f.stored = false
@@ -49,20 +51,30 @@ func (f *Follower) loadLocal() {
 	if f.loaded || f.c.Dir == "" {
 		return
 	}
+
 	f.loaded = true
-	data, err := os.ReadFile(statePath(f.c.Dir))
-	if err == nil {
-		err = json.Unmarshal(data, &f.local)
-	}
-	if err == nil && len(f.local.File) > 0 {
-		f.signed, err = feed.Open(f.local.File, f.c.Product, f.c.Keys)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := f.readLocal(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.c.Log.Warn("cannot use the last seen feed, discarding its serial", "file", statePath(f.c.Dir), "error", err)
 		f.local = localState{Notified: f.local.Notified}
 	}
 	f.own.CheckedAt = f.local.CheckedAt
 	f.stored = f.signed != nil
+}
+
+// readLocal reads the state file into f.local, and its verified feed into f.signed. The caller holds f.mu.
+func (f *Follower) readLocal() error {
+	data, err := os.ReadFile(statePath(f.c.Dir))
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, &f.local); err != nil {
+		return err
+	}
+	if len(f.local.File) == 0 {
+		return nil
+	}
+	f.signed, err = feed.Open(f.local.File, f.c.Product, f.c.Keys)
+	return err
 }
 
 // saveLocal writes this machine's state file, so that the newest feed and the list of sent notifications survive a
@@ -90,43 +102,59 @@ var errNoDir = errors.New("there is no directory for it: set FeedOptions.Dir")
 // seen holds the times at which that member first saw each release; updateFirstSeen adds the other releases. The error
 // is an *api.Refusal.
 func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
-	s, err := feed.Open(file, f.c.Product, f.c.Keys)
+	incoming, err := feed.Open(file, f.c.Product, f.c.Keys)
 	if err != nil {
 		return err
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.loadLocal()
 	if f.signed != nil {
-		if err := s.Follows(f.signed, statePath(f.c.Dir)); err != nil {
+		if err := incoming.Follows(f.signed, statePath(f.c.Dir)); err != nil {
 			return err
 		}
 	}
-	first := map[string]time.Time{}
-	for _, r := range s.Releases {
-		key := seenKey(r)
-		// The later time wins: one of the two members may have missed a pause, or have a library that counts it.
-		at := latestOf(f.local.Seen[key], seen[key])
-		if f.signed != nil && f.signed.Serial != s.Serial && f.local.Seen[key].IsZero() && !at.IsZero() {
-			at = latestOf(at, s.Issued)
-		}
-		if !at.IsZero() && !r.Paused {
-			first[key] = at
-		}
+
+	firstSeen := f.mergeSeen(incoming, seen)
+	sameFeed := f.signed != nil && f.signed.Serial == incoming.Serial
+	if sameFeed && f.stored && maps.Equal(firstSeen, f.local.Seen) {
+		return nil
 	}
-	if changed := f.signed == nil || f.signed.Serial != s.Serial || !maps.Equal(first, f.local.Seen); changed || !f.stored {
-		f.signed = s
-		f.local.File = s.File
-		f.local.Seen = first
-		f.stored = f.saveLocal() == nil
-	}
+	f.signed = incoming
+	f.local.File = incoming.File
+	f.local.Seen = firstSeen
+	f.stored = f.saveLocal() == nil
 	return nil
+}
+
+// mergeSeen returns when each release of incoming was first seen, from this machine's times and those of another
+// member. It omits paused releases, and those that neither has seen. The caller holds f.mu.
+func (f *Follower) mergeSeen(incoming *feed.Signed, peerSeen map[string]time.Time) map[string]time.Time {
+	replacesFeed := f.signed != nil && f.signed.Serial != incoming.Serial
+	merged := map[string]time.Time{}
+	for _, release := range incoming.Releases {
+		key := seenKey(release)
+		// The later time wins: one of the two members may have missed a pause, or have a library that counts it.
+		at := latestOf(f.local.Seen[key], peerSeen[key])
+		if at.IsZero() || release.Paused {
+			continue
+		}
+
+		// This machine has not seen the release in its earlier feed, so its age cannot predate the new one.
+		if replacesFeed && f.local.Seen[key].IsZero() {
+			at = latestOf(at, incoming.Issued)
+		}
+		merged[key] = at
+	}
+	return merged
 }
 
 // Withdrawn returns the maintainer's reason for withdrawing version, or "" if it is not known to be withdrawn.
 func (f *Follower) Withdrawn(version string) string {
-	if list, _ := f.currentFeed(); list.Find(version) != nil {
-		return list.Find(version).Withdrawn
+	known, _ := f.currentFeed()
+	if release := known.Find(version); release != nil {
+		return release.Withdrawn
 	}
 	return ""
 }
@@ -136,7 +164,8 @@ func (f *Follower) Withdrawn(version string) string {
 func (f *Follower) currentFeed() (*feed.Feed, map[string]time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.loadLocal(); f.signed == nil {
+	f.loadLocal()
+	if f.signed == nil {
 		return nil, nil
 	}
 	return &f.signed.Feed, f.local.Seen

@@ -16,67 +16,109 @@ const maxNotified = 64
 
 // notices returns the notifications about automatic updates that apply now: a release is available or withdrawn, the
 // feed is failing, or updates have stopped. The result includes any that were already sent.
-func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notice) {
-	add := func(kind, version, reason, when, text string) {
-		all = append(all, api.Notice{ID: events.NoticeID(product, kind, version, reason, when), Type: kind, Version: version, Reason: reason,
-			Text: text})
-	}
+func (s *survey) notices(product string, status api.StatusFeed) []api.Notice {
 	if status.Policy.Mode == api.AutoOff {
 		return nil
 	}
+
+	var all []api.Notice
+	// A notice with a date in its ID is sent again when the date differs.
+	add := func(notice api.Notice, date string) {
+		notice.ID = events.NoticeID(product, notice.Type, notice.Version, notice.Reason, date)
+		all = append(all, notice)
+	}
+
 	if status.Latest != "" {
-		add("release.available", status.Latest, "", "", status.Latest+" is available")
+		add(api.Notice{Type: "release.available", Version: status.Latest, Text: status.Latest + " is available"}, "")
 	}
-	if r := s.runningWithdrawn(); r != nil {
-		add("release.withdrawn", r.Version, reasons.Withdrawn, "", status.Withdrawn+"; it runs here")
+	if release := s.runningWithdrawn(); release != nil {
+		text := status.Withdrawn + "; it runs here"
+		add(api.Notice{Type: "release.withdrawn", Version: release.Version, Reason: reasons.Withdrawn, Text: text}, "")
 	}
-	// A brief outage of the source causes no notification.
-	if p := s.problem; p != nil && (p.Reason != reasons.FeedUnreachable || s.answers[s.view.Self].Feed.Failures >= maxFailures) {
-		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
+	if s.feedFailing() {
+		since := s.problem.Since.Format(time.DateOnly)
+		add(api.Notice{Type: "feed.failing", Reason: s.problem.Reason, Text: s.problem.Message}, since)
 	}
-	for _, a := range s.answers {
-		// Do not report that updates have stopped while the cause of a rollback is still being determined.
-		if a.Setback.Pending {
-			return all
-		}
-	}
-	w := status.Waiting
-	failed := s.shared.Download != nil && s.shared.Download.Failed != nil
-	if w != nil && w.Reason == reasons.RequiredFirst && len(s.newer()) > 0 { // also in place of release.available
-		add("auto.stopped", s.newer()[0].Version, w.Reason, "", w.Message+". Next: "+w.Do)
-	} else if w != nil && w.Reason == reasons.TriedBefore {
-		if version := s.newestAutoExcluded(); version != "" && autoDownloads(status.Policy) {
-			add("auto.stopped", version, w.Reason, "", w.Message+". Next: "+w.Do)
-		}
-	} else if w != nil && autoDownloads(status.Policy) && (situation.FeedBlocked(status) != nil ||
-		w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
-		add("auto.stopped", status.Latest, w.Reason, "", w.Message)
+	if version, text, stopped := s.updatesStopped(status); stopped {
+		add(api.Notice{Type: "auto.stopped", Version: version, Reason: status.Waiting.Reason, Text: text}, "")
 	}
 	return all
+}
+
+// feedFailing reports whether the feed has a problem that is worth a notification. A brief outage of the source is not.
+func (s *survey) feedFailing() bool {
+	if s.problem == nil {
+		return false
+	}
+	return s.problem.Reason != reasons.FeedUnreachable || s.answers[s.view.Self].Feed.Failures >= maxFailures
+}
+
+// updatesStopped reports whether the wait in status means that automatic updates have stopped. If so, it returns the
+// version that is held up, and the text of the notification.
+func (s *survey) updatesStopped(status api.StatusFeed) (version, text string, stopped bool) {
+	why := status.Waiting
+	if why == nil {
+		return "", "", false
+	}
+	for _, report := range s.answers {
+		if report.Setback.Pending { // the cause of a rollback is still being determined
+			return "", "", false
+		}
+	}
+
+	// This is sent in the notify mode too, in place of release.available.
+	withAdvice := why.Message + ". Next: " + why.Do
+	if why.Reason == reasons.RequiredFirst && len(s.newer()) > 0 {
+		return s.newer()[0].Version, withAdvice, true
+	}
+
+	if !autoDownloads(status.Policy) {
+		return "", "", false
+	}
+	if why.Reason == reasons.TriedBefore {
+		excluded := s.newestAutoExcluded()
+		return excluded, withAdvice, excluded != ""
+	}
+	downloadFailed := s.shared.Download != nil && why == s.shared.Download.Failed
+	if situation.FeedBlocked(status) != nil || why == s.answers[s.view.Self].Feed.Obstacle || downloadFailed {
+		return status.Latest, why.Message, true
+	}
+	return "", "", false
 }
 
 // notify sends the notifications that have not been sent yet to the application and the log, and records their IDs.
 // After an error, the next round tries again.
 func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed) {
-	for _, n := range s.notices(f.c.Product, status) {
-		f.mu.Lock()
-		sent := slices.Contains(f.local.Notified, n.ID)
-		if f.mu.Unlock(); s.view.Fleet {
-			sent = slices.Contains(s.fleet.Notified, n.ID)
-		}
-		if sent || !f.c.Notices.Send(ctx, n) {
+	for _, notice := range s.notices(f.c.Product, status) {
+		if f.alreadySent(s, notice.ID) {
 			continue
 		}
+		if !f.c.Notices.Send(ctx, notice) {
+			continue
+		}
+
 		f.mu.Lock()
-		f.local.Notified = withNotice(f.local.Notified, n.ID)
+		f.local.Notified = withNotice(f.local.Notified, notice.ID)
 		_ = f.saveLocal()
-		if f.mu.Unlock(); s.view.Fleet {
+		f.mu.Unlock()
+
+		if s.view.Fleet {
 			f.editFleetState(ctx, func(m *fleetState) bool {
-				m.Notified = withNotice(m.Notified, n.ID)
+				m.Notified = withNotice(m.Notified, notice.ID)
 				return true
 			})
 		}
 	}
+}
+
+// alreadySent reports whether the fleet, or outside a fleet this machine, has sent the notice with that ID.
+func (f *Follower) alreadySent(s *survey, id string) bool {
+	if s.view.Fleet {
+		return slices.Contains(s.fleet.Notified, id)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Contains(f.local.Notified, id)
 }
 
 // withNotice returns a copy of ids with id appended, limited to the last maxNotified entries.

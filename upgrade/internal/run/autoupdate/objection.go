@@ -20,31 +20,48 @@ const (
 //
 // The leader first polls the source, unless other members are waiting for it. A source that fails stops no run.
 func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
-	sh, err := f.loadShared(ctx)
-	if own := f.Report(); err == nil && v.Leads() && (len(v.Run.Turns) == 0 || v.Standalone()) && own != nil &&
-		own.Problem == nil && time.Since(own.CheckedAt) >= confirmAge && sh.policy.Mode != api.AutoOff {
+	stopped, err := f.pollAndStopRun(ctx, v)
+	if err != nil {
+		if ctx.Err() == nil {
+			f.c.Log.Warn("cannot confirm the automatic upgrade, retrying", "error", err)
+		}
+		return false
+	}
+	return !stopped
+}
+
+// pollAndStopRun is like stopRun, but reads the policy, and on the leader refreshes the feed first.
+func (f *Follower) pollAndStopRun(ctx context.Context, v decide.View) (changed bool, err error) {
+	shared, err := f.loadShared(ctx)
+	if err != nil {
+		return false, err
+	}
+
+	own := f.Report()
+	pollDue := own != nil && own.Problem == nil && time.Since(own.CheckedAt) >= confirmAge
+	othersWait := len(v.Run.Turns) > 0 && !v.Standalone()
+	mayPoll := v.Leads() && !othersWait && shared.policy.Mode != api.AutoOff
+	if pollDue && mayPoll {
 		f.pollWithin(ctx, confirmTimeout)
 	}
-	stopped := false
-	if err == nil {
-		stopped, err = f.stopRun(ctx, v, sh)
-	}
-	if err != nil && ctx.Err() == nil {
-		f.c.Log.Warn("cannot confirm the automatic upgrade, retrying", "error", err)
-	}
-	return err == nil && !stopped
+	return f.stopRun(ctx, v, shared)
 }
 
 // objection returns why the automatic run of v must stop: its release was withdrawn, or the policy is no longer
 // install. It returns nil if neither applies, or an operator has overruled the cause.
-func (f *Follower) objection(v *decide.View, sh sharedState) *tracking.Waiting {
+func (f *Follower) objection(v *decide.View, shared sharedState) *tracking.Waiting {
 	version := v.Run.Archive.Version
-	switch withdrawn := f.Withdrawn(version); {
-	case !v.Automatic():
-	case withdrawn != "" && !v.Overruled(reasons.Withdrawn):
+	withdrawn := f.Withdrawn(version)
+	if !v.Automatic() {
+		return nil
+	}
+
+	if withdrawn != "" && !v.Overruled(reasons.Withdrawn) {
 		return waiting(reasons.Withdrawn, "", "%s was withdrawn: %.300s", version, withdrawn)
-	case sh.rev != "" && sh.policy.Mode != api.AutoInstall && !v.Overruled(reasons.PolicyTells):
-		return waiting(reasons.PolicyTells, "", "the policy was set to %s%s", sh.policy.Mode, decide.By(sh.policy.By))
+	}
+	policy := shared.policy
+	if shared.rev != "" && policy.Mode != api.AutoInstall && !v.Overruled(reasons.PolicyTells) {
+		return waiting(reasons.PolicyTells, "", "the policy was set to %s%s", policy.Mode, decide.By(policy.By))
 	}
 	return nil
 }

@@ -58,6 +58,48 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	if err := f.checkEnabled(); err != nil {
 		return p, err
 	}
+	p, err := f.normalizePolicy(p)
+	if err != nil {
+		return p, err
+	}
+
+	s, err := f.survey(ctx)
+	if err != nil {
+		return p, err
+	}
+	// Turning automatic updates off must work while a member is down. The members were checked when the first policy
+	// was stored.
+	firstPolicy := s.shared.rev == ""
+	if autoDownloads(p) || firstPolicy {
+		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
+			return p, err
+		}
+	}
+
+	err = f.updateShared(ctx, func(shared *sharedState) (bool, error) {
+		shared.encodePolicy(p)
+		if shared.Cluster == "" {
+			shared.Cluster = rand.Text()
+		}
+		if shared.Download != nil {
+			shared.Download.applyPolicy(p)
+		}
+		return true, nil
+	})
+	if err != nil {
+		return p, err
+	}
+	if err := f.updateRunAfterRequest(ctx); err != nil {
+		return p, err
+	}
+
+	f.c.Log.Info("feed.policy", "mode", p.Mode, "window", p.Window, "by", p.By)
+	f.wakeAll(ctx, s.view.Members)
+	return p, nil
+}
+
+// normalizePolicy validates p, and returns it with its window normalized and its defaults filled in.
+func (f *Follower) normalizePolicy(p api.FeedPolicy) (api.FeedPolicy, error) {
 	err := checkPolicy(p)
 	if err == nil && p.Window != "" {
 		p.Window = window.Normalize(p.Window)
@@ -67,53 +109,46 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		return p, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: err.Error(),
 			Remedy: "correct that, and set the policy again"}
 	}
+
 	if p.Mode == api.AutoInstall {
 		p.MinAge = cmp.Or(p.MinAge, defaultMinAge)
 		p.BakeTime = cmp.Or(p.BakeTime, f.c.BakeTime, limits.DefaultAutoBakeTime)
 	}
-	if err := rollout.Validate(p.Rollout); err != nil {
-		return p, err
+	return p, rollout.Validate(p.Rollout)
+}
+
+// encodePolicy sets the fields of s that store the policy p.
+func (s *sharedState) encodePolicy(p api.FeedPolicy) {
+	// Older library versions cannot read a policy with these two options, so each is stored beside it.
+	stored := p
+	stored.RetryRolledBack = false
+	stored.Rollout.FetchByWave = false
+	s.Policy, _ = json.Marshal(stored)
+
+	s.RetryPolicy = nil
+	if p.RetryRolledBack {
+		s.RetryPolicy = s.Policy
 	}
-	s, err := f.survey(ctx)
-	if err != nil {
-		return p, err
+	s.FetchPolicy = nil
+	if p.Rollout.FetchByWave {
+		s.FetchPolicy = s.Policy
 	}
-	// Turning automatic updates off must work while a member is down. The members were checked when the first policy
-	// was stored.
-	if autoDownloads(p) || s.shared.rev == "" {
-		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
-			return p, err
-		}
+}
+
+// applyPolicy cancels the running download j if the new policy p does not permit it. If j has failed before, it may now
+// be retried at once.
+func (j *job) applyPolicy(p api.FeedPolicy) {
+	if j.Failed != nil {
+		j.Failed.Until = time.Time{}
+		return
 	}
-	err = f.updateShared(ctx, func(sh *sharedState) (bool, error) {
-		// Older library versions cannot read a policy with these two options, so each is stored beside it.
-		stored := p
-		stored.RetryRolledBack = false
-		sh.RetryPolicy = nil
-		stored.Rollout.FetchByWave = false
-		sh.FetchPolicy = nil
-		sh.Policy, _ = json.Marshal(stored)
-		if p.RetryRolledBack {
-			sh.RetryPolicy = sh.Policy
-		}
-		if p.Rollout.FetchByWave {
-			sh.FetchPolicy = sh.Policy
-		}
-		sh.Cluster = cmp.Or(sh.Cluster, rand.Text())
-		if job := sh.Download; job.running() && (p.Mode == api.AutoOff || job.By == autoBy && !autoDownloads(p)) {
-			job.Failed = waiting(reasons.DownloadFailed, "request it again: latest", "the download was cancelled by the policy %s", p.Mode)
-		} else if job != nil && job.Failed != nil {
-			job.Failed.Until = time.Time{}
-		}
-		return true, nil
-	})
-	if err == nil {
-		err = f.updateRunAfterRequest(ctx)
+
+	permitted := p.Mode != api.AutoOff
+	if j.By == autoBy {
+		permitted = autoDownloads(p)
 	}
-	if err != nil {
-		return p, err
+	if j.running() && !permitted {
+		j.Failed = waiting(reasons.DownloadFailed, "request it again: latest",
+			"the download was cancelled by the policy %s", p.Mode)
 	}
-	f.c.Log.Info("feed.policy", "mode", p.Mode, "window", p.Window, "by", p.By)
-	f.wakeAll(ctx, s.view.Members)
-	return p, nil
 }

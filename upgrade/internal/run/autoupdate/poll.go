@@ -31,44 +31,62 @@ func (f *Follower) poll(ctx context.Context) {
 	if f.source == nil {
 		return
 	}
+
+	// Only one poll runs at a time.
 	select {
 	case f.polling <- struct{}{}:
 		defer func() { <-f.polling }()
 	case <-ctx.Done():
 		return
 	}
+
 	f.mu.Lock()
 	f.loadLocal()
-	etag := f.etag
+	lastETag := f.etag
 	f.mu.Unlock()
-	file, etag, err := f.source.Feed(ctx, etag)
+
+	file, etag, err := f.source.Feed(ctx, lastETag)
 	if errors.Is(ctx.Err(), context.Canceled) { // not a failure of the source
 		return
 	}
-	if err == nil && file != nil {
+	if err == nil && file != nil { // there is no file if the feed is unchanged
 		err = f.accept(file, nil)
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
-	before := f.own.Problem
-	f.own.CheckedAt, f.nextPoll = now.UTC(), now.Add(jitter(f.c.Interval))
+	f.own.CheckedAt = now.UTC()
 	f.own.CacheAge = f.source.CacheAge()
-	if err == nil {
-		f.own.Problem, f.own.Failures, f.etag, f.local.CheckedAt = nil, 0, etag, now.UTC()
-		f.stored = f.stored && f.saveLocal() == nil
+	if err != nil {
+		f.pollFailed(now, err)
 		return
 	}
-	problem := asWaiting(err)
-	// Retry early, so that one failure does not cost a whole maintenance window.
-	f.nextPoll = now.Add(jitter(backoff.Delay(f.own.Failures, firstRetry, min(f.c.Interval, 256*firstRetry))))
-	f.nextPoll = latestOf(f.nextPoll, problem.Until)
-	problem.Until = f.nextPoll.UTC()
-	if before != nil {
-		problem.Since = before.Since
+
+	f.own.Problem = nil
+	f.own.Failures = 0
+	f.etag = etag
+	f.nextPoll = now.Add(jitter(f.c.Interval))
+	f.local.CheckedAt = now.UTC()
+	if f.stored {
+		f.stored = f.saveLocal() == nil
 	}
+}
+
+// pollFailed keeps the error of a poll for the status, and schedules the retry. The caller holds f.mu.
+func (f *Follower) pollFailed(now time.Time, err error) {
+	problem := asWaiting(err)
+	if earlier := f.own.Problem; earlier != nil {
+		problem.Since = earlier.Since
+	}
+
+	// Retry early, so that one failure does not cost a whole maintenance window.
+	delay := backoff.Delay(f.own.Failures, firstRetry, min(f.c.Interval, 256*firstRetry))
+	f.nextPoll = latestOf(now.Add(jitter(delay)), problem.Until)
+	problem.Until = f.nextPoll.UTC()
+
 	f.own.Problem = problem
-	f.own.Failures = f.own.Failures + 1
+	f.own.Failures++
 	f.etag = ""
 	f.c.Log.Warn("cannot use the feed", "reason", problem.Reason, "error", problem.Message)
 }
@@ -153,18 +171,27 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.view.Leads() && s.leaderFeed() != nil && !f.c.Peers.Relayed() {
-		asked := f.fetchFromPeer(ctx, s, s.leaderID(), true)
-		if s, err = f.survey(ctx); err != nil || asked && s.leaderFeed() != nil && s.leaderFeed().Problem == nil && s.feed != nil {
-			return s, err
+
+	askLeader := !s.view.Leads() && s.leaderFeed() != nil && !f.c.Peers.Relayed()
+	if askLeader {
+		fetched := f.fetchFromPeer(ctx, s, s.leaderID(), true)
+		if s, err = f.survey(ctx); err != nil {
+			return nil, err
+		}
+		leaderSucceeded := s.leaderFeed() != nil && s.leaderFeed().Problem == nil
+		if fetched && leaderSucceeded && s.feed != nil {
+			return s, nil
 		}
 	}
+
 	f.pollNow(ctx)
-	s, err = f.survey(ctx)
-	if err == nil && s.problem == nil { // an earlier poll of the leader must not hide a failure of this one
+	if s, err = f.survey(ctx); err != nil {
+		return nil, err
+	}
+	if s.problem == nil { // an earlier poll of the leader must not hide a failure of this one
 		_, s.problem = s.sourceFor(f.c.Self, f.c.Interval)
 	}
-	return s, err
+	return s, nil
 }
 
 // fetchFromPeer fetches, verifies and stores the feed of the member id, and reports whether that succeeded. With fresh,
@@ -201,14 +228,21 @@ func (f *Follower) Available(ctx context.Context, fresh bool) (api.StatusFeed, e
 	if err != nil {
 		return api.StatusFeed{}, err
 	}
+
 	status := f.status(s)
-	for _, r := range s.newer() {
-		why := cmp.Or(s.whyNotLatest(r), s.lostVariant(r))
+	for _, release := range s.newer() {
+		var why *tracking.Waiting
 		if autoDownloads(s.shared.policy) {
-			why = s.whyNotAutomatic(r)
+			why = s.whyNotAutomatic(release)
+		} else {
+			why = cmp.Or(s.whyNotLatest(release), s.lostVariant(release))
 		}
 		status.Releases = append(status.Releases, api.FeedRelease{
-			Version: r.Version, Published: r.Published, Notes: r.Notes, Required: r.Required, Waiting: why,
+			Version:   release.Version,
+			Published: release.Published,
+			Notes:     release.Notes,
+			Required:  release.Required,
+			Waiting:   why,
 		})
 	}
 	return status, nil

@@ -62,18 +62,22 @@ func (x *facts) addRun(e tracking.Ending) {
 		}
 		return
 	}
-	a := x.attempts[e.To]
-	c := cause(0)
-	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < limits.MaxTries && !slices.Contains(a.Runs, e.ID) {
-		a.Runs = append(slices.Clip(a.Runs), e.ID)
-		x.attempts[e.To] = a
+
+	// The first run counts as an attempt, and so does each automatic one after it.
+	known := x.attempts[e.To]
+	newRetry := e.By == autoBy && len(known.Runs) < limits.MaxTries && !slices.Contains(known.Runs, e.ID)
+	if len(known.Runs) == 0 || newRetry {
+		known.Runs = append(slices.Clip(known.Runs), e.ID)
+		x.attempts[e.To] = known
 	}
+
+	var failure cause // none if the run has finished
 	if e.Result == tracking.EndCancelled && !decide.IsAutomatic(e.CancelledBy) {
-		c = byOperator
+		failure = byOperator
 	} else if e.Result != tracking.EndFinished {
-		c = runFailed
+		failure = runFailed
 	}
-	x.addAttempt(e.To, c, e.Ended)
+	x.addAttempt(e.To, failure, e.Ended)
 }
 
 // addFleetRollbacks adds the rollbacks that a fleet's members remember to x.tried and x.attempts, because the history
@@ -129,8 +133,13 @@ func (x *facts) addLocalRollbacks(r api.PeerReport) {
 // either the previous binary failed in the same way (excused) or the policy retries automatic rollbacks.
 func (x *facts) mayRetry(version string) bool {
 	a := x.attempts[version]
-	allowed := a.Cause == excused || a.Cause == rolledBack && x.shared.policy.RetryRolledBack
-	return allowed && x.tried[version] != "" && len(a.Runs) < limits.MaxTries
+	if x.tried[version] == "" || len(a.Runs) >= limits.MaxTries {
+		return false
+	}
+	if a.Cause == rolledBack {
+		return x.shared.policy.RetryRolledBack
+	}
+	return a.Cause == excused
 }
 
 // whyNotRetried returns the earlier outcome that excludes version, such as "was rolled back". It returns "" if version
@@ -190,13 +199,15 @@ func (x *facts) retryCompletesUpgrade() bool {
 // caused this and not an operator. Otherwise it returns "". The result is used to notify the application that automatic
 // updates have stopped.
 func (s *survey) newestAutoExcluded() string {
-	for _, r := range s.newer() {
-		if why, c := s.whyNotLatest(r), s.attempts[r.Version].Cause; why != nil && why.Reason == reasons.TriedBefore {
-			if c == 0 || c == byOperator {
-				return ""
-			}
-			return r.Version
+	for _, release := range s.newer() {
+		why := s.whyNotLatest(release)
+		if why == nil || why.Reason != reasons.TriedBefore {
+			continue
 		}
+		if failure := s.attempts[release.Version].Cause; failure == 0 || failure == byOperator {
+			return ""
+		}
+		return release.Version
 	}
 	return ""
 }

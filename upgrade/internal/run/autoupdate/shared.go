@@ -60,6 +60,9 @@ type job struct {
 // running reports whether the download j exists, and has neither completed nor failed.
 func (j *job) running() bool { return j != nil && j.Run == "" && j.Failed == nil }
 
+// failedFor reports whether the download j exists, is for the archive with that digest, and has failed.
+func (j *job) failedFor(digest string) bool { return j != nil && j.Failed != nil && j.Digest == digest }
+
 // decodeShared parses the state of automatic updates that the members share. Without a stored policy, the mode is
 // notify. If this binary cannot read the state, the mode is off and s.unreadable gives the reason.
 func decodeShared(data []byte) (s sharedState) {
@@ -67,24 +70,37 @@ func decodeShared(data []byte) (s sharedState) {
 	if len(data) == 0 {
 		return s
 	}
-	err := errors.Join(json.Unmarshal(data, &s.fields), json.Unmarshal(data, &s))
-	if err == nil && s.Format > tracking.Format {
-		err = tracking.ErrFormat
-	}
-	if err == nil && len(s.Policy) > 0 {
-		d := json.NewDecoder(bytes.NewReader(s.Policy))
-		d.DisallowUnknownFields() // a restriction from a newer version must not be ignored
-		if err = d.Decode(&s.policy); err == nil {
-			s.policy.RetryRolledBack = s.policy.Mode == api.AutoInstall && bytes.Equal(s.Policy, s.RetryPolicy)
-			s.policy.Rollout.FetchByWave = s.policy.Mode == api.AutoInstall && bytes.Equal(s.Policy, s.FetchPolicy)
-			err = checkPolicy(s.policy)
-		}
-	}
-	if err != nil {
+	if err := s.decode(data); err != nil {
 		s.policy = api.FeedPolicy{Mode: api.AutoOff}
-		s.unreadable = waiting(reasons.RecordUnavailable, "set the policy again", "the stored policy cannot be read by this binary: %v", err)
+		s.unreadable = waiting(reasons.RecordUnavailable, "set the policy again",
+			"the stored policy cannot be read by this binary: %v", err)
 	}
 	return s
+}
+
+// decode fills s from data, and validates its policy. After an error, s holds the fields that could be read.
+func (s *sharedState) decode(data []byte) error {
+	if err := errors.Join(json.Unmarshal(data, &s.fields), json.Unmarshal(data, s)); err != nil {
+		return err
+	}
+	if s.Format > tracking.Format {
+		return tracking.ErrFormat
+	}
+	if len(s.Policy) == 0 {
+		return nil
+	}
+
+	decoder := json.NewDecoder(bytes.NewReader(s.Policy))
+	decoder.DisallowUnknownFields() // a restriction from a newer version must not be ignored
+	if err := decoder.Decode(&s.policy); err != nil {
+		return err
+	}
+
+	// These options are stored beside the policy, each as a copy of the policy to which it belongs.
+	installs := s.policy.Mode == api.AutoInstall
+	s.policy.RetryRolledBack = installs && bytes.Equal(s.Policy, s.RetryPolicy)
+	s.policy.Rollout.FetchByWave = installs && bytes.Equal(s.Policy, s.FetchPolicy)
+	return checkPolicy(s.policy)
 }
 
 // encode returns s as JSON, including the unknown fields that it was read with. It refuses a state in a newer format.

@@ -73,19 +73,18 @@ func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[
 		return nil, err
 	}
 	history, err := f.c.Record.History(ctx)
-	// The members report their local rollbacks themselves, with the facts that decide on a retry.
-	history = slices.DeleteFunc(history, func(e tracking.Ending) bool { return e.Member != "" })
 	if err != nil {
 		return nil, err
 	}
+	// The members report their local rollbacks themselves, with the facts that decide on a retry.
+	history = slices.DeleteFunc(history, func(e tracking.Ending) bool { return e.Member != "" })
+
+	// Complete the reports, which may reveal a newer feed.
 	maps.Copy(s.answers, answers)
-	maps.Copy(s.answers, f.c.Peers.Ask(ctx, slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
-		job := s.shared.Download
-		_, answered := answers[string(m.ID)]
-		return answered || !m.Healthy || v.Run.Status == tracking.Working || !m.Leader && (job == nil || job.Member != string(m.ID))
-	})))
+	maps.Copy(s.answers, f.c.Peers.Ask(ctx, s.membersToAsk()))
 	s.answers[f.c.Self] = f.c.Report()
 	f.adoptNewestFeed(ctx, s)
+
 	s.now = f.c.Clock.Now()
 	s.clock = f.c.Clock
 	s.run = v.Run
@@ -96,15 +95,37 @@ func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[
 			return nil, err
 		}
 		s.seen = s.fleet.Seen
-	}
-	if !v.Fleet && v.Standalone() {
+	} else if v.Standalone() {
 		s.machine = f.c.Machine
 	}
+
+	// Derive the remaining facts.
 	s.findSource(f.c.Interval)
 	s.summarizeMembers()
 	s.collectAttempts(history)
 	s.correctTimes()
 	return s, nil
+}
+
+// membersToAsk returns the leader and the downloading member, if they are healthy and s lacks their reports. No member
+// is asked during a run.
+func (s *survey) membersToAsk() []cluster.Member {
+	if s.view.Run.Status == tracking.Working {
+		return nil
+	}
+
+	var members []cluster.Member
+	for _, member := range s.view.Members {
+		id := string(member.ID)
+		if _, answered := s.answers[id]; answered || !member.Healthy {
+			continue
+		}
+		downloads := s.shared.Download != nil && s.shared.Download.Member == id
+		if member.Leader || downloads {
+			members = append(members, member)
+		}
+	}
+	return members
 }
 
 // adoptNewestFeed updates this member's feed if another member reports a newer one. It fetches the feed from that
@@ -116,17 +137,21 @@ func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
 			newest = id
 		}
 	}
-	switch {
-	case newest == f.c.Self:
-	case f.c.Peers.Relayed(): // a feed is too large for the record
-		// The loop polls, so that no request waits for the source.
-		if s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
-			if !f.behind.Swap(true) {
-				f.Wake()
-			}
-		}
-	default:
+	if newest == f.c.Self {
+		return
+	}
+	if !f.c.Peers.Relayed() {
 		f.fetchFromPeer(ctx, s, newest, false)
+		return
+	}
+
+	// A fleet communicates through the record, for which a feed is too large. The loop polls the source instead, so
+	// that no request waits for it.
+	if s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
+		alreadyScheduled := f.behind.Swap(true)
+		if !alreadyScheduled {
+			f.Wake()
+		}
 	}
 }
 
@@ -171,38 +196,61 @@ func (s *survey) findSource(interval time.Duration) {
 // member's state blocks automatic updates.
 func (s *survey) summarizeMembers() {
 	alarms := s.view.Alarms(s.answers)
-	for _, m := range s.view.Members {
-		id := string(m.ID)
-		a, answered := s.answers[id]
-		if !answered && m.Healthy {
-			r := s.view.Reports[id]
-			a.Version = r.Version
-			a.Platform = r.Platform
-			a.Previous = r.Previous
+	for _, member := range s.view.Members {
+		id := string(member.ID)
+		report, answered := s.answers[id]
+		if !answered && member.Healthy {
+			observed := s.view.Reports[id]
+			report.Version = observed.Version
+			report.Platform = observed.Platform
+			report.Previous = observed.Previous
 		}
-		// A member of a fleet that cannot catch up must not keep releases from all others.
-		if late := s.view.Fleet && s.view.Drift(id) != "" && s.view.AnyRuns(s.view.Drift(id)); a.Version != "" && !late {
-			s.versions, s.platforms = append(s.versions, s.feedSpelling(a.Version)), append(s.platforms, a.Platform)
-		}
-		s.floor = max(s.floor, a.Floor)
-		s.hasPrevious = s.hasPrevious || a.Previous != ""
+		s.addMember(id, &report)
+
+		versionUnknown := report.Version == ""
+		down := !member.Healthy && !answered
+		reportMissing := s.view.Reports != nil && versionUnknown
+		baking := report.Bake != nil && !report.Bake.Until.IsZero()
+		alreadyBlocked := s.unready != nil && s.unready.Reason != reasons.Baking
 		switch {
-		case s.view.Fleet && a.Version == "": // skipped, or has only just joined
-		case !m.Healthy && !answered || s.view.Reports != nil && a.Version == "":
-			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster", "%s does not answer", id)
-		case m.Leader && answered && a.Feed == nil:
-			s.unready = waiting(reasons.NoFeed, "configure the feed on every member", "the leader %s follows no feed", id)
-		case s.withdrawn(a.Version), situation.AlarmOn(alarms, a.Version): // its bake time must not hold up the fix
-		case a.Bake != nil && !a.Bake.Until.IsZero() && (s.unready == nil || s.unready.Reason == reasons.Baking):
-			s.unready = until(a.Bake.Until, waiting(reasons.Baking, "", "%s is in its bake time", a.Bake.Version))
+		case s.view.Fleet && versionUnknown:
+			// The member was skipped, or has only just joined.
+		case down || reportMissing:
+			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster",
+				"%s does not answer", id)
+		case member.Leader && answered && report.Feed == nil:
+			s.unready = waiting(reasons.NoFeed, "configure the feed on every member",
+				"the leader %s follows no feed", id)
+		case s.withdrawn(report.Version) || situation.AlarmOn(alarms, report.Version):
+			// The bake time of a faulty release must not hold up the fix.
+		case baking && !alreadyBlocked:
+			why := waiting(reasons.Baking, "", "%s is in its bake time", report.Bake.Version)
+			s.unready = until(report.Bake.Until, why)
 		}
 	}
 	if s.leaderID() == "" {
 		s.unready = waiting(reasons.MemberUnhealthy, "make sure that enough members are up", "no leader is known")
 	}
+
 	slices.Sort(s.versions)
+	s.versions = slices.Compact(s.versions)
 	slices.Sort(s.platforms)
-	s.versions, s.platforms = slices.Compact(s.versions), slices.Compact(s.platforms)
+	s.platforms = slices.Compact(s.platforms)
+}
+
+// addMember adds the version, platform, release counter and previous binary of the member id to s.
+func (s *survey) addMember(id string, report *api.PeerReport) {
+	// A member of a fleet that cannot catch up must not keep releases from all others.
+	lagging := s.view.Fleet && s.view.Drift(id) != "" && s.view.AnyRuns(s.view.Drift(id))
+	if report.Version != "" && !lagging {
+		s.versions = append(s.versions, s.feedSpelling(report.Version))
+		s.platforms = append(s.platforms, report.Platform)
+	}
+
+	s.floor = max(s.floor, report.Floor)
+	if report.Previous != "" {
+		s.hasPrevious = true
+	}
 }
 
 // collectAttempts fills s.tried and s.attempts with the versions that were tried before and their outcomes, from the
@@ -213,57 +261,81 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 	maps.Copy(s.tried, s.shared.Tried)
 	s.attempts = map[string]attempts{}
 	maps.Copy(s.attempts, s.shared.Attempts)
+
 	// A try has to count even if the history cannot be written.
-	if e, ended := s.run.Ending(); ended && !(tracking.History{Runs: history}).Has(e.ID) {
-		history = append([]tracking.Ending{e}, history...)
+	if current, ended := s.run.Ending(); ended && !(tracking.History{Runs: history}).Has(current.ID) {
+		history = append([]tracking.Ending{current}, history...)
 	}
-	for _, e := range slices.Backward(history) {
-		if e.CancelledBy == autoBy { // an objection has ended it before any member was changed
-			continue
-		}
-		e.From, e.To = s.feedSpelling(e.From), s.feedSpelling(e.To)
-		if !e.Started.IsZero() {
-			s.addRun(e)
-		}
-		switch {
-		case e.Started.IsZero():
-		case e.Kind == tracking.KindRollback:
-			s.tried[e.From] = "was rolled back" + decide.By(e.By)
-		case e.Result != tracking.EndFinished:
-			s.tried[e.To] = "did not succeed in run " + e.ID
-		case slices.Contains(s.versions, e.To):
-			delete(s.tried, e.To)
-		default:
-			s.tried[e.To] = "has run here before"
-		}
-		if e.By == autoBy && slices.Contains(s.versions, e.To) && !s.withdrawn(e.To) && !s.clock.Implausible(e.Started) {
-			s.lastAuto = latestOf(s.lastAuto, s.clock.Correct(e.Started))
-		}
+	for _, ending := range slices.Backward(history) { // oldest first
+		s.addEnding(ending)
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
 		s.addLocalRollbacks(s.answers[id])
 		for _, version := range s.answers[id].Failed {
 			s.tried[s.feedSpelling(version)] = "was rolled back on " + id
 		}
 	}
-	for _, r := range s.run.Fleet.Retracted {
-		s.tried[s.feedSpelling(r.Version)] = "has failed its migration"
-		s.addAttempt(r.Version, byOperator, time.Time{})
+	for _, retracted := range s.run.Fleet.Retracted {
+		s.tried[s.feedSpelling(retracted.Version)] = "has failed its migration"
+		s.addAttempt(retracted.Version, byOperator, time.Time{})
 	}
 	s.addFleetRollbacks()
-	job := s.shared.Download
-	r := s.run
-	if r.Status == tracking.None && r.Reason != "" && r.CancelledBy == "" && r.Kind != tracking.KindRollback {
-		s.addAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
-	}
-	unstagedBeforeStart := r.Status == tracking.None && r.Started.IsZero()
-	if job == nil || !unstagedBeforeStart || r.Archive.Version != job.Version || r.CancelledBy == decide.ByMemory {
+	s.addUnstaged()
+}
+
+// addEnding adds a run of the history to s.tried, s.attempts and s.lastAuto. Runs must be added oldest first.
+func (s *survey) addEnding(run tracking.Ending) {
+	if run.CancelledBy == autoBy { // an objection has ended it before any member was changed
 		return
 	}
-	// A job fails if it is unstaged while the members fetch the archive.
-	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull {
-		s.tried[job.Version] = "was unstaged by an operator"
-		s.addAttempt(job.Version, byOperator, time.Time{})
+	run.From = s.feedSpelling(run.From)
+	run.To = s.feedSpelling(run.To)
+	stillRuns := slices.Contains(s.versions, run.To)
+
+	if !run.Started.IsZero() {
+		s.addRun(run)
+		switch {
+		case run.Kind == tracking.KindRollback:
+			s.tried[run.From] = "was rolled back" + decide.By(run.By)
+		case run.Result != tracking.EndFinished:
+			s.tried[run.To] = "did not succeed in run " + run.ID
+		case stillRuns:
+			delete(s.tried, run.To)
+		default:
+			s.tried[run.To] = "has run here before"
+		}
+	}
+
+	countsForDailyLimit := run.By == autoBy && stillRuns && !s.withdrawn(run.To)
+	if countsForDailyLimit && !s.clock.Implausible(run.Started) {
+		s.lastAuto = latestOf(s.lastAuto, s.clock.Correct(run.Started))
+	}
+}
+
+// addUnstaged excludes a release that an operator has unstaged, either after its run failed or before its run started.
+func (s *survey) addUnstaged() {
+	run := &s.run
+	if run.Status != tracking.None {
+		return
+	}
+	unstagedAfterFailure := run.Reason != "" && run.CancelledBy == "" && run.Kind != tracking.KindRollback
+	if unstagedAfterFailure {
+		s.addAttempt(run.Archive.Version, byOperator, time.Time{})
+	}
+
+	download := s.shared.Download
+	if download == nil || download.Version != run.Archive.Version {
+		return
+	}
+	if !run.Started.IsZero() || run.CancelledBy == decide.ByMemory {
+		return
+	}
+	// A download fails if it is unstaged while the members fetch the archive.
+	interrupted := download.Failed != nil && download.Failed.Reason != reasons.StoreFull
+	if download.Run == run.ID || interrupted {
+		s.tried[download.Version] = "was unstaged by an operator"
+		s.addAttempt(download.Version, byOperator, time.Time{})
 	}
 }
 
@@ -291,45 +363,60 @@ func (f *Follower) Status(ctx context.Context, v *decide.View, answers map[strin
 
 // status builds the feed's section of the status from s.
 func (f *Follower) status(s *survey) api.StatusFeed {
-	step := s.nextStep()
-	status := api.StatusFeed{Policy: s.shared.policy, Problem: s.problem, Waiting: step.why}
+	next := s.nextStep()
+	status := api.StatusFeed{
+		Policy:   s.shared.policy,
+		Problem:  s.problem,
+		Waiting:  next.why,
+		Download: s.downloadStatus(),
+	}
+	if leader := s.leaderFeed(); next.why == nil && leader != nil && next.blockedOn(leader) {
+		status.Waiting = leader.Obstacle
+	}
 	if f.source != nil {
 		status.Source = f.source.String()
 	}
+
 	if s.feed != nil {
 		status.Serial = s.feed.Serial
 		status.Expires = s.feed.Expires
 		status.WithdrawnReleases = map[string]string{}
-		for _, r := range s.feed.Releases {
-			if r.Withdrawn != "" {
-				status.WithdrawnReleases[r.Version] = r.Withdrawn
+		for _, release := range s.feed.Releases {
+			if release.Withdrawn != "" {
+				status.WithdrawnReleases[release.Version] = release.Withdrawn
 			}
 		}
 	}
-	if r, _ := s.latest(); r != nil {
-		status.Latest = r.Version
+	if latest, _ := s.latest(); latest != nil {
+		status.Latest = latest.Version
 	}
-	if r := s.runningWithdrawn(); r != nil {
-		status.Withdrawn = r.Version + " was withdrawn: " + r.Withdrawn
+	if running := s.runningWithdrawn(); running != nil {
+		status.Withdrawn = running.Version + " was withdrawn: " + running.Withdrawn
 	}
-	for _, a := range s.answers {
-		if a.Feed != nil && a.Feed.CheckedAt.After(status.CheckedAt) {
-			status.CheckedAt = a.Feed.CheckedAt
-			status.CacheAge = a.Feed.CacheAge
+
+	// Show the most recent poll of any member.
+	for _, report := range s.answers {
+		if report.Feed != nil && report.Feed.CheckedAt.After(status.CheckedAt) {
+			status.CheckedAt = report.Feed.CheckedAt
+			status.CacheAge = report.Feed.CacheAge
 		}
-	}
-	if leader := s.leaderFeed(); status.Waiting == nil && leader != nil && step.blockedOn(leader) {
-		status.Waiting = leader.Obstacle
-	}
-	if job := s.shared.Download; job != nil {
-		d := job.FeedDownload
-		a := s.answers[d.Member].Feed
-		if d.Run != "" {
-			d.Received = d.Size
-		} else if a != nil && job.running() {
-			d.Received = a.Received
-		}
-		status.Download = &d
 	}
 	return status
+}
+
+// downloadStatus returns the last download with its progress, or nil if there is none.
+func (s *survey) downloadStatus() *api.FeedDownload {
+	download := s.shared.Download
+	if download == nil {
+		return nil
+	}
+
+	status := download.FeedDownload
+	downloader := s.answers[download.Member].Feed
+	if download.Run != "" { // it is complete
+		status.Received = download.Size
+	} else if downloader != nil && download.running() {
+		status.Received = downloader.Received
+	}
+	return &status
 }

@@ -37,11 +37,13 @@ func (f *Follower) reconcileWorker(ctx context.Context, j *job) {
 			return
 		}
 	}
+
 	f.stopWorker()
 	f.removeStaleParts(j)
 	if !mine {
 		return
 	}
+
 	w := &worker{id: j.ID, done: make(chan struct{})}
 	ctx, w.cancel = context.WithCancel(ctx)
 	f.worker = w
@@ -83,23 +85,31 @@ func (f *Follower) runJob(ctx context.Context, j job) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	j.Run = run
 	if err != nil {
 		j.Failed = asWaiting(err)
-		if again := time.Now().Add(backoff.Delay(j.Tries, f.c.Interval, 16*f.c.Interval)); again.After(j.Failed.Until) {
-			j.Failed.Until = again.UTC()
+		retryAt := time.Now().Add(backoff.Delay(j.Tries, f.c.Interval, 16*f.c.Interval))
+		if retryAt.After(j.Failed.Until) {
+			j.Failed.Until = retryAt.UTC()
 		}
-		f.c.Log.Warn("cannot download and stage a release", "version", j.Version, "reason", j.Failed.Reason, "error", j.Failed.Message)
+		f.c.Log.Warn("cannot download and stage a release",
+			"version", j.Version, "reason", j.Failed.Reason, "error", j.Failed.Message)
 	}
-	err = f.updateShared(ctx, func(sh *sharedState) (bool, error) {
-		ours := sh.Download.running() && sh.Download.ID == j.ID && sh.Download.Member == f.c.Self
-		sh.Download = &j
-		return ours, nil
+
+	err = f.updateShared(ctx, func(shared *sharedState) (bool, error) {
+		stored := shared.Download
+		if !stored.running() || stored.ID != j.ID || stored.Member != f.c.Self {
+			return false, nil // the job was cancelled, replaced or reassigned
+		}
+		shared.Download = &j
+		return true, nil
 	})
 	if err != nil {
 		f.c.Log.Warn("cannot record the end of a download, retrying", "error", err)
 		return
 	}
+
 	f.received.Store(0)
 	if members, err := f.c.Cluster.Members(ctx); err == nil {
 		f.c.Peers.Nudge(ctx, members)
@@ -107,56 +117,86 @@ func (f *Follower) runJob(ctx context.Context, j job) {
 	f.Wake()
 }
 
+// awaitSurvey gathers the facts for staging a download. It waits out a leader change, which makes the record briefly
+// unreadable, and a rolling restart.
+func (f *Follower) awaitSurvey(ctx context.Context) (*survey, error) {
+	for {
+		s, err := f.survey(ctx)
+		if err == nil && !s.run.Restart.InProgress() {
+			return s, nil
+		}
+		if ended := wait.For(ctx, time.Second); ended != nil {
+			return nil, errors.Join(err, ended)
+		}
+	}
+}
+
 // validateJob looks up the release and archive of j in the current signed feed, because the record is not trusted for
 // either. It returns an error if the release may no longer be staged.
-func (f *Follower) validateJob(ctx context.Context, j job) (s *survey, r *feed.Release, a feed.Archive, err error) {
-	// Wait out a leader change, which makes the record briefly unreadable, and a rolling restart.
-	for s, err = f.survey(ctx); err != nil || s.run.Restart.InProgress(); s, err = f.survey(ctx) {
-		if ended := wait.For(ctx, time.Second); ended != nil {
-			return nil, nil, a, errors.Join(err, ended)
-		}
+func (s *survey) validateJob(j job) (*feed.Release, feed.Archive, error) {
+	// A restore of the record may revive an old download.
+	excluded := j.By == autoBy && s.whyNotRetried(j.Version) != ""
+	if s.predatesRollback(&j) || excluded {
+		return nil, feed.Archive{}, api.RefuseFeed(waiting(reasons.TriedBefore,
+			"to try it again: "+retryCommand(j.Version), "%s %s", j.Version, s.tried[j.Version]))
 	}
-	r, why := s.resolve(j.Version)
-	if s.predatesRollback(&j) || j.By == autoBy && s.whyNotRetried(j.Version) != "" { // a restore may revive an old download
-		why = waiting(reasons.TriedBefore, "to try it again: "+retryCommand(j.Version), "%s %s", j.Version, s.tried[j.Version])
-	}
+
+	release, why := s.resolve(j.Version)
 	if why != nil {
-		return s, nil, a, api.RefuseFeed(why)
+		return nil, feed.Archive{}, api.RefuseFeed(why)
 	}
-	for _, a := range r.Archives {
-		if string(a.Digest()) == j.Digest {
-			return s, r, a, s.checkConflict(j)
+	for _, entry := range release.Archives {
+		if string(entry.Digest()) == j.Digest {
+			return release, entry, s.checkConflict(j)
 		}
 	}
-	return s, nil, a, mismatch("the feed's archives for %s have changed since the download was requested", j.Version)
+	err := mismatch("the feed's archives for %s have changed since the download was requested", j.Version)
+	return nil, feed.Archive{}, err
 }
 
 // downloadAndStage downloads the archive of j, stages it, and returns the ID of the run. It retries temporary staging
 // failures for a minute.
 func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err error) {
-	s, _, a, err := f.validateJob(ctx, j)
-	if s != nil && s.hasArchive(j.Digest) && !s.predatesRollback(&j) {
-		return s.run.ID, nil
-	}
+	s, err := f.awaitSurvey(ctx)
 	if err != nil {
 		return "", err
 	}
+	if s.hasArchive(j.Digest) && !s.predatesRollback(&j) {
+		return s.run.ID, nil
+	}
+	_, entry, err := s.validateJob(j)
+	if err != nil {
+		return "", err
+	}
+
 	path := f.partPath(j.Digest)
-	if err := f.prepareDownloadDir(path, a, j.Skip); err != nil {
+	if err := f.prepareDownloadDir(path, entry, j.Skip); err != nil {
 		return "", err
 	}
-	if err := f.source.Archive(ctx, a, path, f.received.Store); err != nil {
+	if err := f.source.Archive(ctx, entry, path, f.received.Store); err != nil {
 		return "", err
 	}
-	f.poll(ctx) // it may have been withdrawn meanwhile
-	for deadline := time.Now().Add(time.Minute); ; {
+	f.poll(ctx) // the release may have been withdrawn meanwhile
+
+	deadline := time.Now().Add(time.Minute)
+	for {
 		run, err = f.stage(ctx, j, path)
-		var no *api.Refusal
-		temporary := errors.As(err, &no) && (no.Kind == api.Unavailable || no.Kind == api.Busy || no.Reason == reasons.MemberUnhealthy)
-		if !temporary || time.Now().After(deadline) || wait.For(ctx, 2*time.Second) != nil {
+		if !isTemporary(err) || time.Now().After(deadline) {
+			return run, err
+		}
+		if wait.For(ctx, 2*time.Second) != nil {
 			return run, err
 		}
 	}
+}
+
+// isTemporary reports whether err is a refusal to stage that may soon end without intervention.
+func isTemporary(err error) bool {
+	var refusal *api.Refusal
+	if !errors.As(err, &refusal) {
+		return false
+	}
+	return refusal.Kind == api.Unavailable || refusal.Kind == api.Busy || refusal.Reason == reasons.MemberUnhealthy
 }
 
 // skipsSpace reports whether skip, a list of skipped checks, includes the check of the store's free space.
@@ -173,6 +213,7 @@ func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: f.c.Self, Err: err,
 			Message: f.c.Self + " cannot download", Remedy: "see its log"}
 	}
+
 	need := 2 * a.Size
 	if info, err := os.Stat(path); err == nil {
 		need -= min(info.Size(), a.Size)
@@ -187,38 +228,65 @@ func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string
 // stage verifies that the file at path is signed and is the release of j, and then stages it. It returns the ID of the
 // run.
 func (f *Follower) stage(ctx context.Context, j job, path string) (run string, err error) {
-	s, r, a, err := f.validateJob(ctx, j)
+	s, err := f.awaitSurvey(ctx)
 	if err != nil {
 		return "", err
 	}
+	release, entry, err := s.validateJob(j)
+	if err != nil {
+		return "", err
+	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer file.Close()
+	if err := f.verifyDownload(file, entry.Size, release); err != nil {
+		return "", err
+	}
+
+	policyFetchesByWave := j.By == autoBy && s.shared.policy.Rollout.FetchByWave
+	options := api.StageOptions{
+		By:          j.By,
+		Note:        j.Note,
+		Size:        entry.Size,
+		Digest:      entry.Digest(),
+		Skip:        j.Skip,
+		Forget:      j.Forget,
+		FetchByWave: j.FetchByWave || policyFetchesByWave,
+	}
+	if s.staged() && s.run.By == autoBy {
+		options.Replace = s.run.ID
+	}
+	staged, err := f.c.Engine.Stage(ctx, io.NewSectionReader(file, 0, entry.Size), options)
+	return staged.Run, err
+}
+
+// verifyDownload returns an error unless the archive in file is signed, and its manifest names release.
+func (f *Follower) verifyDownload(file *os.File, size int64, release *feed.Release) error {
 	policy := f.c.Policy()
 	policy.AllowUnsigned = false
-	head, err := archive.ReadHead(file, a.Size)
+
 	var got archive.Release
+	head, err := archive.ReadHead(file, size)
 	if err == nil {
 		got, err = policy.CheckHead(head)
 	}
-	if bad := new(archive.Error); errors.As(err, &bad) {
-		return "", api.RefuseArchive(bad)
+	var invalid *archive.Error
+	if errors.As(err, &invalid) {
+		return api.RefuseArchive(invalid)
 	}
 	if err != nil {
-		return "", err
+		return err
 	}
-	if m := got.Manifest; m.Version != r.Version || m.Counter != r.Counter {
-		return "", mismatch("the feed offers %s with the counter %d, and its archive is %q with %d", r.Version, r.Counter, m.Version, m.Counter)
+
+	manifest := got.Manifest
+	if manifest.Version != release.Version || manifest.Counter != release.Counter {
+		return mismatch("the feed offers %s with the counter %d, and its archive is %q with %d",
+			release.Version, release.Counter, manifest.Version, manifest.Counter)
 	}
-	o := api.StageOptions{By: j.By, Note: j.Note, Size: a.Size, Digest: a.Digest(), Skip: j.Skip, Forget: j.Forget}
-	o.FetchByWave = j.FetchByWave || j.By == autoBy && s.shared.policy.Rollout.FetchByWave
-	if s.staged() && s.run.By == autoBy {
-		o.Replace = s.run.ID
-	}
-	staged, err := f.c.Engine.Stage(ctx, io.NewSectionReader(file, 0, a.Size), o)
-	return staged.Run, err
+	return nil
 }
 
 // mismatch returns the error for a download that does not match its entry in the feed.
