@@ -41,8 +41,9 @@ const archivesRetry = 5 * time.Second
 // syncArchivesLoop keeps exactly the archives that members may need in the backend, until ctx is done. It acts only on
 // the leader and on the member that received the current upload.
 func (m *Member) syncArchivesLoop(ctx context.Context) {
-	var synced string // the state at the last sync
-	var retry time.Time
+	var syncedState string // the state at the last sync
+	var retryAt time.Time  // zero unless that sync has to be repeated
+
 	tick := time.NewTicker(presenceInterval)
 	defer tick.Stop()
 	for {
@@ -52,39 +53,71 @@ func (m *Member) syncArchivesLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		v := m.lastView()
-		var err error
-		v.Members, err = m.Members(ctx)
-		if err != nil || v.Self == "" {
+
+		view := m.lastView()
+		members, err := m.Members(ctx)
+		if err != nil || view.Self == "" {
 			continue
 		}
-		staging := v.Run.Status == tracking.Staging
-		uploads := staging && v.Uploader() == m.id
-		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.NeededArchives(&v.Run), v.Run.Fleet.Halted, v.Leads())
-		if !uploads && !v.Leads() || state == synced && (retry.IsZero() || time.Now().Before(retry)) {
+		view.Members = members
+		if !m.receivedUpload(&view) && !view.Leads() {
 			continue
 		}
-		// The leader holds the archive too by the time it is staged, and need not share it a second time.
-		found, err := m.syncArchives(ctx, uploads || !staging, v.Leads())
-		if err != nil && ctx.Err() == nil {
-			m.log.Warn("cannot bring the archives of the fleet up to date, retrying", "error", err)
+
+		run := &view.Run
+		state := fmt.Sprint(run.ID, run.Status, decide.NeededArchives(run), run.Fleet.Halted, view.Leads())
+		retryDue := !retryAt.IsZero() && !time.Now().Before(retryAt)
+		if state == syncedState && !retryDue {
+			continue
 		}
-		if staging && (err == nil && uploads || slices.Contains(found, v.Run.Archive.Digest)) {
-			m.mu.Lock()
-			m.shared = v.Run.ID
-			m.mu.Unlock()
-			m.Record.Wake()
-		}
-		if synced, retry = state, (time.Time{}); err != nil || staging {
-			retry = time.Now().Add(archivesRetry)
+
+		err = m.syncArchivesOnce(ctx, &view)
+		syncedState = state
+		retryAt = time.Time{}
+		if err != nil || run.Status == tracking.Staging {
+			retryAt = time.Now().Add(archivesRetry)
 		}
 	}
 }
 
-// syncArchives compares the backend's archives with those that the run needs. If share is set, it uploads the missing
-// ones that this machine has. If remove is set, it deletes unneeded ones. It returns the digests that the backend had
-// before.
-func (m *Member) syncArchives(ctx context.Context, share, remove bool) (existing []string, err error) {
+// receivedUpload reports whether an archive is being staged that was uploaded to this member.
+func (m *Member) receivedUpload(v *decide.View) bool {
+	return v.Run.Status == tracking.Staging && v.Uploader() == m.id
+}
+
+// syncArchivesOnce does this member's part in keeping the backend's archives up to date, and logs an error. It notifies
+// the control loop once the backend has the archive that is being staged.
+func (m *Member) syncArchivesOnce(ctx context.Context, v *decide.View) error {
+	staging := v.Run.Status == tracking.Staging
+	isUploader := m.receivedUpload(v)
+
+	// The leader holds the archive too by the time it is staged, and need not share it a second time.
+	existing, err := m.syncArchives(ctx, syncOptions{share: isUploader || !staging, remove: v.Leads()})
+	if err != nil && ctx.Err() == nil {
+		m.log.Warn("cannot bring the archives of the fleet up to date, retrying", "error", err)
+	}
+
+	justShared := isUploader && err == nil
+	inBackend := justShared || slices.Contains(existing, v.Run.Archive.Digest)
+	if staging && inBackend {
+		m.mu.Lock()
+		m.shared = v.Run.ID
+		m.mu.Unlock()
+		m.Record.Wake()
+	}
+	return err
+}
+
+// syncOptions select the changes that syncArchives makes.
+type syncOptions struct {
+	share  bool // upload the missing archives that this machine has
+	remove bool // delete the archives that are not needed
+}
+
+// syncArchives compares the backend's archives with those that the run needs, and makes the changes that opt allows. It
+// returns the digests that the backend had before.
+func (m *Member) syncArchives(ctx context.Context, opt syncOptions) (existing []string, err error) {
+	// List before reading the run, so that an archive that is being added never seems unneeded.
 	shared := m.backend.Archives()
 	for info, err := range shared.List(ctx) {
 		if err != nil {
@@ -92,19 +125,22 @@ func (m *Member) syncArchives(ctx context.Context, share, remove bool) (existing
 		}
 		existing = append(existing, string(info.Digest))
 	}
-	r, err := m.Record.Run(ctx)
+	run, err := m.Record.Run(ctx)
 	if err != nil {
 		return nil, err
 	}
-	needed := slices.Compact(decide.NeededArchives(&r))
-	for _, d := range needed {
-		if share && !slices.Contains(existing, d) {
-			err = errors.Join(err, m.share(ctx, archive.Digest(d)))
+	needed := slices.Compact(decide.NeededArchives(&run))
+
+	for _, digest := range needed {
+		if opt.share && !slices.Contains(existing, digest) {
+			err = errors.Join(err, m.share(ctx, archive.Digest(digest)))
 		}
 	}
-	for _, d := range existing {
-		if remove && !slices.Contains(needed, d) && r.Fleet.Halted == "" { // a lost run may be repeated
-			err = errors.Join(err, shared.Delete(ctx, archive.Digest(d)))
+
+	mayRemove := opt.remove && run.Fleet.Halted == "" // a lost run may be repeated
+	for _, digest := range existing {
+		if mayRemove && !slices.Contains(needed, digest) {
+			err = errors.Join(err, shared.Delete(ctx, archive.Digest(digest)))
 		}
 	}
 	return existing, err
@@ -136,6 +172,7 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {
 		return record.Unavailable(err)
 	}
+
 	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*tracking.Run, error) {
 		r := v.WithStored(a)
 		if r == nil || decide.UnderWay(&v.Run) {
@@ -149,7 +186,9 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 		return err
 	}
 	m.NudgeAll()
-	if _, err := m.syncArchives(ctx, true, false); err != nil { // the leader may have removed it before the run named it
+
+	// The leader may have removed the archive before the run named it.
+	if _, err := m.syncArchives(ctx, syncOptions{share: true}); err != nil {
 		return record.Unavailable(err)
 	}
 	return nil
@@ -160,11 +199,14 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 func (m *Member) finishStaging(ctx context.Context, r tracking.Run) {
 	stored := false
 	for info, err := range m.backend.Archives().List(ctx) {
-		stored = stored || err == nil && string(info.Digest) == r.Archive.Digest
+		if err == nil && string(info.Digest) == r.Archive.Digest {
+			stored = true
+		}
 	}
 	if !stored {
 		return
 	}
+
 	defer m.Record.Wake()
 	_ = m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != r.ID {

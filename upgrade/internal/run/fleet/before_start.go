@@ -27,20 +27,29 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 		defer cancel()
 	}
 	defer m.started.Gate.Closed.Store(nil)
-	if must, err := m.mustCatchUp(ctx); !must {
+
+	must, err := m.mustCatchUp(ctx)
+	if !must {
 		return false, err
 	}
 	m.log.Info("catching up with the fleet before the application starts")
 	m.beforeStart.Store(true)
-	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+
+	// The engine outlives ctx, because awaitCatchUp decides when it is safe to stop it.
+	engineCtx, stopEngine := context.WithCancel(context.WithoutCancel(ctx))
 	verdict := make(chan error, 1)
 	go func() {
-		verdict <- m.awaitCatchUp(ctx, running)
-		stop()
+		verdict <- m.awaitCatchUp(ctx, engineCtx)
+		stopEngine()
 	}()
-	err = run(running)
-	stop()
-	return true, cmp.Or(err, <-verdict)
+	engineErr := run(engineCtx)
+	stopEngine()
+	catchUpErr := <-verdict
+
+	if engineErr != nil {
+		return true, engineErr
+	}
+	return true, catchUpErr
 }
 
 // mustCatchUp reads the record, and reports whether this member must try to install the fleet's target version before
@@ -52,16 +61,21 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	m.updateJournal(&v)
-	j := m.started.Journal.Now()
+	stored := m.started.Journal.Now()
 	outdated := v.Outdated() != ""
-	// The application has not started, so this member serves no clients.
-	v.Local.Withheld = true
+
+	v.Local.Withheld = true // the application has not started, so this member serves no clients
 	wants, _ := m.shouldCatchUp(&v)
-	try := !outdated && !j.Fleet.Waited && j.Idle() && wants && v.MayCatchUp()
-	if try != j.Fleet.Waited { // without this flag, a failed attempt would repeat forever
-		try = m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = try }) == nil && try
+	able := wants && stored.Idle() && v.MayCatchUp()
+	attempt := able && !outdated && !stored.Fleet.Waited
+
+	// Note the attempt, or clear the note of the last start. Without the note, a failed attempt would repeat forever.
+	if attempt != stored.Fleet.Waited {
+		if err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = attempt }); err != nil {
+			return outdated, nil
+		}
 	}
-	return outdated || try, nil
+	return outdated || attempt, nil
 }
 
 // awaitRecord retries until it can read the run from the fleet's database. A binary that is on trial or in its bake
@@ -69,34 +83,48 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 // application starts anyway.
 func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 	onProbation := (m.started.OnTrial() || m.started.Observed()) && !m.Withheld()
-	limit := ctx
-	cancel := context.CancelFunc(func() {})
+	limited := ctx
 	if onProbation {
-		limit, cancel = wait.Within(ctx, firstReadTimeout)
+		var cancel context.CancelFunc
+		limited, cancel = wait.Within(ctx, firstReadTimeout)
+		defer cancel()
 	}
-	defer cancel()
-	for first := true; ; first = false {
-		err := claimForProduct(limit, m.backend.Record(), m.started.Identity.Product)
+
+	view, err := m.readRecordWithRetries(limited)
+	switch {
+	case err == nil:
+		return view, nil
+	case errors.Is(ctx.Err(), context.Canceled):
+		m.started.AskedToEnd()
+		return decide.View{}, ctx.Err()
+	case onProbation:
+		m.log.Warn("starting without an answer from the fleet", "error", err)
+		return decide.View{}, nil
+	default:
+		return decide.View{}, fmt.Errorf("cannot tell whether this binary is outdated: %w", err)
+	}
+}
+
+// readRecordWithRetries verifies that the fleet belongs to this product, and reads its run. It retries until it gets a
+// refusal or ctx is done, and then returns the last error.
+func (m *Member) readRecordWithRetries(ctx context.Context) (decide.View, error) {
+	for attempt := 1; ; attempt++ {
+		var view decide.View
+		err := claimForProduct(ctx, m.backend.Record(), m.started.Identity.Product)
 		if err == nil {
-			var v decide.View
-			if v, err = m.ObserveRun(limit); err == nil {
-				return v, nil
-			}
+			view, err = m.ObserveRun(ctx)
 		}
+		if err == nil {
+			return view, nil
+		}
+
 		m.Unreachable()
-		if first {
+		if attempt == 1 {
 			m.log.Warn("the application waits for the fleet's database", "error", err)
 		}
-		switch {
-		case !errors.As(err, new(*api.Refusal)) && wait.For(limit, retryPause) == nil:
-		case errors.Is(ctx.Err(), context.Canceled):
-			m.started.AskedToEnd()
-			return decide.View{}, ctx.Err()
-		case onProbation:
-			m.log.Warn("starting without an answer from the fleet", "error", err)
-			return decide.View{}, nil
-		default:
-			return decide.View{}, fmt.Errorf("cannot tell whether this binary is outdated: %w", err)
+		refused := errors.As(err, new(*api.Refusal))
+		if refused || wait.For(ctx, retryPause) != nil {
+			return decide.View{}, err
 		}
 	}
 }
@@ -106,30 +134,38 @@ func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 // may not. ctx limits the wait, and running is the engine's context.
 func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 	for wait.For(running, presenceInterval/10) == nil {
-		v := m.lastView()
-		j := m.started.Journal.Now()
+		view := m.lastView()
+		stored := m.started.Journal.Now()
 		m.mu.Lock()
-		why := m.catchUp.why
+		obstacle := m.catchUp.why
 		m.mu.Unlock()
-		trying := v.MayCatchUp() && why == ""
-		v.Local.Withheld = m.runsIntermediate()
-		cancelled := errors.Is(ctx.Err(), context.Canceled)
-		outdated := v.Outdated()
-		switch {
-		case cancelled:
+		trying := view.MayCatchUp() && obstacle == ""
+
+		// From here on, the view is judged as if the application were about to start.
+		view.Local.Withheld = m.runsIntermediate()
+		if errors.Is(ctx.Err(), context.Canceled) {
 			m.started.AskedToEnd()
 			return ctx.Err()
-		case !j.Idle() && !v.Local.OnTrial: // the binary is being replaced
-		case ctx.Err() == nil && (v.Self == "" || outdated != "" || trying):
-			// Keep waiting while there is time. v.Self is "" until the record has been read.
-		case outdated == "" && v.Self != "":
-			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pendingReason(&v)))
-			return nil
-		default:
-			m.started.AskedToEnd()
-			return fmt.Errorf("%s; it has not caught up in time: %s",
-				cmp.Or(outdated, m.id+" could not join"), cmp.Or(why, pendingReason(&v)))
 		}
+		if !stored.Idle() && !view.Local.OnTrial { // the binary is being replaced
+			continue
+		}
+
+		whyOutdated := view.Outdated()
+		recordRead := view.Self != ""
+		mayUseData := recordRead && whyOutdated == ""
+		worthWaiting := trying || !mayUseData
+		if worthWaiting && ctx.Err() == nil {
+			continue
+		}
+
+		whyBehind := cmp.Or(obstacle, pendingReason(&view))
+		if mayUseData {
+			m.log.Warn("restarting to start the application with this binary", "not_caught_up", whyBehind)
+			return nil
+		}
+		m.started.AskedToEnd()
+		return fmt.Errorf("%s; it has not caught up in time: %s", cmp.Or(whyOutdated, m.id+" could not join"), whyBehind)
 	}
 	return errors.New("the server is being replaced, and must exit")
 }

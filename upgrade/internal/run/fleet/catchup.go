@@ -45,21 +45,29 @@ func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.runsIntermed
 // being fetched or can be installed, and why the member is still behind. The control loop decides its next step from
 // these, and publishes the reason. The caller holds m.mu.
 func (m *Member) observeCatchUp(v *decide.View) {
-	l := &v.Local
-	current := m.catchUp.target == targetKey(*v)
-	l.CanCatchUp = current && m.catchUp.ready
-	l.CatchingUp = current && m.catchUp.stop != nil && m.catchUp.failures == 0
-	l.BelowFloor = m.belowFloor(*v)
-	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
-	l.Presence.Behind = m.catchUp.why
-	if l.CanCatchUp && v.MayCatchUp() {
-		l.Presence.Behind = cmp.Or(v.CatchUpDelayReason(), m.catchUp.why)
-		if v.CatchUpDelayReason() != "" && m.notReady != nil {
-			l.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)
+	local := &v.Local
+	sameTarget := m.catchUp.target == targetKey(*v)
+	local.CanCatchUp = sameTarget && m.catchUp.ready
+	local.CatchingUp = sameTarget && m.catchUp.stop != nil && m.catchUp.failures == 0
+	local.BelowFloor = m.belowFloor(*v)
+
+	outdatedAndWithheld := local.Withheld && v.Outdated() != ""
+	if m.beforeStart.Load() || outdatedAndWithheld {
+		local.Presence.Unready = true
+	}
+
+	local.Presence.Behind = m.catchUp.why
+	if local.CanCatchUp && v.MayCatchUp() {
+		if delay := v.CatchUpDelayReason(); delay != "" {
+			local.Presence.Behind = delay
+			if m.notReady != nil {
+				local.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)
+			}
 		}
 	}
+
 	if slices.Contains(v.Run.Fleet.CatchingUp, m.id) {
-		l.Presence.Confirm = m.Turn.ConfirmTimeout()
+		local.Presence.Confirm = m.Turn.ConfirmTimeout()
 	}
 }
 
@@ -69,27 +77,35 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 	if v.Reports[m.id].Boot == v.Boot { // this process has read back its own report
 		m.started.UsedRecord()
 	}
-	m.judgeSuspect(true)
+	m.judgeSuspect(databaseReached)
+
 	m.updateJournal(v)
 	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
 	if arrived && m.started.Journal.Now().Fleet.Via != "" {
 		_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // retried with the next write
 	}
 	wants, why := m.shouldCatchUp(v)
+
+	// Pass the view to the background goroutines.
 	m.mu.Lock()
-	m.view, m.view.Reports, m.betterLeader = *v, nil, v.FitterLeader()
+	m.view = *v
+	m.view.Reports = nil
+	m.betterLeader = v.FitterLeader()
 	newTarget := m.catchUp.target != targetKey(*v)
-	begun := m.catchUp.stop != nil
+	fetchBegun := m.catchUp.stop != nil
 	m.mu.Unlock()
 	wait.Signal(m.viewChanged)
+
+	if wants && fetchBegun && !newTarget {
+		return
+	}
 	if newTarget || !wants {
 		m.stopFetching()
 		m.mu.Lock()
 		m.catchUp = catchUpState{target: targetKey(*v), why: why}
-		begun = false
 		m.mu.Unlock()
 	}
-	if wants && !begun {
+	if wants {
 		m.beginFetch(ctx, *v, 0)
 	}
 }
@@ -104,78 +120,128 @@ func (m *Member) hasPreviousBinary(version string) bool {
 // shouldCatchUp reports whether this member should install the fleet's target version. If the member is behind but
 // blocked, why gives the reason.
 func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
-	j := m.started.Journal.Now()
-	state := v.Run.Fleet
+	stored := m.started.Journal.Now()
+	target := v.Run.Fleet.Target
 	kind := v.CatchUpKind()
-	to := state.Target.Version
-	b := j.Setback
-	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
-	retries := b.Version == to && b.Excused && b.Repeats+1 < limits.MaxTries
-	failed := slices.IndexFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Version == to })
-	switch {
-	case v.TargetRolledBack() && v.Drift(m.id) != "":
-		return false, "the database has lost the rollback of " + to + ": repeat it, or install a fixed release"
-	case kind == "" || v.Local.OnTrial:
+
+	if v.TargetRolledBack() && v.Drift(m.id) != "" {
+		return false, "the database has lost the rollback of " + target.Version +
+			": repeat it, or install a fixed release"
+	}
+	if kind == "" || v.Local.OnTrial { // the member is not behind, or has to finish its trial first
 		return false, ""
-	case kind == tracking.KindUpgrade && m.Disabled != nil:
+	}
+	if kind == tracking.KindUpgrade && m.Disabled != nil {
 		return false, "its upgrades are disabled: " + m.Disabled.Error()
-	case failed >= 0 && !retries:
-		return false, fmt.Sprintf("%s was rolled back here, and is not tried again "+
-			"without an upgrade with --skip-check %s: it %s", to, precheck.FailedBefore, j.Failed[failed].Why)
-	case b.Version == to && b.Unexplained:
-		return false, fmt.Sprintf("%s was rolled back here, and is not tried again without an upgrade: it %s", to, b.Why)
-	case failed >= 0 && m.started.Clock.Since(b.At) < limits.RetryGap:
-		return false, fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
-			to, m.started.Clock.Correct(b.At).Add(limits.RetryGap).Format(time.RFC3339))
-	case v.Run.Status == tracking.Working && !v.MayCatchUp():
+	}
+	if why := m.whyNotRetried(&stored, target.Version); why != "" {
+		return false, why
+	}
+	if v.Run.Status == tracking.Working && !v.MayCatchUp() {
 		return false, ""
-	case j.Fleet.Pinned == state.SetBy:
+	}
+	if stored.Fleet.Pinned == v.Run.Fleet.SetBy {
 		return false, "its binary was installed manually or by a rollback, and is left in place"
-	case kind == tracking.KindUpgrade && state.Target.Digest == "":
-		return false, "the fleet has no archive of " + to + "; upload it"
-	case state.Target.Digest == "" && !m.hasPreviousBinary(to):
-		return false, "it does not keep " + to + ", and the fleet has no archive of it; upload one"
+	}
+
+	// Without an archive, only a rollback to the previous binary is possible.
+	if target.Digest == "" {
+		if kind == tracking.KindUpgrade {
+			return false, "the fleet has no archive of " + target.Version + "; upload it"
+		}
+		if !m.hasPreviousBinary(target.Version) {
+			return false, "it does not keep " + target.Version + ", and the fleet has no archive of it; upload one"
+		}
 	}
 	return true, ""
 }
 
+// whyNotRetried returns why a local rollback in the journal keeps this member from installing version now, or "" if
+// none does.
+func (m *Member) whyNotRetried(stored *journal.Journal, version string) string {
+	failedIndex := slices.IndexFunc(stored.Failed, func(f journal.FailedBinary) bool { return f.Version == version })
+	markedFailed := failedIndex >= 0
+	setback := stored.Setback
+
+	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
+	getsRetry := setback.Version == version && setback.Excused && setback.Repeats+1 < limits.MaxTries
+	if markedFailed && !getsRetry {
+		return fmt.Sprintf("%s was rolled back here, and is not tried again "+
+			"without an upgrade with --skip-check %s: it %s",
+			version, precheck.FailedBefore, stored.Failed[failedIndex].Why)
+	}
+	if setback.Version == version && setback.Unexplained {
+		return fmt.Sprintf("%s was rolled back here, and is not tried again without an upgrade: it %s",
+			version, setback.Why)
+	}
+	if markedFailed && m.started.Clock.Since(setback.At) < limits.RetryGap {
+		retryAt := m.started.Clock.Correct(setback.At).Add(limits.RetryGap)
+		return fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
+			version, retryAt.Format(time.RFC3339))
+	}
+	return ""
+}
+
 // beginFetch starts a goroutine that waits for pause, and then fetches the release that this member needs to catch up
-// with the fleet. It retries with backoff, and wakes the control loop on success. A rollback to the previous binary
-// needs no fetch.
+// with the fleet. pause is zero unless an attempt has failed.
 func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
+
 	m.mu.Lock()
-	m.catchUp.stop = func() { cancel(); <-done }
+	m.catchUp.stop = func() {
+		cancel()
+		<-done
+	}
 	m.mu.Unlock()
+
 	go func() {
 		defer close(done)
-		for state := v.Run.Fleet; pause == 0 || wait.For(ctx, pause) == nil; {
-			next := catchUpStep{archive: state.Target}
-			var err error
-			kept := m.soloRun(&v, state.Target).Kind == tracking.KindRollback && m.hasPreviousBinary(state.Target.Version)
-			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure, the previous binary may be damaged
-				next, err = m.obtain(ctx, &v)
-				if kept && err != nil {
-					next = catchUpStep{archive: state.Target}
-					err = nil
-				}
-			}
-			if ctx.Err() != nil {
-				return
-			}
-			if err != nil {
-				pause = m.recordFailure(state.Target.Version, err)
-				continue
-			}
-			m.mu.Lock()
-			m.catchUp.ready = true
-			m.catchUp.step = next
-			m.mu.Unlock()
-			m.Record.Wake()
+		m.fetchWithRetries(ctx, &v, pause)
+	}()
+}
+
+// fetchWithRetries is the goroutine of beginFetch. It retries with backoff, and wakes the control loop on success.
+func (m *Member) fetchWithRetries(ctx context.Context, v *decide.View, pause time.Duration) {
+	for {
+		isRetry := pause > 0
+		if isRetry && wait.For(ctx, pause) != nil {
 			return
 		}
-	}()
+
+		next, err := m.fetchNextStep(ctx, v, isRetry)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			pause = m.recordFailure(v.Run.Fleet.Target.Version, err)
+			continue
+		}
+
+		m.mu.Lock()
+		m.catchUp.ready = true
+		m.catchUp.step = next
+		m.mu.Unlock()
+		m.Record.Wake()
+		return
+	}
+}
+
+// fetchNextStep returns the release that this member installs next. A rollback to the previous binary needs no fetch.
+func (m *Member) fetchNextStep(ctx context.Context, v *decide.View, isRetry bool) (catchUpStep, error) {
+	target := v.Run.Fleet.Target
+	isRollback := m.soloRun(v, target).Kind == tracking.KindRollback
+	if !isRollback || !m.hasPreviousBinary(target.Version) {
+		return m.obtain(ctx, v)
+	}
+
+	// After a failure, the previous binary may be damaged, so prefer the archive.
+	if isRetry && target.Digest != "" {
+		if next, err := m.obtain(ctx, v); err == nil {
+			return next, nil
+		}
+	}
+	return catchUpStep{archive: target}, nil
 }
 
 // stopFetching cancels and waits for the background download of the fleet's target release, if any, and allows the
@@ -199,7 +265,8 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 	defer m.mu.Unlock()
 	pause := backoff.Delay(m.catchUp.failures, firstPause, maxPause)
 	m.catchUp.failures++
-	m.catchUp.ready, m.catchUp.why = false, fmt.Sprintf("%.400s", err)
+	m.catchUp.ready = false
+	m.catchUp.why = fmt.Sprintf("%.400s", err)
 	m.log.Warn("cannot catch up with the fleet, retrying", "to", version, "after", pause, "error", err)
 	return pause
 }
@@ -207,21 +274,28 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 // soloRun returns a private run, not stored in the fleet's record, that installs a on this member to catch up with the
 // target of v.
 func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
-	state := v.Run.Fleet
-	r := tracking.Run{
-		ID: "late-" + guard.NewID(4), Kind: v.CatchUpKind(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
-		Archive: a, From: v.Local.Version, By: "the fleet",
-		Overrides: slices.DeleteFunc(slices.Clone(state.Skip), func(id string) bool { return id == precheck.FailedBefore }),
-	}
+	skip := slices.DeleteFunc(slices.Clone(v.Run.Fleet.Skip), func(id string) bool { return id == precheck.FailedBefore })
 	// The fleet has accepted the target, and this member's copy of the feed may be as old as its image.
-	r.Overrides = decide.Union(r.Overrides, []string{precheck.NextUpgrade})
+	skip = decide.Union(skip, []string{precheck.NextUpgrade})
 	if v.Outdated() != "" { // this binary may never become ready with the current data, and cannot serve anyway
-		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady, precheck.Withdrawn})
+		skip = decide.Union(skip, []string{precheck.ServerReady, precheck.Withdrawn})
 	}
+
+	kind := v.CatchUpKind()
 	if m.belowFloor(*v) {
-		r.Kind = tracking.KindRollback
+		kind = tracking.KindRollback
 	}
-	return r
+	return tracking.Run{
+		ID:        "late-" + guard.NewID(4),
+		Kind:      kind,
+		Status:    tracking.Working,
+		Started:   v.Now,
+		Rules:     m.Rules,
+		Archive:   a,
+		From:      v.Local.Version,
+		By:        "the fleet",
+		Overrides: skip,
+	}
 }
 
 // belowFloor reports whether the target's release counter is lower than the highest that this machine has installed.
@@ -253,37 +327,50 @@ func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) err
 func (m *Member) CatchUp(ctx context.Context, v *decide.View) error {
 	state := v.Run.Fleet
 	permit := func(ctx context.Context) error {
-		return m.checkRestart(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id))
+		holdsSlot := slices.Contains(state.CatchingUp, m.id)
+		return m.checkRestart(ctx, state.SetBy, holdsSlot)
 	}
-	blocked := permit(ctx)
-	m.mu.Lock()
-	next := m.catchUp.step
-	if blocked != nil {
+
+	if blocked := permit(ctx); blocked != nil {
+		// The member keeps its slot, and so its place in the queue.
+		m.mu.Lock()
 		m.catchUp.why = fmt.Sprintf("%.400s", blocked)
-	}
-	m.mu.Unlock()
-	if blocked != nil { // the member keeps its slot, and so its place in the queue
+		m.mu.Unlock()
 		wait.For(ctx, retryPause)
 		return nil
 	}
-	r := m.soloRun(v, next.archive)
-	if !next.release.IsZero() { // a rollback looks for its archive there
-		r.Archive.Sums = string(next.release.Release().Sums)
-		r.Fleet.Target = r.Archive
-	}
-	var err error
-	if r.Archive.Version != state.Target.Version {
-		err = m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Via = r.Archive.Version })
-	}
-	if err == nil {
-		m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", r.Archive.Version,
-			"target", state.Target.Version)
-		err = m.Turn.Solo(ctx, *v, turn.Solo{Run: r, Release: next.release, Permitted: permit})
-	}
+
+	err := m.installNextStep(ctx, v, permit)
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err
 	}
+
 	m.stopFetching()
-	m.beginFetch(ctx, *v, m.recordFailure(state.Target.Version, err))
+	pause := m.recordFailure(state.Target.Version, err)
+	m.beginFetch(ctx, *v, pause)
 	return nil
+}
+
+// installNextStep installs the fetched release in a private run. permit is the run's permission to restart.
+func (m *Member) installNextStep(ctx context.Context, v *decide.View, permit func(context.Context) error) error {
+	m.mu.Lock()
+	next := m.catchUp.step
+	m.mu.Unlock()
+
+	run := m.soloRun(v, next.archive)
+	if !next.release.IsZero() {
+		run.Archive.Sums = string(next.release.Release().Sums)
+		run.Fleet.Target = run.Archive // a rollback looks for its archive there
+	}
+
+	// The next process must know if it runs only an intermediate release.
+	target := v.Run.Fleet.Target.Version
+	if run.Archive.Version != target {
+		if err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Via = run.Archive.Version }); err != nil {
+			return err
+		}
+	}
+
+	m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", run.Archive.Version, "target", target)
+	return m.Turn.Solo(ctx, *v, turn.Solo{Run: run, Release: next.release, Permitted: permit})
 }

@@ -23,33 +23,51 @@ type catchUpStep struct {
 // picks the newest required release that it does trust, as an intermediate step.
 func (m *Member) obtain(ctx context.Context, v *decide.View) (catchUpStep, error) {
 	target := v.Run.Fleet.Target
-	rel, err := m.Staging.Obtain(ctx, m.soloRun(v, target))
-	if !untrusted(err) && reasonOf(err) != archive.NoPlatform {
-		return catchUpStep{target, rel}, err
+	release, err := m.Staging.Obtain(ctx, m.soloRun(v, target))
+	if untrusted(err) || reasonOf(err) == archive.NoPlatform {
+		return m.obtainFromFeed(ctx, v, err)
 	}
-	cause := err
-	detour := "the feed has no other archive or required release for this member, unless it is withdrawn"
-	archives, err := m.Detours(ctx, v.Local.Version, target.Version, m.started.Platform().String())
+	return catchUpStep{archive: target, release: release}, err
+}
+
+// obtainFromFeed fetches the first archive in the feed that can replace the fleet's, or lead to it. cause is why this
+// member cannot use the fleet's archive.
+func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error) (catchUpStep, error) {
+	target := v.Run.Fleet.Target
+	feedProblem := "the feed has no other archive or required release for this member, unless it is withdrawn"
+	candidates, err := m.Detours(ctx, v.Local.Version, target.Version, m.started.Platform().String())
 	if err != nil {
-		detour = "the feed cannot help: " + err.Error()
+		feedProblem = "the feed cannot help: " + err.Error()
 	}
-	for _, a := range archives {
-		r := m.soloRun(v, a)
-		isTarget := a.Version == target.Version
-		if a.Digest == target.Digest || !isTarget && (!untrusted(cause) || r.Kind == tracking.KindRollback) {
+
+	for _, candidate := range candidates {
+		if candidate.Digest == target.Digest {
 			continue
 		}
-		if rel, err = m.Staging.Obtain(ctx, r); err == nil {
-			return catchUpStep{a, rel}, nil
+		run := m.soloRun(v, candidate)
+		isTarget := candidate.Version == target.Version
+		// An intermediate release helps only by bringing newer keys, and only in an upgrade.
+		needsNewKeys := untrusted(cause) && run.Kind != tracking.KindRollback
+		if !isTarget && !needsNewKeys {
+			continue
 		}
-		if detour = fmt.Sprintf("%s from the feed: %v", a.Version, err); isTarget && untrusted(err) {
+
+		release, err := m.Staging.Obtain(ctx, run)
+		if err == nil {
+			return catchUpStep{archive: candidate, release: release}, nil
+		}
+		feedProblem = fmt.Sprintf("%s from the feed: %v", candidate.Version, err)
+		if isTarget && untrusted(err) { // the feed has a build for this machine, so the keys are the problem
 			cause = err
 		}
 	}
-	if bad := new(archive.Error); errors.As(cause, &bad) { // its remedy is meant for an upload
-		cause = errors.New(strings.Split(bad.Detail, ";")[0])
+
+	var invalid *archive.Error
+	if errors.As(cause, &invalid) { // drop its remedy, which is meant for an upload
+		detail, _, _ := strings.Cut(invalid.Detail, ";")
+		cause = errors.New(detail)
 	}
-	return catchUpStep{}, fmt.Errorf("cannot use the archive of %s: %v; %s", target.Version, cause, detour)
+	return catchUpStep{}, fmt.Errorf("cannot use the archive of %s: %v; %s", target.Version, cause, feedProblem)
 }
 
 // runsIntermediate reports whether the running binary was installed only as a step toward the fleet's target, because

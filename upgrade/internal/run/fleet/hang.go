@@ -20,14 +20,18 @@ func (m *Member) detectHang(ctx context.Context) {
 			m.hung.Store(false)
 			continue
 		}
+
+		// Only the time since the last outage counts as a hang.
 		members, err := m.Members(ctx)
 		if err != nil {
 			outage = time.Now()
 		}
-		if min(m.Life.Overdue(), time.Since(outage)) < decide.SkipTimeout {
+		hangsFor := min(m.Life.Overdue(), time.Since(outage))
+		if hangsFor < decide.SkipTimeout {
 			m.hung.Store(false)
 			continue
 		}
+
 		if !m.hung.Load() && m.reportHung(ctx) == nil {
 			m.hung.Store(true)
 			m.log.Error("the upgrade engine hangs, this member is skipped; restart the server", "member", m.id)
@@ -68,15 +72,20 @@ func (m *Member) stepDown(ctx context.Context, members []cluster.Member) {
 // leader. It runs until ctx is done. It acts on the second consecutive check, so that a member that has just started
 // has time to get ready and to catch up.
 func (m *Member) stepDownWhileUnfit(ctx context.Context) {
-	for unfit := false; wait.For(ctx, decide.SkipTimeout/2) == nil; {
+	wasUnfit := false
+	for wait.For(ctx, decide.SkipTimeout/2) == nil {
 		m.mu.Lock()
 		to := m.betterLeader
 		m.mu.Unlock()
-		if to != "" && unfit && m.TransferLeadership(ctx, cluster.MemberID(to)) == nil {
-			m.log.Info("transferred leadership, because this member is not ready or has not caught up", "to", to)
-			m.nudges.add(nudgeKey(to))
-			m.Reread()
+
+		unfit := to != ""
+		if unfit && wasUnfit {
+			if err := m.TransferLeadership(ctx, cluster.MemberID(to)); err == nil {
+				m.log.Info("transferred leadership, because this member is not ready or has not caught up", "to", to)
+				m.nudges.add(nudgeKey(to))
+				m.Reread()
+			}
 		}
-		unfit = to != ""
+		wasUnfit = unfit
 	}
 }

@@ -26,24 +26,34 @@ import (
 // which is saved in the journal. If the journal was copied from another member, Identify first clears that member's
 // state. After an error, the ID is valid for this process only.
 func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
-	j := started.Journal.Now()
-	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: binfile.Place(started.Program, configured)}
+	current := started.Journal.Now()
+	before := current.Fleet
+
+	here := journal.Fleet{Name: before.Name, Place: binfile.Place(started.Program, configured)}
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
 	}
 	here.Host, _ = os.Hostname()
 	if configured == "" {
-		name, _, _ := strings.Cut(here.Host, ".")
-		if cluster.MemberID(name).Check() != nil {
-			name = ""
-		}
-		here.Member = cmp.Or(name, "member") + "-" + strings.ToLower(rand.Text()[:5])
+		here.Member = randomID(here.Host)
 	}
+
 	// An ordinary restart writes nothing, and neither does a server that cannot take a turn.
-	if j.Adopt(here); !reflect.DeepEqual(j.Fleet, was) && started.Program.Path != "" {
+	current.Adopt(here)
+	changed := !reflect.DeepEqual(current.Fleet, before)
+	if changed && started.Program.Path != "" {
 		err = started.Journal.Note(func(j *journal.Journal) { j.Adopt(here) })
 	}
-	return cmp.Or(configured, j.Fleet.Member), err
+	return cmp.Or(configured, current.Fleet.Member), err
+}
+
+// randomID returns a new member ID: the first label of host, if that is valid in an ID, and a random suffix.
+func randomID(host string) string {
+	name, _, _ := strings.Cut(host, ".")
+	if name == "" || cluster.MemberID(name).Check() != nil {
+		name = "member"
+	}
+	return name + "-" + strings.ToLower(rand.Text()[:5])
 }
 
 // contested is the journal.Fleet.Place of a member that shares its ID with a running clone. It matches no machine, so
@@ -58,41 +68,60 @@ const maxRan = 32
 // running binary, the revision of the record, the outcomes of releases, and the oldest allowed version. It writes only
 // if something has changed.
 func (m *Member) updateJournal(v *decide.View) {
-	j := m.started.Journal.Now()
+	stored := m.started.Journal.Now()
+	next := m.nextJournalState(&stored, v)
+	writable := stored.Broken == nil && m.started.Program.Path != ""
+	if !writable || reflect.DeepEqual(next, stored.Fleet) {
+		return
+	}
+
+	err := m.started.Journal.Note(func(j *journal.Journal) {
+		// Other goroutines write these two.
+		next.Migrated = j.Fleet.Migrated
+		next.Suspect = j.Fleet.Suspect
+		j.Fleet = next
+	})
+	if err != nil && !errors.Is(err, journal.ErrRollingBack) {
+		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
+	}
+}
+
+// nextJournalState returns the fleet state in stored, updated from v.
+func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journal.Fleet {
 	state := v.Run.Fleet
-	next := j.Fleet
+	next := stored.Fleet
+
 	running := archive.Digest(v.Local.Digest)
-	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
-	if next.Program != "" && next.Program != running && !upgraded {
+	binaryChanged := next.Program != "" && next.Program != running
+	upgraded := stored.New == running && !stored.Back && stored.Phase != journal.PhaseNone
+	if binaryChanged && !upgraded && m.started.PutBackFrom == "" {
 		// An operator or a rollback installed this binary, so do not replace it with the current target.
 		next.Pinned = state.SetBy
 	}
 	next.Program = running
 	if !slices.Contains(next.Ran, running) {
-		next.Ran = append(slices.Clone(next.Ran[max(0, len(next.Ran)-maxRan+1):]), running)
+		recent := next.Ran[max(0, len(next.Ran)-maxRan+1):]
+		next.Ran = append(slices.Clone(recent), running)
 	}
+
+	// Remember how far the record has come, so that a restored database can be detected.
 	seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix(), " ", state.Requested, " ", v.Run.ID)
 	if seen != next.Seen && !v.Rewound {
-		next.Rev, next.Seen, next.Mark = v.Run.Rev, seen, record.LastMark(&v.Run)
+		next.Rev = v.Run.Rev
+		next.Seen = seen
+		next.Mark = record.LastMark(&v.Run)
 	}
 	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(&v.Run))
-	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
-		next.Oldest = raiseVersionLimit(raiseVersionLimit(next.Oldest, state.Oldest, own), next.Migrated, own)
+
+	if stored.Idle() { // the NoWayBack of a binary on trial may still be retracted
+		next.Oldest = raiseVersionLimit(next.Oldest, state.Oldest, v.Local.Version)
+		next.Oldest = raiseVersionLimit(next.Oldest, next.Migrated, v.Local.Version)
 	}
 	if next.Member == m.id && m.Record.Contested() {
 		// A running clone has the same ID. This makes the next start choose a new one.
 		next.Place = contested
 	}
-	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
-		return
-	}
-	note := func(j *journal.Journal) {
-		next.Migrated, next.Suspect = j.Fleet.Migrated, j.Fleet.Suspect // other goroutines write these
-		j.Fleet = next
-	}
-	if err := m.started.Journal.Note(note); err != nil && !errors.Is(err, journal.ErrRollingBack) {
-		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
-	}
+	return next
 }
 
 // raiseVersionLimit returns the new minimum version: limit if that is higher than current and the running version meets
@@ -101,7 +130,15 @@ func raiseVersionLimit(current, limit, running string) string {
 	if !version.AtMost(limit, running) {
 		return current
 	}
-	if order, ok := version.Compare(current, limit); current == "" || ok && order < 0 || !ok && limit == running {
+	if current == "" {
+		return limit
+	}
+
+	order, ordered := version.Compare(current, limit)
+	if ordered && order < 0 {
+		return limit
+	}
+	if !ordered && limit == running { // of versions that cannot be ordered, the running one wins
 		return limit
 	}
 	return current
@@ -111,15 +148,20 @@ func raiseVersionLimit(current, limit, running string) string {
 // that must serve while one restarts. The setting is a number, a percentage such as "75%" (rounded up), or "" for half
 // (rounded down). Only a number can keep the sole member of a fleet from restarting.
 func MinAvailable(setting string) (func(members int) int, error) {
-	digits, share := strings.CutSuffix(strings.TrimSpace(setting), "%")
-	n, err := strconv.Atoi(strings.TrimSpace(digits))
-	switch {
-	case digits == "" && !share:
+	digits, isPercentage := strings.CutSuffix(strings.TrimSpace(setting), "%")
+	if digits == "" && !isPercentage {
 		return func(members int) int { return members / 2 }, nil
-	case err != nil || n < 0 || share && n > 99:
-		return nil, fmt.Errorf("%.40q is neither a number of servers, such as 3, nor a whole percentage below 100%%, such as 75%%: %w",
+	}
+
+	n, err := strconv.Atoi(strings.TrimSpace(digits))
+	tooHigh := isPercentage && n > 99
+	if err != nil || n < 0 || tooHigh {
+		return nil, fmt.Errorf(
+			"%.40q is neither a number of servers, such as 3, nor a whole percentage below 100%%, such as 75%%: %w",
 			setting, fs.ErrInvalid)
-	case !share:
+	}
+
+	if !isPercentage {
 		return func(int) int { return n }, nil
 	}
 	return func(members int) int {

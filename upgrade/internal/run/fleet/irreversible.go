@@ -18,40 +18,47 @@ import (
 // running one can use the shared data. It works without an engine, because applications migrate their data before they
 // start one.
 func MarkIrreversible(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
-	product := started.Identity.Product
+	if err := publishIrreversible(ctx, backend, started, log); err != nil {
+		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
+	}
+
 	version := started.Identity.Version
-	if err := claimForProduct(ctx, backend.Record(), product); err != nil {
-		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
-	}
-	toNudge := nudges{added: make(chan struct{}, 1)}
-	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{
-		Swapped: func(old, next tracking.Run) { toNudge.add(keysToNudge(old, next)...) },
-	}})
-	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
-		v.Now = time.Now().UTC()
-		v.Local.Version = version
-		if no := v.MayMigrate(); no != nil {
-			// The application may exit before it runs the engine, and its next start must be able to roll back.
-			if previous := started.Journal.Now().Barred(); previous != "" && v.Unshared(previous) {
-				no = errors.Join(no, started.Journal.Edit((*journal.Journal).Reopen))
-			}
-			return nil, no
-		}
-		if s := v.ShareIrreversible(); s.Do == decide.ActSwap {
-			return &s.Run, nil
-		}
-		return nil, nil
-	})
-	if err == nil {
-		err = toNudge.flush(ctx, backend.Record())
-	}
-	if err != nil {
-		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
-	}
 	if started.Program.Path != "" && started.Journal.Now().Fleet.Migrated != version {
 		_ = started.Journal.Note(func(j *journal.Journal) { j.Fleet.Migrated = version }) // the guard writes it again
 	}
 	return nil
+}
+
+// publishIrreversible makes the running version the oldest that the fleet's record allows, and notifies the members.
+func publishIrreversible(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
+	if err := claimForProduct(ctx, backend.Record(), started.Identity.Product); err != nil {
+		return err
+	}
+
+	// No engine sends the nudges for this write, so collect them, and send them below.
+	toNudge := nudges{added: make(chan struct{}, 1)}
+	collectNudges := func(old, next tracking.Run) { toNudge.add(keysToNudge(old, next)...) }
+	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{Swapped: collectNudges}})
+
+	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		v.Now = time.Now().UTC()
+		v.Local.Version = started.Identity.Version
+		if refusal := v.MayMigrate(); refusal != nil {
+			// The application may exit before it runs the engine, and its next start must be able to roll back.
+			if previous := started.Journal.Now().Barred(); previous != "" && v.Unshared(previous) {
+				return nil, errors.Join(refusal, started.Journal.Edit((*journal.Journal).Reopen))
+			}
+			return nil, refusal
+		}
+		if step := v.ShareIrreversible(); step.Do == decide.ActSwap {
+			return &step.Run, nil
+		}
+		return nil, nil
+	})
+	if err != nil {
+		return err
+	}
+	return toNudge.flush(ctx, backend.Record())
 }
 
 // BarRollback records in the journal that a rollback is forbidden, because another member has reported that the
@@ -71,14 +78,20 @@ func (m *Member) AllowRollback() error { return m.started.Journal.Edit((*journal
 // be written to the fleet's record. It is written only once, because an operator may retract it, and versions that
 // cannot be ordered would overwrite each other forever. Only the control loop calls this method.
 func (m *Member) mustShareIrreversible(v decide.View) bool {
-	j := m.started.Journal.Now()
+	stored := m.started.Journal.Now()
 	running := archive.Digest(v.Local.Digest)
 	recorded := v.ShareIrreversible().Do == decide.ActNothing
+
+	// This process may have called NoWayBack.
 	pending := m.started.CalledNoWayBack() && !m.irreversibleShared
-	m.irreversibleShared = m.irreversibleShared || pending && recorded
+	if pending && recorded {
+		m.irreversibleShared = true
+	}
+
 	// An earlier process may have called NoWayBack, and exited before it ran the engine.
-	target := j.Target()
-	if target == nil || !target.Shut || target.New != running || j.Fleet.Shared == running {
+	target := stored.Target()
+	forbiddenInJournal := target != nil && target.Shut && target.New == running
+	if !forbiddenInJournal || stored.Fleet.Shared == running {
 		return pending
 	}
 	if !recorded && v.Unshared(target.OldVersion) {

@@ -100,9 +100,16 @@ type Member struct {
 func New(backend Backend, id string, started *guard.Started, log record.Logger) *Member {
 	started.InFleet()
 	m := &Member{
-		backend: backend, id: id, started: started, log: log, attempted: make(chan struct{}), viewChanged: make(chan struct{}, 1),
-		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
-		joiningUntil: time.Now().Add(firstReadTimeout), poolErrors: make(chan error, 1),
+		backend:      backend,
+		id:           id,
+		started:      started,
+		log:          log,
+		attempted:    make(chan struct{}),
+		viewChanged:  make(chan struct{}, 1),
+		poolErrors:   make(chan error, 1),
+		nudges:       nudges{added: make(chan struct{}, 1)},
+		presence:     tracking.Presence{Unready: true},
+		joiningUntil: time.Now().Add(firstReadTimeout),
 	}
 	closed := func() bool { return m.InService() != nil }
 	started.Gate.Closed.Store(&closed)
@@ -112,49 +119,68 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 // Join joins the fleet in the background, and starts the member's goroutines. The engine calls end after its loop has
 // returned. end stops the goroutines and, if ctx is done, leaves the fleet, unless the server is only restarting.
 func (m *Member) Join(ctx context.Context) (end func()) {
+	// Heartbeats outlive ctx, so that the member can still release its turn.
 	heartbeatCtx, stopHeartbeats := context.WithCancel(context.WithoutCancel(ctx))
 	m.refreshPeerReport(ctx)
+
 	running, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	all.Go(func() { m.presenceLoop(running) })
 	go m.alarmOnPool(running) // not awaited: the Notify hook may itself wait for the pool
 	all.Go(func() {
-		if m.joinWithRetries(running, heartbeatCtx) {
-			all.Go(func() { m.sendNudges(running) })
-			all.Go(func() { m.pollDuringWaves(running) })
-			all.Go(func() { m.syncArchivesLoop(running) })
-			all.Go(func() { m.detectHang(running) })
-			all.Go(func() { m.stepDownWhileUnfit(running) })
-			m.listen(running)
+		if !m.joinWithRetries(running, heartbeatCtx) {
+			return
 		}
+		all.Go(func() { m.sendNudges(running) })
+		all.Go(func() { m.pollDuringWaves(running) })
+		all.Go(func() { m.syncArchivesLoop(running) })
+		all.Go(func() { m.detectHang(running) })
+		all.Go(func() { m.stepDownWhileUnfit(running) })
+		m.listen(running)
 	})
+
 	return func() {
 		cancel()
 		all.Wait()
 		m.stopFetching()
 		defer stopHeartbeats()
-		// Leave only after a deliberate, permanent shutdown of a member that has joined.
-		if m.lastJoin.Load().membership == nil || ctx.Err() == nil || m.Turn.Restarting() || !m.exitIsDeliberate() {
-			return
+		if m.shouldLeave(ctx) {
+			m.leave(ctx, stopHeartbeats)
 		}
-		// A drained member is expected back. It stays listed, so that its eviction shows that it has not returned.
-		if v := m.lastView(); situation.OutOfRotation(v.Run.Restart, m.id) {
-			return
-		}
-
-		leaveCtx, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
-		defer cancel()
-		err := m.leaveRun(leaveCtx)
-		stopHeartbeats()
-		if err == nil {
-			err = m.backend.Leave(leaveCtx, cluster.MemberID(m.id))
-		}
-		if err != nil {
-			m.log.Warn("cannot leave the fleet, the others will evict this member", "member", m.id, "error", err)
-			return
-		}
-		m.log.Info("left the fleet", "member", m.id)
 	}
+}
+
+// shouldLeave reports whether the engine, whose context is ctx, has stopped for a deliberate, permanent shutdown of a
+// member that has joined.
+func (m *Member) shouldLeave(ctx context.Context) bool {
+	joined := m.lastJoin.Load().membership != nil
+	if !joined || ctx.Err() == nil {
+		return false
+	}
+	if m.Turn.Restarting() || !m.exitIsDeliberate() {
+		return false
+	}
+
+	// A drained member is expected back. It stays listed, so that its eviction shows that it has not returned.
+	return !situation.OutOfRotation(m.lastView().Run.Restart, m.id)
+}
+
+// leave removes this member from the run, stops its heartbeats, and removes it from the fleet. It works even if ctx is
+// done, and only logs an error.
+func (m *Member) leave(ctx context.Context, stopHeartbeats func()) {
+	ctx, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
+	defer cancel()
+
+	err := m.leaveRun(ctx)
+	stopHeartbeats()
+	if err == nil {
+		err = m.backend.Leave(ctx, cluster.MemberID(m.id))
+	}
+	if err != nil {
+		m.log.Warn("cannot leave the fleet, the others will evict this member", "member", m.id, "error", err)
+		return
+	}
+	m.log.Info("left the fleet", "member", m.id)
 }
 
 // A joinResult is the result of an attempt to join.
@@ -166,23 +192,30 @@ type joinResult struct {
 // joinWithRetries verifies that the fleet belongs to this product, and then joins it. It retries until ctx is done, and
 // reports whether it has joined. Heartbeats continue until heartbeatCtx is done.
 func (m *Member) joinWithRetries(ctx, heartbeatCtx context.Context) bool {
-	for first := true; ; first = false {
-		e := &joinResult{err: claimForProduct(ctx, m.backend.Record(), m.started.Identity.Product)}
-		if e.err == nil {
-			e.membership = m.backend.Join(heartbeatCtx, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
+	for attempt := 1; ; attempt++ {
+		var membership cluster.Membership
+		err := claimForProduct(ctx, m.backend.Record(), m.started.Identity.Product)
+		if err == nil {
+			ownKeys := []string{tracking.MemberKey(m.id), answerKey(m.id)}
+			membership = m.backend.Join(heartbeatCtx, cluster.MemberID(m.id), ownKeys)
 			m.log.Info("joining the fleet", "member", m.id)
 		}
-		m.lastJoin.Store(e)
-		if first {
+
+		m.lastJoin.Store(&joinResult{membership: membership, err: err})
+		if attempt == 1 {
 			close(m.attempted)
 		}
-		m.checkPoolError(e.err)
+		if err == nil {
+			return true
+		}
+
+		m.checkPoolError(err)
 		pause := retryPause
-		if errors.As(e.err, new(*api.Refusal)) {
+		if errors.As(err, new(*api.Refusal)) { // the fleet belongs to another product
 			pause = time.Minute
 		}
-		if e.err == nil || wait.For(ctx, pause) != nil {
-			return e.err == nil
+		if wait.For(ctx, pause) != nil {
+			return false
 		}
 	}
 }

@@ -76,23 +76,24 @@ func (n *nudges) flush(ctx context.Context, store tracking.Store) error {
 // keysToNudge returns the keys to write so that the members affected by the change from old to next reread the record.
 // Nudges are needed only while a run is working or members catch up. At other times, every member watches the run.
 func keysToNudge(old, next tracking.Run) (keys []string) {
-	catching := len(old.Fleet.CatchingUp) > 0
-	if old.Status != tracking.Working && !catching {
+	if old.Status != tracking.Working && len(old.Fleet.CatchingUp) == 0 {
 		return nil
 	}
-	if old.ID != next.ID || old.Status != next.Status || old.Wish != next.Wish || old.Takeover != next.Takeover ||
-		old.Fleet.Oldest != next.Fleet.Oldest || old.Fleet.Halted != next.Fleet.Halted || !old.Committed.Equal(next.Committed) ||
-		catching && len(next.Fleet.CatchingUp) == 0 {
+	if concernsAll(&old, &next) {
 		return []string{keyNudge}
 	}
-	for _, t := range next.Turns {
-		switch was := old.Turn(t.Member); {
-		case was == nil:
-			keys = append(keys, nudgeKey(t.Member))
-		case t.To != "" && t.To != was.To:
-			keys = append(keys, nudgeKey(t.To))
+
+	// Nudge the members that get a turn, or that a turn newly names.
+	for _, turn := range next.Turns {
+		oldTurn := old.Turn(turn.Member)
+		if oldTurn == nil {
+			keys = append(keys, nudgeKey(turn.Member))
+		} else if turn.To != "" && turn.To != oldTurn.To {
+			keys = append(keys, nudgeKey(turn.To))
 		}
 	}
+
+	// Nudge the members that are newly in the next wave, or are to fetch the archive.
 	for _, id := range next.Wave.Next {
 		if !slices.Contains(old.Wave.Next, id) {
 			keys = append(keys, nudgeKey(id))
@@ -104,6 +105,21 @@ func keysToNudge(old, next tracking.Run) (keys []string) {
 		}
 	}
 	return keys
+}
+
+// concernsAll reports whether every member has to learn of the change from old to next.
+func concernsAll(old, next *tracking.Run) bool {
+	if old.ID != next.ID || old.Status != next.Status || old.Wish != next.Wish {
+		return true
+	}
+	if old.Takeover != next.Takeover || !old.Committed.Equal(next.Committed) {
+		return true
+	}
+	if old.Fleet.Oldest != next.Fleet.Oldest || old.Fleet.Halted != next.Fleet.Halted {
+		return true
+	}
+	allCaughtUp := len(old.Fleet.CatchingUp) > 0 && len(next.Fleet.CatchingUp) == 0
+	return allCaughtUp
 }
 
 // Swapped is called each time this process replaces the run in the record. It notifies the affected members.
@@ -130,25 +146,42 @@ func (m *Member) sendNudges(ctx context.Context) {
 // listen watches the record for changed keys until ctx is done. It makes the engine reread the record when another
 // member signals a change (a nudge), and answers other members' requests, such as to run checks.
 func (m *Member) listen(ctx context.Context) {
-	var position tracking.Revision
 	answers := &answerer{member: m}
 	defer answers.all.Wait()
+
+	var position tracking.Revision
 	for ctx.Err() == nil {
-		keys, now, err := m.backend.Record().Wait(ctx, position)
-		changed := func(key string) bool { return keys == nil || slices.Contains(keys, key) }
-		if err == nil && (changed(keyNudge) || changed(nudgeKey(m.id))) && position != "" {
-			m.Reread()
-		}
-		if err == nil && changed(keyAsk) {
-			err = answers.answerNew(ctx)
-		}
+		next, err := m.handleChanges(ctx, position, answers)
 		if err != nil {
 			m.checkPoolError(err)
 			wait.For(ctx, retryPause)
 			continue
 		}
-		position = now
+		position = next
 	}
+}
+
+// handleChanges waits for changes of the record after the position since, acts on them, and returns the new position.
+func (m *Member) handleChanges(ctx context.Context, since tracking.Revision,
+	answers *answerer) (tracking.Revision, error) {
+	keys, position, err := m.backend.Record().Wait(ctx, since)
+	if err != nil {
+		return "", err
+	}
+
+	nudged := mayHaveChanged(keys, keyNudge) || mayHaveChanged(keys, nudgeKey(m.id))
+	if nudged && since != "" { // the first call only establishes the position
+		m.Reread()
+	}
+	if mayHaveChanged(keys, keyAsk) {
+		return position, answers.answerNew(ctx)
+	}
+	return position, nil
+}
+
+// mayHaveChanged reports whether changed, a result of tracking.Store.Wait, covers key. Nil covers all keys.
+func mayHaveChanged(changed []string, key string) bool {
+	return changed == nil || slices.Contains(changed, key)
 }
 
 // The polling intervals of a member in the next wave, and of a leader while a wave is in progress.
@@ -161,23 +194,32 @@ const (
 // otherwise wait for this member, until ctx is done. Changes normally arrive with heartbeats, which can be most of a
 // minute apart in a large fleet.
 func (m *Member) pollDuringWaves(ctx context.Context) {
-	var seen *tracking.Revision // the last revision of this member's nudge key
-	for pause := nextWaveInterval; wait.For(ctx, pause) == nil; {
-		v := m.lastView()
-		switch pause = nextWaveInterval; {
-		case v.StagedInStore() != nil && (v.Uploader() == m.id || v.Leads()):
+	var lastNudge *tracking.Revision // the last revision of this member's nudge key
+	pause := nextWaveInterval
+	for wait.For(ctx, pause) == nil {
+		view := m.lastView()
+		finishesStaging := view.Uploader() == m.id || view.Leads()
+		waveInProgress := view.InWaves() && len(view.Run.Turns) > 0
+		awaitsMembers := waveInProgress || awaitsFetches(&view)
+
+		switch {
+		case finishesStaging && view.StagedInStore() != nil:
 			pause = leaderInterval
-			m.finishStaging(ctx, v.Run)
-		case v.Leads() && (v.InWaves() && len(v.Run.Turns) > 0 || awaitsFetches(&v)):
+			m.finishStaging(ctx, view.Run)
+		case view.Leads() && awaitsMembers:
 			pause = leaderInterval
 			_, _, _ = m.backend.Record().Wait(ctx, "") // makes the backend check for changes and wake the loop
-		case v.ComesNext():
-			if _, rev, err := m.backend.Record().Load(ctx, nudgeKey(m.id)); err == nil && (seen == nil || *seen != rev) {
-				seen = &rev
+		case view.ComesNext():
+			pause = nextWaveInterval
+			_, nudge, err := m.backend.Record().Load(ctx, nudgeKey(m.id))
+			changed := lastNudge == nil || *lastNudge != nudge
+			if err == nil && changed {
+				lastNudge = &nudge
 				m.Reread()
 			}
 		default:
-			seen = nil
+			pause = nextWaveInterval
+			lastNudge = nil
 		}
 	}
 }

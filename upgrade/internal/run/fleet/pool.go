@@ -35,22 +35,30 @@ func (m *Member) checkPoolError(err error) {
 // alarmOnPool notifies the application when its database connection pool is exhausted, which keeps this member out of
 // upgrades. Errors less than episodeGap apart cause only one notification. It runs until ctx is done.
 func (m *Member) alarmOnPool(ctx context.Context) {
-	for last := (time.Time{}); ; last = time.Now() {
+	var lastError time.Time
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case err := <-m.poolErrors:
-			if time.Since(last) < episodeGap {
-				continue
+			if time.Since(lastError) >= episodeGap {
+				m.notifyPoolExhausted(ctx, err)
 			}
-			n := api.Notice{
-				ID: events.NoticeID(m.id, reasons.PoolExhausted, time.Now().String()), Type: "fleet.pool_exhausted",
-				Version: m.started.Identity.Version, Reason: reasons.PoolExhausted,
-				Text: m.id + " cannot take part in upgrades or rollbacks: " + err.Error(),
-			}
-			for ctx.Err() == nil && !m.Notices.Send(ctx, n) {
-				wait.For(ctx, time.Second) // Send has its own backoff
-			}
+			lastError = time.Now()
 		}
+	}
+}
+
+// notifyPoolExhausted notifies the application of the pool's error, and retries until ctx is done.
+func (m *Member) notifyPoolExhausted(ctx context.Context, err error) {
+	notice := api.Notice{
+		ID:      events.NoticeID(m.id, reasons.PoolExhausted, time.Now().String()),
+		Type:    "fleet.pool_exhausted",
+		Version: m.started.Identity.Version,
+		Reason:  reasons.PoolExhausted,
+		Text:    m.id + " cannot take part in upgrades or rollbacks: " + err.Error(),
+	}
+	for ctx.Err() == nil && !m.Notices.Send(ctx, notice) {
+		wait.For(ctx, time.Second) // Send has its own backoff
 	}
 }

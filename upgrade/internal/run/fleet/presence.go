@@ -36,65 +36,84 @@ func readinessInterval(v *decide.View) time.Duration {
 // that it could roll back to, whether rollback is forbidden, the status to publish, and its progress toward the fleet's
 // target version.
 func (m *Member) Observe(v *decide.View) {
-	l := &v.Local
-	j := m.started.Journal.Now()
-	switch target := j.Target(); {
-	case l.OnTrial && !j.NoWayBack:
-		l.Fallback = j.OldVersion
-	case target != nil && !target.Shut && j.Idle():
-		l.Fallback = target.OldVersion
+	local := &v.Local
+	stored := m.started.Journal.Now()
+	target := stored.Target()
+	switch {
+	case local.OnTrial && !stored.NoWayBack:
+		local.Fallback = stored.OldVersion
+	case target != nil && !target.Shut && stored.Idle():
+		local.Fallback = target.OldVersion
 	}
-	l.IrreversibleUnshared, l.BarredVersion, l.Outcomes = m.mustShareIrreversible(*v), j.Barred(), j.Fleet.Outcomes
+	local.IrreversibleUnshared = m.mustShareIrreversible(*v)
+	local.BarredVersion = stored.Barred()
+	local.Outcomes = stored.Fleet.Outcomes
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l.Presence = m.presence
-	l.ArchiveUnshared = m.shared != v.Run.ID
+	local.Presence = m.presence
+	local.ArchiveUnshared = m.shared != v.Run.ID
 	run, lines := m.Output.Get()
-	l.Presence.OutputOf = run
-	l.Presence.Output = strings.Join(lines, "\n")
+	local.Presence.OutputOf = run
+	local.Presence.Output = strings.Join(lines, "\n")
 	m.observeCatchUp(v)
 }
 
 // presenceLoop keeps this member's readiness and status up to date until ctx is done. The control loop publishes them
 // in the member's report. presenceLoop also notifies the application when the binary becomes outdated.
 func (m *Member) presenceLoop(ctx context.Context) {
-	var lastReadyCheck time.Time
-	notified := ""
-	retryDue := false
-	for began := time.Now(); ctx.Err() == nil; {
-		v := m.lastView()
-		pause := presenceInterval
+	var (
+		lastReadyCheck time.Time
+		retryWasDue    bool
+		notifiedReason string // why the binary is outdated, as last sent to the application
+	)
+	began := time.Now()
+	for ctx.Err() == nil {
+		view := m.lastView()
+
 		m.mu.Lock()
-		unready := m.presence.Unready
+		ready := !m.presence.Unready
 		m.mu.Unlock()
-		if unready || time.Since(lastReadyCheck) >= readinessInterval(&v) {
-			err := m.Health.Ready(ctx)
-			unready = err != nil
+		if !ready || time.Since(lastReadyCheck) >= readinessInterval(&view) {
+			ready = m.checkReadiness(ctx)
 			lastReadyCheck = time.Now()
-			m.setPresence(func(p *tracking.Presence) {
-				p.Unready = unready
-				if err == nil || m.notReady == nil {
-					m.notReady = err
-				}
-			})
 		}
-		if unready { // poll faster, because a starting server is usually ready soon
+		pause := presenceInterval
+		if !ready { // poll faster, because a starting server is usually ready soon
 			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
 		}
+
 		m.refreshPeerReport(ctx)
 		duplicate := m.Record.Contested()
 		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
-		if b := m.started.Journal.Now().Setback; retryDue != (b.Excused && m.started.Clock.Since(b.At) >= limits.RetryGap) {
-			retryDue = !retryDue
-			m.Record.Wake() // an idle loop would not notice that it may catch up again
+
+		// An idle control loop would not notice that it may retry a rolled-back release.
+		setback := m.started.Journal.Now().Setback
+		retryDue := setback.Excused && m.started.Clock.Since(setback.At) >= limits.RetryGap
+		if retryDue != retryWasDue {
+			retryWasDue = retryDue
+			m.Record.Wake()
 		}
-		if why := v.Outdated(); why != "" && why != notified {
-			if m.Notices.Send(ctx, outdatedNotice(&v)) {
-				notified = why
+
+		if why := view.Outdated(); why != "" && why != notifiedReason {
+			if m.Notices.Send(ctx, outdatedNotice(&view)) {
+				notifiedReason = why
 			}
 		}
 		wait.For(ctx, pause)
 	}
+}
+
+// checkReadiness calls the Ready hook, stores the result in this member's status, and reports whether it has passed.
+func (m *Member) checkReadiness(ctx context.Context) bool {
+	err := m.Health.Ready(ctx)
+	m.setPresence(func(p *tracking.Presence) {
+		p.Unready = err != nil
+		if err == nil || m.notReady == nil { // keep the first error of a series
+			m.notReady = err
+		}
+	})
+	return err == nil
 }
 
 // firstReadTimeout is how long a starting member stays out of service while it does not know whether it is outdated. It
@@ -140,11 +159,12 @@ func (m *Member) NotServing() (reason string, needed int) {
 	err := m.InService()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.view.Outdated() != "" {
+	switch {
+	case m.view.Outdated() != "":
 		reason = reasons.Outdated
-	} else if m.hung.Load() {
+	case m.hung.Load():
 		reason = reasons.NotRunning
-	} else if err != nil || m.presence.Unready {
+	case err != nil || m.presence.Unready:
 		reason = reasons.ServerNotReady
 	}
 	return reason, max(1, m.view.MinAvailable)
@@ -152,11 +172,17 @@ func (m *Member) NotServing() (reason string, needed int) {
 
 // Unreachable records that the fleet's record could not be read. A starting member then stops waiting for it.
 func (m *Member) Unreachable() {
-	m.judgeSuspect(false)
+	m.judgeSuspect(databaseUnreachable)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.joiningUntil = time.Time{}
 }
+
+// The results of an attempt to read the fleet's record, for judgeSuspect.
+const (
+	databaseReached     = true
+	databaseUnreachable = false
+)
 
 // judgeSuspect decides whether to blame a release that was rolled back because it never reached the fleet's database.
 // reached reports whether the restored binary's first attempt succeeded. If so, the journal marks the release as
@@ -166,10 +192,11 @@ func (m *Member) judgeSuspect(reached bool) {
 		return
 	}
 	_ = m.started.Journal.Note(func(j *journal.Journal) { // retried with the next write
-		if reached && j.New != j.Fleet.Suspect.Program { // if they are equal, a crash prevented the rollback
-			j.Blame(j.Fleet.Suspect)
-		} else if !reached {
-			j.Excuse(j.Fleet.Suspect.Version)
+		suspect := j.Fleet.Suspect
+		if !reached {
+			j.Excuse(suspect.Version)
+		} else if j.New != suspect.Program { // if they are equal, a crash prevented the rollback
+			j.Blame(suspect)
 		}
 		j.Fleet.Suspect = journal.FailedBinary{}
 	})
@@ -201,32 +228,46 @@ const maxReportAge = 10 * time.Second
 // loop publishes it in the shared record, where other members read it.
 func (m *Member) refreshPeerReport(ctx context.Context) {
 	// Read the sources first, so that the next call notices a change during Report.
-	sources := reportSources{m.started.Journal.Changes(), m.FeedState(), m.AtPath(ctx)}
+	sources := reportSources{journal: m.started.Journal.Changes(), feed: m.FeedState(), atPath: m.AtPath(ctx)}
 	if sources == m.reported && time.Now().Before(m.reportExpires) {
 		return
 	}
-	r := m.Report(ctx)
+
+	report := m.Report(ctx)
 	m.reported = sources
-	m.reportExpires = time.Time{}
-	// These parts change with time, or with files that others write, so a report that has one expires at once.
-	if r.Bake == nil && !r.Setback.Pending && len(r.Old) == 0 && r.Data == nil {
+
+	// A report that changes without its sources expires at once.
+	changesWithTime := report.Bake != nil || report.Setback.Pending
+	dependsOnOtherFiles := len(report.Old) > 0 || report.Data != nil
+	if changesWithTime || dependsOnOtherFiles {
+		m.reportExpires = time.Time{}
+	} else {
 		m.reportExpires = time.Now().Add(maxReportAge)
 	}
+
 	m.mu.Lock()
-	// Avoid needless writes: the end of an observation shifts slightly all the time, and by minutes while its run is
-	// working.
-	for _, pair := range [][2]*api.StatusBake{{m.peer.Bake, r.Bake}, {m.peer.Observation, r.Observation}} {
-		was := pair[0]
-		is := pair[1]
-		bothHaveEnd := was != nil && is != nil && !was.Until.IsZero() && !is.Until.IsZero()
-		if bothHaveEnd && (m.view.Run.Status == tracking.Working || is.Until.Sub(was.Until).Abs() < time.Minute) {
-			is.Until = was.Until
-		}
-	}
-	m.peer = r
+	m.keepPublishedEnd(m.peer.Bake, report.Bake)
+	m.keepPublishedEnd(m.peer.Observation, report.Observation)
+	m.peer = report
 	m.mu.Unlock()
-	if text, err := json.Marshal(r); err == nil {
+
+	if text, err := json.Marshal(report); err == nil {
 		m.setPresence(func(p *tracking.Presence) { p.Peer = string(text) })
+	}
+}
+
+// keepPublishedEnd gives next the end time of published, unless the change is worth a write. The end of an observation
+// shifts slightly all the time, and by minutes while its run is working. Either may be nil. The caller holds m.mu.
+func (m *Member) keepPublishedEnd(published, next *api.StatusBake) {
+	if published == nil || next == nil {
+		return
+	}
+	if published.Until.IsZero() || next.Until.IsZero() {
+		return
+	}
+	shift := next.Until.Sub(published.Until).Abs()
+	if m.view.Run.Status == tracking.Working || shift < time.Minute {
+		next.Until = published.Until
 	}
 }
 
@@ -246,6 +287,7 @@ func (m *Member) setPresence(edit func(*tracking.Presence)) {
 func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
 	ids := m.healthyPeers(members)
 	found := map[string]api.PeerReport{}
+
 	var all decide.View
 	if len(ids) > 2 { // a follower that needs only the leader's report must not read them all
 		var err error
@@ -253,18 +295,21 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 			return found
 		}
 	}
+
 	for _, id := range ids {
-		r, cached := all.Reports[id]
-		if !cached {
-			r, _ = m.Record.Report(ctx, id) // an error counts as no answer
+		stored, alreadyRead := all.Reports[id]
+		if !alreadyRead {
+			stored, _ = m.Record.Report(ctx, id) // an error counts as no answer
 		}
-		var peer api.PeerReport
-		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && peer.Member == id {
-			// A hung engine sets Unready too, which does not mean that the application has stopped serving.
-			peer.Ready = !r.Presence.Unready || r.Presence.Hung
-			peer.At = r.At
-			found[id] = peer
+
+		var report api.PeerReport
+		if err := json.Unmarshal([]byte(stored.Presence.Peer), &report); err != nil || report.Member != id {
+			continue
 		}
+		// A hung engine sets Unready too, which does not mean that the application has stopped serving.
+		report.Ready = !stored.Presence.Unready || stored.Presence.Hung
+		report.At = stored.At
+		found[id] = report
 	}
 	return found
 }

@@ -53,52 +53,87 @@ func (m *Member) EndBake(ctx context.Context, members []cluster.Member) map[stri
 // ask writes q to the record, waits for the other healthy members to answer, and returns the answers by ID. It stops
 // waiting for a member that misses its heartbeats, and waits at most decide.SkipTimeout, as a run would.
 func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) map[string]peer.Answer {
-	open := m.healthyPeers(members)
+	pending := m.healthyPeers(members)
 	answers := map[string]peer.Answer{}
-	store := m.backend.Record()
-	if len(open) == 0 {
+	if len(pending) == 0 {
 		return answers
 	}
 	ctx, cancel := wait.Within(ctx, decide.SkipTimeout)
 	defer cancel()
-	q.ID, q.By, q.At = rand.Text(), m.id, time.Now().UTC()
-	_, position, err := store.Wait(ctx, "")
-	if err == nil {
-		err = editList(ctx, store, keyAsk, func(all []question) []question { return append(slices.DeleteFunc(all, question.stale), q) })
-	}
+
+	q.ID = rand.Text()
+	q.By = m.id
+	q.At = time.Now().UTC()
+	position, err := m.post(ctx, q)
 	if err != nil {
-		for _, id := range open {
+		for _, id := range pending {
 			answers[id] = peer.Answer{Error: "it could not be queried: " + err.Error()}
 		}
 		return answers
 	}
 	defer m.withdraw(ctx, q)
-	for len(open) > 0 && ctx.Err() == nil {
-		round, cancel := context.WithTimeout(ctx, time.Second)
-		keys, now, err := store.Wait(round, position)
-		if err == nil {
-			position = now
-		} else {
-			<-round.Done()
-		}
-		cancel()
-		healthy := open
+
+	for len(pending) > 0 && ctx.Err() == nil {
+		var changed []string
+		changed, position = m.awaitChanges(ctx, position)
+		healthy := pending // if the members cannot be listed, keep waiting for all
 		if members, err := m.Members(ctx); err == nil {
 			healthy = m.healthyPeers(members)
 		}
-		open = slices.DeleteFunc(slices.Clone(open), func(id string) bool {
-			if key := answerKey(id); err == nil && (keys == nil || slices.Contains(keys, key)) {
-				all, _, _ := loadList[answer](ctx, store, key)
-				if i := slices.IndexFunc(all, func(a answer) bool { return a.ID == q.ID }); i >= 0 {
-					answers[id] = all[i].Answer
-					return true
+
+		var stillPending []string
+		for _, id := range pending {
+			if mayHaveChanged(changed, answerKey(id)) {
+				if reply, found := m.readAnswer(ctx, id, q); found {
+					answers[id] = reply
+					continue
 				}
 			}
-			_, found := slices.BinarySearch(healthy, id)
-			return !found
-		})
+			if _, isHealthy := slices.BinarySearch(healthy, id); isHealthy {
+				stillPending = append(stillPending, id)
+			}
+		}
+		pending = stillPending
 	}
 	return answers
+}
+
+// post adds q to the open questions in the record, and drops stale ones. It returns the position of the record before
+// that write, so that the caller misses no answer.
+func (m *Member) post(ctx context.Context, q question) (tracking.Revision, error) {
+	store := m.backend.Record()
+	_, position, err := store.Wait(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	return position, editList(ctx, store, keyAsk, func(all []question) []question {
+		return append(slices.DeleteFunc(all, question.stale), q)
+	})
+}
+
+// awaitChanges waits up to a second for changes of the record after the position since. It returns the changed keys, as
+// tracking.Store.Wait does, and the new position. An error counts as a second without changes.
+func (m *Member) awaitChanges(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	keys, position, err := m.backend.Record().Wait(ctx, since)
+	if err != nil {
+		<-ctx.Done()
+		return []string{}, since // nil would mean that any key may have changed
+	}
+	return keys, position
+}
+
+// readAnswer returns the answer of the member id to q, and whether the record has one.
+func (m *Member) readAnswer(ctx context.Context, id string, q question) (peer.Answer, bool) {
+	all, _, _ := loadList[answer](ctx, m.backend.Record(), answerKey(id))
+	for _, a := range all {
+		if a.ID == q.ID {
+			return a.Answer, true
+		}
+	}
+	return peer.Answer{}, false
 }
 
 // withdraw removes q from the record, so that members that start later do not answer it.
@@ -125,7 +160,8 @@ func (a *answerer) answerNew(ctx context.Context) error {
 		return err
 	}
 	for _, q := range all {
-		if q.By != a.member.id && !q.stale() && !slices.ContainsFunc(a.known, func(k question) bool { return k.ID == q.ID }) {
+		known := slices.ContainsFunc(a.known, func(k question) bool { return k.ID == q.ID })
+		if q.By != a.member.id && !q.stale() && !known {
 			a.all.Go(func() { a.member.answer(ctx, q) })
 		}
 	}
@@ -135,27 +171,32 @@ func (a *answerer) answerNew(ctx context.Context) error {
 
 // answer carries out another member's request q, and writes the result to the record.
 func (m *Member) answer(ctx context.Context, q question) {
-	a := answer{ID: q.ID}
-	err := errors.New("it does not support that request")
+	reply := answer{ID: q.ID}
+	var err error
 	switch {
 	case q.Check != nil:
 		q.Check.Here = true
-		var r api.CheckReport
-		r, err = m.Parts.Check(ctx, *q.Check)
-		a.Report = api.CheckReport{Ready: r.Ready, Checks: r.Checks, Rollback: r.Rollback}
+		var report api.CheckReport
+		report, err = m.Parts.Check(ctx, *q.Check)
+		reply.Report = api.CheckReport{Ready: report.Ready, Checks: report.Checks, Rollback: report.Rollback}
 	case q.EndBake != "":
-		if r, failed := m.Record.Run(ctx); failed != nil || r.ID != q.EndBake {
+		// The request applies only to the run for which it was made.
+		run, readErr := m.Record.Run(ctx)
+		if readErr != nil || run.ID != q.EndBake {
 			return
 		}
 		err = m.Parts.EndBake()
 		m.refreshPeerReport(ctx)
+	default:
+		err = errors.New("it does not support that request")
 	}
 	if err != nil {
-		a.Error = err.Error()
+		reply.Error = err.Error()
 	}
+
 	m.answering.Lock()
 	defer m.answering.Unlock()
-	err = editList(ctx, m.backend.Record(), answerKey(m.id), func(all []answer) []answer { return append(all, a) })
+	err = editList(ctx, m.backend.Record(), answerKey(m.id), func(all []answer) []answer { return append(all, reply) })
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("cannot answer another member", "asked_by", q.By, "error", err)
 	}
@@ -178,16 +219,25 @@ func editList[T any](ctx context.Context, store tracking.Store, key string, edit
 		if err != nil {
 			return err
 		}
-		all = edit(all)
-		var data []byte
-		for keep := min(len(all), maxOpen); keep > 0 && err == nil && (data == nil || len(data) > tracking.MaxValue); keep-- {
-			data, err = json.Marshal(all[len(all)-keep:])
+		data, err := encodeLatest(edit(all))
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			_, err = store.Swap(ctx, key, rev, data)
-		}
+		_, err = store.Swap(ctx, key, rev, data)
 		if !errors.Is(err, tracking.ErrConflict) {
 			return err
 		}
 	}
+}
+
+// encodeLatest encodes the last maxOpen items as a JSON list. It drops more of them, but never the last, until the list
+// fits into a value. The result is nil if there are no items.
+func encodeLatest[T any](items []T) (data []byte, err error) {
+	for keep := min(len(items), maxOpen); keep > 0; keep-- {
+		data, err = json.Marshal(items[len(items)-keep:])
+		if err != nil || len(data) <= tracking.MaxValue {
+			break
+		}
+	}
+	return data, err
 }
