@@ -32,36 +32,47 @@ type Delay struct {
 // Busy returns what delays the run or restart with the given ID. An error says why it goes on although something
 // should delay it.
 func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
-	a := d.app
-	delay := Delay{Interval: busyInterval, Recheck: func(ctx context.Context) string {
-		reason, _ := a.callBusy(ctx)
-		return reason
-	}}
-	reason, err := a.callBusy(ctx)
-	byHook := reason != ""
+	app := d.app
+	delay, hookErr := app.hookDelay(ctx)
+	byHook := delay.Reason != ""
 	if !byHook {
-		delay = Delay{Interval: transferInterval, Recheck: func(context.Context) string { return a.transfers(id) }}
-		reason = a.transfers(id)
+		delay = app.transferDelay(id)
 	}
 
-	if reason != "" && d.busyFor != id {
+	// Each run or restart gets BusyTimeout once, counted from its first delay.
+	if delay.Reason != "" && d.busyFor != id {
 		d.busyFor = id
-		d.busyEnd = time.Now().Add(a.BusyTimeout)
+		d.busyEnd = time.Now().Add(app.BusyTimeout)
 	}
 	usedUp := d.busyFor == id && time.Until(d.busyEnd) <= 0
-	a.canWait = !usedUp
+	app.canWait = !usedUp
 
 	switch {
-	case reason == "":
-		return Delay{}, err
+	case delay.Reason == "":
+		return Delay{}, hookErr
 	case usedUp && byHook:
-		return Delay{}, fmt.Errorf("%w (%v): %s", ErrStillBusy, a.BusyTimeout, reason)
+		return Delay{}, fmt.Errorf("%w (%v): %s", ErrStillBusy, app.BusyTimeout, delay.Reason)
 	case usedUp: // nothing is cut: the drain fails unless the request ends
-		return Delay{}, fmt.Errorf("BusyTimeout (%v) has passed, and %s", a.BusyTimeout, reason)
+		return Delay{}, fmt.Errorf("BusyTimeout (%v) has passed, and %s", app.BusyTimeout, delay.Reason)
 	}
-	delay.Reason = reason
 	delay.Until = d.busyEnd
-	return delay, err
+	return delay, hookErr
+}
+
+// hookDelay returns the delay that the Busy hook asks for. Its Reason is "" if there is none, or the hook has failed.
+func (a *App) hookDelay(ctx context.Context) (Delay, error) {
+	recheck := func(ctx context.Context) string {
+		reason, _ := a.callBusy(ctx)
+		return reason
+	}
+	reason, err := a.callBusy(ctx)
+	return Delay{Reason: reason, Recheck: recheck, Interval: busyInterval}, err
+}
+
+// transferDelay returns the delay that long requests cause for the run or restart id. Its Reason is "" if there is none.
+func (a *App) transferDelay(id string) Delay {
+	recheck := func(context.Context) string { return a.transfers(id) }
+	return Delay{Reason: a.transfers(id), Recheck: recheck, Interval: transferInterval}
 }
 
 // SkipBusy takes the place of Busy if nothing may delay the departure, for example because an operator has said so.

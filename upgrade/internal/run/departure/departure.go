@@ -205,6 +205,7 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 		limit = min(limit, drainAfterHang)
 	}
 
+	// The hook may return after it was abandoned, so it passes its resume function through a channel.
 	resumes := make(chan func(), 1)
 	err := a.drainCalls.CallWithin(ctx, cutoff.ForcedDrain, limit, func(ctx context.Context) error {
 		defer close(resumes)

@@ -79,24 +79,30 @@ func (s *Self) Attach(m restart.Method) restart.Method {
 	if check != nil {
 		m.Check = func(ctx context.Context, path string) error { return check(s.Describe(ctx), path) }
 	}
-	m.Restart = func(ctx context.Context, path string) error {
-		h := &handOver{Self: s, engine: ctx}
-		resume := sync.OnceValue(h.resume)
-		err := start(linger.With(s.Describe(ctx), func(hooks *linger.Hooks) {
-			hooks.Begin = h.begin
-			hooks.EndStandby = h.retire
-			hooks.End = h.end
-			hooks.Unfit = s.Unfit
-
-			// A waiting command must not get the status from before the hand-over.
-			hooks.Resume = func() { _ = resume() } // the later call reports the error
-		}), path)
-		if failed := resume(); failed != nil {
-			return errors.Join(err, fmt.Errorf("%w: %w", restart.ErrNotReacquired, failed))
-		}
-		return err
-	}
+	m.Restart = func(ctx context.Context, path string) error { return s.restartWithHooks(ctx, start, path) }
 	return m
+}
+
+// restartWithHooks calls start, the restart function of a method, with the hooks of one hand-over. If start returns,
+// this process writes the record and the journal again.
+func (s *Self) restartWithHooks(ctx context.Context, start func(context.Context, string) error, path string) error {
+	h := &handOver{Self: s, engine: ctx}
+	resume := sync.OnceValue(h.resume)
+	withHooks := linger.With(s.Describe(ctx), func(hooks *linger.Hooks) {
+		hooks.Begin = h.begin
+		hooks.EndStandby = h.retire
+		hooks.End = h.end
+		hooks.Unfit = s.Unfit
+
+		// A waiting command must not get the status from before the hand-over.
+		hooks.Resume = func() { _ = resume() } // the later call reports the error
+	})
+
+	err := start(withHooks, path)
+	if resumeErr := resume(); resumeErr != nil {
+		return errors.Join(err, fmt.Errorf("%w: %w", restart.ErrNotReacquired, resumeErr))
+	}
+	return err
 }
 
 // A handOver is the state of one attempt to hand the sockets over to a new process.
@@ -119,29 +125,22 @@ type handOver struct {
 // record and the journal. holds returns the process's open work. The returned context is cancelled when this process
 // should exit.
 func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err error) {
-	p := h.Started.Program
-	running, err := p.Digest(h.engine)
+	running, err := h.Started.Program.Digest(h.engine)
 	if err != nil {
 		return nil, err
 	}
-	h.entry.OldProcess = api.OldProcess{
-		PID: os.Getpid(), Version: h.Started.Identity.Version, State: api.OldStandby, Since: time.Now().UTC(),
-	}
-	h.entry.Restart = cutoff.RestartID(h.engine)
-	for _, other := range oldfile.List(p, h.Started.Barrier().Dir) {
-		h.entry.Order = other.Order + 1
-	}
-	if h.Packaged && h.entry.Restart != "" { // the target of a rollback may have an older library version
-		p = oldfile.In(h.Started.Barrier().Dir, p)
-	}
-	h.file, err = oldfile.Create(p, h.entry)
-	if err != nil && !cutoff.InRollback(h.engine) {
+	// A rollback goes ahead even without a status file.
+	if err := h.createStatusFile(); err != nil && !cutoff.InRollback(h.engine) {
 		return nil, fmt.Errorf("register this process as an old one: %w", err)
 	}
 	h.stopCtx, h.requestStop = context.WithCancelCause(context.Background())
+
+	// From here on, the successor writes the record and the journal.
 	h.fenced.Store(true)
 	h.Started.Journal.Lend()
 	h.Started.PauseMarks()
+
+	// Publish the open work, and watch for a reason to exit.
 	h.standby = holds
 	h.resumed = make(chan struct{})
 	h.update(func() {})
@@ -153,20 +152,47 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 	return h.stopCtx, h.closeFile(h.engine)
 }
 
+// createStatusFile creates the file that lists this process as the newest of the old ones, standing by.
+func (h *handOver) createStatusFile() (err error) {
+	h.entry.OldProcess = api.OldProcess{
+		PID:     os.Getpid(),
+		Version: h.Started.Identity.Version,
+		State:   api.OldStandby,
+		Since:   time.Now().UTC(),
+	}
+	h.entry.Restart = cutoff.RestartID(h.engine)
+
+	program := h.Started.Program
+	upgradeDir := h.Started.Barrier().Dir
+	if older := oldfile.List(program, upgradeDir); len(older) > 0 {
+		h.entry.Order = older[len(older)-1].Order + 1
+	}
+
+	// Only a rolling restart uses the upgrade directory. The target of a rollback may have an older library version.
+	if h.Packaged && h.entry.Restart != "" {
+		program = oldfile.In(upgradeDir, program)
+	}
+	h.file, err = oldfile.Create(program, h.entry)
+	return err
+}
+
 // resume undoes begin after the successor has failed, so that this process writes the record and the journal again.
 func (h *handOver) resume() (err error) {
 	if h.stopCtx == nil {
 		return nil
 	}
+
 	h.requestStop(nil)
 	close(h.resumed)
 	h.watching.Wait()
+
 	if h.file != nil {
 		if !h.entry.Ended { // otherwise this process restarts, and the next one reports the aborted work
 			_ = os.Remove(h.file.Name()) // the next process would remove it too
 		}
 		h.file.Close()
 	}
+
 	_ = h.Started.Journal.Reload() // the turn repeats this, and reports the error
 	h.Started.ResumeMarks()
 	if h.File != nil {
@@ -199,56 +225,73 @@ func (h *handOver) trackWork() {
 }
 
 // end records in the status file that this process exits in an orderly way. cut describes any aborted work.
-func (h *handOver) end(cut string) { h.update(func() { h.entry.Ended, h.entry.Cut = true, cut }) }
+func (h *handOver) end(cut string) {
+	h.update(func() {
+		h.entry.Ended = true
+		h.entry.Cut = cut
+	})
+}
 
 // update calls edit under the lock, refreshes the counts of open work, and rewrites this old process's status file,
 // which its successors read, if it has changed.
 func (h *handOver) update(edit func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	was := h.entry
+	before := h.entry
 	edit()
-	e := &h.entry
-	if h.terms.Holds == nil {
-		work := h.standby()
-		e.Connections = work.Connections
-		e.Jobs = work.Jobs
-	} else {
+
+	entry := &h.entry
+	retired := h.terms.Holds != nil
+	if retired {
 		work := h.terms.Holds()
-		e.Connections = work.Connections
-		e.Jobs = work.Jobs
-		e.InStop = work.InStop
-		e.State, e.Until = api.OldFinishing, work.Until.UTC()
+		entry.Connections = work.Connections
+		entry.Jobs = work.Jobs
+		entry.InStop = work.InStop
 		if work.Hurried {
-			e.State = api.OldStopping
-			e.Until = time.Time{}
+			entry.State = api.OldStopping
+			entry.Until = time.Time{}
+		} else {
+			entry.State = api.OldFinishing
+			entry.Until = work.Until.UTC()
 		}
+	} else {
+		work := h.standby()
+		entry.Connections = work.Connections
+		entry.Jobs = work.Jobs
 	}
-	if h.file != nil && *e != was {
-		_ = e.Write(h.file) // the lock still shows that the process lives
+
+	if h.file != nil && *entry != before {
+		_ = entry.Write(h.file) // the lock still shows that the process lives
 	}
 }
 
 // watch asks this old process to exit once its version is outdated or rolled back, or too many newer old processes
 // exist. running is the digest of its binary.
 func (h *handOver) watch(running archive.Digest) {
-	before := h.Started.Journal.Now().New // a rolling restart leaves the journal, which may predate a manual installation
-	for tooMany := false; wait.For(h.stopCtx, watchInterval) == nil; {
-		if j, err := journal.Load(h.Started.Program); err == nil && (h.entry.Restart == "" || j.New != before) {
-			if why := whyObsolete(j, running, h.Started.Identity.Version); why != nil {
+	ownVersion := h.Started.Identity.Version
+	installedBefore := h.Started.Journal.Now().New
+	wereTooMany := false
+	for wait.For(h.stopCtx, watchInterval) == nil {
+		// A rolling restart leaves the journal, which may predate a manual installation. It then counts only once a
+		// successor has installed another binary.
+		current, err := journal.Load(h.Started.Program)
+		mayBeStale := h.entry.Restart != "" && current.New == installedBefore
+		if err == nil && !mayBeStale {
+			if why := whyObsolete(current, running, ownVersion); why != nil {
 				h.requestStop(why)
 			}
 		}
-		if why := h.Started.Barrier().Check(h.Started.Identity.Version, running, barrier.NoWayBack); why != nil {
+		if why := h.Started.Barrier().Check(ownVersion, running, barrier.NoWayBack); why != nil {
 			h.requestStop(why)
 		}
+
 		// Require two polls in a row, since a process without work is briefly listed as an old one.
-		was := tooMany
 		limit := h.limit()
-		tooMany = limit > 0 && h.countNewer() >= limit
-		if tooMany && was {
+		tooMany := limit > 0 && h.countNewer() >= limit
+		if tooMany && wereTooMany {
 			h.requestStop(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
 		}
+		wereTooMany = tooMany
 	}
 }
 
@@ -281,10 +324,17 @@ func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 	if migrated || rollbackForbidden {
 		return errors.New("its version cannot use the data any more")
 	}
-	if j.Phase != journal.PhaseRunning || !j.Confirmed || j.New == running {
+
+	otherConfirmed := j.Phase == journal.PhaseRunning && j.Confirmed && j.New != running
+	if !otherConfirmed {
 		return nil
 	}
-	if order, ordered := version.Compare(own, j.NewVersion); ordered && order > 0 || !ordered && j.IsRollback() {
+	order, ordered := version.Compare(own, j.NewVersion)
+	rolledBack := order > 0
+	if !ordered {
+		rolledBack = j.IsRollback()
+	}
+	if rolledBack {
 		return errors.New("its version was rolled back")
 	}
 	return nil

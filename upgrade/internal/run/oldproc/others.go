@@ -72,29 +72,39 @@ func (o *Others) StandsBy() bool {
 // application, and removes the status file. It returns when none is left, or ctx is done. It pauses while self has a
 // successor, which reports instead.
 func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
-	recorded := map[int]bool{}
+	recorded := map[int]bool{} // by PID, so that a failed notification does not repeat the transcript's line
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
-		for _, e := range o.entries() {
-			if e.Alive || self.fenced.Load() {
+		for _, old := range o.entries() {
+			if old.Alive || self.fenced.Load() {
 				continue
 			}
-			if text := e.DescribeLostWork(); text != "" {
-				if !recorded[e.PID] {
-					if recordLostWork(ctx, rec, member, e.Restart, text) != nil {
-						continue
-					}
-					recorded[e.PID] = true
-				}
-				if !notices.Send(ctx, api.Notice{
-					ID: events.NoticeID(member, text, e.Since.String()), Type: decide.LineCut, Version: e.Version,
-					Reason: reasons.OldProcess, Text: member + ": " + text,
-				}) {
+
+			// After a failure the status file stays, so the next poll tries again.
+			lostWork := old.DescribeLostWork()
+			if lostWork != "" && !recorded[old.PID] {
+				if err := recordLostWork(ctx, rec, member, old.Restart, lostWork); err != nil {
 					continue
 				}
+				recorded[old.PID] = true
 			}
-			_ = os.Remove(e.File) // on error, the process is reported again
-			rec.Wake()            // a commit may have waited
+			if lostWork != "" && !notices.Send(ctx, lostWorkNotice(member, old, lostWork)) {
+				continue
+			}
+
+			_ = os.Remove(old.File) // on error, the process is reported again
+			rec.Wake()              // a commit may have waited
 		}
+	}
+}
+
+// lostWorkNotice returns the notification that the process old of member has aborted the work that text describes.
+func lostWorkNotice(member string, old oldfile.Entry, text string) api.Notice {
+	return api.Notice{
+		ID:      events.NoticeID(member, text, old.Since.String()),
+		Type:    decide.LineCut,
+		Version: old.Version,
+		Reason:  reasons.OldProcess,
+		Text:    member + ": " + text,
 	}
 }
 
@@ -136,7 +146,8 @@ func (o *Others) Await(ctx context.Context, onTrial bool) []api.OldProcess {
 func (o *Others) toStop(onTrial bool) []api.OldProcess {
 	all := o.Running()
 	standby := slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby })
-	if onTrial && standby || o.StandsBy() {
+	standsByForTrial := onTrial && standby
+	if standsByForTrial || o.StandsBy() {
 		return nil
 	}
 	return all

@@ -27,41 +27,76 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 	if err != nil {
 		return err
 	}
-	restarts := func(id string) bool { return len(want.Named) == 0 || slices.Contains(want.Named, id) }
-	unready := map[string]bool{v.Self: r.c.Health.Failing(ctx) || mayKeepExiting(v, v.Self, time.Since(r.c.Started.At))}
+
+	unready := map[string]bool{
+		v.Self: r.c.Health.Failing(ctx) || mayKeepExiting(v, v.Self, time.Since(r.c.Started.At)),
+	}
 	upToDate := map[string]bool{v.Self: r.c.Binaries.AtPath(ctx) == ""}
 	for _, report := range others {
 		unready[report.Member] = !report.Ready || mayKeepExiting(v, report.Member, report.Uptime)
 		upToDate[report.Member] = report.AtPath == ""
-		report.OnTrial = report.OnTrial || v.Fleet && v.OnTrial(report.Member)
-		if err := r.checkReport(&report, restarts(report.Member), want); err != nil {
+		if v.Fleet && v.OnTrial(report.Member) {
+			report.OnTrial = true
+		}
+		if err := r.checkReport(&report, includes(want, report.Member), want); err != nil {
 			return err
 		}
 	}
-	first := slices.DeleteFunc(slices.Clone(want.Pending), func(id string) bool { return !unready[id] })
-	second := slices.DeleteFunc(slices.Clone(want.Pending), func(id string) bool { return !upToDate[id] || !want.Installed })
-	want.Pending = decide.Union(decide.Union(first, second), want.Pending)
-	stopsReady := len(first) < len(want.Pending) && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady)
-	for _, m := range v.Members { // the gates of a cluster may not know of readiness
-		if id := string(m.ID); stopsReady && unready[id] && !restarts(id) {
-			return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id,
-				Message: id + " is not ready or has only just recovered, and the restart would take another member out of service",
-				Remedy:  "fix or restart " + id + " first; or use --skip-check " + precheck.ServerReady}
+
+	var first, second []string
+	for _, id := range want.Pending {
+		if unready[id] {
+			first = append(first, id)
+		} else if want.Installed && upToDate[id] {
+			second = append(second, id)
 		}
 	}
+	want.Pending = decide.Union(decide.Union(first, second), want.Pending)
+
+	// The gates of a cluster may not know of readiness.
+	stopsReadyMember := len(first) < len(want.Pending)
+	if stopsReadyMember && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady) {
+		if err := checkOthersReady(v, want, unready); err != nil {
+			return err
+		}
+	}
+
 	var file decide.InstalledFile
-	err = r.checkSelf(ctx, restarts(v.Self), want, &file)
-	if no := new(api.Refusal); errors.As(err, &no) {
-		no.Message += r.describeHolders(ctx, *v, file.Digest, v.Self)
+	err = r.checkSelf(ctx, includes(want, v.Self), want, &file)
+	var refusal *api.Refusal
+	if errors.As(err, &refusal) {
+		refusal.Message += r.describeHolders(ctx, *v, file.Digest, v.Self)
 	}
 	return err
+}
+
+// includes reports whether restart applies to the member id.
+func includes(restart *tracking.Restart, id string) bool {
+	return len(restart.Named) == 0 || slices.Contains(restart.Named, id)
+}
+
+// checkOthersReady returns a refusal if a member that want leaves out is unready.
+func checkOthersReady(v *decide.View, want *tracking.Restart, unready map[string]bool) error {
+	for _, member := range v.Members {
+		id := string(member.ID)
+		if unready[id] && !includes(want, id) {
+			return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id,
+				Message: id + " is not ready or has only just recovered, " +
+					"and the restart would take another member out of service",
+				Remedy: "fix or restart " + id + " first; or use --skip-check " + precheck.ServerReady}
+		}
+	}
+	return nil
 }
 
 // mayKeepExiting reports whether the last restart has failed at the start of member, whose process is still too young to
 // show a recovery. In a crash loop, a member is ready much of the time. uptime is 0 if unknown.
 func mayKeepExiting(v *decide.View, member string, uptime time.Duration) bool {
 	last := v.Run.Restart
-	failedThere := last != nil && last.Status == tracking.Failed && decide.Permitted(last.Turn) && last.Turn.Member == member
+	if last == nil || last.Status != tracking.Failed {
+		return false
+	}
+	failedThere := decide.Permitted(last.Turn) && last.Turn.Member == member
 	return failedThere && uptime > 0 && uptime < 3*last.Rules.MinHealthy
 }
 
@@ -73,9 +108,13 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 		return record.Unavailable(err)
 	}
 	own.OnTrial = r.c.Started.OnTrial()
-	if err := r.checkReport(&own, restarts, want); err != nil || !restarts {
+	if err := r.checkReport(&own, restarts, want); err != nil {
 		return err
 	}
+	if !restarts {
+		return nil
+	}
+
 	if want.Drain && !slices.Contains(want.Overrides, api.CheckNextStart) {
 		if err := r.checkFile(ctx, &own); err != nil {
 			return err
@@ -90,22 +129,28 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 	if err := r.c.Checker.KeepsCapabilities(ctx, want.Overrides); err != nil {
 		return err
 	}
-	if want.Installed && file.Digest == own.Program {
+	if want.Installed && file.Digest == own.Program { // the member already runs its file, and will be skipped
 		return nil
 	}
+	return r.checkStartable(ctx, want, &own)
+}
 
+// checkStartable returns a refusal unless this member, whose report is own, could start again.
+func (r *Restarter) checkStartable(ctx context.Context, want *tracking.Restart, own *api.PeerReport) error {
 	skip := want.Overrides
 	if want.Drain { // the server does not restart itself
 		skip = decide.Union(skip, []string{precheck.Restarts})
 	}
-	err = r.c.Turn.Startable(ctx, skip)
-	// That check's text is about upgrades.
-	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart {
-		no.Checks = nil
-		no.Remedy = "fix that on " + r.c.Self + ", which keeps running meanwhile; then repeat the command"
+	err := r.c.Turn.Startable(ctx, skip)
+
+	// The text of the check next-start is about upgrades, so replace it.
+	var refusal *api.Refusal
+	if errors.As(err, &refusal) && refusal.Checks[0].ID == api.CheckNextStart {
+		refusal.Checks = nil
+		refusal.Remedy = "fix that on " + r.c.Self + ", which keeps running meanwhile; then repeat the command"
 		newPackage := own.Packaged && own.AtPath == api.AtPathOther
 		if want.Installed || newPackage {
-			no.Remedy += ", with --skip-check next-start if only the new version accepts these settings"
+			refusal.Remedy += ", with --skip-check next-start if only the new version accepts these settings"
 		}
 	}
 	return err
@@ -113,50 +158,107 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 
 // checkReport returns a refusal if a member's report rules out a rolling restart. restarts is whether that member would
 // be restarted.
-func (r *Restarter) checkReport(p *api.PeerReport, restarts bool, want *tracking.Restart) error {
-	no := func(kind api.Kind, reason, text, remedy string) error {
-		return &api.Refusal{Kind: kind, Reason: reason, Member: p.Member, Message: p.Member + " " + text, Remedy: remedy}
+func (r *Restarter) checkReport(report *api.PeerReport, restarts bool, want *tracking.Restart) error {
+	if err := checkFeatures(report, want); err != nil {
+		return err
 	}
-	hasFeature := slices.Contains(p.Features, features.Installed)
-	baking := func(obstacle string) error {
-		return no(api.Conflict, reasons.Baking, "is in the bake time of "+p.Bake.Version+", "+obstacle,
-			"wait until "+p.Bake.Until.Format(time.RFC3339)+", or end the bake time with commit")
+	if report.OnTrial {
+		return refuseMember(report, api.Conflict, reasons.OnTrial,
+			"has a binary on trial, and may still roll back", "wait until the trial has ended")
 	}
-	variable := binfile.Variable(r.c.Started.Identity.Product, binfile.NoUpgrade)
-	switch bakes := p.Bake != nil && !p.Bake.Until.IsZero(); {
-	case want.Drain && !slices.Contains(p.Features, features.Drain):
-		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support drain",
-			"upgrade it first; or stop one member at a time, and check the status in between")
-	case want.Stagger > 0 && !slices.Contains(p.Features, features.Drain):
-		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support --stagger",
-			"upgrade it first, or restart the members by name, one at a time")
-	case !slices.Contains(p.Features, features.Restart):
-		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support rolling restarts",
-			"upgrade it first, or "+bySupervisor)
-	case want.Installed && !hasFeature:
-		return no(api.Unsupported, reasons.EarlierVersion, "runs "+p.Version+", which does not support restart --installed", bySupervisor)
-	case p.OnTrial:
-		return no(api.Conflict, reasons.OnTrial, "has a binary on trial, and may still roll back",
-			"wait until the trial has ended")
-	case want.Drain: // the member checks its file in its turn, and a bake time only causes a warning
+	if want.Drain { // the member checks its file in its turn, and a bake time only causes a warning
 		return nil
-	case restarts && want.Installed && !p.Packaged:
-		return no(api.Unsupported, reasons.NotPackaged, "starts no unverified binary, because "+variable+" is not set in its environment",
+	}
+
+	if restarts && want.Installed && !report.Packaged {
+		variable := binfile.Variable(r.c.Started.Identity.Product, binfile.NoUpgrade)
+		return refuseMember(report, api.Unsupported, reasons.NotPackaged,
+			"starts no unverified binary, because "+variable+" is not set in its environment",
 			"upgrade with a signed archive; or set "+variable+"=1 for the server, and "+bySupervisor)
-	case bakes && want.Installed:
-		return baking("and may still roll back")
-	case bakes && !hasFeature:
-		return baking("in which a bad setting would count against that release")
-	case bakes && restarts && (!p.Startable || slices.Contains(want.Overrides, api.CheckNextStart)):
-		return baking("which allows a restart only if a Startable hook passes")
-	case !restarts, p.AtPath == "" && p.ProgramPath != "", want.Installed && p.AtPath == api.AtPathOther:
+	}
+	if err := checkBakeTime(report, restarts, want); err != nil {
+		return err
+	}
+	if !restarts {
 		return nil
 	}
-	remedy := "restore " + p.Version + " at that path; a restart must not change the version"
-	if p.Packaged && p.AtPath == api.AtPathOther {
+	return checkPath(report, want)
+}
+
+// refuseMember returns a refusal about the member that sent report. text follows the member's ID in the message.
+func refuseMember(report *api.PeerReport, kind api.Kind, reason, text, remedy string) error {
+	return &api.Refusal{
+		Kind:    kind,
+		Reason:  reason,
+		Member:  report.Member,
+		Message: report.Member + " " + text,
+		Remedy:  remedy,
+	}
+}
+
+// checkFeatures returns a refusal if the member's version does not support the kind of restart in want.
+func checkFeatures(report *api.PeerReport, want *tracking.Restart) error {
+	unsupported := func(what, remedy string) error {
+		return refuseMember(report, api.Unsupported, reasons.EarlierVersion,
+			"runs "+report.Version+", which does not support "+what, remedy)
+	}
+
+	switch {
+	case want.Drain && !slices.Contains(report.Features, features.Drain):
+		return unsupported("drain", "upgrade it first; or stop one member at a time, and check the status in between")
+	case want.Stagger > 0 && !slices.Contains(report.Features, features.Drain):
+		return unsupported("--stagger", "upgrade it first, or restart the members by name, one at a time")
+	case !slices.Contains(report.Features, features.Restart):
+		return unsupported("rolling restarts", "upgrade it first, or "+bySupervisor)
+	case want.Installed && !slices.Contains(report.Features, features.Installed):
+		return unsupported("restart --installed", bySupervisor)
+	}
+	return nil
+}
+
+// checkBakeTime returns a refusal if the member is in a bake time that rules out the restart. restarts is whether that
+// member would be restarted.
+func checkBakeTime(report *api.PeerReport, restarts bool, want *tracking.Restart) error {
+	bake := report.Bake
+	if bake == nil || bake.Until.IsZero() {
+		return nil
+	}
+
+	provesNextStart := report.Startable && !slices.Contains(want.Overrides, api.CheckNextStart)
+	var obstacle string
+	switch {
+	case want.Installed:
+		obstacle = "and may still roll back"
+	case !slices.Contains(report.Features, features.Installed):
+		obstacle = "in which a bad setting would count against that release"
+	case restarts && !provesNextStart:
+		obstacle = "which allows a restart only if a Startable hook passes"
+	default:
+		return nil
+	}
+	return refuseMember(report, api.Conflict, reasons.Baking, "is in the bake time of "+bake.Version+", "+obstacle,
+		"wait until "+bake.Until.Format(time.RFC3339)+", or end the bake time with commit")
+}
+
+// checkPath returns a refusal unless the file at the member's path is its running binary, or another one that want is
+// meant to start.
+func checkPath(report *api.PeerReport, want *tracking.Restart) error {
+	unchanged := report.AtPath == "" && report.ProgramPath != ""
+	replaced := report.AtPath == api.AtPathOther
+	startsReplacement := want.Installed && replaced
+	if unchanged || startsReplacement {
+		return nil
+	}
+
+	var remedy string
+	switch {
+	case !report.Packaged:
+		remedy = "restore " + report.Version + " at that path; a restart must not change the version"
+	case replaced:
 		remedy = "to start that file, run restart --installed"
-	} else if p.Packaged {
+	default:
 		remedy = "install the package again"
 	}
-	return no(api.NotReady, reasons.WrongDigest, "runs a binary that is no longer the file "+p.ProgramPath, remedy)
+	return refuseMember(report, api.NotReady, reasons.WrongDigest,
+		"runs a binary that is no longer the file "+report.ProgramPath, remedy)
 }

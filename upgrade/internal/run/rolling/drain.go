@@ -137,6 +137,7 @@ func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
 // The loop asks Busy again in between, since work may begin until then.
 func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 	if r.Drained() {
+		// This is the second call, after load balancers have noticed.
 		r.noteCut(ctx, r.overruled)
 		r.overruled = ""
 		return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {

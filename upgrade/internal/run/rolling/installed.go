@@ -47,59 +47,89 @@ func startLink(s *guard.Started) string {
 	return path
 }
 
-// observeFile adds what this member knows of its installed file to l. t is the current turn, of any member.
-func (r *Restarter) observeFile(ctx context.Context, l *decide.LocalRestart, t *tracking.Turn) {
-	l.File, l.UpToDate = r.file, r.c.Binaries.AtPath(ctx) == ""
-	if digest := cmp.Or(t.Digest, r.file.Digest); r.c.Started.Barrier().RaisedBy(archive.Digest(digest)) {
-		l.NoWayBack = digest
+// observeFile adds what this member knows of its installed file to local. turn is the current turn, of any member.
+func (r *Restarter) observeFile(ctx context.Context, local *decide.LocalRestart, turn *tracking.Turn) {
+	local.File = r.file
+	local.UpToDate = r.c.Binaries.AtPath(ctx) == ""
+
+	digest := cmp.Or(turn.Digest, r.file.Digest)
+	if r.c.Started.Barrier().RaisedBy(archive.Digest(digest)) {
+		local.NoWayBack = digest
 	}
 }
 
+// replacePackage is the remedy for an installed file that would not start.
+const replacePackage = "install a package that works, before anything else restarts the server"
+
 // inspect describes the installed file, and returns a refusal unless this member may start it. known is an earlier
 // result, which saves the probe if the file is unchanged. A readable file has its digest set even after a refusal.
-func (r *Restarter) inspect(ctx context.Context, allowOlder bool, known decide.InstalledFile) (decide.InstalledFile, error) {
-	s := r.c.Started
+func (r *Restarter) inspect(ctx context.Context, allowOlder bool,
+	known decide.InstalledFile) (decide.InstalledFile, error) {
+	started := r.c.Started
 	digest, err := r.c.Binaries.InstalledDigest(ctx)
-	running, _ := s.Program.Digest(ctx)
-	file := decide.InstalledFile{Digest: string(digest), Version: s.Identity.Version}
-	no := func(reason, text, remedy string) (decide.InstalledFile, error) {
-		return file, &api.Refusal{Kind: api.NotReady, Reason: reason, Member: r.c.Self,
-			Message: s.Program.Path + " on " + r.c.Self + " " + text, Remedy: remedy}
+	running, _ := started.Program.Digest(ctx)
+	file := decide.InstalledFile{Digest: string(digest), Version: started.Identity.Version}
+	if err != nil {
+		return file, r.refuseFile(reasons.WrongDigest, "is not readable: "+err.Error(), replacePackage)
 	}
-	const replace = "install a package that works, before anything else restarts the server"
-	switch to, _ := filepath.EvalSymlinks(r.link); {
-	case err != nil:
-		return no(reasons.WrongDigest, "is not readable: "+err.Error(), replace)
-	case r.link != "" && to != s.Program.Path:
-		return no(reasons.WrongDigest, "was started as "+r.link+", which now leads to "+cmp.Or(to, "no file"),
-			"replace the file rather than a link to it; or restart through your supervisor, one member at a time")
-	case digest == running:
+
+	if r.link != "" {
+		if target, _ := filepath.EvalSymlinks(r.link); target != started.Program.Path {
+			return file, r.refuseFile(reasons.WrongDigest,
+				"was started as "+r.link+", which now leads to "+cmp.Or(target, "no file"),
+				"replace the file rather than a link to it; or restart through your supervisor, one member at a time")
+		}
+	}
+
+	// Only a file that is new to this member needs a probe.
+	if digest == running {
 		return file, nil
-	case file.Digest == known.Digest:
+	}
+	if file.Digest == known.Digest {
 		return known, nil
 	}
-	a, err := guard.AskInstalled(ctx, s, digest, r.c.ProbeTimeout)
+	probed, err := guard.AskInstalled(ctx, started, digest, r.c.ProbeTimeout)
 	if err != nil {
-		return no(reasons.PrerequisiteFailed, "cannot be used: "+err.Error(), replace)
+		return file, r.refuseFile(reasons.PrerequisiteFailed, "cannot be used: "+err.Error(), replacePackage)
 	}
-	file.Version = a.Version
-	order, _ := version.Compare(a.Version, s.Identity.Version)
-	supported, _ := s.Binary(s.Program.Path, digest).Supports(features.Installed)
-	switch barred := r.checkData(ctx, file, order < 0); {
-	case barred != nil:
-		return no(reasons.DataNotReadable, "has version "+a.Version+", but "+barred.Error(),
-			"install "+s.Identity.Version+" or a newer version")
-	case !supported:
-		return no(reasons.EarlierVersion, "has version "+a.Version+", which does not support restart --installed", bySupervisor)
-	case order < 0 && !allowOlder:
-		return no(reasons.Downgrade, "has version "+a.Version+", which is older than "+s.Identity.Version,
+	file.Version = probed.Version
+	return file, r.checkNewFile(ctx, file, allowOlder)
+}
+
+// checkNewFile returns a refusal unless this member may switch to the installed file, which has passed its probe.
+func (r *Restarter) checkNewFile(ctx context.Context, file decide.InstalledFile, allowOlder bool) error {
+	started := r.c.Started
+	ownVersion := started.Identity.Version
+	order, _ := version.Compare(file.Version, ownVersion)
+	older := order < 0
+	supported, _ := started.Binary(started.Program.Path, archive.Digest(file.Digest)).Supports(features.Installed)
+
+	if err := r.checkData(ctx, file, older); err != nil {
+		return r.refuseFile(reasons.DataNotReadable, "has version "+file.Version+", but "+err.Error(),
+			"install "+ownVersion+" or a newer version")
+	}
+	if !supported {
+		return r.refuseFile(reasons.EarlierVersion,
+			"has version "+file.Version+", which does not support restart --installed", bySupervisor)
+	}
+	if older && !allowOlder {
+		return r.refuseFile(reasons.Downgrade, "has version "+file.Version+", which is older than "+ownVersion,
 			"install a newer package, or add --allow-downgrade")
 	}
-	if dir := s.Barrier().Dir; dir == "" || durable.Writable(dir) != nil {
-		return no(reasons.PrerequisiteFailed, "could not record NoWayBack in the upgrade directory, "+cmp.Or(dir, "since there is none"),
+
+	dir := started.Barrier().Dir
+	if dir == "" || durable.Writable(dir) != nil {
+		return r.refuseFile(reasons.PrerequisiteFailed,
+			"could not record NoWayBack in the upgrade directory, "+cmp.Or(dir, "since there is none"),
 			"make that directory writable; an application with its own archive store names it in Config.StoreDir")
 	}
-	return file, nil
+	return nil
+}
+
+// refuseFile returns a refusal to start the installed file. text follows the file's name in the message.
+func (r *Restarter) refuseFile(reason, text, remedy string) error {
+	return &api.Refusal{Kind: api.NotReady, Reason: reason, Member: r.c.Self,
+		Message: r.c.Started.Program.Path + " on " + r.c.Self + " " + text, Remedy: remedy}
 }
 
 // checkData returns why the installed file must not use the data, or nil. Only an older version is put to the Readable
@@ -134,9 +164,12 @@ func (r *Restarter) checkSkippable(ctx context.Context, current *tracking.Restar
 	if slices.Contains(current.Overrides, precheck.ServerReady) {
 		return nil
 	}
+
+	reported := current.Turn.Waiting
+	earlierProcessSoaked := reported != nil && reported.Reason == reasons.Soaking && !r.soaking
 	var err error
-	switch w := current.Turn.Waiting; {
-	case w != nil && w.Reason == reasons.Soaking && !r.soaking: // an earlier process has reported that
+	switch {
+	case earlierProcessSoaked:
 		err = errors.New("it keeps exiting")
 	case time.Since(r.c.Started.At) < current.Rules.MinHealthy:
 		r.soaking = true
@@ -169,20 +202,26 @@ func (r *Restarter) recordReadable(ctx context.Context, v *decide.View, from str
 // guardData returns ctx with the check that keeps this process from resuming on data that its successor has changed.
 // A successor may crash before it asks its own Readable hook, so this process asks too, if its hook knows its version.
 func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Context {
-	b := r.c.Started.Barrier()
-	own := v.Local.Version
+	ownVersion := v.Local.Version
 	running := archive.Digest(v.Local.Digest)
-	b.From = running // it may write a mark for its successor
-	before, _ := r.c.Checker.AskReadable(ctx, own)
+	marks := r.c.Started.Barrier()
+	marks.From = running // it may write a mark for its successor
+	objectionBefore, _ := r.c.Checker.AskReadable(ctx, ownVersion)
+
 	resumable := func(dataOpen bool) error {
-		ctx := context.WithoutCancel(ctx)
-		err := b.Check(own, running)
-		if err == nil && dataOpen && before == "" {
-			if why, known := r.c.Checker.AskReadable(ctx, own); known && why != "" {
-				err = errors.Join(errors.New(why), b.Set(barrier.Unreadable, r.file.Version, archive.Digest(r.file.Digest), why))
-			}
+		if err := marks.Check(ownVersion, running); err != nil {
+			return err
 		}
-		return err
+		if !dataOpen || objectionBefore != "" { // the hook cannot be asked, or does not know this version
+			return nil
+		}
+
+		why, known := r.c.Checker.AskReadable(context.WithoutCancel(ctx), ownVersion)
+		if !known || why == "" {
+			return nil
+		}
+		markErr := marks.Set(barrier.Unreadable, r.file.Version, archive.Digest(r.file.Digest), why)
+		return errors.Join(errors.New(why), markErr)
 	}
 	return linger.With(ctx, func(h *linger.Hooks) { h.Resumable = resumable })
 }
@@ -195,19 +234,26 @@ func (r *Restarter) describeHolders(ctx context.Context, v decide.View, digest, 
 	}
 	v.Reports = map[string]tracking.Report{} // Versions writes to it
 	answers := r.c.Peers.Versions(ctx, &v)
+
 	var holders, unknown []string
-	for _, m := range v.Members {
-		id := string(m.ID)
+	for _, member := range v.Members {
+		id := string(member.ID)
 		report := answers[id]
 		if id == v.Self {
 			report, _ = r.c.Report(ctx)
 		}
-		if report.Installed == digest || report.Member == "" && id == failed {
+
+		answered := report.Member != ""
+		switch {
+		case report.Installed == digest:
 			holders = append(holders, id)
-		} else if report.Member == "" {
+		case !answered && id == failed:
+			holders = append(holders, id)
+		case !answered:
 			unknown = append(unknown, id)
 		}
 	}
+
 	text := "; that file is installed on " + cmp.Or(strings.Join(holders, " "), "no member that answers")
 	if len(unknown) > 0 {
 		text += ", and possibly on " + strings.Join(unknown, " ")

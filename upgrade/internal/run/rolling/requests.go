@@ -29,7 +29,11 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 
 	want := r.newRestart(id, opt)
 	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
-		if last := cmp.Or(v.Run.Restart, &tracking.Restart{ID: "none"}); opt.Follows != "" && opt.Follows != last.ID {
+		lastID := "none"
+		if v.Run.Restart != nil {
+			lastID = v.Run.Restart.ID
+		}
+		if opt.Follows != "" && opt.Follows != lastID {
 			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
 				Message: "another restart or run has begun since the status was read", Remedy: "check its result first"}
 		}
@@ -37,6 +41,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 			id = v.Run.Restart.ID
 			return nil, nil
 		}
+
 		next, err := v.BeginRestart(want)
 		if err != nil {
 			return nil, err
@@ -46,6 +51,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 	if err != nil {
 		return "", err
 	}
+
 	r.c.Record.Wake()
 	return id, nil
 }
@@ -61,19 +67,32 @@ func (r *Restarter) newRestart(id string, opt api.RestartOptions) tracking.Resta
 	rules.RestartLease = min(rules.RestartLease, maxLease)
 
 	return tracking.Restart{
-		ID: id, By: opt.By, Note: clean.Note(), Rules: rules,
-		Installed: opt.Installed, AllowDowngrade: opt.AllowDowngrade, Stagger: opt.Stagger,
-		Overrides: decide.Union(r.c.Skip, opt.Skip), Named: slices.Compact(slices.Sorted(slices.Values(opt.Members))),
+		ID:             id,
+		By:             opt.By,
+		Note:           clean.Note(),
+		Rules:          rules,
+		Installed:      opt.Installed,
+		AllowDowngrade: opt.AllowDowngrade,
+		Stagger:        opt.Stagger,
+		Overrides:      decide.Union(r.c.Skip, opt.Skip),
+		Named:          slices.Compact(slices.Sorted(slices.Values(opt.Members))),
 	}
 }
 
 // isRepeatedRequest reports whether the current rolling restart already fulfils the request want. It does not once a
 // member has restarted, because the settings may have changed again since.
 func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
-	return current.InProgress() && current.Wish == tracking.Go && current.Done == 0 && !decide.Permitted(current.Turn) &&
-		!current.Drain && current.Stagger == want.Stagger &&
-		current.Installed == want.Installed && current.AllowDowngrade == want.AllowDowngrade &&
-		current.Rules == want.Rules && slices.Equal(current.Named, want.Named) && slices.Equal(current.Overrides, want.Overrides)
+	if !current.InProgress() || current.Drain || current.Wish != tracking.Go {
+		return false
+	}
+	if current.Done != 0 || decide.Permitted(current.Turn) {
+		return false
+	}
+
+	sameFile := current.Installed == want.Installed && current.AllowDowngrade == want.AllowDowngrade
+	sameTiming := current.Stagger == want.Stagger && current.Rules == want.Rules
+	sameScope := slices.Equal(current.Named, want.Named) && slices.Equal(current.Overrides, want.Overrides)
+	return sameFile && sameTiming && sameScope
 }
 
 // Cancel cancels the restart or drain with the given ID, or any if that is "" and no rollback takes precedence. It
@@ -123,7 +142,9 @@ func (r *Restarter) Preempt(ctx context.Context, by string) error {
 	ctx, cancel := context.WithTimeout(ctx, maxLease+decide.CancelGrace)
 	defer cancel()
 	defer context.AfterFunc(r.withdrawn, cancel)() // this request would hold up the drain
-	switch err := r.c.Record.Until(ctx, outOfTheWay); {
+
+	err := r.c.Record.Until(ctx, outOfTheWay)
+	switch {
 	case r.withdrawn.Err() != nil:
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Member: r.c.Self,
 			Message: "the rolling restart was cancelled, and the old process is taking over", Remedy: "repeat the rollback"}

@@ -96,68 +96,106 @@ func New(c Config) *Restarter {
 // favor of that predecessor.
 func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool) {
 	current := cmp.Or(v.Run.Restart, &tracking.Restart{})
-	l := &v.Local.Restart
-	t := cmp.Or(current.Turn, &tracking.Turn{})
+	currentTurn := cmp.Or(current.Turn, &tracking.Turn{})
 	if current.ID != r.id {
 		r.attempt = attempt{id: current.ID}
 	}
-	busy := t.Waiting != nil && t.Waiting.Reason == reasons.MemberBusy
-	l.StaggerLeft = r.stagger.left(current)
-	stage := fmt.Sprint(current.ID, current.Done, decide.Permitted(t), busy)
-	if current.Drain { // each of its states has a limit of its own
-		stage += string(t.State)
-	}
-	if stage != r.stage || l.StaggerLeft > 0 {
-		r.stage = stage
-		r.stageSince = time.Now()
-	}
-	l.Elapsed, l.Standby, l.BeforeStart = time.Since(r.stageSince), r.c.Old.StandsBy(), r.c.BeforeStart
-	if d := r.drained.Load(); d != nil {
-		l.DrainedFor = d.id
-		l.WarningLeft = max(0, time.Until(d.noticedAt))
-	}
 
-	own := t.Member == v.Self && current.InProgress() && !r.c.BeforeStart
-	isNew := t.Member == v.Self && decide.Permitted(t) && t.OldBoot != v.Boot
-	if isNew {
+	local := &v.Local.Restart
+	r.observeTimes(local, current, currentTurn)
+	local.Standby = r.c.Old.StandsBy()
+	local.BeforeStart = r.c.BeforeStart
+
+	hasTurn := currentTurn.Member == v.Self && current.InProgress() && !r.c.BeforeStart
+	isNewProcess := currentTurn.Member == v.Self && decide.Permitted(currentTurn) && currentTurn.OldBoot != v.Boot
+	if isNewProcess {
 		r.noteCut(ctx, r.c.App.TakeCut())
 	}
 	inRestart := cutoff.Restart(ctx, current.ID)
-	switch {
-	case own && isNew:
-		if current.Installed && t.Digest == v.Local.Digest {
-			r.recordReadable(inRestart, v, t.From)
-		}
-		l.Obstacle = r.checkNewProcess(inRestart, current)
-		if r.c.Started.Booted && replica.Advancing() {
-			l.Replayed = time.Since(r.c.Started.At)
-		}
-	case own && t.State == tracking.Granted && r.failure == nil:
-		r.check(inRestart, current)
-		if current.Installed && r.file.Digest == v.Local.Digest {
-			l.Obstacle = r.checkSkippable(inRestart, current)
-		} else {
-			l.Obstacle = r.askBusy(inRestart, current)
-			l.BusyLimit = r.c.App.BusyTimeout
-		}
+	provesItself := hasTurn && isNewProcess
+	if provesItself {
+		r.observeNewProcess(inRestart, v, current)
+	} else if hasTurn && currentTurn.State == tracking.Granted && r.failure == nil {
+		r.observeOldProcess(inRestart, v, current)
 	}
 	if current.Installed && current.InProgress() {
-		r.observeFile(ctx, l, t)
+		r.observeFile(ctx, local, currentTurn)
 	}
+
 	lease := r.departure.Lease()
-	l.Nonce, l.RequestAge, l.Failure, l.Confirmed = lease.Nonce, lease.Age(), r.failure, r.confirmed
-	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
-	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
-		if marks := r.c.Started.Barrier(); marks.From != "" && marks.Check(t.From, marks.From) != nil {
-			return false // the predecessor cannot use the data any more
-		}
-		r.withdraw(cutoff.Restart(ctx, current.ID))
+	local.Nonce = lease.Nonce
+	local.RequestAge = lease.Age()
+	local.Failure = r.failure
+	local.Confirmed = r.confirmed
+
+	if r.confirmed || r.c.BeforeStart {
+		return false
 	}
-	return unproven
+	if !local.Standby { // no predecessor could take over
+		return provesItself
+	}
+	mayGoOn := hasTurn && !v.GivesUpRestart() && time.Since(r.c.Started.At) < currentTurn.Confirm
+	if mayGoOn {
+		return true
+	}
+	if marks := r.c.Started.Barrier(); marks.From != "" && marks.Check(currentTurn.From, marks.From) != nil {
+		return false // the predecessor cannot use the data any more
+	}
+	r.withdraw(inRestart)
+	return true
+}
+
+// observeTimes adds to local how long the restart has been in its current stage, and what is left of the stagger and of
+// a drain's warning to load balancers.
+func (r *Restarter) observeTimes(local *decide.LocalRestart, current *tracking.Restart, currentTurn *tracking.Turn) {
+	local.StaggerLeft = r.stagger.left(current)
+
+	busy := currentTurn.Waiting != nil && currentTurn.Waiting.Reason == reasons.MemberBusy
+	stage := fmt.Sprint(current.ID, current.Done, decide.Permitted(currentTurn), busy)
+	if current.Drain { // each of its states has a limit of its own
+		stage += string(currentTurn.State)
+	}
+	if stage != r.stage || local.StaggerLeft > 0 { // the stagger does not count against a time limit
+		r.stage = stage
+		r.stageSince = time.Now()
+	}
+	local.Elapsed = time.Since(r.stageSince)
+
+	if drained := r.drained.Load(); drained != nil {
+		local.DrainedFor = drained.id
+		local.WarningLeft = max(0, time.Until(drained.noticedAt))
+	}
+}
+
+// observeNewProcess adds to v whether this process, which its turn has started, is ready.
+func (r *Restarter) observeNewProcess(ctx context.Context, v *decide.View, current *tracking.Restart) {
+	if current.Installed && current.Turn.Digest == v.Local.Digest {
+		r.recordReadable(ctx, v, current.Turn.From)
+	}
+	v.Local.Restart.Obstacle = r.checkNewProcess(ctx, current)
+	if r.c.Started.Booted && replica.Advancing() {
+		v.Local.Restart.Replayed = time.Since(r.c.Started.At)
+	}
+}
+
+// observeOldProcess checks this process, which has just got its turn, and adds to v what delays its restart.
+func (r *Restarter) observeOldProcess(ctx context.Context, v *decide.View, current *tracking.Restart) {
+	r.check(ctx, current)
+
+	local := &v.Local.Restart
+	if current.Installed && r.file.Digest == v.Local.Digest { // it already runs its file
+		local.Obstacle = r.checkSkippable(ctx, current)
+		return
+	}
+	local.Obstacle = r.askBusy(ctx, current)
+	local.BusyLimit = r.c.App.BusyTimeout
 }
 
 // Interrupt is called when the record cannot be read. It restarts the time limits, since no member could make progress.
-func (r *Restarter) Interrupt() { r.stage, r.readySince = "", time.Time{} }
+func (r *Restarter) Interrupt() {
+	r.stage = ""
+	r.readySince = time.Time{}
+}
 
 // checkNewProcess returns why this newly restarted process is not ready, or nil if it is. It sets r.confirmed once the
 // process has been ready for MinHealthy.
@@ -167,23 +205,25 @@ func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Resta
 	}
 	ctx, cancel := wait.Within(ctx, limits.ReadyTimeout)
 	defer cancel()
-	reason := reasons.CatchingUp
-	state := "is catching up"
-	err := r.c.Cluster.Sync(ctx)
-	if err == nil {
-		reason = reasons.ReadyHookNotReady
-		state = "is not ready"
-		err = r.c.Health.Ready(ctx)
-	}
-	if err != nil {
+
+	notReady := func(reason, state string, err error) *tracking.Waiting {
 		r.readySince = time.Time{}
 		return r.waiting(reason, "has a new process that "+state+": "+err.Error(), "look at the log of "+r.c.Self)
+	}
+	if err := r.c.Cluster.Sync(ctx); err != nil {
+		return notReady(reasons.CatchingUp, "is catching up", err)
+	}
+	if err := r.c.Health.Ready(ctx); err != nil {
+		return notReady(reasons.ReadyHookNotReady, "is not ready", err)
+	}
+
+	if r.readySince.IsZero() {
+		r.readySince = time.Now()
 	}
 	minHealthy := current.Rules.MinHealthy
 	if current.Wish == tracking.Cancel {
 		minHealthy = min(minHealthy, decide.CancelGrace)
 	}
-	r.readySince = cmp.Or(r.readySince, time.Now())
 	r.confirmed = time.Since(r.readySince) >= minHealthy && r.withdrawn.Err() == nil
 	return nil
 }
@@ -222,9 +262,11 @@ func (r *Restarter) fail(ctx context.Context, current *tracking.Restart, err err
 // the restart, the operator has overruled that, or BusyTimeout is used up.
 func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	overruled := slices.Contains(current.Overrides, api.CheckBusy)
-	if r.busy != nil && !overruled && time.Since(r.busyAt) < r.delay.Interval {
+	answerIsRecent := r.busy != nil && time.Since(r.busyAt) < r.delay.Interval
+	if answerIsRecent && !overruled {
 		return r.busy
 	}
+
 	r.busy = nil
 	r.busyAt = time.Now()
 	r.overruled = ""

@@ -37,33 +37,51 @@ func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error
 		r.returnToRotation()
 		return nil
 	}
-	if end := s.Run.Restart; end.Installed && end.Status == tracking.Failed && end.Turn != nil {
-		digest := end.Turn.Digest
-		if end.Turn.Member == v.Self {
-			digest = cmp.Or(digest, r.file.Digest)
+
+	// All other steps write the record. If an installed file has failed, the result says who else has it.
+	next := s.Run.Restart
+	if next.Installed && next.Status == tracking.Failed && next.Turn != nil {
+		digest := next.Turn.Digest
+		if digest == "" && next.Turn.Member == v.Self {
+			digest = r.file.Digest
 		}
-		end.Result += r.describeHolders(ctx, *v, digest, end.Turn.Member)
+		next.Result += r.describeHolders(ctx, *v, digest, next.Turn.Member)
 	}
 	if err := r.c.Record.Apply(ctx, v, s); err != nil {
 		return err
 	}
-	switch current := s.Run.Restart; {
-	case current.Status == tracking.Failed && current.Do != "":
-		go r.c.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(current.ID), Type: "restart.failed", Version: v.Local.Version,
-			Reason: current.Reason, Text: "the " + situation.RestartName(current) + " has stopped: " + current.Result +
-				". Next: " + current.Do})
-	case becameOverdue(v.Run.Restart, current):
-		w := current.Waiting
-		go r.c.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(current.ID, w.Reason), Type: "drain.overdue",
-			Version: v.Local.Version, Reason: w.Reason, Text: w.Message + ". Next: " + w.Do})
-	case !current.InProgress():
-		r.c.Log.Info("restart.ended", "restart", current.ID, "text", current.Result)
-	case current.Turn != nil && v.Run.Restart.Turn == nil && !v.Fleet: // a stalled replica notices no change
+	r.announce(ctx, v, next)
+	return nil
+}
+
+// announce notifies the application, the log or other members that the restart in v has changed to next.
+func (r *Restarter) announce(ctx context.Context, v *decide.View, next *tracking.Restart) {
+	previous := v.Run.Restart
+	switch {
+	case next.Status == tracking.Failed && next.Do != "":
+		go r.c.Notices.Deliver(ctx, api.Notice{
+			ID:      events.NoticeID(next.ID),
+			Type:    "restart.failed",
+			Version: v.Local.Version,
+			Reason:  next.Reason,
+			Text:    "the " + situation.RestartName(next) + " has stopped: " + next.Result + ". Next: " + next.Do,
+		})
+	case becameOverdue(previous, next):
+		go r.c.Notices.Deliver(ctx, api.Notice{
+			ID:      events.NoticeID(next.ID, next.Waiting.Reason),
+			Type:    "drain.overdue",
+			Version: v.Local.Version,
+			Reason:  next.Waiting.Reason,
+			Text:    next.Waiting.Message + ". Next: " + next.Waiting.Do,
+		})
+	case !next.InProgress():
+		r.c.Log.Info("restart.ended", "restart", next.ID, "text", next.Result)
+	case next.Turn != nil && previous.Turn == nil && !v.Fleet:
+		// A turn was granted, and a stalled replica notices no change.
 		self, _ := v.MemberOf(v.Self)
-		granted, _ := v.MemberOf(current.Turn.Member)
+		granted, _ := v.MemberOf(next.Turn.Member)
 		r.c.Peers.Nudge(ctx, []cluster.Member{self, granted})
 	}
-	return nil
 }
 
 // Undrain lets clients in again, and withdraws the request to restart.
@@ -96,18 +114,26 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 		}
 		return fmt.Errorf("upgrade: drain for the restart: %w", err)
 	}
-	limit := r.c.Turn.ConfirmTimeout()
+	return r.requestPermission(ctx, &v)
+}
+
+// requestPermission takes a lease for this drained member, and writes its request to restart to the record.
+func (r *Restarter) requestPermission(ctx context.Context, v *decide.View) error {
+	confirmLimit := r.c.Turn.ConfirmTimeout()
 	if r.c.App.StopsFirst() {
-		limit += r.c.App.StopTimeout
+		confirmLimit += r.c.App.StopTimeout
 	}
-	lease := departure.NewLease(v.Run.Restart.Rules.RestartLease)
+
+	leaseTime := v.Run.Restart.Rules.RestartLease
+	lease := departure.NewLease(leaseTime)
 	r.departure.Hold(lease)
-	ctx, cancel := wait.Within(ctx, v.Run.Restart.Rules.RestartLease) // clients are waiting
+
+	ctx, cancel := wait.Within(ctx, leaseTime) // clients are waiting
 	defer cancel()
 	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {
 		now.Now = time.Now().UTC()
 		now.Local = v.Local
-		return now.AskRestart(r.id, lease.Nonce, limit), nil
+		return now.AskRestart(r.id, lease.Nonce, confirmLimit), nil
 	})
 }
 
@@ -150,6 +176,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	if current.Installed && r.c.App.Restart.Overlaps {
 		ctx = r.guardData(ctx, v)
 	}
+
 	r.check(ctx, current)
 	if r.failure == nil && current.Installed {
 		r.fail(ctx, current, r.checkUnchanged(ctx, current.Turn.Digest))
@@ -158,25 +185,30 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 		r.Undrain()
 		return nil
 	}
+
 	r.c.Log.Info("restart.member", "restart", current.ID, "member", v.Self, "method", r.c.App.Restart.Name)
 	r.noteCut(ctx, r.overruled)
 	if current.Installed {
 		barrier.Barrier{Dir: r.c.Started.Barrier().Dir, From: archive.Digest(v.Local.Digest)}.Pass()
 		defer barrier.Take()
 	}
+
 	standby, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	began := time.Now()
-	limit := current.Turn.Confirm
-	if r.c.App.Restart.ConfirmTimeout > 0 { // this process stands by, and stops a successor that does not withdraw
-		defer time.AfterFunc(limit+current.Rules.RestartLease/2, func() {
+	if r.c.App.Restart.ConfirmTimeout > 0 {
+		// This process stands by, and stops a successor that does not withdraw.
+		patience := current.Turn.Confirm + current.Rules.RestartLease/2
+		timer := time.AfterFunc(patience, func() {
 			select {
 			case <-r.c.Retired:
 			default:
 				giveUp()
 			}
-		}).Stop()
+		})
+		defer timer.Stop()
 	}
+
 	countAgain := func() {}
 	if r.wasReady { // otherwise a restart would shield a release that is already failing
 		countAgain = r.c.Started.ExcuseNextStart()
@@ -185,27 +217,42 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err
 	}
+
+	// This process keeps serving.
 	countAgain()
 	r.Undrain()
 	r.c.Log.Error("the restart failed", "error", err)
-	cause := ": " + err.Error()
-	report := ""
-	if r.c.App.Restart.Overlaps && time.Since(began) >= limit {
-		cause = fmt.Sprintf(": the new process did not stay ready within %v", limit)
-	}
-	if run, err := r.c.Record.Run(ctx); err == nil && run.Restart.InProgress() {
-		if w := cmp.Or(run.Restart.Turn, current.Turn).Waiting; w != nil {
-			report = "; last report: " + w.Message
-		}
-		if run.Restart.Wish == tracking.Cancel && report != "" { // the new process has withdrawn
-			cause = ""
-		}
-	}
-	r.failure = r.waiting(reasons.RestartFailed, "keeps its old process and settings"+cause,
-		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
-	r.failure.Message += report
+	r.failure = r.describeFailure(ctx, v, err, time.Since(began))
+
 	// A conflict makes the control loop reread the record.
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
+}
+
+// describeFailure returns the status entry for this member's restart in v, which has failed with err after elapsed. It
+// includes the last report of the new process.
+func (r *Restarter) describeFailure(ctx context.Context, v *decide.View, err error,
+	elapsed time.Duration) *tracking.Waiting {
+	ownTurn := v.Run.Restart.Turn
+	cause := ": " + err.Error()
+	if r.c.App.Restart.Overlaps && elapsed >= ownTurn.Confirm {
+		cause = fmt.Sprintf(": the new process did not stay ready within %v", ownTurn.Confirm)
+	}
+
+	var lastReport string
+	if run, err := r.c.Record.Run(ctx); err == nil && run.Restart.InProgress() {
+		latestTurn := cmp.Or(run.Restart.Turn, ownTurn)
+		if latestTurn.Waiting != nil {
+			lastReport = "; last report: " + latestTurn.Waiting.Message
+			if run.Restart.Wish == tracking.Cancel { // the new process has withdrawn
+				cause = ""
+			}
+		}
+	}
+
+	failure := r.waiting(reasons.RestartFailed, "keeps its old process and settings"+cause,
+		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
+	failure.Message += lastReport
+	return failure
 }
 
 // withdraw drains this process and shuts it down, so that its predecessor takes over again.
