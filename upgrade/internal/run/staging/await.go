@@ -22,39 +22,49 @@ import (
 func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal, err error) {
 	waiting, stop := context.WithTimeout(ctx, s.c.Timeout)
 	defer stop()
+
+	// A report of a full disk ends the wait early. A fleet continues without such a member.
 	waiting, cancel := context.WithCancelCause(waiting)
 	defer cancel(nil)
-	go func() {
-		if s.c.Shared != nil { // a fleet continues without a member whose disk is full
-			return
-		}
-		if no := s.awaitNoSpaceReport(waiting, run); no != nil {
-			cancel(no)
-		}
-	}()
+	if s.c.Shared == nil {
+		go func() {
+			if refusal := s.awaitNoSpaceReport(waiting, run); refusal != nil {
+				cancel(refusal)
+			}
+		}()
+	}
+
 	var last tracking.Run
 	err = s.c.Record.Until(waiting, func(r tracking.Run) bool {
 		last = r
 		return r.ID != run || r.Status != tracking.Staging
 	})
 	switch {
-	case err != nil && errors.As(context.Cause(waiting), &full):
+	case err == nil:
+		return nil, stagingOutcome(&last, run)
+	case errors.As(context.Cause(waiting), &full):
 		return full, nil
-	case err != nil && waiting.Err() == nil:
-		return nil, record.Unavailable(err)
-	case err != nil:
+	case waiting.Err() != nil:
 		return nil, s.timeoutRefusal(ctx, err)
-	case last.ID != run || last.Status == tracking.None:
-		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.Unstaged,
-			Message: "the archive was removed while members were fetching it", Remedy: "stage it again"}
-	case last.Status == tracking.Failed && last.Staged.IsZero():
-		no := api.RefuseArchive(&archive.Error{Reason: last.Reason})
-		no.Member = last.FailedMember
-		no.Message = last.FinalState
-		no.Remedy = cmp.Or(no.Remedy, "fix the cause on "+last.FailedMember+", then stage it again")
-		return nil, no
+	default:
+		return nil, record.Unavailable(err)
 	}
-	return nil, nil
+}
+
+// stagingOutcome returns a refusal unless current, the run in the record, shows that the run id was staged.
+func stagingOutcome(current *tracking.Run, id string) error {
+	if current.ID != id || current.Status == tracking.None {
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Unstaged,
+			Message: "the archive was removed while members were fetching it", Remedy: "stage it again"}
+	}
+	if current.Status == tracking.Failed && current.Staged.IsZero() {
+		refusal := api.RefuseArchive(&archive.Error{Reason: current.Reason})
+		refusal.Member = current.FailedMember
+		refusal.Message = current.FinalState
+		refusal.Remedy = cmp.Or(refusal.Remedy, "fix the cause on "+current.FailedMember+", then stage it again")
+		return refusal
+	}
+	return nil
 }
 
 // awaitNoSpaceReport waits until a member reports that the archive of run does not fit on its disk, and returns that as
@@ -87,20 +97,26 @@ func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run strin
 	if err != nil {
 		return nil
 	}
-	for _, m := range members {
-		id := string(m.ID)
+
+	for _, member := range members {
+		id := string(member.ID)
 		key := tracking.MemberKey(id)
 		if keys != nil && !slices.Contains(keys, key) {
 			continue
 		}
+
 		data, _, err := s.c.Tracking.Load(ctx, key)
 		if err != nil {
 			return nil
 		}
-		r, err := tracking.DecodeReport(data)
-		if l := r.Lacks; err == nil && l != nil && l.Run == run && (l.Reason == reasons.NoSpace || l.Reason == reasons.StoreFull) {
+		report, err := tracking.DecodeReport(data)
+		if err != nil || report.Lacks == nil || report.Lacks.Run != run {
+			continue
+		}
+
+		if lack := report.Lacks; lack.Reason == reasons.NoSpace || lack.Reason == reasons.StoreFull {
 			return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: id,
-				Message: id + " " + l.Text + "; nothing was kept", Remedy: "free space there, then send it again"}
+				Message: id + " " + lack.Text + "; nothing was kept", Remedy: "free space there, then send it again"}
 		}
 	}
 	return nil
@@ -109,30 +125,38 @@ func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run strin
 // timeoutRefusal returns the error for an archive that has not reached all members in time. It names the members that
 // lack the archive, if their reports can be read.
 func (s *Stager) timeoutRefusal(ctx context.Context, cause error) error {
-	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.ReplicationIncomplete, Err: cause,
+	refusal := &api.Refusal{Kind: api.Unavailable, Reason: reasons.ReplicationIncomplete, Err: cause,
 		Message: fmt.Sprintf("not every member holds the archive yet, after %v", s.c.Timeout),
 		Remedy:  "staging continues; send the same archive again to wait for it"}
+
+	// The request's own context may be what has expired.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
-	v, err := s.c.Record.ReadAll(ctx)
+	view, err := s.c.Record.ReadAll(ctx)
 	if err != nil {
-		return no
+		return refusal
 	}
+
 	var lacking []string
-	for _, m := range v.Participants() {
-		id := string(m.ID)
-		r := v.Reports[id]
-		if v.Holds(r) {
+	for _, member := range view.Participants() {
+		id := string(member.ID)
+		report := view.Reports[id]
+		if view.Holds(report) {
 			continue
 		}
-		no.Member = cmp.Or(no.Member, id)
-		if l := r.Lacks; l != nil && l.Run == v.Run.ID {
-			id += " (" + l.Text + ")"
+		if refusal.Member == "" {
+			refusal.Member = id
 		}
-		lacking = append(lacking, id)
+
+		entry := id
+		if report.Lacks != nil && report.Lacks.Run == view.Run.ID {
+			entry += " (" + report.Lacks.Text + ")"
+		}
+		lacking = append(lacking, entry)
 	}
 	if len(lacking) > 0 {
-		no.Message = fmt.Sprintf("the archive has not reached %s after %v", strings.Join(lacking, ", "), s.c.Timeout)
+		refusal.Message = fmt.Sprintf("the archive has not reached %s after %v",
+			strings.Join(lacking, ", "), s.c.Timeout)
 	}
-	return no
+	return refusal
 }

@@ -38,20 +38,23 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 // some signatures cannot be verified yet, head is saved too, for a later binary with more keys.
 func (t Trust) recordSignatures(head archive.Head) error {
 	binary := t.listedBinary(head)
+	stored := t.Journal.Now()
 	claimed := head.Signers()
-	j := t.Journal.Now()
-	known := j.SignedBy(binary)
+	known := stored.SignedBy(binary)
 	verified := t.signersOf(binary, &head)
-	if len(known) == 0 || !containsAll(claimed, known) || containsAll(known, claimed) {
+
+	isInstalled := len(known) > 0 && containsAll(claimed, known)
+	if !isInstalled || containsAll(known, claimed) {
 		return nil
 	}
-	if containsAll(known, verified) && j.SignedHead(binary) != nil {
+	if containsAll(known, verified) && stored.SignedHead(binary) != nil { // this binary can add nothing
 		return nil
 	}
+
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, verified))))
-	pending := &head
-	if containsAll(all, claimed) {
-		pending = nil
+	var pending *archive.Head
+	if !containsAll(all, claimed) {
+		pending = &head
 	}
 	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, all, pending) })
 }

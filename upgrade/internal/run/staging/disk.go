@@ -34,8 +34,13 @@ type storeWriter struct {
 // writerFor returns a storeWriter that stores and verifies the archive of r, with the exceptions that r allows: a
 // skipped check of free space, no expiry check once staging is over, and an older release in a fleet's rollback.
 func (s *Stager) writerFor(r *tracking.Run) storeWriter {
-	return storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
-		allowOlder: s.c.Trust.liftsFloor(r)}
+	return storeWriter{
+		stager:         s,
+		skipSpaceCheck: skipsSpace(r.Overrides),
+		anyTime:        r.Status != tracking.Staging,
+		allowOlder:     s.c.Trust.liftsFloor(r),
+		clear:          s.clearIfIdle,
+	}
 }
 
 // skipsSpace reports whether skip, a list of skipped checks, includes the check of the store's free space.
@@ -81,28 +86,36 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 // verify verifies an archive in the store against this machine's policy, and unpacks the missing files if they fit. It
 // also returns the space that unpacking needed, which is zero if verification failed earlier.
 func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
-	var need archive.Unpacking
-	p := w.stager.c.Trust.Policy()
-	p.AnyTime = w.anyTime
+	policy := w.stager.c.Trust.Policy()
+	policy.AnyTime = w.anyTime
 	// Floor is the minimum release counter, which prevents downgrades. With allowOlder, AdmitOlder does that below.
 	if w.allowOlder || w.noFloor {
-		p.Floor = 0
+		policy.Floor = 0
 	}
-	p.Room = func(ctx context.Context, u archive.Unpacking) error {
+
+	// Check calls Room before it unpacks anything.
+	var need archive.Unpacking
+	policy.Room = func(ctx context.Context, u archive.Unpacking) error {
 		need = u
-		err := w.ensureSpaceToUnpack(ctx, u)
-		if err == nil && w.checkOthers != nil && !w.skipSpaceCheck {
-			err = w.checkOthers(ctx, u.Release.Size+u.Release.Unpacked)
+		if err := w.ensureSpaceToUnpack(ctx, u); err != nil {
+			return err
 		}
-		return err
+		if w.checkOthers == nil || w.skipSpaceCheck {
+			return nil
+		}
+		return w.checkOthers(ctx, u.Release.Size+u.Release.Unpacked)
 	}
-	rel, err := archive.Check(ctx, w.store(), digest, p)
-	if err == nil && w.allowOlder {
-		if err := w.stager.c.Trust.AdmitOlder(rel.Release()); err != nil {
+
+	release, err := archive.Check(ctx, w.store(), digest, policy)
+	if err != nil {
+		return release, need, nameConfigField(err)
+	}
+	if w.allowOlder {
+		if err := w.stager.c.Trust.AdmitOlder(release.Release()); err != nil {
 			return archive.Verified{}, need, err
 		}
 	}
-	return rel, need, nameConfigField(err)
+	return release, need, nil
 }
 
 // verifyForRequest verifies and unpacks a stored archive for an operator's request, and returns errors as an
@@ -128,13 +141,15 @@ const spaceInterval = time.Second
 // awaitSpace waits until the store has space for need, or ctx is done. It writes nothing. If there already seems to be
 // space, the last write failed for another reason, such as a quota or other writers, so awaitSpace backs off first.
 func (w storeWriter) awaitSpace(ctx context.Context, need archive.Unpacking) {
-	if s := w.stager; w.ensureSpaceToUnpack(ctx, need) == nil {
-		s.mu.Lock()
-		times := s.progress.full
-		s.progress.full++
-		s.mu.Unlock()
-		wait.For(ctx, peer.DiskFullDelay(times))
+	if w.ensureSpaceToUnpack(ctx, need) == nil {
+		stager := w.stager
+		stager.mu.Lock()
+		earlierFailures := stager.progress.full
+		stager.progress.full++
+		stager.mu.Unlock()
+		wait.For(ctx, peer.DiskFullDelay(earlierFailures))
 	}
+
 	for ctx.Err() == nil && w.ensureSpaceToUnpack(ctx, need) != nil {
 		wait.For(ctx, spaceInterval)
 	}

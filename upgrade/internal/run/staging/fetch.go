@@ -28,12 +28,15 @@ func (s *Stager) startTask(ctx context.Context, r *tracking.Run, do func(context
 	s.mu.Lock()
 	s.task = t
 	s.mu.Unlock()
+
 	go func() {
 		defer close(t.done)
 		defer cancel()
 		do(ctx)
+
 		s.mu.Lock()
-		s.task, s.sweptFor = nil, "" // the record may no longer reference the fetched archive
+		s.task = nil
+		s.sweptFor = "" // the record may no longer reference the fetched archive
 		s.mu.Unlock()
 		s.c.Record.Wake()
 	}()
@@ -48,9 +51,13 @@ func (s *Stager) currentTask() *task {
 
 // CancelObsolete cancels the background download or wait for free space, unless the current run r still needs it.
 func (s *Stager) CancelObsolete(r *tracking.Run) {
-	over := r.Status == tracking.None || r.Kind == tracking.KindRollback && r.Status != tracking.Working
-	if t := s.currentTask(); t != nil && (t.run != r.ID || over) {
-		t.cancel()
+	current := s.currentTask()
+	if current == nil {
+		return
+	}
+	rollbackOver := r.Kind == tracking.KindRollback && r.Status != tracking.Working
+	if current.run != r.ID || r.Status == tracking.None || rollbackOver {
+		current.cancel()
 	}
 }
 
@@ -75,17 +82,22 @@ func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 // only if fleet members delay fetching until their wave, and this member lacks the archive. The error is an
 // *api.Refusal.
 func (s *Stager) fetchForRequest(ctx context.Context, r *tracking.Run) error {
-	if !(&decide.View{Fleet: s.c.Shared != nil, Run: *r}).FetchesByWave() {
+	view := decide.View{Fleet: s.c.Shared != nil, Run: *r}
+	if !view.FetchesByWave() {
 		return nil
 	}
-	w := s.writerFor(r)
+
 	digest := archive.Digest(r.Archive.Digest)
-	if _, err := s.readHead(ctx, digest); !errors.Is(err, fs.ErrNotExist) || r.Archive.Size > s.c.Trust.maxArchive() {
+	_, err := s.readHead(ctx, digest)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if !missing || r.Archive.Size > s.c.Trust.maxArchive() {
 		return nil
 	}
-	err := w.ensureSpace(ctx, nil, r.Archive.Size, 1, digest)
+
+	writer := s.writerFor(r)
+	err = writer.ensureSpace(ctx, nil, r.Archive.Size, 1, digest)
 	if err == nil {
-		err = w.copyShared(ctx, r.Archive)
+		err = writer.copyShared(ctx, r.Archive)
 	}
 	if err == nil || asNoSpace(err) != nil {
 		return err
@@ -100,19 +112,27 @@ func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 	if s.c.Shared != nil {
 		return s.fetchShared(ctx, &r)
 	}
-	w := s.writerFor(&r)
-	f := peer.Fetcher{
-		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,
-		Store: w.store(), Log: s.c.Log, Explain: refuseUpload,
-		CheckSpace: func(size int64) error {
-			err := w.ensureSpace(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
-			if no := asNoSpace(err); no != nil {
-				no.Reason = reasons.NoSpace
-			}
-			return err
-		},
+
+	writer := s.writerFor(&r)
+	checkSpace := func(size int64) error {
+		err := writer.ensureSpace(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
+		if refusal := asNoSpace(err); refusal != nil {
+			refusal.Reason = reasons.NoSpace
+		}
+		return err
 	}
-	return f.Fetch(ctx, &r, func(reason, text string) {
+	fetcher := peer.Fetcher{
+		Self:       s.c.Self,
+		At:         s.c.StartedAt,
+		Peers:      s.c.Peers,
+		Record:     s.c.Tracking,
+		Cluster:    s.c.Cluster,
+		Store:      writer.store(),
+		Log:        s.c.Log,
+		Explain:    refuseUpload,
+		CheckSpace: checkSpace,
+	}
+	return fetcher.Fetch(ctx, &r, func(reason, text string) {
 		if ctx.Err() == nil {
 			s.setLack(tracking.Lack{Run: r.ID, Reason: reason, Text: text})
 		}

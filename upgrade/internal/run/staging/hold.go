@@ -43,60 +43,87 @@ const maxCorrupt = 3
 // If this member can never hold the release, rejected gives the reason. The caller then fails the turn or the run, or
 // calls Reject. An error may be temporary.
 func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.Lack, err error) {
-	r := decide.WithArchive(v.Run)
-	digest := archive.Digest(r.Archive.Digest)
-	rel, need, err := s.writerFor(&r).verify(ctx, digest)
-	if err == nil && !isReleaseOf(&r, rel) {
-		err = &archive.Error{Reason: archive.DigestMismatch, Detail: "the archive in the store is not the release of this run"}
+	run := decide.WithArchive(v.Run)
+	digest := archive.Digest(run.Archive.Digest)
+	release, need, err := s.writerFor(&run).verify(ctx, digest)
+	if err == nil && !isReleaseOf(&run, release) {
+		err = &archive.Error{Reason: archive.DigestMismatch,
+			Detail: "the archive in the store is not the release of this run"}
 	}
-	missing := errors.Is(err, fs.ErrNotExist)
-	invalid := errors.As(err, new(*archive.Error)) || errors.Is(err, archive.ErrDigest)
-	fetchable := !v.Standalone() || v.Fleet
-	refetch := invalid && fetchable && s.isCorrupt(ctx, digest) // then the disk is at fault, not the archive
+	if err != nil {
+		return s.handleUnverified(ctx, v, &run, need, err)
+	}
 
 	s.mu.Lock()
 	s.sweptFor = "" // the record may have changed, and no longer reference the unpacked files
-	switch p := s.progressOf(r.ID); {
-	case err == nil:
-		s.verified = rel
-		p.lacks = nil
-		p.lost = false
-	case missing:
-		p.lost = true
-	case refetch:
-		p.corrupt++
-		refetch = p.corrupt < maxCorrupt
-	}
+	s.verified = release
+	state := s.progressOf(run.ID)
+	state.lacks = nil
+	state.lost = false
 	s.mu.Unlock()
 
-	switch {
-	case err == nil:
-		s.warnUnsigned(rel.Release(), digest, r.By)
+	s.warnUnsigned(release.Release(), digest, run.By)
+	return nil, nil
+}
+
+// handleUnverified is the part of Hold for an archive of run whose verification has failed with cause. need is the
+// space that unpacking it takes, if known. The results are those of Hold.
+func (s *Stager) handleUnverified(ctx context.Context, v *decide.View, run *tracking.Run, need archive.Unpacking,
+	cause error) (rejected *tracking.Lack, err error) {
+	digest := archive.Digest(run.Archive.Digest)
+	missing := errors.Is(cause, fs.ErrNotExist)
+	invalid := errors.As(cause, new(*archive.Error)) || errors.Is(cause, archive.ErrDigest)
+	fetchable := !v.Standalone() || v.Fleet
+	corrupt := invalid && fetchable && s.isCorrupt(ctx, digest) // then the disk is at fault, not the archive
+
+	s.mu.Lock()
+	s.sweptFor = "" // the record may have changed, and no longer reference the unpacked files
+	state := s.progressOf(run.ID)
+	if missing {
+		state.lost = true
+	} else if corrupt {
+		state.corrupt++
+	}
+	refetch := corrupt && state.corrupt < maxCorrupt
+	s.mu.Unlock()
+
+	if ctx.Err() != nil {
+		return nil, cause
+	}
+	if missing && fetchable {
+		return s.fetchOrReject(ctx, run), nil
+	}
+	if full := asNoSpace(cause); full != nil {
+		s.setLack(tracking.Lack{Run: run.ID, Reason: full.Reason, Text: "cannot unpack the archive: " + full.Message})
+		s.startTask(ctx, run, func(ctx context.Context) { s.writerFor(run).awaitSpace(ctx, need) })
 		return nil, nil
-	case ctx.Err() != nil:
-		return nil, err
-	case missing && fetchable:
-		if size, limit := r.Archive.Size, s.c.Trust.maxArchive(); size > limit {
-			return rejection(&r, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
-				Detail: fmt.Sprintf("the record names an archive of %d bytes, more than the %d allowed here", size, limit)}), nil
-		}
-		s.beginFetch(ctx, r)
-		return nil, nil
-	case asNoSpace(err) != nil:
-		no := asNoSpace(err)
-		s.setLack(tracking.Lack{Run: r.ID, Reason: no.Reason, Text: "cannot unpack the archive: " + no.Message})
-		s.startTask(ctx, &r, func(ctx context.Context) { s.writerFor(&r).awaitSpace(ctx, need) })
-		return nil, nil
-	case refetch:
+	}
+	if refetch {
 		if err := s.c.Archives.Delete(ctx, digest); err != nil {
 			return nil, fmt.Errorf("upgrade: remove a damaged archive: %w", err)
 		}
 		return nil, nil // the next call fetches it
-	case !invalid && !missing:
-		s.setLack(tracking.Lack{Run: r.ID, Reason: refuseUpload(err).Reason, Text: "cannot unpack the archive: " + err.Error()})
-		return nil, fmt.Errorf("upgrade: get the release: %w", err)
 	}
-	return rejection(&r, err), nil
+	if invalid || missing {
+		return rejection(run, cause), nil
+	}
+
+	// Any other error may be temporary.
+	reason := refuseUpload(cause).Reason
+	s.setLack(tracking.Lack{Run: run.ID, Reason: reason, Text: "cannot unpack the archive: " + cause.Error()})
+	return nil, fmt.Errorf("upgrade: get the release: %w", cause)
+}
+
+// fetchOrReject starts fetching the archive of run, or returns a rejection if it is too large for this member.
+func (s *Stager) fetchOrReject(ctx context.Context, run *tracking.Run) *tracking.Lack {
+	limit := s.c.Trust.maxArchive()
+	if run.Archive.Size > limit {
+		return rejection(run, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
+			Detail: fmt.Sprintf("the record names an archive of %d bytes, more than the %d allowed here",
+				run.Archive.Size, limit)})
+	}
+	s.beginFetch(ctx, *run)
+	return nil
 }
 
 // rejection returns the report that this member has refused or lost the archive of r, because of the error why.

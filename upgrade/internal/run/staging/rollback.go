@@ -21,24 +21,28 @@ func (t Trust) liftsFloor(r *tracking.Run) bool {
 // A release below the highest counter installed here (the floor) must be signed, at least as new as one of the binaries
 // on this machine, and no older than the last irreversible upgrade.
 func (t Trust) AdmitOlder(rel archive.Release) error {
-	j := t.Journal.Now()
-	to := rel.Manifest.Version
-	notNewer := func(limit string) bool { return to != "" && version.AtMost(limit, to) }
-	var why string
-	switch have := t.OnDisk(); {
-	case rel.Manifest.Counter >= j.Floor:
+	stored := t.Journal.Now()
+	if rel.Manifest.Counter >= stored.Floor {
 		return nil
+	}
+
+	target := rel.Manifest.Version
+	isAtLeast := func(limit string) bool { return target != "" && version.AtMost(limit, target) }
+	onDisk := t.OnDisk()
+	var why string
+	switch {
 	case rel.Unsigned:
 		why = "it is not signed"
-	case !slices.ContainsFunc(have, notNewer):
-		why = "it is older than the binaries on this machine (" + strings.Join(have, ", ") + "), or not comparable to them"
-	case j.Fleet.Oldest != "" && !notNewer(j.Fleet.Oldest):
-		why = "this machine has seen a commit or NoWayBack of " + j.Fleet.Oldest
-	case j.Fleet.Migrated != "" && !notNewer(j.Fleet.Migrated):
-		why = j.Fleet.Migrated + " has called NoWayBack on this machine"
+	case !slices.ContainsFunc(onDisk, isAtLeast):
+		why = "it is older than the binaries on this machine (" + strings.Join(onDisk, ", ") +
+			"), or not comparable to them"
+	case stored.Fleet.Oldest != "" && !isAtLeast(stored.Fleet.Oldest):
+		why = "this machine has seen a commit or NoWayBack of " + stored.Fleet.Oldest
+	case stored.Fleet.Migrated != "" && !isAtLeast(stored.Fleet.Migrated):
+		why = stored.Fleet.Migrated + " has called NoWayBack on this machine"
 	default:
 		return nil
 	}
 	return &archive.Error{Reason: archive.RolledBack,
-		Detail: fmt.Sprintf("its counter %d is below the floor %d, and %s", rel.Manifest.Counter, j.Floor, why)}
+		Detail: fmt.Sprintf("its counter %d is below the floor %d, and %s", rel.Manifest.Counter, stored.Floor, why)}
 }

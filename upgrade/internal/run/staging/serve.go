@@ -32,29 +32,37 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 		return nil, 0, &api.Refusal{Kind: api.NotFound, Reason: reasons.NotOnRecord, Member: self,
 			Message: "the record names no such archive", Remedy: "look at the record again"}
 	}
-	select {
-	case s.slots <- struct{}{}:
-	case <-time.After(slotTimeout):
-		return nil, 0, &api.Refusal{Kind: api.Busy, Reason: reasons.SlotsTaken, Member: self, Until: time.Now().Add(slotRetryAfter),
-			Message: fmt.Sprintf("%d members are fetching from %s already", s.c.Slots, self),
-			Remedy:  "ask another member, or this one later"}
-	case <-ctx.Done():
-		return nil, 0, record.Unavailable(context.Cause(ctx))
+
+	freeSlot, err := s.takeSlot(ctx)
+	if err != nil {
+		return nil, 0, err
 	}
-	free := sync.OnceFunc(func() { <-s.slots })
-	r, size, err := s.c.Archives.Open(ctx, d)
-	switch {
-	case err == nil:
-		return &servedArchive{r, s.c.Life.Reader(r), free}, size, nil
-	case errors.Is(err, fs.ErrNotExist):
-		err = &api.Refusal{Kind: api.NotFound, Reason: reasons.NotHeld, Member: self,
-			Message: self + " does not hold the archive", Remedy: "ask another member"}
-	default:
-		err = &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: self, Err: err,
+	file, size, err := s.c.Archives.Open(ctx, d)
+	if err != nil {
+		freeSlot()
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, 0, &api.Refusal{Kind: api.NotFound, Reason: reasons.NotHeld, Member: self,
+				Message: self + " does not hold the archive", Remedy: "ask another member"}
+		}
+		return nil, 0, &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: self, Err: err,
 			Message: "the archive cannot be read on " + self, Remedy: "ask another member"}
 	}
-	free()
-	return nil, 0, err
+	return &servedArchive{ReadSeekCloser: file, bounded: s.c.Life.Reader(file), freeSlot: freeSlot}, size, nil
+}
+
+// takeSlot waits briefly for one of the slots that limit concurrent downloads. free may be called more than once.
+func (s *Stager) takeSlot(ctx context.Context) (free func(), err error) {
+	select {
+	case s.slots <- struct{}{}:
+		return sync.OnceFunc(func() { <-s.slots }), nil
+	case <-time.After(slotTimeout):
+		return nil, &api.Refusal{Kind: api.Busy, Reason: reasons.SlotsTaken, Member: s.c.Self,
+			Until:   time.Now().Add(slotRetryAfter),
+			Message: fmt.Sprintf("%d members are fetching from %s already", s.c.Slots, s.c.Self),
+			Remedy:  "ask another member, or this one later"}
+	case <-ctx.Done():
+		return nil, record.Unavailable(context.Cause(ctx))
+	}
 }
 
 // A servedArchive is an archive that another member is fetching. Closing it frees the slot.

@@ -21,29 +21,33 @@ import (
 // failures appear in this member's report.
 func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
 	began := time.Now()
-	fulls := 0
+	failedWrites := 0 // writes that found the disk full although there seemed to be space
 	for attempt := 0; ; attempt++ {
-		w := s.writerFor(r)
-		next := backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
-		err := w.ensureSpace(ctx, nil, r.Archive.Size, 1, archive.Digest(r.Archive.Digest))
-		fits := err == nil
-		if fits {
-			err = w.copyShared(ctx, r.Archive)
+		writer := s.writerFor(r)
+		err := writer.ensureSpace(ctx, nil, r.Archive.Size, 1, archive.Digest(r.Archive.Digest))
+		seemedToFit := err == nil
+		if seemedToFit {
+			err = writer.copyShared(ctx, r.Archive)
 		}
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		switch full := asNoSpace(err) != nil; {
-		case full:
-			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: "cannot store the archive: " + err.Error()})
-			if fits {
-				next = peer.DiskFullDelay(fulls)
-				fulls = fulls + 1
-			}
-		case time.Since(began) > 10*time.Second:
-			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: "cannot fetch the archive: " + err.Error()})
+
+		diskFull := asNoSpace(err) != nil
+		if diskFull {
+			text := "cannot store the archive: " + err.Error()
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: text})
+		} else if time.Since(began) > 10*time.Second {
+			text := "cannot fetch the archive: " + err.Error()
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: text})
 		}
-		if err := wait.For(ctx, next); err != nil {
+
+		delay := backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
+		if diskFull && seemedToFit { // perhaps a quota, so each attempt would fill the disk again
+			delay = peer.DiskFullDelay(failedWrites)
+			failedWrites++
+		}
+		if err := wait.For(ctx, delay); err != nil {
 			return err
 		}
 	}
@@ -63,27 +67,36 @@ func (w storeWriter) copyShared(ctx context.Context, a tracking.Archive) error {
 // Obtain makes one attempt to fetch and verify the release of r, which need not be the run in the record. A fleet
 // member uses it to catch up. The regular cleanup deletes nothing from the store until Unpin is called.
 func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, error) {
-	a := r.Archive
-	if limit := s.c.Trust.maxArchive(); a.Size > limit {
-		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive", a.Size, limit)
+	want := r.Archive
+	if limit := s.c.Trust.maxArchive(); want.Size > limit {
+		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive",
+			want.Size, limit)
 	}
 	s.pinned.Store(true)
-	w := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(&r)}
-	digest := archive.Digest(a.Digest)
-	rel, _, err := w.verify(ctx, digest)
-	if errors.Is(err, fs.ErrNotExist) || err != nil && s.isCorrupt(ctx, digest) {
-		if err = w.ensureSpace(ctx, nil, a.Size, 1); err == nil {
-			err = w.copyShared(ctx, a)
+
+	// Fetch the archive only if the store has no intact copy.
+	writer := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(&r)}
+	digest := archive.Digest(want.Digest)
+	release, _, err := writer.verify(ctx, digest)
+	missing := errors.Is(err, fs.ErrNotExist)
+	corrupt := err != nil && !missing && s.isCorrupt(ctx, digest)
+	if missing || corrupt {
+		if err := writer.ensureSpace(ctx, nil, want.Size, 1); err != nil {
+			return release, fmt.Errorf("get its archive: %w", err)
 		}
-		if err != nil {
-			return rel, fmt.Errorf("get its archive: %w", err)
+		if err := writer.copyShared(ctx, want); err != nil {
+			return release, fmt.Errorf("get its archive: %w", err)
 		}
-		rel, _, err = w.verify(ctx, digest)
+		release, _, err = writer.verify(ctx, digest)
 	}
-	if m := rel.Release().Manifest; err == nil && m.Version != "" && !version.Same(m.Version, a.Version) {
-		return archive.Verified{}, fmt.Errorf("the record lists the archive of %s for this version", m.Version)
+	if err != nil {
+		return release, err
 	}
-	return rel, err
+
+	if got := release.Release().Manifest.Version; got != "" && !version.Same(got, want.Version) {
+		return archive.Verified{}, fmt.Errorf("the record lists the archive of %s for this version", got)
+	}
+	return release, nil
 }
 
 // Unpin resumes the deletion of unneeded archives, which Obtain suspended to protect the release that it fetched.

@@ -41,9 +41,11 @@ func (u *Upload) VerifySupply(ctx context.Context, v *decide.View) (*archive.Rel
 	if err != nil {
 		return nil, nil // Verify reports the cause
 	}
-	if rel, err := u.stager.c.Trust.Supplies(v, head); rel == nil {
+	supplied, err := u.stager.c.Trust.Supplies(v, head)
+	if supplied == nil { // an ordinary upload, or a refusal
 		return nil, err
 	}
+
 	w := u.writer()
 	w.noFloor = true
 	verified, err := w.verifyForRequest(ctx, u.digest)
@@ -57,8 +59,14 @@ func (u *Upload) VerifySupply(ctx context.Context, v *decide.View) (*archive.Rel
 // Describe returns the record's description of rel, whose archive has the digest d.
 func Describe(d archive.Digest, rel archive.Release) tracking.Archive {
 	return tracking.Archive{
-		Digest: string(d), Sums: string(rel.Sums), Size: rel.Size, SignedBy: rel.SignedBy, Unsigned: rel.Unsigned,
-		Product: rel.Manifest.Product, Version: rel.Manifest.Version, Counter: rel.Manifest.Counter,
-		Expires: rel.Manifest.Expires,
+		Digest:   string(d),
+		Sums:     string(rel.Sums),
+		Size:     rel.Size,
+		SignedBy: rel.SignedBy,
+		Unsigned: rel.Unsigned,
+		Product:  rel.Manifest.Product,
+		Version:  rel.Manifest.Version,
+		Counter:  rel.Manifest.Counter,
+		Expires:  rel.Manifest.Expires,
 	}
 }

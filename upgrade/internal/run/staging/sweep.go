@@ -54,25 +54,31 @@ func (s *Stager) setSweptFor(key string) {
 // sweep deletes the blobs that the current run does not need from the archive store, and calls Config.Prune. The caller
 // holds s.exclusive.
 func (s *Stager) sweep(ctx context.Context) error {
-	r, err := s.c.Record.Run(ctx)
+	run, err := s.c.Record.Run(ctx)
 	if err != nil {
 		return err
 	}
-	s.recordCosigners(ctx)
-	key := s.sweepKey(r)
-	s.c.Prune(ctx, r)
-	keep, err := s.referenced(ctx, decide.WithArchive(r))
+	s.recordCosigners(ctx) // it needs archives that may be deleted below
+	key := s.sweepKey(run)
+	s.c.Prune(ctx, run)
+
+	keep, err := s.referenced(ctx, decide.WithArchive(run))
 	if err != nil {
 		return err
 	}
 	for info, err := range s.c.Archives.List(ctx) {
-		if err == nil && keep != nil && !keep[info.Digest] && !s.pinned.Load() {
-			err = s.c.Archives.Delete(ctx, info.Digest)
-		}
 		if err != nil {
 			return fmt.Errorf("upgrade: sweep the archive store: %w", err)
 		}
+		mayBeNeeded := keep == nil || keep[info.Digest] || s.pinned.Load()
+		if mayBeNeeded {
+			continue
+		}
+		if err := s.c.Archives.Delete(ctx, info.Digest); err != nil {
+			return fmt.Errorf("upgrade: sweep the archive store: %w", err)
+		}
 	}
+
 	s.setSweptFor(key)
 	return nil
 }
@@ -85,13 +91,18 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 		s.setVerified(archive.Verified{})
 		return keep, nil
 	}
-	keep[archive.Digest(r.Archive.Digest)] = true
-	rel := s.Verified()
-	if !isReleaseOf(&r, rel) {
+	digest := archive.Digest(r.Archive.Digest)
+	keep[digest] = true
+
+	// Only a verified release lists its unpacked files.
+	release := s.Verified()
+	if !isReleaseOf(&r, release) {
 		s.setVerified(archive.Verified{}) // its blobs are about to be deleted, and it may be staged again
+
 		var err error
-		rel, _, err = s.writerFor(&r).verify(ctx, archive.Digest(r.Archive.Digest))
-		switch ended := r.Status == tracking.Finished || r.Status == tracking.Failed; {
+		release, _, err = s.writerFor(&r).verify(ctx, digest)
+		ended := r.Status == tracking.Finished || r.Status == tracking.Failed
+		switch {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case err != nil && ended: // nothing will be installed from it any more
@@ -100,8 +111,9 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 			return nil, nil
 		}
 	}
-	for _, d := range rel.Release().Blobs() {
-		keep[d] = true
+
+	for _, blob := range release.Release().Blobs() {
+		keep[blob] = true
 	}
 	return keep, nil
 }

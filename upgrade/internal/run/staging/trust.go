@@ -21,10 +21,13 @@ type Trust struct {
 // Policy returns the configured policy, tightened by this machine's history: the minimum release counter, and no
 // unsigned releases after a signed one.
 func (t Trust) Policy() archive.Policy {
-	p, j := t.Configured, t.Journal.Now()
-	p.Floor = j.Floor
-	p.AllowUnsigned = p.AllowUnsigned && !j.Signed
-	return p
+	stored := t.Journal.Now()
+	policy := t.Configured
+	policy.Floor = stored.Floor
+	if stored.Signed {
+		policy.AllowUnsigned = false
+	}
+	return policy
 }
 
 // BinaryIn returns the binary that r has for this machine; zero if it has none.
@@ -44,20 +47,24 @@ const maxRunAge = 24 * time.Hour
 // Admit returns a refusal if this machine must not install rel in the run r. It is called again when a run begins,
 // because the release may have expired since its upload, or the minimum release counter may have risen.
 func (t Trust) Admit(r *tracking.Run, rel archive.Verified) error {
-	p := t.Policy()
-	age := time.Since(r.Started)
+	policy := t.Policy()
+
 	// Once turns have begun, check expiry as of the start of the run, so that it does not stop halfway.
-	if touched := r.Status == tracking.Working && r.LastMember != ""; touched && age > 0 && age < maxRunAge {
-		p.Now = r.Started
+	turnsBegun := r.Status == tracking.Working && r.LastMember != ""
+	age := time.Since(r.Started)
+	if turnsBegun && age > 0 && age < maxRunAge {
+		policy.Now = r.Started
 	}
+
 	// A fleet's rollback has its own downgrade limits, in place of the minimum release counter (Floor).
 	if t.liftsFloor(r) {
 		if err := t.AdmitOlder(rel.Release()); err != nil {
 			return RefuseArchive(err)
 		}
-		p.Floor = 0
+		policy.Floor = 0
 	}
-	if err := p.Admit(rel.Release()); err != nil {
+
+	if err := policy.Admit(rel.Release()); err != nil {
 		return RefuseArchive(err)
 	}
 	return nil
@@ -76,8 +83,12 @@ func (t Trust) Revoked() []string {
 	revoked := slices.DeleteFunc(slices.Clone(signers), func(id string) bool {
 		return slices.ContainsFunc(t.Configured.Keys, func(k archive.PublicKey) bool { return k.ID() == id })
 	})
-	if len(signers)-len(revoked) >= max(1, t.Configured.Threshold) ||
-		len(t.signersOf(target.Old, j.SignedHead(target.Old))) > 0 {
+	stillTrusted := len(signers) - len(revoked)
+	if stillTrusted >= max(1, t.Configured.Threshold) {
+		return nil
+	}
+	// The saved head may have enough signatures that were not verifiable earlier.
+	if len(t.signersOf(target.Old, j.SignedHead(target.Old))) > 0 {
 		return nil
 	}
 	return revoked

@@ -34,18 +34,24 @@ type Upload struct {
 // BeginUpload locks the store for an upload, until End is called. When the server shuts down, reads of body fail, and
 // its Abort method is called if it has one.
 func (s *Stager) BeginUpload(body io.Reader, opt api.StageOptions) (*Upload, error) {
-	release := func() bool { return false }
-	if b, ok := body.(interface{ Abort() }); ok {
-		release = context.AfterFunc(s.c.Life.Serving(), b.Abort)
+	cancelAbort := func() bool { return false }
+	if abortable, ok := body.(interface{ Abort() }); ok {
+		cancelAbort = context.AfterFunc(s.c.Life.Serving(), abortable.Abort)
 	}
+
 	select {
 	case s.exclusive <- struct{}{}:
 	case <-time.After(storeLockTimeout):
-		release()
+		cancelAbort()
 		return nil, &api.Refusal{Kind: api.Busy, Reason: reasons.UploadInProgress, Member: s.c.Self,
 			Message: "another archive is being uploaded to " + s.c.Self, Remedy: "try again when it is done"}
 	}
-	return &Upload{stager: s, body: s.c.Life.Reader(body), opt: opt, end: func() { s.unlockStore(); release() }}, nil
+
+	end := func() {
+		s.unlockStore()
+		cancelAbort()
+	}
+	return &Upload{stager: s, body: s.c.Life.Reader(body), opt: opt, end: end}, nil
 }
 
 // End frees the store for the next upload.
