@@ -14,20 +14,24 @@ func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.
 // wall clock, but never to before the feed was issued.
 func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 	seen := map[string]time.Time{}
-	for _, r := range x.feed.Releases {
-		if r.Paused || r.Withdrawn != "" || !r.In(x.shared.policy.Channel) {
+	for _, release := range x.feed.Releases {
+		offered := !release.Paused && release.Withdrawn == "" && release.In(x.shared.policy.Channel)
+		if !offered {
 			continue
 		}
-		at := stored[seenKey(r)]
-		floor := x.feed.Issued
-		if at.IsZero() {
+
+		key := seenKey(release)
+		at := stored[key]
+		earliest := x.feed.Issued
+		if at.IsZero() { // it is new
 			at = x.now
-		} else if at.Before(floor) { // an earlier feed offered it
-			floor = at
+		} else if at.Before(earliest) { // an earlier feed offered it
+			earliest = at
 		}
-		at = latestOf(x.clock.Correct(at), floor, r.Published)
-		seen[seenKey(r)] = at
-		x.clock.Correct(at) // its age runs from now, even if the clock steps before the next round
+		seen[key] = latestOf(x.clock.Correct(at), earliest, release.Published)
+
+		// The clock remembers the result, so that its age runs from now, even if the clock steps before the next round.
+		x.clock.Correct(seen[key])
 	}
 	return seen
 }

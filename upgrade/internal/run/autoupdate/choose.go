@@ -129,8 +129,10 @@ func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 		return waiting(reasons.ReleasePaused, "wait until it is resumed", "the maintainer has paused %s", r.Version)
 	case r.Counter < x.floor:
 		// Downgrade protection: floor is the highest release counter that any member has installed.
-		return waiting(reasons.BelowFloor, "wait for a later release; if none was rolled back, tell the maintainer these counters",
-			"%s has the counter %d, but %d was installed here: after a rollback, only the rolled-back release or a later one can be installed",
+		return waiting(reasons.BelowFloor,
+			"wait for a later release; if none was rolled back, tell the maintainer these counters",
+			"%s has the counter %d, but %d was installed here: "+
+				"after a rollback, only the rolled-back release or a later one can be installed",
 			r.Version, r.Counter, x.floor)
 	case !served:
 		return waiting(reasons.NoPlatform, "ask the maintainer for that build", "%s has no archive for %s", r.Version,
@@ -401,21 +403,13 @@ func (x *facts) whyNoStep() *tracking.Waiting {
 	}
 
 	latest, whyNoLatest := x.latest()
-	if latest == nil {
-		if mode == api.AutoNotify || len(x.newer()) == 0 || x.whyFeedUnusable() != nil {
-			return whyNoLatest
+	if latest != nil {
+		if why := x.whyOperatorGoesFirst(latest); why != nil {
+			return why
 		}
-	} else {
-		switch {
-		case x.run.Restart.InProgress():
-			return waiting(reasons.RestartInProgress, "", "a rolling restart is in progress")
-		case x.staged() && x.run.By != autoBy:
-			return waiting(reasons.AlreadyStaged, "start it, or unstage it",
-				"%s was staged by an operator, so automatic updates leave it alone", x.run.Archive.Version)
-		case mode == api.AutoNotify:
-			return waiting(reasons.PolicyTells, "to install it: latest",
-				"%s is available; the policy is to notify", latest.Version)
-		}
+	}
+	if mode == api.AutoNotify || len(x.newer()) == 0 || x.whyFeedUnusable() != nil {
+		return whyNoLatest
 	}
 
 	// The policy is to download or install, and the feed has a newer release. Is the cluster ready?
@@ -426,6 +420,22 @@ func (x *facts) whyNoStep() *tracking.Waiting {
 		return x.unready
 	case len(x.versions) > 1 && !x.retryCompletesUpgrade():
 		return x.mixedVersions()
+	}
+	return nil
+}
+
+// whyOperatorGoesFirst returns why the available release latest has to wait for an operator, or for an operation that
+// one has begun. It returns nil if it need not.
+func (x *facts) whyOperatorGoesFirst(latest *feed.Release) *tracking.Waiting {
+	switch {
+	case x.run.Restart.InProgress():
+		return waiting(reasons.RestartInProgress, "", "a rolling restart is in progress")
+	case x.staged() && x.run.By != autoBy:
+		return waiting(reasons.AlreadyStaged, "start it, or unstage it",
+			"%s was staged by an operator, so automatic updates leave it alone", x.run.Archive.Version)
+	case x.shared.policy.Mode == api.AutoNotify:
+		return waiting(reasons.PolicyTells, "to install it: latest",
+			"%s is available; the policy is to notify", latest.Version)
 	}
 	return nil
 }

@@ -52,6 +52,7 @@ func (f *Follower) loadFleetState(ctx context.Context) (m fleetState, err error)
 func (f *Follower) editFleetState(ctx context.Context, edit func(*fleetState) bool) {
 	m, err := f.loadFleetState(ctx)
 	if err == nil && edit(&m) {
+		// Merge the known fields into those that were read, so that unknown ones are preserved.
 		data, _ := json.Marshal(m)
 		_ = json.Unmarshal(data, &m.fields)
 		data, _ = json.Marshal(m.fields)

@@ -90,22 +90,27 @@ func (f *Follower) stopRun(ctx context.Context, v decide.View, sh sharedState) (
 // run that the policy no longer permits. In a fleet it always writes the run, so that members can detect if the
 // database loses the preceding write.
 func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
-	sh, err := f.loadShared(ctx)
+	shared, err := f.loadShared(ctx)
 	if err != nil {
 		return err
 	}
+
 	defer f.c.Record.Wake()
 	return f.c.Record.Request(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
-		if why := f.objection(&v, sh); why != nil && v.Object(*why) != nil {
-			return v.Object(*why), nil
+		if why := f.objection(&v, shared); why != nil {
+			if stopped := v.Object(*why); stopped != nil {
+				return stopped, nil
+			}
 		}
-		r := v.Run
-		if sh.policy.Mode == api.AutoInstall {
-			r.Objections = v.WithoutObjection(reasons.PolicyTells)
+
+		next := v.Run
+		if shared.policy.Mode == api.AutoInstall { // the policy no longer objects
+			next.Objections = v.WithoutObjection(reasons.PolicyTells)
 		}
-		if !v.Fleet && len(r.Objections) == len(v.Run.Objections) {
+		unchanged := len(next.Objections) == len(v.Run.Objections)
+		if unchanged && !v.Fleet {
 			return nil, nil
 		}
-		return &r, nil
+		return &next, nil
 	})
 }

@@ -30,23 +30,37 @@ func autoDownloads(p api.FeedPolicy) bool {
 }
 
 // checkPolicy returns an error if p has an invalid value, or an option that does not apply to its mode.
-func checkPolicy(p api.FeedPolicy) (err error) {
-	switch {
-	case !slices.Contains([]string{api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall}, p.Mode):
+func checkPolicy(p api.FeedPolicy) error {
+	if !slices.Contains([]string{api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall}, p.Mode) {
 		return fmt.Errorf("the mode %.40q is not off, notify, download or install", p.Mode)
-	case !slices.Contains([]string{"", "patch", "minor", "major"}, p.Only):
+	}
+	if !slices.Contains([]string{"", "patch", "minor", "major"}, p.Only) {
 		return fmt.Errorf("the largest step %.40q is not patch, minor or major", p.Only)
-	case p.Wariness != nil && !(*p.Wariness >= 0 && *p.Wariness <= 1):
-		return fmt.Errorf("the wariness is %v, but must be from 0 to 1", *p.Wariness)
-	case p.Mode != api.AutoInstall && (p.Window != "" || p.BakeTime != 0):
-		return errors.New("window and bake time apply to automatic runs, which require the mode install")
-	case p.Mode != api.AutoInstall && p.Rollout != tracking.Rollout{}:
-		return errors.New("waves, zones and their limits apply to automatic runs, which require the mode install")
-	case p.Mode != api.AutoInstall && p.RetryRolledBack:
-		return errors.New("retrying rolled-back releases applies to automatic runs, which require the mode install")
-	case !autoDownloads(p) && (p.Only != "" || p.MinAge != 0 || p.Wariness != nil):
+	}
+	if p.Wariness != nil {
+		inRange := *p.Wariness >= 0 && *p.Wariness <= 1 // false for NaN
+		if !inRange {
+			return fmt.Errorf("the wariness is %v, but must be from 0 to 1", *p.Wariness)
+		}
+	}
+
+	// Refuse options that the mode would ignore.
+	if p.Mode != api.AutoInstall {
+		switch {
+		case p.Window != "" || p.BakeTime != 0:
+			return errors.New("window and bake time apply to automatic runs, which require the mode install")
+		case p.Rollout != tracking.Rollout{}:
+			return errors.New("waves, zones and their limits apply to automatic runs, which require the mode install")
+		case p.RetryRolledBack:
+			return errors.New("retrying rolled-back releases applies to automatic runs, which require the mode install")
+		}
+	}
+	limitsReleases := p.Only != "" || p.MinAge != 0 || p.Wariness != nil
+	if limitsReleases && !autoDownloads(p) {
 		return errors.New("largest step, minimum age and wariness apply only in the modes download and install")
-	case p.Channel != "":
+	}
+
+	if p.Channel != "" {
 		return feed.CheckChannel(p.Channel)
 	}
 	return nil

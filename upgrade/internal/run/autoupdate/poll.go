@@ -203,15 +203,21 @@ func (f *Follower) fetchFromPeer(ctx context.Context, s *survey, id string, fres
 	}
 	ctx, cancel := wait.Within(ctx, limit)
 	defer cancel()
-	m, _ := s.view.MemberOf(id)
-	got, err := f.c.Peers.Feed(ctx, m, fresh)
-	if err == nil && len(got.File) > 0 {
-		if err = f.accept(got.File, got.Seen); err != nil {
-			s.peerFeedProblem = asWaiting(err)
-			s.peerFeedProblem.Message = "as " + id + " reports it, " + s.peerFeedProblem.Message
-		}
+
+	member, _ := s.view.MemberOf(id)
+	got, err := f.c.Peers.Feed(ctx, member, fresh)
+	if err != nil {
+		return false
 	}
-	return err == nil
+	if len(got.File) == 0 { // that member has no feed yet
+		return true
+	}
+	if err := f.accept(got.File, got.Seen); err != nil {
+		s.peerFeedProblem = asWaiting(err)
+		s.peerFeedProblem.Message = "as " + id + " reports it, " + s.peerFeedProblem.Message
+		return false
+	}
+	return true
 }
 
 // Available returns the status of the feed, with all newer releases and what blocks each. With fresh, it polls first.

@@ -29,18 +29,18 @@ type worker struct {
 // reconcileWorker starts a worker for the download j if that is assigned to this member, and stops any other worker. j
 // may be nil.
 func (f *Follower) reconcileWorker(ctx context.Context, j *job) {
-	mine := j.running() && j.Member == f.c.Self
-	if w := f.worker; w != nil && mine && w.id == j.ID {
+	assignedHere := j.running() && j.Member == f.c.Self
+	if assignedHere && f.worker != nil && f.worker.id == j.ID {
 		select {
-		case <-w.done: // the worker could not record its result, so start again
-		default:
+		case <-f.worker.done: // the worker could not record its result, so start again
+		default: // it is still working
 			return
 		}
 	}
 
 	f.stopWorker()
 	f.removeStaleParts(j)
-	if !mine {
+	if !assignedHere {
 		return
 	}
 
@@ -72,7 +72,11 @@ func (f *Follower) removeStaleParts(j *job) {
 	entries, _ := os.ReadDir(f.c.Dir)
 	for _, e := range entries {
 		path := filepath.Join(f.c.Dir, e.Name())
-		if filepath.Ext(path) == ".part" && (j == nil || j.Run != "" || path != f.partPath(j.Digest)) {
+		if filepath.Ext(path) != ".part" {
+			continue
+		}
+		resumable := j != nil && j.Run == "" && path == f.partPath(j.Digest)
+		if !resumable {
 			_ = os.Remove(path)
 		}
 	}
@@ -220,7 +224,9 @@ func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string
 	}
 	if space := precheck.CheckSpace(need, 2, f.c.Dir); space.Result == api.Fail && !skipsSpace(skip) {
 		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: f.c.Self,
-			Message: fmt.Sprintf("%s has too little free space for the download in %s: %s", f.c.Self, f.c.Dir, space.Seen), Remedy: space.Fix.Text}
+			Message: fmt.Sprintf("%s has too little free space for the download in %s: %s",
+				f.c.Self, f.c.Dir, space.Seen),
+			Remedy: space.Fix.Text}
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -274,7 +273,8 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 // soloRun returns a private run, not stored in the fleet's record, that installs a on this member to catch up with the
 // target of v.
 func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
-	skip := slices.DeleteFunc(slices.Clone(v.Run.Fleet.Skip), func(id string) bool { return id == precheck.FailedBefore })
+	skip := slices.Clone(v.Run.Fleet.Skip)
+	skip = slices.DeleteFunc(skip, func(id string) bool { return id == precheck.FailedBefore })
 	// The fleet has accepted the target, and this member's copy of the feed may be as old as its image.
 	skip = decide.Union(skip, []string{precheck.NextUpgrade})
 	if v.Outdated() != "" { // this binary may never become ready with the current data, and cannot serve anyway

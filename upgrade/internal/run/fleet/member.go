@@ -211,7 +211,7 @@ func (m *Member) joinWithRetries(ctx, heartbeatCtx context.Context) bool {
 
 		m.checkPoolError(err)
 		pause := retryPause
-		if errors.As(err, new(*api.Refusal)) { // the fleet belongs to another product
+		if errors.As(err, new(*api.Refusal)) { // such as for the fleet of another product
 			pause = time.Minute
 		}
 		if wait.For(ctx, pause) != nil {

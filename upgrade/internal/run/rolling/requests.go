@@ -100,9 +100,10 @@ func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
 func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err error) {
 	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		current := v.Run.Restart
-		found = current.InProgress() && id == current.ID
 		if id == "" {
 			found = situation.CancelsRestart(current, v.Run.Status == tracking.Working, v.Waiting())
+		} else {
+			found = current.InProgress() && id == current.ID
 		}
 		if !found || current.Wish == tracking.Cancel {
 			return nil, nil

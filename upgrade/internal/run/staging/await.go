@@ -77,15 +77,16 @@ func (s *Stager) awaitNoSpaceReport(ctx context.Context, run string) *api.Refusa
 			return nil // AwaitStaged gets the same error
 		}
 		position = now
-		no := s.findNoSpaceReport(ctx, keys, run)
-		if first && no != nil {
+
+		refusal := s.findNoSpaceReport(ctx, keys, run)
+		if first && refusal != nil {
 			// That report is from before this request. Space may have been freed since, and
 			// the member polls its disk soon.
 			wait.For(ctx, spaceInterval+time.Second)
-			no = s.findNoSpaceReport(ctx, nil, run)
+			refusal = s.findNoSpaceReport(ctx, nil, run)
 		}
-		if no != nil || ctx.Err() != nil {
-			return no
+		if refusal != nil || ctx.Err() != nil {
+			return refusal
 		}
 	}
 }

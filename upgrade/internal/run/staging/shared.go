@@ -43,7 +43,7 @@ func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
 		}
 
 		delay := backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
-		if diskFull && seemedToFit { // perhaps a quota, so each attempt would fill the disk again
+		if diskFull && seemedToFit { // the cause may be a quota, which no check can see
 			delay = peer.DiskFullDelay(failedWrites)
 			failedWrites++
 		}
