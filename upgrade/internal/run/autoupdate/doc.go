@@ -50,11 +50,11 @@
 //	shared.go     the state in the record
 //	policy.go     validating and setting the policy
 //	fleet.go      the state that a fleet keeps in the record instead of local files
-//	fetch.go      requesting a download
+//	request.go    requesting a download
 //	worker.go     performing that download
 //	archive.go    a fleet member's own download of an archive
 //	catchup.go    the archives with which a fleet member can catch up
-//	auto.go       the leader's steps
+//	leader.go     the leader's steps
 //	objection.go  stopping an automatic run that the policy or the feed no longer permits
 //	notices.go    notifying the application
 //	legacy.go     reading the reports of older library versions
