@@ -144,7 +144,7 @@ func (c *call) result(o outcome) error {
 		return o.err
 	}
 	if c.rule.onPanic == panicIsError {
-		return fmt.Errorf("its %s hook panicked: %v", c.rule.name, o.panicked)
+		return fmt.Errorf("its %s panicked: %v", c.rule.name, o.panicked)
 	}
 	panic(fmt.Sprintf("%v\n\n%s", o.panicked, o.stack))
 }
@@ -170,7 +170,7 @@ func (h *Hook) begin(c *call) error {
 
 // notCalled returns the error of c if an earlier call has kept it from beginning.
 func (c *call) notCalled() error {
-	return fmt.Errorf("%w of its %s hook has not returned, so %w", ErrEarlierCall, c.rule.name, ErrAbandoned)
+	return fmt.Errorf("%w of its %s has not returned, so %w", ErrEarlierCall, c.rule.name, ErrAbandoned)
 }
 
 // tryBegin registers c as running and returns nil, or else returns a call that c has to wait for.

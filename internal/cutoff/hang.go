@@ -22,6 +22,6 @@ func ShortAfterHang(stop func(context.Context) error) func(context.Context) erro
 		if AfterHang(ctx) {
 			return hook.Call(ctx, StopAfterHang, stop)
 		}
-		return hook.call(ctx, rule{name: "Stop", limit: unlimited}, stop) // the caller has set the usual limit
+		return hook.call(ctx, rule{name: "Stop hook", limit: unlimited}, stop) // the caller has set the usual limit
 	}
 }

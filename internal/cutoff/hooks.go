@@ -36,7 +36,7 @@ const (
 
 // A rule says how a hook is called.
 type rule struct {
-	name    string        // as the application knows it
+	name    string        // for errors
 	limit   time.Duration // the hook's context ends after this time
 	overdue overdue       // what happens if the hook ignores that
 	onPanic onPanic
@@ -81,38 +81,40 @@ const (
 // A panic that propagates ends the process, except in an operator's request, where net/http recovers from it.
 func (u Use) rule() rule {
 	return [...]rule{
-		// These have a goroutine of their own, so waiting for them blocks nothing else. A late result still counts.
-		Ready:            {"Ready", limits.ReadyTimeout, waitForIt, panicPropagates, serial},
-		Committed:        {"Committed", 10 * time.Second, waitForIt, panicPropagates, serial},
-		Ended:            {"Ended", 30 * time.Second, waitForIt, panicPropagates, serial},
-		NotifyFromOutbox: {"Notify", 30 * time.Second, waitForIt, panicPropagates, concurrent},
+		// These have a goroutine of their own, so the control loop never waits for them. A late result still counts.
+		Ready:            {"Ready hook", limits.ReadyTimeout, waitForIt, panicPropagates, serial},
+		Committed:        {"Committed hook", 10 * time.Second, waitForIt, panicPropagates, serial},
+		Ended:            {"Ended hook", 30 * time.Second, waitForIt, panicPropagates, serial},
+		NotifyFromOutbox: {"Notify hook", 30 * time.Second, waitForIt, panicPropagates, concurrent},
 
 		// The caller may still have to request a rollback.
-		NotifyDirectly: {"Notify", 30 * time.Second, abandonLate, panicPropagates, concurrent},
+		NotifyDirectly: {"Notify hook", 30 * time.Second, abandonLate, panicPropagates, concurrent},
 
-		// Questions. Bad settings or data must not crash a server that is only being asked about them.
-		Startable: {"Startable", 10 * time.Second, abandonLate, panicIsError, concurrent},
-		Busy:      {"Busy", 2 * time.Second, abandonAtOnce, panicIsError, concurrent},
-		Checksum:  {"Checksum", limits.ChecksumTimeout / 2, abandonAtOnce, panicIsError, serial},
-		Readable:  {"Readable", 10 * time.Second, abandonLate, panicPropagates, concurrent},
+		// The caller can go on without an answer. Bad settings or data must not crash a server that is only asked.
+		Startable: {"Startable hook", 10 * time.Second, abandonLate, panicIsError, concurrent},
+		Busy:      {"Busy hook", 2 * time.Second, abandonAtOnce, panicIsError, concurrent},
+		Checksum:  {"Checksum hook", limits.ChecksumTimeout / 2, abandonAtOnce, panicIsError, serial},
+
+		// No answer counts as a refusal, or leaves the last answer in force.
+		Readable: {"Readable hook", 10 * time.Second, abandonLate, panicPropagates, concurrent},
 
 		// It may block on the server's own lock for as long as the data are open.
-		FormatOfOpenData: {"Format", 3 * time.Second, abandonAtOnce, panicIsFatal, skipped},
+		FormatOfOpenData: {"Format hook", 3 * time.Second, abandonAtOnce, panicIsFatal, skipped},
 
 		// An upgrade waits, because it copies the data or starts a second process on them afterwards.
-		Drain:     {"Drain", configured, waitForIt, panicPropagates, concurrent},
-		UndoDrain: {"undo", unlimited, waitForIt, panicPropagates, concurrent},
-		Stop:      {"Stop", configured, waitForIt, panicPropagates, concurrent},
-		Release:   {"Release", unlimited, waitForIt, panicPropagates, concurrent},
+		Drain:     {"Drain hook", configured, waitForIt, panicPropagates, concurrent},
+		UndoDrain: {"undo function", unlimited, waitForIt, panicPropagates, concurrent},
+		Stop:      {"Stop hook", configured, waitForIt, panicPropagates, concurrent},
+		Release:   {"Release hook", unlimited, waitForIt, panicPropagates, concurrent},
 
 		// A binary that is rolled back may hang anywhere. A rolling restart also uses ForcedStop.
-		ForcedDrain:        {"Drain", configured, abandonLate, panicPropagates, concurrent},
-		UndoForcedDrain:    {"undo", 5 * time.Second, abandonLate, panicPropagates, concurrent},
-		ForcedStop:         {"Stop", configured, abandonLate, panicPropagates, concurrent},
-		StopAfterHang:      {"Stop", 5 * time.Second, abandonLate, panicPropagates, concurrent},
-		ReleaseInRollback:  {"Release", time.Minute, abandonLate, panicPropagates, concurrent},
-		Reacquire:          {"Reacquire", time.Minute, abandonLate, panicPropagates, concurrent},
-		FormatInRollback:   {"Format", configured, abandonLate, panicPropagates, concurrent},
+		ForcedDrain:        {"Drain hook", configured, abandonLate, panicPropagates, concurrent},
+		UndoForcedDrain:    {"undo function", 5 * time.Second, abandonLate, panicPropagates, concurrent},
+		ForcedStop:         {"Stop hook", configured, abandonLate, panicPropagates, concurrent},
+		StopAfterHang:      {"Stop hook", 5 * time.Second, abandonLate, panicPropagates, concurrent},
+		ReleaseInRollback:  {"Release hook", time.Minute, abandonLate, panicPropagates, concurrent},
+		Reacquire:          {"Reacquire hook", time.Minute, abandonLate, panicPropagates, concurrent},
+		FormatInRollback:   {"Format hook", configured, abandonLate, panicPropagates, concurrent},
 		ReplacerInRollback: {"Replacer", time.Minute, abandonLate, panicPropagates, concurrent},
 	}[u]
 }
