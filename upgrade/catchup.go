@@ -26,6 +26,8 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 	if c.Fleet == nil {
 		return nil
 	}
+
+	// The application has not started, so none of its hooks can work yet.
 	c.Ready = nil
 	c.Readable = nil
 	c.Drain = nil
@@ -36,26 +38,41 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 	if err != nil {
 		return err
 	}
+
 	joined, err := o.fleet.BeforeStart(ctx, func(ctx context.Context) error {
-		var serving sync.WaitGroup
-		defer serving.Wait()
-		ctx, stop := context.WithCancel(ctx)
-		defer stop()
-		if serve != nil {
-			serving.Go(func() { serve(ctx, o) })
-		}
-		return o.Run(ctx)
+		return o.runAndServe(ctx, serve)
 	})
-	if joined && err == nil { // a process joins its fleet only once
-		if err = c.Restart.Restart(context.WithoutCancel(ctx), c.Started.Program.Path); err == nil {
-			err = fmt.Errorf("this process is being replaced (%s), and must exit", c.Restart.Name)
-		}
+	if joined && err == nil {
+		// A process joins its fleet only once, so the application needs a new one.
+		err = c.restartUnchanged(context.WithoutCancel(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: catch up with the fleet: %w", err)
 	}
+
 	c.Started.LeavesBy(c.Restart)
 	return nil
+}
+
+// runAndServe calls Run and, for as long as that lasts, serve in a goroutine. serve may be nil.
+func (o *Orchestrator) runAndServe(ctx context.Context, serve func(context.Context, *Orchestrator)) error {
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+
+	if serve != nil {
+		serving.Go(func() { serve(ctx, o) })
+	}
+	return o.Run(ctx)
+}
+
+// restartUnchanged starts the installed binary again. If it returns, it returns an error.
+func (c *Config) restartUnchanged(ctx context.Context) error {
+	if err := c.Restart.Restart(ctx, c.Started.Program.Path); err != nil {
+		return err
+	}
+	return fmt.Errorf("this process is being replaced (%s), and must exit", c.Restart.Name)
 }
 
 // Outdated reports whether this binary is too old to use the data that its [Fleet] shares. A worker should call it

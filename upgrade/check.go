@@ -42,81 +42,109 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
 	}
-	c, err := o.checker.ForRequest(o.asOld.Describe(ctx), v, opt)
-	if err == nil && o.fleet != nil && opt.Rollback == "" {
-		c.Checks = append(c.Checks, o.fleet.CheckGate()...)
-		precheck.Skip(c.Checks, o.checker.Skipped(&v, opt))
+
+	report, err := o.checker.ForRequest(o.asOld.Describe(ctx), v, opt)
+	if err != nil {
+		return report, err
 	}
-	return c, err
+
+	if o.fleet != nil && opt.Rollback == "" {
+		report.Checks = append(report.Checks, o.fleet.CheckGate()...)
+		precheck.Skip(report.Checks, o.checker.Skipped(&v, opt))
+	}
+	return report, nil
 }
 
 // checkAll runs the checks of this machine, the other members and the cluster, and merges them into one report.
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
-	var v decide.View
-	var unseen []string
-	// Like Start, wait briefly for the membership to notice a member that has just returned.
-	for deadline := time.Now().Add(peer.UnseenFor); ; {
-		var err error
-		if v, err = o.observe(ctx); err != nil {
-			return CheckReport{}, record.Unavailable(err)
-		}
-		unseen = o.probeUnhealthy(ctx, &v, peer.IsNotReady)
-		if len(unseen) == 0 || time.Now().After(deadline) || wait.For(ctx, peer.UnseenFor/24) != nil {
-			break
-		}
+	view, unseen, err := o.observeSettled(ctx)
+	if err != nil {
+		return CheckReport{}, record.Unavailable(err)
 	}
-	alarms := o.alarms(&v, o.askVersions(ctx, &v))
+	alarms := o.alarms(&view, o.askVersions(ctx, &view))
+
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
 	}
-	if c, err := o.checker.ForSupply(&v, opt); c.Ready || err != nil {
-		return c, err
+	// An old archive that is only stored for a fleet starts no upgrade, and needs none of the other checks.
+	if report, err := o.checker.ForSupply(&view, opt); report.Ready || err != nil {
+		return report, err
 	}
-	opt.Skip = o.checker.Skipped(&v, opt)
-	if err := v.CheckExcludable(opt.Forget); err != nil {
+	opt.Skip = o.checker.Skipped(&view, opt)
+
+	// Excluded members count as down for the quorum, and take no part in any other check.
+	if err := view.CheckExcludable(opt.Forget); err != nil {
 		return CheckReport{}, err
 	}
-	quorum := checkQuorum(&v, opt)
-	v = v.Without(opt.Forget)
-	own := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
-	var others []Check
+	quorum := checkQuorum(&view, opt)
+	view = view.Without(opt.Forget)
+
+	// Check the machines and their certificates concurrently.
+	machineOpt := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
+	var others, certificates []Check
 	var unchecked map[string]string
-	var certificates []Check
-	var all sync.WaitGroup
-	byWave := fetchesByWave(&v, opt) // the canary must not wait for the other members' checks
-	if !byWave {
-		all.Go(func() { others, unchecked = o.peers.Check(ctx, &v, own, unseen) })
+	var checking sync.WaitGroup
+	byWave := fetchesByWave(&view, opt)
+	if !byWave { // otherwise the canary must not wait for the other members' checks
+		checking.Go(func() { others, unchecked = o.peers.Check(ctx, &view, machineOpt, unseen) })
 	}
-	all.Go(func() {
-		certificates = o.peers.CheckCertificates(ctx, v.Members, o.c.MemberTimeout*time.Duration(len(v.Members)))
-	})
-	c, err := o.Check(ctx, own)
-	all.Wait()
+	checking.Go(func() { certificates = o.peers.CheckCertificates(ctx, view.Members, o.longestRun(&view)) })
+	report, err := o.Check(ctx, machineOpt)
+	checking.Wait()
 	if err != nil {
 		return CheckReport{}, err
 	}
-	for _, m := range v.Members {
-		s := v.StatusMember(m)
-		c.Members = append(c.Members, MemberBrief{ID: s.ID, Role: s.Role, Version: s.Version, Healthy: s.Healthy})
+
+	for _, m := range view.Members {
+		member := view.StatusMember(m)
+		brief := MemberBrief{ID: member.ID, Role: member.Role, Version: member.Version, Healthy: member.Healthy}
+		report.Members = append(report.Members, brief)
 	}
-	c.Checks = slices.Concat(c.Checks, others, certificates, o.checkCluster(ctx, &v, quorum, unseen, unchecked))
-	if v.Fleet {
-		c.Checks = append(c.Checks, v.MembersServing())
+
+	// Add the checks of the cluster as a whole.
+	checks := slices.Concat(report.Checks, others, certificates, o.checkCluster(ctx, &view, quorum, unseen, unchecked))
+	if view.Fleet {
+		checks = append(checks, view.MembersServing())
 	}
-	c.Checks = append(c.Checks, v.CheckAlarms(alarms)...)
-	precheck.Skip(c.Checks, opt.Skip)
-	c.Checks = v.ExcuseMembers(c.Checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
+	checks = append(checks, view.CheckAlarms(alarms)...)
+
+	// Apply the operator's options to the results.
+	precheck.Skip(checks, opt.Skip)
+	checks = view.ExcuseMembers(checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
 	if byWave {
-		noteCheckedByWave(c.Checks)
+		noteCheckedByWave(checks)
 	}
-	noteExcluded(c.Checks, api.CheckOwn, opt.Forget)
-	noteExcluded(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excludedMembers(&v)))
-	c.Checks = append(c.Checks, checkIdle(&v, opt, c.Archive))
-	if c.Archive != nil {
-		c.Checks = append(c.Checks, checkOlder(&v, c, c.Archive.Manifest.Version)...)
+	noteExcluded(checks, api.CheckOwn, opt.Forget)
+	noteExcluded(checks, api.CheckMembers, decide.Union(opt.Forget, excludedMembers(&view)))
+
+	checks = append(checks, checkIdle(&view, opt, report.Archive))
+	if report.Archive != nil {
+		checks = append(checks, checkOlder(&view, report, report.Archive.Manifest.Version)...)
 	}
-	c.Ready = precheck.Conclude(c.Checks, opt.Skip)
-	return c, nil
+
+	report.Checks = checks
+	report.Ready = precheck.Conclude(checks, opt.Skip)
+	return report, nil
+}
+
+// observeSettled is like observe but, as Start does, waits briefly for the membership to notice members that have just
+// returned. unseen lists those that respond and that it still reports as unhealthy.
+func (o *Orchestrator) observeSettled(ctx context.Context) (v decide.View, unseen []string, err error) {
+	deadline := time.Now().Add(peer.UnseenFor)
+	for {
+		v, err = o.observe(ctx)
+		if err != nil {
+			return v, nil, err
+		}
+
+		unseen = o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+		if len(unseen) == 0 || time.Now().After(deadline) {
+			return v, unseen, nil
+		}
+		if wait.For(ctx, unseenRetry) != nil {
+			return v, unseen, nil
+		}
+	}
 }
 
 // excludedMembers returns the IDs of the members that take no part in the run.
@@ -132,9 +160,13 @@ func excludedMembers(v *decide.View) (ids []string) {
 // noteExcluded appends "not counting" and the members in ids to the title of the check id, if that check passed. The
 // operator then sees that the result does not cover the members excluded from the upgrade.
 func noteExcluded(checks []Check, id string, ids []string) {
+	if len(ids) == 0 {
+		return
+	}
 	for i := range checks {
-		if k := &checks[i]; len(ids) > 0 && k.Result == Pass && k.ID == id {
-			k.Title = strings.TrimSuffix(k.Title, ".") + ", not counting " + strings.Join(ids, " ") + "."
+		check := &checks[i]
+		if check.ID == id && check.Result == Pass {
+			check.Title = strings.TrimSuffix(check.Title, ".") + ", not counting " + strings.Join(ids, " ") + "."
 		}
 	}
 }
@@ -142,49 +174,67 @@ func noteExcluded(checks []Check, id string, ids []string) {
 // checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel. opt.Head is set if
 // the request is about an archive that has yet to be uploaded, rather than the staged one.
 func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
-	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no other run is in progress", At: v.Now}
-	w := v.Waiting()
-	if v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
-		k.Severity = Warning
-		k.Result = Fail
-		k.Title = "The fleet is halted: " + w.Message + "."
-		k.Fix = Fix{Text: w.Do}
-		return k
+	run := &v.Run
+	check := Check{
+		ID:       api.CheckIdle,
+		Member:   v.Self,
+		Severity: Blocker,
+		Result:   Pass,
+		Title:    "no other run is in progress",
+		At:       v.Now,
 	}
-	if v.Run.Restart.InProgress() {
-		k.Result, k.Title = Fail, "A "+situation.RestartName(v.Run.Restart)+" is in progress."
-		k.Fix = Fix{Text: "wait until it has ended, or cancel it"}
-		return k
+
+	if run.Fleet.Halted != "" && run.Status != tracking.Working {
+		waiting := v.Waiting()
+		check.Severity = Warning
+		check.Result = Fail
+		check.Title = "The fleet is halted: " + waiting.Message + "."
+		check.Fix = Fix{Text: waiting.Do}
+		return check
 	}
-	if rel != nil && string(rel.Sums) == v.Run.Archive.Sums && v.Run.Status == tracking.Staged {
-		k.Title = "it is already staged"
-		return k
+	if run.Restart.InProgress() {
+		check.Result = Fail
+		check.Title = "A " + situation.RestartName(run.Restart) + " is in progress."
+		check.Fix = Fix{Text: "wait until it has ended, or cancel it"}
+		return check
 	}
-	if opt.Head != nil && v.Replaceable() {
-		k.Title = "no member is serving, so the upgrade to " + decide.Title(v.Run.Archive) + " is cancelled for this one"
-		return k
+
+	// The recorded run is no obstacle if it has the same archive, or if the upload replaces it.
+	isUpload := opt.Head != nil
+	sameArchive := rel != nil && string(rel.Sums) == run.Archive.Sums
+	switch {
+	case sameArchive && run.Status == tracking.Staged:
+		check.Title = "it is already staged"
+		return check
+	case isUpload && v.Replaceable():
+		check.Title = "no member is serving, so the upgrade to " + decide.Title(run.Archive) +
+			" is cancelled for this one"
+		return check
+	case isUpload && replaces(opt.Replace, run):
+		check.Title = decide.Title(run.Archive) + " is staged, and will be replaced"
+		return check
 	}
-	if opt.Head != nil && replaces(opt.Replace, &v.Run) {
-		k.Title = decide.Title(v.Run.Archive) + " is staged, and will be replaced"
-		return k
+
+	// A run in progress blocks every request, and a staged archive only the upload of another.
+	switch {
+	case run.Status == tracking.Working:
+		check.Fix.Text = "wait until it has ended, or cancel it"
+	case isUpload && run.Status == tracking.Staged:
+		check.Fix.Text = "start it, or remove it with unstage"
+	case isUpload && run.Status == tracking.Staging:
+		check.Fix.Text = "wait until it is staged, or remove it with unstage"
+	default:
+		return check
 	}
-	if v.Run.Status == tracking.Working || opt.Head != nil && (v.Run.Status == tracking.Staged || v.Run.Status == tracking.Staging) {
-		k.Result, k.Title = Fail, describeBlockingRun(&v.Run)
-		switch v.Run.Status {
-		case tracking.Staged:
-			k.Fix = Fix{Text: "start it, or remove it with unstage"}
-		case tracking.Staging:
-			k.Fix = Fix{Text: "wait until it is staged, or remove it with unstage"}
-		default:
-			k.Fix = Fix{Text: "wait until it has ended, or cancel it"}
-		}
-		if v.Run.Wish == tracking.Cancel {
-			no := refuseCancelling(&v.Run)
-			k.Title = no.Message + "."
-			k.Fix.Text = no.Remedy
-		}
+	check.Result = Fail
+	check.Title = describeBlockingRun(run)
+
+	if run.Wish == tracking.Cancel {
+		refusal := refuseCancelling(run)
+		check.Title = refusal.Message + "."
+		check.Fix.Text = refusal.Remedy
 	}
-	return k
+	return check
 }
 
 // describeBlockingRun returns a sentence about r and the operator who began it, for a request that r blocks.
@@ -195,37 +245,58 @@ func describeBlockingRun(r *tracking.Run) string {
 	case tracking.Staging:
 		return decide.Title(r.Archive) + " is being staged" + decide.By(r.By) + "."
 	}
+
 	what := "An upgrade"
 	if r.Kind == tracking.KindRollback {
 		what = "A rollback"
 	}
-	return fmt.Sprintf("%s to %s is already running, started%s at %s.", what, decide.Title(r.Archive), decide.By(r.By), r.Started.UTC().Format("15:04 UTC"))
+	return fmt.Sprintf("%s to %s is already running, started%s at %s.",
+		what, decide.Title(r.Archive), decide.By(r.By), r.Started.UTC().Format("15:04 UTC"))
 }
 
 // checkOlder returns a warning if version next is older than a running version, or than the fleet's data requires. The
 // release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
-func checkOlder(v *decide.View, c CheckReport, next string) []Check {
-	runs := ""
-	who := ""
-	for _, m := range append([]MemberBrief{{ID: v.Self, Version: c.Version}}, c.Members...) {
-		order, ok := version.Compare(next, m.Version)
-		if newest, _ := version.Compare(m.Version, runs); ok && order < 0 && (runs == "" || newest > 0) {
-			runs = m.Version
-			who = m.ID
+func checkOlder(v *decide.View, report CheckReport, next string) []Check {
+	// Find the member with the newest version above next.
+	var newest MemberBrief
+	self := MemberBrief{ID: v.Self, Version: report.Version}
+	for _, member := range append([]MemberBrief{self}, report.Members...) {
+		if !isOlder(next, member.Version) {
+			continue
+		}
+		order, _ := version.Compare(member.Version, newest.Version)
+		if newest.Version == "" || order > 0 {
+			newest = member
 		}
 	}
-	which := "which is running"
-	if order, ok := version.Compare(next, v.Run.Fleet.Oldest); runs == "" && ok && order < 0 {
-		runs = v.Run.Fleet.Oldest
-		who = v.Self
-		which = "which the shared data need"
-	}
-	if runs == "" {
+
+	var memberID, title string
+	switch {
+	case newest.Version != "":
+		memberID = newest.ID
+		title = fmt.Sprintf("%s is older than %s, which is running.", next, newest.Version)
+	case v.Run.Fleet.Oldest != "" && isOlder(next, v.Run.Fleet.Oldest):
+		memberID = v.Self
+		title = fmt.Sprintf("%s is older than %s, which the shared data need.", next, v.Run.Fleet.Oldest)
+	default:
 		return nil
 	}
-	k := Check{ID: api.CheckOlder, Member: who, Severity: Warning, Skippable: true, Result: Fail, At: v.Now,
-		Title: fmt.Sprintf("%s is older than %s, %s.", next, runs, which),
-		Why:   "an older binary may not read the data of a newer one",
-		Fix:   Fix{Text: "continue only if you intend to downgrade"}}
-	return []Check{k}
+
+	return []Check{{
+		ID:        api.CheckOlder,
+		Member:    memberID,
+		Severity:  Warning,
+		Skippable: true,
+		Result:    Fail,
+		At:        v.Now,
+		Title:     title,
+		Why:       "an older binary may not read the data of a newer one",
+		Fix:       Fix{Text: "continue only if you intend to downgrade"},
+	}}
+}
+
+// isOlder reports whether the versions a and b can be compared, and a precedes b.
+func isOlder(a, b string) bool {
+	order, ok := version.Compare(a, b)
+	return ok && order < 0
 }

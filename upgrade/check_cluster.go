@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,25 +25,38 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum 
 	if v.Standalone() {
 		return checkDistinct(v) // clones count as one member
 	}
-	checks := []Check{v.MembersHealthy(), v.LeaderKnown()}
+
+	healthy := v.MembersHealthy()
+	checks := []Check{healthy, v.LeaderKnown()}
 	checks = append(checks, quorum...)
 	checks = append(checks, o.checkLeadershipTransfer(ctx, v), checkMembersChecked(v, unchecked))
-	if k := &checks[0]; k.Result == Fail && len(unseen) > 0 {
-		k.Seen, k.Fix.Text = peer.DescribeUnseen(v, unseen)
-		k.Title = "Not all members can reach each other."
-	} else if k.Result == Fail {
-		var why []string
-		for _, m := range v.Members {
-			if text := o.peers.WhyUnreachable(m); text != "" {
-				why = append(why, string(m.ID)+": "+text)
-			}
-		}
-		k.Seen = cmp.Or(strings.Join(why, "; "), k.Seen)
+	if healthy.Result == Fail {
+		o.explainUnhealthy(&checks[0], v, unseen)
 	}
+
 	for i := range checks {
 		checks[i].At = v.Now
 	}
 	return append(checks, checkDistinct(v)...)
+}
+
+// explainUnhealthy adds what this member knows about the cause to the failed check of the members' health.
+func (o *Orchestrator) explainUnhealthy(check *Check, v *decide.View, unseen []string) {
+	if len(unseen) > 0 {
+		check.Seen, check.Fix.Text = peer.DescribeUnseen(v, unseen)
+		check.Title = "Not all members can reach each other."
+		return
+	}
+
+	var causes []string
+	for _, m := range v.Members {
+		if cause := o.peers.WhyUnreachable(m); cause != "" {
+			causes = append(causes, string(m.ID)+": "+cause)
+		}
+	}
+	if len(causes) > 0 {
+		check.Seen = strings.Join(causes, "; ")
+	}
 }
 
 // describeDuplicates returns the phrase for messages about member IDs that several servers share.
@@ -58,82 +70,115 @@ func checkDistinct(v *decide.View) []Check {
 	if len(ids) == 0 {
 		return nil
 	}
-	return []Check{{ID: api.CheckDistinct, Severity: Warning, Skippable: true, Result: Fail, At: v.Now,
-		Title: "In this fleet, " + describeDuplicates(ids) + ".", Fix: Fix{Text: situation.SeparateDuplicates},
-		Why: "they count as one member, so an upgrade reaches only one of them"}}
+	return []Check{{
+		ID:        api.CheckDistinct,
+		Severity:  Warning,
+		Skippable: true,
+		Result:    Fail,
+		At:        v.Now,
+		Title:     "In this fleet, " + describeDuplicates(ids) + ".",
+		Fix:       Fix{Text: situation.SeparateDuplicates},
+		Why:       "they count as one member, so an upgrade reaches only one of them",
+	}}
 }
 
 // checkMembersChecked checks that every member has run the checks of its own machine. unchecked maps each member that
 // has not to the reason.
 func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
-	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
-		Why: "a problem on one machine can only be detected on that machine"}
-	var ids, why []string
+	check := Check{
+		ID:       api.CheckOwn,
+		Severity: Blocker,
+		Result:   Pass,
+		Title:    "Every member has checked its own machine.",
+		Why:      "a problem on one machine can only be detected on that machine",
+	}
+
+	var ids, causes []string
 	for _, m := range v.Members {
-		if text := unchecked[string(m.ID)]; text != "" {
-			ids = append(ids, string(m.ID))
-			why = append(why, string(m.ID)+" "+text)
+		id := string(m.ID)
+		if cause := unchecked[id]; cause != "" {
+			ids = append(ids, id)
+			causes = append(causes, id+" "+cause)
 		}
 	}
+	if len(ids) == 0 {
+		return check
+	}
+
+	check.Result = NotRun
+	check.Seen = strings.Join(causes, "; ")
 	if len(ids) == 1 {
-		k.Title = ids[0] + " runs its checks when the upgrade starts, before any member is changed."
-	} else if len(ids) > 1 {
-		k.Title = strings.Join(ids, " ") + " run their checks when the upgrade starts, before any member is changed."
+		check.Title = ids[0] + " runs its checks when the upgrade starts, before any member is changed."
+	} else {
+		check.Title = strings.Join(ids, " ") + " run their checks when the upgrade starts, before any member is changed."
 	}
-	if len(ids) > 0 {
-		k.Result = NotRun
-		k.Seen = strings.Join(why, "; ")
-	}
-	return k
+	return check
 }
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
 func checkQuorum(v *decide.View, opt CheckOptions) []Check {
 	checks := v.QuorumChecks(opt.AllowOutage)
-	k := &checks[0]
-	if k.Result != Pass {
+	quorum := &checks[0]
+	if quorum.Result != Pass {
 		return checks
 	}
-	if slices.ContainsFunc(v.Without(opt.Forget).Members, func(m cluster.Member) bool { return !m.Healthy }) {
-		k.Title = strings.TrimSuffix(k.Title, ".") + ", once the others answer."
+
+	included := v.Without(opt.Forget).Members
+	if slices.ContainsFunc(included, func(m cluster.Member) bool { return !m.Healthy }) {
+		quorum.Title = strings.TrimSuffix(quorum.Title, ".") + ", once the others answer."
 	}
 	if len(opt.Forget) == 0 {
 		return checks
 	}
-	up := *v
-	up.Members = slices.Clone(v.Members)
-	for i, m := range up.Members { // another check reports unhealthy members
-		up.Members[i].Healthy = !slices.Contains(opt.Forget, string(m.ID))
+
+	// Test whether a run could start if exactly the excluded members were down. Another check reports unhealthy ones.
+	assumed := *v
+	assumed.Members = slices.Clone(v.Members)
+	for i, m := range assumed.Members {
+		assumed.Members[i].Healthy = !slices.Contains(opt.Forget, string(m.ID))
 	}
-	var no *Refusal
-	if errors.As(up.Startable(decide.Launch{Forget: opt.Forget}), &no) {
-		k.Title = "Without " + strings.Join(opt.Forget, " ") + " " + no.Message
-		if opt.AllowOutage {
-			k.Title += "; that outage is allowed."
-		} else {
-			k.Result = Fail
-			k.Title = k.Title + "."
-			k.Fix.Text = no.Remedy
-		}
+	err := assumed.Startable(decide.Launch{Forget: opt.Forget})
+	var refusal *Refusal
+	if !errors.As(err, &refusal) {
+		return checks
 	}
+
+	problem := "Without " + strings.Join(opt.Forget, " ") + " " + refusal.Message
+	if opt.AllowOutage {
+		quorum.Title = problem + "; that outage is allowed."
+		return checks
+	}
+	quorum.Result = Fail
+	quorum.Title = problem + "."
+	quorum.Fix.Text = refusal.Remedy
 	return checks
 }
 
 // checkLeadershipTransfer returns a check that warns if the leader cannot transfer leadership before it restarts.
 func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v *decide.View) Check {
-	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be transferred.",
-		Why: "the leader transfers leadership before it restarts, so that clients do not wait for an election"}
-	switch err := o.probeLeadershipTransfer(ctx, v); {
-	case err == nil:
-	case errors.Is(err, errors.ErrUnsupported):
-		k.Result = Fail
-		k.Title = "Leadership cannot be transferred here: the leader restarts last, without stepping down."
-		k.Seen = err.Error()
-		k.Fix = Fix{Text: "expect writes to fail from the leader's exit until a new leader is elected or it is back"}
-	default:
-		k.Result, k.Title, k.Seen = NotRun, "It is not known whether leadership can be transferred.", err.Error()
+	check := Check{
+		ID:        api.CheckHandOver,
+		Severity:  Warning,
+		Skippable: true,
+		Why:       "the leader transfers leadership before it restarts, so that clients do not wait for an election",
 	}
-	return k
+
+	err := o.probeLeadershipTransfer(ctx, v)
+	switch {
+	case err == nil:
+		check.Result = Pass
+		check.Title = "Leadership can be transferred."
+	case errors.Is(err, errors.ErrUnsupported):
+		check.Result = Fail
+		check.Title = "Leadership cannot be transferred here: the leader restarts last, without stepping down."
+		check.Seen = err.Error()
+		check.Fix = Fix{Text: "expect writes to fail from the leader's exit until a new leader is elected or it is back"}
+	default:
+		check.Result = NotRun
+		check.Title = "It is not known whether leadership can be transferred."
+		check.Seen = err.Error()
+	}
+	return check
 }
 
 // probeLeadershipTransfer returns nil if the cluster supports leadership transfer. It tests that with a transfer to

@@ -41,35 +41,50 @@ func newCheckQueue() *checkQueue {
 // share returns the result of check for opt. If a check with the same options is pending, share waits for that result
 // instead of running another. It refuses the request if the queue is full.
 func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFunc) (CheckReport, error) {
-	key, err := json.Marshal(opt)
+	encoded, err := json.Marshal(opt)
 	if err != nil {
 		return CheckReport{}, refuseUnfinished(err)
 	}
-	q.mu.Lock()
-	c, found := q.pending[string(key)]
-	switch {
-	case found:
-	case len(q.pending) > maxQueuedChecks:
-		q.mu.Unlock()
-		return CheckReport{}, &Refusal{Kind: Busy, Reason: reasons.ChecksInProgress, Until: time.Now().Add(checkRetryAfter),
-			Message: "other checks are waiting already", Remedy: "try again in a moment"}
-	default:
-		c = &sharedCheck{done: make(chan struct{}), err: refuseUnfinished(nil)}
-		q.pending[string(key)] = c
+	key := string(encoded)
+
+	shared, isNew, err := q.join(key)
+	if err != nil {
+		return CheckReport{}, err
 	}
-	q.mu.Unlock()
-	if !found {
-		q.run(context.WithoutCancel(ctx), string(key), c, opt, check)
+	if isNew {
+		// Other requests may wait for the result, so the check outlives this one.
+		q.run(context.WithoutCancel(ctx), key, shared, opt, check)
 	}
+
 	select {
-	case <-c.done:
-		r := c.report
-		r.Members = slices.Clone(r.Members)
-		r.Checks = slices.Clone(r.Checks)
-		return r, c.err
+	case <-shared.done:
+		// Each caller gets its own slices.
+		report := shared.report
+		report.Members = slices.Clone(report.Members)
+		report.Checks = slices.Clone(report.Checks)
+		return report, shared.err
 	case <-ctx.Done():
 		return CheckReport{}, refuseUnfinished(context.Cause(ctx))
 	}
+}
+
+// join returns the pending check with this key. If there is none, it queues a new one, which the caller must run.
+func (q *checkQueue) join(key string) (shared *sharedCheck, isNew bool, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if pending, found := q.pending[key]; found {
+		return pending, false, nil
+	}
+	if len(q.pending) > maxQueuedChecks {
+		return nil, false, &Refusal{Kind: Busy, Reason: reasons.ChecksInProgress, Until: time.Now().Add(checkRetryAfter),
+			Message: "other checks are waiting already", Remedy: "try again in a moment"}
+	}
+
+	// The initial error is the result if the check panics.
+	shared = &sharedCheck{done: make(chan struct{}), err: refuseUnfinished(nil)}
+	q.pending[key] = shared
+	return shared, true, nil
 }
 
 // run waits until no other check is running, calls check, and stores the result in c. It uses the goroutine of the
@@ -83,6 +98,7 @@ func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt Ch
 		defer q.mu.Unlock()
 		delete(q.pending, key)
 	}()
+
 	select {
 	case q.running <- struct{}{}:
 		defer func() { <-q.running }()

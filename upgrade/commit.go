@@ -30,35 +30,48 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		return err
 	}
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		answers := o.askVersions(ctx, &v)
-		if v.Committed() {
-			return nil, nil
-		}
-		if ids := v.Duplicates(); len(ids) > 0 {
-			return nil, &Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: ids[0],
-				Message: describeDuplicates(ids) + ", so one of them may still run another version",
-				Remedy:  situation.SeparateDuplicates + "; then commit"}
-		}
-		kept, err := v.Committable(o.binaries.PreviousVersion())
-		if err != nil {
-			return nil, err
-		}
-		if err := o.old.RefuseCommit(&v, answers); err != nil {
-			return nil, err
-		}
-		switch ended, err := o.bake.EndAll(ctx, &v, answers); {
-		case err != nil:
-			return nil, record.Unavailable(err)
-		case ended: // a member may have rolled back just before
-			return nil, record.ErrRetry
-		}
-		r := v.Draft()
-		r.Committed = v.Now
-		r.CommittedBy = opt.By
-		r.Ran = []string{v.Local.Version}
-		v.NoteCommit(&r, v.Local.Version)
-		r.Add(v.Now, "", "run.committed", fmt.Sprintf("committed%s: %s stays, %s is removed from all members; rollback is no longer possible",
-			decide.By(opt.By), v.Local.Version, kept))
-		return &r, nil
+		return o.committedRun(ctx, &v, opt.By)
 	})
+}
+
+// committedRun returns the run of v as committed by the given operator, or nil if it already is. It ends the
+// observation of the new binary on every member first.
+func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by string) (*tracking.Run, error) {
+	reports := o.askVersions(ctx, v)
+	if v.Committed() {
+		return nil, nil
+	}
+
+	// Every server must be known to run the same binary.
+	if ids := v.Duplicates(); len(ids) > 0 {
+		return nil, &Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: ids[0],
+			Message: describeDuplicates(ids) + ", so one of them may still run another version",
+			Remedy:  situation.SeparateDuplicates + "; then commit"}
+	}
+	previous, err := v.Committable(o.binaries.PreviousVersion())
+	if err != nil {
+		return nil, err
+	}
+	if err := o.old.RefuseCommit(v, reports); err != nil {
+		return nil, err
+	}
+
+	endedObservation, err := o.bake.EndAll(ctx, v, reports)
+	if err != nil {
+		return nil, record.Unavailable(err)
+	}
+	if endedObservation {
+		// A member may have rolled back just before, so look again.
+		return nil, record.ErrRetry
+	}
+
+	run := v.Draft()
+	run.Committed = v.Now
+	run.CommittedBy = by
+	run.Ran = []string{v.Local.Version}
+	v.NoteCommit(&run, v.Local.Version)
+	text := fmt.Sprintf("committed%s: %s stays, %s is removed from all members; rollback is no longer possible",
+		decide.By(by), v.Local.Version, previous)
+	run.Add(v.Now, "", "run.committed", text)
+	return &run, nil
 }

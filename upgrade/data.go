@@ -14,25 +14,42 @@ import (
 // PrepareData copies, checks or restores the application's data files at startup. It is exported only for package
 // datacopy; applications call datacopy.Data.Prepare instead.
 func (s *Started) PrepareData(files *datafiles.Set) error {
-	g := s.ensureGuard()
-	j := g.Journal.Now()
+	guard := s.ensureGuard()
+	state := guard.Journal.Now()
+	onTrial := s.UpgradedFrom != ""
 	s.data = files
-	excludeCompanions(files, s.Program.Path, j.KnownCompanions())
+	excludeCompanions(files, s.Program.Path, state.KnownCompanions())
+
 	err := files.Prepare(datafiles.Start{
-		Program: s.Program.Path, UpgradedFrom: s.UpgradedFrom, PutBackFrom: s.PutBackFrom,
-		Run: j.Run, Rollback: j.IsRollback() && s.UpgradedFrom != "",
-		PreviousIsLegacy: j.Run != "" && !j.KeepsCopies, Optional: j.CopyOptional,
-		Beside: errors.Is(j.Broken, fs.ErrExist), Progress: s.StillStarting, Baked: g.BackFromBake(),
+		Program:          s.Program.Path,
+		UpgradedFrom:     s.UpgradedFrom,
+		PutBackFrom:      s.PutBackFrom,
+		Run:              state.Run,
+		Rollback:         state.IsRollback() && onTrial,
+		PreviousIsLegacy: state.Run != "" && !state.KeepsCopies,
+		Optional:         state.CopyOptional,
+		Beside:           errors.Is(state.Broken, fs.ErrExist),
+		Progress:         s.StillStarting,
+		Baked:            guard.BackFromBake(),
 	})
+
+	// A rollback in the bake time is undone if this older binary cannot read the data.
+	if guard.BackFromBake() && errors.Is(err, datafiles.ErrUnreadable) {
+		return errors.Join(err, guard.UndoBakeFailure(err))
+	}
+	if !onTrial {
+		return err
+	}
+
+	// A binary on trial that cannot start is rolled back at once. A failed copy does not count against the release.
+	const excused, notExcused = true, false
 	switch {
-	case g.BackFromBake() && errors.Is(err, datafiles.ErrUnreadable):
-		return errors.Join(err, g.UndoBakeFailure(err))
-	case s.UpgradedFrom == "":
 	case errors.Is(err, datafiles.ErrNoCopy):
-		return errors.Join(err, g.Withdraw(
-			journal.CauseOther.Failure("was not tried, for a reason unrelated to the release: %v", err), true))
+		failure := journal.CauseOther.Failure("was not tried, for a reason unrelated to the release: %v", err)
+		return errors.Join(err, guard.Withdraw(failure, excused))
 	case errors.Is(err, datafiles.ErrUnreadable):
-		return errors.Join(err, g.Withdraw(journal.CauseOther.Failure("refuses the data: %v", err), false))
+		failure := journal.CauseOther.Failure("refuses the data: %v", err)
+		return errors.Join(err, guard.Withdraw(failure, notExcused))
 	}
 	return err
 }

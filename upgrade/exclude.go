@@ -10,37 +10,44 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// exclude makes the run in progress continue without the members in opt.Forget. It first writes them to the stored
-// plan, which leaders of every library version obey; the list in the run is only for display. If one of them is in its
-// turn, the run fails instead, because that machine might still restart. Repeating the call succeeds.
+// exclude makes the run in progress continue without the members in opt.Forget. If one of them is in its turn, the run
+// fails instead. Repeating the call succeeds.
 func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOptions) error {
-	fresh := &v // the first try needs no new view
+	// The first attempt uses the caller's view.
+	firstAttempt := true
 	observe := func(ctx context.Context) (decide.View, error) {
-		if first := fresh; first != nil {
-			fresh = nil
-			return *first, nil
+		if firstAttempt {
+			firstAttempt = false
+			return v, nil
 		}
 		return o.observe(ctx)
 	}
+
 	return o.record.Request(ctx, observe, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.Status != tracking.Working {
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
 				Message: fmt.Sprintf("run %s is now %s", v.Run.ID, v.Run.Status), Remedy: "look at its status"}
 		}
-		gone := slices.DeleteFunc(slices.Clone(opt.Forget), func(id string) bool {
-			return slices.Contains(v.Run.Forgotten, id)
-		})
-		outage := opt.AllowOutage && !v.Run.Rules.AllowOutage
-		if len(gone) == 0 && !outage {
+
+		// Only what the run does not have yet needs a write.
+		alreadyExcluded := func(id string) bool { return slices.Contains(v.Run.Forgotten, id) }
+		ids := slices.DeleteFunc(slices.Clone(opt.Forget), alreadyExcluded)
+		allowOutage := opt.AllowOutage && !v.Run.Rules.AllowOutage
+		if len(ids) == 0 && !allowOutage {
 			return nil, nil
 		}
-		if err := v.CheckExcludableInRun(gone); err != nil {
+		if err := v.CheckExcludableInRun(ids); err != nil {
 			return nil, err
 		}
-		if next, ends := v.EndTurns(gone, opt.By); ends {
-			return &next, nil
+
+		// A member in its turn might still restart, so the run fails instead.
+		if failed, inTurn := v.EndTurns(ids, opt.By); inTurn {
+			return &failed, nil
 		}
-		next := v.ExcludeMembers(gone, outage, opt.By)
-		return &next, o.record.ExcludeInPlan(ctx, v.Run.ID, gone, outage)
+
+		// Leaders of every library version obey the stored plan. The list in the run is only for display.
+		next := v.ExcludeMembers(ids, allowOutage, opt.By)
+		err := o.record.ExcludeInPlan(ctx, v.Run.ID, ids, allowOutage)
+		return &next, err
 	})
 }

@@ -53,25 +53,49 @@ func (o *Orchestrator) Feed() api.Feed { return o.feed }
 // and FeedOptions). It clears both if there is no release feed, or if the feed or upgrades are turned off.
 func (c Config) withFeed() Config {
 	variable := binfile.Variable(c.Started.Identity.Product, "FEED")
-	o := &c.FeedOptions
-	switch p := c.Started.Program; {
-	case o.Dir != "":
-	case c.StoreDir != "":
-		o.Dir = filepath.Join(c.StoreDir, "feed")
-	case p.Path != "":
-		o.Dir = filepath.Join(filepath.Dir(binfile.JournalPath(p.inner())), "."+p.Base()+".feed")
-	}
-	o.TokenFile = cmp.Or(plaintext.Value(os.Getenv(variable+"_TOKEN_FILE")), o.TokenFile)
-	if whole, err := filepath.Abs(o.Dir); err == nil && o.Dir != "" {
-		o.Dir = whole // the server may change its directory later
-	}
-	c.feedDir, c.feedBuiltIn, c.feedFromEnv = o.Dir, c.Feed != "", os.Getenv(variable) != "" || c.disabledBy != nil
-	c.Feed = plaintext.Value(cmp.Or(os.Getenv(variable), c.Feed))
-	if strings.EqualFold(c.Feed, "off") || c.Feed == "" || c.disabledBy != nil {
+	fromEnv := os.Getenv(variable)
+	disabled := c.disabledBy != nil
+
+	c.feedDir = c.resolveFeedDir()
+	c.feedBuiltIn = c.Feed != ""
+	c.feedFromEnv = fromEnv != "" || disabled
+
+	c.Feed = plaintext.Value(cmp.Or(fromEnv, c.Feed))
+	if disabled || c.Feed == "" || strings.EqualFold(c.Feed, "off") {
 		c.Feed = ""
 		c.FeedOptions = FeedOptions{}
+		return c
+	}
+
+	c.FeedOptions.Dir = c.feedDir
+	if tokenFile := plaintext.Value(os.Getenv(variable + "_TOKEN_FILE")); tokenFile != "" {
+		c.FeedOptions.TokenFile = tokenFile
 	}
 	return c
+}
+
+// resolveFeedDir returns FeedOptions.Dir or its default, or "" if there is no place for it.
+func (c *Config) resolveFeedDir() string {
+	binary := c.Started.Program
+
+	var dir string
+	switch {
+	case c.FeedOptions.Dir != "":
+		dir = c.FeedOptions.Dir
+	case c.StoreDir != "":
+		dir = filepath.Join(c.StoreDir, "feed")
+	case binary.Path != "":
+		journalDir := filepath.Dir(binfile.JournalPath(binary.inner()))
+		dir = filepath.Join(journalDir, "."+binary.Base()+".feed")
+	default:
+		return ""
+	}
+
+	// The server may change its working directory later.
+	if absolute, err := filepath.Abs(dir); err == nil {
+		return absolute
+	}
+	return dir
 }
 
 // newFollower creates the component for automatic updates. Call it after the other components of o are set.
@@ -79,13 +103,31 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower
 	c := o.c
 	product := o.started.Identity.Product
 	host, _ := os.Hostname()
+
 	return autoupdate.New(autoupdate.Config{
-		Self: o.self, Product: product, Location: c.Feed, Variable: binfile.Variable(product, "FEED"),
-		Download: download.Options{Client: c.FeedOptions.Client, TokenFile: c.FeedOptions.TokenFile}, Dir: c.FeedOptions.Dir,
-		Keys: slices.Concat(c.Keys, c.FeedOptions.Keys), Interval: c.FeedOptions.Interval, BakeTime: c.BakeTime, Notices: notices,
-		Engine: o, Observe: o.observe, Report: o.localReport, Policy: o.trust.Policy,
-		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: o.peers, Life: o.life, Log: c.Logger,
-		Clock: o.started.Clock, Disabled: c.disabledBy, Machine: host + " " + binfile.Place(o.started.Program, ""),
+		Self:     o.self,
+		Product:  product,
+		Location: c.Feed,
+		Variable: binfile.Variable(product, "FEED"),
+		Download: download.Options{Client: c.FeedOptions.Client, TokenFile: c.FeedOptions.TokenFile},
+		Dir:      c.FeedOptions.Dir,
+		Keys:     slices.Concat(c.Keys, c.FeedOptions.Keys),
+		Interval: c.FeedOptions.Interval,
+		BakeTime: c.BakeTime,
+		Notices:  notices,
+		Engine:   o,
+		Observe:  o.observe,
+		Report:   o.localReport,
+		Policy:   o.trust.Policy,
+		Record:   o.record,
+		Tracking: c.Tracking,
+		Cluster:  c.Cluster,
+		Peers:    o.peers,
+		Life:     o.life,
+		Log:      c.Logger,
+		Clock:    o.started.Clock,
+		Disabled: c.disabledBy,
+		Machine:  host + " " + binfile.Place(o.started.Program, ""),
 	})
 }
 

@@ -13,9 +13,11 @@ import (
 // before its turn (FetchByWave). It returns the run to the staging state, unless that has started or was replaced.
 func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		if v.Run.ID != run || v.Run.Status != tracking.Staging && v.Run.Status != tracking.Staged {
+		notStarted := v.Run.Status == tracking.Staging || v.Run.Status == tracking.Staged
+		if v.Run.ID != run || !notStarted {
 			return nil, nil
 		}
+
 		r := v.Draft()
 		r.Status = tracking.Staging
 		r.Staged = time.Time{}
@@ -35,11 +37,11 @@ func fetchesByWave(v *decide.View, opt CheckOptions) bool {
 
 // fetchNote returns the sentence in a plan that explains the effect of Rollout.FetchByWave for the release of opt.
 func fetchNote(v *decide.View, opt CheckOptions) string {
-	switch why := v.CannotFetchByWave(); {
-	case fetchesByWave(v, opt):
+	if fetchesByWave(v, opt) {
 		return "members fetch and check the release in the order of their waves; if it calls NoWayBack, " +
 			"first stage it without --fetch-by-wave, or members are out of service until their download ends"
-	case why != "":
+	}
+	if why := v.CannotFetchByWave(); why != "" {
 		return "every member fetches the release before the start: " + why
 	}
 	return "every member fetches the release before the start: it was staged without --fetch-by-wave"

@@ -22,6 +22,7 @@ func (c Config) validateFleet() error {
 		}
 		return nil
 	}
+
 	var errs []error
 	if c.Cluster != nil || c.Tracking != nil || c.PeerClient != nil {
 		errs = append(errs, errors.New("upgrade: Config.Fleet replaces Cluster, Tracking and PeerClient: leave those nil"))
@@ -45,6 +46,7 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil
 	}
+
 	started := c.Started.ensureGuard()
 	backend := c.Fleet
 	id, err := fleet.Identify(started, backend, string(c.MemberID))
@@ -52,21 +54,32 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 		c.Logger.Warn("cannot save the identity of this member, its next start counts as a new machine",
 			"member", id, "error", err)
 	}
+
+	// A server that has been a member before takes missing tables for an outage, unless the operator says otherwise.
 	saved := started.Journal.Now().Fleet
-	if b, ok := backend.(interface{ ExpectRecord() }); ok && saved.Seen != "" {
-		if product := started.Identity.Product; binfile.IsSet(product, "NEW_DATABASE") {
-			name := binfile.Variable(product, "NEW_DATABASE")
+	creator, createsStorage := backend.(interface{ ExpectRecord() })
+	if createsStorage && saved.Seen != "" {
+		product := started.Identity.Product
+		if binfile.IsSet(product, "NEW_DATABASE") {
 			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
-				"because", name+" is set")
+				"because", binfile.Variable(product, "NEW_DATABASE")+" is set")
 		} else {
-			b.ExpectRecord()
+			creator.ExpectRecord()
 		}
 	}
+
 	member := fleet.New(fencedFleet{backend, asOld}, id, started, c.Logger)
-	c.Cluster, c.Tracking = member, backend.Record()
+	c.Cluster = member
+	c.Tracking = backend.Record()
 	c.Started.InFleet(func() Fleet { return backend })
-	least, _ := fleet.MinAvailable(c.MinAvailable) // validateFleet has checked it
-	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: saved.Rev, SeenMark: saved.Mark}
+
+	minAvailable, _ := fleet.MinAvailable(c.MinAvailable) // validateFleet has checked it
+	return member, &record.Fleet{
+		MinAvailable: minAvailable,
+		Swapped:      member.Swapped,
+		Seen:         saved.Rev,
+		SeenMark:     saved.Mark,
+	}
 }
 
 // A fencedFleet refuses writes to the record once this process has started its successor in a hand-over.
@@ -80,12 +93,25 @@ func (f fencedFleet) Record() tracking.Store { return f.self.Fence(f.Fleet.Recor
 // fleetParts returns the engine components that a fleet member uses. Call it after all of them are created.
 func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 	return fleet.Parts{
-		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices, Output: &o.output,
-		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End,
-		FromFeed: o.feed.Archive, Detours: o.feed.Detours, Disabled: o.c.disabledBy,
-		FeedState: o.feed.Known, AtPath: o.binaries.AtPath,
-		Reread:  func() { _ = o.PeerLook(context.Background()) },
-		Observe: o.observeOwn, ObserveAll: o.observe,
+		Record:     o.record,
+		Health:     o.health,
+		Staging:    o.staging,
+		Archives:   o.c.Archives,
+		Turn:       o.turn,
+		Notices:    notices,
+		Output:     &o.output,
+		Life:       o.life,
+		Rules:      o.c.rules(),
+		Check:      o.Check,
+		EndBake:    o.bake.End,
+		FromFeed:   o.feed.Archive,
+		Detours:    o.feed.Detours,
+		Disabled:   o.c.disabledBy,
+		FeedState:  o.feed.Known,
+		AtPath:     o.binaries.AtPath,
+		Reread:     func() { _ = o.PeerLook(context.Background()) },
+		Observe:    o.observeOwn,
+		ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },
 		Report: func(ctx context.Context) PeerReport {
 			r, _ := o.machineReport(ctx) // the loop gets the same error
@@ -96,5 +122,10 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 
 // rules returns the limits for a run that is started on this member.
 func (c Config) rules() tracking.Rules {
-	return tracking.Rules{MaxUnavailable: 1, MemberTimeout: c.MemberTimeout, RestartLease: c.RestartLease, MinHealthy: c.MinHealthy}
+	return tracking.Rules{
+		MaxUnavailable: 1,
+		MemberTimeout:  c.MemberTimeout,
+		RestartLease:   c.RestartLease,
+		MinHealthy:     c.MinHealthy,
+	}
 }

@@ -10,14 +10,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 )
 
-// nameSender wraps the Ended and Notify hooks so that each event names the server, cluster or fleet that sends it.
-func (c *Config) nameSender(store tracking.Store) {
-	i := &events.Installation{
-		Name:       plaintext.Value(os.Getenv(binfile.Variable(c.Started.Identity.Product, "INSTALLATION"))),
-		BinaryPath: c.Started.Program.Path, Cluster: c.Cluster, Store: store,
+// installation returns the wrapper for the Ended and Notify hooks, which makes each event name the server, cluster or
+// fleet that sends it.
+func (c *Config) installation(store tracking.Store) *events.Installation {
+	variable := binfile.Variable(c.Started.Identity.Product, "INSTALLATION")
+	sender := &events.Installation{
+		Name:       plaintext.Value(os.Getenv(variable)),
+		BinaryPath: c.Started.Program.Path,
+		Cluster:    c.Cluster,
+		Store:      store,
 	}
 	if c.Fleet != nil {
-		i.Fleet = cmp.Or(c.Started.ensureGuard().Journal.Now().Fleet.Name, "fleet")
+		saved := c.Started.ensureGuard().Journal.Now().Fleet
+		sender.Fleet = cmp.Or(saved.Name, "fleet")
 	}
-	c.Ended, c.Notify = i.Ended(c.Ended), i.Notify(c.Notify)
+	return sender
 }

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -23,246 +22,383 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// launch starts the run that l describes and returns its ID. It implements Start, Retry and Rollback.
-//
-// Each attempt first calls admit with the current state. admit returns an error to refuse the request, or done if the
-// recorded run already is the requested one; launch then returns that run's ID.
-func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(decide.View) (done bool, err error)) (string, error) {
+// An admitFunc decides whether a request may start a run in the state v. It returns an error to refuse the request, or
+// done if the recorded run already is the requested one.
+type admitFunc func(v decide.View) (done bool, err error)
+
+// launch starts the requested run and returns its ID. It implements Start, Retry and Rollback. Each attempt first calls
+// admit with the current state; if that reports done, launch returns the ID of the recorded run.
+func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit admitFunc) (string, error) {
+	// This member starts one run at a time.
 	select {
 	case o.starting <- struct{}{}:
 		defer func() { <-o.starting }()
 	case <-ctx.Done():
 		return "", record.Unavailable(context.Cause(ctx))
 	}
-	if err := cmp.Or(precheck.ValidateSkip(l.Skip), rollout.Validate(l.Rollout)); err != nil {
+
+	if err := validateOptions(request.Skip, request.Rollout); err != nil {
 		return "", err
 	}
-	l.Skip = decide.Union(l.Skip, o.c.SkipChecks)
+	request.Skip = decide.Union(request.Skip, o.c.SkipChecks)
 	if err := o.life.AwaitRunning(); err != nil {
 		return "", err
 	}
-	var id, begun string       // the existing run, if admit reports done; the new run
-	var nudge []cluster.Member // members that may not be watching the record
-	deadline := time.Now().Add(peer.UnseenFor)
+
+	launcher := &launcher{o: o, admit: admit, unseenDeadline: time.Now().Add(peer.UnseenFor)}
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		l := l // each attempt starts from the request, since a drain may end in between
-		id = ""
-		begun = ""
-		nudge = nil
-		v.NamedTarget = l.To
-		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
-			no := refuseCancelling(&v.Run)
-			if !l.Rollback && !v.Run.GoesBack() {
-				no.Remedy = "wait until it is removed, and then stage an archive again"
-			}
-			return nil, no
-		}
-		back := l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback
-		var versionErr error
-		var answers map[string]PeerReport
-		if back {
-			answers = o.askVersions(ctx, &v)
-			versionErr = requireVersions(&v, answers, l.Forget)
-		}
-		if done, err := admit(v); done || err != nil {
-			id = v.Run.ID
-			return nil, err
-		}
-		if back && v.Run.Restart.InProgress() && v.Holder() == "" {
-			err := o.rolling.Preempt(ctx, l.By)
-			deadline = time.Now().Add(peer.UnseenFor)
-			return nil, err
-		}
-		if err := v.Restarting(); err != nil && !back {
-			return nil, err
-		}
-		if versionErr != nil {
-			return nil, versionErr
-		}
-
-		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
-		if back && len(unseen) > 0 {
-			o.progress.CountStalled(ctx, &v, unseen)
-		}
-		v, l, blocked := v.LeaveOutHolder(l)
-		if blocked != nil {
-			return nil, cmp.Or(o.rolling.MakeWay(ctx, l.By), blocked)
-		}
-
-		if v.Run.Status == tracking.Staged && !back { // members excluded at the upload stay excluded
-			l.Forget = decide.Union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
-		}
-		if err := v.Startable(l); err != nil {
-			var no *Refusal
-			if len(unseen) == 0 || !errors.As(err, &no) || no.Reason != reasons.MemberUnhealthy {
-				return nil, err
-			}
-			if time.Now().Before(deadline) && wait.For(ctx, peer.UnseenFor/24) == nil {
-				return nil, record.ErrRetry
-			}
-			no.Message, no.Remedy = peer.DescribeUnseen(&v, unseen)
-			return nil, no
-		}
-		if v.Run.Status == tracking.Staged && !back {
-			l.Skip = decide.Union(l.Skip, v.Run.Overrides)
-		}
-		r, err := o.begin(ctx, &v, &l)
-		if err != nil {
-			return nil, err
-		}
-		if back {
-			v.NoteTrouble(&r, o.alarms(&v, answers))
-		}
-		if v.Run.Status == tracking.None || !v.Fleet { // a member that has stalled notices no change
-			nudge = v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)).Members
-		}
-		begun = r.ID
-		return &r, nil
+		// Each attempt gets a fresh copy of the request, since a drain may end in between.
+		return launcher.attempt(ctx, v, request)
 	})
-	if err != nil || begun == "" {
-		return id, err
+	if err != nil || launcher.result.newID == "" {
+		return launcher.result.existingID, err
 	}
-	o.peers.Nudge(ctx, nudge)
-	return begun, nil
+
+	o.peers.Nudge(ctx, launcher.result.nudge)
+	return launcher.result.newID, nil
 }
 
-// begin plans and checks the run that l requests, and returns it in the Working state for the caller to write. That one
-// value holds all options, so the options of two concurrent requests are never mixed.
-func (o *Orchestrator) begin(ctx context.Context, v *decide.View, l *decide.Launch) (tracking.Run, error) {
-	r, rel, err := o.newRun(ctx, v, *l)
-	if err != nil {
-		return r, err
+// validateOptions refuses a request that skips an unknown check, or has invalid settings for waves.
+func validateOptions(skip []string, waves tracking.Rollout) error {
+	if err := precheck.ValidateSkip(skip); err != nil {
+		return err
 	}
+	return rollout.Validate(waves)
+}
+
+// A launcher holds the state of one call of launch, which may take several attempts.
+type launcher struct {
+	o     *Orchestrator
+	admit admitFunc
+
+	// unseenDeadline ends the wait for the membership to notice members that have just returned.
+	unseenDeadline time.Time
+
+	result launchResult // of the last attempt
+}
+
+type launchResult struct {
+	existingID string           // the recorded run, if admit has reported done or refused
+	newID      string           // the run to write
+	nudge      []cluster.Member // members that may not be watching the record
+}
+
+// attempt returns the run with which request begins in the state v, or nil if there is nothing to write.
+func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
+	o := l.o
+	l.result = launchResult{}
+	v.NamedTarget = request.To
+
+	if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
+		refusal := refuseCancelling(&v.Run)
+		if !request.Rollback && !v.Run.GoesBack() {
+			refusal.Remedy = "wait until it is removed, and then stage an archive again"
+		}
+		return nil, refusal
+	}
+
+	// The target of a rollback depends on the binaries that the members run and keep.
+	retriesRollback := request.Retry && v.Run.Kind == tracking.KindRollback
+	isRollback := request.Rollback || retriesRollback
+	var reports map[string]PeerReport
+	var versionErr error
+	if isRollback {
+		reports = o.askVersions(ctx, &v)
+		versionErr = requireVersions(&v, reports, request.Forget)
+	}
+
+	if done, err := l.admit(v); done || err != nil {
+		l.result.existingID = v.Run.ID
+		return nil, err
+	}
+
+	// A rollback cancels a rolling restart, and then tries again. An upgrade is refused during one.
+	if isRollback && v.Run.Restart.InProgress() && v.Holder() == "" {
+		err := o.rolling.Preempt(ctx, request.By)
+		l.unseenDeadline = time.Now().Add(peer.UnseenFor)
+		return nil, err
+	}
+	if err := v.Restarting(); err != nil && !isRollback {
+		return nil, err
+	}
+	if versionErr != nil {
+		return nil, versionErr
+	}
+
+	// Find out which members can take part. Unseen members respond, although the membership reports them as unhealthy.
+	unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+	if isRollback && len(unseen) > 0 {
+		o.progress.CountStalled(ctx, &v, unseen)
+	}
+	v, request, blockedByDrain := v.LeaveOutHolder(request)
+	if blockedByDrain != nil {
+		if err := o.rolling.MakeWay(ctx, request.By); err != nil {
+			return nil, err
+		}
+		return nil, blockedByDrain
+	}
+
+	// The exclusions and skipped checks of the upload also apply to its start.
+	startsStaged := v.Run.Status == tracking.Staged && !isRollback
+	if startsStaged {
+		request.Forget = decide.Union(request.Forget, withoutHealthy(&v, v.Run.Forgotten))
+	}
+	if err := v.Startable(request); err != nil {
+		return nil, l.retryIfUnseen(ctx, &v, unseen, err)
+	}
+	if startsStaged {
+		request.Skip = decide.Union(request.Skip, v.Run.Overrides)
+	}
+
+	run, err := o.begin(ctx, &v, &request)
+	if err != nil {
+		return nil, err
+	}
+	if isRollback {
+		v.NoteTrouble(&run, o.alarms(&v, reports))
+	}
+
+	if v.Run.Status == tracking.None || !v.Fleet { // a member that has stalled notices no change
+		l.result.nudge = v.Without(withoutHealthy(&v, request.Forget)).Members
+	}
+	l.result.newID = run.ID
+	return &run, nil
+}
+
+// withoutHealthy returns a copy of ids without the members that are healthy in v.
+func withoutHealthy(v *decide.View, ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), v.Healthy)
+}
+
+// retryIfUnseen handles err, the reason why no run can start in the state v. If that is the health of the members and
+// some are unseen, it waits briefly and returns record.ErrRetry, until the membership has had time to notice them.
+func (l *launcher) retryIfUnseen(ctx context.Context, v *decide.View, unseen []string, err error) error {
+	var refusal *Refusal
+	aboutHealth := errors.As(err, &refusal) && refusal.Reason == reasons.MemberUnhealthy
+	if !aboutHealth || len(unseen) == 0 {
+		return err
+	}
+
+	if time.Now().Before(l.unseenDeadline) {
+		if wait.For(ctx, unseenRetry) == nil {
+			return record.ErrRetry
+		}
+	}
+
+	refusal.Message, refusal.Remedy = peer.DescribeUnseen(v, unseen)
+	return refusal
+}
+
+// unseenRetry is how often a request looks whether the membership has noticed a member that has just returned.
+const unseenRetry = peer.UnseenFor / 24
+
+// begin plans and checks the requested run, and returns it in the Working state for the caller to write. That one value
+// holds all options, so the options of two concurrent requests are never mixed.
+func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decide.Launch) (tracking.Run, error) {
+	run, release, err := o.newRun(ctx, v, *request)
+	if err != nil {
+		return run, err
+	}
+
+	// Plan the run. A retry defaults to the waves of the run that it repeats.
 	defaults := o.c.Rollout
-	if r.RetryOf != "" {
+	if run.RetryOf != "" {
 		defaults = v.Run.Rules.Rollout
 	}
-	defaults.FetchByWave = v.FetchesByWave() && r.Kind != tracking.KindRollback
+	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
 	if defaults.FetchByWave {
-		r.Fetch = tracking.Fetch{Of: r.ID, Takeover: v.Run.Fetch.Takeover}
+		run.Fetch = tracking.Fetch{Of: run.ID, Takeover: v.Run.Fetch.Takeover}
 	}
-	plan := o.plan(v, rel.Release(), rollout.Resolve(l.Rollout, defaults))
-	if l.Plan != "" && l.Plan != plan.ID {
-		return r, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
-			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", l.Plan, plan.ID),
+	plan := o.plan(v, release.Release(), rollout.Resolve(request.Rollout, defaults))
+
+	if request.Plan != "" && request.Plan != plan.ID {
+		return run, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
+			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", request.Plan, plan.ID),
 			Remedy:  "review the current plan and start that one"}
 	}
-	if err := v.WithinMaxDown(plan.Rules.Rollout, l.By); err != nil {
-		return r, err
+	if err := v.WithinMaxDown(plan.Rules.Rollout, request.By); err != nil {
+		return run, err
 	}
-	l.RestoreData = l.RestoreData || l.Retry && v.Run.Rules.RestoreData
-	switch {
-	case r.Kind == tracking.KindRollback:
-	case l.Retry:
-		l.BakeTime = v.Run.Rules.BakeTime
-	default:
-		l.BakeTime = cmp.Or(l.BakeTime, o.c.BakeTime)
-	}
-	l.ApplyTo(&plan)
-	r.Rules = plan.Rules
-	if l.PauseAfter > 0 {
-		if err := o.peers.RequirePauseAfter(ctx, v.Without(l.Forget)); err != nil {
-			return r, err
+
+	o.completeRequest(request, &v.Run.Rules, run.Kind)
+	request.ApplyTo(&plan)
+	run.Rules = plan.Rules
+
+	// Check the members.
+	if request.PauseAfter > 0 {
+		if err := o.peers.RequirePauseAfter(ctx, v.Without(request.Forget)); err != nil {
+			return run, err
 		}
 	}
-	checked, err := o.runChecks(ctx, v, &r, rel, *l)
+	checked, err := o.runChecks(ctx, v, &run, release, *request)
 	if err != nil {
 		// The checks may have failed because the archive was removed meanwhile.
-		if now, e := o.Record(ctx); e == nil && (now.ID != v.Run.ID || now.Status != v.Run.Status) {
-			return r, record.ErrRetry
+		if o.runHasChanged(ctx, &v.Run) {
+			return run, record.ErrRetry
 		}
-		if r.Kind != tracking.KindRollback {
+		if run.Kind != tracking.KindRollback {
 			o.events.Refused(ctx, &v.Run, err)
 		}
-		return r, err
+		return run, err
 	}
 	if err := v.Plannable(checked); err != nil {
-		return r, err
+		return run, err
 	}
 	o.checker.SetResult(checked)
-	note := l.Note
-	if staged := r.Note(); r.By == l.By && staged.LocalUser == note.LocalUser {
-		note.Reason = cmp.Or(note.Reason, staged.Reason)
-	}
-	r.SetNote(tracking.RunNote{Of: r.ID, By: l.By, Note: note})
-	r.Status = tracking.Working
-	r.Started = v.Now
-	r.By = l.By
-	r.Overrides = l.Skip
-	r.Plan, r.Forgotten, r.Restart, r.Superseded = plan.ID, plan.Forgotten, v.Reservation(), ""
-	if r.Archive.Version == "" || version.Same(r.Archive.Version, checked.Version) {
-		r.Archive.Version = checked.Version
-	}
-	r.Add(v.Now, "", "run.started", decide.StartLine(&r))
-	for _, text := range v.Staying(&r) {
-		r.Add(v.Now, "", "run.note", text)
-	}
-	return r, nil
+
+	markStarted(v, &run, request, &plan, checked.Version)
+	return run, nil
 }
 
-// newRun returns the initial value of the upgrade, retry or rollback that l requests, and the verified release to
-// install. A rollback has no release. A retry, or a rollback that continues a failed one, copies the target and origin
-// of the failed run.
-func (o *Orchestrator) newRun(ctx context.Context, v *decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
+// completeRequest fills in the options that a request for a run of this kind takes from elsewhere: a retry from the
+// rules of the failed run, and a new upgrade from the Config.
+func (o *Orchestrator) completeRequest(request *decide.Launch, failed *tracking.Rules, kind string) {
+	if request.Retry && failed.RestoreData {
+		request.RestoreData = true
+	}
+
+	if kind == tracking.KindRollback {
+		return
+	}
+	if request.Retry {
+		request.BakeTime = failed.BakeTime
+	} else if request.BakeTime == 0 {
+		request.BakeTime = o.c.BakeTime
+	}
+}
+
+// runHasChanged reports whether the record is known to have another run or status than seen.
+func (o *Orchestrator) runHasChanged(ctx context.Context, seen *tracking.Run) bool {
+	current, err := o.Record(ctx)
+	if err != nil {
+		return false
+	}
+	return current.ID != seen.ID || current.Status != seen.Status
+}
+
+// markStarted puts run into the Working state, and records who has started it and how. probedVersion is the version
+// that this member's checks have found.
+func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan *tracking.Plan, probedVersion string) {
+	// The operator who staged the archive need not repeat the reason.
+	note := request.Note
+	stagedNote := run.Note()
+	sameOperator := run.By == request.By && stagedNote.LocalUser == note.LocalUser
+	if sameOperator && note.Reason == "" {
+		note.Reason = stagedNote.Reason
+	}
+	run.SetNote(tracking.RunNote{Of: run.ID, By: request.By, Note: note})
+
+	run.Status = tracking.Working
+	run.Started = v.Now
+	run.By = request.By
+	run.Overrides = request.Skip
+	run.Plan = plan.ID
+	run.Forgotten = plan.Forgotten
+	run.Restart = v.Reservation()
+	run.Superseded = ""
+
+	// Prefer the binary's own spelling of its version.
+	if run.Archive.Version == "" || version.Same(run.Archive.Version, probedVersion) {
+		run.Archive.Version = probedVersion
+	}
+
+	run.Add(v.Now, "", "run.started", decide.StartLine(run))
+	for _, text := range v.Staying(run) {
+		run.Add(v.Now, "", "run.note", text)
+	}
+}
+
+// newRun returns the initial value of the requested upgrade, retry or rollback, and the verified release to install. A
+// rollback has no release.
+func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
+	request decide.Launch) (tracking.Run, archive.Verified, error) {
 	old := v.Run
-	again := l.Retry || l.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
+	continuesRollback := request.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
+	isRetry := request.Retry || continuesRollback
+
+	var run tracking.Run
 	switch {
-	case again:
-		r = tracking.Run{
-			RetryOf: old.ID, Origin: old.Chain(), RollbackOf: old.RollbackOf, Kind: old.Kind, Archive: old.Archive, Staged: old.Staged,
-			From: old.From,
+	case isRetry:
+		// Keep the target and the origin of the failed run.
+		run = tracking.Run{
+			RetryOf:    old.ID,
+			Origin:     old.Chain(),
+			RollbackOf: old.RollbackOf,
+			Kind:       old.Kind,
+			Archive:    old.Archive,
+			Staged:     old.Staged,
+			From:       old.From,
 		}
-	case l.Rollback:
-		r = o.newRollbackRun(v)
+	case request.Rollback:
+		run = o.newRollbackRun(v)
 	default:
-		r = v.Draft()
+		run = v.Draft() // the staged run, with its ID
 	}
-	if r.Kind == tracking.KindRollback && old.Status == tracking.None {
-		err = o.peers.RequireAnswer(ctx, v.Without(l.Forget), 0) // as for an upload: see package record
+
+	// A new run takes over the fields that outlive any one run.
+	if run.ID == "" {
+		run.ID = runID()
+		run.Takeover = old.Takeover
+		run.Leader = old.Leader
+		run.Boot = old.Boot
+		run.Rev = old.Rev
+		run.Extra = old.Extra
+		run.Ran = old.Ran
+		run.Rejected = v.Rejected()
+		run.Fleet = old.Fleet
 	}
-	if r.ID == "" {
-		r.ID = runID()
-		r.Takeover = old.Takeover
-		r.Leader = old.Leader
-		r.Boot = old.Boot
-		r.Rev = old.Rev
-		r.Extra = old.Extra
-		r.Ran, r.Rejected, r.Fleet = old.Ran, v.Rejected(), old.Fleet
-	}
-	if err == nil && r.Kind != tracking.KindRollback {
-		if rel, err = o.staging.Release(ctx, &v.Run); err == nil {
-			err = o.trust.Admit(&old, rel)
+
+	if run.Kind == tracking.KindRollback {
+		var err error
+		if old.Status == tracking.None {
+			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), 0) // as for an upload: see package record
 		}
-		r.From = v.UpgradeFrom(r.Archive.Version)
-		if !again {
-			r.Ran = v.RanAtStart()
-			o.noteLastGood(ctx, *v, &r)
-		}
+		return run, archive.Verified{}, err
 	}
-	return r, rel, err
+
+	release, err := o.staging.Release(ctx, &v.Run)
+	if err == nil {
+		err = o.trust.Admit(&old, release)
+	}
+	run.From = v.UpgradeFrom(run.Archive.Version)
+	if !isRetry {
+		run.Ran = v.RanAtStart()
+		o.noteLastGood(ctx, *v, &run)
+	}
+	return run, release, err
 }
 
-// runChecks tests the prerequisites of the new run r, and returns this member's result. It returns a refusal if a
+// runChecks tests the prerequisites of the new run, and returns this member's result. It returns a refusal if a
 // blocking check fails here or on another member.
-func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, r *tracking.Run, rel archive.Verified,
-	l decide.Launch) (tracking.Checked, error) {
-	if r.Kind == tracking.KindRollback {
-		return o.checkRollback(ctx, *v, *r, l)
+func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
+	request decide.Launch) (tracking.Checked, error) {
+	if run.Kind == tracking.KindRollback {
+		return o.checkRollback(ctx, *v, *run, request)
 	}
-	result, checks := o.checker.ForRun(ctx, v, r.ID, rel, l.Skip)
+	result, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
+
 	// If the run tolerates this member's failure, leave it for the run to find again. A binary that does not start is
 	// always refused now.
-	starts := !slices.ContainsFunc(checks, func(k Check) bool { return k.ID == precheck.Starts && k.Result == Fail })
-	excused := v.ExcuseMembers(slices.Clone(checks), r.Rules.Rollout)
-	if starts && precheck.Refuse(checks) != nil && precheck.Refuse(excused) == nil {
+	doesNotStart := slices.ContainsFunc(checks, func(k Check) bool { return k.ID == precheck.Starts && k.Result == Fail })
+	excused := v.ExcuseMembers(slices.Clone(checks), run.Rules.Rollout)
+	failureTolerated := precheck.Refuse(checks) != nil && precheck.Refuse(excused) == nil
+	if failureTolerated && !doesNotStart {
 		return tracking.Checked{Version: result.Version}, nil
 	}
-	members := v.Without(l.Forget).Members
-	checks = append(checks, o.peers.CheckReady(ctx, members, l.Skip)...)
-	certificates := o.peers.CheckCertificates(ctx, members, o.c.MemberTimeout*time.Duration(len(v.Members)))
-	precheck.Skip(certificates, l.Skip)
+
+	members := v.Without(request.Forget).Members
+	checks = append(checks, o.peers.CheckReady(ctx, members, request.Skip)...)
+
+	certificates := o.peers.CheckCertificates(ctx, members, o.longestRun(v))
+	precheck.Skip(certificates, request.Skip)
 	checks = append(checks, certificates...)
+
 	return result, precheck.Refuse(checks)
+}
+
+// longestRun returns how long a run takes if each member of v uses all its time.
+func (o *Orchestrator) longestRun(v *decide.View) time.Duration {
+	return o.c.MemberTimeout * time.Duration(len(v.Members))
 }
 
 // runID returns a new random ID for a run or a rolling restart.

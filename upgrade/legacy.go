@@ -21,20 +21,24 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 	if err := requireStandalone(members); err != nil {
 		return Staged{}, err
 	}
-	st, err := o.Stage(ctx, body, opt)
-	if err != nil || st.Stored {
-		return st, err
+
+	staged, err := o.Stage(ctx, body, opt)
+	if err != nil || staged.Stored {
+		return staged, err
 	}
-	if _, err := o.Start(ctx, StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip}); err != nil {
-		// A failed request must not leave its archive staged.
-		if !st.Already {
-			if e := o.Unstage(context.WithoutCancel(ctx), UnstageOptions{By: opt.By}); e != nil {
-				o.c.Logger.Warn("cannot unstage an archive that could not be started", "error", e)
-			}
+
+	_, startErr := o.Start(ctx, StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip})
+	if startErr == nil {
+		return staged, nil
+	}
+
+	// A failed request must not leave its archive staged.
+	if !staged.Already {
+		if err := o.Unstage(context.WithoutCancel(ctx), UnstageOptions{By: opt.By}); err != nil {
+			o.c.Logger.Warn("cannot unstage an archive that could not be started", "error", err)
 		}
-		return Staged{}, err
 	}
-	return st, nil
+	return Staged{}, startErr
 }
 
 // requireStandalone refuses the single-call upgrade unless the cluster has exactly one member.

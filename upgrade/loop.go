@@ -31,64 +31,104 @@ import (
 // Run waits for ctx.
 func (o *Orchestrator) Run(ctx context.Context) error {
 	o.announce()
-	defer o.binaries.Lock()()
+
+	// Mark the server as running, until Run returns.
+	unlockBinary := o.binaries.Lock()
+	defer unlockBinary()
 	o.started.Runs()
 	defer o.started.Trial.End()
 	defer o.staging.Close()
-	defer o.life.Begin(ctx)()
+	markStopped := o.life.Begin(ctx)
+	defer markStopped()
+
 	o.binaries.RemoveLeftovers()
 	o.trial.RejectDisabled(o.c.Disabled)
+
+	// Join the fleet, if there is one, and arrange to leave the fleet or cluster at shutdown.
 	leaveFleet := func() {}
 	if o.fleet != nil {
 		leaveFleet = sync.OnceFunc(o.fleet.Join(ctx))
 	}
 	defer leaveFleet()
-	defer o.leaveWhenDone(ctx)()
+	awaitLeave := o.leaveWhenDone(ctx)
+	defer awaitLeave()
 
-	looping, cancel := context.WithCancel(record.ForLoop(ctx))
-	background, retire := context.WithCancel(looping)
-	defer retire()
+	// An automatic rollback stops both the loop and the monitors. A hand-over stops only the monitors.
+	loopCtx, stopLoop := context.WithCancel(record.ForLoop(ctx))
+	monitorCtx, stopMonitors := context.WithCancel(loopCtx)
+	defer stopMonitors()
 	go func() {
 		select {
 		case <-o.shutdown.Requested():
-			cancel()
-		case <-o.asOld.Retired(): // this process's heartbeats would hide a crash of its successor
-			retire()
+			stopLoop()
+		case <-o.asOld.Retired():
+			// This process's heartbeats would hide a crash of its successor.
+			stopMonitors()
 			leaveFleet()
-		case <-looping.Done():
+		case <-loopCtx.Done():
 		}
 	}()
-	go o.health.MeasureStart(background, o.started.At)
-	go o.events.Run(background)
-	defer runInBackground(background, o.canary.Run)()
-	defer runInBackground(background, o.integrity.Run)()
-	defer runInBackground(background, o.successor.Run)()
-	defer runInBackground(background, o.bake.Run)()
-	defer runInBackground(background, o.feed.Run)()
-	go o.old.Report(background, o.self, o.asOld, o.record, o.notices)
-	go o.notices.WatchDamage(background, func() []api.Alarm { return o.Snapshot().Alarms })
-	go o.notices.WatchLocal(background, func() (tracking.Run, *tracking.Waiting) {
-		r := o.snapshot.Load().Run
-		return r, localWait(o.life, o.shortage.Load(), &r)
-	})
-	defer cancel()
-	o.integrity.AwaitRecovery(looping)
-	err := o.loop(looping)
+
+	awaitMonitors := o.startMonitors(monitorCtx)
+	defer awaitMonitors()
+	defer stopLoop() // also stops the monitors, before they are awaited
+
+	o.integrity.AwaitRecovery(loopCtx)
+	err := o.loop(loopCtx)
+	return o.finishRun(ctx, err)
+}
+
+// finishRun shuts the engine down after the loop has returned loopErr, and returns the result of Run.
+func (o *Orchestrator) finishRun(ctx context.Context, loopErr error) error {
 	o.turn.AwaitCommitted()
-	if err == nil {
-		err = o.shutdown.Park(ctx)
+
+	// If an automatic rollback has stopped the loop, wait for it to replace this process.
+	fatal := loopErr
+	if fatal == nil {
+		fatal = o.shutdown.Park(ctx)
 	}
-	if !o.c.inCatchUp { // after CatchUp, the server keeps running
+
+	// Stop the old processes of earlier hand-overs, except after CatchUp, when the server keeps running.
+	if !o.c.inCatchUp {
 		o.old.Stop(o.started.OnTrial())
 	}
-	if err != nil {
-		return fmt.Errorf("upgrade: %w", err)
+	if fatal != nil {
+		return fmt.Errorf("upgrade: %w", fatal)
 	}
+
 	o.started.RunEnds()
 	o.turn.LogInterrupted()
 	o.turn.Undrain()
 	o.rolling.Undrain()
 	return nil
+}
+
+// startMonitors starts the goroutines that work beside the loop until ctx is done. await waits for those that may be
+// writing files.
+func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
+	go o.health.MeasureStart(ctx, o.started.At)
+	go o.events.Run(ctx)
+
+	awaitCanary := runInBackground(ctx, o.canary.Run)
+	awaitIntegrity := runInBackground(ctx, o.integrity.Run)
+	awaitSuccessor := runInBackground(ctx, o.successor.Run)
+	awaitBake := runInBackground(ctx, o.bake.Run)
+	awaitFeed := runInBackground(ctx, o.feed.Run)
+
+	go o.old.Report(ctx, o.self, o.asOld, o.record, o.notices)
+	go o.notices.WatchDamage(ctx, func() []api.Alarm { return o.Snapshot().Alarms })
+	go o.notices.WatchLocal(ctx, func() (tracking.Run, *tracking.Waiting) {
+		run := o.lastRun()
+		return run, localWait(o.life, o.shortage.Load(), &run)
+	})
+
+	return func() {
+		awaitFeed()
+		awaitBake()
+		awaitSuccessor()
+		awaitIntegrity()
+		awaitCanary()
+	}
 }
 
 // runInBackground calls run in a goroutine. await waits for run to return, because run may be writing files. It waits
@@ -110,23 +150,28 @@ func runInBackground(ctx context.Context, run func(context.Context)) (await func
 // announce logs how this process started. It also records in the journal that the application has been notified of any
 // automatic rollback, so that later starts do not report it again.
 func (o *Orchestrator) announce() {
-	s := o.started
+	started := o.started
 	log := o.c.Logger
-	log.Info("started", "product", s.Identity.Product, "version", s.Identity.Version,
-		"program", s.Program.Path, "boot", s.BootID, "upgraded_from", s.UpgradedFrom)
-	if s.PutBackFrom != "" {
-		log.Warn("the new binary failed, and was rolled back to this one", "in_place_of", s.PutBackFrom, "which", s.PutBackWhy)
-	} else if s.Stuck != "" {
-		log.Error("automatic rollback failed, this unhealthy binary keeps serving", "which", s.Stuck)
+	log.Info("started", "product", started.Identity.Product, "version", started.Identity.Version,
+		"program", started.Program.Path, "boot", started.BootID, "upgraded_from", started.UpgradedFrom)
+
+	if started.PutBackFrom != "" {
+		log.Warn("the new binary failed, and was rolled back to this one",
+			"in_place_of", started.PutBackFrom, "which", started.PutBackWhy)
+	} else if started.Stuck != "" {
+		log.Error("automatic rollback failed, this unhealthy binary keeps serving", "which", started.Stuck)
 	}
+
 	if o.c.disabledBy != nil {
 		log.Warn("upgrades are disabled until the server is restarted", "because", o.c.disabledBy)
 	}
 	if o.c.AllowUnsigned {
 		log.Warn("unsigned archives are allowed", "until", "a signed release was installed")
 	}
-	if err := s.MarkNotified(); err != nil {
-		log.Warn("cannot acknowledge the automatic rollback in the journal, the next start reports it again", "error", err)
+
+	if err := started.MarkNotified(); err != nil {
+		log.Warn("cannot acknowledge the automatic rollback in the journal, the next start reports it again",
+			"error", err)
 	}
 }
 
@@ -137,13 +182,16 @@ const startupGrace = 250 * time.Millisecond
 // loop takes steps until ctx is done, and retries failed steps with back-off. Its only error is a *turn.FatalError.
 func (o *Orchestrator) loop(ctx context.Context) error {
 	reader := o.record.NewReader()
-	failures := 0
+	failures := 0 // since the last successful step
+
 	for ctx.Err() == nil {
+		// A new binary serves its waiting clients before it reads the record.
 		if o.started.UpgradedFrom != "" && reader.Cold() {
 			_ = o.health.ReadyWithin(ctx, startupGrace)
 		}
 		o.trial.WatchBake(ctx)
 		o.bake.Wake()
+
 		timeout, err := o.step(ctx, reader)
 		if err == nil {
 			failures = 0
@@ -151,138 +199,236 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			reader.Await(ctx, timeout)
 			continue
 		}
-		if errors.Is(err, tracking.ErrConflict) { // Invalidate would make a leader reread every report
-			reader.InvalidateOwn()
+
+		// After a failure, the cached record cannot be trusted.
+		lostRace := errors.Is(err, tracking.ErrConflict)
+		if lostRace {
+			reader.InvalidateOwn() // Invalidate would make a leader reread every report
 		} else {
 			reader.Invalidate()
 		}
-		if errors.As(err, new(*turn.FatalError)) {
+
+		if isFatal(err) {
 			return err
 		}
-		if ctx.Err() != nil || errors.Is(err, tracking.ErrConflict) { // another writer was first
+		if ctx.Err() != nil || lostRace {
+			// A shutdown is no failure, and neither is it that another writer was first.
 			continue
 		}
-		o.turn.Undrain() // clients must not wait while the step is retried
-		o.rolling.Undrain()
-		o.timers.interrupt()
-		o.noteShortage(err)
-		if errors.As(err, new(readError)) {
-			o.rolling.Interrupt()
-			o.trial.RecordUnreadable(ctx, err, o.snapshot.Load().Run)
-		}
-		repeated, delay := failures > 0, backoff.Delay(failures, 50*time.Millisecond, 5*time.Second)
-		failures++
-		if !repeated || o.c.Disabled == nil { // log only once if disabled, which lasts until a restart
+
+		o.prepareRetry(ctx, err)
+		delay := backoff.Delay(failures, 50*time.Millisecond, 5*time.Second)
+		// Disabled upgrades stay so until a restart, so log only their first failure.
+		if failures == 0 || o.c.Disabled == nil {
 			o.c.Logger.Warn("upgrade step failed, retrying", "after", delay, "error", err)
 		}
+		failures++
 		wait.For(ctx, delay)
 	}
 	return nil
 }
 
+// isFatal reports whether err means that the server has stopped, and no binary could be started.
+func isFatal(err error) bool {
+	var fatal *turn.FatalError
+	return errors.As(err, &fatal)
+}
+
+// prepareRetry notifies the components that a step has failed with err, and that the loop is about to back off.
+func (o *Orchestrator) prepareRetry(ctx context.Context, err error) {
+	// Clients must not wait while the step is retried.
+	o.turn.Undrain()
+	o.rolling.Undrain()
+
+	o.timers.interrupt()
+	o.noteShortage(err)
+
+	var unreadable readError
+	if errors.As(err, &unreadable) {
+		o.rolling.Interrupt()
+		o.trial.RecordUnreadable(ctx, err, o.lastRun())
+	}
+}
+
+// noWait is the timeout with which record.Reader.Await returns at once, for use after an action.
+const noWait time.Duration = -1
+
 // step is one iteration of the control loop: it observes the state, chooses the next action and performs it. It returns
 // how long the loop may then wait for a change, as the timeout for record.Reader.Await.
 func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Duration, error) {
+	// Observe.
 	if err := reader.Subscribe(ctx); err != nil {
 		return 0, o.readFailed(ctx, err)
 	}
-	v, err := o.observeBy(ctx, reader.Read)
+	view, err := o.observeBy(ctx, reader.Read)
 	if err != nil {
 		return 0, o.readFailed(ctx, err)
 	}
-	o.updateSnapshot(&v)
-	o.turn.CollectOutput(ctx, &v)
-	unproven := o.rolling.Observe(ctx, &v) // before ReportCuts, to claim work cut by a rolling restart
-	o.turn.ReportCuts(ctx)
-	if o.fleet != nil {
-		o.fleet.Follow(ctx, &v)
-		o.fleet.Observe(&v)
-	}
-	if v.Run.Status != tracking.None && v.Leads() {
-		o.record.AddToHistory(ctx, &v.Run)
-	}
-	eventsDue := o.events.Observe(ctx, &v)
-	o.staging.CancelObsolete(&v.Run)
-	if !unproven || v.Local.OnTrial { // this releases the old process of a hand-over
-		o.trial.RecordRead()
-	}
-	o.turn.NoteEnded(&v.Run)
-	o.turn.ListLocalRollback(ctx, &v)
-	if err := o.trial.Observe(ctx, &v); err != nil {
+	eventsDue, err := o.updateComponents(ctx, &view)
+	if err != nil {
 		return 0, o.readFailed(ctx, err)
 	}
-	o.turn.ObserveEscape(ctx, &v)
-	o.successor.Observe(&v)
-	o.bake.Observe(&v)
-	o.progress.Observe(ctx, &v)
-	v.Local.Standing = o.standing()
+
 	// Reread the run at the next step: a trial's clock runs only while the record is readable, and a stalled replica
 	// reports no changes.
-	if v.Local.Trial != nil || v.Local.Standing.Stalled || v.PollsRestart() {
+	if view.Local.Trial != nil || view.Local.Standing.Stalled || view.PollsRestart() {
 		reader.InvalidateRun()
 	}
 
-	s := o.decide(ctx, &v)
-	reader.SetPolling(v.Polling(s))
-	if s.Do == decide.ActNothing {
-		return decide.Soonest(decide.Soonest(s.Wait, o.peers.NudgeGranted(ctx, &v)), eventsDue), nil
+	// Decide.
+	next := o.decide(ctx, &view)
+	reader.SetPolling(view.Polling(next))
+	if next.Do == decide.ActNothing {
+		timeout := decide.Soonest(next.Wait, o.peers.NudgeGranted(ctx, &view))
+		return decide.Soonest(timeout, eventsDue), nil
 	}
-	err = o.do(ctx, &v, s)
+
+	// Act.
+	err = o.do(ctx, &view, next)
+
 	// A local failure must not keep the leader from coordinating: time limits and cancellations must still take effect.
-	failedLocally := err != nil && s.Do != decide.ActSwap && ctx.Err() == nil && !errors.Is(err, tracking.ErrConflict)
-	if failedLocally && !errors.As(err, new(*turn.FatalError)) {
-		if c := v.Coordinate(); c.Do == decide.ActSwap {
-			err = errors.Join(err, o.do(ctx, &v, c))
+	if failedLocally(ctx, next, err) {
+		coordination := view.Coordinate()
+		if coordination.Do == decide.ActSwap {
+			err = errors.Join(err, o.do(ctx, &view, coordination))
 		}
 	}
-	return -1, err
+	return noWait, err
+}
+
+// failedLocally reports whether err, the result of step, is a failure on this machine that leaves the loop able to
+// write to the record.
+func failedLocally(ctx context.Context, step decide.Step, err error) bool {
+	if err == nil || ctx.Err() != nil {
+		return false
+	}
+	if step.Do == decide.ActSwap || errors.Is(err, tracking.ErrConflict) {
+		// It was a write to the record that failed.
+		return false
+	}
+	return !isFatal(err)
+}
+
+// updateComponents passes the fresh view v to each component, and lets them add their findings to it. It returns how
+// soon the loop must run again for the sake of notifications.
+func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (eventsDue time.Duration, err error) {
+	o.updateSnapshot(v)
+	o.turn.CollectOutput(ctx, v)
+
+	// A rolling restart claims the work that it has cut, before ReportCuts reports the rest.
+	restartUnproven := o.rolling.Observe(ctx, v)
+	o.turn.ReportCuts(ctx)
+
+	if o.fleet != nil {
+		o.fleet.Follow(ctx, v)
+		o.fleet.Observe(v)
+	}
+
+	if v.Run.Status != tracking.None && v.Leads() {
+		o.record.AddToHistory(ctx, &v.Run)
+	}
+	eventsDue = o.events.Observe(ctx, v)
+	o.staging.CancelObsolete(&v.Run)
+
+	// RecordRead releases the old process of a hand-over, so a rolling restart must have proved itself first.
+	if !restartUnproven || v.Local.OnTrial {
+		o.trial.RecordRead()
+	}
+
+	o.turn.NoteEnded(&v.Run)
+	o.turn.ListLocalRollback(ctx, v)
+	if err := o.trial.Observe(ctx, v); err != nil {
+		return 0, err
+	}
+	o.turn.ObserveEscape(ctx, v)
+
+	// The monitors may change this member's standing, so read that last.
+	o.successor.Observe(v)
+	o.bake.Observe(v)
+	o.progress.Observe(ctx, v)
+	v.Local.Standing = o.standing()
+	return eventsDue, nil
 }
 
 // decide returns the next step for v. Some inputs, such as the Ready hook and queries to other members, are too costly
 // for every iteration. It gathers them only if the chosen step depends on them, and then chooses again.
 func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	o.turn.ObserveBusy(v)
-	s := decide.Next(*v)
-	changes := s.Do == decide.ActPrepare || s.Do == decide.ActRequestRestart && !v.Local.Drained
-	// A server that is not ready gets no new binary.
-	if changes && !health.Waives(v.Run) && v.Outdated() == "" {
-		if err := o.health.Ready(ctx); err != nil {
-			v.Local.NotReadyReason = err.Error()
-			s = decide.Next(*v)
-		}
+	step := o.askApplication(ctx, v, decide.Next(*v))
+
+	// An automatic update must still be wanted before it restarts a member.
+	leadsToRestart := changesServer(v, step) || v.Permits(step)
+	if v.Automatic() && leadsToRestart && !o.feed.Confirm(ctx, *v) {
+		return decide.Step{Wait: time.Second}
 	}
-	if changes && v.Local.NotReadyReason == "" || s.Do == decide.ActCatchUp {
-		if o.turn.AskBusy(ctx, v) {
-			s = decide.Next(*v)
-		}
-	}
-	restarts := s.Do == decide.ActPrepare || s.Do == decide.ActRequestRestart && !v.Local.Drained || v.Permits(s)
-	if v.Automatic() && restarts {
-		if !o.feed.Confirm(ctx, *v) {
-			return decide.Step{Wait: time.Second}
-		}
-	}
-	if witnesses, transfer := v.Witnesses(s); len(witnesses) > 0 {
-		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))
-		s = decide.Next(*v)
-	} else if voters := v.ReliedOn(s); len(voters) > 0 {
-		o.progress.CountStopping(ctx, v, voters)
-		s = decide.Next(*v)
-	}
-	if witnesses := v.RestartWitnesses(s); len(witnesses) > 0 {
-		o.progress.Confirm(ctx, v, witnesses, peer.Question{})
-		s = decide.Next(*v)
-	}
+
+	step = o.askMembers(ctx, v, step)
+
 	// Before a run ends, query the unhealthy members, so that its result does not list a serving member as down.
-	ends := s.Run.Status == tracking.Failed || s.Run.Status == tracking.Finished
-	if s.Do == decide.ActSwap && ends && v.Run.Status == tracking.Working {
+	hasEnded := step.Run.Status == tracking.Failed || step.Run.Status == tracking.Finished
+	endsRun := step.Do == decide.ActSwap && v.Run.Status == tracking.Working && hasEnded
+	if endsRun {
 		probed := *v
 		o.probeUnhealthy(ctx, &probed, peer.IsReady)
-		if again := decide.Next(probed); again.Do == s.Do && again.Run.Status == s.Run.Status {
+		again := decide.Next(probed)
+		if again.Do == step.Do && again.Run.Status == step.Run.Status {
 			return again
 		}
 	}
-	return s
+	return step
+}
+
+// changesServer reports whether step prepares a new binary for this server, or drains it for a restart.
+func changesServer(v *decide.View, step decide.Step) bool {
+	drains := step.Do == decide.ActRequestRestart && !v.Local.Drained
+	return step.Do == decide.ActPrepare || drains
+}
+
+// askApplication calls the Ready and Busy hooks if step depends on them, and adds their results to v. It returns the
+// step to take in view of those results.
+func (o *Orchestrator) askApplication(ctx context.Context, v *decide.View, step decide.Step) decide.Step {
+	changes := changesServer(v, step)
+
+	// A server that is not ready gets no new binary.
+	mustBeReady := changes && !health.Waives(v.Run) && v.Outdated() == ""
+	if mustBeReady {
+		if err := o.health.Ready(ctx); err != nil {
+			v.Local.NotReadyReason = err.Error()
+			step = decide.Next(*v)
+		}
+	}
+
+	// A busy server postpones both its turn and a catch-up with its fleet.
+	proceeds := changes && v.Local.NotReadyReason == ""
+	if proceeds || step.Do == decide.ActCatchUp {
+		if o.turn.AskBusy(ctx, v) {
+			step = decide.Next(*v)
+		}
+	}
+	return step
+}
+
+// askMembers queries the other members on which step relies, and adds their responses to v. It returns the step to take
+// in view of those responses.
+func (o *Orchestrator) askMembers(ctx context.Context, v *decide.View, step decide.Step) decide.Step {
+	// Witnesses must confirm that they are applying the log. A step that needs none still requires that the other
+	// voters are not shutting down.
+	witnesses, transfer := v.Witnesses(step)
+	if len(witnesses) > 0 {
+		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))
+		step = decide.Next(*v)
+	} else if voters := v.ReliedOn(step); len(voters) > 0 {
+		o.progress.CountStopping(ctx, v, voters)
+		step = decide.Next(*v)
+	}
+
+	// A rolling restart has its own witnesses.
+	restartWitnesses := v.RestartWitnesses(step)
+	if len(restartWitnesses) > 0 {
+		o.progress.Confirm(ctx, v, restartWitnesses, peer.Question{})
+		step = decide.Next(*v)
+	}
+	return step
 }
 
 // do dispatches the step s, which was chosen from v, to the component that performs it.
@@ -299,11 +445,17 @@ func (o *Orchestrator) do(ctx context.Context, v *decide.View, s decide.Step) er
 	case decide.ActRestartSwap, decide.ActRestartAsk, decide.ActRestartUndrain, decide.ActRestart:
 		return o.rolling.Do(ctx, v, s)
 	}
-	err := o.turn.Do(ctx, v, s)
-	if err == nil && s.Do == decide.ActSwap && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {
-		o.peers.Nudge(ctx, v.Members) // idle members would learn late of the new run
+
+	if err := o.turn.Do(ctx, v, s); err != nil {
+		return err
 	}
-	return err
+
+	// The idle members of a large cluster would learn late of a new run.
+	wroteNewRun := s.Do == decide.ActSwap && s.Run.ID != v.Run.ID
+	if wroteNewRun && len(v.Members) > decide.LargeCluster {
+		o.peers.Nudge(ctx, v.Members)
+	}
+	return nil
 }
 
 // noteShortage remembers for Status whether the last step failed for lack of disk space or file descriptors. This is
@@ -319,12 +471,19 @@ func (o *Orchestrator) noteShortage(err error) {
 		o.shortage.Store(nil)
 		return
 	}
-	w := &tracking.Waiting{
-		Reason: api.ReasonOutOfResources, Member: o.self, Because: []string{o.self}, Since: time.Now().UTC(),
-		Message: o.self + " cannot continue: " + err.Error(), Do: remedy + "; it retries automatically",
-	}
+
 	// Keep the first message, because each attempt names a different temporary file.
-	if was := o.shortage.Load(); was == nil || was.Do != w.Do {
-		o.shortage.Store(w)
+	advice := remedy + "; it retries automatically"
+	if known := o.shortage.Load(); known != nil && known.Do == advice {
+		return
 	}
+
+	o.shortage.Store(&tracking.Waiting{
+		Reason:  api.ReasonOutOfResources,
+		Member:  o.self,
+		Because: []string{o.self},
+		Since:   time.Now().UTC(),
+		Message: o.self + " cannot continue: " + err.Error(),
+		Do:      advice,
+	})
 }

@@ -14,7 +14,9 @@ import (
 
 // observe returns a fresh view of the cluster for an operator's request. It reads the whole record.
 func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
-	return o.observeBy(ctx, func(ctx context.Context) (decide.View, error) { return readOrRefuse(ctx, o, o.record.ReadAll) })
+	return o.observeBy(ctx, func(ctx context.Context) (decide.View, error) {
+		return readOrRefuse(ctx, o, o.record.ReadAll)
+	})
 }
 
 // readOrRefuse calls read, but gives up after a while if this process has never caught up with a leader. The store would
@@ -23,10 +25,12 @@ func readOrRefuse[T any](ctx context.Context, o *Orchestrator, read func(context
 	if o.fleet != nil || o.health.CaughtUp(ctx, 0) {
 		return read(ctx)
 	}
+
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	result, err := read(limited)
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+	timedOut := limited.Err() != nil && ctx.Err() == nil
+	if err != nil && timedOut {
 		return result, o.catchingUp()
 	}
 	return result, err
@@ -48,22 +52,27 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	if err != nil {
 		return v, err
 	}
-	if p := o.started.Program; p.Path != "" { // without a path the checks refuse every run
-		digest, err := p.Digest(ctx)
+
+	if binary := o.started.Program; binary.Path != "" { // without a path the checks refuse every run
+		digest, err := binary.Digest(ctx)
 		if err != nil {
 			return v, err
 		}
 		v.Local.Digest = string(digest)
 	}
+
 	o.remember(&v)
 	v.Now = time.Now().UTC()
+
 	o.staging.Observe(&v)
 	o.turn.Observe(&v)
-	v.Local.OldProcessRunning, v.Local.Standing = len(o.old.Running()) > 0, o.standing()
+	v.Local.OldProcessRunning = len(o.old.Running()) > 0
+	v.Local.Standing = o.standing()
 	o.timers.observe(&v)
 	o.peers.ObserveLeader(&v)
 	o.health.Observe(&v.Run)
-	v.Local.ReadinessWaived, v.Local.Withheld = health.Waives(v.Run), o.fleet != nil && o.fleet.Withheld()
+	v.Local.ReadinessWaived = health.Waives(v.Run)
+	v.Local.Withheld = o.fleet != nil && o.fleet.Withheld()
 	return v, nil
 }
 
@@ -115,7 +124,12 @@ func (o *Orchestrator) alarms(v *decide.View, answers map[string]PeerReport) []a
 
 // ownAlarms returns the fields of this member's report that can hold an alarm.
 func (o *Orchestrator) ownAlarms() PeerReport {
-	return PeerReport{Member: o.self, Version: o.started.Identity.Version, Bake: o.bake.Status(), Damaged: o.integrity.Damaged()}
+	return PeerReport{
+		Member:  o.self,
+		Version: o.started.Identity.Version,
+		Bake:    o.bake.Status(),
+		Damaged: o.integrity.Damaged(),
+	}
 }
 
 // timers wraps decide.Timers with the real clock and a lock, because the loop and the requests share it.

@@ -135,7 +135,9 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 		reports:  map[cluster.MemberID]PeerReport{},
 	}
 
-	for listed := false; ; {
+	listed := false // the membership has responded at least once
+	for {
+		// Ask the members and the membership concurrently.
 		var reports map[cluster.MemberID]PeerReport
 		var asking sync.WaitGroup
 		asking.Go(func() { reports = o.peers.Answering(ctx, roll.members) })
@@ -155,7 +157,10 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 			roll.listErr = err
 		}
 
-		if roll.hasQuorum() || wait.For(ctx, surveyRetry) != nil {
+		if roll.hasQuorum() {
+			return roll
+		}
+		if wait.For(ctx, surveyRetry) != nil {
 			return roll
 		}
 	}

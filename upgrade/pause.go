@@ -17,28 +17,33 @@ import (
 // begin until [Orchestrator.Resume]. Pause returns once the pause is stored in the shared record. Pausing a paused run
 // succeeds.
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
-	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
-		if r.Wish == tracking.Pause {
-			if r.PausedBy != decide.ByAnalysis && r.PausedBy != decide.ByPolicy { // those pauses can end automatically
+	return o.setDesired(ctx, func(v decide.View, run *tracking.Run) bool {
+		if run.Wish == tracking.Pause {
+			// The operator's pause replaces only those that can end automatically.
+			automatic := run.PausedBy == decide.ByAnalysis || run.PausedBy == decide.ByPolicy
+			if !automatic {
 				return false
 			}
-			if r.PausedBy == decide.ByAnalysis {
-				r.Analysis.Held = false // this pause outlasts the alarm, and resuming does not override it
+			if run.PausedBy == decide.ByAnalysis {
+				run.Analysis.Held = false // this pause outlasts the alarm, and resuming does not override it
 			}
 		}
-		r.Wish = tracking.Pause
-		r.PausedBy = opt.By
-		r.PausedAt = v.Now
-		if r.Waiting != nil && r.Waiting.Reason == reasons.MemberBusy {
-			r.Waiting = nil // it would go stale during the pause
+
+		run.Wish = tracking.Pause
+		run.PausedBy = opt.By
+		run.PausedAt = v.Now
+		if run.Waiting != nil && run.Waiting.Reason == reasons.MemberBusy {
+			run.Waiting = nil // it would go stale during the pause
 		}
+
 		text := "paused" + decide.By(opt.By) + "; no further member is started"
-		if n := len(r.Turns); n == 1 {
-			text += fmt.Sprintf(", %s is in flight and will be completed", r.Turns[0].Member)
-		} else if n > 1 {
-			text += fmt.Sprintf(", %d are in flight and will be completed", n)
+		switch {
+		case len(run.Turns) == 1:
+			text += fmt.Sprintf(", %s is in flight and will be completed", run.Turns[0].Member)
+		case len(run.Turns) > 1:
+			text += fmt.Sprintf(", %d are in flight and will be completed", len(run.Turns))
 		}
-		r.Add(v.Now, "", "run.paused", text)
+		run.Add(v.Now, "", "run.paused", text)
 		return true
 	})
 }
@@ -54,50 +59,71 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 //   - If no run is in progress, the alarms of all releases end. A bake time that has raised one ends too. The
 //     observation continues, so another crash or finding raises a new alarm. A damaged replica needs a repair instead.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
+	// One call ends only the first hold that applies.
 	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
 		return err
 	}
 	if waited, err := o.rolling.Resume(ctx); waited || err != nil {
 		return err
 	}
-	overruled := false
-	if err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	if overruled, err := o.overruleAlarms(ctx, opt.By); overruled || err != nil {
+		return err
+	}
+
+	return o.setDesired(ctx, func(v decide.View, run *tracking.Run) bool {
+		if run.Wish == tracking.Pause {
+			endPause(run, v.Now, opt.By)
+			return true
+		}
+
+		waiting := run.WaitsFor()
+		if waiting == nil || waiting.Reason != reasons.MemberBusy {
+			return false
+		}
+		run.Overrides = decide.Union(run.Overrides, []string{api.CheckBusy})
+		run.Waiting = nil
+		run.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By)+"; busy members are no longer waited for")
+		return true
+	})
+}
+
+// endPause lets the paused run continue.
+func endPause(run *tracking.Run, now time.Time, by string) {
+	run.Wish = tracking.Go
+	run.PausedBy = ""
+	run.PausedAt = time.Time{}
+	if run.Waiting != nil && run.Waiting.Gate == decide.GateAdmission {
+		run.Waiting = nil // the time of a pause does not count
+	}
+	run.Add(now, "", "run.resumed", "resumed"+decide.By(by))
+}
+
+// overruleAlarms ends the alarms of all releases if no run is in progress, and reports whether there were any.
+func (o *Orchestrator) overruleAlarms(ctx context.Context, by string) (overruled bool, err error) {
+	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
 			return nil, nil
 		}
+
+		// The alarms of a bake time are kept by the members, and all others in the record.
 		alarms := o.alarms(&v, o.askVersions(ctx, &v))
-		ended, err := o.bake.EndAlarms(ctx, &v, alarms)
+		endedBake, err := o.bake.EndAlarms(ctx, &v, alarms)
 		if err != nil {
 			return nil, record.Unavailable(err)
 		}
-
 		shown := v.WithDueAlarms()
-		overruled = overruled || ended || shown.Run.Analyzed().Alarm != "" || len(shown.Run.Alarms) > 0
+		inRecord := shown.Run.Analyzed().Alarm != "" || len(shown.Run.Alarms) > 0
+
+		// overruled stays set after a conflict, because an earlier attempt may have ended a bake time.
+		if endedBake || inRecord {
+			overruled = true
+		}
 		if !overruled {
 			return nil, nil
 		}
-		return shown.OverruleAlarms(opt.By), nil
-	}); overruled || err != nil {
-		return err
-	}
-	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
-		if w := r.WaitsFor(); r.Wish != tracking.Pause && w != nil && w.Reason == reasons.MemberBusy {
-			r.Overrides = decide.Union(r.Overrides, []string{api.CheckBusy})
-			r.Waiting = nil
-			r.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By)+"; busy members are no longer waited for")
-			return true
-		} else if r.Wish != tracking.Pause {
-			return false
-		}
-		r.Wish = tracking.Go
-		r.PausedBy = ""
-		r.PausedAt = time.Time{}
-		if r.Waiting != nil && r.Waiting.Gate == decide.GateAdmission {
-			r.Waiting = nil // the time of a pause does not count
-		}
-		r.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By))
-		return true
+		return shown.OverruleAlarms(by), nil
 	})
+	return overruled, err
 }
 
 // resumeFleet clears the halt that a fleet enters when its database loses commits, and reports whether it was halted.
@@ -105,11 +131,13 @@ func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halte
 	if o.fleet == nil {
 		return false, nil
 	}
+
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		halted = v.Run.Fleet.Halted != ""
 		if !halted {
 			return nil, nil
 		}
+
 		r := v.Draft()
 		r.Fleet.Halted = ""
 		r.Fleet.HaltedAt = time.Time{}
@@ -123,26 +151,32 @@ func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halte
 // write. The request is refused if no run is in progress, or if the run is being cancelled.
 func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *tracking.Run) bool) error {
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		r := v.Draft()
-		r.Waiting = v.Run.Waiting
+		run := v.Draft()
+		run.Waiting = v.Run.Waiting
+
+		// A rollback may be in progress beside a drain, and can then be paused.
+		besideDrain := run.Status == tracking.Working && v.Holder() != ""
 		switch {
-		case r.Restart.InProgress() && (r.Status != tracking.Working || v.Holder() == ""):
+		case run.Restart.InProgress() && !besideDrain:
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.RestartInProgress,
-				Message: "a " + situation.RestartName(r.Restart) + " is in progress, and cannot be paused or resumed",
+				Message: "a " + situation.RestartName(run.Restart) + " is in progress, and cannot be paused or resumed",
 				Remedy:  "wait, or cancel it"}
-		case r.Status == tracking.None:
+		case run.Status == tracking.None:
 			return nil, nothingStaged("stage an archive and start it")
-		case r.Status != tracking.Working:
+		case run.Status != tracking.Working:
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
-				Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed", r.ID, r.Status),
+				Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed", run.ID, run.Status),
 				Remedy:  "look at its status"}
-		case r.Wish == tracking.Cancel:
-			no := refuseCancelling(&r)
-			no.Remedy = "wait until it has ended"
-			return nil, no
-		case !edit(v, &r):
+		case run.Wish == tracking.Cancel:
+			refusal := refuseCancelling(&run)
+			refusal.Remedy = "wait until it has ended"
+			return nil, refusal
+		}
+
+		changed := edit(v, &run)
+		if !changed {
 			return nil, nil
 		}
-		return &r, nil
+		return &run, nil
 	})
 }

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,72 +27,99 @@ const peerReadyTimeout = 700 * time.Millisecond
 // PeerReport returns this member's version, readiness and other local state. Package httpapi serves it to the other
 // members. It waits less than a second for [Config.Ready], and caches that result briefly, so frequent calls are cheap.
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
-	r, err := o.machineReport(ctx)
+	report, err := o.machineReport(ctx)
 	if err != nil {
-		return r, record.Unavailable(err)
+		return report, record.Unavailable(err)
 	}
-	switch err := o.health.ReadyWithin(ctx, peerReadyTimeout); {
-	case ctx.Err() != nil:
-		return r, record.Unavailable(context.Cause(ctx))
-	case err != nil:
-		r.Trouble, r.Ready, r.ReadyTimedOut = err.Error(), o.health.Waived(), errors.Is(err, health.ErrTimedOut)
-	default:
-		r.Ready = true
+
+	readyErr := o.health.ReadyWithin(ctx, peerReadyTimeout)
+	if ctx.Err() != nil {
+		return report, record.Unavailable(context.Cause(ctx))
 	}
+	if readyErr == nil {
+		report.Ready = true
+	} else {
+		report.Trouble = readyErr.Error()
+		report.Ready = o.health.Waived()
+		report.ReadyTimedOut = errors.Is(readyErr, health.ErrTimedOut)
+	}
+
+	// A shutdown overrides the result of the hook.
 	if o.life.ShuttingDown() != nil {
-		r.Stopping = true
-		r.Ready = false
-		r.Trouble = "it is shutting down"
+		report.Stopping = true
+		report.Ready = false
+		report.Trouble = "it is shutting down"
 	}
-	r.OutputOf, r.Output = o.output.Get()
+
+	report.OutputOf, report.Output = o.output.Get()
 	if o.fleet == nil {
-		r.Route = o.successor.Route()
-		r.Uptime = time.Since(o.started.At)
+		report.Route = o.successor.Route()
+		report.Uptime = time.Since(o.started.At)
 	}
-	r.Leader, r.Members = o.peers.Leader()
-	r.Room, r.At, r.OnTrial = o.staging.FreeSpace(ctx), time.Now().UTC(), o.started.OnTrial()
-	return r, nil
+	report.Leader, report.Members = o.peers.Leader()
+	report.Room = o.staging.FreeSpace(ctx)
+	report.At = time.Now().UTC()
+	report.OnTrial = o.started.OnTrial()
+	return report, nil
 }
 
 // machineReport returns the seldom-changing part of the report that other members request from this one: localReport,
 // plus the state of the binary, journal and data on disk. It does not call the Ready hook.
 func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
-	s, r := o.started, o.localReport()
-	if broken := s.Journal.Now().Broken; broken != nil {
-		r.Journal = broken.Error()
+	report := o.localReport()
+	if broken := o.started.Journal.Now().Broken; broken != nil {
+		report.Journal = broken.Error()
 	}
-	r.Data = o.data.Status()
-	if s.Program.Path == "" {
-		return r, nil
+	report.Data = o.data.Status()
+
+	// The other fields describe the binary's file.
+	if o.started.Program.Path == "" {
+		return report, nil
 	}
-	digest, err := s.Program.Digest(ctx)
-	if err == nil {
-		r.Program, r.AtPath = string(digest), o.binaries.AtPath(ctx)
-		r.NoWayBack = o.fleet == nil && s.Irreversible(digest)
+	digest, digestErr := o.started.Program.Digest(ctx)
+	if digestErr == nil {
+		report.Program = string(digest)
+		report.AtPath = o.binaries.AtPath(ctx)
+		report.NoWayBack = o.fleet == nil && o.started.Irreversible(digest)
 	}
-	if r.Packaged {
+	if report.Packaged {
 		installed, _ := o.binaries.InstalledDigest(ctx) // AtPath shows that it is missing or unreadable
-		r.Installed = string(installed)
+		report.Installed = string(installed)
 	}
-	return r, err
+	return report, digestErr
 }
 
 // localReport returns the fields of a PeerReport that this process already knows, without querying anything.
 func (o *Orchestrator) localReport() PeerReport {
-	s, j := o.started, o.started.Journal.Now()
-	r := PeerReport{
-		Member: o.self, Zone: o.c.Zone, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
-		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
-		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: features.OfMembers(),
-		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
-		Setback: o.bake.Setback(), Observation: o.bake.Observation(), Old: o.old.Running(), Damaged: o.integrity.Damaged(),
-		Restore: o.integrity.Restore(), Packaged: o.isPackaged(), CommittingSince: o.turn.CommittingSince(),
-		Startable: o.c.Startable != nil && !slices.Contains(o.c.SkipChecks, api.CheckNextStart),
+	journal := o.started.Journal.Now()
+	report := PeerReport{
+		Member:          o.self,
+		Zone:            o.c.Zone,
+		Boot:            o.started.BootID,
+		Version:         o.started.Identity.Version,
+		Platform:        o.started.Platform().String(),
+		Previous:        o.binaries.PreviousVersion(),
+		Revoked:         o.trust.Revoked(),
+		Reads:           []int{tracking.Format},
+		Writes:          tracking.Format,
+		Features:        features.OfMembers(),
+		Floor:           journal.Floor,
+		Bake:            o.bake.Status(),
+		Feed:            o.feed.Report(),
+		ProgramPath:     o.started.Program.Path,
+		Setback:         o.bake.Setback(),
+		Observation:     o.bake.Observation(),
+		Old:             o.old.Running(),
+		Damaged:         o.integrity.Damaged(),
+		Restore:         o.integrity.Restore(),
+		Packaged:        o.isPackaged(),
+		CommittingSince: o.turn.CommittingSince(),
+		Startable:       o.c.Startable != nil && !slices.Contains(o.c.SkipChecks, api.CheckNextStart),
 	}
-	for _, failed := range j.Failed {
-		r.Failed = append(r.Failed, failed.Version)
+	for _, failed := range journal.Failed {
+		report.Failed = append(report.Failed, failed.Version)
 	}
-	return r
+	return report
 }
 
 // isPackaged reports whether this member allows a restart into a binary that something else has installed.
@@ -114,16 +140,22 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 		return &Refusal{Kind: Conflict, Reason: reasons.Drained, Member: o.self, Message: o.self + " is drained",
 			Remedy: "restart it, or return it to service with cancel"}
 	}
+
 	if o.fleet != nil {
-		o.started.Gate.Used.Store(true)
+		o.started.Gate.Used.Store(true) // the application would notice that its binary is outdated
 		if err := o.fleet.InService(); err != nil {
 			return err
 		}
 	}
-	if err := o.health.Ready(ctx); err != nil || o.fleet != nil || o.health.CaughtUp(ctx, health.MaxAge) {
+	if err := o.health.Ready(ctx); err != nil {
 		return err
 	}
-	return o.catchingUp()
+
+	// Fleet members have no replica that could be behind.
+	if o.fleet == nil && !o.health.CaughtUp(ctx, health.MaxAge) {
+		return o.catchingUp()
+	}
+	return nil
 }
 
 // catchingUp returns the refusal of a member that has not reached the state of a leader since its start.
@@ -160,20 +192,28 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 
 	o.successor.Answer(q)
 	if q.Progress {
-		err := o.progress.Check(ctx)
-		if err := cmp.Or(o.life.ShuttingDown(), err); err != nil { // the check takes time
+		progressErr := o.progress.Check(ctx)
+		if err := o.life.ShuttingDown(); err != nil { // it may have begun during the check
 			return nil, record.Unavailable(err)
+		}
+		if progressErr != nil {
+			return nil, record.Unavailable(progressErr)
 		}
 	}
 
-	r := peer.Reply{Boot: o.started.BootID, Version: o.started.Identity.Version, Standing: o.standing()}
-	r.Traffic, r.Outage = o.successor.Baseline(q.Baseline), int(o.canary.Outage())
-	r.Failed = o.successor.FailedVersions()
-	if err := o.integrity.Answer(ctx, q, &r); err != nil {
+	reply := peer.Reply{
+		Boot:     o.started.BootID,
+		Version:  o.started.Identity.Version,
+		Standing: o.standing(),
+		Traffic:  o.successor.Baseline(q.Baseline),
+		Outage:   int(o.canary.Outage()),
+		Failed:   o.successor.FailedVersions(),
+	}
+	if err := o.integrity.Answer(ctx, q, &reply); err != nil {
 		return nil, &Refusal{Kind: Unavailable, Reason: reasons.PeerFailed, Err: err,
 			Message: "no checksum: " + err.Error(), Remedy: "look at the log of " + o.self}
 	}
-	return json.Marshal(r)
+	return json.Marshal(reply)
 }
 
 // PeerProbe returns a health probe for the Probe field of [cluster.Static]. The probe uses client to request a member's
@@ -188,6 +228,7 @@ func PeerProbe(client *http.Client, path string) func(ctx context.Context, m clu
 		if err != nil {
 			return m, err
 		}
+
 		m.Healthy = r.Ready
 		if r.Leader != "" {
 			m.Leader = r.Leader == r.Member

@@ -29,115 +29,210 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	}
 	rules := o.c.rules()
 	rules.Rollout = rollout.Resolve(opt.Rollout, o.c.Rollout)
-	c, err := o.Check(ctx, opt)
+
+	checked, err := o.Check(ctx, opt)
 	if err != nil {
 		return PlanReport{}, err
 	}
-	v, err := o.observe(ctx)
+	view, err := o.observe(ctx)
 	if err != nil {
 		return PlanReport{}, record.Unavailable(err)
 	}
-	rules.Rollout.FetchByWave = rules.Rollout.FetchByWave || opt.Head == nil && v.FetchesByWave()
-	peerReports := o.askVersions(ctx, &v)
-	noUpgradePending := v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback
-	if c.Archive == nil && opt.Head == nil && noUpgradePending {
+	peerReports := o.askVersions(ctx, &view)
+
+	aboutStaged := opt.Head == nil
+	if aboutStaged && checked.Archive == nil && !upgradePending(&view.Run) {
 		return PlanReport{}, nothingStaged("stage an archive, or name one")
 	}
-	p := PlanReport{
-		Product: c.Product, From: c.Version, To: v.Run.Archive.Version, Ready: c.Ready, Archive: c.Archive, Fleet: v.Fleet,
-		Limits: PlanLimits{Member: o.c.MemberTimeout, MinHealthy: o.c.MinHealthy},
+	if aboutStaged && view.FetchesByWave() {
+		rules.Rollout.FetchByWave = true
 	}
-	if c.Archive != nil {
-		p.To = c.Archive.Manifest.Version
-		if p.To == "" && v.Run.Archive.Sums == string(c.Archive.Sums) {
-			p.To = v.RunVersion() // an earlier start has probed the version
+
+	p := &planner{o: o, view: &view, opt: opt, rules: rules, checked: checked}
+	p.describeRelease()
+	p.noTransfer = errors.Is(o.probeLeadershipTransfer(ctx, &view), errors.ErrUnsupported)
+	p.listSteps()
+	p.report.Waves = o.planWaves(ctx, view, rules, opt, p.report, p.pending)
+	p.describeRestarts(ctx)
+	p.report.Data = o.data.Describe(&p.report, peerReports)
+	p.describeAnalysis(ctx)
+
+	for _, check := range checked.Checks {
+		if check.Result == Fail {
+			p.report.Problems = append(p.report.Problems, check)
 		}
-		p.ID = o.plan(&v, *c.Archive, rules.Rollout).ID
 	}
-	p.From = v.UpgradeFrom(p.To)
-	p.WayBack = p.From + " is kept next to the binary"
-	p.Voters, p.Quorum = v.Voters()
-	noTransfer := errors.Is(o.probeLeadershipTransfer(ctx, &v), errors.ErrUnsupported)
-	skipped := decide.Excused(c.Checks)
-	for _, m := range v.Order(rules.Rollout) {
-		s := v.StatusMember(m)
-		step := PlanStep{Member: s.ID, Addr: s.URL, Zone: s.Zone, From: s.Version, To: p.To, Now: s.Program,
-			Then: targetDigest(c, v.Reports[s.ID]), Because: v.OrderReason(m, len(p.Steps) == 0, noTransfer)}
-		if w := v.Reports[s.ID].Last; w != nil {
-			step.Last = w.Took
+	return p.report, nil
+}
+
+// upgradePending reports whether run is an upgrade that has not finished.
+func upgradePending(run *tracking.Run) bool {
+	return run.Kind != tracking.KindRollback && run.Status != tracking.None && run.Status != tracking.Finished
+}
+
+// A planner fills in the report for one call of Plan.
+type planner struct {
+	o          *Orchestrator
+	view       *decide.View
+	opt        CheckOptions
+	rules      tracking.Rules
+	checked    CheckReport
+	noTransfer bool // leadership cannot be transferred
+
+	report  PlanReport
+	skipped map[string]bool // the members that fail their checks, and that the run would skip
+	pending []PlanStep      // the steps that would change a member
+}
+
+// describeRelease begins the report with the versions, the limits and the plan's ID.
+func (p *planner) describeRelease() {
+	release := p.checked.Archive
+	p.report = PlanReport{
+		Product: p.checked.Product,
+		To:      p.view.Run.Archive.Version,
+		Ready:   p.checked.Ready,
+		Archive: release,
+		Fleet:   p.view.Fleet,
+		Limits:  PlanLimits{Member: p.o.c.MemberTimeout, MinHealthy: p.o.c.MinHealthy},
+	}
+
+	if release != nil {
+		p.report.To = release.Manifest.Version
+		if p.report.To == "" && p.view.Run.Archive.Sums == string(release.Sums) {
+			p.report.To = p.view.RunVersion() // an earlier start has probed the version
 		}
-		if s.Program != "" && s.Program == step.Then {
+		p.report.ID = p.o.plan(p.view, *release, p.rules.Rollout).ID
+	}
+
+	p.report.From = p.view.UpgradeFrom(p.report.To)
+	p.report.WayBack = p.report.From + " is kept next to the binary"
+	p.report.Voters, p.report.Quorum = p.view.Voters()
+}
+
+// listSteps adds a step for each member to the report, in the order of their turns. It sets p.skipped and p.pending.
+func (p *planner) listSteps() {
+	p.skipped = decide.Excused(p.checked.Checks)
+
+	for i, m := range p.view.Order(p.rules.Rollout) {
+		member := p.view.StatusMember(m)
+		memberReport := p.view.Reports[member.ID]
+		isFirst := i == 0
+		step := PlanStep{
+			Member:  member.ID,
+			Addr:    member.URL,
+			Zone:    member.Zone,
+			From:    member.Version,
+			To:      p.report.To,
+			Now:     member.Program,
+			Then:    targetDigest(p.checked, memberReport),
+			Because: p.view.OrderReason(m, isFirst, p.noTransfer),
+		}
+		if memberReport.Last != nil {
+			step.Last = memberReport.Last.Took
+		}
+
+		upToDate := step.Now != "" && step.Now == step.Then
+		switch {
+		case upToDate:
 			step.Because = "already runs this version: nothing to do"
-		} else if v.Fleet && !m.Healthy {
+		case p.view.Fleet && !m.Healthy:
 			step.Because = "does not answer: skipped unless it is back in time"
-		} else if skipped[s.ID] {
+		case p.skipped[member.ID]:
 			step.Because = "fails its checks: skipped"
 		}
-		p.Steps = append(p.Steps, step)
+
+		p.report.Steps = append(p.report.Steps, step)
+		if !upToDate && !p.skipped[member.ID] {
+			p.pending = append(p.pending, step)
+		}
 	}
-	pending := slices.DeleteFunc(slices.Clone(p.Steps), func(s PlanStep) bool {
-		return s.Now != "" && s.Now == s.Then || skipped[s.Member]
-	})
+}
+
+// describeRestarts reports how the restarts affect clients, and what a rollback would return to.
+func (p *planner) describeRestarts(ctx context.Context) {
+	report := &p.report
 	atOnce := 1
-	p.Waves = o.planWaves(ctx, v, rules, opt, p, pending)
-	if p.Waves != nil {
-		atOnce = p.Waves.AtOnce
+	if report.Waves != nil {
+		atOnce = report.Waves.AtOnce
 	}
+
 	switch {
-	case len(pending) == 0 && len(skipped) > 0:
-		p.Cost = []string{"none: every member already runs this version, or is skipped"}
-		p.WayBack = "as it is now"
-	case len(pending) == 0:
-		p.Cost = []string{"none: every member already runs this version"}
-		p.WayBack = "as it is now"
-	case v.Standalone():
-		p.Cost = o.standaloneCost()
+	case len(p.pending) == 0 && len(p.skipped) > 0:
+		report.Cost = []string{"none: every member already runs this version, or is skipped"}
+		report.WayBack = "as it is now"
+	case len(p.pending) == 0:
+		report.Cost = []string{"none: every member already runs this version"}
+		report.WayBack = "as it is now"
+	case p.view.Standalone():
+		report.Cost = p.o.standaloneCost()
 	default:
-		p.Cost = v.ClientImpact(pending, atOnce, o.c.Restart.Name, noTransfer)
-		p.WayBack += " on every member"
-		if !v.Fleet {
-			self, _ := v.MemberOf(o.self)
-			p.Cost = append(p.Cost, decide.LeaderPlan{
-				Snapshots: o.integrity.SeesRaft(), NoChecksum: (self.Replicated || o.integrity.SeesRaft()) && !o.integrity.Checksums(),
-				EarlierSnapshot: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.Snapshot),
-				To:              cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
-				Rules:   rules,
-				Skip:    o.checker.Skipped(&v, opt),
-				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.Watch),
-			}.Describe(&v)...)
+		report.Cost = p.view.ClientImpact(p.pending, atOnce, p.o.c.Restart.Name, p.noTransfer)
+		report.WayBack += " on every member"
+		if !p.view.Fleet {
+			report.Cost = append(report.Cost, p.describeClusterTrials(ctx)...)
 		}
 	}
-	if v.Fleet {
-		earlier := ""
-		if opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.FleetRollback) {
-			earlier = p.To
+
+	if p.view.Fleet {
+		withOlderLibrary := ""
+		if p.releaseLacks(ctx, features.FleetRollback) {
+			withOlderLibrary = report.To
 		}
-		p.WayBack += v.OlderLibraryWarning(earlier)
+		report.WayBack += p.view.OlderLibraryWarning(withOlderLibrary)
 	}
-	p.Data = o.data.Describe(&p, peerReports)
-	analyzed := len(pending) > 0 && !slices.Contains(o.checker.Skipped(&v, opt), api.CheckCanary)
+}
+
+// describeClusterTrials returns the sentences about the trials that only a cluster has, such as that of its new leader.
+func (p *planner) describeClusterTrials(ctx context.Context) []string {
+	integrity := p.o.integrity
+	self, _ := p.view.MemberOf(p.o.self)
+	hasReplica := self.Replicated || integrity.SeesRaft()
+
+	trials := decide.LeaderPlan{
+		Snapshots:       integrity.SeesRaft(),
+		NoChecksum:      hasReplica && !integrity.Checksums(),
+		EarlierSnapshot: p.releaseLacks(ctx, features.Snapshot),
+		To:              cmp.Or(p.report.To, "the release"),
+		Fixed:           p.noTransfer,
+		NoRollback:      p.o.c.StartLimit < 0,
+		Rules:           p.rules,
+		Skip:            p.o.checker.Skipped(p.view, p.opt),
+		Earlier:         p.releaseLacks(ctx, features.Watch),
+	}
+	return trials.Describe(p.view)
+}
+
+// describeAnalysis reports how the new binary is judged in its trial, and how it is observed afterwards.
+func (p *planner) describeAnalysis(ctx context.Context) {
+	o := p.o
+	analyzed := len(p.pending) > 0 && !slices.Contains(o.checker.Skipped(p.view, p.opt), api.CheckCanary)
 	if analyzed {
 		trials := o.canary.DescribeTrials(canary.TrialPlan{
-			MinHealthy: rules.MinHealthy,
-			Limit:      o.turn.AnalysisLimit(&rules),
-			Standalone: v.Standalone(),
-			HasCanary:  len(pending) > 1,
+			MinHealthy: p.rules.MinHealthy,
+			Limit:      o.turn.AnalysisLimit(&p.rules),
+			Standalone: p.view.Standalone(),
+			HasCanary:  len(p.pending) > 1,
 		})
-		p.Cost = append(p.Cost, trials...)
+		p.report.Cost = append(p.report.Cost, trials...)
 	}
-	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 || analyzed {
-		earlier := opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, features.DataCopies)
-		p.Bake = bake.Plan{
-			Length: length, To: cmp.Or(p.To, "the release"), OlderLibrary: earlier, Copies: o.data.Copies(),
-			NoRollback: o.c.StartLimit < 0, Vouched: o.checker.Vouches(),
-		}.Describe(&v)
-	}
-	for _, k := range c.Checks {
-		if k.Result == Fail {
-			p.Problems = append(p.Problems, k)
+
+	bakeTime := cmp.Or(p.opt.BakeTime, o.c.BakeTime)
+	if bakeTime > 0 || analyzed {
+		observation := bake.Plan{
+			Length:       bakeTime,
+			To:           cmp.Or(p.report.To, "the release"),
+			OlderLibrary: p.releaseLacks(ctx, features.DataCopies),
+			Copies:       o.data.Copies(),
+			NoRollback:   o.c.StartLimit < 0,
+			Vouched:      o.checker.Vouches(),
 		}
+		p.report.Bake = observation.Describe(p.view)
 	}
-	return p, nil
+}
+
+// releaseLacks reports whether the new binary is known to lack a feature. That is known only once it is staged.
+func (p *planner) releaseLacks(ctx context.Context, feature string) bool {
+	return p.opt.Head == nil && p.o.checker.StagedLacks(ctx, &p.view.Run, feature)
 }
 
 // targetDigest returns the digest of the binary in c.Archive that the member with report r would install, or "" if it
@@ -146,13 +241,14 @@ func targetDigest(c CheckReport, r tracking.Report) string {
 	if c.Archive == nil {
 		return ""
 	}
-	p := c.Platform
-	if r.Platform != "" {
-		p = archive.Platform{}
-		p.OS, p.Arch, _ = strings.Cut(r.Platform, "/")
-		p.Arch, p.Variant, _ = strings.Cut(p.Arch, "/")
+
+	platform := c.Platform
+	if r.Platform != "" { // os/arch or os/arch/variant
+		system, rest, _ := strings.Cut(r.Platform, "/")
+		arch, variant, _ := strings.Cut(rest, "/")
+		platform = archive.Platform{OS: system, Arch: arch, Variant: variant}
 	}
-	return string(c.Archive.For(p)[c.Program].Digest)
+	return string(c.Archive.For(platform)[c.Program].Digest)
 }
 
 // standaloneCost describes, for a plan, how the restart of a standalone server affects its clients.
@@ -167,21 +263,28 @@ func (o *Orchestrator) standaloneCost() []string {
 // plan returns the members and rules for a run of rel with rollout r that starts now. The plan's ID is a hash of these
 // inputs, so that Start can detect a change since the operator's review.
 func (o *Orchestrator) plan(v *decide.View, rel archive.Release, r tracking.Rollout) tracking.Plan {
-	p := tracking.Plan{Run: v.Run.ID, Rules: o.c.rules()}
-	p.Rules.Rollout = r
-	h := sha256.New()
-	json.NewEncoder(h).Encode(rel.Sums)
-	json.NewEncoder(h).Encode(p.Rules)
+	plan := tracking.Plan{Run: v.Run.ID, Rules: o.c.rules()}
+	plan.Rules.Rollout = r
+
+	hash := sha256.New()
+	inputs := json.NewEncoder(hash)
+	inputs.Encode(rel.Sums)
+	inputs.Encode(plan.Rules)
+
 	for _, m := range v.Members {
-		p.Members = append(p.Members, string(m.ID))
-		digest := v.Reports[string(m.ID)].Program
-		if string(m.ID) == o.self {
+		id := string(m.ID)
+		plan.Members = append(plan.Members, id)
+		if v.Fleet {
+			continue // its members may change at any moment, so they are no part of the ID
+		}
+
+		digest := v.Reports[id].Program
+		if id == o.self {
 			digest = v.Local.Digest
 		}
-		if !v.Fleet { // its members may change at any moment
-			json.NewEncoder(h).Encode([]any{m.ID, m.Voter, digest})
-		}
+		inputs.Encode([]any{m.ID, m.Voter, digest})
 	}
-	p.ID = hex.EncodeToString(h.Sum(nil))[:8]
-	return p
+
+	plan.ID = hex.EncodeToString(hash.Sum(nil))[:8]
+	return plan
 }

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,9 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // Rollback starts a run that returns all members to the previous version, and returns the run's ID. As in an upgrade,
@@ -63,60 +60,101 @@ import (
 // repeated call also rolls back any member that now runs a different version, such as an excluded member that has
 // returned.
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
-	l := decide.Launch{Forget: opt.Forget, Rollback: true, To: opt.To}
-	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
-	l.RestoreData = opt.RestoreData
 	if opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data cannot be restored while an upgrade is running: it is not known yet which copy to use",
 			Remedy:  "cancel the upgrade, and roll back with the data once it has ended"}
 	}
-	if no, _ := o.life.Stalled(); no != nil && o.fleet == nil { // a fleet continues without this member
-		return "", no
+	if stall, _ := o.life.Stalled(); stall != nil && o.fleet == nil { // a fleet continues without this member
+		return "", stall
 	}
+
+	// First end the run that is in the way, if the options ask for that.
 	if err := o.endHeldRollback(ctx, opt); err != nil {
 		return "", err
 	}
 	if opt.Now {
-		if run, err := o.rollbackNow(ctx, opt); run != "" || err != nil {
-			return run, err
+		if id, err := o.rollbackNow(ctx, opt); id != "" || err != nil {
+			return id, err
 		}
 	}
-	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
-		r := v.Run
-		target := v.RollbackPlan()
-		back := r.Kind == tracking.KindRollback
-		repeated := r.Status == tracking.Working || r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version)
-		switch {
-		case back && opt.RestoreData && !r.Rules.RestoreData && repeated:
-			return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
-				Message: fmt.Sprintf("the rollback %s was started without the copy of the data", r.ID),
-				Remedy:  "to restore a copy after it, run this command on the machine of each member: put-back --restore-data"}
-		case back && r.Status == tracking.Working:
-			return true, cmp.Or(requireTarget(opt.To, target.To), requireSameRollout(&r, opt.Rollout))
-		case r.Status == tracking.Working:
-			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
-				Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),
-				Remedy:  "use rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
-		case v.Committed():
-			return false, &Refusal{Kind: Conflict, Reason: reasons.Committed,
-				Message: fmt.Sprintf("the upgrade was committed%s at %s; no member keeps the previous binary", decide.By(r.CommittedBy), r.Committed.Format(time.RFC3339)),
-				Remedy:  "build the older code as a newer release, and install that"}
-		case back && repeated && v.AllOnTarget(opt.Forget):
-			return true, nil
-		case target.To == "" && len(target.ByName) > 0:
-			return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
-				Message: "the only version to roll back to is " + target.ByName[0] + ", which was rolled back",
-				Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(target.ByName[0])}
-		case target.To == "":
-			return false, o.refuseNoPrevious(ctx, &v, "no member keeps a version that ran on all of them before "+v.Local.Version)
-		case opt.To == "" && v.LeadsForward(target.To):
-			return false, &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
-				Message: target.To + " is not older than the running version, and may be a release that was rolled back",
-				Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(target.To)}
-		}
-		return false, cmp.Or(requireTarget(opt.To, target.To), v.Unreadable(target.To))
+
+	request := decide.Launch{
+		StartOptions: StartOptions{
+			By:          opt.By,
+			Note:        opt.Note,
+			Skip:        opt.Skip,
+			AllowOutage: opt.AllowOutage,
+			Rollout:     opt.Rollout,
+		},
+		Forget:      opt.Forget,
+		Rollback:    true,
+		To:          opt.To,
+		RestoreData: opt.RestoreData,
+	}
+	return o.launch(ctx, request, func(v decide.View) (done bool, err error) {
+		return o.admitRollback(ctx, &v, opt)
 	})
+}
+
+// admitRollback refuses a rollback that cannot begin in the state v. It reports done if the recorded run already is the
+// requested rollback.
+func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt RollbackOptions) (done bool, err error) {
+	run := &v.Run
+	target := v.RollbackPlan()
+	inProgress := run.Status == tracking.Working
+
+	// The request is a repetition if a rollback is in progress, or has finished with the requested version.
+	sameTarget := opt.To == "" || opt.To == run.Archive.Version
+	finishedAlready := run.Status == tracking.Finished && sameTarget
+	repeated := run.Kind == tracking.KindRollback && (inProgress || finishedAlready)
+
+	if repeated && opt.RestoreData && !run.Rules.RestoreData {
+		return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
+			Message: fmt.Sprintf("the rollback %s was started without the copy of the data", run.ID),
+			Remedy:  "to restore a copy after it, run this command on the machine of each member: put-back --restore-data"}
+	}
+	if repeated && inProgress {
+		if err := requireTarget(opt.To, target.To); err != nil {
+			return true, err
+		}
+		return true, requireSameRollout(run, opt.Rollout)
+	}
+
+	if inProgress {
+		return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
+			Message: fmt.Sprintf("run %s is installing %s", run.ID, decide.Title(run.Archive)),
+			Remedy:  "use rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
+	}
+	if v.Committed() {
+		return false, &Refusal{Kind: Conflict, Reason: reasons.Committed,
+			Message: fmt.Sprintf("the upgrade was committed%s at %s; no member keeps the previous binary",
+				decide.By(run.CommittedBy), run.Committed.Format(time.RFC3339)),
+			Remedy: "build the older code as a newer release, and install that"}
+	}
+	// A finished rollback is repeated only for members that run another version by now.
+	if repeated && v.AllOnTarget(opt.Forget) {
+		return true, nil
+	}
+
+	// There must be a target. A release that was rolled back, or a newer one, is a target only by name.
+	switch {
+	case target.To == "" && len(target.ByName) > 0:
+		return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
+			Message: "the only version to roll back to is " + target.ByName[0] + ", which was rolled back",
+			Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(target.ByName[0])}
+	case target.To == "":
+		why := "no member keeps a version that ran on all of them before " + v.Local.Version
+		return false, o.refuseNoPrevious(ctx, v, why)
+	case opt.To == "" && v.LeadsForward(target.To):
+		return false, &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
+			Message: target.To + " is not older than the running version, and may be a release that was rolled back",
+			Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(target.To)}
+	}
+	if err := requireTarget(opt.To, target.To); err != nil {
+		return false, err
+	}
+	return false, v.Unreadable(target.To)
 }
 
 // endHeldRollback cancels a rollback that an alarm holds, if opt names the version that it was leaving.
@@ -124,18 +162,21 @@ func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions)
 	if opt.To == "" {
 		return nil
 	}
-	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), rollout.Validate(opt.Rollout)); err != nil {
+	if err := validateOptions(opt.Skip, opt.Rollout); err != nil {
 		return err
 	}
+
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		if !v.HeldRollback() || opt.To != v.Run.From || opt.To == v.Run.Archive.Version {
+		reverses := opt.To == v.Run.From && opt.To != v.Run.Archive.Version
+		if !v.HeldRollback() || !reverses {
 			return nil, nil
 		}
-		r := v.Draft()
-		r.Wish = tracking.Go
-		r.CancelledBy = opt.By
-		s := v.FailRun(r, "", reasons.Cancelled, "cancelled"+decide.By(opt.By))
-		return &s.Run, nil
+
+		run := v.Draft()
+		run.Wish = tracking.Go
+		run.CancelledBy = opt.By
+		step := v.FailRun(run, "", reasons.Cancelled, "cancelled"+decide.By(opt.By))
+		return &step.Run, nil
 	})
 }
 
@@ -164,18 +205,27 @@ func refuseCancelling(r *tracking.Run) *Refusal {
 // newRollbackRun returns the initial run for a rollback from the state v: its versions, and the run that it undoes.
 func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 	to := v.RollbackPlan().To
-	r := tracking.Run{Kind: tracking.KindRollback, From: v.VersionUndoneBy(to)}
-	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
-	// w is the journal's entry for the installation that a rollback of this machine would undo.
-	last := v.Run
-	w := o.started.Journal.Now().Target()
-	switch {
-	case !last.Started.IsZero() && v.RunVersion() == r.From && (r.From != to || last.Reason == ""):
-		r.RollbackOf = last.Chain()
-	case w != nil && string(w.New) == v.Local.Digest && v.Local.Version == r.From:
-		r.RollbackOf = w.Run // the recorded run installed nothing that is still running
+	from := v.VersionUndoneBy(to)
+	run := tracking.Run{
+		Kind:    tracking.KindRollback,
+		From:    from,
+		Archive: tracking.Archive{Product: o.started.Identity.Product, Version: to},
 	}
-	return r
+
+	// Normally the rollback undoes the recorded run.
+	last := &v.Run
+	failedReinstall := from == to && last.Reason != ""
+	if !last.Started.IsZero() && v.RunVersion() == from && !failedReinstall {
+		run.RollbackOf = last.Chain()
+		return run
+	}
+
+	// The recorded run installed nothing that is still running, so ask the journal which run has installed this binary.
+	installed := o.started.Journal.Now().Target()
+	if installed != nil && string(installed.New) == v.Local.Digest && v.Local.Version == from {
+		run.RollbackOf = installed.Run
+	}
+	return run
 }
 
 // refuseNoPrevious returns the refusal for a rollback that has no target. The reason is more specific if the binary
@@ -185,36 +235,46 @@ func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v *decide.View, why
 		Message: "there is nothing to roll back to: " + why,
 		Remedy:  "build the older code as a newer release, and install that"}
 	if d, err := o.binaries.PreviousDigest(ctx); err == nil && string(d) == v.Local.Digest {
-		no.Reason, no.Message = reasons.PreviousIsRunning, fmt.Sprintf("%s keeps only the running binary: %s", o.self, why)
+		no.Reason = reasons.PreviousIsRunning
+		no.Message = fmt.Sprintf("%s keeps only the running binary: %s", o.self, why)
 	}
 	return no
 }
 
 // checkRollback asks every reachable member whether it can perform the rollback r, before r is written to the record.
 // It returns this member's result, and a refusal if a member that is not excluded cannot.
-func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run, l decide.Launch) (tracking.Checked, error) {
-	var cannot []*Refusal
-	var stuck error
+func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run,
+	request decide.Launch) (tracking.Checked, error) {
+	// Check this member and the others concurrently.
+	var refusals []*Refusal
+	var othersErr error
 	var others sync.WaitGroup
-	others.Go(func() { cannot, stuck = o.peers.CheckRollback(ctx, v, r.Archive.Version, l) })
-	own, no := o.checker.ForRollback(ctx, &v, &r, l.Skip)
+	others.Go(func() { refusals, othersErr = o.peers.CheckRollback(ctx, v, r.Archive.Version, request) })
+	own, ownRefusal := o.checker.ForRollback(ctx, &v, &r, request.Skip)
 	others.Wait()
-	if no != nil {
-		cannot = slices.Insert(cannot, 0, no)
+
+	if ownRefusal != nil {
+		refusals = slices.Insert(refusals, 0, ownRefusal)
 	}
-	return own, cmp.Or(v.CheckRollbackExclusions(cannot, l.Forget), stuck)
+	if err := v.CheckRollbackExclusions(refusals, request.Forget); err != nil {
+		return own, err
+	}
+	return own, othersErr
 }
 
 // requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is
 // missing from answers. That member may have restarted into the new version since its last report, which would change
 // the rollback target. answers is nil if members cannot be queried.
 func requireVersions(v *decide.View, answers map[string]PeerReport, excluded []string) error {
-	r := v.Run
-	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.RunVersion()) {
+	failedUpgrade := v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed
+	if answers == nil || !failedUpgrade || v.AnyRuns(v.RunVersion()) {
 		return nil
 	}
+
 	for _, m := range v.Without(excluded).Members {
-		if id := string(m.ID); id != v.Self && m.Healthy && answers[id].Member == "" {
+		id := string(m.ID)
+		answered := id == v.Self || answers[id].Member != ""
+		if m.Healthy && !answered {
 			return &Refusal{Kind: NotReady, Reason: reasons.MemberUnhealthy, Member: id,
 				Message: id + " has not reported its version, which determines the rollback target",
 				Remedy:  "try again; if this persists, check the log of " + id + ", and that the members reach each other"}

@@ -66,33 +66,47 @@ type Snapshot struct {
 // called at any time. Do not modify the values that the result points to, because they are shared.
 func (o *Orchestrator) Snapshot() Snapshot {
 	s := *o.snapshot.Load()
-	s.Bake, s.Feed, s.Analysis = o.bake.Status(), o.feed.Snapshot(), o.canary.Result()
+	s.Bake = o.bake.Status()
+	s.Feed = o.feed.Snapshot()
+	s.Analysis = o.canary.Result()
+
 	own := o.ownAlarms()
 	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&own)...)
+
 	if o.fleet != nil {
 		s.NotServing, s.MinAvailable = o.fleet.NotServing()
 		if o.rolling.Drained() {
 			s.NotServing = reasons.Drained
 		}
 	}
+
+	// The cached deadline may have passed since the loop stored it.
 	if !s.PutBack.After(time.Now()) {
 		s.PutBack = time.Time{}
 	}
 	return s
 }
 
+// lastRun returns the run as the loop has last read it.
+func (o *Orchestrator) lastRun() tracking.Run { return o.snapshot.Load().Run }
+
 // localSnapshot returns the fields of a Snapshot that do not depend on the shared record.
 func (o *Orchestrator) localSnapshot() *Snapshot {
 	return &Snapshot{
-		Product: o.started.Identity.Product, Version: o.started.Identity.Version,
-		PutBack: o.started.RollbackDeadline(), Previous: o.binaries.PreviousVersion(), Rejected: len(o.started.Journal.Now().Failed),
+		Product:  o.started.Identity.Product,
+		Version:  o.started.Identity.Version,
+		PutBack:  o.started.RollbackDeadline(),
+		Previous: o.binaries.PreviousVersion(),
+		Rejected: len(o.started.Journal.Now().Failed),
 	}
 }
 
 // updateSnapshot caches the state in v for later calls of Snapshot.
 func (o *Orchestrator) updateSnapshot(v *decide.View) {
 	s := o.localSnapshot()
-	s.Run, s.Last, s.Expected = v.Run, v.Reports[o.self].Last, v.Drift(o.self)
+	s.Run = v.Run
+	s.Last = v.Reports[o.self].Last
+	s.Expected = v.Drift(o.self)
 	o.snapshot.Store(s)
 }
 
@@ -110,6 +124,8 @@ func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 	if o.fleet != nil {
 		o.fleet.Unreachable()
 	}
+
+	// Keep what the last successful read has shown, and the time of the first failure since.
 	was := o.snapshot.Load()
 	s := o.localSnapshot()
 	s.Run = was.Run
@@ -120,5 +136,6 @@ func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 		s.Failing = time.Now()
 	}
 	o.snapshot.Store(s)
+
 	return readError{err}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -55,125 +56,185 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return Staged{}, err
 	}
+
 	defer o.record.Wake()
 	upload, err := o.staging.BeginUpload(body, opt)
 	if err != nil {
 		return Staged{}, err
 	}
 	defer upload.End()
-	v, err := o.observe(ctx)
+
+	// The recorded run may block the upload, or already have this archive.
+	view, err := o.observe(ctx)
 	if err != nil {
 		return Staged{}, record.Unavailable(err)
 	}
-	if done, err := o.admitUpload(ctx, v, upload, opt); err != nil {
-		return Staged{}, err
-	} else if done != nil {
-		return *done, nil
-	}
-	if err := v.CheckExcludable(opt.Forget); err != nil {
-		return Staged{}, err
-	}
-	v = v.Without(opt.Forget)
-	need, err := upload.Needs()
+	already, err := o.admitUpload(ctx, view, upload, opt)
 	if err != nil {
 		return Staged{}, err
 	}
-	if err := o.peers.RequireAnswer(ctx, v, need); err != nil {
+	if already != nil {
+		return *already, nil
+	}
+
+	// Check the members and this machine before the archive is stored.
+	if err := view.CheckExcludable(opt.Forget); err != nil {
+		return Staged{}, err
+	}
+	view = view.Without(opt.Forget)
+	neededBytes, err := upload.Needs()
+	if err != nil {
+		return Staged{}, err
+	}
+	if err := o.peers.RequireAnswer(ctx, view, neededBytes); err != nil {
 		return Staged{}, err
 	}
 	if err := o.checker.ForUpload(ctx, archive.Verified{}, opt.Skip); err != nil {
-		return Staged{}, suggestOtherMember(&v, err)
+		return Staged{}, suggestOtherMember(&view, err)
 	}
-	d, err := upload.Store(ctx, &v.Run)
+
+	digest, err := upload.Store(ctx, &view.Run)
 	if err != nil {
 		return Staged{}, err
 	}
-	var st Staged
+	return o.stageStored(ctx, view, upload, digest, opt)
+}
+
+// stageStored verifies and stages an upload that is in the local store under digest. It deletes the archive again unless
+// a run needs it.
+func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *staging.Upload, digest archive.Digest,
+	opt StageOptions) (Staged, error) {
+	// A supply is an older archive that fleet members need to catch up or roll back. It starts no upgrade.
 	supply, err := upload.VerifySupply(ctx, &v)
-	if done := o.installed(ctx, &v, d); done != nil {
-		return *done, nil
-	} else if supply != nil {
-		st, err = Staged{Release: *supply, Stored: true}, o.fleet.Supply(ctx, staging.Describe(d, *supply), opt.By)
-	} else if err == nil {
-		st, err = o.publish(ctx, v, upload, d, opt)
+	if already := o.installed(ctx, &v, digest); already != nil {
+		return *already, nil
 	}
-	if err != nil || st.Stored {
-		if e := upload.Sweep(context.WithoutCancel(ctx)); e != nil { // a later sweep tries again
-			o.c.Logger.Warn("cannot delete an archive that is not staged", "error", e)
+
+	var staged Staged
+	switch {
+	case supply != nil:
+		staged = Staged{Release: *supply, Stored: true}
+		err = o.fleet.Supply(ctx, staging.Describe(digest, *supply), opt.By)
+	case err == nil:
+		staged, err = o.publish(ctx, v, upload, digest, opt)
+	}
+
+	if err != nil || staged.Stored {
+		if sweepErr := upload.Sweep(context.WithoutCancel(ctx)); sweepErr != nil { // a later sweep tries again
+			o.c.Logger.Warn("cannot delete an archive that is not staged", "error", sweepErr)
 		}
 	}
-	return st, suggestOtherMember(&v, err)
+	return staged, suggestOtherMember(&v, err)
 }
 
 // suggestOtherMember adds to a refusal the advice to upload to another fleet member, if this member may be the cause.
 // That is so if one of its checks has failed, or it does not run the fleet's target version yet.
 func suggestOtherMember(v *decide.View, err error) error {
-	no := new(Refusal)
-	if v.Fleet && !v.Standalone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
-		no.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " + no.Remedy
+	if !v.Fleet || v.Standalone() {
+		return err
+	}
+	var refusal *Refusal
+	if !errors.As(err, &refusal) {
+		return err
+	}
+
+	if len(refusal.Checks) > 0 || v.BehindTarget(v.Self) {
+		refusal.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " + refusal.Remedy
 	}
 	return err
 }
 
 // admitUpload decides whether an upload may proceed in the state v. It returns nil, nil if so, and a refusal if another
 // run blocks it. If the same archive is already staged, it waits until the members have it and returns its description.
-func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *staging.Upload, opt StageOptions) (*Staged, error) {
-	if v.Run.GoesBack() {
-		return nil, refuseCancelling(&v.Run)
+func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *staging.Upload,
+	opt StageOptions) (*Staged, error) {
+	run := &v.Run
+	if run.GoesBack() {
+		return nil, refuseCancelling(run)
 	}
 	if err := v.Restarting(); err != nil {
 		return nil, err
 	}
-	switch v.Run.Status {
-	case tracking.Staging, tracking.Staged, tracking.Working:
-	default:
+	if !holdsArchive(run) {
 		return o.installed(ctx, &v, opt.Digest), nil
 	}
-	same := func(d archive.Digest) bool { return string(d) == v.Run.Archive.Digest }
-	if v.Replaceable() && !same(opt.Digest) {
+
+	// A fixed release may replace an upgrade that has left no member in service.
+	sameDigest := string(opt.Digest) == run.Archive.Digest
+	if v.Replaceable() && !sameDigest {
 		return nil, nil
 	}
-	if v.Run.Wish == tracking.Cancel {
-		return nil, refuseCancelling(&v.Run)
+	if run.Wish == tracking.Cancel {
+		return nil, refuseCancelling(run)
 	}
-	back := v.Run.Kind == tracking.KindRollback
-	if v.Run.Status == tracking.Working && (back || !same(opt.Digest)) {
-		does := "installing"
-		if back {
-			does = "rolling back to"
+
+	// During a run, only the upload of its own archive may be repeated.
+	if run.Status == tracking.Working {
+		if run.Kind == tracking.KindRollback {
+			return nil, refuseDuringRun(run, "rolling back to")
 		}
-		return nil, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
-			Message: fmt.Sprintf("run %s is %s %s", v.Run.ID, does, decide.Title(v.Run.Archive)),
-			Remedy:  "wait until it has ended, or cancel it"}
+		if !sameDigest {
+			return nil, refuseDuringRun(run, "installing")
+		}
 	}
-	if opt.Digest != "" && !same(opt.Digest) && replaces(opt.Replace, &v.Run) {
+
+	differs := opt.Digest != "" && !sameDigest
+	if differs && replaces(opt.Replace, run) {
 		return nil, nil
 	}
-	if opt.Digest == "" { // hash the body to find out whether it is the same archive
-		opt.Digest = upload.Hash(v.Run.Archive.Size)
+
+	digest := opt.Digest
+	if digest == "" { // hash the body to find out whether it is the same archive
+		digest = upload.Hash(run.Archive.Size)
 	}
-	if !same(opt.Digest) {
+	if string(digest) != run.Archive.Digest {
 		return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
-			Message: decide.Title(v.Run.Archive) + " is already staged",
+			Message: decide.Title(run.Archive) + " is already staged",
 			Remedy:  "start it, or unstage it first"}
 	}
-	byWave := v.FetchesByWave() && (opt.FetchByWave || v.Run.Status == tracking.Working)
-	if v.FetchesByWave() && !byWave {
-		if err := o.stageFully(ctx, v.Run.ID); err != nil {
+	return o.stageAgain(ctx, &v, opt)
+}
+
+// holdsArchive reports whether run is staging, staged or in progress, so that another upload cannot simply replace it.
+func holdsArchive(run *tracking.Run) bool {
+	return run.Status == tracking.Staging || run.Status == tracking.Staged || run.Status == tracking.Working
+}
+
+// refuseDuringRun returns the refusal for an upload during run. activity says what the run does with its version.
+func refuseDuringRun(run *tracking.Run, activity string) error {
+	return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
+		Message: fmt.Sprintf("run %s is %s %s", run.ID, activity, decide.Title(run.Archive)),
+		Remedy:  "wait until it has ended, or cancel it"}
+}
+
+// stageAgain handles a repeated upload of the archive in v. It waits until the members have that archive, and returns
+// its description.
+func (o *Orchestrator) stageAgain(ctx context.Context, v *decide.View, opt StageOptions) (*Staged, error) {
+	run := &v.Run
+	started := run.Status == tracking.Working
+
+	// Before the start, an upload without FetchByWave makes every member fetch the archive now.
+	byWave := v.FetchesByWave()
+	if byWave && !opt.FetchByWave && !started {
+		byWave = false
+		if err := o.stageFully(ctx, run.ID); err != nil {
 			return nil, err
 		}
 	}
-	if err := o.awaitStaged(ctx, v.Run.ID); err != nil {
+	if err := o.awaitStaged(ctx, run.ID); err != nil {
 		return nil, err
 	}
-	rel, err := o.staging.Release(ctx, &v.Run)
-	if err == nil && v.Run.Status != tracking.Working {
-		err = o.trust.Admit(&v.Run, rel)
-	}
+
+	verified, err := o.staging.Release(ctx, run)
 	if err != nil {
 		return nil, err
 	}
-	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true, FetchByWave: byWave}, nil
+	if !started { // the release may have expired since its first upload
+		if err := o.trust.Admit(run, verified); err != nil {
+			return nil, err
+		}
+	}
+	return &Staged{Run: run.ID, Release: verified.Release(), Already: true, FetchByWave: byWave}, nil
 }
 
 // installed describes the archive with digest d if an upgrade to it has finished and every member runs it, so that
@@ -185,6 +246,7 @@ func (o *Orchestrator) installed(ctx context.Context, v *decide.View, d archive.
 	if s, err := o.Status(ctx); err != nil || !situation.Installed(&s, string(d)) {
 		return nil
 	}
+
 	rel, err := o.staging.Release(ctx, &v.Run)
 	if err != nil {
 		return nil // the upload replaces the lost archive
@@ -196,7 +258,8 @@ func (o *Orchestrator) installed(ctx context.Context, v *decide.View, d archive.
 // replace; r must have that ID, and be neither started nor cancelled. The later compare-and-swap guards against a
 // concurrent start.
 func replaces(run string, r *tracking.Run) bool {
-	return run != "" && run == r.ID && r.Status == tracking.Staged && r.Wish != tracking.Cancel
+	named := run != "" && run == r.ID
+	return named && r.Status == tracking.Staged && r.Wish != tracking.Cancel
 }
 
 // MaxArchive returns the size in bytes of the largest archive that [Orchestrator.Stage] accepts. See
@@ -207,84 +270,131 @@ func (o *Orchestrator) MaxArchive() int64 { return cmp.Or(o.c.MaxArchive, archiv
 // the archive. No member unpacks it unless all members in v have enough free space.
 func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *staging.Upload, d archive.Digest,
 	opt StageOptions) (Staged, error) {
-	got, err := upload.Verify(ctx, func(ctx context.Context, need int64) error { return o.peers.RequireSpace(ctx, &v, need) })
+	requireSpace := func(ctx context.Context, need int64) error { return o.peers.RequireSpace(ctx, &v, need) }
+	verified, err := upload.Verify(ctx, requireSpace)
 	if err != nil {
 		return Staged{}, err
 	}
-	rel := got.Release()
-	if err := o.checker.ForUpload(ctx, got, opt.Skip); err != nil {
+	release := verified.Release()
+	if err := o.checker.ForUpload(ctx, verified, opt.Skip); err != nil {
 		return Staged{}, err
 	}
-	run := runID()
-	byWave := false
-	err = o.update(ctx, func(now decide.View) (*tracking.Run, error) {
-		v = now
-		switch s := v.Run.Status; {
-		case v.Run.Restart.InProgress():
-			return nil, v.Restarting()
-		case v.Replaceable() && string(d) != v.Run.Archive.Digest: // end that run first, for the history
-			err := o.record.Swap(ctx, v, v.Abandon(opt.By, "no member is serving, and another release replaces this one"))
-			if err != nil && !errors.Is(err, tracking.ErrConflict) {
-				return nil, record.Unavailable(err)
-			}
-			return nil, record.ErrRetry
-		case s == tracking.Working && v.Run.Wish == tracking.Cancel, v.Run.GoesBack():
-			return nil, refuseCancelling(&v.Run)
-		case replaces(opt.Replace, &v.Run):
-		case s == tracking.Staging, s == tracking.Staged, s == tracking.Working:
-			return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
-				Message: decide.Title(v.Run.Archive) + " was staged at the same time",
-				Remedy:  "start it, or unstage it first"}
+
+	// Write the new run. The record may have changed during the upload.
+	id := runID()
+	var byWave bool
+	var members []cluster.Member
+	err = o.update(ctx, func(current decide.View) (*tracking.Run, error) {
+		if err := o.makeWayForUpload(ctx, &current, d, opt); err != nil {
+			return nil, err
 		}
-		r := tracking.Run{
-			Takeover: v.Run.Takeover, Leader: v.Run.Leader, Boot: v.Run.Boot, Ran: v.Run.Ran, Fleet: v.Run.Fleet,
-			ID: run, Kind: tracking.KindUpgrade, Status: tracking.Staging, From: o.started.Identity.Version,
-			By: opt.By, Overrides: opt.Skip, Forgotten: opt.Forget, Rejected: v.Rejected(),
-			Archive: staging.Describe(d, rel),
-		}
-		byWave = opt.FetchByWave && v.CannotFetchByWave() == ""
+
+		run := o.newStagingRun(&current, id, staging.Describe(d, release), opt)
+		byWave = opt.FetchByWave && current.CannotFetchByWave() == ""
 		if byWave {
-			r.Fetch = tracking.Fetch{Of: run, Takeover: r.Takeover}
+			run.Fetch = tracking.Fetch{Of: id, Takeover: run.Takeover}
 		}
-		r.SetNote(tracking.RunNote{Of: run, By: opt.By, Note: opt.Note})
-		r.Add(v.Now, o.self, "archive.verified",
-			fmt.Sprintf("%s, %d bytes, received%s", decide.Title(r.Archive), rel.Size, decide.By(opt.By)))
-		upload.Keep(got)
-		return &r, nil
+		run.SetNote(tracking.RunNote{Of: id, By: opt.By, Note: opt.Note})
+		run.Add(current.Now, o.self, "archive.verified",
+			fmt.Sprintf("%s, %d bytes, received%s", decide.Title(run.Archive), release.Size, decide.By(opt.By)))
+
+		upload.Keep(verified)
+		members = current.Members
+		return &run, nil
 	})
 	if err != nil {
 		return Staged{}, err
 	}
-	o.peers.Nudge(ctx, v.Members)
+
+	// The members fetch the archive once they have seen the run.
+	o.peers.Nudge(ctx, members)
 	if err := upload.Sweep(ctx); err != nil {
 		o.c.Logger.Warn("cannot delete an earlier archive", "error", err)
 	}
-	if err := o.awaitStaged(ctx, run); err != nil {
+	if err := o.awaitStaged(ctx, id); err != nil {
 		return Staged{}, err
 	}
-	return Staged{Run: run, Release: rel, FetchByWave: byWave}, nil
+	return Staged{Run: id, Release: release, FetchByWave: byWave}, nil
+}
+
+// makeWayForUpload returns nil if a run for the archive with digest d may replace the run in v, and otherwise a refusal.
+// If that run has to end first, it ends it and returns record.ErrRetry.
+func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d archive.Digest, opt StageOptions) error {
+	run := &v.Run
+	if run.Restart.InProgress() {
+		return v.Restarting()
+	}
+
+	// An upgrade in progress ends before it is replaced, so that the history has its result.
+	if v.Replaceable() && string(d) != run.Archive.Digest {
+		abandoned := v.Abandon(opt.By, "no member is serving, and another release replaces this one")
+		err := o.record.Swap(ctx, *v, abandoned)
+		if err != nil && !errors.Is(err, tracking.ErrConflict) {
+			return record.Unavailable(err)
+		}
+		return record.ErrRetry
+	}
+
+	cancelling := run.Status == tracking.Working && run.Wish == tracking.Cancel
+	if cancelling || run.GoesBack() {
+		return refuseCancelling(run)
+	}
+	if holdsArchive(run) && !replaces(opt.Replace, run) {
+		return &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
+			Message: decide.Title(run.Archive) + " was staged at the same time",
+			Remedy:  "start it, or unstage it first"}
+	}
+	return nil
+}
+
+// newStagingRun returns the run that stages an uploaded archive, and replaces the run in v.
+func (o *Orchestrator) newStagingRun(v *decide.View, id string, uploaded tracking.Archive,
+	opt StageOptions) tracking.Run {
+	return tracking.Run{
+		ID:        id,
+		Kind:      tracking.KindUpgrade,
+		Status:    tracking.Staging,
+		From:      o.started.Identity.Version,
+		Archive:   uploaded,
+		By:        opt.By,
+		Overrides: opt.Skip,
+		Forgotten: opt.Forget,
+
+		// These fields outlive any one run.
+		Takeover: v.Run.Takeover,
+		Leader:   v.Run.Leader,
+		Boot:     v.Run.Boot,
+		Ran:      v.Run.Ran,
+		Fleet:    v.Run.Fleet,
+		Rejected: v.Rejected(),
+	}
 }
 
 // awaitStaged waits until every member holds the archive of run. If one lacks the free space, it
 // removes the run: an archive is staged on every member or on none.
 func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
-	full, err := o.staging.AwaitStaged(ctx, run)
-	if full == nil {
+	noSpace, err := o.staging.AwaitStaged(ctx, run)
+	if noSpace == nil {
 		return err
 	}
-	staged := false // set if staging has completed in the meantime
+
+	stagedMeanwhile := false
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status != tracking.Staging {
-			staged = v.Run.ID == run && v.Run.Status == tracking.Staged
+			stagedMeanwhile = v.Run.ID == run && v.Run.Status == tracking.Staged
 			return nil, nil
 		}
-		next := v.Tombstone("the upload, since " + full.Member + " has no room for it").Run
-		return &next, nil
+		removed := v.Tombstone("the upload, since " + noSpace.Member + " has no room for it").Run
+		return &removed, nil
 	})
-	if err != nil || staged {
+	if err != nil {
 		return err
 	}
-	return full
+
+	if stagedMeanwhile {
+		return nil
+	}
+	return noSpace
 }
 
 // nothingStaged returns the refusal for a request that needs a staged archive or a run, when there is none.

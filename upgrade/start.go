@@ -19,39 +19,53 @@ import (
 // If the run is already in progress or has finished, Start returns its ID again, so a caller can retry after a lost
 // response. opt.Forget excludes permanently removed members, even from a run in progress.
 func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, error) {
-	return o.launch(ctx, decide.Launch{StartOptions: opt, Forget: opt.Forget}, func(v decide.View) (done bool, err error) {
-		back := v.Run.Kind == tracking.KindRollback
-		switch v.Run.Status {
-		case tracking.Working:
-			if back {
-				return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
-					Message: fmt.Sprintf("run %s is rolling back to %s", v.Run.ID, v.Run.Archive.Version),
-					Remedy:  "wait until it has ended, or cancel it"}
-			}
-			if err := requireSameRollout(&v.Run, opt.Rollout); err != nil {
-				return false, err
-			}
-			if len(opt.Forget) > 0 {
-				return true, o.exclude(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
-			}
-			return true, nil
-		case tracking.Finished:
-			if !back {
-				return true, nil
-			}
-			return false, nothingStaged("stage an archive first")
-		case tracking.None:
-			return false, nothingStaged("stage an archive first")
-		case tracking.Staging:
-			return false, &Refusal{Kind: Conflict, Reason: reasons.StillStaging,
-				Message: "the archive is still being staged", Remedy: "wait until the status is staged"}
-		case tracking.Failed:
-			return false, &Refusal{Kind: Conflict, Reason: reasons.RunFailed,
-				Message: fmt.Sprintf("run %s has %s", v.Run.ID, v.Run.FinalState),
-				Remedy:  "fix the cause, then retry; or unstage and stage again"}
-		}
-		return false, nil
+	request := decide.Launch{StartOptions: opt, Forget: opt.Forget}
+	return o.launch(ctx, request, func(v decide.View) (done bool, err error) {
+		return o.admitStart(ctx, v, opt)
 	})
+}
+
+// admitStart refuses a start unless an archive is staged in v. It reports done if the upgrade has already been started.
+func (o *Orchestrator) admitStart(ctx context.Context, v decide.View, opt StartOptions) (done bool, err error) {
+	run := &v.Run
+	isRollback := run.Kind == tracking.KindRollback
+
+	switch run.Status {
+	case tracking.None:
+		return false, nothingStaged("stage an archive first")
+
+	case tracking.Staging:
+		return false, &Refusal{Kind: Conflict, Reason: reasons.StillStaging,
+			Message: "the archive is still being staged", Remedy: "wait until the status is staged"}
+
+	case tracking.Working:
+		if isRollback {
+			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
+				Message: fmt.Sprintf("run %s is rolling back to %s", run.ID, run.Archive.Version),
+				Remedy:  "wait until it has ended, or cancel it"}
+		}
+
+		// A repeated request may exclude more members, but cannot change the waves.
+		if err := requireSameRollout(run, opt.Rollout); err != nil {
+			return false, err
+		}
+		if len(opt.Forget) > 0 {
+			return true, o.exclude(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
+		}
+		return true, nil
+
+	case tracking.Finished:
+		if isRollback {
+			return false, nothingStaged("stage an archive first")
+		}
+		return true, nil
+
+	case tracking.Failed:
+		return false, &Refusal{Kind: Conflict, Reason: reasons.RunFailed,
+			Message: fmt.Sprintf("run %s has %s", run.ID, run.FinalState),
+			Remedy:  "fix the cause, then retry; or unstage and stage again"}
+	}
+	return false, nil
 }
 
 // Retry repeats a failed upgrade or rollback as a new run, and returns its ID. Members that already run the target
@@ -61,13 +75,18 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 // With opt.Forget, Retry may also be called during a run, which then stops waiting for those members. If one of them
 // died during its turn, the run ends; call Retry again to continue without it.
 func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, error) {
-	l := decide.Launch{Forget: opt.Forget, Retry: true}
-	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage}
-	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
+	request := decide.Launch{
+		StartOptions: StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage},
+		Forget:       opt.Forget,
+		Retry:        true,
+	}
+
+	return o.launch(ctx, request, func(v decide.View) (done bool, err error) {
+		workingOrFinished := v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished
 		switch {
 		case v.Run.Status == tracking.Working && len(opt.Forget) > 0:
 			return true, o.exclude(ctx, v, opt)
-		case v.Run.RetryOf != "" && (v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished):
+		case v.Run.RetryOf != "" && workingOrFinished: // a repeated request
 			return true, nil
 		case v.Run.Status == tracking.None:
 			return false, nothingStaged("stage an archive first")

@@ -57,9 +57,11 @@ func Probe(id Identity) { ProbeWith(id, nil) }
 // rather than before the application's init functions. Start background jobs after ProbeWith.
 func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 	startup.Record()
-	if startup.Getenv(guard.WaitsEnv) != "" && startup.Getenv(restart.Variable) != "" { // the successor of a hand-over
+	inHandOver := startup.Getenv(guard.WaitsEnv) != "" && startup.Getenv(restart.Variable) != ""
+	if inHandOver { // as the new process
 		startup.CatchHangUp()
 	}
+
 	watchdog.Run(restoreWith(newReplacer))
 	guard.AnswerProbe(guard.Identity(id), nil, features.OfBinaries()...)
 	guard.Begin(guard.Identity(id), restoreWith(newReplacer))
@@ -157,9 +159,15 @@ func BootAt(path string, id Identity, process Process) (*Started, error) {
 // wrapStarted converts the result of guard.Boot to the public type, and passes err through.
 func wrapStarted(s *guard.Started, err error) (*Started, error) {
 	return &Started{
-		Identity: Identity(s.Identity), Program: programOf(s.Program), BootID: s.BootID, At: s.At,
-		UpgradedFrom: s.UpgradedFrom, PutBackFrom: s.PutBackFrom, PutBackWhy: s.PutBackWhy, Stuck: s.Stuck,
-		guard: s,
+		Identity:     Identity(s.Identity),
+		Program:      programOf(s.Program),
+		BootID:       s.BootID,
+		At:           s.At,
+		UpgradedFrom: s.UpgradedFrom,
+		PutBackFrom:  s.PutBackFrom,
+		PutBackWhy:   s.PutBackWhy,
+		Stuck:        s.Stuck,
+		guard:        s,
 	}, err
 }
 
@@ -168,8 +176,14 @@ func wrapStarted(s *guard.Started, err error) (*Started, error) {
 func (s *Started) ensureGuard() *guard.Started {
 	if s.guard == nil {
 		s.guard = guard.Complete(&guard.Started{
-			Identity: guard.Identity(s.Identity), Program: s.Program.inner(), BootID: s.BootID, At: s.At,
-			UpgradedFrom: s.UpgradedFrom, PutBackFrom: s.PutBackFrom, PutBackWhy: s.PutBackWhy, Stuck: s.Stuck,
+			Identity:     guard.Identity(s.Identity),
+			Program:      s.Program.inner(),
+			BootID:       s.BootID,
+			At:           s.At,
+			UpgradedFrom: s.UpgradedFrom,
+			PutBackFrom:  s.PutBackFrom,
+			PutBackWhy:   s.PutBackWhy,
+			Stuck:        s.Stuck,
 		})
 	}
 	return s.guard
@@ -189,22 +203,27 @@ func (s *Started) ensureGuard() *guard.Started {
 // release is being rolled back. After an operator has declared the schema unchanged, it fails until this release is
 // installed again.
 func (s *Started) NoWayBack(ctx context.Context) error {
-	var f Fleet
-	if s.fleet != nil {
-		f = s.fleet()
-	}
-	var err error
-	switch {
-	case ctx.Err() != nil: // reported below
-	case f != nil:
-		err = fleet.MarkIrreversible(ctx, f, s.ensureGuard(), hclog.NewNullLogger())
-	default:
-		err = s.ensureGuard().RaiseBarrier(ctx)
-	}
-	if err != nil {
+	if err := s.barOlderVersions(ctx); err != nil {
 		return err
 	}
 	return s.ensureGuard().NoWayBack(ctx)
+}
+
+// barOlderVersions records outside the journal that older versions cannot use the data: in the fleet's database if there
+// is one, and otherwise in the upgrade directory.
+func (s *Started) barOlderVersions(ctx context.Context) error {
+	var backend Fleet
+	if s.fleet != nil {
+		backend = s.fleet()
+	}
+	if ctx.Err() != nil {
+		return nil // the guard's NoWayBack reports it
+	}
+
+	if backend != nil {
+		return fleet.MarkIrreversible(ctx, backend, s.ensureGuard(), hclog.NewNullLogger())
+	}
+	return s.ensureGuard().RaiseBarrier(ctx)
 }
 
 // InFleet registers a function that returns this server's [Fleet], or nil if it has none, so that [Started.NoWayBack]

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -33,151 +34,302 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 
 // currentStatus builds the status from the record. It waits for as long as the store does.
 func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
-	v, err := o.observe(ctx)
+	view, err := o.observe(ctx)
 	if err != nil {
 		return Status{}, record.Unavailable(err)
 	}
-	members := v.Members
-	inContact := slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy })
-	unready := o.probeUnhealthy(ctx, &v, peer.IsReady)
-	due := o.peers.DueCertificates(ctx, v.Members)
-	peerReports := o.askVersions(ctx, &v)
-	r := v.Run
-	duplicated := v.Duplicates()
-	s := Status{
-		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
-		Product: o.started.Identity.Product, Status: cmp.Or(string(r.Status), "none"),
-		Phase: decide.NilIfEmpty(decide.PhaseOf(&r)), FinalState: decide.NilIfEmpty(r.FinalState), Waiting: v.Waiting(), Versions: map[string]int{},
-		Members:    []StatusMember{},
-		Paused:     decide.Paused(&r),
-		Transcript: StatusTranscript{Total: r.Lines, Lines: append([]tracking.Line{}, r.Log...)},
+	poll := o.pollMembers(ctx, &view)
+	status := o.runStatus(&view)
 
-		ProgramPath: o.started.Program.Path,
-		MaxArchive:  o.MaxArchive(),
+	// Describe the members. A fleet stores their readiness in the record, so only a cluster has to be asked.
+	if !view.Fleet {
+		poll.unready = append(poll.unready, o.peers.Unready(ctx, view, poll.reports, o.health)...)
+	}
+	for i := range view.Members {
+		member := o.memberStatus(ctx, &view, i, poll)
+		status.Members = append(status.Members, member)
+		countMember(&status, &member, view.Run.Status)
+	}
+	o.addOutputs(ctx, &view, status.Members, poll.reports)
 
-		RollingRestart: r.Restart, Startable: o.c.Startable != nil, HandOver: o.c.Restart.ConfirmTimeout > 0,
-	}
-	if o.c.StopTimeout > defaultStopTimeout && o.c.Stop != nil && !o.c.Restart.Overlaps {
-		s.StopTimeout = o.c.StopTimeout
-	}
-	s.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), &r), s.Waiting, v.Unknown())
-	s.Unsigned = o.c.AllowUnsigned && !o.started.Journal.Now().Signed
-	if r.ID != "" {
-		s.Run = v.StatusRun()
-		s.Run.Troubled = r.Troubled == r.ID
-		if wasCancelled(&r) { // even if it also failed
-			s.Run.Result = decide.NilIfEmpty("cancelled")
-		}
-	}
-	if r.Leader != "" {
-		s.Leader = &StatusLeader{Member: r.Leader, Takeover: r.Takeover}
-	}
-	if !v.Fleet { // a fleet stores readiness in the record
-		unready = append(unready, o.peers.Unready(ctx, v, peerReports, o.health)...)
-	}
-	for i, m := range v.Members {
-		sm := v.StatusMember(m)
-		sm.Duplicate = slices.Contains(duplicated, sm.ID)
-		runLongOver := r.Status != tracking.Working && v.Now.Sub(r.Ended) > peer.UnseenFor
-		switch {
-		case v.Fleet, r.Turn(sm.ID) != nil:
-		case slices.Contains(unready, sm.ID):
-			sm.NotServing = reasons.ServerNotReady
-		case m.Healthy && !members[i].Healthy && (inContact || sm.ID == o.self) && (sm.OnTrial || runLongOver):
-			sm.NotServing = reasons.CatchingUp // it responds, and the membership has had time to notice that
-		}
-		sm.Packaged = peerReports[sm.ID].Packaged
-		sm.CommittingSince = peerReports[sm.ID].CommittingSince
-		if string(m.ID) == o.self {
-			sm.CommittingSince = o.turn.CommittingSince()
-			sm.Previous, sm.Revoked = decide.NilIfEmpty(o.binaries.PreviousVersion()), o.trust.Revoked()
-			sm.ProgramPath, sm.Packaged = s.ProgramPath, o.isPackaged()
-		}
-		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhyUnreachable(m)
-		if peerReports[sm.ID].Stopping {
-			sm.Silent = "it is shutting down"
-		}
-		if !decide.UnderWay(&r) {
-			sm.AtPath, sm.Damaged, sm.Restore = peerReports[sm.ID].AtPath, peerReports[sm.ID].Damaged, peerReports[sm.ID].Restore
-			if sm.ID == o.self {
-				sm.AtPath, sm.Damaged, sm.Restore = o.binaries.AtPath(ctx), v.Local.Standing.Damaged, o.integrity.Restore()
-			}
-		}
-		sm.Data, sm.Bake = peerReports[sm.ID].Data, peerReports[sm.ID].Bake
-		sm.Observation = cmp.Or(peerReports[sm.ID].Observation, sm.Observation)
-		if sm.ID == o.self && r.Status != tracking.Working {
-			sm.Data, sm.Bake, sm.Observation = o.data.Status(), o.bake.Status(), o.bake.Observation()
-		}
-		sm.Old = o.old.On(sm.ID, &v, peerReports)
-		if slices.ContainsFunc(sm.Old, func(p api.OldProcess) bool { return p.Accepting }) {
-			sm.NotServing = ""
-		}
-		s.Members = append(s.Members, sm)
-		if sm.Version != "" {
-			s.Versions[sm.Version]++
-		}
-		if r.Status == tracking.Working || r.Status == tracking.Finished || r.Status == tracking.Failed {
-			s.Progress.Total++
-			switch tracking.State(sm.State) {
-			case tracking.Done:
-				s.Progress.Done++
-			case tracking.Skipped:
-				s.Progress.Skipped++
-			}
-		}
-	}
-	o.addOutputs(ctx, &v, s.Members, peerReports)
-	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
-	rollback := v.PossibleRollback()
-	rollback.Forward = v.LeadsForward(rollback.To)
+	rollback := view.PossibleRollback()
+	rollback.Forward = view.LeadsForward(rollback.To)
 	rollback.Unobserved = o.binaries.Unobserved()
-	s.Rollback, s.Feed, s.Fleet = &rollback, o.feed.Status(ctx, &v, peerReports), v.StatusFleet()
-	s.Waves = v.StatusWaves()
-	if s.Waves != nil {
-		s.Progress.Skipped += len(s.Waves.Failed)
+	status.Rollback = &rollback
+
+	status.Feed = o.feed.Status(ctx, &view, poll.reports)
+	status.Fleet = view.StatusFleet()
+	status.Waves = view.StatusWaves()
+	if status.Waves != nil {
+		status.Progress.Skipped += len(status.Waves.Failed)
 	}
-	s.Left, s.Analysis, s.Alarms = v.TimeLeft(s.Waves), v.StatusAnalysis(), o.alarms(&v, peerReports)
-	if s.Analysis != nil {
-		s.Analysis.Route = o.peers.Route(ctx, &v, s.Analysis.Evidence, peerReports, o.successor.Route)
+	status.Left = view.TimeLeft(status.Waves)
+
+	status.Analysis = view.StatusAnalysis()
+	status.Alarms = o.alarms(&view, poll.reports)
+	if analysis := status.Analysis; analysis != nil {
+		analysis.Route = o.peers.Route(ctx, &view, analysis.Evidence, poll.reports, o.successor.Route)
 	}
-	repeats := v.DueRollback().Version != ""
-	commits := kept && !repeats && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
-		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
-	moves := len(rollback.Members) > 0 || repeats
-	s.Actions = decide.Actions(&r, commits, moves && !v.ResumesRollback())
-	overrulable := slices.ContainsFunc(s.Alarms, func(a api.Alarm) bool { return a.Source != situation.AlarmDamage })
-	if overrulable && r.Status != tracking.Working && len(s.Actions) > 0 {
-		s.Actions = decide.Union([]string{"resume"}, s.Actions)
+
+	// The actions depend on everything above.
+	status.Actions = nextActions(&view, &status, poll.duplicated)
+	if situation.Restarts(&status) {
+		// Only a rollback can interrupt a rolling restart or a drain.
+		status.Actions = slices.DeleteFunc(status.Actions, func(verb string) bool { return verb != "rollback" })
+		status.Actions = append(status.Actions, "cancel")
 	}
-	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // an expired archive would be refused
-		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
-	}
-	if situation.Restarts(&s) {
-		s.Actions = append(slices.DeleteFunc(s.Actions, func(verb string) bool { return verb != "rollback" }), "cancel")
-	}
+
 	if o.isPackaged() {
-		s.Dir = o.started.Barrier().Dir
+		status.Dir = o.started.Barrier().Dir
 	}
 	if o.c.disabledBy != nil {
-		s.Disabled = o.c.disabledBy.Error()
-		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "stage" })
+		status.Disabled = o.c.disabledBy.Error()
+		status.Actions = slices.DeleteFunc(status.Actions, func(verb string) bool { return verb == "stage" })
 	}
-	if w := v.TurnResult(o.self); o.c.Restart.Last != nil && w != nil && v.Reports[o.self].Boot == v.Boot {
-		if last := o.c.Restart.Last(); last != (restart.Report{}) {
-			s.Restart = &RestartReport{Waited: last.Waited, Away: last.Paused, Cut: last.Cut, Retired: last.Retired}
+	status.Restart = o.lastRestart(&view)
+	return status, nil
+}
+
+// A memberPoll holds what Status has learned about the members by asking them.
+type memberPoll struct {
+	listed     []cluster.Member // as the membership has reported them, before any was asked
+	inContact  bool             // the membership has reported some member as healthy
+	unready    []string         // the members that respond, but are not ready
+	duplicated []string         // the IDs that several servers share
+	reports    map[string]PeerReport
+
+	// dueCertificates waits for the expiry of each certificate whose renewal is overdue, by member ID.
+	dueCertificates func() map[string]*time.Time
+}
+
+// pollMembers asks the members for their state, and updates their health and their reports in v.
+func (o *Orchestrator) pollMembers(ctx context.Context, v *decide.View) *memberPoll {
+	poll := &memberPoll{
+		listed:    v.Members,
+		inContact: slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy }),
+	}
+	poll.unready = o.probeUnhealthy(ctx, v, peer.IsReady)
+	poll.dueCertificates = o.peers.DueCertificates(ctx, v.Members)
+	poll.reports = o.askVersions(ctx, v)
+	poll.duplicated = v.Duplicates()
+	return poll
+}
+
+// runStatus returns the part of the status that describes the run in v and this server's settings. It lists no members.
+func (o *Orchestrator) runStatus(v *decide.View) Status {
+	run := &v.Run
+	status := Status{
+		Schema:         StatusSchema,
+		ObservedAt:     v.Now,
+		ObservedBy:     o.self,
+		Revision:       run.Rev,
+		Product:        o.started.Identity.Product,
+		Status:         cmp.Or(string(run.Status), "none"),
+		Phase:          decide.NilIfEmpty(decide.PhaseOf(run)),
+		FinalState:     decide.NilIfEmpty(run.FinalState),
+		Versions:       map[string]int{},
+		Members:        []StatusMember{},
+		Paused:         decide.Paused(run),
+		Transcript:     StatusTranscript{Total: run.Lines, Lines: append([]tracking.Line{}, run.Log...)},
+		ProgramPath:    o.started.Program.Path,
+		MaxArchive:     o.MaxArchive(),
+		RollingRestart: run.Restart,
+		Startable:      o.c.Startable != nil,
+		HandOver:       o.c.Restart.ConfirmTimeout > 0,
+		Unsigned:       o.c.AllowUnsigned && !o.started.Journal.Now().Signed,
+	}
+
+	hasLongStop := o.c.Stop != nil && o.c.StopTimeout > defaultStopTimeout
+	if hasLongStop && !o.c.Restart.Overlaps {
+		status.StopTimeout = o.c.StopTimeout
+	}
+
+	// An obstacle on this machine takes precedence over the wait in the record.
+	status.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), run), v.Waiting(), v.Unknown())
+
+	if run.ID != "" {
+		status.Run = v.StatusRun()
+		status.Run.Troubled = run.Troubled == run.ID
+		if wasCancelled(run) { // even if it also failed
+			status.Run.Result = decide.NilIfEmpty("cancelled")
 		}
 	}
-	return s, nil
+	if run.Leader != "" {
+		status.Leader = &StatusLeader{Member: run.Leader, Takeover: run.Takeover}
+	}
+	return status
+}
+
+// memberStatus describes v.Members[i]. Details of another member come from its report in poll, and those of this member
+// from the local components.
+func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, poll *memberPoll) StatusMember {
+	member := v.StatusMember(v.Members[i])
+	report := poll.reports[member.ID]
+	isSelf := member.ID == o.self
+
+	member.Duplicate = slices.Contains(poll.duplicated, member.ID)
+	if reason := poll.whyNotServing(v, i, &member); reason != "" {
+		member.NotServing = reason
+	}
+
+	if isSelf {
+		member.CommittingSince = o.turn.CommittingSince()
+		member.Previous = decide.NilIfEmpty(o.binaries.PreviousVersion())
+		member.Revoked = o.trust.Revoked()
+		member.ProgramPath = o.started.Program.Path
+		member.Packaged = o.isPackaged()
+	} else {
+		member.CommittingSince = report.CommittingSince
+		member.Packaged = report.Packaged
+	}
+
+	member.Certificate = poll.dueCertificates()[member.ID]
+	member.Silent = o.peers.WhyUnreachable(v.Members[i])
+	if report.Stopping {
+		member.Silent = "it is shutting down"
+	}
+
+	// The state of the installed file and of the replica is shown only between runs.
+	if !decide.UnderWay(&v.Run) {
+		if isSelf {
+			member.AtPath = o.binaries.AtPath(ctx)
+			member.Damaged = v.Local.Standing.Damaged
+			member.Restore = o.integrity.Restore()
+		} else {
+			member.AtPath = report.AtPath
+			member.Damaged = report.Damaged
+			member.Restore = report.Restore
+		}
+	}
+
+	if isSelf && v.Run.Status != tracking.Working {
+		member.Data = o.data.Status()
+		member.Bake = o.bake.Status()
+		member.Observation = o.bake.Observation()
+	} else {
+		member.Data = report.Data
+		member.Bake = report.Bake
+		member.Observation = cmp.Or(report.Observation, member.Observation)
+	}
+
+	// The member serves as long as the old process of a hand-over accepts its clients.
+	member.Old = o.old.On(member.ID, v, poll.reports)
+	if slices.ContainsFunc(member.Old, func(p api.OldProcess) bool { return p.Accepting }) {
+		member.NotServing = ""
+	}
+	return member
+}
+
+// whyNotServing returns the reason that the poll has found why member, which describes v.Members[i], serves no clients.
+// It returns "" if it has found none.
+func (p *memberPoll) whyNotServing(v *decide.View, i int, member *StatusMember) string {
+	if v.Fleet || v.Run.Turn(member.ID) != nil {
+		// The record describes this member.
+		return ""
+	}
+	if slices.Contains(p.unready, member.ID) {
+		return reasons.ServerNotReady
+	}
+
+	// A member is catching up if it responds, but the membership, which has had time to notice that, still reports it
+	// as unhealthy.
+	respondsUnnoticed := v.Members[i].Healthy && !p.listed[i].Healthy
+	membershipKnows := p.inContact || member.ID == v.Self
+	runLongOver := v.Run.Status != tracking.Working && v.Now.Sub(v.Run.Ended) > peer.UnseenFor
+	hadTime := member.OnTrial || runLongOver
+	if respondsUnnoticed && membershipKnows && hadTime {
+		return reasons.CatchingUp
+	}
+	return ""
+}
+
+// countMember adds member to the count of versions in status and, once the run has started, to its progress.
+func countMember(status *Status, member *StatusMember, runStatus tracking.Status) {
+	if member.Version != "" {
+		status.Versions[member.Version]++
+	}
+
+	started := runStatus == tracking.Working || runStatus == tracking.Finished || runStatus == tracking.Failed
+	if !started {
+		return
+	}
+	status.Progress.Total++
+	switch tracking.State(member.State) {
+	case tracking.Done:
+		status.Progress.Done++
+	case tracking.Skipped:
+		status.Progress.Skipped++
+	}
+}
+
+// nextActions returns the commands that apply to the run in v. The members, the alarms and the rollback of status must
+// be set. duplicated lists the member IDs that several servers share.
+func nextActions(v *decide.View, status *Status, duplicated []string) []string {
+	run := &v.Run
+	rollbackDue := v.DueRollback().Version != ""
+	canCommit := !rollbackDue && len(duplicated) == 0 && commitApplies(v, status.Members)
+	rollbackChangesMember := len(status.Rollback.Members) > 0 || rollbackDue
+	canRollBack := rollbackChangesMember && !v.ResumesRollback()
+	actions := decide.Actions(run, canCommit, canRollBack)
+
+	// Between runs, resume overrules the alarms. A damaged replica needs a repair instead.
+	overrulable := slices.ContainsFunc(status.Alarms, func(a api.Alarm) bool { return a.Source != situation.AlarmDamage })
+	if overrulable && run.Status != tracking.Working && len(actions) > 0 {
+		actions = decide.Union([]string{"resume"}, actions)
+	}
+
+	// An expired archive would be refused.
+	expired := !run.Archive.Expires.IsZero() && !v.Now.Before(run.Archive.Expires)
+	if expired {
+		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb == "start" || verb == "retry" })
+	}
+	return actions
+}
+
+// commitApplies reports whether a commit would delete a previous binary, and neither the fleet's state nor an old
+// process of a hand-over prevents that.
+func commitApplies(v *decide.View, members []StatusMember) bool {
+	keepsPrevious := slices.ContainsFunc(members, func(m StatusMember) bool { return m.Previous != nil })
+	if !keepsPrevious || v.Committed() {
+		return false
+	}
+	if v.Run.Fleet.Halted != "" || v.Outdated() != "" {
+		return false
+	}
+	hasOldProcess := slices.ContainsFunc(members, func(m StatusMember) bool { return len(m.Old) > 0 })
+	return !hasOldProcess
+}
+
+// lastRestart returns what the restart method has measured of the restart that began this process. It returns nil if
+// there is no measurement, or if this process has not reported the result of a turn in the run of v.
+func (o *Orchestrator) lastRestart(v *decide.View) *RestartReport {
+	hadTurn := v.TurnResult(o.self) != nil && v.Reports[o.self].Boot == v.Boot
+	if !hadTurn || o.c.Restart.Last == nil {
+		return nil
+	}
+
+	last := o.c.Restart.Last()
+	if last == (restart.Report{}) {
+		return nil
+	}
+	return &RestartReport{Waited: last.Waited, Away: last.Paused, Cut: last.Cut, Retired: last.Retired}
 }
 
 // localWait returns, for the status and notifications, an obstacle that this member cannot write to the shared record:
 // its control loop hangs, or it lacks disk space or file descriptors (shortage) during the run r. It returns nil if
 // there is none.
 func localWait(life *lifecycle.State, shortage *tracking.Waiting, r *tracking.Run) *tracking.Waiting {
-	if no, since := life.Stalled(); no != nil {
-		return &tracking.Waiting{Reason: no.Reason, Member: no.Member, Because: []string{no.Member}, Since: since,
-			Message: no.Message, Do: no.Remedy}
+	if stall, since := life.Stalled(); stall != nil {
+		return &tracking.Waiting{
+			Reason:  stall.Reason,
+			Member:  stall.Member,
+			Because: []string{stall.Member},
+			Since:   since,
+			Message: stall.Message,
+			Do:      stall.Remedy,
+		}
 	}
+
 	if shortage == nil || !decide.UnderWay(r) {
 		return nil
 	}
@@ -190,7 +342,8 @@ const maxOutputs = 3
 
 // addOutputs sets Output, the last lines from a failed binary, for up to maxOutputs failed members, beginning with the
 // one that failed the run. members must be in the order of v.Members.
-func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members []StatusMember, peerReports map[string]PeerReport) {
+func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members []StatusMember,
+	peerReports map[string]PeerReport) {
 	var failed []cluster.Member
 	for i, m := range members {
 		if m.ID == v.Run.FailedMember {
@@ -203,13 +356,17 @@ func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members [
 		return
 	}
 	failed = failed[:min(len(failed), maxOutputs)]
-	found := o.peers.Outputs(ctx, *v, failed, peerReports)
-	own := slices.ContainsFunc(failed, func(m cluster.Member) bool { return string(m.ID) == o.self })
-	if run, lines := o.output.Get(); own && run == v.Run.ID {
-		found[o.self] = lines
+
+	// The output of this member is in memory, and the others have to be asked for theirs.
+	outputs := o.peers.Outputs(ctx, *v, failed, peerReports)
+	selfFailed := slices.ContainsFunc(failed, func(m cluster.Member) bool { return string(m.ID) == o.self })
+	ownRun, ownLines := o.output.Get()
+	if selfFailed && ownRun == v.Run.ID {
+		outputs[o.self] = ownLines
 	}
+
 	for i := range members {
-		members[i].Output = slices.Clone(found[members[i].ID])
+		members[i].Output = slices.Clone(outputs[members[i].ID])
 	}
 }
 
@@ -226,6 +383,7 @@ func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, record.Unavailable(err)
 	}
+
 	switch v.Run.Status {
 	case tracking.None, tracking.Staging:
 		return false, nothingStaged("stage an archive first")
@@ -235,6 +393,7 @@ func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
 	if v.Run.Kind == tracking.KindRollback {
 		return v.Finished(o.self), nil
 	}
+
 	rel, err := o.staging.Release(ctx, &v.Run)
 	if err != nil {
 		return false, err

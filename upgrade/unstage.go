@@ -27,51 +27,82 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 			return v.DeclareUnchanged(opt.SchemaUnchanged, opt.By, opt.Note)
 		})
 	}
-	if found, err := o.rolling.Cancel(ctx, opt.Restart, opt.By); found || err != nil || opt.Restart != "" {
+
+	// A request that names a rolling restart never touches the run.
+	restartCancelled, err := o.rolling.Cancel(ctx, opt.Restart, opt.By)
+	if err != nil {
 		return err
 	}
-	cancelled := ""
-	removed := false
-	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		r := v.Draft()
-		cancelled = ""
-		removed = false
-		switch {
-		// A pending rollback already implies the cancellation, and can itself be cancelled once it has started.
-		case r.GoesBack(), r.Status == tracking.Working && r.Wish == tracking.Cancel:
-			cancelled = r.ID
-			return nil, nil
-		case r.Status == tracking.Working:
-			cancelled = r.ID
-			r.Wish = tracking.Cancel
-			r.CancelledBy = opt.By
-			r.Waiting = v.Run.Waiting
-			r.SetNote(tracking.RunNote{Of: r.ID, By: opt.By, Cancel: true, Note: opt.Note})
-			r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no further member is started")
-			return &r, nil
-		case r.Restart.InProgress(): // the restart began after the check above
-			return nil, v.Restarting()
-		case r.Status != tracking.None:
-			r = v.Tombstone(opt.By).Run
-			removed = true
-			fallthrough
-		case r.Restart != nil:
-			r.Restart = nil
-			return &r, nil
-		case !r.Removed.IsZero() && v.Now.Sub(r.Removed) < unstageRetryWindow:
-			return nil, nil
-		}
-		return nil, nothingStaged("leave it so")
-	})
-	switch {
-	case err != nil:
-		return err
-	case cancelled != "":
-		return o.awaitCancelled(ctx, cancelled)
-	case !removed:
+	if restartCancelled || opt.Restart != "" {
 		return nil
 	}
-	return o.staging.AwaitSweep(ctx)
+
+	var cancelledID string // the run that is being cancelled
+	var removed bool       // this call has removed a run
+	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		cancelledID = ""
+		removed = false
+		if v.Run.Status == tracking.Working || v.Run.GoesBack() {
+			cancelledID = v.Run.ID
+			return cancelledRun(&v, opt), nil
+		}
+
+		next, err := removedRun(&v, opt.By)
+		removed = next != nil && v.Run.Status != tracking.None
+		return next, err
+	})
+	if err != nil {
+		return err
+	}
+
+	if cancelledID != "" {
+		return o.awaitCancelled(ctx, cancelledID)
+	}
+	if removed {
+		return o.staging.AwaitSweep(ctx)
+	}
+	return nil
+}
+
+// cancelledRun returns the run in v with the operator's request to cancel it, or nil if that is already recorded.
+func cancelledRun(v *decide.View, opt UnstageOptions) *tracking.Run {
+	// A pending rollback already implies the cancellation, and can itself be cancelled once it has started.
+	if v.Run.GoesBack() || v.Run.Wish == tracking.Cancel {
+		return nil
+	}
+
+	run := v.Draft()
+	run.Wish = tracking.Cancel
+	run.CancelledBy = opt.By
+	run.Waiting = v.Run.Waiting
+	run.SetNote(tracking.RunNote{Of: run.ID, By: opt.By, Cancel: true, Note: opt.Note})
+	run.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no further member is started")
+	return &run
+}
+
+// removedRun returns what is left of the staged or ended run in v once it is removed, together with the result of an
+// ended rolling restart. It returns nil, nil for the repetition of a recent removal.
+func removedRun(v *decide.View, by string) (*tracking.Run, error) {
+	if v.Run.Restart.InProgress() { // the restart began after Unstage looked for one
+		return nil, v.Restarting()
+	}
+
+	if v.Run.Status != tracking.None {
+		run := v.Tombstone(by).Run
+		run.Restart = nil
+		return &run, nil
+	}
+	if v.Run.Restart != nil {
+		run := v.Draft()
+		run.Restart = nil
+		return &run, nil
+	}
+
+	justRemoved := !v.Run.Removed.IsZero() && v.Now.Sub(v.Run.Removed) < unstageRetryWindow
+	if justRemoved {
+		return nil, nil
+	}
+	return nil, nothingStaged("leave it so")
 }
 
 // unstageRetryWindow is how long after a removal another Unstage counts as a retry after a lost response, and succeeds.
@@ -82,10 +113,10 @@ const unstageRetryWindow = time.Minute
 // the open request would delay the restart.
 func (o *Orchestrator) awaitCancelled(ctx context.Context, run string) error {
 	err := o.record.Until(ctx, func(r tracking.Run) bool {
-		if t := r.Turn(o.self); t != nil && t.State != tracking.Granted && t.State != tracking.Claimed {
-			return true
-		}
-		return r.ID != run || r.Status == tracking.None
+		own := r.Turn(o.self)
+		aboutToRestart := own != nil && own.State != tracking.Granted && own.State != tracking.Claimed
+		removed := r.ID != run || r.Status == tracking.None
+		return aboutToRestart || removed
 	})
 	if err != nil {
 		return record.Unavailable(err)

@@ -61,7 +61,8 @@ func (c Config) validateWatch() error {
 	case !watchdog.CanWatch:
 		return fmt.Errorf("upgrade: Config.Watch is WatchAlways: no watchdog can run here: %w", errors.ErrUnsupported)
 	case !c.Restart.InPlace:
-		return fmt.Errorf("upgrade: Config.Watch is WatchAlways, and restart by %s does not happen in place: there is nothing to watch; leave it at WatchAuto", c.Restart.Name)
+		return fmt.Errorf("upgrade: Config.Watch is WatchAlways, and restart by %s does not happen in place: "+
+			"there is nothing to watch; leave it at WatchAuto", c.Restart.Name)
 	case c.StartLimit < 0:
 		return errors.New("upgrade: Config.Watch is WatchAlways, but a negative StartLimit turns automatic rollback off")
 	}
@@ -72,10 +73,18 @@ func (c Config) validateWatch() error {
 // binary back if it crashes or hangs. By default, one is needed only if no supervisor would restart the server. A
 // server with a custom Process.Start, as in a simulation, never gets one.
 func (c Config) needsWatchdog(s *guard.Started) func() bool {
-	possible := watchdog.CanWatch && (c.Restart.InPlace || c.Restart.Overlaps) && c.StartLimit >= 0
+	restartsItself := c.Restart.InPlace || c.Restart.Overlaps
+	possible := watchdog.CanWatch && restartsItself && c.StartLimit >= 0
 	when := c.Watch
 	unsupervised := c.Restart.Alone
+
 	return func() bool {
-		return possible && s.Process.Start == nil && (when == WatchAlways || when == WatchAuto && unsupervised != nil && unsupervised())
+		if !possible || s.Process.Start != nil {
+			return false
+		}
+		if when == WatchAuto {
+			return unsupervised != nil && unsupervised()
+		}
+		return when == WatchAlways
 	}
 }

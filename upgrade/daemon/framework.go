@@ -30,43 +30,56 @@ type framework struct {
 func (s *Server) Main(start func() error) error {
 	f := &framework{returned: make(chan struct{}), result: make(chan error, 1)}
 	s.mu.Lock()
-	early := s.running
+	calledTooLate := s.running
 	s.framework = f
 	s.mu.Unlock()
-	if early {
+	if calledTooLate {
 		return errors.New("daemon: Run was called before Main; call Start from the function that Main runs")
 	}
-	var failed error
+
+	var startErr error // valid once f.returned is closed
 	go func() {
 		defer close(f.returned)
-		failed = start()
+		startErr = start()
 	}()
+
 	select {
 	case <-f.returned:
-		if s.shuttingDown() && s.service.InHealthDelay(s.settings()) {
-			s.Upgrade.Logger.Warn("the framework returned before the Health route had answered 503 for HealthDelay; " +
-				"call AwaitDrain before the framework closes its port or database")
-		}
-	case err := <-f.result:
-		if err != nil {
-			return err
-		}
-		select {
-		case <-f.returned:
-			return failed
-		case <-time.After(s.settings().ShutdownLimit()):
-			return nil
+		return s.afterFramework(f, startErr)
+	case runErr := <-f.result:
+		if runErr != nil {
+			return runErr
 		}
 	}
-	s.command.Lock() // at Ctrl-C a framework may return before the command has its exit code
+
+	// A signal has stopped Run, so give the framework time to return too.
+	select {
+	case <-f.returned:
+		return startErr
+	case <-time.After(s.settings().ShutdownLimit()):
+		return nil
+	}
+}
+
+// afterFramework completes Main if the framework has returned startErr before Run has. It waits for Run, if that was
+// started.
+func (s *Server) afterFramework(f *framework, startErr error) error {
+	if s.shuttingDown() && s.service.InHealthDelay(s.settings()) {
+		s.Upgrade.Logger.Warn("the framework returned before the Health route had answered 503 for HealthDelay; " +
+			"call AwaitDrain before the framework closes its port or database")
+	}
+
+	// At Ctrl-C, a framework may return before an upgrade command has its exit code.
+	s.command.Lock()
 	defer s.command.Unlock()
+
 	s.mu.Lock()
 	running := s.running
 	s.mu.Unlock()
 	if !running {
-		return failed
+		return startErr
 	}
-	return errors.Join(failed, <-f.result)
+	return errors.Join(startErr, <-f.result)
 }
 
 // Start calls [Server.Run] in the background, for a framework that runs its own server under [Server.Main]. Main
@@ -78,11 +91,13 @@ func (s *Server) Start() error {
 	if withoutMain {
 		return errors.New("daemon: Start is for a framework that Main runs; without one call Run")
 	}
+
 	f, err := s.begin()
-	if err == nil {
-		go s.run(context.Background(), f)
+	if err != nil {
+		return err
 	}
-	return err
+	go s.run(context.Background(), f)
+	return nil
 }
 
 // asServer returns a serve function that blocks until the framework returns or ctx, the context of Run, is done. Run
@@ -93,12 +108,15 @@ func (f *framework) asServer(ctx context.Context) func() error {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, func() { signal.Stop(signals) })
+
 	return func() error {
 		select {
 		case <-f.returned:
 		case <-ctx.Done():
 		}
-		if signal.Stop(signals); len(signals) > 0 { // Stop returns when all signals are delivered
+
+		signal.Stop(signals) // returns when all signals are delivered
+		if len(signals) > 0 {
 			<-ctx.Done()
 		}
 		return nil
@@ -132,14 +150,22 @@ type shutdown struct {
 // does so until release is called. ctx is the context of Run. It wraps *stop, the Upgrade.Stop hook, so that AwaitDrain
 // never blocks inside that hook.
 func (s *Server) trackShutdown(ctx context.Context, stop *func(context.Context) error) (release func()) {
-	over, end := context.WithCancel(context.Background())
+	over, markOver := context.WithCancel(context.Background())
 	if hook := *stop; hook != nil {
-		*stop = func(ctx context.Context) error { end(); return hook(ctx) }
+		*stop = func(ctx context.Context) error {
+			markOver()
+			return hook(ctx)
+		}
 	}
-	d := &shutdown{run: ctx, signals: make(chan os.Signal, 1), over: over}
-	signal.Notify(d.signals, os.Interrupt, syscall.SIGTERM)
-	s.shutdown.Store(d)
-	return func() { end(); signal.Stop(d.signals) }
+
+	state := &shutdown{run: ctx, signals: make(chan os.Signal, 1), over: over}
+	signal.Notify(state.signals, os.Interrupt, syscall.SIGTERM)
+	s.shutdown.Store(state)
+
+	return func() {
+		markOver()
+		signal.Stop(state.signals)
+	}
 }
 
 // shuttingDown reports whether Run has been asked to end, and has not returned. The application may receive a signal
@@ -148,8 +174,12 @@ func (s *Server) shuttingDown() bool {
 	flush := make(chan os.Signal, 1)
 	signal.Notify(flush, syscall.SIGTERM)
 	signal.Stop(flush) // returns when all signals are delivered
-	d := s.shutdown.Load()
-	return d != nil && d.over.Err() == nil && (len(d.signals) > 0 || d.run.Err() != nil)
+
+	state := s.shutdown.Load()
+	if state == nil || state.over.Err() != nil {
+		return false
+	}
+	return len(state.signals) > 0 || state.run.Err() != nil
 }
 
 // Command returns the "upgrade" command with its subcommands, to add to your cobra tree with AddCommand. This is

@@ -38,47 +38,76 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 	if serve == nil || stop == nil {
 		panic("daemon: Add needs a function that serves, and one that makes it return")
 	}
-	var begun atomic.Bool   // serve was called, or must no longer be called
-	var stopped atomic.Bool // stop was called
-	returned := make(chan struct{})
-	var once sync.Once // a hand-over calls stop early, and the stop sequence calls it again
-	var err error
-	s.register(func(ctx context.Context) error {
-		once.Do(func() {
-			if !begun.Swap(true) {
-				return
-			}
-			stopped.Store(true)
-			if cutoff.AfterHang(ctx) && s.Upgrade.StopTimeout == 0 {
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, stopServerAfterHang)
-				defer cancel()
-			}
-			err = stop(ctx)
-			select {
-			case <-returned:
-			case <-ctx.Done():
-				late := fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx))
-				err = errors.Join(err, late)
-			}
-		})
+
+	server := &addedServer{owner: s, serveFunc: serve, stopFunc: stop, returned: make(chan struct{})}
+	s.register(server.stop, server.serve)
+}
+
+// An addedServer is a server that was registered with Add.
+type addedServer struct {
+	owner     *Server
+	serveFunc func() error
+	stopFunc  func(context.Context) error
+
+	claimed  atomic.Bool   // serveFunc was called, or must no longer be called
+	stopped  atomic.Bool   // stopFunc was called
+	returned chan struct{} // closed when serveFunc has returned
+
+	stopOnce sync.Once // a hand-over calls stop early, and the stop sequence calls it again
+	stopErr  error
+}
+
+// serve calls the application's serve function, unless ctx, the context of Run, is done or stop came first.
+func (a *addedServer) serve(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return nil
+	}
+	if stoppedBeforeStart := a.claimed.Swap(true); stoppedBeforeStart {
+		return nil
+	}
+	defer close(a.returned)
+
+	began := time.Now()
+	if err := a.serveFunc(); err != nil {
 		return err
-	}, func(ctx context.Context) error {
-		if ctx.Err() != nil {
-			return nil
-		}
-		if begun.Swap(true) {
-			return nil
-		}
-		defer close(returned)
-		began := time.Now()
-		err := serve()
-		if err == nil && time.Since(began) < 5*time.Second && !stopped.Load() && !s.shuttingDown() {
-			s.Upgrade.Logger.Warn("shutting down: a serve function passed to Add returned right after its start; " +
-				"if it starts work in the background, make it block until its stop function has ended that work")
-		}
+	}
+
+	returnedAtOnce := time.Since(began) < 5*time.Second
+	if returnedAtOnce && !a.stopped.Load() && !a.owner.shuttingDown() {
+		a.owner.Upgrade.Logger.Warn("shutting down: a serve function passed to Add returned right after its start; " +
+			"if it starts work in the background, make it block until its stop function has ended that work")
+	}
+	return nil
+}
+
+// stop stops the server. Later calls wait for the first, and return its result.
+func (a *addedServer) stop(ctx context.Context) error {
+	a.stopOnce.Do(func() { a.stopErr = a.stopAndWait(ctx) })
+	return a.stopErr
+}
+
+// stopAndWait calls the application's stop function if the server was started, and waits for it to return.
+func (a *addedServer) stopAndWait(ctx context.Context) error {
+	if started := a.claimed.Swap(true); !started {
+		return nil
+	}
+	a.stopped.Store(true)
+
+	// A graceful stop would wait for the requests that hang. A limit that the application has set still applies.
+	if cutoff.AfterHang(ctx) && a.owner.Upgrade.StopTimeout == 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, stopServerAfterHang)
+		defer cancel()
+	}
+	err := a.stopFunc(ctx)
+
+	select {
+	case <-a.returned:
 		return err
-	})
+	case <-ctx.Done():
+		late := fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx))
+		return errors.Join(err, late)
+	}
 }
 
 // OnStop registers a stop function, for example to close a database. Stop functions are called once: before a restart
@@ -144,6 +173,7 @@ func (s *Server) begin() (*framework, error) {
 func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	ctx, unregister := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer unregister()
+
 	var app service.App
 	for _, serve := range s.servers {
 		app.Servers = append(app.Servers, func() error { return serve(ctx) })
@@ -152,48 +182,71 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 		defer func() { framework.result <- err }()
 		app.Servers = append(app.Servers, framework.asServer(ctx))
 	}
+
 	if err := s.bootImplicitly(); err != nil {
 		return err
 	}
-	c := s.settings()
-	defer s.trackShutdown(ctx, &c.Upgrade.Stop)()
+	config := s.settings()
+	stopTracking := s.trackShutdown(ctx, &config.Upgrade.Stop)
+	defer stopTracking()
+
 	if len(s.stops) == 0 {
 		app.Shutdown = func(context.Context) error { return nil }
-		return s.service.Run(ctx, c, app)
+	} else {
+		s.connectStops(ctx, config, &app)
 	}
-	stop := s.Sockets.AttachStop(s.stops...)
-	c.Upgrade.Stop = beforeRestart(stop, c.Upgrade.Stop)
-	if c.Upgrade.StopTimeout == 0 {
-		c.Upgrade.Stop = cutoff.ShortAfterHang(c.Upgrade.Stop)
+	return s.service.Run(ctx, config, app)
+}
+
+// connectStops arranges for the registered stop functions to run before a restart, at shutdown and after a hand-over.
+// runCtx is the context of Run.
+func (s *Server) connectStops(runCtx context.Context, config *service.Config, app *service.App) {
+	stopAll := s.Sockets.AttachStop(s.stops...)
+
+	// Before a restart, they precede the application's Stop hook.
+	config.Upgrade.Stop = beforeRestart(stopAll, config.Upgrade.Stop)
+	if config.Upgrade.StopTimeout == 0 {
+		config.Upgrade.Stop = cutoff.ShortAfterHang(config.Upgrade.Stop)
 	}
-	fitIntoLease(&c.Upgrade)
-	app.Shutdown = func(last context.Context) error {
-		if ctx.Err() == nil && s.service.OnTrial(c) {
+	fitIntoLease(&config.Upgrade)
+
+	// At shutdown, a timeout is only logged.
+	app.Shutdown = func(ctx context.Context) error {
+		requested := runCtx.Err() != nil
+		if !requested && s.service.OnTrial(config) {
 			s.Sockets.Exec().KeepSockets() // or the watchdog would close its copies, which a rollback needs
 		}
-		err := stop(last)
+
+		err := stopAll(ctx)
 		if errors.Is(err, context.DeadlineExceeded) {
-			c.Upgrade.Logger.Warn("the server did not stop in time, and is cut off", "after", c.ShutdownLimit(), "error", err)
+			config.Upgrade.Logger.Warn("the server did not stop in time, and is cut off",
+				"after", config.ShutdownLimit(), "error", err)
 		}
 		return withoutTimeouts(err)
 	}
 	app.Abort = app.Shutdown
+
+	// After a hand-over, the servers stop together.
 	app.StopServers = func(ctx context.Context) {
 		for _, stop := range s.addStops {
 			go stop(ctx) // the stop sequence returns the error later
 		}
 	}
-	return s.service.Run(ctx, c, app)
 }
 
 // withoutTimeouts removes the timeouts from the errors that are joined in err, and returns the rest.
-func withoutTimeouts(err error) (rest error) {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		for _, err := range joined.Unwrap() {
-			rest = errors.Join(rest, withoutTimeouts(err))
+func withoutTimeouts(err error) error {
+	joined, isJoined := err.(interface{ Unwrap() []error })
+	if !isJoined {
+		if errors.Is(err, context.DeadlineExceeded) {
+			return nil
 		}
-	} else if !errors.Is(err, context.DeadlineExceeded) {
-		rest = err
+		return err
+	}
+
+	var rest error
+	for _, part := range joined.Unwrap() {
+		rest = errors.Join(rest, withoutTimeouts(part))
 	}
 	return rest
 }
@@ -212,12 +265,16 @@ func beforeRestart(stop, last func(context.Context) error) func(context.Context)
 	return func(ctx context.Context) error {
 		graceful := context.WithoutCancel(ctx)
 		if deadline, ok := ctx.Deadline(); ok {
+			// The engine may report this cause or its own, so both name the limit.
+			limit := time.Until(deadline)
+			rounded := limit.Round(min(limit, time.Second))
+			cause := fmt.Errorf("no answer within %v: %w", rounded, context.DeadlineExceeded)
+
 			var cancel context.CancelFunc
-			limit := time.Until(deadline) // the engine may report this cause or its own, so both name the limit
-			cause := fmt.Errorf("no answer within %v: %w", limit.Round(min(limit, time.Second)), context.DeadlineExceeded)
 			graceful, cancel = context.WithDeadlineCause(graceful, deadline, cause)
 			defer cancel()
 		}
+
 		err := stop(graceful)
 		if last != nil {
 			err = errors.Join(err, last(ctx))

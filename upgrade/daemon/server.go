@@ -42,11 +42,24 @@ type Server struct {
 // settings returns a copy of the server's current public fields, for package service.
 func (s *Server) settings() *service.Config {
 	return &service.Config{
-		Package: "daemon", Product: s.Product, Version: s.Version, Variant: s.Variant,
-		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
-		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
-		Fleet: func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) }, HealthDelay: s.HealthDelay,
-		Started: s.Started, Sockets: s.Sockets, HandOver: s.HandOver,
+		Package:         "daemon",
+		Product:         s.Product,
+		Version:         s.Version,
+		Variant:         s.Variant,
+		Keys:            s.Keys,
+		Feed:            s.Feed,
+		Dir:             s.Dir,
+		Data:            s.Data,
+		Upgrade:         s.Upgrade,
+		Restart:         s.Restart,
+		HandOver:        s.HandOver,
+		Serving:         s.Serving,
+		Fleet:           func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) },
+		SyncTimeout:     s.SyncTimeout,
+		ShutdownTimeout: s.ShutdownTimeout,
+		HealthDelay:     s.HealthDelay,
+		Started:         s.Started,
+		Sockets:         s.Sockets,
 	}
 }
 

@@ -86,7 +86,13 @@ func New(c Config) *Data {
 func (d *Data) files() *datafiles.Set {
 	d.once.Do(func() {
 		d.set = datafiles.New(datafiles.Config{
-			Path: d.Path, Version: d.Version, Check: d.Check, Format: d.Format, Skip: d.Skip, NoCopy: d.NoCopy, Logger: d.Logger,
+			Path:    d.Path,
+			Version: d.Version,
+			Check:   d.Check,
+			Format:  d.Format,
+			Skip:    d.Skip,
+			NoCopy:  d.NoCopy,
+			Logger:  d.Logger,
 		}, d.dir)
 	})
 	return d.set
@@ -111,63 +117,89 @@ func (d *Data) Prepare(started *upgrade.Started) error {
 // already has are still called. Call Attach after the data is open and c.Restart is set, and before [upgrade.New].
 func (d *Data) Attach(c *upgrade.Config) {
 	files := d.files()
-	drain := c.Drain
-	stop := c.Stop
+	if c.Drain != nil && c.Stop != nil {
+		c.Drain = d.wrapDrain(c.Drain)
+	}
+	c.Stop = d.wrapStop(c.Stop)
+
 	confirm := c.Restart.Confirm
-	readable := c.Readable
-	committed := c.Committed
-	if drain != nil && stop != nil {
-		c.Drain = func(ctx context.Context) (func(), error) {
-			if cutoff.RestartID(ctx) == "" {
-				files.Reserve()
-			}
-			undo, err := drain(ctx)
-			if err != nil {
-				files.Release()
-				return nil, err
-			}
-			return func() {
-				if undo != nil {
-					undo()
-				}
-				files.Release()
-			}, nil
-		}
-	}
-	c.Stop = func(ctx context.Context) error {
-		var err error
-		if cutoff.RestartID(ctx) == "" { // a rolling restart needs no copy, and leaves the existing ones alone
-			err = d.Leave()
-		}
-		if err != nil || stop == nil {
-			return err
-		}
-		err = stop(ctx)
-		if err == nil {
-			files.LeaveCopy(ctx)
-		}
-		return err
-	}
 	c.Restart.Confirm = func() {
 		if confirm != nil {
 			confirm()
 		}
 		files.Confirmed()
 	}
+
+	// A rollback needs the consent of both the copies and the application.
+	readable := c.Readable
 	files.Attached.Store(true)
 	files.OwnHook.Store(readable != nil)
 	c.Readable = func(ctx context.Context, version string) error {
-		if err := files.Readable(ctx, version); err != nil || readable == nil {
+		if err := files.Readable(ctx, version); err != nil {
 			return err
+		}
+		if readable == nil {
+			return nil
 		}
 		return readable(ctx, version)
 	}
+
+	// After a commit, no rollback needs the copies.
+	committed := c.Committed
 	c.Committed = func(ctx context.Context) error {
 		err := d.Forget()
 		if committed != nil {
 			err = errors.Join(err, committed(ctx))
 		}
 		return err
+	}
+}
+
+type drainFunc = func(context.Context) (undo func(), err error)
+
+// wrapDrain returns a Drain hook that makes the reservation for a copy and then calls drain. The reservation is released
+// if the drain fails or is undone.
+func (d *Data) wrapDrain(drain drainFunc) drainFunc {
+	files := d.files()
+	return func(ctx context.Context) (func(), error) {
+		if cutoff.RestartID(ctx) == "" { // a rolling restart needs no copy
+			files.Reserve()
+		}
+
+		undoDrain, err := drain(ctx)
+		if err != nil {
+			files.Release()
+			return nil, err
+		}
+
+		undo := func() {
+			if undoDrain != nil {
+				undoDrain()
+			}
+			files.Release()
+		}
+		return undo, nil
+	}
+}
+
+// wrapStop returns a Stop hook that prepares the data for the next binary. stop is the application's hook, or nil.
+func (d *Data) wrapStop(stop func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if cutoff.RestartID(ctx) == "" { // a rolling restart needs no copy, and leaves the existing ones alone
+			if err := d.Leave(); err != nil {
+				return err
+			}
+		}
+
+		// The data can be copied only once the application has closed it.
+		if stop == nil {
+			return nil
+		}
+		if err := stop(ctx); err != nil {
+			return err
+		}
+		d.files().LeaveCopy(ctx)
+		return nil
 	}
 }
 

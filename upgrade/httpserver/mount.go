@@ -14,14 +14,14 @@ import (
 // mount adds the upgrade API to s.Mux, or else to the handler of srv. It does nothing unless Admin or c.Authorize is
 // set. The routes for members are always refused on this port.
 func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
-	prefix := strings.TrimRight(cmp.Or(c.Prefix, httpapi.DefaultPrefix), "/")
 	authorize := c.Authorize
 	if authorize == nil && s.Admin != nil {
 		authorize = func(r *http.Request, _ httpapi.Right) error { return s.Admin(r) }
 	}
 	if authorize == nil {
-		return nil
+		return nil // the application allows no remote access
 	}
+
 	c.Authorize = func(r *http.Request, right httpapi.Right) error {
 		if right == httpapi.RightPeer {
 			return errors.New("this route is only for members, on their own port")
@@ -32,6 +32,9 @@ func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 	if err != nil {
 		return err
 	}
+
+	// A Mux gets the whole API. Otherwise only the upgrade routes are taken from the application's handler.
+	prefix := strings.TrimRight(cmp.Or(c.Prefix, httpapi.DefaultPrefix), "/")
 	if s.Mux != nil {
 		s.Mux.Handle(prefix+"/", api)
 		return nil
@@ -68,17 +71,26 @@ type router struct {
 }
 
 func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if h.exact != "" && r.URL.Path == h.exact {
+	if h.isAPIPath(r.URL.Path) {
 		h.api.ServeHTTP(w, r)
 		return
 	}
+	h.app.ServeHTTP(w, r)
+}
+
+// isAPIPath reports whether path is h.exact, one of h.roots, or below one of those.
+func (h *router) isAPIPath(path string) bool {
+	if h.exact != "" && path == h.exact {
+		return true
+	}
 	for _, root := range h.roots {
-		if rest, below := strings.CutPrefix(r.URL.Path, root); below && (rest == "" || rest[0] == '/') {
-			h.api.ServeHTTP(w, r)
-			return
+		rest, hasPrefix := strings.CutPrefix(path, root)
+		endsAtSegment := rest == "" || rest[0] == '/'
+		if hasPrefix && endsAtSegment {
+			return true
 		}
 	}
-	h.app.ServeHTTP(w, r)
+	return false
 }
 
 // Unwrap lets package restart see what kind of handler the application has.

@@ -38,11 +38,26 @@ type Server struct {
 // settings returns a copy of the server's current public fields, for package service.
 func (s *Server) settings() *service.Config {
 	return &service.Config{
-		Package: "httpserver", Product: s.Product, Version: s.Version, Variant: s.Variant,
-		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, NoSocket: s.NoSocket, API: s.API, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
-		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
-		Fleet: func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) }, HealthDelay: s.HealthDelay,
-		Started: s.Started, Sockets: s.Sockets, HandOver: s.HandOver,
+		Package:         "httpserver",
+		Product:         s.Product,
+		Version:         s.Version,
+		Variant:         s.Variant,
+		Keys:            s.Keys,
+		Feed:            s.Feed,
+		Dir:             s.Dir,
+		NoSocket:        s.NoSocket,
+		API:             s.API,
+		Data:            s.Data,
+		Upgrade:         s.Upgrade,
+		Restart:         s.Restart,
+		HandOver:        s.HandOver,
+		Serving:         s.Serving,
+		Fleet:           func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) },
+		SyncTimeout:     s.SyncTimeout,
+		ShutdownTimeout: s.ShutdownTimeout,
+		HealthDelay:     s.HealthDelay,
+		Started:         s.Started,
+		Sockets:         s.Sockets,
 	}
 }
 
@@ -131,7 +146,9 @@ func (s *Server) CatchUp(ctx context.Context) error {
 // ListenAndServe returns nil when SIGTERM, SIGINT or an upgrade has stopped the server. It also returns nil as soon as
 // you call srv.Shutdown or srv.Close, unless that is part of a restart.
 func (s *Server) ListenAndServe(srv *http.Server) error {
-	return s.listen(cmp.Or(srv.Addr, ":http"), func(ctx context.Context, l net.Listener) error { return s.Serve(ctx, srv, l) })
+	return s.listen(cmp.Or(srv.Addr, ":http"), func(ctx context.Context, l net.Listener) error {
+		return s.Serve(ctx, srv, l)
+	})
 }
 
 // ListenAndServeTLS is like [Server.ListenAndServe], but serves HTTPS. The file names may be empty if srv.TLSConfig has
@@ -169,23 +186,31 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 	if err := s.ensureBooted(); err != nil {
 		return err
 	}
-	var reads []func() error
+
+	var rereads []func() error
 	if certFile != "" || keyFile != "" {
 		pair, err := certfile.Pair(certFile, keyFile)
 		if err != nil {
 			return fmt.Errorf("httpserver: %w", err)
 		}
-		c := &tls.Config{}
+		config := &tls.Config{}
 		if srv.TLSConfig != nil {
-			c = srv.TLSConfig.Clone()
+			config = srv.TLSConfig.Clone()
 		}
-		c.Certificates = []tls.Certificate{pair}
-		srv.TLSConfig = c
-		cert := service.Absolute(certFile)
-		key := service.Absolute(keyFile)
-		reads = append(reads, func() error { _, err := certfile.Pair(cert, key); return err })
+		config.Certificates = []tls.Certificate{pair}
+		srv.TLSConfig = config
+
+		// The next start needs these files too, so they are reread before a restart.
+		certPath := service.Absolute(certFile)
+		keyPath := service.Absolute(keyFile)
+		rereads = append(rereads, func() error {
+			_, err := certfile.Pair(certPath, keyPath)
+			return err
+		})
 	}
-	return s.serve(ctx, srv, func() error { return srv.ServeTLS(l, "", "") }, "https://"+hostOf(l), reads...)
+
+	accept := func() error { return srv.ServeTLS(l, "", "") } // the certificate is in srv.TLSConfig
+	return s.serve(ctx, srv, accept, "https://"+hostOf(l), rereads...)
 }
 
 // hostOf returns the host and port of l for a URL. It uses localhost if l has no specific IP address.
@@ -209,7 +234,8 @@ func (s *Server) ensureBooted() error {
 
 // serve adds the API and the health route to srv, and runs the engine while accept serves clients. Before a restart,
 // the functions in reads reread the caller's files to check that the next start would succeed.
-func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string, reads ...func() error) error {
+func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string,
+	reads ...func() error) error {
 	if err := s.ensureBooted(); err != nil {
 		return err
 	}
@@ -217,32 +243,41 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 	if err != nil {
 		return err
 	}
-	c := s.settings()
-	var shutDown atomic.Bool
-	return s.service.Run(ctx, c, service.App{
-		URL: url, Rereads: reads,
-		Mount: func(o *upgrade.Orchestrator) error {
-			if err := s.mount(srv, c.APIConfig(o)); err != nil {
-				return err
-			}
-			if health != nil {
-				srv.Handler = &router{app: handlerOf(srv), api: health, exact: s.Health}
-			}
-			if err := s.Sockets.Attach(srv); err != nil {
-				return fmt.Errorf("httpserver: %w", err)
-			}
-			return nil
-		},
-		Servers: []func() error{func() error {
-			err := accept()
-			shutDown.Store(errors.Is(err, http.ErrServerClosed))
+	config := s.settings()
+
+	// The routes can be added only once the engine exists.
+	mount := func(o *upgrade.Orchestrator) error {
+		if err := s.mount(srv, config.APIConfig(o)); err != nil {
 			return err
-		}},
-		Shutdown: func(ctx context.Context) error {
-			if shutDown.Load() { // the application has called Shutdown; do not limit its wait or repeat its hooks
-				return nil
-			}
-			return c.ShutdownHTTP(ctx, srv)
-		},
+		}
+		if health != nil {
+			srv.Handler = &router{app: handlerOf(srv), api: health, exact: s.Health}
+		}
+		if err := s.Sockets.Attach(srv); err != nil {
+			return fmt.Errorf("httpserver: %w", err)
+		}
+		return nil
+	}
+
+	var closedByApp atomic.Bool
+	serve := func() error {
+		err := accept()
+		closedByApp.Store(errors.Is(err, http.ErrServerClosed))
+		return err
+	}
+	shutdown := func(ctx context.Context) error {
+		if closedByApp.Load() {
+			// The application has called Shutdown; do not limit its wait or repeat its hooks.
+			return nil
+		}
+		return config.ShutdownHTTP(ctx, srv)
+	}
+
+	return s.service.Run(ctx, config, service.App{
+		URL:      url,
+		Rereads:  reads,
+		Mount:    mount,
+		Servers:  []func() error{serve},
+		Shutdown: shutdown,
 	})
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -47,61 +48,64 @@ type Source interface {
 // in a process.
 func New(c Config) prometheus.Collector {
 	m := &collector{Config: c}
-	for _, d := range []struct {
-		to         **prometheus.Desc
-		name, help string
-		labels     []string
-	}{
-		{&m.binary, "program_info", "Product and version of the binary that this member runs.",
-			[]string{"product", "version"}},
-		{&m.serving, "serving", "1 if this fleet member serves clients; otherwise 0, with the reason.", []string{"reason"}},
-		{&m.needed, "min_available_members", "Minimum number of fleet members that must serve clients.", nil},
-		{&m.status, "run_status", "1 for the current status of the upgrade or rollback; otherwise 0.", []string{"status"}},
-		{&m.run, "run_info", "The current or last run (upgrade or rollback).", []string{"kind", "from", "to", "reason"}},
-		{&m.started, "run_start_timestamp_seconds", "When the current or last run started.", nil},
-		{&m.ended, "run_end_timestamp_seconds", "When the last run ended.", nil},
-		{&m.waiting, "run_waiting_timestamp_seconds", "When the run's current wait began.", []string{"reason"}},
-		{&m.wave, "run_wave", "Number of the run's most recent wave.", nil},
-		{&m.failures, "run_failed_members", "Number of failed members that the run has tolerated.", nil},
-		{&m.turn, "turn_state_timestamp_seconds", "When an upgrading member entered this state.",
-			[]string{"member", "state"}},
-		{&m.deadline, "turn_deadline_timestamp_seconds", "When the member's upgrade times out.", []string{"member"}},
-		{&m.rollback, "turn_put_back_timestamp_seconds", "When a restarted member rolls back unless it becomes healthy.",
-			[]string{"member"}},
-		{&m.trial, "trial_deadline_timestamp_seconds", "When this member rolls back unless its new binary is healthy.", nil},
-		{&m.rejected, "rejected_programs", "Number of binaries recorded as rolled back on this machine.", nil},
-		{&m.took, "last_turn_duration_seconds", "Duration of this member's last upgrade or rollback.", nil},
-		{&m.outage, "last_outage_duration_seconds", "Downtime of this member during its last upgrade or rollback.", nil},
-		{&m.previous, "previous_program_info", "The binary that this member keeps for a rollback.", []string{"version"}},
-		{&m.drift, "version_drift_info", "Present if this member runs an unexpected version.",
-			[]string{"version", "expected"}},
-		{&m.failing, "record_unreachable_timestamp_seconds", "When this member lost access to the upgrade state.", nil},
-		{&m.feed, "feed_info", "The update policy's mode, and why no release is being installed.",
-			[]string{"mode", "reason"}},
-		{&m.available, "feed_available_info", "The newer release that the feed offers.", []string{"version"}},
-		{&m.problem, "feed_problem_timestamp_seconds", "When the release feed became unusable.", []string{"reason"}},
-		{&m.feedExpiry, "feed_expiry_timestamp_seconds", "When the release feed expires.", nil},
-		{&m.withdrawn, "feed_withdrawn", "1 if a withdrawn release is running; otherwise 0.", nil},
-		{&m.bake, "bake_end_timestamp_seconds", "When this member's bake time ends.", []string{"version"}},
-		{&m.alarm, "bake_alarm", "1 if the version failed during its bake time on this member.", []string{"version"}},
-		{&m.verdict, "canary_verdict_info", "The verdict of canary analysis on this member's last upgrade.",
-			[]string{"version", "verdict"}},
-		{&m.period, "canary_period_seconds", "Length of the period before or after the restart.", []string{"period"}},
-		{&m.requests, "canary_requests", "Number of requests in the period.", []string{"period"}},
-		{&m.errorRatio, "canary_error_ratio", "Share of the period's requests that failed.", []string{"period"}},
-		{&m.rejectedRatio, "canary_rejected_ratio", "Share of the period's requests that were rejected.",
-			[]string{"period"}},
-		{&m.latency, "canary_latency_seconds", "Geometric mean latency of the period's successful requests.",
-			[]string{"period"}},
-		{&m.canaryAlarm, "canary_alarm", "1 if canary analysis has raised an alarm for the version; otherwise 0.",
-			[]string{"version"}},
-		{&m.alarms, "alarm_info", "An alarm that is raised, and not overruled.", []string{"source", "version"}},
-		{&m.expiry, "certificate_expiry_timestamp_seconds", "Earliest expiry of this member's certificates.", nil},
-	} {
-		*d.to = prometheus.NewDesc("leaderlast_"+d.name, d.help, d.labels, nil)
-		m.all = append(m.all, *d.to)
-	}
+
+	// This member's binaries.
+	m.binary = m.gauge("program_info", "Product and version of the binary that this member runs.", "product", "version")
+	m.serving = m.gauge("serving", "1 if this fleet member serves clients; otherwise 0, with the reason.", "reason")
+	m.needed = m.gauge("min_available_members", "Minimum number of fleet members that must serve clients.")
+
+	// The run and its turns, which are the same on all members.
+	m.status = m.gauge("run_status", "1 for the current status of the upgrade or rollback; otherwise 0.", "status")
+	m.run = m.gauge("run_info", "The current or last run (upgrade or rollback).", "kind", "from", "to", "reason")
+	m.started = m.gauge("run_start_timestamp_seconds", "When the current or last run started.")
+	m.ended = m.gauge("run_end_timestamp_seconds", "When the last run ended.")
+	m.waiting = m.gauge("run_waiting_timestamp_seconds", "When the run's current wait began.", "reason")
+	m.wave = m.gauge("run_wave", "Number of the run's most recent wave.")
+	m.failures = m.gauge("run_failed_members", "Number of failed members that the run has tolerated.")
+	m.turn = m.gauge("turn_state_timestamp_seconds", "When an upgrading member entered this state.", "member", "state")
+	m.deadline = m.gauge("turn_deadline_timestamp_seconds", "When the member's upgrade times out.", "member")
+	m.rollback = m.gauge("turn_put_back_timestamp_seconds",
+		"When a restarted member rolls back unless it becomes healthy.", "member")
+
+	// This member's trial and past upgrades.
+	m.trial = m.gauge("trial_deadline_timestamp_seconds", "When this member rolls back unless its new binary is healthy.")
+	m.rejected = m.gauge("rejected_programs", "Number of binaries recorded as rolled back on this machine.")
+	m.took = m.gauge("last_turn_duration_seconds", "Duration of this member's last upgrade or rollback.")
+	m.outage = m.gauge("last_outage_duration_seconds", "Downtime of this member during its last upgrade or rollback.")
+	m.previous = m.gauge("previous_program_info", "The binary that this member keeps for a rollback.", "version")
+	m.drift = m.gauge("version_drift_info", "Present if this member runs an unexpected version.", "version", "expected")
+	m.failing = m.gauge("record_unreachable_timestamp_seconds", "When this member lost access to the upgrade state.")
+
+	// Automatic updates.
+	m.feed = m.gauge("feed_info", "The update policy's mode, and why no release is being installed.", "mode", "reason")
+	m.available = m.gauge("feed_available_info", "The newer release that the feed offers.", "version")
+	m.problem = m.gauge("feed_problem_timestamp_seconds", "When the release feed became unusable.", "reason")
+	m.feedExpiry = m.gauge("feed_expiry_timestamp_seconds", "When the release feed expires.")
+	m.withdrawn = m.gauge("feed_withdrawn", "1 if a withdrawn release is running; otherwise 0.")
+
+	// Bake time, canary analysis and alarms.
+	m.bake = m.gauge("bake_end_timestamp_seconds", "When this member's bake time ends.", "version")
+	m.alarm = m.gauge("bake_alarm", "1 if the version failed during its bake time on this member.", "version")
+	m.verdict = m.gauge("canary_verdict_info",
+		"The verdict of canary analysis on this member's last upgrade.", "version", "verdict")
+	m.period = m.gauge("canary_period_seconds", "Length of the period before or after the restart.", "period")
+	m.requests = m.gauge("canary_requests", "Number of requests in the period.", "period")
+	m.errorRatio = m.gauge("canary_error_ratio", "Share of the period's requests that failed.", "period")
+	m.rejectedRatio = m.gauge("canary_rejected_ratio", "Share of the period's requests that were rejected.", "period")
+	m.latency = m.gauge("canary_latency_seconds", "Geometric mean latency of the period's successful requests.", "period")
+	m.canaryAlarm = m.gauge("canary_alarm",
+		"1 if canary analysis has raised an alarm for the version; otherwise 0.", "version")
+	m.alarms = m.gauge("alarm_info", "An alarm that is raised, and not overruled.", "source", "version")
+
+	m.expiry = m.gauge("certificate_expiry_timestamp_seconds", "Earliest expiry of this member's certificates.")
 	return m
+}
+
+// gauge declares a metric, which Describe then lists.
+func (m *collector) gauge(name, help string, labels ...string) *prometheus.Desc {
+	desc := prometheus.NewDesc("leaderlast_"+name, help, labels, nil)
+	m.all = append(m.all, desc)
+	return desc
 }
 
 type collector struct {
@@ -125,135 +129,192 @@ func (m *collector) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *collector) Collect(to chan<- prometheus.Metric) {
-	s := m.Source.Snapshot()
-	r := s.Run
-	set := func(d *prometheus.Desc, value float64, labels ...string) {
-		for i, l := range labels {
-			labels[i] = printable(l)
-		}
-		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+	out := exporter(to)
+	snapshot := m.Source.Snapshot()
+
+	out.set(m.binary, 1, snapshot.Product, snapshot.Version)
+	if inFleet := snapshot.MinAvailable > 0; inFleet {
+		out.set(m.serving, oneIf(snapshot.NotServing == ""), snapshot.NotServing)
+		out.set(m.needed, float64(snapshot.MinAvailable))
 	}
-	setTime := func(d *prometheus.Desc, at time.Time, labels ...string) {
-		if !at.IsZero() {
-			set(d, float64(at.UnixMilli())/1000, labels...)
-		}
+
+	m.collectRun(out, &snapshot.Run)
+	m.collectMember(out, &snapshot)
+	m.collectAlarms(out, &snapshot)
+	if snapshot.Analysis != nil {
+		m.collectAnalysis(out, snapshot.Analysis)
 	}
-	set(m.binary, 1, s.Product, s.Version)
-	if s.MinAvailable > 0 {
-		set(m.serving, oneIf(s.NotServing == ""), s.NotServing)
-		set(m.needed, float64(s.MinAvailable))
-	}
-	for _, status := range []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
-		set(m.status, oneIf(r.Status == status), cmp.Or(string(status), "none"))
-	}
-	if r.Status != tracking.None {
-		set(m.run, 1, r.Kind, r.From, r.Archive.Version, r.Reason)
-		setTime(m.started, r.Started)
-		setTime(m.ended, r.Ended)
-	}
-	if r.Status != tracking.None && r.Wave.Of != "" && r.Wave.Of == r.ID {
-		set(m.wave, float64(r.Wave.Number))
-		set(m.failures, float64(len(r.Wave.Failed)))
-	}
-	setTime(m.waiting, r.Fleet.HaltedAt, reasons.CommitsLost)
-	if r.Status == tracking.Working {
-		m.collectTurns(r, setTime)
-	}
-	setTime(m.trial, s.PutBack)
-	set(m.rejected, float64(s.Rejected))
-	if s.Last != nil {
-		set(m.took, s.Last.Took.Seconds())
-		set(m.outage, s.Last.Away.Seconds())
-	}
-	if s.Previous != "" {
-		set(m.previous, 1, s.Previous)
-	}
-	if s.Expected != "" {
-		set(m.drift, 1, s.Version, s.Expected)
-	}
-	setTime(m.failing, s.Failing)
-	if b := s.Bake; b != nil {
-		setTime(m.bake, b.Until, b.Version)
-		set(m.alarm, oneIf(b.Alarm != ""), b.Version)
-	}
-	canary := map[string]bool{} // by version
-	if r.Analyzed().Evidence != nil {
-		canary[r.Archive.Version] = false
-	}
-	for _, a := range decide.RunAlarms(&r) {
-		canary[cmp.Or(a.Version, r.Archive.Version)] = true
-	}
-	for _, a := range s.Alarms {
-		set(m.alarms, 1, a.Source, a.Version)
-	}
-	for version, raised := range canary {
-		set(m.canaryAlarm, oneIf(raised), version)
-	}
-	if s.Analysis != nil {
-		m.collectAnalysis(*s.Analysis, set)
-	}
-	if f := s.Feed; f != nil {
-		set(m.feed, 1, f.Policy.Mode, cmp.Or(f.Waiting, &tracking.Waiting{}).Reason)
-		set(m.withdrawn, oneIf(f.Withdrawn != ""))
-		setTime(m.feedExpiry, f.Expires)
-		if f.Latest != "" {
-			set(m.available, 1, f.Latest)
-		}
-		if f.Problem != nil {
-			setTime(m.problem, f.Problem.Since, f.Problem.Reason)
-		}
+	if snapshot.Feed != nil {
+		m.collectFeed(out, snapshot.Feed)
 	}
 	if m.Certificates != nil {
-		setTime(m.expiry, firstExpiry(m.Certificates()))
+		out.setTime(m.expiry, firstExpiry(m.Certificates()))
 	}
 }
 
-// collectAnalysis exports this member's canary analysis. Without requests, ratios and latencies are absent rather than
-// 0.
-func (m *collector) collectAnalysis(a tracking.Analysis, set func(*prometheus.Desc, float64, ...string)) {
-	set(m.verdict, 1, a.Version, a.Verdict)
-	for period, t := range map[string]tracking.Traffic{"before": a.Before, "after": a.After} {
-		set(m.period, float64(t.Seconds), period)
-		set(m.requests, float64(t.Requests), period)
-		if t.Requests > 0 {
-			set(m.errorRatio, float64(t.Failed)/float64(t.Requests), period)
-			set(m.rejectedRatio, float64(t.Rejected)/float64(t.Requests), period)
+// An exporter sends the values of one call of Collect.
+type exporter chan<- prometheus.Metric
+
+// set exports value.
+func (e exporter) set(desc *prometheus.Desc, value float64, labels ...string) {
+	for i, label := range labels {
+		labels[i] = printable(label)
+	}
+	e <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
+}
+
+// setTime exports at in Unix seconds, unless it is zero.
+func (e exporter) setTime(desc *prometheus.Desc, at time.Time, labels ...string) {
+	if !at.IsZero() {
+		e.set(desc, float64(at.UnixMilli())/1000, labels...)
+	}
+}
+
+// collectRun exports the current or last run.
+func (m *collector) collectRun(out exporter, run *tracking.Run) {
+	statuses := []tracking.Status{
+		tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed,
+	}
+	for _, status := range statuses {
+		out.set(m.status, oneIf(run.Status == status), cmp.Or(string(status), "none"))
+	}
+
+	if run.Status != tracking.None {
+		out.set(m.run, 1, run.Kind, run.From, run.Archive.Version, run.Reason)
+		out.setTime(m.started, run.Started)
+		out.setTime(m.ended, run.Ended)
+
+		hasWave := run.Wave.Of != "" && run.Wave.Of == run.ID
+		if hasWave {
+			out.set(m.wave, float64(run.Wave.Number))
+			out.set(m.failures, float64(len(run.Wave.Failed)))
 		}
-		if t.Latency > 0 {
-			set(m.latency, t.Latency.Seconds(), period)
+	}
+
+	// A fleet can be halted whether or not a run is in progress.
+	out.setTime(m.waiting, run.Fleet.HaltedAt, reasons.CommitsLost)
+	if run.Status == tracking.Working {
+		m.collectTurns(out, run)
+	}
+}
+
+// collectMember exports this member's trial, the result of its last turn, its binaries and its access to the record.
+func (m *collector) collectMember(out exporter, s *upgrade.Snapshot) {
+	out.setTime(m.trial, s.PutBack)
+	out.set(m.rejected, float64(s.Rejected))
+	if s.Last != nil {
+		out.set(m.took, s.Last.Took.Seconds())
+		out.set(m.outage, s.Last.Away.Seconds())
+	}
+
+	if s.Previous != "" {
+		out.set(m.previous, 1, s.Previous)
+	}
+	if s.Expected != "" {
+		out.set(m.drift, 1, s.Version, s.Expected)
+	}
+	out.setTime(m.failing, s.Failing)
+}
+
+// collectAlarms exports the bake time and all alarms.
+func (m *collector) collectAlarms(out exporter, s *upgrade.Snapshot) {
+	if bake := s.Bake; bake != nil {
+		out.setTime(m.bake, bake.Until, bake.Version)
+		out.set(m.alarm, oneIf(bake.Alarm != ""), bake.Version)
+	}
+	for _, alarm := range s.Alarms {
+		out.set(m.alarms, 1, alarm.Source, alarm.Version)
+	}
+
+	// A version that canary analysis has judged is exported as 0, unless it has an alarm.
+	run := &s.Run
+	raisedByVersion := map[string]bool{}
+	if run.Analyzed().Evidence != nil {
+		raisedByVersion[run.Archive.Version] = false
+	}
+	for _, alarm := range decide.RunAlarms(run) {
+		version := cmp.Or(alarm.Version, run.Archive.Version)
+		raisedByVersion[version] = true
+	}
+	for version, raised := range raisedByVersion {
+		out.set(m.canaryAlarm, oneIf(raised), version)
+	}
+}
+
+// collectFeed exports the state of automatic updates.
+func (m *collector) collectFeed(out exporter, feed *api.StatusFeed) {
+	waitReason := ""
+	if feed.Waiting != nil {
+		waitReason = feed.Waiting.Reason
+	}
+	out.set(m.feed, 1, feed.Policy.Mode, waitReason)
+	out.set(m.withdrawn, oneIf(feed.Withdrawn != ""))
+	out.setTime(m.feedExpiry, feed.Expires)
+
+	if feed.Latest != "" {
+		out.set(m.available, 1, feed.Latest)
+	}
+	if feed.Problem != nil {
+		out.setTime(m.problem, feed.Problem.Since, feed.Problem.Reason)
+	}
+}
+
+// collectAnalysis exports this member's canary analysis.
+func (m *collector) collectAnalysis(out exporter, analysis *tracking.Analysis) {
+	out.set(m.verdict, 1, analysis.Version, analysis.Verdict)
+	m.collectTraffic(out, "before", analysis.Before)
+	m.collectTraffic(out, "after", analysis.After)
+}
+
+// collectTraffic exports the traffic of one period. Without requests, ratios and latencies are absent rather than 0.
+func (m *collector) collectTraffic(out exporter, period string, traffic tracking.Traffic) {
+	out.set(m.period, float64(traffic.Seconds), period)
+	out.set(m.requests, float64(traffic.Requests), period)
+	if traffic.Requests > 0 {
+		out.set(m.errorRatio, float64(traffic.Failed)/float64(traffic.Requests), period)
+		out.set(m.rejectedRatio, float64(traffic.Rejected)/float64(traffic.Requests), period)
+	}
+	if traffic.Latency > 0 {
+		out.set(m.latency, traffic.Latency.Seconds(), period)
+	}
+}
+
+// collectTurns exports the current wait of the active run, and the state and deadlines of each upgrading member.
+func (m *collector) collectTurns(out exporter, run *tracking.Run) {
+	if run.Wish == tracking.Pause {
+		out.setTime(m.waiting, run.PausedAt, reasons.Paused)
+	} else if waiting := run.WaitsFor(); waiting != nil {
+		out.setTime(m.waiting, waiting.Since, waiting.Reason)
+	}
+
+	for _, turn := range run.Turns {
+		out.setTime(m.turn, turn.Since, turn.Member, string(turn.State))
+		if !turn.Began.IsZero() {
+			out.setTime(m.deadline, turn.Began.Add(run.Rules.MemberTimeout), turn.Member)
+		}
+		if turn.Confirm > 0 && unhealthy(run, turn) {
+			out.setTime(m.rollback, turn.Since.Add(turn.Confirm), turn.Member)
 		}
 	}
 }
 
-// collectTurns exports the current wait of the active run r, and the state and deadlines of each upgrading member.
-func (m *collector) collectTurns(r tracking.Run, setTime func(*prometheus.Desc, time.Time, ...string)) {
-	switch w := r.WaitsFor(); {
-	case r.Wish == tracking.Pause:
-		setTime(m.waiting, r.PausedAt, reasons.Paused)
-	case w != nil:
-		setTime(m.waiting, w.Since, w.Reason)
+// unhealthy reports whether the member of turn has restarted, and its new binary is not known to be healthy. Only then
+// is its deadline for an automatic rollback exported.
+func unhealthy(run *tracking.Run, turn tracking.Turn) bool {
+	if turn.State != tracking.Restarting && turn.State != tracking.Rejoining {
+		return false
 	}
-	for _, t := range r.Turns {
-		setTime(m.turn, t.Since, t.Member, string(t.State))
-		if !t.Began.IsZero() {
-			setTime(m.deadline, t.Began.Add(r.Rules.MemberTimeout), t.Member)
-		}
-		if t.Confirm > 0 && unhealthy(r, t) {
-			setTime(m.rollback, t.Since.Add(t.Confirm), t.Member)
-		}
-	}
-}
 
-// unhealthy reports whether the member of t has restarted, and its new binary is not known to be healthy. Only then is
-// its deadline for an automatic rollback exported. Soaking means that the binary is healthy and under observation, and
-// Stopping that the old one still runs.
-func unhealthy(r tracking.Run, t tracking.Turn) bool {
-	w := t.Waiting
-	if r.Waiting != nil && r.Waiting.Member == t.Member {
-		w = r.Waiting
+	waiting := turn.Waiting
+	if run.Waiting != nil && run.Waiting.Member == turn.Member {
+		waiting = run.Waiting
 	}
-	return (t.State == tracking.Restarting || t.State == tracking.Rejoining) &&
-		(w == nil || w.Reason != reasons.Soaking && w.Reason != reasons.Stopping)
+	if waiting == nil {
+		return true
+	}
+
+	// Soaking means that the binary is healthy and under observation, and Stopping that the old one still runs.
+	return waiting.Reason != reasons.Soaking && waiting.Reason != reasons.Stopping
 }
 
 // printable replaces the unprintable characters in label. Prometheus rejects a whole scrape for invalid UTF-8, and
@@ -276,7 +337,10 @@ func oneIf(is bool) float64 {
 
 func firstExpiry(all []*x509.Certificate) (first time.Time) {
 	for _, c := range all {
-		if c != nil && (first.IsZero() || c.NotAfter.Before(first)) {
+		if c == nil {
+			continue
+		}
+		if first.IsZero() || c.NotAfter.Before(first) {
 			first = c.NotAfter
 		}
 	}

@@ -39,7 +39,9 @@ func summary(e upgrade.Ending) string {
 	if e.Note.Reason != "" {
 		text += " (" + e.Note.Reason + ")"
 	}
-	if text += " " + e.Text; e.CancelNote.Reason != "" {
+
+	text += " " + e.Text
+	if e.CancelNote.Reason != "" {
 		text += " Cancelled because: " + e.CancelNote.Reason
 	}
 	if e.Cut != nil { // restarts have aborted requests or jobs

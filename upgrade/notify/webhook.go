@@ -83,29 +83,50 @@ func Notices(address, secret string) (func(context.Context, upgrade.Notice) erro
 		if time.Since(n.At) > maxEventAge {
 			return fmt.Errorf("notify: %s is more than a day old: %w", n.Type, upgrade.ErrGivenUp)
 		}
-		return w.post(ctx, n.ID, body{n.Type, n.At, n, chatOf(n.Product, n.Installation, withEvidence(n.Text, n.Analysis))})
+		message := chatOf(n.Product, n.Installation, withEvidence(n.Text, n.Analysis))
+		return w.post(ctx, n.ID, body{Type: n.Type, Timestamp: n.At, Data: n, chat: message})
 	}, nil
 }
 
 // newWebhook validates address and secret, and returns a sender whose client follows no redirects.
 func newWebhook(address, secret string) (*webhook, error) {
-	u, err := url.Parse(strings.TrimSpace(address))
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	target, err := url.Parse(strings.TrimSpace(address))
+	if err != nil || !isWebURL(target) {
 		// Omit the address, because knowing it is often enough to post there.
-		return nil, errors.New("notify: the address of the webhook is not a URL that begins with https:// or http:// and names a host")
+		return nil, errors.New("notify: the address of the webhook is not a URL that begins with " +
+			"https:// or http:// and names a host")
 	}
-	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(strings.TrimSpace(secret), secretPrefix))
-	if strings.TrimSpace(secret) == noSecret {
-		key = nil
-	} else if err != nil || len(key) < minSecretBytes {
+	key, err := parseSecret(strings.TrimSpace(secret))
+	if err != nil {
+		return nil, err
+	}
+
+	client := &http.Client{
+		Timeout:       requestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return &webhook{to: target, key: key, client: client}, nil
+}
+
+// isWebURL reports whether u is an http or https URL with a host.
+func isWebURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != ""
+}
+
+// parseSecret returns the key with which requests are signed, or nil for a chat.
+func parseSecret(secret string) ([]byte, error) {
+	if secret == noSecret {
+		return nil, nil
+	}
+
+	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, secretPrefix))
+	if err != nil || len(key) < minSecretBytes {
 		return nil, fmt.Errorf("notify: the secret of the webhook is not %s and the base64 of %d bytes or more; "+
 			"use the one that the receiver shows, or make one: echo %[1]s$(openssl rand -base64 32); "+
 			"for Slack and other chats it is the word %[3]s", secretPrefix, minSecretBytes, noSecret)
 	}
-	return &webhook{to: u, key: key, client: &http.Client{
-		Timeout:       requestTimeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}, nil
+	return key, nil
 }
 
 type webhook struct {
@@ -119,7 +140,8 @@ func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
 	if age := time.Since(e.Ended); age > maxEventAge {
 		return fmt.Errorf("notify: run %s ended %v ago: %w", e.ID, age.Round(time.Minute), upgrade.ErrGivenUp)
 	}
-	return w.post(ctx, e.ID, body{"upgrade." + e.Result, e.Ended, e, chatOf(e.Product, e.Installation, summary(e))})
+	message := chatOf(e.Product, e.Installation, summary(e))
+	return w.post(ctx, e.ID, body{Type: "upgrade." + e.Result, Timestamp: e.Ended, Data: e, chat: message})
 }
 
 // A body has the keys of an Event, and those for a chat.
@@ -140,32 +162,36 @@ func (w *webhook) post(ctx context.Context, id string, b body) error {
 	if err != nil {
 		return fmt.Errorf("notify: encode %s: %w", id, err)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.to.String(), bytes.NewReader(data))
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, w.to.String(), bytes.NewReader(data))
 	if err != nil {
 		return fmt.Errorf("notify: %w", err)
 	}
-	now := strconv.FormatInt(time.Now().Unix(), 10)
-	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set("User-Agent", "leaderlast")
-	r.Header.Set("webhook-id", id)
+	request.Close = true // the next request may be a year away
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("User-Agent", "leaderlast")
+	request.Header.Set("webhook-id", id)
 	if w.key != nil {
-		r.Header.Set("webhook-timestamp", now)
-		r.Header.Set("webhook-signature", "v1,"+sign(w.key, id, now, data))
+		now := strconv.FormatInt(time.Now().Unix(), 10)
+		request.Header.Set("webhook-timestamp", now)
+		request.Header.Set("webhook-signature", "v1,"+sign(w.key, id, now, data))
 	}
-	r.Close = true // the next request may be a year away
-	a, err := w.client.Do(r)
+
+	response, err := w.client.Do(request)
 	if err != nil {
-		var failed *url.Error
-		if errors.As(err, &failed) {
-			err = failed.Err // without the address
+		// Omit the address, because knowing it is often enough to post there.
+		var urlErr *url.Error
+		if errors.As(err, &urlErr) {
+			err = urlErr.Err
 		}
 		return fmt.Errorf("notify: the webhook at %s is unreachable: %w", w.to.Host, err)
 	}
-	defer a.Body.Close()
-	if a.StatusCode/100 == 2 {
-		return nil
+	defer response.Body.Close()
+
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("notify: the webhook at %s has answered %w", w.to.Host, w.responseError(response))
 	}
-	return fmt.Errorf("notify: the webhook at %s has answered %w", w.to.Host, w.responseError(a))
+	return nil
 }
 
 // sign returns the signature of a request, in base64.
@@ -178,19 +204,24 @@ func sign(key []byte, id, at string, body []byte) string {
 
 // responseError converts a response with a status other than 2xx into an error that quotes a redacted excerpt of its
 // body.
-func (w *webhook) responseError(a *http.Response) error {
-	excerpt, _ := io.ReadAll(io.LimitReader(a.Body, maxExcerpt+int64(len(w.to.String()))))
-	text := strconv.Itoa(a.StatusCode)
-	if s := strings.TrimSpace(w.redact(string(excerpt))); s != "" {
-		text += " " + strconv.Quote(s[:min(len(s), maxExcerpt)])
+func (w *webhook) responseError(response *http.Response) error {
+	// Read beyond the excerpt, so that a URL which crosses its end is still recognized and redacted.
+	limit := maxExcerpt + int64(len(w.to.String()))
+	start, _ := io.ReadAll(io.LimitReader(response.Body, limit))
+	redacted := strings.TrimSpace(w.redact(string(start)))
+
+	text := strconv.Itoa(response.StatusCode)
+	if redacted != "" {
+		text += " " + strconv.Quote(redacted[:min(len(redacted), maxExcerpt)])
 	}
+
 	switch {
-	case a.StatusCode == http.StatusGone:
+	case response.StatusCode == http.StatusGone:
 		return fmt.Errorf("%s, it accepts no more events: %w", text, upgrade.ErrGivenUp)
-	case a.StatusCode/100 == 3:
+	case response.StatusCode/100 == 3:
 		return fmt.Errorf("%s: it has moved; configure its new address", text)
 	}
-	return &retryableError{text, retryAfter(a.Header.Get("Retry-After"))}
+	return &retryableError{text: text, pause: retryAfter(response.Header.Get("Retry-After"))}
 }
 
 // redact masks the parts of the webhook's URL in a response body that repeats them, as 404 pages do.

@@ -18,18 +18,20 @@ func (s *Service) CatchUp(ctx context.Context, c *Config) error {
 	if c.Fleet() == nil {
 		return nil
 	}
+
 	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
 	dir := Absolute(c.dir())
-	u, err := s.engineConfig(c, "", dir)
+	engine, err := s.engineConfig(c, "", dir)
 	if err != nil {
 		return err
 	}
-	if u.Restart.Overlaps { // no client depends on this process
-		u.Restart = c.Sockets.Exec()
+	if engine.Restart.Overlaps { // no client depends on this process, so it needs no hand-over
+		engine.Restart = c.Sockets.Exec()
 	}
+
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	return upgrade.CatchUp(ctx, u, func(ctx context.Context, o *upgrade.Orchestrator) {
+	return upgrade.CatchUp(ctx, engine, func(ctx context.Context, o *upgrade.Orchestrator) {
 		if err := s.serveCommands(ctx, c, o, dir); err != nil {
 			c.Upgrade.Logger.Warn("no socket for the operator's commands while the server catches up", "error", err)
 		}
@@ -42,20 +44,25 @@ func (s *Service) serveCommands(ctx context.Context, c *Config, o *upgrade.Orche
 	if c.NoSocket {
 		return nil
 	}
+
 	path := filepath.Join(dir, socketName)
 	if conn, err := dialSocket(ctx, path); err == nil {
+		// The previous process has left the socket open.
 		return conn.Close()
 	}
 	_ = os.Remove(path) // if this fails, Listen reports the problem
-	commands, err := s.commandSocket(c, o, dir, false)
+
+	const holdRequests = false
+	commands, err := s.commandSocket(c, o, dir, holdRequests)
 	if err != nil {
 		return err
 	}
-	l, err := viaShortPath(path, func(addr string) (net.Listener, error) { return net.Listen("unix", addr) })
+	listener, err := viaShortPath(path, func(addr string) (net.Listener, error) { return net.Listen("unix", addr) })
 	if err != nil {
 		return err
 	}
-	go commands.Serve(l)
+
+	go commands.Serve(listener)
 	<-ctx.Done()
 	return commands.Close()
 }

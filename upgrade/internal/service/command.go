@@ -31,47 +31,61 @@ const operatorHeader = "Upgrade-Operator"
 func (c *Config) Command() *cobra.Command {
 	// The variable wins, because the server may have set Dir from a flag.
 	dir := cmp.Or(os.Getenv(c.dirVariable()), c.dir())
-	socket := filepath.Join(dir, socketName)
-	here := "http://" + c.Product
+	localEndpoint := "http://" + c.Product
+
 	return upgradecmd.New(upgradecmd.Config{
 		Product:    c.Product,
-		Endpoints:  []string{here},
+		Endpoints:  []string{localEndpoint},
 		MaxArchive: c.Upgrade.MaxArchive,
-		EnvPrefix:  c.dirVariable()[:len(c.dirVariable())-len("DIR")],
-		Connect: func(ctx context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
-			client := httpapi.ClientConfig{Servers: t.Endpoints}
-			if t.Token != "" {
-				client.Auth = httpapi.BearerAuth(t.Token)
+		EnvPrefix:  strings.TrimSuffix(c.dirVariable(), "DIR"),
+		Connect: func(ctx context.Context, target upgradecmd.Target) (httpapi.ClientConfig, error) {
+			client := httpapi.ClientConfig{Servers: target.Endpoints}
+			if target.Token != "" {
+				client.Auth = httpapi.BearerAuth(target.Token)
 			}
-			if len(t.Endpoints) != 1 || t.Endpoints[0] != here {
+
+			isLocal := len(target.Endpoints) == 1 && target.Endpoints[0] == localEndpoint
+			if !isLocal {
 				return client, nil
 			}
+
+			socket := filepath.Join(dir, socketName)
 			if err := awaitSocket(ctx, socket); err != nil {
 				return client, c.noServer(dir, err)
 			}
-			client.OnlyServers = true
-			client.Auth = func(r *http.Request) error {
-				r.Header.Set(operatorHeader, operator())
-				return nil
-			}
-			client.HTTP = &http.Client{Transport: &http.Transport{
-				DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-					return dialSocket(ctx, socket)
-				},
-				ExpectContinueTimeout: 5 * time.Second, // a refusal of an upload comes before the body
-			}}
+			useSocket(&client, socket)
 			return client, nil
 		},
 	})
 }
 
+// useSocket makes client send all requests to the socket at path, in the name of the local user.
+func useSocket(client *httpapi.ClientConfig, path string) {
+	client.OnlyServers = true
+	client.Auth = func(r *http.Request) error {
+		r.Header.Set(operatorHeader, operator())
+		return nil
+	}
+	client.HTTP = &http.Client{Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return dialSocket(ctx, path)
+		},
+		ExpectContinueTimeout: 5 * time.Second, // a refusal of an upload comes before the body
+	}}
+}
+
 // awaitSocket returns an error if there is no socket at path. If the directory exists, it first waits for as long as a
 // running server may need to recreate the socket.
 func awaitSocket(ctx context.Context, path string) error {
-	for end := time.Now().Add(socketCheck + time.Second); ; {
+	deadline := time.Now().Add(socketCheck + time.Second)
+	for {
 		_, err := os.Stat(path)
-		_, noDir := os.Stat(filepath.Dir(path))
-		if !errors.Is(err, fs.ErrNotExist) || noDir != nil || time.Now().After(end) || wait.For(ctx, 50*time.Millisecond) != nil {
+		_, dirErr := os.Stat(filepath.Dir(path))
+		mayAppear := errors.Is(err, fs.ErrNotExist) && dirErr == nil
+		if !mayAppear || time.Now().After(deadline) {
+			return err
+		}
+		if wait.For(ctx, 50*time.Millisecond) != nil {
 			return err
 		}
 	}
@@ -85,50 +99,66 @@ func (c *Config) noServer(dir string, err error) error {
 			Message: "only the user of the server and root can access " + dir + ", its upgrade directory",
 			Remedy:  "run the command as one of them, with sudo for example"}
 	}
-	lacks := "there is no " + socketName + " in it"
+
+	problem := "there is no " + socketName + " in it"
 	hint := "if this is its directory, its log says why it has no socket"
 	if _, err := os.Stat(dir); err != nil {
-		lacks = "there is no such directory"
+		problem = "there is no such directory"
 		hint = "if it cannot create this directory, its log says that upgrades are disabled"
 	}
-	todo := "start the server; " + hint + "; if it logs another one as upgrades=DIR:  export " + c.dirVariable() + "=DIR"
+
+	variable := c.dirVariable()
+	remedy := "start the server; " + hint + "; if it logs another one as upgrades=DIR:  export " + variable + "=DIR"
 	if nearby := c.nearbyServerDirs(dir); len(nearby) > 0 {
-		todo = "set the directory of the server that runs here:  export " + c.dirVariable() + "=" +
-			strings.Join(nearby, "  or  "+c.dirVariable()+"=")
+		remedy = "set the directory of the server that runs here:  export " + variable + "=" +
+			strings.Join(nearby, "  or  "+variable+"=")
 	}
+
 	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: reasons.NoServer,
-		Message: "no server was found with " + dir + " as its upgrade directory: " + lacks, Remedy: todo}
+		Message: "no server was found with " + dir + " as its upgrade directory: " + problem, Remedy: remedy}
 }
 
 // nearbyServerDirs returns upgrade directories in which a server responds. It searches only the usual names, below dir
 // and below the entries of the working directory.
 func (c *Config) nearbyServerDirs(dir string) (found []string) {
-	var near []string
+	var parents []string
 	if entries, err := os.ReadDir("."); err == nil {
-		for _, e := range entries[:min(len(entries), 100)] {
-			near = append(near, e.Name())
+		for _, entry := range entries[:min(len(entries), 100)] {
+			parents = append(parents, entry.Name())
 		}
 	}
-	if here, err := filepath.Abs("."); err != nil || filepath.Dir(dir) != here { // otherwise near already has dir
-		near = append(near, dir)
+	workDir, err := filepath.Abs(".")
+	alreadyListed := err == nil && filepath.Dir(dir) == workDir
+	if !alreadyListed {
+		parents = append(parents, dir)
 	}
-	for _, parent := range near {
+
+	for _, parent := range parents {
 		for _, name := range []string{"upgrades", c.Product + "-upgrades"} {
-			other := filepath.Join(parent, name)
-			info, err := os.Stat(filepath.Join(other, socketName))
-			if err != nil || info.Mode()&fs.ModeSocket == 0 || slices.Contains(found, other) {
-				continue
-			}
-			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			conn, err := dialSocket(ctx, filepath.Join(other, socketName))
-			cancel()
-			if err == nil {
-				conn.Close()
-				found = append(found, other)
+			candidate := filepath.Join(parent, name)
+			if !slices.Contains(found, candidate) && serverListens(filepath.Join(candidate, socketName)) {
+				found = append(found, candidate)
 			}
 		}
 	}
 	return found
+}
+
+// serverListens reports whether path is a socket that takes a connection within a second.
+func serverListens(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil || info.Mode()&fs.ModeSocket == 0 {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	conn, err := dialSocket(ctx, path)
+	if err != nil {
+		return false
+	}
+	conn.Close()
+	return true
 }
 
 // operator returns the name of the user who runs the command; under sudo, that of the invoking user.

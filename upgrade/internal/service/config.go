@@ -102,7 +102,10 @@ func (c *Config) makeDir(dir string) error {
 	if err != nil {
 		return c.errorf("%w", err)
 	}
-	if !c.NoSocket && info.Mode().Perm()&0o077 != 0 && os.PathSeparator == '/' {
+
+	// Access to the directory is the socket's only authorization. Windows has no permission bits.
+	othersHaveAccess := os.PathSeparator == '/' && info.Mode().Perm()&0o077 != 0
+	if othersHaveAccess && !c.NoSocket {
 		return c.errorf("other users can access %s, which lets them upgrade this server: "+
 			"use a dedicated directory, or: chmod 700 %[1]s", dir)
 	}
@@ -114,7 +117,8 @@ func (c *Config) makeDir(dir string) error {
 func (c *Config) keys(sources []string) (keys []archive.PublicKey, removed, err error) {
 	keys = slices.Clone(c.Upgrade.Keys)
 	for _, text := range sources {
-		switch key, failure := archive.ReadPublicKey(text); {
+		key, failure := archive.ReadPublicKey(text)
+		switch {
 		case failure == nil:
 			keys = append(keys, key)
 		case errors.Is(failure, fs.ErrNotExist):
@@ -139,56 +143,66 @@ func (c *Config) meetsThreshold(keys []archive.PublicKey) bool {
 
 // engineConfig returns c.Upgrade with the wiring of a standalone server in its unset fields. It opens the keys, and the
 // stores in dir.
-func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, err error) {
-	u = c.Upgrade
-	u.Started = c.Started
-	u.Feed = cmp.Or(c.Feed, u.Feed)
+func (s *Service) engineConfig(c *Config, url, dir string) (upgrade.Config, error) {
+	engine := c.Upgrade
+	engine.Started = c.Started
+	engine.Feed = cmp.Or(c.Feed, engine.Feed)
+	engine.FeedOptions.Dir = cmp.Or(engine.FeedOptions.Dir, filepath.Join(dir, feedName))
 	if c.Fleet != nil {
-		u.Fleet = c.Fleet()
+		engine.Fleet = c.Fleet()
 	}
-	u.FeedOptions.Dir = cmp.Or(u.FeedOptions.Dir, filepath.Join(dir, feedName))
-	if err := c.openFiles(&u, dir); err != nil {
-		return u, err
+
+	if err := c.openFiles(&engine, dir); err != nil {
+		return engine, err
 	}
-	if u.Cluster == nil && u.Fleet == nil {
-		u.Cluster = cluster.Single(cluster.MemberID(c.Product), url)
+	if engine.Cluster == nil && engine.Fleet == nil {
+		engine.Cluster = cluster.Single(cluster.MemberID(c.Product), url)
 	}
-	if c.HandOver != nil {
-		if u.Restart.Restart != nil {
-			return u, c.errorf("Config.HandOver and Config.Upgrade.Restart are both set: remove one of them")
-		}
-		c.handOver(&u)
-	} else if u.Restart.Restart == nil {
-		u.Restart = c.Sockets.Exec()
+
+	// Choose the restart method. The default replaces the binary within this process.
+	hasOwnMethod := engine.Restart.Restart != nil
+	switch {
+	case c.HandOver != nil && hasOwnMethod:
+		return engine, c.errorf("Config.HandOver and Config.Upgrade.Restart are both set: remove one of them")
+	case c.HandOver != nil:
+		c.handOver(&engine)
+	case !hasOwnMethod:
+		engine.Restart = c.Sockets.Exec()
 	}
-	u.Restart.Traffic = cmp.Or(u.Restart.Traffic, c.Sockets.Exec().Traffic)
-	s.meter.Store(u.Restart.Traffic) // the application may have set Sockets without Boot
-	if u.Restart.Control == nil && !u.Restart.Overlaps {
-		u.Restart.Control = c.control()
+
+	// Whatever the method, the sockets measure the traffic and drain the clients by default.
+	engine.Restart.Traffic = cmp.Or(engine.Restart.Traffic, c.Sockets.Exec().Traffic)
+	s.meter.Store(engine.Restart.Traffic) // the application may have set Sockets without Boot
+	if engine.Restart.Control == nil && !engine.Restart.Overlaps {
+		engine.Restart.Control = c.control()
 	}
-	if u.Drain == nil {
-		u.Drain = c.Sockets.Drain
+	if engine.Drain == nil {
+		engine.Drain = c.Sockets.Drain
 		c.control().DeclarePlainDrain()
 	}
+
 	if s.data != nil {
-		s.data.Attach(&u)
+		s.data.Attach(&engine)
 	}
-	return u, nil
+	return engine, nil
 }
 
 // handOver sets u.Restart to a hand-over, which passes the sockets to a new process while the old one finishes its
 // work. The old process calls u.Stop last, unless c.HandOver has its own Stop or Release hook.
 func (c *Config) handOver(u *upgrade.Config) {
-	h := *c.HandOver
-	if stop := u.Stop; stop != nil && h.Stop == nil && h.Release == nil {
-		var called atomic.Bool // an outdated process calls it, and then restarts if its successor fails
-		h.Stop = func(ctx context.Context) error {
+	handOver := *c.HandOver
+	hasOwnHook := handOver.Stop != nil || handOver.Release != nil
+	if stop := u.Stop; stop != nil && !hasOwnHook {
+		// Stop must run only once: an outdated process calls it, and then restarts if its successor fails.
+		var called atomic.Bool
+		stopOnce := func(ctx context.Context) error {
 			if called.Swap(true) {
 				return nil
 			}
 			return stop(ctx)
 		}
-		u.Stop = h.Stop
+		handOver.Stop = stopOnce
+		u.Stop = stopOnce
 	}
-	u.Restart = c.Sockets.HandOver(h)
+	u.Restart = c.Sockets.HandOver(handOver)
 }

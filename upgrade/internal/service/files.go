@@ -20,57 +20,89 @@ import (
 
 // openFiles creates the upgrade directory dir, and sets the keys and any missing stores in u. If a file is unavailable,
 // a standalone server continues with upgrades disabled, but a cluster member fails, because the others would rely on
-// it. As an exception, a member that has started before tolerates a removed key file, which is how an operator revokes
-// a key.
+// it.
 func (c *Config) openFiles(u *upgrade.Config, dir string) error {
-	standalone := u.Cluster == nil && u.Fleet == nil
-	var fatal error
-	succeeds := func(err error) bool {
-		if standalone && unavailable(err) {
-			u.Disabled = cmp.Or(u.Disabled, err)
-		} else {
-			fatal = cmp.Or(fatal, err)
-		}
-		return err == nil
-	}
-	hasDir := succeeds(c.makeDir(dir))
-	keys, removed, err := c.keys(c.Keys)
+	opener := &fileOpener{engine: u, standalone: u.Cluster == nil && u.Fleet == nil}
+	dirErr := c.makeDir(dir)
+	opener.note(dirErr)
+
+	keys, removed, unreadable := c.keys(c.Keys)
 	u.Keys = keys
 	if removed != nil && c.meetsThreshold(keys) {
 		c.Upgrade.Logger.Warn("a release signing key is missing, so only the others are trusted", "error", removed)
 	} else if removed != nil {
-		removed = c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
+		missingKey := c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
 			"create one: %s upgrade keygen --out release", removed, filepath.Base(os.Args[0]))
-		if !standalone && !startedBefore(dir) && !binfile.IsSet(c.Product, binfile.NoUpgrade) {
-			return cmp.Or(fatal, removed)
+
+		// Even a member starts without the key if it has started before, because removing the file is how an operator
+		// revokes a key. So does a packaged server, which needs none.
+		tolerated := opener.standalone || startedBefore(dir) || binfile.IsSet(c.Product, binfile.NoUpgrade)
+		if !tolerated {
+			return cmp.Or(opener.fatal, missingKey)
 		}
-		u.Disabled = cmp.Or(u.Disabled, removed)
+		u.Disabled = cmp.Or(u.Disabled, missingKey)
 	}
-	succeeds(err)
-	if fatal != nil {
-		return fatal
+	opener.note(unreadable)
+	if opener.fatal != nil {
+		return opener.fatal
 	}
-	if hasDir && standalone && (u.Archives == nil || u.Tracking == nil) {
-		succeeds(durable.Writable(dir))
+
+	if dirErr == nil {
+		opener.openStores(dir)
 	}
-	if u.Archives == nil && hasDir {
-		if archives, err := archive.OpenDir(filepath.Join(dir, archivesName)); succeeds(err) {
-			u.Archives = archives
-			u.StoreDir = dir
-		}
-	}
-	if u.Tracking == nil && u.Fleet == nil && hasDir && fatal == nil {
-		if record, err := tracking.NewFile(filepath.Join(dir, recordName)); succeeds(err) {
-			u.Tracking = record
-		}
-	}
+
+	// The engine needs stores even if upgrades are disabled.
 	if u.Archives == nil {
 		u.Archives = noStore{u.Disabled}
 	}
 	if u.Tracking == nil && u.Fleet == nil {
 		u.Tracking = noStore{u.Disabled}
 	}
-	return fatal
+	return opener.fatal
+}
+
+// A fileOpener sorts the failures of openFiles into those that disable upgrades and those that stop the server.
+type fileOpener struct {
+	engine     *upgrade.Config
+	standalone bool
+	fatal      error // the first failure that stops the server
+}
+
+// note records err, which may be nil, unless an earlier failure of the same class is recorded.
+func (f *fileOpener) note(err error) {
+	if f.standalone && unavailable(err) {
+		f.engine.Disabled = cmp.Or(f.engine.Disabled, err)
+		return
+	}
+	f.fatal = cmp.Or(f.fatal, err)
+}
+
+// openStores opens the archive store and the record in dir, unless the application has set its own.
+func (f *fileOpener) openStores(dir string) {
+	engine := f.engine
+	needsDir := engine.Archives == nil || engine.Tracking == nil
+	if f.standalone && needsDir {
+		f.note(durable.Writable(dir))
+	}
+
+	if engine.Archives == nil {
+		archives, err := archive.OpenDir(filepath.Join(dir, archivesName))
+		f.note(err)
+		if err == nil {
+			engine.Archives = archives
+			engine.StoreDir = dir
+		}
+	}
+
+	// A fleet keeps its record in the database.
+	needsRecord := engine.Tracking == nil && engine.Fleet == nil
+	if needsRecord && f.fatal == nil {
+		record, err := tracking.NewFile(filepath.Join(dir, recordName))
+		f.note(err)
+		if err == nil {
+			engine.Tracking = record
+		}
+	}
 }
 
 // startedBefore reports whether dir has an archive store, which a member creates only after it has read its keys.
@@ -83,8 +115,11 @@ func startedBefore(dir string) bool {
 // refusals, of unsafe permissions for example, have no errno.
 func unavailable(err error) bool {
 	var errno syscall.Errno
-	return errors.As(err, &errno) &&
-		(errno.Is(fs.ErrPermission) || errno.Is(fs.ErrNotExist) || errno == syscall.EROFS || durable.IsNoSpace(errno))
+	if !errors.As(err, &errno) {
+		return false
+	}
+	notWritable := errno.Is(fs.ErrPermission) || errno == syscall.EROFS || durable.IsNoSpace(errno)
+	return notWritable || errno.Is(fs.ErrNotExist)
 }
 
 // noStore stands in for an archive store or a record that could not be opened. It is empty, and refuses writes.

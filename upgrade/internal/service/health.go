@@ -62,22 +62,27 @@ func (c *Config) healthDelay() time.Duration {
 func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	delay := c.healthDelay()
 	drain := u.Drain
-	own := c.Upgrade.Drain == nil && s.data == nil
+	libraryDrains := c.Upgrade.Drain == nil && s.data == nil
 	u.DrainTimeout = cmp.Or(u.DrainTimeout, 30*time.Second) + delay
+
 	u.Drain = func(ctx context.Context) (func(), error) {
-		until, end := s.warning.begin(delay)
+		until, endWarning := s.warning.begin(delay)
 		if cutoff.AfterHang(ctx) { // clients are not served meanwhile, so the delay would only prolong the outage
 			until = time.Now()
 		}
-		warned, cancel := context.WithDeadline(context.Background(), until)
-		defer cancel()
-		if own {
-			ctx = lameduck.Prolong(ctx, warned.Done())
-		} else if err := wait.For(ctx, time.Until(until)); err != nil {
-			end()
+
+		// The library's own drain starts at once, and lasts at least as long as the warning.
+		if libraryDrains {
+			warning, cancel := context.WithDeadline(context.Background(), until)
+			defer cancel()
+			return drainWithCleanup(lameduck.Prolong(ctx, warning.Done()), drain, endWarning)
+		}
+
+		if err := wait.For(ctx, time.Until(until)); err != nil {
+			endWarning()
 			return nil, err
 		}
-		return drainWithCleanup(ctx, drain, end)
+		return drainWithCleanup(ctx, drain, endWarning)
 	}
 }
 
@@ -96,16 +101,8 @@ func (s *Service) Health() http.Handler {
 	s.hasHealthRoute.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		traffic.HealthCheck(r.Context())
-		status := http.StatusServiceUnavailable
-		word := ""
-		switch o := s.engine.Load(); {
-		case o == nil:
-			word = "starting"
-		case s.warning.active():
-			word = "draining"
-		default:
-			status, word = s.healthResponse(o.Healthy(r.Context()))
-		}
+		status, word := s.checkHealth(r.Context())
+
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
 		w.WriteHeader(status)
@@ -113,18 +110,35 @@ func (s *Service) Health() http.Handler {
 	})
 }
 
+// checkHealth returns the status and body of the health route.
+func (s *Service) checkHealth(ctx context.Context) (status int, word string) {
+	engine := s.engine.Load()
+	if engine == nil {
+		return http.StatusServiceUnavailable, "starting"
+	}
+	if s.warning.active() {
+		return http.StatusServiceUnavailable, "draining"
+	}
+	return s.healthResponse(engine.Healthy(ctx))
+}
+
 // healthResponse maps the result of Orchestrator.Healthy to the status and body of the health route.
 func (s *Service) healthResponse(unhealthy error) (status int, word string) {
-	var no *upgrade.Refusal
-	switch {
-	case unhealthy == nil:
+	if unhealthy == nil {
 		return http.StatusOK, "ok"
-	case errors.As(unhealthy, &no) && no.Reason == reasons.Outdated:
-		return http.StatusServiceUnavailable, "outdated"
-	case no != nil && no.Reason == reasons.CatchingUp && s.servesBehind.Load():
-		return http.StatusOK, "ok"
-	case no != nil && no.Reason == reasons.CatchingUp:
-		return http.StatusServiceUnavailable, "catching up"
+	}
+
+	var refusal *upgrade.Refusal
+	if errors.As(unhealthy, &refusal) {
+		switch refusal.Reason {
+		case reasons.Outdated:
+			return http.StatusServiceUnavailable, "outdated"
+		case reasons.CatchingUp:
+			if s.servesBehind.Load() { // the application has chosen to serve its local state
+				return http.StatusOK, "ok"
+			}
+			return http.StatusServiceUnavailable, "catching up"
+		}
 	}
 	return http.StatusServiceUnavailable, "not ready"
 }

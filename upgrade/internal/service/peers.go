@@ -31,55 +31,82 @@ const peerTimeout = 10 * time.Second
 func (s *Service) ServePeers(c *Config, u *upgrade.Config, addr string, config *tls.Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	config, err := mtls.Config(config)
-	switch {
-	case err != nil:
-	case config.InsecureSkipVerify:
-		err = fmt.Errorf("InsecureSkipVerify lets anybody pose as a member: remove it, "+
-			"and set ServerName if the certificates share a name: %w", fs.ErrInvalid)
-	case config.RootCAs.Equal(x509.NewCertPool()):
-		err = fmt.Errorf("RootCAs is empty: check the result of AppendCertsFromPEM: %w", fs.ErrInvalid)
-	case slices.ContainsFunc(config.Certificates, func(c tls.Certificate) bool { return c.PrivateKey == nil }):
-		err = fmt.Errorf("a certificate has no private key: check the error of LoadX509KeyPair: %w", fs.ErrInvalid)
-	case addr == "":
-		err = fmt.Errorf("no address: pass the host and port at which members reach this one: %w", fs.ErrInvalid)
-	case s.starting:
-		err = errors.New("the server has already started: call ServePeers before that")
-	case s.peerServer != nil || u.PeerClient != nil:
-		err = errors.New("call it only once, and leave Upgrade.PeerClient nil")
-	case c.Fleet != nil && c.Fleet() != nil:
-		err = errors.New("members of a Fleet communicate through their database: remove this call")
-	default:
-		config.NextProtos = nil // the application may have set those of another protocol
-		err = s.listenPeers(c, addr, config)
-	}
-	if err != nil {
+
+	if err := s.servePeers(c, u, addr, config); err != nil {
 		return c.errorf("ServePeers on %q: %w", addr, err)
+	}
+	return nil
+}
+
+// servePeers implements ServePeers. The caller holds s.mu.
+func (s *Service) servePeers(c *Config, u *upgrade.Config, addr string, given *tls.Config) error {
+	config, err := mtls.Config(given)
+	if err != nil {
+		return err
+	}
+	if err := validatePeerTLS(config); err != nil {
+		return err
+	}
+
+	switch {
+	case addr == "":
+		return fmt.Errorf("no address: pass the host and port at which members reach this one: %w", fs.ErrInvalid)
+	case s.starting:
+		return errors.New("the server has already started: call ServePeers before that")
+	case s.peerServer != nil || u.PeerClient != nil:
+		return errors.New("call it only once, and leave Upgrade.PeerClient nil")
+	case c.Fleet != nil && c.Fleet() != nil:
+		return errors.New("members of a Fleet communicate through their database: remove this call")
+	}
+
+	config.NextProtos = nil // the application may have set those of another protocol
+	if err := s.listenPeers(c, addr, config); err != nil {
+		return err
 	}
 	u.PeerClient = peerClient(config)
 	return nil
 }
 
+// validatePeerTLS returns an error if config cannot authenticate members, because of a common mistake.
+func validatePeerTLS(config *tls.Config) error {
+	if config.InsecureSkipVerify {
+		return fmt.Errorf("InsecureSkipVerify lets anybody pose as a member: remove it, "+
+			"and set ServerName if the certificates share a name: %w", fs.ErrInvalid)
+	}
+	if config.RootCAs.Equal(x509.NewCertPool()) {
+		return fmt.Errorf("RootCAs is empty: check the result of AppendCertsFromPEM: %w", fs.ErrInvalid)
+	}
+	if slices.ContainsFunc(config.Certificates, func(c tls.Certificate) bool { return c.PrivateKey == nil }) {
+		return fmt.Errorf("a certificate has no private key: check the error of LoadX509KeyPair: %w", fs.ErrInvalid)
+	}
+	return nil
+}
+
 // listenPeers opens the TLS port for other members on addr, and serves it in the background.
 func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error {
-	l, err := c.Sockets.ListenPeers(context.Background(), "tcp", addr)
+	listener, err := c.Sockets.ListenPeers(context.Background(), "tcp", addr)
 	if err != nil {
 		return err
 	}
 	log := cutoff.Log(c.Upgrade.Logger)
 	mtls.WarnIfUntrusted(config, log.Warn)
-	srv := &http.Server{
-		Handler: traffic.Internal{Handler: s.Peers()}, ReadHeaderTimeout: peerTimeout, IdleTimeout: peerTimeout,
+
+	server := &http.Server{
+		Handler:           traffic.Internal{Handler: s.Peers()},
+		ReadHeaderTimeout: peerTimeout,
+		IdleTimeout:       peerTimeout,
 		// Every certificate check ends in a failed handshake. A member that is rejected reports that itself.
 		ErrorLog: hclog.New(&hclog.LoggerOptions{Output: debugLog{log}, DisableTime: true}).StandardLogger(nil),
 	}
-	if err := c.Sockets.Attach(srv); err != nil {
-		return errors.Join(err, l.Close())
+	if err := c.Sockets.Attach(server); err != nil {
+		return errors.Join(err, listener.Close())
 	}
-	s.peerServer = srv
-	s.peerListener = l
+	s.peerServer = server
+	s.peerListener = listener
+
 	go func() {
-		if err := srv.Serve(tls.NewListener(l, config)); !isCleanShutdown(err) && !errors.Is(err, net.ErrClosed) {
+		err := server.Serve(tls.NewListener(listener, config))
+		if !isCleanShutdown(err) && !errors.Is(err, net.ErrClosed) {
 			log.Error("other members can no longer reach this one; restart it", "address", addr, "error", err)
 		}
 	}()
@@ -90,38 +117,51 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 // or restart. Other members probe this one several times in that period, and clients would have to wait for each probe
 // to time out.
 func (s *Service) answerWhileDrained(u *upgrade.Config) {
-	l, ok := s.peerListener.(pausable)
+	listener, ok := s.peerListener.(pausable)
 	if !ok {
 		return
 	}
-	var end atomic.Pointer[func()]
+
+	// endAccepting is set while the port accepts in spite of a drain.
+	var endAccepting atomic.Pointer[func()]
 	pause := func() {
-		if f := end.Swap(nil); f != nil {
-			(*f)()
+		if end := endAccepting.Swap(nil); end != nil {
+			(*end)()
 		}
 	}
+
+	// Accept again as soon as the drain is complete.
 	drain := u.Drain
-	stop := u.Stop
-	start := u.Restart.Restart
 	u.Drain = func(ctx context.Context) (func(), error) {
-		undo, err := drain(ctx)
+		undoDrain, err := drain(ctx)
 		if err != nil {
-			return undo, err
+			return undoDrain, err
 		}
-		f := l.AcceptMeanwhile()
-		end.Store(&f)
-		return func() {
-			end.Store(nil)
-			l.AcceptMeanwhile() // after a failed restart; the application's own undo does not know this port
-			if undo != nil {
-				undo()
+		end := listener.AcceptMeanwhile()
+		endAccepting.Store(&end)
+
+		undo := func() {
+			endAccepting.Store(nil)
+			listener.AcceptMeanwhile() // after a failed restart; the application's own undo does not know this port
+			if undoDrain != nil {
+				undoDrain()
 			}
-		}, nil
+		}
+		return undo, nil
 	}
-	if stop != nil {
-		u.Stop = func(ctx context.Context) error { pause(); return stop(ctx) }
+
+	// Pause the port before Stop or the restart, whichever comes first.
+	if stop := u.Stop; stop != nil {
+		u.Stop = func(ctx context.Context) error {
+			pause()
+			return stop(ctx)
+		}
 	}
-	u.Restart.Restart = func(ctx context.Context, path string) error { pause(); return start(ctx, path) }
+	restart := u.Restart.Restart
+	u.Restart.Restart = func(ctx context.Context, path string) error {
+		pause()
+		return restart(ctx, path)
+	}
 }
 
 // debugLog logs each write at the debug level.
@@ -151,8 +191,9 @@ func peerClient(config *tls.Config) *http.Client {
 				}
 				return nil, nil
 			},
-			DialContext:     (&net.Dialer{Timeout: peerTimeout}).DialContext,
-			TLSClientConfig: config.Clone(), TLSHandshakeTimeout: peerTimeout,
+			DialContext:         (&net.Dialer{Timeout: peerTimeout}).DialContext,
+			TLSClientConfig:     config.Clone(),
+			TLSHandshakeTimeout: peerTimeout,
 			// Members are queried while they drain. A new connection then waits for the next binary, whereas a request
 			// on an idle one would be cut, and reported as lost work.
 			DisableKeepAlives: true,

@@ -10,11 +10,14 @@ import (
 // them in its probe, so that the running server can check that it could be upgraded again. A probe may run in a
 // different directory than the server, so it reports no keys unless it can read all of them.
 func (c *Config) probeSettings() guard.Settings {
-	s := guard.Settings{Companions: c.Upgrade.Companions}
-	if keys, removed, err := c.keys(c.Keys); err == nil && removed == nil && len(keys) > 0 {
-		for _, key := range slices.Concat(keys, c.Upgrade.FeedOptions.Keys) {
-			s.Keys = append(s.Keys, key.String())
-		}
+	settings := guard.Settings{Companions: c.Upgrade.Companions}
+
+	keys, removed, err := c.keys(c.Keys)
+	if err != nil || removed != nil || len(keys) == 0 {
+		return settings
 	}
-	return s
+	for _, key := range slices.Concat(keys, c.Upgrade.FeedOptions.Keys) {
+		settings.Keys = append(settings.Keys, key.String())
+	}
+	return settings
 }

@@ -15,65 +15,140 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // addStartupChecks extends u.Restart.Check to reread the files that a start needs: the keys, the upgrade directory, and
 // those that the functions in more read, such as a certificate. A problem with them would stop both the next binary and
 // a rollback.
 func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() error) {
-	standalone := c.Upgrade.Cluster == nil && u.Fleet == nil
-	sources := slices.Clone(c.Keys)
-	for i, text := range sources {
+	// A key is either its own text or the name of a file. The server may change its working directory later.
+	keySources := slices.Clone(c.Keys)
+	for i, text := range keySources {
 		if _, err := archive.ParsePublicKey(text); err != nil {
-			sources[i] = Absolute(text)
+			keySources[i] = Absolute(text)
 		}
 	}
-	reads := []func() error{func() error { return c.makeDir(dir) }}
-	if c.Upgrade.Archives == nil {
-		reads = append(reads, func() error { _, err := archive.OpenDir(filepath.Join(dir, archivesName)); return err })
+
+	check := &startupCheck{
+		config:      c,
+		engine:      u,
+		method:      u.Restart,
+		dir:         dir,
+		keySources:  keySources,
+		appReads:    more,
+		standalone:  c.Upgrade.Cluster == nil && u.Fleet == nil,
+		ownArchives: c.Upgrade.Archives == nil,
+		atStart:     startup.Get().Privileges,
 	}
-	method := u.Restart
-	start := startup.Get()
-	// A supervisor starts the next binary with any privileges that this process has dropped.
-	regains := func() bool {
-		return !method.InPlace && !method.Overlaps && start.Privileges != nil && start.Privileges.UID != startup.CurrentPrivileges().UID
+	u.Restart.Check = check.run
+}
+
+// A startupCheck tests whether the next start of this server could read its files.
+type startupCheck struct {
+	config *Config
+	engine *upgrade.Config
+	method restart.Method // with the Check that this one extends
+
+	dir         string         // the upgrade directory
+	keySources  []string       // the texts of keys, and absolute names of key files
+	appReads    []func() error // reread the application's files
+	standalone  bool
+	ownArchives bool                // the archive store is in dir
+	atStart     *startup.Privileges // nil if unknown
+}
+
+// run implements restart.Method.Check for the binary at path.
+func (s *startupCheck) run(ctx context.Context, path string) error {
+	if err := s.rereadFiles(ctx, path); err != nil {
+		return unstartable{fmt.Errorf("the next start would fail: %w", err)}
 	}
-	// A rollback target serves without these files, unless it has an older library version. If upgrades are disabled,
-	// another check already reports the cause, except in a rolling restart.
-	dispensable := func(ctx context.Context, path string, err error) bool {
-		if !cutoff.InRollback(ctx) {
-			return u.Disabled != nil && (cutoff.RestartID(ctx) == "" || standalone && unavailable(err))
+	if s.method.Check == nil {
+		return nil
+	}
+	return s.method.Check(ctx, path)
+}
+
+// rereadFiles returns the first failure that would stop the next start of the binary at path.
+func (s *startupCheck) rereadFiles(ctx context.Context, path string) error {
+	// The next start may be able to do without the library's own files.
+	stopsStart := func(err error) bool {
+		return err != nil && !s.regainsPermission(err) && !s.dispensable(ctx, path, err)
+	}
+
+	keys, removed, unreadable := s.config.keys(s.keySources)
+	var missingKey error
+	if removed != nil && !s.toleratesMissingKey(ctx, path, keys) {
+		missingKey = fmt.Errorf("%w; put a trusted public key in that file", removed)
+	}
+	if stopsStart(unreadable) {
+		return unreadable
+	}
+	if stopsStart(missingKey) {
+		return missingKey
+	}
+
+	if err := s.config.makeDir(s.dir); stopsStart(err) {
+		return err
+	}
+	if s.ownArchives {
+		if _, err := archive.OpenDir(filepath.Join(s.dir, archivesName)); stopsStart(err) {
+			return err
 		}
-		if !standalone || !unavailable(err) {
+	}
+
+	// The application's files are always needed.
+	for _, read := range s.appReads {
+		if err := read(); err != nil && !s.regainsPermission(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// toleratesMissingKey reports whether the next start of the binary at path succeeds although a key file was removed,
+// and only keys are left.
+func (s *startupCheck) toleratesMissingKey(ctx context.Context, path string, keys []archive.PublicKey) bool {
+	enoughKeys := s.config.meetsThreshold(keys)
+
+	// A rolling restart starts this same binary, which treats the keys as openFiles does.
+	if cutoff.RestartID(ctx) != "" {
+		return s.standalone || startedBefore(s.dir) || enoughKeys
+	}
+	return enoughKeys && skipsRemovedKeys(ctx, binfile.Program{Path: path})
+}
+
+// regainsPermission reports whether err is a lack of permission that the next start will not have. A supervisor starts
+// the next binary with any privileges that this process has dropped.
+func (s *startupCheck) regainsPermission(err error) bool {
+	startedBySupervisor := !s.method.InPlace && !s.method.Overlaps
+	if !errors.Is(err, fs.ErrPermission) || !startedBySupervisor {
+		return false
+	}
+	return s.atStart != nil && s.atStart.UID != startup.CurrentPrivileges().UID
+}
+
+// dispensable reports whether err, from one of the library's own files, need not refuse the restart of the binary at
+// path.
+func (s *startupCheck) dispensable(ctx context.Context, path string, err error) bool {
+	onlyDisablesUpgrades := s.standalone && unavailable(err)
+
+	// A rollback target serves without these files, unless it has an older library version.
+	if cutoff.InRollback(ctx) {
+		if !onlyDisablesUpgrades {
 			return false
 		}
 		previous := features.At(ctx, binfile.Program{Path: path}.PreviousPath())
 		servesAnyway, _ := previous.Supports(features.OptionalUpgrades)
 		return servesAnyway
 	}
-	u.Restart.Check = func(ctx context.Context, path string) error {
-		keys, removed, unreadable := c.keys(sources)
-		restarts := cutoff.RestartID(ctx) != ""
-		// A missing key file is harmless if the next start tolerates it.
-		if removed != nil && (restarts && (standalone || startedBefore(dir)) ||
-			c.meetsThreshold(keys) && (restarts || skipsRemovedKeys(ctx, binfile.Program{Path: path}))) {
-			removed = nil
-		} else if removed != nil {
-			removed = fmt.Errorf("%w; put a trusted public key in that file", removed)
-		}
-		reads := append([]func() error{func() error { return unreadable }, func() error { return removed }}, reads...)
-		for i, read := range slices.Concat(reads, more) {
-			err := read()
-			harmless := errors.Is(err, fs.ErrPermission) && regains() || i < len(reads) && dispensable(ctx, path, err)
-			if err != nil && !harmless {
-				return unstartable{fmt.Errorf("the next start would fail: %w", err)}
-			}
-		}
-		if method.Check == nil {
-			return nil
-		}
-		return method.Check(ctx, path)
+
+	// If upgrades are disabled, another check already reports the cause, except in a rolling restart.
+	if s.engine.Disabled == nil {
+		return false
 	}
+	inRollingRestart := cutoff.RestartID(ctx) != ""
+	return !inRollingRestart || onlyDisablesUpgrades
 }
 
 // skipsRemovedKeys reports whether the binary that will replace p can start with a missing key file, as all binaries

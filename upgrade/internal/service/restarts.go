@@ -27,30 +27,38 @@ type restarts struct {
 // must not return in between, even if the application shuts down its servers.
 func (r *restarts) track(c *upgrade.Config) {
 	drain := c.Drain
-	stop := c.Stop
-	start := c.Restart.Restart
-	overlaps := c.Restart.Overlaps
 	c.Drain = func(ctx context.Context) (func(), error) {
 		end := r.begin()
 		return drainWithCleanup(ctx, drain, end)
 	}
-	if stop != nil {
+
+	if stop := c.Stop; stop != nil {
 		c.Stop = func(ctx context.Context) error {
 			r.begin() // never undone: after Stop, either a binary starts or Run returns
 			return stop(ctx)
 		}
 	}
+
+	start := c.Restart.Restart
+	isHandOver := c.Restart.Overlaps
 	c.Restart.Restart = func(ctx context.Context, path string) error {
 		end := r.begin()
-		err := start(linger.With(ctx, func(h *linger.Hooks) { h.StopServers, h.CloseIdle = r.stopServers, true }), path)
-		switch {
-		case err == nil, errors.Is(err, restart.ErrNotReacquired): // after that error, the engine starts a binary
-		case overlaps && r.serverEnded.Load():
-			// The hand-over failed and this process cannot serve again, so make the engine start a binary.
-			err = fmt.Errorf("%w; %w: the application has shut its server down", err, restart.ErrNotReacquired)
-		default:
-			end()
+		ctx = linger.With(ctx, func(hooks *linger.Hooks) {
+			hooks.StopServers = r.stopServers
+			hooks.CloseIdle = true
+		})
+
+		err := start(ctx, path)
+		if err == nil || errors.Is(err, restart.ErrNotReacquired) { // after that error, the engine starts a binary
+			return err
 		}
+		if isHandOver && r.serverEnded.Load() {
+			// The hand-over failed and this process cannot serve again, so make the engine start a binary.
+			return fmt.Errorf("%w; %w: the application has shut its server down", err, restart.ErrNotReacquired)
+		}
+
+		// The restart is aborted, and this process keeps serving.
+		end()
 		return err
 	}
 }

@@ -61,25 +61,33 @@ func (s *Service) Run(ctx context.Context, c *Config, app App) error {
 		defer s.peerServer.Close() // members repeat their requests, and resume downloads elsewhere
 	}
 	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
-	defer c.Started.AskedToEndBy(ctx)()
+	stopWatching := c.Started.AskedToEndBy(ctx)
+	defer stopWatching()
+
 	if s.booted != nil && *s.booted != c.bootSettings() {
-		c.Upgrade.Logger.Warn("changes of Config.Restart or Config.Data have no effect: make them before Boot and the first Listen")
-	}
-	r := &running{Service: s, c: c, app: app, dir: Absolute(c.dir())}
-	err := r.prepare(ctx)
-	if err == nil {
-		return r.serve(ctx)
+		c.Upgrade.Logger.Warn("changes of Config.Restart or Config.Data have no effect: " +
+			"make them before Boot and the first Listen")
 	}
 
+	run := &running{Service: s, c: c, app: app, dir: Absolute(c.dir())}
+	if err := run.prepare(ctx); err != nil {
+		return run.abort(ctx, err)
+	}
+	return run.serve(ctx)
+}
+
+// abort cleans up after prepare has failed with cause, and returns that together with any error of the application.
+func (r *running) abort(ctx context.Context, cause error) error {
 	if r.commands != nil {
 		r.commands.Close() // ends the requests that it holds
 	}
-	if app.Abort == nil {
-		return err
+	if r.app.Abort == nil {
+		return cause
 	}
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.ShutdownLimit())
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
 	defer cancel()
-	return errors.Join(err, app.Abort(last))
+	return errors.Join(cause, r.app.Abort(ctx))
 }
 
 // OnTrial reports whether this binary has yet to be accepted.
@@ -89,61 +97,89 @@ func (s *Service) OnTrial(c *Config) bool { return c.Started.UpgradedFrom != "" 
 // first client is accepted.
 func (r *running) prepare(ctx context.Context) error {
 	c := r.c
-	u, err := r.engineConfig(c, r.app.URL, r.dir)
+	engine, err := r.engineConfig(c, r.app.URL, r.dir)
 	if err != nil {
 		return err
 	}
-	c.addStartupChecks(&u, r.dir, r.app.Rereads)
+	r.wrapHooks(&engine)
+	r.o, err = upgrade.New(engine)
+	if err != nil {
+		return err
+	}
+
+	if !c.NoSocket {
+		if err := r.openCommandSocket(ctx, &engine); err != nil {
+			return err
+		}
+	}
+
+	// Catch up before serving other members, which would take this one for ready. Fleet members have no replica.
+	if engine.Fleet == nil {
+		c.sync(ctx, engine.Cluster)
+	}
+	r.servesBehind.Store(c.SyncTimeout != 0)
+	r.engine.Store(r.o)
+
+	peerAPI := c.APIConfig(r.o)
+	peerAPI.Authorize = peersOnly
+	peers, err := httpapi.New(peerAPI)
+	if err != nil {
+		return err
+	}
+	r.peers.Store(peers)
+
+	if r.app.Mount == nil {
+		return nil
+	}
+	return r.app.Mount(r.o)
+}
+
+// wrapHooks extends the hooks in engine, so that the health route, the sockets and Run follow each restart. Each wrapper
+// encloses the earlier ones.
+func (r *running) wrapHooks(engine *upgrade.Config) {
+	c := r.c
+	c.addStartupChecks(engine, r.dir, r.app.Rereads)
 	if r.hasHealthRoute.Load() {
-		r.warnBeforeDrain(c, &u)
+		r.warnBeforeDrain(c, engine)
 		c.Started.Outdated() // mark it as used now, so that check does not warn before the route's first request
 	}
-	r.answerDuringStop(&u)
-	r.answerWhileDrained(&u)
+	r.answerDuringStop(engine)
+	r.answerWhileDrained(engine)
+
 	r.restarts.stopServers = r.app.StopServers
-	r.restarts.track(&u)
-	confirm := u.Restart.Confirm
-	u.Restart.Confirm = func() {
+	r.restarts.track(engine)
+
+	// Note the end of the trial, for OnTrial.
+	confirm := engine.Restart.Confirm
+	engine.Restart.Confirm = func() {
 		r.accepted.Store(true)
 		if confirm != nil {
 			confirm()
 		}
 	}
+
 	r.warmUp.sockets = c.control()
 	r.warmUp.accept = sync.OnceFunc(r.accept)
-	r.warmUp.attach(&u)
-	r.o, err = upgrade.New(u)
+	r.warmUp.attach(engine)
+}
+
+// openCommandSocket sets r.commands, and listens on that socket.
+func (r *running) openCommandSocket(ctx context.Context, engine *upgrade.Config) error {
+	// A cluster member accepts commands while it waits for a quorum. In a hand-over, the old process takes them.
+	early := r.c.Upgrade.Cluster != nil && !engine.Restart.Overlaps
+
+	var err error
+	r.commands, err = r.commandSocket(r.c, r.o, r.dir, early)
 	if err != nil {
 		return err
 	}
-	if !c.NoSocket {
-		early := c.Upgrade.Cluster != nil && !u.Restart.Overlaps // in a hand-over, the old process takes the commands
-		r.commands, err = r.commandSocket(c, r.o, r.dir, early)
-		if err != nil {
-			return err
-		}
-		r.commands.quiet = u.Disabled != nil
-		r.commands.listen(ctx)
-		if early {
-			r.commands.accept()
-		}
+
+	r.commands.quiet = engine.Disabled != nil
+	r.commands.listen(ctx)
+	if early {
+		r.commands.accept()
 	}
-	if u.Fleet == nil { // fleet members have no replica
-		c.sync(ctx, u.Cluster) // before serving other members, which would take this one for ready
-	}
-	r.servesBehind.Store(c.SyncTimeout != 0)
-	r.engine.Store(r.o)
-	members := c.APIConfig(r.o)
-	members.Authorize = peersOnly
-	peers, err := httpapi.New(members)
-	if err != nil {
-		return err
-	}
-	r.peers.Store(peers)
-	if r.app.Mount == nil {
-		return nil
-	}
-	return r.app.Mount(r.o)
+	return nil
 }
 
 // sync waits up to SyncTimeout for this member to replicate the cluster's state. The port is already open, so clients,
@@ -172,38 +208,51 @@ func peersOnly(_ *http.Request, right httpapi.Right) error {
 // returns, and then shuts them down.
 func (r *running) serve(asked context.Context) error {
 	ctx, cancel := context.WithCancelCause(asked)
-	var keeper sync.WaitGroup
-	defer keeper.Wait()
+	var commands sync.WaitGroup
+	defer commands.Wait()
 	defer cancel(nil)
+
+	// Start serving. The first server that returns stops everything.
 	for _, serve := range r.app.Servers {
-		go func() { cancel(r.afterServer(ctx, serve())) }()
+		go func() {
+			err := serve()
+			cancel(r.afterServer(ctx, err))
+		}()
 	}
 	if r.commands != nil {
-		keeper.Go(func() { r.commands.serve(ctx) })
+		commands.Go(func() { r.commands.serve(ctx) })
 	}
 	if err := r.begin(ctx); err != nil {
 		cancel(err)
 	}
-	warned := r.warnAtShutdown(asked)
+
+	// Run the engine until ctx is done, and then give the load balancer time to react.
+	awaitLoadBalancer := r.warnAtShutdown(asked)
 	defer r.awaitOldProcesses()
 	if err := r.o.Run(r.withWarning(ctx)); err != nil {
 		return err
 	}
-	warned()
-	var failed []error
-	if why := context.Cause(ctx); asked.Err() == nil && why != errShutDown {
-		failed = append(failed, why)
-	} else if !r.OnTrial(r.c) { // in a bake time, an intentional shutdown is not a crash
+	awaitLoadBalancer()
+
+	var errs []error
+	cause := context.Cause(ctx)
+	intentional := asked.Err() != nil || cause == errShutDown
+	if !intentional {
+		errs = append(errs, cause)
+	} else if !r.OnTrial(r.c) {
+		// In a bake time, an intentional shutdown is not a crash.
 		r.c.Started.AskedToEnd()
 	}
-	last, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
+
+	// Shut the application's servers down, and the command socket last.
+	shutdownCtx, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
 	defer stop()
-	failed = append(failed, r.app.Shutdown(last))
-	keeper.Wait()
+	errs = append(errs, r.app.Shutdown(shutdownCtx))
+	commands.Wait()
 	if r.commands != nil {
-		failed = append(failed, r.c.ShutdownHTTP(last, r.commands.Server))
+		errs = append(errs, r.c.ShutdownHTTP(shutdownCtx, r.commands.Server))
 	}
-	return errors.Join(failed...)
+	return errors.Join(errs...)
 }
 
 // awaitOldProcesses waits at shutdown for earlier server processes that are still finishing their work after a
@@ -213,7 +262,9 @@ func (r *running) awaitOldProcesses() {
 	limit := cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound) + stops
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	for _, p := range oldproc.Find(binfile.Program{Path: r.c.Started.Program.Path}, r.dir).Await(ctx, r.OnTrial(r.c)) {
+
+	old := oldproc.Find(binfile.Program{Path: r.c.Started.Program.Path}, r.dir)
+	for _, p := range old.Await(ctx, r.OnTrial(r.c)) {
 		r.c.Upgrade.Logger.Warn("an old process has not stopped; kill it", "pid", p.PID, "version", p.Version)
 	}
 }
@@ -245,9 +296,11 @@ func (r *running) accept() {
 // a restart it blocks until the restart is aborted or ctx is done.
 func (r *running) afterServer(ctx context.Context, err error) error {
 	r.restarts.serverEnded.Store(true)
-	if calledOff := r.restarts.aborted(); calledOff != nil {
+
+	// The application may stop its servers as part of a restart, and Run must not return then.
+	if aborted := r.restarts.aborted(); aborted != nil {
 		select {
-		case <-calledOff:
+		case <-aborted:
 		case <-ctx.Done():
 		}
 		if isCleanShutdown(err) {
@@ -255,6 +308,7 @@ func (r *running) afterServer(ctx context.Context, err error) error {
 				"and call Shutdown in Upgrade.Stop, not before")
 		}
 	}
+
 	if isCleanShutdown(err) {
 		return errShutDown
 	}

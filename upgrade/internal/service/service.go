@@ -57,8 +57,15 @@ type bootSettings struct {
 // bootSettings returns the settings that only Boot reads, so that Run can warn if the application changed them too
 // late.
 func (c *Config) bootSettings() bootSettings {
-	r := c.Restart
-	return bootSettings{c.Data.Path, r.LameDuck, r.DrainBound, r.Quiet, r.CloseAfter, r.CutRequests, r.KeepChildren}
+	return bootSettings{
+		data:         c.Data.Path,
+		lameDuck:     c.Restart.LameDuck,
+		drainBound:   c.Restart.DrainBound,
+		quiet:        c.Restart.Quiet,
+		closeAfter:   c.Restart.CloseAfter,
+		cutRequests:  c.Restart.CutRequests,
+		keepChildren: c.Restart.KeepChildren,
+	}
 }
 
 // Begin does the work of the first line of main. If this process was started as a probe, a watchdog or an operator's
@@ -88,35 +95,45 @@ func (s *Service) Boot(c *Config) error {
 	if secret.IsKey(c.dir()) {
 		return c.errorf("Config.Dir and %s name a directory: %w", c.dirVariable(), secret.ErrKey)
 	}
+
 	if c.Upgrade.Logger == nil {
 		c.Upgrade.Logger = hclog.Default().Named("upgrade")
 	}
 	c.cleanEnv()
-	marks := cmp.Or(barrier.Take(), barrier.Barrier{Dir: Absolute(c.dir())})
-	marks.Pass()
+
+	// The barrier in the upgrade directory keeps a binary from starting on data that it cannot use. The old process may
+	// have named that directory.
+	dataBarrier := cmp.Or(barrier.Take(), barrier.Barrier{Dir: Absolute(c.dir())})
+	dataBarrier.Pass()
+
+	// upgrade.Boot does not return if it rolls back.
 	var err error
 	c.Started, err = upgrade.Boot(c.identity())
 	if err != nil {
 		cutoff.Log(c.Upgrade.Logger).Warn("the server is serving, but cannot upgrade itself", "error", err)
 	}
-	if err := marks.Admit(context.Background(), c.Version, c.Started.Program.Digest); err != nil {
+	if err := dataBarrier.Admit(context.Background(), c.Version, c.Started.Program.Digest); err != nil {
 		return c.errorf("%w", err)
 	}
+
 	c.Started.InFleet(c.Fleet)
 	if err := s.prepareData(c); err != nil {
 		return c.errorf("%w", err)
 	}
-	sockets := c.Restart
-	sockets.AcceptWhenReady = true // Run calls Ready
-	if sockets.Logger == nil {
-		sockets.Logger = c.Upgrade.Logger
+
+	// Take the sockets over from the previous binary.
+	socketConfig := c.Restart
+	socketConfig.AcceptWhenReady = true // Run calls Ready
+	if socketConfig.Logger == nil {
+		socketConfig.Logger = c.Upgrade.Logger
 	}
-	c.Sockets, err = restart.New(sockets)
+	c.Sockets, err = restart.New(socketConfig)
 	if err != nil {
 		return c.errorf("%w", err)
 	}
 	s.meter.Store(c.Sockets.Exec().Traffic)
 	c.Started.LeavesBy(c.Sockets.Exec()) // the application may open its data now
+
 	booted := c.bootSettings()
 	s.booted = &booted
 	return nil
@@ -129,6 +146,7 @@ func (s *Service) prepareData(c *Config) error {
 	if data.Path == "" {
 		return nil
 	}
+
 	data.Version = c.Version
 	dir := Absolute(c.dir()) // it may be inside the data directory, or be that directory
 	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName),
@@ -136,6 +154,7 @@ func (s *Service) prepareData(c *Config) error {
 	if data.Logger == nil {
 		data.Logger = c.Upgrade.Logger
 	}
+
 	s.data = datacopy.New(data)
 	return s.data.Prepare(c.Started)
 }

@@ -82,22 +82,31 @@ func (r *running) answerDuringStop(u *upgrade.Config) {
 	if stop == nil {
 		return
 	}
+
 	u.Stop = func(ctx context.Context) error {
-		quick, returned := context.WithCancel(context.Background())
+		stopping, stopReturned := context.WithCancel(context.Background())
 		var answering sync.WaitGroup
 		defer answering.Wait()
-		defer returned()
-		answering.Go(func() {
-			if wait.For(quick, slowStop) != nil || r.commands == nil {
-				return
-			}
-			if l, ok := r.commands.listener.(pausable); ok {
-				defer l.AcceptMeanwhile()()
-				<-quick.Done()
-			}
-		})
+		defer stopReturned()
+
+		answering.Go(func() { r.acceptIfSlow(stopping) })
 		return stop(ctx)
 	}
+}
+
+// acceptIfSlow waits for slowStop, and then lets the command socket accept until ctx is done.
+func (r *running) acceptIfSlow(ctx context.Context) {
+	if wait.For(ctx, slowStop) != nil || r.commands == nil {
+		return
+	}
+	listener, ok := r.commands.listener.(pausable)
+	if !ok {
+		return
+	}
+
+	pause := listener.AcceptMeanwhile()
+	defer pause()
+	<-ctx.Done()
 }
 
 // serve accepts commands until ctx is done. It recreates the socket whenever that disappears, because cleaners of old
@@ -113,7 +122,8 @@ func (c *commandSocket) serve(ctx context.Context) {
 		if c.restarts.inProgress() || c.works() {
 			continue
 		}
-		if c.listen(ctx); c.listener != nil {
+		c.listen(ctx)
+		if c.listener != nil {
 			c.config.Upgrade.Logger.Info("recreated the socket for the operator's commands", "socket", c.path())
 			c.accept()
 		}
@@ -151,19 +161,31 @@ func (c *commandSocket) listen(ctx context.Context) {
 	if c.listener != nil {
 		c.listener.Close()
 	}
+
 	var err error
 	c.listener, err = c.bind(ctx)
-	if err == nil {
-		if l, ok := c.listener.(interface{ MarkForCommands() }); ok {
-			l.MarkForCommands()
-		}
-		c.file, _ = os.Stat(c.path())
-		c.failure = ""
-	} else if err.Error() != c.failure && ctx.Err() == nil && !c.quiet {
-		c.failure = err.Error()
-		c.config.Upgrade.Logger.Warn("no socket for the operator's commands: the server is serving, but they cannot reach it",
-			"socket", c.path(), "error", err)
+	if err != nil {
+		c.logFailure(ctx, err)
+		return
 	}
+
+	if l, ok := c.listener.(interface{ MarkForCommands() }); ok {
+		l.MarkForCommands()
+	}
+	c.file, _ = os.Stat(c.path())
+	c.failure = ""
+}
+
+// logFailure logs why the socket could not be bound, unless that is known or the server is shutting down.
+func (c *commandSocket) logFailure(ctx context.Context, err error) {
+	repeated := err.Error() == c.failure
+	if repeated || c.quiet || ctx.Err() != nil {
+		return
+	}
+
+	c.failure = err.Error()
+	c.config.Upgrade.Logger.Warn("no socket for the operator's commands: the server is serving, but they cannot reach it",
+		"socket", c.path(), "error", err)
 }
 
 // bind creates the upgrade directory if necessary, and listens on the command socket in it.
@@ -193,26 +215,37 @@ func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 
 // viaShortPath calls use with an address for the socket at path. If path is too long for one,
 // the address leads through a link that exists only during the call.
-func viaShortPath[T any](path string, use func(addr string) (T, error)) (v T, err error) {
+func viaShortPath[T any](path string, use func(addr string) (T, error)) (T, error) {
 	if len(path) <= maxSocket {
 		return use(path)
 	}
+
+	var zero T
 	dir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
-		return v, err
+		return zero, err
 	}
+
+	// Use the first temporary directory that has a short path, and allows a link.
 	for _, parent := range []string{os.TempDir(), "/tmp", "/dev/shm"} {
 		temp, err := os.MkdirTemp(parent, "") // private, so that other users cannot change the link
 		if err != nil {
 			continue
 		}
 		defer os.Remove(temp)
+
 		link := filepath.Join(temp, "d")
-		if addr := filepath.Join(link, filepath.Base(path)); len(addr) <= maxSocket && os.Symlink(dir, link) == nil {
-			defer os.Remove(link)
-			return use(addr)
+		addr := filepath.Join(link, filepath.Base(path))
+		if len(addr) > maxSocket {
+			continue
 		}
+		if err := os.Symlink(dir, link); err != nil {
+			continue
+		}
+		defer os.Remove(link)
+		return use(addr)
 	}
-	return v, fmt.Errorf("the socket path has %d bytes, the system limit is %d, and no link to it "+
+
+	return zero, fmt.Errorf("the socket path has %d bytes, the system limit is %d, and no link to it "+
 		"can be created in a temporary directory: use a shorter Dir than %s", len(path), maxSocket, dir)
 }

@@ -58,6 +58,7 @@ func (w *warmUp) begin(ctx context.Context, hasHook bool, healthy func(context.C
 	deferred := w.deferred
 	w.mu.Unlock()
 
+	// The warm-up ends when this process connects to itself, when the sockets demand it, or when the hook passes.
 	go w.watchConnections(deferred)
 	go func() {
 		select {
@@ -67,8 +68,10 @@ func (w *warmUp) begin(ctx context.Context, hasHook bool, healthy func(context.C
 		}
 	}()
 	go func() {
-		for tick := time.Tick(warmUpInterval); deferred.Err() == nil; <-tick {
+		tick := time.Tick(warmUpInterval)
+		for deferred.Err() == nil {
 			_ = healthy(deferred) // callReady acts on the result
+			<-tick
 		}
 	}()
 }
