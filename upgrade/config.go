@@ -452,7 +452,8 @@ func (c *Config) validate() error {
 
 	if c.Cluster != nil {
 		if err := c.Cluster.Self().Check(); err != nil {
-			errs = append(errs, fmt.Errorf("upgrade: Config.Cluster: this member cannot be named in an upgrade: %w", err))
+			errs = append(errs,
+				fmt.Errorf("upgrade: Config.Cluster: this member cannot be named in an upgrade: %w", err))
 		}
 	}
 	if c.Started != nil && c.Started.Identity.Product == "" {

@@ -379,7 +379,9 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 
 	// If the run tolerates this member's failure, leave it for the run to find again. A binary that does not start is
 	// always refused now.
-	doesNotStart := slices.ContainsFunc(checks, func(k Check) bool { return k.ID == precheck.Starts && k.Result == Fail })
+	doesNotStart := slices.ContainsFunc(checks, func(check Check) bool {
+		return check.ID == precheck.Starts && check.Result == Fail
+	})
 	excused := v.ExcuseMembers(slices.Clone(checks), run.Rules.Rollout)
 	failureTolerated := precheck.Refuse(checks) != nil && precheck.Refuse(excused) == nil
 	if failureTolerated && !doesNotStart {

@@ -422,7 +422,7 @@ func (o *Orchestrator) askMembers(ctx context.Context, v *decide.View, step deci
 		step = decide.Next(*v)
 	}
 
-	// A rolling restart has its own witnesses.
+	// In a rolling restart too, the quorum must not rely on a stalled voter.
 	restartWitnesses := v.RestartWitnesses(step)
 	if len(restartWitnesses) > 0 {
 		o.progress.Confirm(ctx, v, restartWitnesses, peer.Question{})

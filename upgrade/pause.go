@@ -165,8 +165,9 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 			return nil, nothingStaged("stage an archive and start it")
 		case run.Status != tracking.Working:
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
-				Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed", run.ID, run.Status),
-				Remedy:  "look at its status"}
+				Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed",
+					run.ID, run.Status),
+				Remedy: "look at its status"}
 		case run.Wish == tracking.Cancel:
 			refusal := refuseCancelling(&run)
 			refusal.Remedy = "wait until it has ended"

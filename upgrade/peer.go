@@ -116,6 +116,7 @@ func (o *Orchestrator) localReport() PeerReport {
 		CommittingSince: o.turn.CommittingSince(),
 		Startable:       o.c.Startable != nil && !slices.Contains(o.c.SkipChecks, api.CheckNextStart),
 	}
+
 	for _, failed := range journal.Failed {
 		report.Failed = append(report.Failed, failed.Version)
 	}

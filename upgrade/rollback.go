@@ -112,7 +112,8 @@ func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt Ro
 	if repeated && opt.RestoreData && !run.Rules.RestoreData {
 		return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
 			Message: fmt.Sprintf("the rollback %s was started without the copy of the data", run.ID),
-			Remedy:  "to restore a copy after it, run this command on the machine of each member: put-back --restore-data"}
+			Remedy: "to restore a copy after it, " +
+				"run this command on the machine of each member: put-back --restore-data"}
 	}
 	if repeated && inProgress {
 		if err := requireTarget(opt.To, target.To); err != nil {

@@ -85,8 +85,9 @@ func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id str
 	opt RollbackOptions) (*tracking.Run, error) {
 	// The rollback inherits the upgrade's exclusions, waves and permission for an outage.
 	upgrade := &v.Run
+	allowOutage := opt.AllowOutage || upgrade.Rules.AllowOutage
 	request := decide.Launch{
-		StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage || upgrade.Rules.AllowOutage},
+		StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: allowOutage},
 		Forget:       decide.Union(upgrade.Forgotten, opt.Forget),
 	}
 	plan := o.plan(v, archive.Release{}, rollout.Resolve(opt.Rollout, upgrade.Rules.Rollout))

@@ -100,8 +100,8 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	return o.stageStored(ctx, view, upload, digest, opt)
 }
 
-// stageStored verifies and stages an upload that is in the local store under digest. It deletes the archive again unless
-// a run needs it.
+// stageStored verifies and stages an upload that is in the local store under digest. It deletes the archive again
+// unless a run needs it.
 func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *staging.Upload, digest archive.Digest,
 	opt StageOptions) (Staged, error) {
 	// A supply is an older archive that fleet members need to catch up or roll back. It starts no upgrade.
@@ -139,7 +139,8 @@ func suggestOtherMember(v *decide.View, err error) error {
 	}
 
 	if len(refusal.Checks) > 0 || v.BehindTarget(v.Self) {
-		refusal.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " + refusal.Remedy
+		refusal.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " +
+			refusal.Remedy
 	}
 	return err
 }
@@ -317,8 +318,8 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	return Staged{Run: id, Release: release, FetchByWave: byWave}, nil
 }
 
-// makeWayForUpload returns nil if a run for the archive with digest d may replace the run in v, and otherwise a refusal.
-// If that run has to end first, it ends it and returns record.ErrRetry.
+// makeWayForUpload returns nil if a run for the archive with digest d may replace the run in v, and otherwise a
+// refusal. If that run has to end first, it ends it and returns record.ErrRetry.
 func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d archive.Digest, opt StageOptions) error {
 	run := &v.Run
 	if run.Restart.InProgress() {

@@ -209,8 +209,8 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	return s.ensureGuard().NoWayBack(ctx)
 }
 
-// barOlderVersions records outside the journal that older versions cannot use the data: in the fleet's database if there
-// is one, and otherwise in the upgrade directory.
+// barOlderVersions records outside the journal that older versions cannot use the data: in the fleet's database if
+// there is one, and otherwise in the upgrade directory.
 func (s *Started) barOlderVersions(ctx context.Context) error {
 	var backend Fleet
 	if s.fleet != nil {

@@ -74,7 +74,7 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	// The actions depend on everything above.
 	status.Actions = nextActions(&view, &status, poll.duplicated)
 	if situation.Restarts(&status) {
-		// Only a rollback can interrupt a rolling restart or a drain.
+		// During a rolling restart or a drain, an operator can only roll back or cancel.
 		status.Actions = slices.DeleteFunc(status.Actions, func(verb string) bool { return verb != "rollback" })
 		status.Actions = append(status.Actions, "cancel")
 	}
@@ -273,7 +273,9 @@ func nextActions(v *decide.View, status *Status, duplicated []string) []string {
 	actions := decide.Actions(run, canCommit, canRollBack)
 
 	// Between runs, resume overrules the alarms. A damaged replica needs a repair instead.
-	overrulable := slices.ContainsFunc(status.Alarms, func(a api.Alarm) bool { return a.Source != situation.AlarmDamage })
+	overrulable := slices.ContainsFunc(status.Alarms, func(alarm api.Alarm) bool {
+		return alarm.Source != situation.AlarmDamage
+	})
 	if overrulable && run.Status != tracking.Working && len(actions) > 0 {
 		actions = decide.Union([]string{"resume"}, actions)
 	}

@@ -157,8 +157,8 @@ func (d *Data) Attach(c *upgrade.Config) {
 
 type drainFunc = func(context.Context) (undo func(), err error)
 
-// wrapDrain returns a Drain hook that makes the reservation for a copy and then calls drain. The reservation is released
-// if the drain fails or is undone.
+// wrapDrain returns a Drain hook that creates the file for a copy before it calls drain, so that clients need not wait
+// for that. The file is released if the drain fails or is undone.
 func (d *Data) wrapDrain(drain drainFunc) drainFunc {
 	files := d.files()
 	return func(ctx context.Context) (func(), error) {

@@ -68,7 +68,8 @@ func New(c Config) prometheus.Collector {
 		"When a restarted member rolls back unless it becomes healthy.", "member")
 
 	// This member's trial and past upgrades.
-	m.trial = m.gauge("trial_deadline_timestamp_seconds", "When this member rolls back unless its new binary is healthy.")
+	m.trial = m.gauge("trial_deadline_timestamp_seconds",
+		"When this member rolls back unless its new binary is healthy.")
 	m.rejected = m.gauge("rejected_programs", "Number of binaries recorded as rolled back on this machine.")
 	m.took = m.gauge("last_turn_duration_seconds", "Duration of this member's last upgrade or rollback.")
 	m.outage = m.gauge("last_outage_duration_seconds", "Downtime of this member during its last upgrade or rollback.")
@@ -92,7 +93,8 @@ func New(c Config) prometheus.Collector {
 	m.requests = m.gauge("canary_requests", "Number of requests in the period.", "period")
 	m.errorRatio = m.gauge("canary_error_ratio", "Share of the period's requests that failed.", "period")
 	m.rejectedRatio = m.gauge("canary_rejected_ratio", "Share of the period's requests that were rejected.", "period")
-	m.latency = m.gauge("canary_latency_seconds", "Geometric mean latency of the period's successful requests.", "period")
+	m.latency = m.gauge("canary_latency_seconds",
+		"Geometric mean latency of the period's successful requests.", "period")
 	m.canaryAlarm = m.gauge("canary_alarm",
 		"1 if canary analysis has raised an alarm for the version; otherwise 0.", "version")
 	m.alarms = m.gauge("alarm_info", "An alarm that is raised, and not overruled.", "source", "version")

@@ -134,8 +134,8 @@ func (r *running) prepare(ctx context.Context) error {
 	return r.app.Mount(r.o)
 }
 
-// wrapHooks extends the hooks in engine, so that the health route, the sockets and Run follow each restart. Each wrapper
-// encloses the earlier ones.
+// wrapHooks extends the hooks in engine, so that the health route, the sockets and Run follow each restart. Each
+// wrapper encloses the earlier ones.
 func (r *running) wrapHooks(engine *upgrade.Config) {
 	c := r.c
 	c.addStartupChecks(engine, r.dir, r.app.Rereads)

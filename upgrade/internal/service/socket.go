@@ -184,7 +184,8 @@ func (c *commandSocket) logFailure(ctx context.Context, err error) {
 	}
 
 	c.failure = err.Error()
-	c.config.Upgrade.Logger.Warn("no socket for the operator's commands: the server is serving, but they cannot reach it",
+	c.config.Upgrade.Logger.Warn(
+		"no socket for the operator's commands: the server is serving, but they cannot reach it",
 		"socket", c.path(), "error", err)
 }
 
