@@ -110,11 +110,13 @@
 // public types, the control loop of one member, and a file for each operator request:
 //
 //	started.go        Probe and Boot
-//	config.go         the settings and their defaults
-//	orchestrator.go   New, which assembles the engine
+//	config.go         the settings; config_defaults.go validates them and applies the defaults
+//	orchestrator.go   the Orchestrator, and New
+//	wiring.go         how New creates the components of the engine
 //	loop.go           Run: observe, decide, and take one step
 //	stage.go, start.go, pause.go, rollback.go, commit.go, unstage.go, check.go, plan.go, status.go
 //	                  the requests; Retry is in start.go, Resume in pause.go, History in record.go
+//	status_*.go       the status of each member, and the status during an outage (see outage.go)
 //	launch.go         code shared by Start, Retry and Rollback
 //	exclude.go        excluding a member from a run in progress
 //	feed.go           the settings of automatic updates

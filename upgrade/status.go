@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -158,108 +157,6 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 		status.Leader = &StatusLeader{Member: run.Leader, Takeover: run.Takeover}
 	}
 	return status
-}
-
-// memberStatus describes v.Members[i]. Details of another member come from its report in poll, and those of this member
-// from the local components.
-func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, poll *memberPoll) StatusMember {
-	member := v.StatusMember(v.Members[i])
-	report := poll.reports[member.ID]
-	isSelf := member.ID == o.self
-
-	member.Duplicate = slices.Contains(poll.duplicated, member.ID)
-	if reason := poll.whyNotServing(v, i, &member); reason != "" {
-		member.NotServing = reason
-	}
-
-	if isSelf {
-		member.CommittingSince = o.turn.CommittingSince()
-		member.Previous = decide.NilIfEmpty(o.binaries.PreviousVersion())
-		member.Revoked = o.trust.Revoked()
-		member.ProgramPath = o.started.Program.Path
-		member.Packaged = o.isPackaged()
-	} else {
-		member.CommittingSince = report.CommittingSince
-		member.Packaged = report.Packaged
-	}
-
-	member.Certificate = poll.dueCertificates()[member.ID]
-	member.Silent = o.peers.WhyUnreachable(v.Members[i])
-	if report.Stopping {
-		member.Silent = "it is shutting down"
-	}
-
-	// The state of the installed file and of the replica is shown only between runs.
-	if !decide.UnderWay(&v.Run) {
-		if isSelf {
-			member.AtPath = o.binaries.AtPath(ctx)
-			member.Damaged = v.Local.Standing.Damaged
-			member.Restore = o.integrity.Restore()
-		} else {
-			member.AtPath = report.AtPath
-			member.Damaged = report.Damaged
-			member.Restore = report.Restore
-		}
-	}
-
-	if isSelf && v.Run.Status != tracking.Working {
-		member.Data = o.data.Status()
-		member.Bake = o.bake.Status()
-		member.Observation = o.bake.Observation()
-	} else {
-		member.Data = report.Data
-		member.Bake = report.Bake
-		member.Observation = cmp.Or(report.Observation, member.Observation)
-	}
-
-	// The member serves as long as the old process of a hand-over accepts its clients.
-	member.Old = o.old.On(member.ID, v, poll.reports)
-	if slices.ContainsFunc(member.Old, func(p api.OldProcess) bool { return p.Accepting }) {
-		member.NotServing = ""
-	}
-	return member
-}
-
-// whyNotServing returns the reason that the poll has found why member, which describes v.Members[i], serves no clients.
-// It returns "" if it has found none.
-func (p *memberPoll) whyNotServing(v *decide.View, i int, member *StatusMember) string {
-	if v.Fleet || v.Run.Turn(member.ID) != nil {
-		// The record describes this member.
-		return ""
-	}
-	if slices.Contains(p.unready, member.ID) {
-		return reasons.ServerNotReady
-	}
-
-	// A member is catching up if it responds, but the membership, which has had time to notice that, still reports it
-	// as unhealthy.
-	respondsUnnoticed := v.Members[i].Healthy && !p.listed[i].Healthy
-	membershipKnows := p.inContact || member.ID == v.Self
-	runLongOver := v.Run.Status != tracking.Working && v.Now.Sub(v.Run.Ended) > peer.UnseenFor
-	hadTime := member.OnTrial || runLongOver
-	if respondsUnnoticed && membershipKnows && hadTime {
-		return reasons.CatchingUp
-	}
-	return ""
-}
-
-// countMember adds member to the count of versions in status and, once the run has started, to its progress.
-func countMember(status *Status, member *StatusMember, runStatus tracking.Status) {
-	if member.Version != "" {
-		status.Versions[member.Version]++
-	}
-
-	started := runStatus == tracking.Working || runStatus == tracking.Finished || runStatus == tracking.Failed
-	if !started {
-		return
-	}
-	status.Progress.Total++
-	switch tracking.State(member.State) {
-	case tracking.Done:
-		status.Progress.Done++
-	case tracking.Skipped:
-		status.Progress.Skipped++
-	}
 }
 
 // nextActions returns the commands that apply to the run in v. The members, the alarms and the rollback of status must
