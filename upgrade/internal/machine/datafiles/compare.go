@@ -14,12 +14,14 @@ import (
 // -shm file and empty logs, which even a reader of the database leaves behind.
 func (l layout) contents(root string) (map[string]fs.FileInfo, error) {
 	all := map[string]fs.FileInfo{}
-	return all, l.walk(root, func(rest string, info fs.FileInfo) error {
-		if !info.IsDir() && !strings.HasSuffix(rest, shmSuffix) && (info.Size() > 0 || !isLog(rest)) {
+	err := l.walk(root, func(rest string, info fs.FileInfo) error {
+		emptyLog := isLog(rest) && info.Size() <= 0
+		if !info.IsDir() && !strings.HasSuffix(rest, shmSuffix) && !emptyLog {
 			all[rest] = info
 		}
 		return nil
 	})
+	return all, err
 }
 
 // A measure is the total size and latest modification time of the data or a copy.
@@ -38,6 +40,7 @@ func (l layout) measure(root string) (m measure) {
 			m.written = info.ModTime().UTC()
 		}
 	}
+
 	if info, err := os.Lstat(root); err == nil {
 		m.root = info
 		if m.written.IsZero() {
@@ -49,12 +52,18 @@ func (l layout) measure(root string) (m measure) {
 
 // same reports whether the data at a and b are the same, byte for byte.
 func (l layout) same(a, b string) bool {
-	filesA, err := l.contents(a)
-	filesB, e := l.contents(b)
-	alike := func(x, y fs.FileInfo) bool { return x.Size() == y.Size() && x.Mode().Type() == y.Mode().Type() }
-	if err != nil || e != nil || exists(a) != exists(b) || !maps.EqualFunc(filesA, filesB, alike) {
+	filesA, errA := l.contents(a)
+	filesB, errB := l.contents(b)
+	if errA != nil || errB != nil || exists(a) != exists(b) {
 		return false
 	}
+
+	// Compare names, sizes and types first, which reads no content.
+	alike := func(x, y fs.FileInfo) bool { return x.Size() == y.Size() && x.Mode().Type() == y.Mode().Type() }
+	if !maps.EqualFunc(filesA, filesB, alike) {
+		return false
+	}
+
 	for rest, info := range filesA {
 		if !l.sameEntry(a+rest, b+rest, info) {
 			return false
@@ -67,28 +76,40 @@ func (l layout) same(a, b string) bool {
 // in info.
 func (l layout) sameEntry(a, b string, info fs.FileInfo) bool {
 	if !info.Mode().IsRegular() {
-		x, err := os.Readlink(a)
-		y, e := os.Readlink(b)
-		return err == nil && e == nil && x == y
+		targetA, errA := os.Readlink(a)
+		targetB, errB := os.Readlink(b)
+		return errA == nil && errB == nil && targetA == targetB
 	}
-	var files [2]*os.File
-	var pieces [2][]byte
-	for i, path := range []string{a, b} {
-		f, err := os.Open(path)
-		if err != nil {
+
+	fileA, err := os.Open(a)
+	if err != nil {
+		return false
+	}
+	defer fileA.Close()
+	fileB, err := os.Open(b)
+	if err != nil {
+		return false
+	}
+	defer fileB.Close()
+
+	return l.sameBytes(fileA, fileB, info.Size())
+}
+
+// sameBytes reports whether the next size bytes of a and b can be read, and are equal.
+func (l layout) sameBytes(a, b io.Reader, size int64) bool {
+	const pieceSize = 1 << 20
+	bufA := make([]byte, min(size, pieceSize))
+	bufB := make([]byte, min(size, pieceSize))
+
+	for left := size; left > 0; left -= pieceSize {
+		n := min(left, pieceSize)
+		if _, err := io.ReadFull(a, bufA[:n]); err != nil {
 			return false
 		}
-		defer f.Close()
-		files[i], pieces[i] = f, make([]byte, min(info.Size(), 1<<20))
-	}
-	for left := info.Size(); left > 0; left -= int64(len(pieces[0])) {
-		for i, f := range files {
-			pieces[i] = pieces[i][:min(left, 1<<20)]
-			if _, err := io.ReadFull(f, pieces[i]); err != nil {
-				return false
-			}
+		if _, err := io.ReadFull(b, bufB[:n]); err != nil {
+			return false
 		}
-		if !bytes.Equal(pieces[0], pieces[1]) {
+		if !bytes.Equal(bufA[:n], bufB[:n]) {
 			return false
 		}
 		l.progress()

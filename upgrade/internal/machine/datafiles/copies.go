@@ -39,10 +39,13 @@ func (l layout) copyPath(version string) string { return l.home + copyInfix + ve
 
 // datedPath returns an unused path that consists of prefix and the time t, advanced by nanoseconds if necessary.
 func datedPath(prefix string, t time.Time) string {
-	for exists(prefix+t.UTC().Format(timeFormat)) || hasLogs(prefix+t.UTC().Format(timeFormat)) {
+	for {
+		path := prefix + t.UTC().Format(timeFormat)
+		if !exists(path) && !hasLogs(path) {
+			return path
+		}
 		t = t.Add(time.Nanosecond)
 	}
-	return prefix + t.UTC().Format(timeFormat)
 }
 
 // asidePath returns an unused, timestamped path to which the current data can be moved before a copy replaces it.
@@ -71,37 +74,50 @@ func isLog(name string) bool {
 
 // keptCopies returns all complete copies of the data, and all data that was set aside when a copy replaced it. The
 // copies of each version are ordered oldest first.
-func (l layout) keptCopies() (keptCopies []keptCopy) {
+func (l layout) keptCopies() []keptCopy {
+	var copies []keptCopy
 	l.eachName(func(path, infix, rest string) {
-		k := keptCopy{path: path, infix: infix, version: rest}
-		if isLog(rest) || strings.HasSuffix(rest, unfinishedSuffix) || strings.HasSuffix(rest, reservedSuffix) {
-			return
+		if kept, ok := parseCopy(path, infix, rest); ok {
+			copies = append(copies, kept)
 		}
-		if infix != copyInfix {
-			n := max(0, len(rest)-len(timeFormat))
-			at, err := time.Parse(timeFormat, rest[n:])
-			if err != nil {
-				return // not created by the library
-			}
-			k.version = strings.TrimSuffix(rest[:n], ".")
-			k.at = at
-		}
-		keptCopies = append(keptCopies, k)
 	})
-	// Timestamped copies are the oldest, and the one at the standard path is the newest.
-	rank := func(k keptCopy) int {
-		switch {
-		case k.infix != copyInfix:
-			return 0
-		case k.path != l.copyPath(k.version):
-			return 1
-		}
-		return 2
+
+	stable.Sort(copies, func(a, b keptCopy) int {
+		return cmp.Or(l.ageRank(a)-l.ageRank(b), a.at.Compare(b.at), cmp.Compare(a.path, b.path))
+	})
+	return copies
+}
+
+// parseCopy describes the file at path, whose name ends in infix and rest. It reports false unless that is a complete
+// copy, or data that was set aside.
+func parseCopy(path, infix, rest string) (keptCopy, bool) {
+	incomplete := strings.HasSuffix(rest, unfinishedSuffix) || strings.HasSuffix(rest, reservedSuffix)
+	if incomplete || isLog(rest) {
+		return keptCopy{}, false
 	}
-	stable.Sort(keptCopies, func(a, b keptCopy) int {
-		return cmp.Or(rank(a)-rank(b), a.at.Compare(b.at), cmp.Compare(a.path, b.path))
-	})
-	return keptCopies
+	if infix == copyInfix {
+		return keptCopy{path: path, infix: infix, version: rest}, true
+	}
+
+	// The other kinds of names end in a timestamp.
+	timeStart := max(0, len(rest)-len(timeFormat))
+	at, err := time.Parse(timeFormat, rest[timeStart:])
+	if err != nil {
+		return keptCopy{}, false // not created by the library
+	}
+	version := strings.TrimSuffix(rest[:timeStart], ".")
+	return keptCopy{path: path, infix: infix, version: version, at: at}, true
+}
+
+// ageRank orders the copies of one version by their kind of name, oldest first.
+func (l layout) ageRank(k keptCopy) int {
+	switch {
+	case k.infix != copyInfix: // it has a timestamp
+		return 0
+	case k.path != l.copyPath(k.version): // it is not where new copies are made
+		return 1
+	}
+	return 2
 }
 
 // latest returns the most recent copy of the data for version.
@@ -139,7 +155,10 @@ func (l layout) eachUndated(chosen func(version string) bool, f func(keptCopy) e
 // dateAll adds a timestamp to the file names of the chosen versions' data copies, so that later upgrades neither reuse
 // nor remove them.
 func (l layout) dateAll(chosen func(version string) bool) error {
-	return l.eachUndated(chosen, func(k keptCopy) error { _, err := l.addDate(k); return err })
+	return l.eachUndated(chosen, func(k keptCopy) error {
+		_, err := l.addDate(k)
+		return err
+	})
 }
 
 // removeUndated removes the data copies of the chosen versions, except those with a timestamp in their name, which are
@@ -206,6 +225,7 @@ func (s *Set) Forget() error {
 	for _, k := range l.keptCopies() {
 		err = errors.Join(err, remove(k.path))
 	}
+
 	if l.binary != "" {
 		err = errors.Join(err, remove(l.file()))
 	}

@@ -32,41 +32,58 @@ type layout struct {
 // data directory or next to the binary.
 func (w location) layout() layout {
 	l := layout{location: w, path: resolve(w.Path), progress: func() {}}
-	within := filepath.Join(l.path, innerDir, "data")
-	spare := ""
+	besideBinary := ""
 	if w.binary != "" {
-		spare = filepath.Join(binfile.DataPath(binfile.Program{Path: w.binary}), filepath.Base(l.path))
+		besideBinary = filepath.Join(binfile.DataPath(binfile.Program{Path: w.binary}), filepath.Base(l.path))
 	}
-	switch info, err := os.Stat(l.path); {
-	case exists(filepath.Dir(within)):
-		// An earlier process has already chosen this directory.
-		l.home = within
-	case canCreateBeside(l.path):
-		l.home = l.path
-	case err == nil && info.IsDir():
-		l.home = within
-	case spare != "":
-		l.home = spare
-	default:
-		l.home = l.path
-	}
+	l.home = chooseHome(l.path, besideBinary)
+
 	// Existing copies may be in any of these places. legacyHome is the one that older library versions use.
-	for _, home := range []string{l.home, l.path, l.legacyHome(), spare} {
+	for _, home := range []string{l.home, l.path, l.legacyHome(), besideBinary} {
 		if home != "" && !slices.Contains(l.homes, home) {
 			l.homes = append(l.homes, home)
 		}
 	}
-	for _, path := range slices.Concat(w.Skip, w.inherited, []string{w.binary}) {
+
+	l.skip = resolveInside(l.path, slices.Concat(w.Skip, w.inherited, []string{w.binary}))
+	return l
+}
+
+// chooseHome returns the path prefix for new copies of the data at path. besideBinary is the last resort, or "".
+func chooseHome(path, besideBinary string) string {
+	insideData := filepath.Join(path, innerDir, "data")
+	info, err := os.Stat(path)
+	isDir := err == nil && info.IsDir()
+
+	switch {
+	case exists(filepath.Dir(insideData)):
+		// An earlier process has already chosen this directory.
+		return insideData
+	case canCreateBeside(path):
+		return path
+	case isDir:
+		return insideData
+	case besideBinary != "":
+		return besideBinary
+	}
+	return path
+}
+
+// resolveInside returns those of paths that are inside dir, with links resolved. If a path is itself a link, both the
+// link and its target count.
+func resolveInside(dir string, paths []string) []string {
+	var inside []string
+	for _, path := range paths {
 		if path == "" {
 			continue
 		}
-		for _, real := range []string{resolve(path), resolveDir(path)} {
-			if below(l.path, real) {
-				l.skip = append(l.skip, real)
+		for _, resolved := range []string{resolve(path), resolveDir(path)} {
+			if below(dir, resolved) {
+				inside = append(inside, resolved)
 			}
 		}
 	}
-	return l
+	return inside
 }
 
 // legacyHome returns the path prefix of data copies as older library versions compute it, so that their copies can be
@@ -82,20 +99,28 @@ func (l layout) legacyCanCopy() bool { return !l.Nameless && mayWrite(filepath.D
 // renaming the data as a whole. That requires a path that can be renamed, no excluded files, and copies that are stored
 // next to the data.
 func (l layout) legacyCanRestore() bool {
-	return !l.Nameless && len(l.skip) == 0 && canCreateBeside(l.legacyHome()) && l.home == l.path
+	if l.Nameless || len(l.skip) > 0 {
+		return false
+	}
+	return canCreateBeside(l.legacyHome()) && l.home == l.path
 }
 
 // skips reports whether path, which is inside the data directory, is excluded from copying and restoring.
 func (l layout) skips(path string) bool {
 	dir, name := filepath.Split(path)
-	if filepath.Clean(dir) == l.path && (name == innerDir || name == "lost+found") {
+	neverData := name == innerDir || name == "lost+found"
+	if neverData && filepath.Clean(dir) == l.path {
 		return true
 	}
+
 	return slices.ContainsFunc(l.skip, func(skip string) bool {
 		skipDir, base := filepath.Split(skip)
+		if dir != skipDir {
+			return false
+		}
 		// The library names its auxiliary files after the binary or record file that they belong to.
 		hidden := strings.HasPrefix(name, ".") && strings.HasPrefix(strings.TrimLeft(name, "."), base+".")
-		return dir == skipDir && (name == base || name == base+".lock" || hidden)
+		return name == base || name == base+".lock" || hidden
 	})
 }
 
@@ -113,14 +138,17 @@ func (l layout) walk(root string, f func(rest string, info fs.FileInfo) error) e
 	if err == nil && info.IsDir() {
 		return l.walkDir(root, "", info, f)
 	}
+
+	// The data is a single file. Its SQLite logs are visited first.
 	for _, rest := range append(logSuffixes(), "") {
 		info, err := os.Lstat(root + rest)
-		if err == nil {
-			err = f(rest, info)
-		} else if errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
+			return err
+		}
+		if err := f(rest, info); err != nil {
 			return err
 		}
 	}
@@ -132,23 +160,30 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 	if err := f(rest, info); err != nil {
 		return err
 	}
+
 	entries, err := os.ReadDir(root + rest)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, e := range entries {
-		rest := rest + string(filepath.Separator) + e.Name()
-		if l.skips(l.path + rest) {
+
+	for _, child := range entries {
+		childRest := rest + string(filepath.Separator) + child.Name()
+		if l.skips(l.path + childRest) {
 			continue
 		}
-		switch info, e := e.Info(); {
-		case errors.Is(e, fs.ErrNotExist): // the running server has just removed it
-		case e != nil:
-			return e
-		case info.IsDir():
-			err = l.walkDir(root, rest, info, f)
-		case info.Mode().IsRegular(), info.Mode()&fs.ModeSymlink != 0: // the server recreates sockets and FIFOs
-			err = f(rest, info)
+
+		childInfo, infoErr := child.Info()
+		switch {
+		case errors.Is(infoErr, fs.ErrNotExist):
+		// The running server has just removed it.
+		case infoErr != nil:
+			return infoErr
+		case childInfo.IsDir():
+			err = l.walkDir(root, childRest, childInfo, f)
+		case childInfo.Mode().IsRegular(), childInfo.Mode()&fs.ModeSymlink != 0:
+			err = f(childRest, childInfo)
+		default:
+			// The server recreates sockets and FIFOs.
 		}
 		if err != nil {
 			return err
@@ -161,7 +196,8 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 func canCreateBeside(path string) bool {
 	parent := filepath.Dir(path)
 	err := mayWrite(parent)
-	return parent != path && (err == nil || errors.Is(err, fs.ErrNotExist)) && !mountPoint(path)
+	writable := err == nil || errors.Is(err, fs.ErrNotExist)
+	return parent != path && writable && !mountPoint(path)
 }
 
 // mountPoint reports whether path is a mount point.

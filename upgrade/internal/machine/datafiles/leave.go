@@ -27,10 +27,12 @@ func (s *Set) Reserve() {
 	if s.NoCopy || !s.settled.Load() || !quickToCopy(l.path) {
 		return
 	}
+
 	path := l.copyPath(s.Version) + reservedSuffix
 	if errors.Join(makeDir(filepath.Dir(path)), remove(path)) != nil {
 		return
 	}
+
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o200) // fill makes it readable once it is complete
 	if err != nil {
 		return
@@ -75,29 +77,44 @@ func (s *Set) clearOwnCopy(l layout) error {
 // them.
 func (s *Set) BeginTurn(legacy bool) error {
 	l := s.layout()
-	n, err := l.readNote()            // the data's state file
-	if err == nil && s.trial.Load() { // a rollback ends the trial
-		n, err = s.finishTrial(l, n)
+	state, err := l.readNote()
+	if err != nil {
+		return err
 	}
-	var next note
-	if n.Outcome.State == tracking.DataUnchecked { // the warning still applies if the turn is abandoned
-		next.Outcome = n.Outcome
-	}
-	if err == nil && n != next {
-		err = l.writeNote(next)
-	}
-	if err == nil {
-		err = s.clearOwnCopy(l)
-	}
-	if err == nil && legacy {
-		err = l.dateAll(anyVersion)
-	}
-	if err == nil && !s.NoCopy {
-		if err := l.reserveSpace(); err != nil {
-			s.Logger.Warn("cannot reserve space for restoring the data on a full disk", "error", err)
+	if s.trial.Load() { // a rollback ends the trial
+		state, err = s.finishTrial(l, state)
+		if err != nil {
+			return err
 		}
 	}
-	return err
+
+	// Clear the stored state, except for a warning, which still applies if the turn is abandoned.
+	var next note
+	if state.Outcome.State == tracking.DataUnchecked {
+		next.Outcome = state.Outcome
+	}
+	if state != next {
+		if err := l.writeNote(next); err != nil {
+			return err
+		}
+	}
+
+	if err := s.clearOwnCopy(l); err != nil {
+		return err
+	}
+	if legacy {
+		if err := l.dateAll(anyVersion); err != nil {
+			return err
+		}
+	}
+
+	if s.NoCopy {
+		return nil
+	}
+	if err := l.reserveSpace(); err != nil {
+		s.Logger.Warn("cannot reserve space for restoring the data on a full disk", "error", err)
+	}
+	return nil
 }
 
 // LeaveCopy copies the data, which the application has closed, into the file created by Reserve, so that the next
@@ -107,30 +124,38 @@ func (s *Set) LeaveCopy(ctx context.Context) {
 	if !s.reserved.Load() {
 		return
 	}
+
 	l := s.layout()
 	path := l.copyPath(s.Version)
-	err := context.Cause(ctx)
-	if err == nil {
-		err = errors.Join(removeLogs(path), fill(path+reservedSuffix, l.path))
-	}
-	if err == nil {
-		err = os.Rename(path+reservedSuffix, path)
-	}
-	if err == nil {
-		s.reserved.Store(false)
-	} else {
+	if err := l.fillReserved(ctx, path); err != nil {
 		// Remove the partial copy durably, so that it is never mistaken for a complete one.
 		s.Release()
 		_ = durable.SyncDir(filepath.Dir(path))
 		s.Logger.Warn("cannot leave a copy of the data, the next version makes it", "error", err)
+		return
 	}
+	s.reserved.Store(false)
+}
+
+// fillReserved copies the data into the file that is reserved for the copy at path, and renames that file to path.
+func (l layout) fillReserved(ctx context.Context, path string) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(removeLogs(path), fill(path+reservedSuffix, l.path)); err != nil {
+		return err
+	}
+	return os.Rename(path+reservedSuffix, path)
 }
 
 // quickToCopy reports whether the data at path is a single non-empty file of at most chunkSize, without SQLite logs.
 // The old process copies only such data itself, and leaves anything else to the new binary.
 func quickToCopy(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular() && 0 < info.Size() && info.Size() <= chunkSize && !hasLogs(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	return 0 < info.Size() && info.Size() <= chunkSize && !hasLogs(path)
 }
 
 // fill copies the file from into the empty file at path, durably. It fails if the data is no longer a single small
@@ -139,6 +164,7 @@ func fill(path, from string) error {
 	if !quickToCopy(from) {
 		return fs.ErrInvalid
 	}
+
 	in, err := os.Open(from)
 	if err != nil {
 		return err
@@ -148,6 +174,7 @@ func fill(path, from string) error {
 	if err != nil {
 		return err
 	}
+
 	out, err := durable.OpenFile(path, os.O_WRONLY)
 	if err != nil {
 		return err

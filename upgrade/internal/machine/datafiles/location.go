@@ -31,7 +31,9 @@ func (w location) file() string { return binfile.DataPath(binfile.Program{Path: 
 
 // mapPaths returns a copy of w with f applied to each stored path.
 func (w location) mapPaths(f func(string) string) location {
-	w.Of, w.Path, w.Skip = f(w.Of), f(w.Path), slices.Clone(w.Skip)
+	w.Of = f(w.Of)
+	w.Path = f(w.Path)
+	w.Skip = slices.Clone(w.Skip)
 	for i, path := range w.Skip {
 		w.Skip[i] = f(path)
 	}
@@ -49,7 +51,9 @@ func readLocation(binaryPath string) (location, error) {
 	if err := json.Unmarshal(text, &w); err != nil {
 		return w, fmt.Errorf("%s is damaged: %w; start the server, which rewrites it", w.file(), err)
 	}
-	if w = w.mapPaths(unescape); w.Of != binaryPath {
+
+	w = w.mapPaths(unescape)
+	if w.Of != binaryPath {
 		return w, fmt.Errorf("%s belongs to the binary %s: %w", w.file(), w.Of, fs.ErrNotExist)
 	}
 	return w, nil

@@ -38,9 +38,12 @@ func (l layout) reserveSpace() error {
 		}
 		return nil
 	})
-	if l.releaseSpace(); err != nil || !exists(l.path) {
+
+	l.releaseSpace()
+	if err != nil || !exists(l.path) {
 		return err
 	}
+
 	if err := makeDir(filepath.Dir(l.home)); err != nil {
 		return err
 	}
@@ -53,36 +56,51 @@ func (l layout) releaseSpace() { _ = os.Remove(l.sparePath()) }
 // completeMove performs the remaining steps of n.Move, which replaces the data with a copy: the data moves to Out, and
 // then the copy In takes its place. It persists its progress after each step and returns the updated note.
 func (l layout) completeMove(n note) (note, error) {
-	m := n.Move // the note n is the content of the data's state file
-	var err error
-	if m.Step == "" {
-		if _, err := os.Lstat(m.In); err != nil {
+	planned := n.Move
+	if planned.Step == "" {
+		if _, err := os.Lstat(planned.In); err != nil {
 			return n, fmt.Errorf("the data in %s were not replaced: %w", l.path, err)
 		}
-		n.Move.Step = stepOut
-		err = l.writeNote(n)
 	}
-	if err == nil && n.Move.Step == stepOut {
-		if err = l.moveAll(m.Out, l.path, moveOut); err == nil {
-			n.Move.Step = stepIn
-			err = l.writeNote(n)
-		}
-	}
-	if err == nil {
-		err = l.moveAll(l.path, m.In, moveIn)
-	}
-	if err == nil {
-		err = errors.Join(remove(m.In), durable.SyncDir(filepath.Dir(m.In))) // no data remains in m.In
-	}
-	if err == nil {
-		n.Move = move{}
-		err = l.writeNote(n)
-	}
-	if err != nil {
+
+	if err := l.runMoveSteps(&n); err != nil {
 		return n, fmt.Errorf("restore %s over the data in %s, which move to %s: %w; "+
-			"nothing is lost: fix the error and start the server again", m.In, l.path, m.Out, err)
+			"nothing is lost: fix the error and start the server again", planned.In, l.path, planned.Out, err)
 	}
 	return n, nil
+}
+
+// runMoveSteps continues state.Move from its recorded step. It updates state, and stores it before each further step.
+func (l layout) runMoveSteps(state *note) error {
+	if state.Move.Step == "" {
+		state.Move.Step = stepOut
+		if err := l.writeNote(*state); err != nil {
+			return err
+		}
+	}
+
+	// Move the data out of the way.
+	if state.Move.Step == stepOut {
+		if err := l.moveAll(state.Move.Out, l.path, moveOut); err != nil {
+			return err
+		}
+		state.Move.Step = stepIn
+		if err := l.writeNote(*state); err != nil {
+			return err
+		}
+	}
+
+	// Move the copy in. No data remains at its old path.
+	copyPath := state.Move.In
+	if err := l.moveAll(l.path, copyPath, moveIn); err != nil {
+		return err
+	}
+	if err := errors.Join(remove(copyPath), durable.SyncDir(filepath.Dir(copyPath))); err != nil {
+		return err
+	}
+
+	state.Move = move{}
+	return l.writeNote(*state)
 }
 
 // moveAll durably moves the data at from to the path to, calling moveEntry for each file and link. It can be repeated
@@ -99,22 +117,48 @@ func (l layout) moveAll(to, from string, moveEntry func(to, from string, info fs
 		}
 		return makeDir(to + rest)
 	})
-	for _, d := range slices.Backward(dirs) {
-		if err != nil {
-			break
-		}
-		_ = copyMetadata(to+d.rest, d.info) // another user may own a mount point
-		if err = durable.SyncDir(to + d.rest); d.rest == "" || err != nil || os.Remove(from+d.rest) != nil {
-			// The directory stays: it is the root or a mount point, or contains the binary.
-			err = errors.Join(err, durable.SyncDir(from+d.rest))
+	if err != nil {
+		return err
+	}
+
+	if len(dirs) == 0 { // the data is a single file
+		return syncParents(to, from)
+	}
+	for _, dir := range slices.Backward(dirs) { // subdirectories before their parents
+		if err := finishMovedDir(to, from, dir); err != nil {
+			return err
 		}
 	}
-	for _, path := range []string{to, from} {
-		if err == nil && len(dirs) == 0 && exists(filepath.Dir(path)) {
-			err = durable.SyncDir(filepath.Dir(path))
+	return nil
+}
+
+// syncParents syncs the directory of each path, if it exists.
+func syncParents(paths ...string) error {
+	for _, path := range paths {
+		parent := filepath.Dir(path)
+		if !exists(parent) {
+			continue
+		}
+		if err := durable.SyncDir(parent); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
+}
+
+// finishMovedDir makes the move of dir's entries from the root from to the root to durable, and removes the old
+// directory if it can.
+func finishMovedDir(to, from string, dir entry) error {
+	_ = copyMetadata(to+dir.rest, dir.info) // another user may own a mount point
+	err := durable.SyncDir(to + dir.rest)
+
+	isRoot := dir.rest == ""
+	if err == nil && !isRoot && os.Remove(from+dir.rest) == nil {
+		return nil
+	}
+
+	// The directory stays: it is the root or a mount point, or contains the binary.
+	return errors.Join(err, durable.SyncDir(from+dir.rest))
 }
 
 // moveOut moves one file out of the data to make way for a restored copy, and copies the file if a rename fails. A file
@@ -125,13 +169,16 @@ func moveOut(to, from string, info fs.FileInfo) error {
 		if os.Rename(from, to) == nil {
 			return nil
 		}
-		if err := createAtomically(to, func(next string) error { return copyEntry(next, from, info, func() {}) }); err != nil {
+		copyTo := func(next string) error { return copyEntry(next, from, info, func() {}) }
+		if err := createAtomically(to, copyTo); err != nil {
 			return err
 		}
 	}
+
 	if err := os.Remove(from); err == nil || !info.Mode().IsRegular() {
 		return err
 	}
+
 	f, err := durable.OpenFile(from, os.O_WRONLY|os.O_TRUNC)
 	if err != nil {
 		return err

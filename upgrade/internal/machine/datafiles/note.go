@@ -68,7 +68,7 @@ func (l layout) unchanged(version, root string, v verdict) outcome {
 		o.Text += "; " + version + " found the data readable"
 	case len(l.outwardLinks(root)) > 0:
 		o.State = tracking.DataUnchecked
-		o.Text = o.Text + "; the data were not checked"
+		o.Text += "; the data were not checked"
 	}
 	return o
 }
@@ -98,7 +98,8 @@ func (l layout) replaced(o outcome, m move) outcome {
 	o = outcome{For: o.For, By: o.By, State: tracking.DataReplaced,
 		Text: "the data were restored from the copy from " + formatUTC(l.measure(m.In).written)}
 	if exists(l.path) {
-		o.Path, o.Text = m.Out, o.Text+l.uncopied(m.In)+"; later writes are in "+m.Out
+		o.Path = m.Out
+		o.Text += l.uncopied(m.In) + "; later writes are in " + m.Out
 	} else {
 		o.Text += ": the data were missing" + l.uncopied(m.In)
 	}
@@ -137,7 +138,8 @@ func notePath(home string) string {
 func (l layout) readNote() (n note, err error) {
 	for _, home := range l.homes {
 		text, err := os.ReadFile(notePath(home))
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) && home != l.home {
+		inaccessibleAlternative := home != l.home && errors.Is(err, fs.ErrPermission)
+		if errors.Is(err, fs.ErrNotExist) || inaccessibleAlternative {
 			continue
 		}
 		if err == nil {
@@ -147,6 +149,7 @@ func (l layout) readNote() (n note, err error) {
 			return n, fmt.Errorf("%s, which records whether the data were being moved, cannot be read: %w; "+
 				"verify that the data in %s are complete, then remove that file", notePath(home), err, l.path)
 		}
+
 		n.mapPaths(func(path string) string { return absolute(filepath.Dir(home), unescape(path)) })
 		return n, nil
 	}
@@ -156,31 +159,42 @@ func (l layout) readNote() (n note, err error) {
 // writeNote durably writes n to the data's state file for the next process, and removes state files in the other places
 // where copies may be stored. For the zero note it removes them all.
 func (l layout) writeNote(n note) error {
-	if n != (note{}) {
-		n := n
-		n.mapPaths(func(path string) string {
-			if relative, err := filepath.Rel(filepath.Dir(l.home), path); err == nil {
-				path = relative
-			}
-			return escape(path)
-		})
-		text, err := json.Marshal(n)
-		if err == nil {
-			err = makeDir(filepath.Dir(l.home))
-		}
-		if err == nil {
-			err = durable.WriteFile(notePath(l.home), text, 0o600)
-		}
-		if err != nil {
+	keepsFile := n != note{}
+	if keepsFile {
+		if err := l.writeNoteFile(n); err != nil {
 			return fmt.Errorf("record the state of the data: %w", err)
 		}
 	}
+
 	for _, home := range l.homes {
-		if path := notePath(home); exists(path) && (n == note{} || home != l.home) {
-			if err := errors.Join(os.Remove(path), durable.SyncDir(filepath.Dir(path))); err != nil {
-				return err
-			}
+		path := notePath(home)
+		justWritten := keepsFile && home == l.home
+		if !exists(path) || justWritten {
+			continue
+		}
+		if err := errors.Join(os.Remove(path), durable.SyncDir(filepath.Dir(path))); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// writeNoteFile durably writes n next to the new copies, with paths that are relative to that directory.
+func (l layout) writeNoteFile(n note) error {
+	dir := filepath.Dir(l.home)
+	n.mapPaths(func(path string) string {
+		if relative, err := filepath.Rel(dir, path); err == nil {
+			return escape(relative)
+		}
+		return escape(path)
+	})
+	text, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+
+	if err := makeDir(dir); err != nil {
+		return err
+	}
+	return durable.WriteFile(notePath(l.home), text, 0o600)
 }

@@ -45,7 +45,12 @@ func (s *Set) Judged(version string) (judged bool, refused string) {
 	if err != nil || n.Outcome.For != version {
 		return false, ""
 	}
-	return n.Refused != "" || n.Unjudged == "" && n.Undo == undo{}, n.Refused
+	if n.Refused != "" {
+		return true, n.Refused
+	}
+
+	pending := n.Unjudged != "" || n.Undo != undo{}
+	return !pending, ""
 }
 
 // Withhold prevents the version to from automatically restoring its outdated copy, when the operator rolls back to it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
@@ -83,8 +84,10 @@ var ErrReplicated = errors.New("its data are replicated, and this member would l
 // source returns the data to restore in a rollback to the version to. If the last restore replaced that version's data,
 // this is the data that it set aside. Otherwise it is that version's latest copy.
 func (l layout) source(n note, to string) (keptCopy, bool) {
-	if o := n.Outcome; o.By == to && o.State == tracking.DataReplaced && n.Move == (move{}) && exists(o.Path) {
-		return keptCopy{path: o.Path}, true
+	last := n.Outcome
+	wasReplaced := last.By == to && last.State == tracking.DataReplaced
+	if wasReplaced && n.Move == (move{}) && exists(last.Path) {
+		return keptCopy{path: last.Path}, true
 	}
 	return l.latest(to)
 }
@@ -94,25 +97,30 @@ func (l layout) source(n note, to string) (keptCopy, bool) {
 // trial and the restore is never undone.
 func (s *Set) PlanRestore(by, to string) error {
 	l := s.layout()
-	n, err := l.readNote()               // the data's state file, which will hold the plan
-	if err != nil || n.Move.Step != "" { // an interrupted move takes precedence
+	state, err := l.readNote()
+	if err != nil {
 		return err
 	}
+	if state.Move.Step != "" { // an interrupted move takes precedence
+		return nil
+	}
 	l.releaseSpace()
-	k, found := l.source(n, to)
+
+	source, found := l.source(state, to)
 	switch {
 	case l.Replicated:
 		return ErrReplicated
 	case !found:
 		return fmt.Errorf("there is no copy of the data for %s next to %s", to, l.home)
 	}
-	n = note{Move: move{In: k.path}, Outcome: outcome{For: to}}
-	m := l.measure(k.path)
-	if by != to {
-		n.Outcome.By = by
-		n.Undo = undo{By: by, For: to, Copy: k.path, Written: m.written, Size: m.size}
+
+	plan := note{Move: move{In: source.path}, Outcome: outcome{For: to}}
+	measured := l.measure(source.path)
+	if by != to { // the outgoing version gets its data back if the rollback fails
+		plan.Outcome.By = by
+		plan.Undo = undo{By: by, For: to, Copy: source.path, Written: measured.written, Size: measured.size}
 	}
-	return l.writeNote(n)
+	return l.writeNote(plan)
 }
 
 // Restore replaces the data with the copy that PlanRestore has chosen, if any. The data must be closed.
@@ -146,33 +154,43 @@ func (l layout) restore(n note) (note, error) {
 // undoRestore reverses the data restore of a failed rollback. It reinstates this version's data, and keeps the restored
 // data as the other version's copy.
 func (s *Set) undoRestore(l layout, n note) error {
-	u := n.Undo // the restore to reverse, as recorded in the data's state file
-	n = note{Move: move{Out: u.Copy, In: u.Aside}, Outcome: l.unchanged(s.Version, u.Aside, verdict{})}
-	// If the other version wrote nothing, the restored data can simply become its copy again.
-	fresh := l.untouched(u) && !exists(u.Copy)
-	if !fresh {
-		n.Move.Out = l.asidePath()
-		text := "the data are as they were before the rollback"
-		if rest := l.uncopied(u.Aside); rest != "" {
-			text = "the files from before the rollback were restored" + rest
-		}
-		n.Outcome.Path = n.Move.Out
-		n.Outcome.Text = fmt.Sprintf("%s; the data written by %s are in %s", text, u.For, n.Move.Out)
+	restore := n.Undo // the restore to reverse, as recorded in the data's state file
+	plan := note{
+		Move:    move{Out: restore.Copy, In: restore.Aside},
+		Outcome: l.unchanged(s.Version, restore.Aside, verdict{}),
 	}
-	err := l.eachUndated(only(s.Version), func(k keptCopy) error { // The trial made this copy from the restored data.
-		if fresh || exists(u.Copy) {
+
+	// If the other version wrote nothing, the restored data can simply become its copy again. Otherwise it is set aside.
+	becomesCopy := l.untouched(restore) && !exists(restore.Copy)
+	if !becomesCopy {
+		aside := l.asidePath()
+		text := "the data are as they were before the rollback"
+		if omitted := l.uncopied(restore.Aside); omitted != "" {
+			text = "the files from before the rollback were restored" + omitted
+		}
+		plan.Move.Out = aside
+		plan.Outcome.Path = aside
+		plan.Outcome.Text = fmt.Sprintf("%s; the data written by %s are in %s", text, restore.For, aside)
+	}
+
+	// The trial made this version's copy from the restored data. Give it to the other version, unless that has one.
+	err := l.eachUndated(only(s.Version), func(k keptCopy) error {
+		if becomesCopy || exists(restore.Copy) {
 			return remove(k.path)
 		}
-		return rename(k.path[:len(k.path)-len(k.version)]+versionInName(u.For), k.path)
+		prefix := strings.TrimSuffix(k.path, k.version)
+		return rename(prefix+versionInName(restore.For), k.path)
 	})
 	if err != nil {
 		return err
 	}
-	if !exists(u.Aside) { // the operator has removed the data that was set aside
+
+	if !exists(restore.Aside) { // the operator has removed the data that was set aside
 		return l.writeNote(note{})
 	}
-	if _, err = l.completeMove(n); err == nil {
-		s.Logger.Warn("the rollback failed, and the data of this version were restored", "which_means", n.Outcome.Text)
+	if _, err := l.completeMove(plan); err != nil {
+		return err
 	}
-	return err
+	s.Logger.Warn("the rollback failed, and the data of this version were restored", "which_means", plan.Outcome.Text)
+	return nil
 }

@@ -32,79 +32,136 @@ var ErrNoCopy = errors.New("the data could not be copied")
 // for a trial, and checks or restores it after a rollback. During a trial, the error wraps ErrUnreadable or ErrNoCopy
 // if that is the cause.
 func (s *Set) Prepare(start Start) error {
-	s.trial.Store(start.UpgradedFrom != "")
+	onTrial := start.UpgradedFrom != ""
+	s.trial.Store(onTrial)
 	s.rebuilt.Store(start.UpgradedFrom == s.Version)
 	announced := s.loadLocation(start.Program)
 	if start.Beside { // another process is using the data
 		return nil
 	}
+
 	l := s.layout()
 	l.progress = start.Progress
-	n, err := l.resume(s.Version, start.Rollback)
+	state, err := l.resume(s.Version, start.Rollback)
 	if err != nil {
 		return err
 	}
-	if !announced && !s.NoCopy && (start.UpgradedFrom != "" || len(l.keptCopies()) > 0) {
+
+	if !announced && s.hasCopiesToLocate(l, onTrial) {
 		if err := l.location.write(); err != nil {
 			s.Logger.Warn("cannot record the data location, so put-back cannot restore the data", "error", err)
 		}
 	}
+
+	// After a failure in the bake time the copy must not be restored, so the data has to be readable as it is.
 	if start.Baked {
-		k, _ := l.latest(s.Version)
-		if v, err := s.judge(l, k.path); err != nil || v.bad != nil {
-			return cmp.Or(err, v.bad)
-		}
-	}
-	if start.UpgradedFrom == "" {
-		return s.reclaim(l, n, start.PutBackFrom, start.PutBackFrom != "")
-	}
-	was := n
-	switch {
-	case start.Rollback && n.Undo.For == s.Version: // this version's copy was restored, but may be damaged
-		if v, err := s.judge(l, ""); err != nil || v.bad != nil {
-			return fmt.Errorf("the copy that was restored in %s: %w", l.path, cmp.Or(err, v.bad))
-		}
-	case start.Rollback:
-		if n, err = s.judgeRollback(l, n, start); err != nil {
+		latest, _ := l.latest(s.Version)
+		if err := s.requireReadable(l, latest.path); err != nil {
 			return err
 		}
-	case n.Trial == "" || n.Trial != start.Run:
-		n = note{} // a new trial discards the stored state of the data
 	}
-	if !s.NoCopy && !n.Uncopied {
-		n, err = s.copyForPrevious(l, n, start)
+
+	if onTrial {
+		return s.prepareTrial(l, state, start)
 	}
-	if err != nil && start.Optional {
-		s.Logger.Warn("continuing without a copy of the data, because that check was skipped", "error", err)
-		n.Trial = start.Run
-		n.Uncopied = true
-		err = nil
+	afterTrial := start.PutBackFrom != ""
+	return s.reclaim(l, state, start.PutBackFrom, afterTrial)
+}
+
+// hasCopiesToLocate reports whether there are copies that put-back must be able to find, or a trial is about to make
+// one.
+func (s *Set) hasCopiesToLocate(l layout, onTrial bool) bool {
+	if s.NoCopy {
+		return false
 	}
-	if err == nil && n != was {
-		err = l.writeNote(n)
-	}
+	return onTrial || len(l.keptCopies()) > 0
+}
+
+// requireReadable returns an error if this version cannot read the data, or checking that fails. copy may be "".
+func (s *Set) requireReadable(l layout, copy string) error {
+	result, err := s.judge(l, copy)
 	if err != nil {
-		return fmt.Errorf("%w for version %s: %w", ErrNoCopy, start.UpgradedFrom, err)
+		return err
+	}
+	return result.bad
+}
+
+// prepareTrial checks the data if the trial belongs to a rollback, and copies it for the previous version. stored is
+// the content of the data's state file.
+func (s *Set) prepareTrial(l layout, stored note, start Start) error {
+	state, err := s.admitTrial(l, stored, start)
+	if err != nil {
+		return err
+	}
+
+	if !s.NoCopy && !state.Uncopied {
+		state, err = s.copyForPrevious(l, state, start)
+		if err != nil && !start.Optional {
+			return noCopyError(start, err)
+		}
+		if err != nil {
+			s.Logger.Warn("continuing without a copy of the data, because that check was skipped", "error", err)
+			state.Trial = start.Run
+			state.Uncopied = true
+		}
+	}
+
+	if state == stored {
+		return nil
+	}
+	if err := l.writeNote(state); err != nil {
+		return noCopyError(start, err)
 	}
 	return nil
+}
+
+// noCopyError returns the error of a trial that cannot protect the data of the previous version.
+func noCopyError(start Start, cause error) error {
+	return fmt.Errorf("%w for version %s: %w", ErrNoCopy, start.UpgradedFrom, cause)
+}
+
+// admitTrial returns the state of the data with which a trial begins. It fails if the trial belongs to a rollback, and
+// this version cannot read the data.
+func (s *Set) admitTrial(l layout, stored note, start Start) (note, error) {
+	switch {
+	case start.Rollback && stored.Undo.For == s.Version:
+		// This version's copy was restored, but may be damaged.
+		if err := s.requireReadable(l, ""); err != nil {
+			return stored, fmt.Errorf("the copy that was restored in %s: %w", l.path, err)
+		}
+		return stored, nil
+	case start.Rollback:
+		return s.judgeRollback(l, stored, start)
+	case stored.Trial == "" || stored.Trial != start.Run:
+		// A new trial discards the stored state of the data.
+		return note{}, nil
+	}
+	return stored, nil
 }
 
 // resume reads the data's state file, and completes any restore of a copy that the last process left unfinished. A
 // restore that was only planned is executed if version is starting as that rollback's target, and is dropped otherwise.
 func (l layout) resume(version string, rollback bool) (note, error) {
 	n, err := l.readNote()
-	switch {
-	case err != nil:
+	if err != nil {
 		return n, err
+	}
+
+	begun := n.Move.Step != ""
+	isTarget := rollback && n.Undo.For == version
+	switch {
 	case n.Move == move{}:
-	case n.Move.Step == "" && !(rollback && n.Undo.For == version):
-		n, err = note{}, l.writeNote(note{})
-	default:
+	// No restore is pending.
+	case begun || isTarget:
 		n, err = l.restore(n)
+	default:
+		n = note{}
+		err = l.writeNote(n)
 	}
 	if err != nil {
 		return n, err
 	}
+
 	_ = l.sweep() // a leftover is either harmless or causes an error later
 	return n, nil
 }
@@ -115,13 +172,16 @@ func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
 	if start.PreviousIsLegacy { // the previous binary has an older version of this library
 		return s.copyForLegacy(l, n, start)
 	}
+
 	path := l.copyPath(start.UpgradedFrom)
 	// A power failure may have left a finished copy under its temporary name. restoreName renames it to path.
 	if err := restoreName(path); err != nil || exists(path) {
 		return n, err
 	}
+
 	if !exists(l.path) && mayWrite(filepath.Dir(l.home)) == nil { // the next start must not copy what this one creates
-		n.Trial, n.Uncopied = start.Run, true // the caller saves n in the data's state file
+		n.Trial = start.Run // the caller saves n in the data's state file
+		n.Uncopied = true
 	}
 	return n, l.copy(path, l.path)
 }
@@ -133,66 +193,78 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	if n.Trial == start.Run { // the data's state file shows that an earlier start has handled this trial
 		return n, nil
 	}
+
 	version := start.UpgradedFrom
-	path := datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
+	dated := datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
 	legacyPath := l.legacyHome() + copyInfix + versionInName(version)
-	usable := l.legacyCanRestore()
+	legacyRestores := l.legacyCanRestore()
+	sharesPath := legacyRestores && legacyPath == l.copyPath(version) // both library versions use the same copy
+
 	// A copy at legacyPath may lack an SQLite log, and one at copyPath is outdated.
-	if !usable || legacyPath != l.copyPath(version) {
+	if !sharesPath {
 		if err := errors.Join(remove(legacyPath), l.dateAll(only(version))); err != nil {
 			return n, err
 		}
 	}
-	if usable && !exists(legacyPath) {
+
+	if legacyRestores && !exists(legacyPath) {
 		if err := l.copy(legacyPath, l.path); err != nil {
 			return n, err
 		}
 	}
-	switch err := l.copy(path, l.path); {
-	case err != nil && (!usable || legacyPath != l.copyPath(version)):
+
+	// The second copy is optional only if this library version would find the first.
+	err := l.copy(dated, l.path)
+	switch {
+	case err != nil && !sharesPath:
 		return n, err
 	case err != nil:
-		s.Logger.Warn("cannot make a second data copy, the previous version removes the first after a rollback", "error", err)
-		path = ""
-	case !usable && exists(path):
-		s.Logger.Warn("the previous version cannot restore these data after a rollback: use put-back --restore-data of this version",
-			"version", version, "copy", path)
+		s.Logger.Warn("cannot make a second data copy, the previous version removes the first after a rollback",
+			"error", err)
+		dated = ""
+	case !legacyRestores && exists(dated):
+		s.Logger.Warn("the previous version cannot restore these data after a rollback: "+
+			"use put-back --restore-data of this version", "version", version, "copy", dated)
 	}
+
 	n.Trial = start.Run
-	n.Copy = path
+	n.Copy = dated
 	return n, nil
 }
 
 // judgeRollback checks that this version, as the target of a rollback, may open the data, and returns the state to
 // store, which tells the operator whether the data is unchanged, readable or unchecked.
 func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
-	k, _ := l.latest(s.Version)
-	// An earlier start has checked the data, and may have written to it since.
+	latest, _ := l.latest(s.Version)
 	if n.Outcome.For == s.Version && n.Outcome.Run == start.Run {
+		// An earlier start has checked the data, and may have written to it since.
 		return n, nil
 	}
-	v, err := s.judge(l, k.path)
+
+	result, err := s.judge(l, latest.path)
 	if err != nil {
 		return n, fmt.Errorf("the data in %s: %w", l.path, err)
 	}
-	n = note{}
+
+	var report outcome
 	switch {
-	case v.bad != nil:
-		return n, v.bad
-	case v.same:
-		n.Outcome = l.unchanged(s.Version, l.path, v)
-	case v.checked || v.sameFormat:
-		n.Outcome = checked(s.Version, start.UpgradedFrom)
-	default: // date the copy first, so that the outcome has its permanent path
-		k.path, err = l.addDate(k)
+	case result.bad != nil:
+		return note{}, result.bad
+	case result.same:
+		report = l.unchanged(s.Version, l.path, result)
+	case result.checked || result.sameFormat:
+		report = checked(s.Version, start.UpgradedFrom)
+	default:
+		// Date the copy first, so that the outcome has its permanent path.
+		dated, err := l.addDate(latest)
 		if err != nil {
-			return n, err
+			return note{}, err
 		}
-		n.Outcome = l.unchecked(s.Version, start.UpgradedFrom, k.path)
-		n.Outcome.By = start.UpgradedFrom
+		report = l.unchecked(s.Version, start.UpgradedFrom, dated)
+		report.By = start.UpgradedFrom
 	}
-	n.Outcome.Run = start.Run
-	return n, nil
+	report.Run = start.Run
+	return note{Outcome: report}, nil
 }
 
 // Confirmed records that this binary is accepted, and cleans up after its trial. It calls no hook, because the data is
@@ -216,39 +288,54 @@ func (s *Set) Confirmed() {
 // copies that only the trial needed, and preserves under timestamped names those that the operator may still need.
 func (s *Set) finishTrial(l layout, n note) (note, error) {
 	l.releaseSpace()
-	was := n
-	for _, k := range l.keptCopies() {
-		if k.path != n.Copy {
+	if err := l.dropTrialCopies(n, s.Version); err != nil {
+		return n, err
+	}
+
+	next := n.afterTrial()
+	err := s.retireOwnCopy(l, next.Outcome)
+	if next != n {
+		writeErr := l.writeNote(next) // even if the clean-up has failed
+		err = cmp.Or(err, writeErr)
+	}
+	return next, err
+}
+
+// dropTrialCopies removes the copies that only the trial of version needed, according to the stored state.
+func (l layout) dropTrialCopies(state note, version string) error {
+	// A previous binary with an older library version got two copies. One is enough now, under the usual name.
+	for _, kept := range l.keptCopies() {
+		if kept.path != state.Copy {
 			continue
 		}
-		// One copy is enough now, under the usual name.
-		if err := l.removeUndated(only(k.version)); err != nil {
-			return n, err
+		if err := l.removeUndated(only(kept.version)); err != nil {
+			return err
 		}
-		if err := rename(l.copyPath(k.version), k.path); err != nil {
-			return n, err
-		}
-	}
-	if n.Undo.For == s.Version { // the copy named after the other version holds this version's restored data
-		if err := l.removeUndated(only(n.Undo.By)); err != nil {
-			return n, err
+		if err := rename(l.copyPath(kept.version), kept.path); err != nil {
+			return err
 		}
 	}
-	n = n.afterTrial()
-	var err error
+
+	// After a restore, the copy named after the other version holds this version's restored data.
+	if state.Undo.For == version {
+		return l.removeUndated(only(state.Undo.By))
+	}
+	return nil
+}
+
+// retireOwnCopy removes the copy that is named after this version, or gives it a timestamped name if the operator may
+// still need it. last is the outcome of the last rollback.
+func (s *Set) retireOwnCopy(l layout, last outcome) error {
 	switch {
-	case n.Outcome.For == s.Version && n.Outcome.State == tracking.DataUnchecked:
+	case last.For == s.Version && last.State == tracking.DataUnchecked:
 		// This version may corrupt the other version's writes, so preserve the copies of both.
-		err = l.dateAll(func(version string) bool {
-			return version == versionInName(s.Version) || version == versionInName(n.Outcome.By)
+		return l.dateAll(func(version string) bool {
+			return version == versionInName(s.Version) || version == versionInName(last.By)
 		})
-	case s.rebuilt.Load(): // the copy with this version's name belongs to the previous build
-		err = l.dateAll(only(s.Version))
-	default: // this version has checked the data, or was installed by an upgrade
-		err = l.removeUndated(only(s.Version))
+	case s.rebuilt.Load():
+		// The copy with this version's name belongs to the previous build.
+		return l.dateAll(only(s.Version))
 	}
-	if n != was {
-		err = cmp.Or(err, l.writeNote(n))
-	}
-	return n, err
+	// This version has checked the data, or was installed by an upgrade.
+	return l.removeUndated(only(s.Version))
 }

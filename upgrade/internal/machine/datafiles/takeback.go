@@ -21,75 +21,130 @@ func (s *Set) TakeBack() error {
 	if err != nil {
 		return err
 	}
-	return s.reclaim(l, n, "", true)
+	const afterTrial = true
+	return s.reclaim(l, n, "", afterTrial)
 }
 
 // reclaim checks data that the version other may have used since this version last ran, and records the outcome. If the
 // data is unreadable and other has just failed its trial (afterTrial), reclaim restores the copy.
-func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err error) {
-	other = cmp.Or(other, "another version")
+func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err error) {
+	if other == "" {
+		other = "another version"
+	}
 	l.releaseSpace()
-	switch u := n.Undo; {
-	case u.By == s.Version && (afterTrial || l.untouched(u)):
-		// A rollback from this version restored an older copy, and then failed.
-		return s.undoRestore(l, n)
-	case !afterTrial && (u.For == s.Version || n.Outcome.For == s.Version && n.Outcome.Run != "" || n.Trial != ""):
+
+	if stored.Undo.By == s.Version {
+		// A rollback from this version restored an older copy. Undo that if the rollback failed, or nothing is lost.
+		if afterTrial || l.untouched(stored.Undo) {
+			return s.undoRestore(l, stored)
+		}
+	}
+	if !afterTrial && stored.showsTrial(s.Version) {
 		// This binary was accepted, but its process exited before cleaning up.
-		if n, err = s.finishTrial(l, n); err != nil {
+		stored, err = s.finishTrial(l, stored)
+		if err != nil {
 			return err
 		}
 	}
-	was := n // the content of the data's state file, which is rewritten only if it changes
-	n = n.afterTrial()
-	n.Unjudged = ""
-	if n.Outcome.For != s.Version {
-		n.Outcome = outcome{}
-	}
-	k, found := l.latest(s.Version)
-	switch {
-	case found && (k.infix == copyInfix || k.path == was.Unjudged):
-		// A copy from before the other version ran still awaits a decision. Unjudged marks one that is too old to
-		// restore without the operator's consent.
-		n, err = s.keepOrRestore(l, k, other, afterTrial && k.path != was.Unjudged)
-	case afterTrial:
-		n.Outcome, err = s.checkWithoutCopy(l, n.Outcome, k, other, s.NoCopy || was.Uncopied)
-	}
-	if err != nil || n == was {
+
+	next, err := s.reviewData(l, stored, other, afterTrial)
+	if err != nil || next == stored {
 		return err
 	}
-	if err := l.writeNote(n); err != nil { // a full disk must not keep the server from starting
+	if err := l.writeNote(next); err != nil { // a full disk must not keep the server from starting
 		s.Logger.Warn("status will not report what happened to the data", "error", err)
 	}
 	return nil
+}
+
+// showsTrial reports whether n still has traces of a trial, as seen by version.
+func (n note) showsTrial(version string) bool {
+	judgedInRun := n.Outcome.For == version && n.Outcome.Run != ""
+	return n.Undo.For == version || judgedInRun || n.Trial != ""
+}
+
+// reviewData checks the data if the version other may have changed it, and returns the state that replaces stored.
+// afterTrial is set if other has just failed its trial.
+func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (note, error) {
+	// A copy from before the other version ran may still await a decision.
+	latest, found := l.latest(s.Version)
+	needsConsent := latest.path == stored.Unjudged // it is too old to restore without asking the operator
+	undecided := latest.infix == copyInfix || needsConsent
+	if found && undecided {
+		mayRestore := afterTrial && !needsConsent
+		return s.keepOrRestore(l, latest, other, mayRestore)
+	}
+
+	next := stored.afterTrial()
+	next.Unjudged = ""
+	if next.Outcome.For != s.Version {
+		next.Outcome = outcome{}
+	}
+	if !afterTrial {
+		return next, nil
+	}
+
+	var err error
+	uncopied := s.NoCopy || stored.Uncopied
+	next.Outcome, err = s.checkWithoutCopy(l, next.Outcome, latest, other, uncopied)
+	return next, err
 }
 
 // checkWithoutCopy checks the data after a failed trial for which there is no copy, and returns the outcome. o is the
 // outcome recorded so far, and older is an earlier copy, if any. uncopied is set if the trial knowingly ran without a
 // copy.
 func (s *Set) checkWithoutCopy(l layout, o outcome, older keptCopy, other string, uncopied bool) (outcome, error) {
-	v, err := s.judge(l, "")
-	switch err = cmp.Or(err, v.bad); {
-	case v.bad != nil && o.Unreadable: // an earlier start has decided to proceed
+	result, err := s.judge(l, "")
+	if result.bad != nil && o.Unreadable { // an earlier start has decided to proceed
 		return o, nil
-	case err != nil && o.State == tracking.DataReplaced && o.By != "":
-		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; to return to the data of "+o.By+" in "+o.Path+
-			": upgrade put-back --restore-data --to "+o.By)
-	case err != nil && o.State == tracking.DataReplaced:
-		return o, l.refuse(note{Outcome: o}, err,
-			"they are a copy that was restored; replace them with a backup, or with the previous data: "+o.Path)
-	case err != nil && older.path != "":
-		return o, l.refuseWithCopy(note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}, err)
-	case err != nil:
-		return o, l.refuse(note{Outcome: l.unchecked(s.Version, other, "")}, err,
-			"there is no copy of the data; restore a backup, or roll back to the version that wrote them: upgrade put-back --to VERSION")
-	case o == outcome{} && !uncopied && !exists(l.path):
+	}
+	if err == nil {
+		err = result.bad
+	}
+	if err != nil {
+		return o, s.refuseWithoutCopy(l, o, older, other, err)
+	}
+
+	firstCheck := o == outcome{}
+	if firstCheck && !uncopied && !exists(l.path) {
 		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
-	case v.checked && (uncopied || o == outcome{} || o.State == tracking.DataUnchecked):
+	}
+
+	// The other version may have opened the data without making a copy.
+	mayHaveChanged := uncopied || firstCheck
+	inDoubt := mayHaveChanged || o.State == tracking.DataUnchecked
+	switch {
+	case inDoubt && result.checked:
 		return checked(s.Version, other), nil
-	case uncopied || o == outcome{}: // the other version may have opened the data without making a copy
+	case mayHaveChanged:
 		return l.unchecked(s.Version, other, ""), nil
 	}
 	return o, nil
+}
+
+// refuseWithoutCopy refuses to start on the data that the version other has used, because of why. The remedy depends on
+// the outcome recorded so far, and on whether there is an older copy.
+func (s *Set) refuseWithoutCopy(l layout, recorded outcome, older keptCopy, other string, why error) error {
+	wasRestored := recorded.State == tracking.DataReplaced
+	switch {
+	case wasRestored && recorded.By != "":
+		remedy := "they are a copy that was restored; to return to the data of " + recorded.By + " in " +
+			recorded.Path + ": upgrade put-back --restore-data --to " + recorded.By
+		return l.refuse(note{Outcome: recorded}, why, remedy)
+
+	case wasRestored:
+		remedy := "they are a copy that was restored; replace them with a backup, or with the previous data: " +
+			recorded.Path
+		return l.refuse(note{Outcome: recorded}, why, remedy)
+
+	case older.path != "":
+		state := note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}
+		return l.refuseWithCopy(state, why)
+	}
+
+	const remedy = "there is no copy of the data; restore a backup, or roll back to the version that wrote them: " +
+		"upgrade put-back --to VERSION"
+	return l.refuse(note{Outcome: l.unchecked(s.Version, other, "")}, why, remedy)
 }
 
 // refuse returns the error with which this version refuses to start on the data, and stores it in the state file, from
@@ -105,61 +160,91 @@ func (l layout) refuse(n note, why error, remedy string) error {
 // operator to restore the copy named in n.Outcome.
 func (l layout) refuseWithCopy(n note, why error) error {
 	path := n.Outcome.Path
-	return l.refuse(n, why, fmt.Sprintf("the copy from %s is %s; to restore it and move the current data aside: upgrade put-back --restore-data",
-		formatUTC(l.measure(path).written), path))
+	remedy := fmt.Sprintf("the copy from %s is %s; to restore it and move the current data aside: "+
+		"upgrade put-back --restore-data", formatUTC(l.measure(path).written), path)
+	return l.refuse(n, why, remedy)
 }
 
 // keepOrRestore decides after a rollback what to do with data that the version other has used. It keeps the data if
 // this version can read it or it equals the copy k. Otherwise it restores k, or returns an error if that is unsafe or
 // mayRestore is false. The returned note holds the outcome.
-func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool) (n note, err error) {
-	v, err := s.judge(l, k.path)
-	switch {
-	case err != nil, v.bad != nil && !mayRestore && !v.same:
-		n.Outcome = l.unchecked(s.Version, other, k.path)
+func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool) (note, error) {
+	result, err := s.judge(l, k.path)
+	needsRestore := result.bad != nil && !result.same
+	forbidden := needsRestore && !mayRestore
+	if err != nil || forbidden {
+		state := note{Outcome: l.unchecked(s.Version, other, k.path)}
 		if !mayRestore {
-			n.Unjudged = k.path
+			state.Unjudged = k.path
 		}
-		return n, l.refuseWithCopy(n, cmp.Or(err, v.bad))
-	case v.same: // restoring the copy would change nothing
-		n.Outcome = l.unchanged(s.Version, l.path, v)
-		if v.bad != nil {
-			s.Logger.Warn("starting with data that Check refuses", "result", n.Outcome.Text, "error", v.bad)
-		}
-		return n, remove(k.path)
-	case v.bad == nil && v.checked && !v.otherFormat: // the data may hold acknowledged writes
-		return note{Outcome: checked(s.Version, other)}, remove(k.path)
-	case v.bad == nil:
-		path, err := l.addDate(k)
-		n.Outcome = l.unchecked(s.Version, other, path)
-		if v.checked {
-			n.Outcome = checked(s.Version, other)
-		} else if err == nil {
-			s.Logger.Warn("continuing with data that another version has changed; this version has no Check to verify that it can read them",
-				"changed_by", other, "copy_from_before", path, "to_restore_it", "upgrade put-back --restore-data")
-		}
-		return n, err
-	case l.Replicated && l.looksLikeRaft():
-		return n, fmt.Errorf("the data in %s: %w; the copy is not restored: this member would lose acknowledged raft state; "+
-			"remove the member from the cluster, and let it join again with an empty directory", l.path, v.bad)
+		return state, l.refuseWithCopy(state, cmp.Or(err, result.bad))
 	}
+
+	if needsRestore {
+		return s.restoreAfterTrial(l, k, result.bad)
+	}
+	kept, err := s.keepData(l, k, other, result)
+	return note{Outcome: kept}, err
+}
+
+// keepData continues with the data that the version other has used, and returns the outcome. It removes the copy k if
+// the result of the check shows that it is redundant, and otherwise preserves it under a timestamped name.
+func (s *Set) keepData(l layout, k keptCopy, other string, result verdict) (outcome, error) {
+	if result.same { // restoring the copy would change nothing
+		report := l.unchanged(s.Version, l.path, result)
+		if result.bad != nil {
+			s.Logger.Warn("starting with data that Check refuses", "result", report.Text, "error", result.bad)
+		}
+		return report, remove(k.path)
+	}
+	if result.checked && !result.otherFormat { // the data may hold acknowledged writes
+		return checked(s.Version, other), remove(k.path)
+	}
+
+	dated, err := l.addDate(k)
+	report := l.unchecked(s.Version, other, dated)
+	if result.checked {
+		return checked(s.Version, other), err
+	}
+	if err != nil {
+		return report, err
+	}
+	s.Logger.Warn("continuing with data that another version has changed; "+
+		"this version has no Check to verify that it can read them",
+		"changed_by", other, "copy_from_before", dated, "to_restore_it", "upgrade put-back --restore-data")
+	return report, nil
+}
+
+// restoreAfterTrial replaces the data with the copy k, unless that is unsafe or useless. unreadable is the reason why
+// this version cannot use the data. The returned note holds the outcome.
+func (s *Set) restoreAfterTrial(l layout, k keptCopy, unreadable error) (note, error) {
+	if l.Replicated && l.looksLikeRaft() {
+		return note{}, fmt.Errorf("the data in %s: %w; the copy is not restored: "+
+			"this member would lose acknowledged raft state; "+
+			"remove the member from the cluster, and let it join again with an empty directory", l.path, unreadable)
+	}
+
 	var copyErr error
 	if s.Check != nil {
 		l.preservingTimes(k.path, func() { copyErr = s.Check(k.path) })
 	}
 	if copyErr != nil {
-		return n, fmt.Errorf("neither the data in %s nor the copy of them in %s can be read: "+
+		return note{}, fmt.Errorf("neither the data in %s nor the copy of them in %s can be read: "+
 			"%w; %w%s; restore a backup to %[1]s, move the copy away, and start the server again",
-			l.path, k.path, v.bad, copyErr, l.uncopied(k.path))
+			l.path, k.path, unreadable, copyErr, l.uncopied(k.path))
 	}
-	n.Move = move{Out: l.asidePath(), In: k.path}
-	n.Outcome = l.replaced(outcome{For: s.Version}, n.Move)
+
+	plan := note{Move: move{Out: l.asidePath(), In: k.path}}
+	plan.Outcome = l.replaced(outcome{For: s.Version}, plan.Move)
 	since := l.measure(k.path).written.Format(time.RFC3339)
-	if n, err = l.completeMove(n); err == nil {
-		s.Logger.Warn("restored the data as this version left them: later writes are only in that file",
-			"since", since, "because", v.bad, "file", cmp.Or(n.Outcome.Path, "none: the data were missing"))
+	state, err := l.completeMove(plan)
+	if err != nil {
+		return state, err
 	}
-	return n, err
+
+	s.Logger.Warn("restored the data as this version left them: later writes are only in that file",
+		"since", since, "because", unreadable, "file", cmp.Or(state.Outcome.Path, "none: the data were missing"))
+	return state, nil
 }
 
 // A verdict is the result of checking whether this version can use the data.
@@ -172,48 +257,61 @@ type verdict struct {
 
 // judge determines whether this version can read the closed data, using the application's hooks and the copy at the
 // given path, which may be "". An error means that the check itself failed, and implies nothing about the data.
-func (s *Set) judge(l layout, copy string) (v verdict, err error) {
-	v.same = copy != "" && l.same(l.path, copy)
-	linked := copy != "" && len(l.outwardLinks(copy)) > 0 // the data and the copy then share files
+func (s *Set) judge(l layout, copy string) (verdict, error) {
+	hasCopy := copy != ""
+	result := verdict{same: hasCopy && l.same(l.path, copy)}
+	linked := hasCopy && len(l.outwardLinks(copy)) > 0 // the data and the copy then share files
+
+	// First the cases that need no hook.
 	switch {
-	case v.same && !linked, copy == "" && !exists(l.path):
-		return v, nil
+	case result.same && !linked:
+		return result, nil
+	case !hasCopy && !exists(l.path):
+		return result, nil
 	case !exists(l.path):
 		return verdict{bad: fmt.Errorf("%w: they are missing", ErrUnreadable)}, nil
-	case copy != "" && l.measure(l.path).size == 0 && l.measure(copy).size > 0:
+	case hasCopy && l.measure(l.path).size == 0 && l.measure(copy).size > 0:
 		return verdict{bad: fmt.Errorf("%w: they are empty", ErrUnreadable)}, nil
 	}
+
 	if s.Check != nil {
-		switch err := s.Check(l.Path); {
+		err := s.Check(l.Path)
+		switch {
 		case errors.Is(err, ErrUnreadable):
-			return verdict{same: v.same, bad: err}, nil
+			result.bad = err
+			return result, nil
 		case errors.Is(err, fs.ErrNotExist): // one of the data's files is missing
-			return verdict{same: v.same, bad: fmt.Errorf("%w: %w", ErrUnreadable, err)}, nil
+			result.bad = fmt.Errorf("%w: %w", ErrUnreadable, err)
+			return result, nil
 		case err != nil:
-			return v, fmt.Errorf("check them: %w", err)
+			return result, fmt.Errorf("check them: %w", err)
 		}
-		v.checked = true
+		result.checked = true
 	}
-	if s.Format == nil || copy == "" || v.same {
-		return v, nil
+
+	if s.Format == nil || !hasCopy || result.same {
+		return result, nil
 	}
-	switch then, now, err := s.formats(l, copy); {
+	then, now, err := s.formats(l, copy)
+	switch {
 	case err != nil: // the format then counts as unknown
 		s.Logger.Warn("cannot determine the format of the data", "error", err)
-	case now == then:
-		v.sameFormat = !linked
-	case v.checked:
-		v.otherFormat = true
+	case now == then: // with shared files, an equal format proves nothing
+		result.sameFormat = !linked
+	case result.checked: // Check has accepted the other format
+		result.otherFormat = true
 	default:
-		v.bad = fmt.Errorf("%w: they have format %s, but this version left them in format %s", ErrUnreadable, now, then)
+		result.bad = fmt.Errorf("%w: they have format %s, but this version left them in format %s",
+			ErrUnreadable, now, then)
 	}
-	return v, nil
+	return result, nil
 }
 
 // formats returns the data format that the application's Format hook reports for the copy (then) and for the current
 // data (now). A difference means that the data was migrated since the copy was made.
 func (s *Set) formats(l layout, copy string) (then, now string, err error) {
-	if l.preservingTimes(copy, func() { then, err = s.Format(copy) }); err == nil {
+	l.preservingTimes(copy, func() { then, err = s.Format(copy) })
+	if err == nil {
 		now, err = s.Format(l.Path)
 	}
 	return then, now, err
@@ -221,13 +319,26 @@ func (s *Set) formats(l layout, copy string) (then, now string, err error) {
 
 // looksLikeRaft reports whether any file of the data is named like a raft store. Restoring such data would lose
 // acknowledged raft state. A cluster member may also have purely local data, which is restored after a trial as usual.
-func (l layout) looksLikeRaft() (yes bool) {
+func (l layout) looksLikeRaft() bool {
+	found := false
 	_ = l.walk(l.path, func(rest string, _ fs.FileInfo) error {
-		words := strings.FieldsFunc(strings.ToLower(filepath.Base(l.path+rest)), func(r rune) bool { return r < 'a' || r > 'z' })
-		yes = yes || slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "raft") || w == "snapshots" })
-		isEtcdLog, _ := filepath.Match("????????????????-????????????????.wal", filepath.Base(l.path+rest))
-		yes = yes || isEtcdLog
+		if isRaftName(filepath.Base(l.path + rest)) {
+			found = true
+		}
 		return nil
 	})
-	return yes
+	return found
+}
+
+// isRaftName reports whether a file name is typical of a raft store.
+func isRaftName(name string) bool {
+	if isEtcdLog, _ := filepath.Match("????????????????-????????????????.wal", name); isEtcdLog {
+		return true
+	}
+
+	notLetter := func(r rune) bool { return r < 'a' || r > 'z' }
+	words := strings.FieldsFunc(strings.ToLower(name), notLetter)
+	return slices.ContainsFunc(words, func(word string) bool {
+		return strings.HasPrefix(word, "raft") || word == "snapshots"
+	})
 }

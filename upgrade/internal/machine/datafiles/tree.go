@@ -24,18 +24,22 @@ func (l layout) copy(path, from string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := errors.Join(makeDir(filepath.Dir(path)), removeLogs(path)); err != nil {
 		return err
 	}
 	if info.IsDir() {
 		return createAtomically(path, func(next string) error { return l.copyDir(next, from) })
 	}
+
 	// The main file comes last, so its presence implies that the logs are complete.
 	err = l.walk(from, func(rest string, info fs.FileInfo) error {
 		if rest == shmSuffix {
 			return nil
 		}
-		return createAtomically(path+rest, func(next string) error { return copyEntry(next, from+rest, info, l.progress) })
+		return createAtomically(path+rest, func(next string) error {
+			return copyEntry(next, from+rest, info, l.progress)
+		})
 	})
 	if err != nil {
 		err = errors.Join(err, remove(path))
@@ -68,12 +72,17 @@ func (l layout) copyDir(to, from string) error {
 		dirs = append(dirs, entry{rest, info})
 		return os.Mkdir(to+rest, 0o700)
 	})
-	for _, d := range slices.Backward(dirs) {
-		if err == nil {
-			err = errors.Join(copyMetadata(to+d.rest, d.info), durable.SyncDir(to+d.rest))
+	if err != nil {
+		return err
+	}
+
+	// Directories come last, because creating their entries changes their times and needs write permission.
+	for _, dir := range slices.Backward(dirs) {
+		if err := errors.Join(copyMetadata(to+dir.rest, dir.info), durable.SyncDir(to+dir.rest)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // An entry is a file or directory visited by walk.
@@ -92,22 +101,27 @@ func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 		_ = os.Remove(to)
 		return os.Symlink(target, to)
 	}
+
 	in, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+
 	if durable.IsSymlink(to) {
 		_ = os.Remove(to) // if the link stays, OpenFile refuses it
 	}
-	over := exists(to)
+	existed := exists(to)
 	out, err := durable.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
 	}
-	if err = copyBytes(out, in, info.Size(), progress); err == nil {
-		if e := copyMetadata(to, info); !over { // another user may own an existing file
-			err = e
+
+	err = copyBytes(out, in, info.Size(), progress)
+	if err == nil {
+		metadataErr := copyMetadata(to, info)
+		if !existed { // another user may own an existing file
+			err = metadataErr
 		}
 	}
 	progress()
@@ -125,13 +139,13 @@ func copyMetadata(path string, info fs.FileInfo) error {
 // makeDir durably creates dir, unless it exists.
 func makeDir(dir string) error {
 	err := os.Mkdir(dir, 0o700)
-	if errors.Is(err, fs.ErrExist) || err != nil && exists(dir) {
+	if err == nil {
+		return durable.SyncDir(filepath.Dir(dir))
+	}
+	if errors.Is(err, fs.ErrExist) || exists(dir) {
 		return nil
 	}
-	if err != nil {
-		return err
-	}
-	return durable.SyncDir(filepath.Dir(dir))
+	return err
 }
 
 // rename durably renames a copy and its SQLite logs within their directory. After a crash, the copy is complete under
@@ -140,6 +154,8 @@ func rename(to, from string) error {
 	if err := removeLogs(to); err != nil {
 		return err
 	}
+
+	// Give the logs their new names first, and keep the old ones until the main file has followed.
 	for _, log := range logSuffixes() {
 		info, err := os.Lstat(from + log)
 		if err != nil || log == shmSuffix {
@@ -152,6 +168,7 @@ func rename(to, from string) error {
 			return err
 		}
 	}
+
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
@@ -171,21 +188,32 @@ func remove(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		if err := os.Remove(path); err != nil || !hasLogs(path) {
-			return err
-		}
-		if err := durable.SyncDir(filepath.Dir(path)); err != nil {
-			return err
-		}
-		return removeLogs(path)
-	case !strings.HasSuffix(path, unfinishedSuffix):
-		next := path + unfinishedSuffix
-		if err := errors.Join(removeAll(next), os.Rename(path, next), durable.SyncDir(filepath.Dir(path))); err != nil {
-			return err
-		}
-		path = next
+		return removeFile(path)
+	case strings.HasSuffix(path, unfinishedSuffix):
+		return removeAll(path)
 	}
-	return removeAll(path)
+
+	unfinished := path + unfinishedSuffix
+	err = errors.Join(removeAll(unfinished), os.Rename(path, unfinished), durable.SyncDir(filepath.Dir(path)))
+	if err != nil {
+		return err
+	}
+	return removeAll(unfinished)
+}
+
+// removeFile removes a copy that is a single file. Its SQLite logs follow once that is durable.
+func removeFile(path string) error {
+	if err := os.Remove(path); err != nil {
+		return err
+	}
+	if !hasLogs(path) {
+		return nil
+	}
+
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return removeLogs(path)
 }
 
 // removeAll is like os.RemoveAll, but also removes directories that lack write permission.
