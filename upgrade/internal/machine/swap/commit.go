@@ -14,14 +14,14 @@ import (
 // commit durably installs the prepared files. It can resume a commit that was interrupted at any point, even in another
 // process.
 func (s *swap) commit(ctx context.Context) error {
-	p, err := s.advance(ctx)
-	if err == nil {
-		err = s.replace(p)
+	pending, err := s.advance(ctx)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = s.finishCommit(p.list)
+	if err := s.replace(pending); err != nil {
+		return err
 	}
-	return err
+	return s.finishCommit(pending.list)
 }
 
 // A pendingCommit is a Commit that has reached its last rename.
@@ -37,42 +37,59 @@ func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 	if ctx.Err() != nil {
 		return pendingCommit{}, context.Cause(ctx)
 	}
-	l, err := s.loadList()
+
+	list, err := s.loadList()
 	if err != nil {
 		return pendingCommit{}, err
 	}
-	if l == nil || !l.Complete {
+	if list == nil || !list.Complete {
 		return pendingCommit{}, fmt.Errorf("nothing is prepared: %w", fs.ErrNotExist)
 	}
+	todo, err := s.uninstalled(ctx, list)
+	if err != nil {
+		return pendingCommit{}, err
+	}
+
+	// An upgrade makes the old files the previous ones now. A rollback does so last, so that its target survives a
+	// Commit that is interrupted and discarded.
+	if !list.Back {
+		if err := s.rotate(list); err != nil {
+			return pendingCommit{}, err
+		}
+	}
+
+	// The server's binary is listed last, and is left to the caller.
+	pending := pendingCommit{list: list}
+	companions := todo
+	if last := len(todo) - 1; last >= 0 && todo[last].Name == s.binary.Base() {
+		pending.server = &todo[last]
+		companions = todo[:last]
+	}
+	if len(companions) == 0 {
+		return pending, nil
+	}
+
+	for _, file := range companions {
+		if err := s.install(file); err != nil {
+			return pendingCommit{}, err
+		}
+	}
+	return pending, s.fs.SyncDir(s.binary.Dir())
+}
+
+// uninstalled verifies the prepared files in list, and returns those that no interrupted Commit has installed yet.
+func (s *swap) uninstalled(ctx context.Context, list *List) ([]listFile, error) {
 	var todo []listFile
-	for _, f := range l.Files {
-		done, err := s.inspect(ctx, f)
+	for _, file := range list.Files {
+		installed, err := s.inspect(ctx, file)
 		if err != nil {
-			return pendingCommit{}, err
+			return nil, err
 		}
-		if !done {
-			todo = append(todo, f)
-		}
-	}
-	if !l.Back {
-		if err := s.rotate(l); err != nil {
-			return pendingCommit{}, err
+		if !installed {
+			todo = append(todo, file)
 		}
 	}
-	p := pendingCommit{list: l}
-	if n := len(todo); n > 0 && todo[n-1].Name == s.binary.Base() {
-		p.server = &todo[n-1]
-		todo = todo[:n-1]
-	}
-	for _, f := range todo {
-		if err := s.install(f); err != nil {
-			return pendingCommit{}, err
-		}
-	}
-	if len(todo) > 0 {
-		err = s.fs.SyncDir(s.binary.Dir())
-	}
-	return p, err
+	return todo, nil
 }
 
 // replace renames the server's new binary into place, unless it is already installed. It does not sync the directory.
@@ -102,10 +119,10 @@ func (s *swap) finishCommit(l *List) error {
 func (s *swap) install(f listFile) error {
 	p := s.sibling(f.Name)
 	now, err := s.fs.Lstat(p.Path)
-	if err == nil {
-		err = checkUnchanged(p, f, now)
-	}
 	if err != nil {
+		return err
+	}
+	if err := checkUnchanged(p, f, now); err != nil {
 		return err
 	}
 	return s.fs.Rename(p.NextPath(), p.Path)
@@ -123,16 +140,20 @@ func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
+	// Without the prepared file, an earlier Commit must have installed it.
 	if !exists {
-		if done, err = s.isNew(ctx, f, now); err == nil && !done {
+		done, err = s.isNew(ctx, f, now)
+		if err == nil && !done {
 			err = fmt.Errorf("%s is gone: %w", p.NextPath(), ErrChanged)
 		}
 		return done, err
 	}
+
 	if err := checkUnchanged(p, f, now); err != nil {
 		return false, err
 	}
-	if f.Next.Untouched(next) {
+	if f.Next.Untouched(next) { // its metadata proves that it is unchanged, so it need not be read
 		return false, nil
 	}
 	return false, s.recheck(ctx, p, f, now)
@@ -149,46 +170,58 @@ func checkUnchanged(p binfile.Program, f listFile, now durable.Info) error {
 // recheck verifies the size, mode and digest of a prepared file by reading it. That is necessary if its recorded
 // metadata is inconclusive: the file is very recent or was touched, or a reboot has changed its inode number.
 func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old durable.Info) error {
-	h, err := s.fs.Open(p.NextPath())
+	path := p.NextPath()
+	prepared, err := s.fs.Open(path)
 	if err != nil {
 		return err
 	}
-	defer h.Close()
-	info, err := h.Stat()
+	defer prepared.Close()
+	info, err := prepared.Stat()
 	if err != nil {
 		return err
 	}
+
 	if info.Size != f.Size {
-		return fmt.Errorf("%s has %d bytes instead of %d: %w", p.NextPath(), info.Size, f.Size, ErrChanged)
+		return fmt.Errorf("%s has %d bytes instead of %d: %w", path, info.Size, f.Size, ErrChanged)
 	}
-	mode := old.Mode
-	if f.Mode != 0 {
-		mode = f.Mode
+
+	// Only the target of a rollback has a mode of its own. A new file takes that of the file it replaces.
+	isRollbackTarget := f.Mode != 0
+	wantMode := old.Mode
+	if isRollbackTarget {
+		wantMode = f.Mode
 	}
-	if info.Mode != mode {
-		return fmt.Errorf("%s has mode %v instead of %v: %w", p.NextPath(), info.Mode, mode, ErrChanged)
+	if info.Mode != wantMode {
+		return fmt.Errorf("%s has mode %v instead of %v: %w", path, info.Mode, wantMode, ErrChanged)
 	}
-	digest, err := copyAndHash(ctx, io.Discard, h, info.Size)
+
+	digest, err := copyAndHash(ctx, io.Discard, prepared, info.Size)
 	if err != nil {
 		return err
 	}
 	if digest != f.Digest {
-		return fmt.Errorf("%s has %s instead of %s: %w", p.NextPath(), digest, f.Digest, ErrChanged)
+		return fmt.Errorf("%s has %s instead of %s: %w", path, digest, f.Digest, ErrChanged)
 	}
-	if f.Mode == 0 { // a rollback target keeps its own capabilities
-		if err := s.copier.Copy(ctx, p.NextPath(), p.Path); err != nil {
+
+	// A write would have dropped the capabilities, so copy them again. A rollback target keeps its own.
+	if !isRollbackTarget {
+		if err := s.copier.Copy(ctx, path, p.Path); err != nil {
 			return err
 		}
 	}
-	if err := h.Sync(); err != nil {
+	if err := prepared.Sync(); err != nil {
 		return err
 	}
+
 	// The path must still refer to the file that was verified.
-	now, err := s.fs.Lstat(p.NextPath())
-	if err == nil && !now.Same(info) {
-		err = fmt.Errorf("%s: %w", p.NextPath(), ErrChanged)
+	now, err := s.fs.Lstat(path)
+	if err != nil {
+		return err
 	}
-	return err
+	if !now.Same(info) {
+		return fmt.Errorf("%s: %w", path, ErrChanged)
+	}
+	return nil
 }
 
 // isNew reports whether now, the file currently installed under the name of f, has the content prepared for f.
@@ -207,47 +240,60 @@ func (s *swap) isNew(ctx context.Context, f listFile, now durable.Info) (bool, e
 // It also removes the outdated previous files in l.Drop. It is idempotent.
 func (s *swap) rotate(l *List) error {
 	changed := false
-	for _, f := range l.Files {
-		p := s.sibling(f.Name)
-		kept, exists, err := s.lstat(binfile.KeptPath(p))
+	for _, file := range l.Files {
+		rotated, err := s.rotateFile(file)
 		if err != nil {
 			return err
 		}
-		previous, hasPrevious, err := s.lstat(p.PreviousPath())
-		if err != nil {
-			return err
-		}
-		switch {
-		case !f.Keep || !exists && hasPrevious:
-			continue
-		case !exists:
-			return fmt.Errorf("%s, which holds the rollback target, is missing: %w", binfile.KeptPath(p), ErrChanged)
-		case hasPrevious && kept.Same(previous): // a rename between links to one file would leave both
-			err = s.fs.Remove(binfile.KeptPath(p))
-		default:
-			err = s.fs.Rename(binfile.KeptPath(p), p.PreviousPath())
-		}
-		if err != nil {
-			return err
-		}
-		changed = true
+		changed = changed || rotated
 	}
+
 	for _, name := range l.Drop {
-		path := s.sibling(name).PreviousPath()
-		if _, exists, err := s.lstat(path); err != nil {
+		outdated := s.sibling(name).PreviousPath()
+		_, exists, err := s.lstat(outdated)
+		if err != nil {
 			return err
-		} else if !exists {
+		}
+		if !exists {
 			continue
 		}
-		if err := s.fs.Remove(path); err != nil {
+		if err := s.fs.Remove(outdated); err != nil {
 			return err
 		}
 		changed = true
 	}
+
 	if !changed {
 		return nil
 	}
 	return s.fs.SyncDir(s.binary.Dir())
+}
+
+// rotateFile makes the file that f replaces the previous one, if it is to be kept. It reports whether there was
+// anything to do.
+func (s *swap) rotateFile(f listFile) (changed bool, err error) {
+	file := s.sibling(f.Name)
+	keptPath := binfile.KeptPath(file)
+	kept, hasKept, err := s.lstat(keptPath)
+	if err != nil {
+		return false, err
+	}
+	previous, hasPrevious, err := s.lstat(file.PreviousPath())
+	if err != nil {
+		return false, err
+	}
+
+	switch {
+	case !f.Keep:
+		return false, nil
+	case !hasKept && hasPrevious: // an earlier call has rotated it
+		return false, nil
+	case !hasKept:
+		return false, fmt.Errorf("%s, which holds the rollback target, is missing: %w", keptPath, ErrChanged)
+	case hasPrevious && kept.Same(previous): // a rename between links to one file would leave both
+		return true, s.fs.Remove(keptPath)
+	}
+	return true, s.fs.Rename(keptPath, file.PreviousPath())
 }
 
 // discard removes the prepared files. If a Commit was interrupted before it replaced the server's binary, discard
@@ -256,34 +302,43 @@ func (s *swap) discard(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	l, err := s.loadList()
+
+	list, err := s.loadList()
 	if err != nil {
 		return err
 	}
-	if l != nil && l.Complete {
-		if err := s.finishRotation(l); err != nil {
-			return err
-		}
-		waiting, err := s.renamePending(l)
-		if err != nil {
-			return err
-		}
-		if !waiting { // the Commit is complete, so there is nothing to undo
-			return s.clear(s.listedFiles(l))
-		}
-		if err := s.undoCompanions(ctx, l); err != nil {
-			return err
-		}
-		// Invalidate the list first, so that a process that resumes after a crash does not mistake half-removed files
-		// for a partial Commit. A rename works even on a full disk.
-		if err := s.fs.Rename(binfile.ListPath(s.binary), binfile.RetiredPath(s.binary)); err != nil {
-			return err
-		}
-		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
+	if list != nil && list.Complete { // a Commit may have begun
+		if err := s.abandonCommit(ctx, list); err != nil {
 			return err
 		}
 	}
-	return s.clear(s.listedFiles(l))
+	return s.clear(s.listedFiles(list))
+}
+
+// abandonCommit leaves the installed and previous files consistent after a Commit of list that may have stopped at any
+// point, so that the prepared files can be removed.
+func (s *swap) abandonCommit(ctx context.Context, list *List) error {
+	if err := s.finishRotation(list); err != nil {
+		return err
+	}
+
+	waiting, err := s.renamePending(list)
+	if err != nil {
+		return err
+	}
+	if !waiting { // the Commit is complete, so there is nothing to undo
+		return nil
+	}
+	if err := s.undoCompanions(ctx, list); err != nil {
+		return err
+	}
+
+	// Invalidate the list first, so that a process that resumes after a crash does not mistake half-removed files
+	// for a partial Commit. A rename works even on a full disk.
+	if err := s.fs.Rename(binfile.ListPath(s.binary), binfile.RetiredPath(s.binary)); err != nil {
+		return err
+	}
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
 // finishRotation completes an interrupted rotate, the step that makes the replaced files the previous ones. Once some
@@ -296,21 +351,28 @@ func (s *swap) finishRotation(l *List) error {
 		}
 		return s.rotate(l)
 	}
+
+	// The rotation has begun if a file that it renames or removes is gone.
 	begun := false
 	for _, f := range l.Files {
 		_, exists, err := s.lstat(binfile.KeptPath(s.sibling(f.Name)))
 		if err != nil {
 			return err
 		}
-		begun = begun || f.Keep && !exists
+		if f.Keep && !exists {
+			begun = true
+		}
 	}
 	for _, name := range l.Drop {
 		_, exists, err := s.lstat(s.sibling(name).PreviousPath())
 		if err != nil {
 			return err
 		}
-		begun = begun || !exists
+		if !exists {
+			begun = true
+		}
 	}
+
 	if !begun {
 		return nil
 	}
@@ -327,32 +389,47 @@ func (s *swap) renamePending(l *List) (bool, error) {
 // they match the server's binary, which it has not.
 func (s *swap) undoCompanions(ctx context.Context, l *List) error {
 	changed := false
-	for _, f := range l.Files[:len(l.Files)-1] {
-		p := s.sibling(f.Name)
-		now, exists, err := s.lstat(p.Path)
+	companions := l.Files[:len(l.Files)-1]
+	for _, file := range companions {
+		restored, err := s.undoCompanion(ctx, l, file)
 		if err != nil {
 			return err
 		}
-		if !exists || f.Old.File(now) {
-			continue
-		}
-		if in, err := s.isNew(ctx, f, now); err != nil {
-			return err
-		} else if !in {
-			continue // replaced externally
-		}
-		from := p.PreviousPath()
-		if l.Back && f.Keep {
-			from = binfile.KeptPath(p)
-		}
-		restored, err := s.restoreFile(ctx, p, from)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("restore %s: %w", f.Name, err)
-		}
 		changed = changed || restored
 	}
+
 	if !changed {
 		return nil
 	}
 	return s.fs.SyncDir(s.binary.Dir())
+}
+
+// undoCompanion restores the companion f if a Commit of l has replaced it, and reports whether it did.
+func (s *swap) undoCompanion(ctx context.Context, l *List, f listFile) (restored bool, err error) {
+	companion := s.sibling(f.Name)
+	now, exists, err := s.lstat(companion.Path)
+	if err != nil {
+		return false, err
+	}
+	if !exists || f.Old.File(now) {
+		return false, nil
+	}
+
+	installed, err := s.isNew(ctx, f, now)
+	if err != nil {
+		return false, err
+	}
+	if !installed {
+		return false, nil // replaced externally
+	}
+
+	from := companion.PreviousPath()
+	if l.Back && f.Keep { // a rollback rotates last, so the old file still has its temporary name
+		from = binfile.KeptPath(companion)
+	}
+	restored, err = s.restoreFile(ctx, companion, from)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, fmt.Errorf("restore %s: %w", f.Name, err)
+	}
+	return restored, nil
 }

@@ -31,6 +31,7 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 		return durable.Info{}, err
 	}
 	defer like.Close()
+
 	f, err := s.fs.Create(j.to)
 	if err != nil {
 		return durable.Info{}, err
@@ -43,16 +44,18 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 		if open {
 			f.Close()
 		}
-		if rerr := s.remove(j.to); rerr != nil {
-			err = errors.Join(err, rerr)
+		if removeErr := s.remove(j.to); removeErr != nil {
+			err = errors.Join(err, removeErr)
 		}
 	}()
+
 	digest, err := fill(ctx, f, j)
 	if err != nil {
 		return durable.Info{}, err
 	}
 	if j.want != "" && digest != j.want {
 		return durable.Info{}, fmt.Errorf("%s instead of %s: %w", digest, j.want, archive.ErrDigest)
+
 	}
 	if err = s.copyMetadata(f, like, j.like); err != nil {
 		return durable.Info{}, err
@@ -61,6 +64,7 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	if err = s.copier.Copy(ctx, j.to, j.like); err != nil {
 		return durable.Info{}, err
 	}
+
 	if err = f.Sync(); err != nil {
 		return durable.Info{}, err
 	}
@@ -68,6 +72,7 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	if err != nil {
 		return durable.Info{}, err
 	}
+
 	open = false
 	if err = f.Close(); err != nil {
 		return durable.Info{}, err
@@ -105,55 +110,72 @@ const (
 // with the I/O, a few chunks behind.
 func copyAndHash(ctx context.Context, dst io.Writer, src io.Reader, size int64) (archive.Digest, error) {
 	src = sched.Yielding(src)
+
+	// The buffers circulate between this goroutine and the one that hashes. They are allocated on first use.
 	free := make(chan []byte, chunks)
 	for range chunks {
 		free <- nil
 	}
-	todo := make(chan []byte, chunks)
+	filled := make(chan []byte, chunks)
+
 	sum := make(chan archive.Digest, 1)
 	go func() {
-		h := binfile.NewHash()
-		for p := range todo {
-			h.Write(p)
-			free <- p[:cap(p)]
+		hash := binfile.NewHash()
+		for chunk := range filled {
+			hash.Write(chunk)
+			free <- chunk[:cap(chunk)]
 		}
-		sum <- h.Digest()
+		sum <- hash.Digest()
 	}()
-	err := func() error {
-		defer close(todo)
-		for left := size; left > 0; {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			p := <-free
-			if p == nil {
-				p = make([]byte, min(chunkSize, size))
-			}
-			p = p[:min(int64(cap(p)), left)]
-			if _, err := io.ReadFull(src, p); err != nil {
-				if errors.Is(err, io.EOF) {
-					err = io.ErrUnexpectedEOF
-				}
-				return fmt.Errorf("read, %d bytes short: %w", left, err)
-			}
-			todo <- p
-			if n, err := dst.Write(p); err != nil {
-				return err
-			} else if n < len(p) {
-				return io.ErrShortWrite
-			}
-			left -= int64(len(p))
+
+	err := copyChunks(ctx, dst, src, size, free, filled)
+	return <-sum, err
+}
+
+// copyChunks copies src, which must have exactly size bytes, to dst. It takes each buffer from free, and sends it to
+// filled once it has been read into. It closes filled when it returns.
+func copyChunks(ctx context.Context, dst io.Writer, src io.Reader, size int64,
+	free <-chan []byte, filled chan<- []byte) error {
+	defer close(filled)
+
+	for left := size; left > 0; {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
 		}
-		var more [1]byte
-		switch n, err := io.ReadFull(src, more[:]); {
-		case n > 0:
-			return fmt.Errorf("more than the %d bytes announced: %w", size, archive.ErrDigest)
-		case err != io.EOF:
+
+		buf := <-free
+		if buf == nil {
+			buf = make([]byte, min(chunkSize, size))
+		}
+		chunk := buf[:min(int64(cap(buf)), left)]
+		if _, err := io.ReadFull(src, chunk); err != nil {
+			if errors.Is(err, io.EOF) {
+				err = io.ErrUnexpectedEOF
+			}
+			return fmt.Errorf("read, %d bytes short: %w", left, err)
+		}
+		filled <- chunk
+
+		n, err := dst.Write(chunk)
+		if err != nil {
 			return err
 		}
-		return nil
-	}()
-	return <-sum, err
+		if n < len(chunk) {
+			return io.ErrShortWrite
+		}
+		left -= int64(len(chunk))
+	}
+
+	// src must end here.
+	var extra [1]byte
+	n, err := io.ReadFull(src, extra[:])
+	if n > 0 {
+		return fmt.Errorf("more than the %d bytes announced: %w", size, archive.ErrDigest)
+	}
+	if err != io.EOF {
+		return err
+	}
+	return nil
 }
 
 // digest returns the digest of the file at path, and its Info.
@@ -175,24 +197,29 @@ func (s *swap) digest(ctx context.Context, path string) (archive.Digest, durable
 // two builds of one application.
 func sameBytes(ctx context.Context, a, b io.Reader) (bool, error) {
 	a = sched.Yielding(a)
-	pa := make([]byte, 64<<10)
-	pb := make([]byte, 64<<10)
+	bufA := make([]byte, 64<<10)
+	bufB := make([]byte, 64<<10)
+
 	for {
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
-		na, erra := io.ReadFull(a, pa)
-		nb, errb := io.ReadFull(b, pb)
-		if string(pa[:na]) != string(pb[:nb]) {
+
+		lenA, errA := io.ReadFull(a, bufA)
+		lenB, errB := io.ReadFull(b, bufB)
+		if string(bufA[:lenA]) != string(bufB[:lenB]) {
 			return false, nil
 		}
-		for _, err := range []error{erra, errb} {
+		for _, err := range []error{errA, errB} {
 			if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
 				return false, err
 			}
 		}
-		if erra != nil || errb != nil {
-			return (erra != nil) == (errb != nil), nil
+
+		endOfA := errA != nil
+		endOfB := errB != nil
+		if endOfA || endOfB {
+			return endOfA && endOfB, nil
 		}
 	}
 }

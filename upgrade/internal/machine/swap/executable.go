@@ -112,6 +112,7 @@ func (e *Executable) Swap(op string) (*swap, error) {
 	if s.copier == nil {
 		s.copier = capabilities.File{}
 	}
+
 	if !filepath.IsAbs(e.Program.Path) {
 		return nil, s.wrap(fmt.Errorf("its path is not absolute; use FindProgram: %w", fs.ErrInvalid))
 	}
@@ -121,6 +122,7 @@ func (e *Executable) Swap(op string) (*swap, error) {
 	if err := CheckCompanions(e.Program, e.Companions); err != nil {
 		return nil, s.wrap(err)
 	}
+
 	for _, name := range e.Companions {
 		s.companions = append(s.companions, s.sibling(name))
 	}

@@ -43,16 +43,18 @@ func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) e
 	path := s.sibling(f.Name).NextPath()
 	for try := 0; ; try++ {
 		next, err := s.fs.Lstat(path)
-		if err == nil && !before.File(next) {
-			err = fmt.Errorf("%s: %w", path, ErrChanged)
-		}
 		if err != nil {
 			return err
 		}
+		if !before.File(next) {
+			return fmt.Errorf("%s: %w", path, ErrChanged)
+		}
+
 		now := time.Now()
 		f.Next = binfile.StampOf(next).Settled(now)
-		// Waiting does not help if the ctime is in the future.
-		if !f.Next.Changed.IsZero() || try > 0 || now.Before(next.Changed) {
+		settled := !f.Next.Changed.IsZero()
+		inFuture := now.Before(next.Changed) // waiting would not help
+		if settled || inFuture || try > 0 {
 			return nil
 		}
 		if err := wait.For(ctx, binfile.Settle); err != nil {

@@ -50,12 +50,15 @@ const (
 // so it is good only for cleaning up.
 func (s *swap) loadList() (*List, error) {
 	l, err := s.readList(binfile.ListPath(s.binary))
-	if l == nil && err == nil {
-		if l, err = s.readList(binfile.RetiredPath(s.binary)); l != nil {
-			l.Complete = false
-		}
+	if l != nil || err != nil {
+		return l, err
 	}
-	return l, err
+
+	retired, err := s.readList(binfile.RetiredPath(s.binary))
+	if retired != nil {
+		retired.Complete = false
+	}
+	return retired, err
 }
 
 // readList reads and validates the list of prepared files at path. It returns nil, nil if the list is missing or
@@ -66,33 +69,45 @@ func (s *swap) readList(path string) (*List, error) {
 		return nil, nil
 	}
 	if err != nil {
-		if info, ierr := s.fs.Lstat(path); ierr == nil && !info.Mode.IsRegular() {
-			return nil, nil
+		if info, statErr := s.fs.Lstat(path); statErr == nil && !info.Mode.IsRegular() {
+			return nil, nil // not created by the library
 		}
 		return nil, err
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, listLimit))
 	if err != nil {
 		return nil, err
 	}
-	var l List
-	if json.Unmarshal(data, &l) != nil || l.Format != listFormat || len(l.Files) == 0 {
-		return nil, nil
+	return parseList(data, s.binary.Base()), nil
+}
+
+// parseList decodes the list of files prepared for the binary with the base name server. It returns nil if the list is
+// unusable.
+func parseList(data []byte, server string) *List {
+	var list List
+	if json.Unmarshal(data, &list) != nil || list.Format != listFormat || len(list.Files) == 0 {
+		return nil
 	}
-	// The server's binary is always the last entry.
-	if server := &l.Files[len(l.Files)-1].Name; *server == string([]rune(s.binary.Base())) {
-		*server = s.binary.Base() // JSON has replaced the bytes that are not UTF-8
+
+	// The server's binary is always the last entry. JSON has replaced the bytes of its name that are not UTF-8.
+	last := &list.Files[len(list.Files)-1]
+	serverInJSON := string([]rune(server))
+	if last.Name == serverInJSON {
+		last.Name = server
 	}
-	for _, name := range l.names() {
-		if name != s.binary.Base() && !plainName(name) {
-			return nil, nil
+	if last.Name != server {
+		return nil
+	}
+
+	// No name may escape the directory.
+	for _, name := range list.names() {
+		if name != server && !plainName(name) {
+			return nil
 		}
 	}
-	if l.Files[len(l.Files)-1].Name != s.binary.Base() {
-		return nil, nil
-	}
-	return &l, nil
+	return &list
 }
 
 // names returns every file name in l, so that the caller can check that none escapes the directory.
@@ -116,6 +131,7 @@ func (s *swap) storeList(l *List) error {
 	if err != nil {
 		return err
 	}
+
 	path := binfile.ListPath(s.binary)
 	temp := binfile.RetiredPath(s.binary)
 	if err := s.remove(temp); err != nil {
@@ -125,13 +141,8 @@ func (s *swap) storeList(l *List) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(data, '\n'))
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+
+	err = writeAndClose(f, append(data, '\n'))
 	if err == nil {
 		err = s.fs.Rename(temp, path)
 	}
@@ -139,6 +150,20 @@ func (s *swap) storeList(l *List) error {
 		return errors.Join(fmt.Errorf("write the list of prepared files: %w", err), s.remove(temp))
 	}
 	return s.fs.SyncDir(s.binary.Dir())
+}
+
+// writeAndClose writes data to f and syncs it. It closes f in any case, and returns the first error.
+func writeAndClose(f durable.File, data []byte) error {
+	_, err := f.Write(data)
+	if err == nil {
+		err = f.Sync()
+	}
+
+	closeErr := f.Close()
+	if err != nil {
+		return err
+	}
+	return closeErr
 }
 
 // remove removes the regular files at paths, ignoring missing ones. A directory or link was not created by the library,

@@ -23,6 +23,7 @@ func (s *swap) copyMetadata(f, like durable.File, name string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := s.copyOwner(f, old, name); err != nil {
 		return err
 	}
@@ -32,6 +33,8 @@ func (s *swap) copyMetadata(f, like durable.File, name string) error {
 	if err := s.copyXattrs(f, like, name); err != nil {
 		return err
 	}
+
+	// The kernel may drop a bit without an error.
 	now, err := f.Stat()
 	if err != nil {
 		return err
@@ -46,26 +49,36 @@ func (s *swap) copyMetadata(f, like durable.File, name string) error {
 // would change the effect of a setuid or setgid bit.
 func (s *swap) copyOwner(f durable.File, old durable.Info, name string) error {
 	now, err := f.Stat()
-	if err != nil || now.UID == old.UID && now.GID == old.GID {
-		return err
-	}
-	err = f.Chown(old.UID, old.GID)
-	if refused(err) && now.GID != old.GID {
-		// An unprivileged owner may still assign the file to one of their own groups.
-		if gerr := f.Chown(-1, old.GID); gerr != nil && !refused(gerr) {
-			return gerr
-		}
-	} else if err != nil && !refused(err) {
-		return err
-	}
-	if now, err = f.Stat(); err != nil {
+	if err != nil {
 		return err
 	}
 	if now.UID == old.UID && now.GID == old.GID {
 		return nil
 	}
-	if old.Mode&fs.ModeSetuid != 0 && now.UID != old.UID || old.Mode&fs.ModeSetgid != 0 && now.GID != old.GID {
-		return fmt.Errorf("%s is setuid or setgid, and its owner %d:%d cannot be kept: %w", name, old.UID, old.GID, fs.ErrPermission)
+
+	err = f.Chown(old.UID, old.GID)
+	if refused(err) && now.GID != old.GID {
+		// An unprivileged owner may still assign the file to one of their own groups.
+		err = f.Chown(-1, old.GID)
+	}
+	if err != nil && !refused(err) {
+		return err
+	}
+
+	// See what the kernel has permitted.
+	now, err = f.Stat()
+	if err != nil {
+		return err
+	}
+	if now.UID == old.UID && now.GID == old.GID {
+		return nil
+	}
+
+	changesSetuid := old.Mode&fs.ModeSetuid != 0 && now.UID != old.UID
+	changesSetgid := old.Mode&fs.ModeSetgid != 0 && now.GID != old.GID
+	if changesSetuid || changesSetgid {
+		return fmt.Errorf("%s is setuid or setgid, and its owner %d:%d cannot be kept: %w",
+			name, old.UID, old.GID, fs.ErrPermission)
 	}
 	s.note("%s belonged to %d:%d; the kernel does not let this process keep that, so the new file belongs to %d:%d.",
 		filepath.Base(name), old.UID, old.GID, now.UID, now.GID)
@@ -80,7 +93,7 @@ const (
 )
 
 // copyXattrs makes the extended attributes of f match those of like, except for the security attributes above. It also
-// removes extra attributes, because an inherited ACL could grant permissions that the old file did not.
+// removes extra attributes.
 func (s *swap) copyXattrs(f, like durable.File, name string) error {
 	want, err := like.Xattrs()
 	if err != nil {
@@ -90,27 +103,37 @@ func (s *swap) copyXattrs(f, like durable.File, name string) error {
 	if err != nil {
 		return err
 	}
+
 	if !bytes.Equal(want[attrSELinux], have[attrSELinux]) {
-		s.note("the security label of %s was %q and that of the new file is %q; run restorecon on it if the policy requires another.",
-			filepath.Base(name), bytes.TrimRight(want[attrSELinux], "\x00"), bytes.TrimRight(have[attrSELinux], "\x00"))
+		oldLabel := bytes.TrimRight(want[attrSELinux], "\x00")
+		newLabel := bytes.TrimRight(have[attrSELinux], "\x00")
+		s.note("the security label of %s was %q and that of the new file is %q; "+
+			"run restorecon on it if the policy requires another.", filepath.Base(name), oldLabel, newLabel)
 	}
 	for _, skip := range []string{attrIMA, attrEVM, attrCapability, attrSELinux} {
 		delete(want, skip)
 		delete(have, skip)
 	}
+
+	// An inherited ACL could grant permissions that the old file did not. Setting an attribute to nil removes it.
 	for attr := range have {
 		if _, ok := want[attr]; !ok {
 			want[attr] = nil
 		}
 	}
+
 	for _, attr := range slices.Sorted(maps.Keys(want)) {
 		value := want[attr]
-		if old, ok := have[attr]; ok && value != nil && bytes.Equal(old, value) {
+		current, isSet := have[attr]
+		if isSet && value != nil && bytes.Equal(current, value) {
 			continue
 		}
-		if err := f.SetXattr(attr, value); refused(err) {
+
+		err := f.SetXattr(attr, value)
+		switch {
+		case refused(err):
 			s.note("extended attribute %s of %s cannot be kept: %v.", attr, filepath.Base(name), errors.Unwrap(err))
-		} else if err != nil {
+		case err != nil:
 			return err
 		}
 	}

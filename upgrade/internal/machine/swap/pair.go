@@ -25,19 +25,23 @@ const (
 // Origin determines whether the file described by info is the old binary, the new binary or neither. It calls digest
 // only if inode, size and time do not decide, because hashing takes longer than starting a server.
 func (p Pair) Origin(info durable.Info, digest func() (archive.Digest, error)) (Origin, error) {
-	switch {
-	case p.Old == p.New: // identical binaries always count as the new one
-	case p.NewFile.File(info):
-		return NewBinary, nil
-	case p.OldFile.File(info):
-		return OldBinary, nil
+	// Identical binaries always count as the new one, which only the digest ensures.
+	if p.Old != p.New {
+		if p.NewFile.File(info) {
+			return NewBinary, nil
+		}
+		if p.OldFile.File(info) {
+			return OldBinary, nil
+		}
 	}
-	switch d, err := digest(); {
+
+	sum, err := digest()
+	switch {
 	case err != nil:
 		return Foreign, err
-	case d == p.New:
+	case sum == p.New:
 		return NewBinary, nil
-	case d == p.Old:
+	case sum == p.Old:
 		return OldBinary, nil
 	}
 	return Foreign, nil

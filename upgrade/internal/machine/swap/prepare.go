@@ -32,6 +32,7 @@ func (e *Executable) PrepareFiles(ctx context.Context, files map[string]archive.
 	if err != nil {
 		return Prepared{}, err
 	}
+
 	// Discard before inspecting the installed files, because it restores companions after an unfinished Commit.
 	if err := s.discard(ctx); err != nil {
 		return Prepared{}, s.wrap(err)
@@ -40,63 +41,94 @@ func (e *Executable) PrepareFiles(ctx context.Context, files map[string]archive.
 	if err != nil {
 		return Prepared{}, s.wrap(err)
 	}
-	return s.prepareAll(ctx, targets, &List{Drop: drop}, func(t target) (durable.Info, error) {
-		r, _, err := open(ctx, t.file.Name)
+
+	copyFromRelease := func(t target) (durable.Info, error) {
+		content, _, err := open(ctx, t.file.Name)
 		if err != nil {
 			return durable.Info{}, err
 		}
-		defer r.Close()
-		return s.copyNext(ctx, t, r)
-	})
+		defer content.Close()
+		return s.copyNext(ctx, t, content)
+	}
+	return s.prepareAll(ctx, targets, &List{Drop: drop}, copyFromRelease)
 }
 
 // targets returns the files to replace, with the server's binary last. drop names the companions that are not replaced,
 // and whose previous file would therefore no longer match the previous binary.
-func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string]archive.File, open openFunc) (ts []target, drop []string, err error) {
+func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string]archive.File,
+	open openFunc) (targets []target, drop []string, err error) {
 	if ctx.Err() != nil {
 		return nil, nil, context.Cause(ctx)
 	}
+
 	server, ok := files[s.binary.Base()]
 	if !ok {
 		return nil, nil, fmt.Errorf("the release has no file bin/%s/%s: %w", p, s.binary.Base(), fs.ErrNotExist)
 	}
+
 	info, err := s.fs.Lstat(s.binary.Path)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !info.Mode.IsRegular() {
-		return nil, nil, fmt.Errorf("it is not a regular file but %v; resolve links before (FindProgram does): %w", info.Mode.Type(), fs.ErrInvalid)
+		return nil, nil, fmt.Errorf("it is not a regular file but %v; resolve links before (FindProgram does): %w",
+			info.Mode.Type(), fs.ErrInvalid)
 	}
-	same, err := s.hasContent(ctx, s.binary.Path, info, server, open)
+
+	// Reinstalling an identical binary must leave the previous binary and its companions as the rollback target.
+	identical, err := s.hasContent(ctx, s.binary.Path, info, server, open)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, c := range s.companions {
-		info, exists, err := s.lstat(c.Path)
+	keepOld := !identical
+
+	for _, companion := range s.companions {
+		found, replaced, err := s.companionTarget(companion, p, files)
 		if err != nil {
 			return nil, nil, err
 		}
-		file, ok := files[c.Base()]
-		switch {
-		case slices.Contains(s.former, c.Base()):
-		case !exists:
-			s.note("companion %s is not installed next to the server; skipped.", c.Base())
-		case !info.Mode.IsRegular():
-			s.note("companion %s is not a regular file but %v; skipped.", c.Base(), info.Mode.Type())
-		case !ok:
-			s.note("companion %s is not in the release for %s; it stays as it is.", c.Base(), p)
-		default:
-			ts = append(ts, target{Program: c, file: file, old: info, keep: !same})
+		if replaced {
+			found.keep = keepOld
+			targets = append(targets, found)
 			continue
 		}
-		if _, kept, err := s.lstat(c.PreviousPath()); err != nil {
+
+		_, hasPrevious, err := s.lstat(companion.PreviousPath())
+		if err != nil {
 			return nil, nil, err
-		} else if kept && !same {
-			drop = append(drop, c.Base())
+		}
+		if hasPrevious && keepOld {
+			drop = append(drop, companion.Base())
 		}
 	}
-	// Reinstalling an identical binary must leave the previous binary and its companions as the rollback target.
-	return append(ts, target{Program: s.binary, file: server, old: info, keep: !same}), drop, nil
+
+	return append(targets, target{Program: s.binary, file: server, old: info, keep: keepOld}), drop, nil
+}
+
+// companionTarget describes the replacement of companion by one of files, the release's files for platform. If the
+// companion is not replaced, it reports false and adds a note where the operator needs one.
+func (s *swap) companionTarget(companion binfile.Program, platform archive.Platform,
+	files map[string]archive.File) (_ target, replaced bool, _ error) {
+	info, exists, err := s.lstat(companion.Path)
+	if err != nil {
+		return target{}, false, err
+	}
+
+	name := companion.Base()
+	file, inRelease := files[name]
+	switch {
+	case slices.Contains(s.former, name):
+	// Only an earlier release listed it.
+	case !exists:
+		s.note("companion %s is not installed next to the server; skipped.", name)
+	case !info.Mode.IsRegular():
+		s.note("companion %s is not a regular file but %v; skipped.", name, info.Mode.Type())
+	case !inRelease:
+		s.note("companion %s is not in the release for %s; it stays as it is.", name, platform)
+	default:
+		return target{Program: companion, file: file, old: info}, true, nil
+	}
+	return target{}, false, nil
 }
 
 // hasContent reports whether path has the content of file.
@@ -109,6 +141,7 @@ func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, f
 			return false, nil
 		}
 	}
+
 	r, _, err := open(ctx, file.Name)
 	if err != nil {
 		return false, err
@@ -146,42 +179,62 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 	for _, t := range targets {
 		l.Files = append(l.Files, listFile{Name: t.Base(), Digest: t.file.Digest, Size: t.file.Size, Mode: t.mode})
 	}
+
 	if err := s.storeList(l); err != nil {
 		return err
 	}
+
+	// Preserve the old files first, because a copy passes through the path of the new file.
 	for i, t := range targets {
-		if t.keep {
-			kept, err := s.keep(ctx, t.Program, t.old)
-			if err != nil {
-				return fmt.Errorf("keep the binary that is to be replaced: %w", err)
-			}
-			l.Files[i].Keep = kept
+		if !t.keep {
+			continue
 		}
+		kept, err := s.keep(ctx, t.Program, t.old)
+		if err != nil {
+			return fmt.Errorf("keep the binary that is to be replaced: %w", err)
+		}
+		l.Files[i].Keep = kept
 	}
+
 	for i, t := range targets {
-		next, err := create(t)
-		if err == nil && next.Size >= slowToRead {
-			// Once its timestamp is old enough to reveal a change, Commit need not read this large file again.
-			err = wait.For(ctx, binfile.Settle-max(0, time.Since(next.Changed)))
-		}
-		if err != nil {
-			return fmt.Errorf("copy %s: %w", t.file.Name, err)
-		}
-		l.Files[i].Next = binfile.StampOf(next).Settled(time.Now())
-		old, err := s.fs.Lstat(t.Path)
-		if err != nil {
+		if err := s.prepareOne(ctx, t, &l.Files[i], create); err != nil {
 			return err
 		}
-		if !old.Mode.IsRegular() || old.Inode != t.old.Inode || old.Size != t.old.Size || !old.Written.Equal(t.old.Written) {
-			return fmt.Errorf("%s: %w", t.Path, ErrChanged)
-		}
-		l.Files[i].Old = binfile.StampOf(old)
 	}
+
+	// The files must be durable before the list permits a Commit.
 	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return err
 	}
 	l.Complete = true
 	return s.storeList(l)
+}
+
+// prepareOne creates the replacement of t. It records the stamps of the new and the old file in entry, so that Commit
+// can detect a change to either.
+func (s *swap) prepareOne(ctx context.Context, t target, entry *listFile,
+	create func(target) (durable.Info, error)) error {
+	next, err := create(t)
+	if err == nil && next.Size >= slowToRead {
+		// Once its timestamp is old enough to reveal a change, Commit need not read this large file again.
+		err = wait.For(ctx, binfile.Settle-max(0, time.Since(next.Changed)))
+	}
+	if err != nil {
+		return fmt.Errorf("copy %s: %w", t.file.Name, err)
+	}
+	entry.Next = binfile.StampOf(next).Settled(time.Now())
+
+	// The installed file may have been replaced externally in the meantime.
+	old, err := s.fs.Lstat(t.Path)
+	if err != nil {
+		return err
+	}
+	unchanged := old.Inode == t.old.Inode && old.Size == t.old.Size && old.Written.Equal(t.old.Written)
+	if !old.Mode.IsRegular() || !unchanged {
+		return fmt.Errorf("%s: %w", t.Path, ErrChanged)
+	}
+	entry.Old = binfile.StampOf(old)
+	return nil
 }
 
 // copyNext writes the content of r next to the installed file t, from where Commit renames it into place, and verifies
@@ -224,24 +277,27 @@ func (s *swap) keep(ctx context.Context, p binfile.Program, old durable.Info) (b
 	if exists && previous.Same(old) {
 		return false, nil
 	}
-	err = s.fs.Link(p.Path, binfile.KeptPath(p))
-	if err == nil {
+
+	linkErr := s.fs.Link(p.Path, binfile.KeptPath(p))
+	if linkErr == nil {
 		return true, nil
 	}
-	if !linkRefused(err) {
-		return false, err
+	if !linkRefused(linkErr) {
+		return false, linkErr
 	}
+
+	// Fall back to a copy, unless the previous file already is one.
 	if exists {
 		same, err := s.equalFiles(ctx, p.Path, p.PreviousPath())
 		if err != nil || same {
 			return false, err
 		}
 	}
-	linkErr := err
 	if err := s.copyFile(ctx, p, p.Path, binfile.KeptPath(p)); err != nil {
 		return false, err
 	}
-	s.note("the kernel does not let this process make a hard link to %s (%v); the previous binary is kept as a copy.", p.Base(), ErrnoOf(linkErr))
+	s.note("the kernel does not let this process make a hard link to %s (%v); the previous binary is kept as a copy.",
+		p.Base(), ErrnoOf(linkErr))
 	return true, nil
 }
 
@@ -269,33 +325,42 @@ func (s *swap) copyFile(ctx context.Context, p binfile.Program, from, to string)
 // equalFiles reports whether two files have the same content, mode and
 // capabilities. Owners may differ: a copy exists where the owner could not be kept.
 func (s *swap) equalFiles(ctx context.Context, a, b string) (bool, error) {
-	fa, err := s.fs.Open(a)
+	fileA, err := s.fs.Open(a)
 	if err != nil {
 		return false, err
 	}
-	defer fa.Close()
-	fb, err := s.fs.Open(b)
+	defer fileA.Close()
+	fileB, err := s.fs.Open(b)
 	if err != nil {
 		return false, err
 	}
-	defer fb.Close()
-	ia, err := fa.Stat()
+	defer fileB.Close()
+
+	infoA, err := fileA.Stat()
 	if err != nil {
 		return false, err
 	}
-	ib, err := fb.Stat()
-	if err != nil || ia.Size != ib.Size || ia.Mode != ib.Mode {
-		return false, err
-	}
-	xa, err := fa.Xattrs()
+	infoB, err := fileB.Stat()
 	if err != nil {
 		return false, err
 	}
-	xb, err := fb.Xattrs()
-	if err != nil || !bytes.Equal(xa[attrCapability], xb[attrCapability]) {
+	if infoA.Size != infoB.Size || infoA.Mode != infoB.Mode {
+		return false, nil
+	}
+
+	attrsA, err := fileA.Xattrs()
+	if err != nil {
 		return false, err
 	}
-	return sameBytes(ctx, fa, fb)
+	attrsB, err := fileB.Xattrs()
+	if err != nil {
+		return false, err
+	}
+	if !bytes.Equal(attrsA[attrCapability], attrsB[attrCapability]) {
+		return false, nil
+	}
+
+	return sameBytes(ctx, fileA, fileB)
 }
 
 // linkRefused reports whether a failed hard link should fall back to a copy: because of fs.protected_hardlinks, the

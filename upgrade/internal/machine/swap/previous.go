@@ -36,17 +36,21 @@ func (s *swap) previousPath() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if l != nil && l.Complete && l.Back {
-		waiting, err := s.renamePending(l)
-		if err != nil {
-			return "", err
-		}
-		if _, exists, err := s.lstat(binfile.KeptPath(s.binary)); err != nil {
-			return "", err
-		} else if exists && !waiting {
-			// A Commit was interrupted before its rotation, which Restore would complete first.
-			path = binfile.KeptPath(s.binary)
-		}
+	if l == nil || !l.Complete || !l.Back { // no rollback is in progress
+		return path, nil
+	}
+
+	waiting, err := s.renamePending(l)
+	if err != nil {
+		return "", err
+	}
+	_, hasKept, err := s.lstat(binfile.KeptPath(s.binary))
+	if err != nil {
+		return "", err
+	}
+	if hasKept && !waiting {
+		// A Commit was interrupted before its rotation, which Restore would complete first.
+		return binfile.KeptPath(s.binary), nil
 	}
 	return path, nil
 }
@@ -88,18 +92,22 @@ func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 	if err := s.discard(ctx); err != nil {
 		return Prepared{}, s.wrap(err)
 	}
+
 	var targets []target
-	for _, p := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
-		t, err := s.rollbackTarget(ctx, p)
-		switch {
-		case err == nil:
-			targets = append(targets, t)
-		case errors.Is(err, fs.ErrNotExist) && p.Path != s.binary.Path:
-		default:
+	for _, file := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
+		t, err := s.rollbackTarget(ctx, file)
+		isCompanion := file.Path != s.binary.Path
+		if isCompanion && errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
 			return Prepared{}, s.wrap(err)
 		}
+		targets = append(targets, t)
 	}
-	return s.prepareAll(ctx, targets, &List{Back: true}, func(t target) (durable.Info, error) { return s.linkPrevious(ctx, t) })
+
+	link := func(t target) (durable.Info, error) { return s.linkPrevious(ctx, t) }
+	return s.prepareAll(ctx, targets, &List{Back: true}, link)
 }
 
 // rollbackTarget describes the replacement of the installed file p by its previous version, for preparing a rollback.
@@ -120,6 +128,7 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 	case !previous.Mode.IsRegular():
 		return target{}, fmt.Errorf("%s is not a regular file but %v: %w", p.PreviousPath(), previous.Mode.Type(), fs.ErrInvalid)
 	}
+
 	t := target{Program: p, old: now, mode: previous.Mode}
 	t.file.Name = p.PreviousPath()
 	t.file.Size = previous.Size
@@ -127,6 +136,7 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 	if err != nil {
 		return t, err
 	}
+
 	installed, _, err := s.digest(ctx, p.Path)
 	t.keep = installed != t.file.Digest // an identical file is useless as a rollback target
 	return t, err
@@ -139,8 +149,10 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 	if err != nil {
 		return durable.Info{}, err
 	}
+
 	switch {
-	case previous.Same(t.old): // a rename between two names of one file does nothing
+	case previous.Same(t.old):
+		// A rename between two names of one file does nothing, so a copy is needed.
 	case !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()):
 		// The next process would share its binary with another server.
 		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
@@ -152,14 +164,22 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 		if !linkRefused(err) {
 			return durable.Info{}, err
 		}
-		s.note("the kernel does not let this process make a hard link to the previous %s (%v); a copy of it is put in place.", t.Base(), ErrnoOf(err))
+		s.note("the kernel does not let this process make a hard link to the previous %s (%v); "+
+			"a copy of it is put in place.", t.Base(), ErrnoOf(err))
 	}
+
 	f, err := s.fs.Open(t.PreviousPath())
 	if err != nil {
 		return durable.Info{}, err
 	}
 	defer f.Close()
-	return s.createFile(ctx, copyJob{to: t.NextPath(), from: f, size: t.file.Size, want: t.file.Digest, like: t.PreviousPath()})
+	return s.createFile(ctx, copyJob{
+		to:   t.NextPath(),
+		from: f,
+		size: t.file.Size,
+		want: t.file.Digest,
+		like: t.PreviousPath(),
+	})
 }
 
 // isRunning reports whether this server was started from file.
@@ -179,39 +199,50 @@ func (s *swap) forget(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	l, err := s.loadList()
 	if err != nil {
 		return err
 	}
 	if l != nil && l.Complete {
 		waiting, err := s.renamePending(l)
-		if err == nil && waiting {
-			err = fmt.Errorf("a binary is prepared; commit or discard it first: %w", fs.ErrExist)
-		}
 		if err != nil {
 			return err
+		}
+		if waiting {
+			return fmt.Errorf("a binary is prepared; commit or discard it first: %w", fs.ErrExist)
 		}
 	}
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	for _, ps := range [][]binfile.Program{{s.binary}, s.companions} {
-		removed := false
-		for _, p := range ps {
-			_, exists, err := s.lstat(p.PreviousPath())
-			if err == nil && exists {
-				removed = true
-				err = s.remove(p.PreviousPath())
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if removed {
-			if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
-				return err
-			}
-		}
+
+	// The binary goes first, because without it no companion is ever restored.
+	if err := s.removePrevious(s.binary); err != nil {
+		return err
 	}
-	return nil
+	return s.removePrevious(s.companions...)
+}
+
+// removePrevious durably deletes the previous version of each file that has one.
+func (s *swap) removePrevious(files ...binfile.Program) error {
+	removed := false
+	for _, file := range files {
+		_, exists, err := s.lstat(file.PreviousPath())
+		if err != nil {
+			return err
+		}
+		if !exists {
+			continue
+		}
+		if err := s.remove(file.PreviousPath()); err != nil {
+			return err
+		}
+		removed = true
+	}
+
+	if !removed {
+		return nil
+	}
+	return s.fs.SyncDir(s.binary.Dir())
 }

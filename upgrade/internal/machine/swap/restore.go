@@ -17,6 +17,7 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	previous, exists, err := s.lstat(s.binary.PreviousPath())
 	if err != nil {
 		return err
@@ -27,6 +28,7 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	if !previous.Mode.IsRegular() {
 		return fmt.Errorf("%s is not a regular file but %v: %w", s.binary.PreviousPath(), previous.Mode.Type(), fs.ErrInvalid)
 	}
+
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
@@ -37,25 +39,34 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 // previous binary. The last rename is durable only if syncDir is set.
 func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
 	changed := false
-	for _, c := range s.companions {
-		if _, exists, err := s.lstat(c.Path); err != nil {
+	for _, companion := range s.companions {
+		_, exists, err := s.lstat(companion.Path)
+		if err != nil {
 			return err
-		} else if !exists {
+		}
+		if !exists {
 			continue // the companion has since been removed, so the server does not need it
 		}
-		restored, err := s.restoreFile(ctx, c, c.PreviousPath())
+
+		restored, err := s.restoreFile(ctx, companion, companion.PreviousPath())
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("companion %s: %w", c.Base(), err)
+			return fmt.Errorf("companion %s: %w", companion.Base(), err)
 		}
 		changed = changed || restored
 	}
+
+	// The companions must be durable before the binary follows.
 	if changed {
 		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 			return err
 		}
 	}
-	if _, err := s.restoreFile(ctx, s.binary, s.binary.PreviousPath()); err != nil || !syncDir {
+
+	if _, err := s.restoreFile(ctx, s.binary, s.binary.PreviousPath()); err != nil {
 		return err
+	}
+	if !syncDir {
+		return nil
 	}
 	return s.fs.SyncDir(s.binary.Dir())
 }
@@ -74,6 +85,7 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) 
 	if exists && now.Same(previous) { // a rename between two names of one file does nothing
 		return false, nil
 	}
+
 	if err := s.remove(p.NextPath()); err != nil {
 		return false, err
 	}
@@ -81,13 +93,13 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) 
 	if linkRefused(err) {
 		err = s.copyFile(ctx, p, from, p.NextPath())
 	}
-	second := p.NextPath()
-	if durable.IsNoSpace(err) {
-		second = from
-		err = nil
-	}
-	if err == nil {
-		err = s.fs.Rename(second, p.Path)
+
+	switch {
+	case err == nil:
+		err = s.fs.Rename(p.NextPath(), p.Path)
+	case durable.IsNoSpace(err):
+		// There is no space for a second name, so the file gives up the one it has.
+		err = s.fs.Rename(from, p.Path)
 	}
 	if err != nil {
 		return false, errors.Join(err, s.remove(p.NextPath()))
@@ -100,6 +112,7 @@ func (s *swap) sweep(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	l, err := s.loadList()
 	if err != nil {
 		return err
@@ -107,6 +120,8 @@ func (s *swap) sweep(ctx context.Context) error {
 	if l == nil || !l.Complete {
 		return s.clear(s.listedFiles(l))
 	}
+
+	// The preparation is pending while any of its files awaits the rename.
 	waiting := false
 	for _, f := range l.Files {
 		_, exists, err := s.lstat(s.sibling(f.Name).NextPath())
@@ -121,13 +136,16 @@ func (s *swap) sweep(ctx context.Context) error {
 		}
 		return s.clear(s.listedFiles(l))
 	}
-	listed := func(p binfile.Program) bool {
-		return slices.ContainsFunc(l.Files, func(f listFile) bool { return f.Name == p.Base() })
-	}
+
+	// Keep the listed files, and remove the leftovers of the others.
 	if err := s.remove(binfile.RetiredPath(s.binary)); err != nil {
 		return err
 	}
-	return s.removePrepared(slices.DeleteFunc(s.listedFiles(nil), listed))
+	listed := func(p binfile.Program) bool {
+		return slices.ContainsFunc(l.Files, func(f listFile) bool { return f.Name == p.Base() })
+	}
+	unlisted := slices.DeleteFunc(s.listedFiles(nil), listed)
+	return s.removePrepared(unlisted)
 }
 
 // listedFiles returns all files that may have temporary files to clean up: the server's binary, the configured
@@ -147,6 +165,7 @@ func (s *swap) clear(ps []binfile.Program) error {
 	if err := s.removePrepared(ps); err != nil {
 		return err
 	}
+
 	paths := []string{binfile.RetiredPath(s.binary), binfile.ListPath(s.binary)}
 	found := false
 	for _, path := range paths {
@@ -159,6 +178,8 @@ func (s *swap) clear(ps []binfile.Program) error {
 	if !found {
 		return nil
 	}
+
+	// The removal of the files must be durable before the list goes.
 	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return err
 	}

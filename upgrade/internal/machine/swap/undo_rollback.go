@@ -20,14 +20,19 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	installed, err := s.origin(ctx, s.binary.Path, p)
-	if err == nil && installed == OldBinary {
+	if err == nil && installed == OldBinary { // an interrupted call has already restored it
 		_, err = s.keepTarget(ctx, p)
 		return err
 	}
-	if _, exists, err := s.lstat(s.binary.PreviousPath()); err == nil && !exists {
-		return s.restore(ctx, true) // reports the missing binary
+
+	const syncDir = true
+	_, hasPrevious, statErr := s.lstat(s.binary.PreviousPath())
+	if statErr == nil && !hasPrevious {
+		return s.restore(ctx, syncDir) // reports the missing binary
 	}
+
 	if err == nil {
 		err = s.SetAside(ctx)
 	}
@@ -37,9 +42,10 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 		if err := s.remove(binfile.KeptPath(s.binary)); err != nil {
 			return err
 		}
-		return s.restore(ctx, true)
+		return s.restore(ctx, syncDir)
 	}
-	if err := s.RestoreAll(ctx, true); err != nil {
+
+	if err := s.RestoreAll(ctx, syncDir); err != nil {
 		return err
 	}
 	// The binary is restored. If the rotation fails, the next start completes it.
@@ -51,39 +57,34 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 // the rollback's target remains available for another attempt. The server's binary comes last: once it is set aside,
 // all files are, even those that have since been replaced.
 func (s *swap) SetAside(ctx context.Context) error {
-	l, err := s.loadList()
-	if err != nil {
+	done, err := s.alreadyAside(ctx)
+	if err != nil || done {
 		return err
-	}
-	if _, exists, err := s.lstat(binfile.KeptPath(s.binary)); err != nil {
-		return err
-	} else if exists && l == nil {
-		if aside, err := s.sameOrEqual(ctx, s.binary.Path, binfile.KeptPath(s.binary)); err != nil || aside {
-			return err
-		}
 	}
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	for _, p := range s.companions {
-		now, exists, err := s.lstat(p.Path)
+
+	for _, companion := range s.companions {
+		now, exists, err := s.lstat(companion.Path)
 		if err != nil {
 			return err
 		}
-		_, hasPrevious, err := s.lstat(p.PreviousPath())
+		_, hasPrevious, err := s.lstat(companion.PreviousPath())
 		if err != nil {
 			return err
 		}
 		if !exists || !hasPrevious {
 			continue // it stays as it is
 		}
-		if _, err := s.keep(ctx, p, now); err != nil {
+		if _, err := s.keep(ctx, companion, now); err != nil {
 			return err
 		}
 	}
 	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return err
 	}
+
 	now, err := s.fs.Lstat(s.binary.Path)
 	if err != nil {
 		return err
@@ -94,20 +95,42 @@ func (s *swap) SetAside(ctx context.Context) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
+// alreadyAside reports whether an earlier call of SetAside has preserved the installed binary, and so all files.
+func (s *swap) alreadyAside(ctx context.Context) (bool, error) {
+	list, err := s.loadList()
+	if err != nil {
+		return false, err
+	}
+	keptPath := binfile.KeptPath(s.binary)
+	_, exists, err := s.lstat(keptPath)
+	if err != nil {
+		return false, err
+	}
+
+	// While there is a list, the file at keptPath belongs to that preparation.
+	if !exists || list != nil {
+		return false, nil
+	}
+	return s.sameOrEqual(ctx, s.binary.Path, keptPath)
+}
+
 // rotateAside is the last step of undoing a rollback: it renames the removed files from their temporary names to the
 // previous paths, so that the rollback can be tried again. Their replacements must already be durable. The server's
 // binary comes last, because its link signals that the rotation is unfinished.
 func (s *swap) rotateAside() error {
-	for _, ps := range [][]binfile.Program{s.companions, {s.binary}} {
-		var l List
-		for _, p := range ps {
-			if _, exists, err := s.lstat(binfile.KeptPath(p)); err != nil {
+	for _, files := range [][]binfile.Program{s.companions, {s.binary}} {
+		var aside List
+		for _, file := range files {
+			_, exists, err := s.lstat(binfile.KeptPath(file))
+			if err != nil {
 				return err
-			} else if exists {
-				l.Files = append(l.Files, listFile{Name: p.Base(), Keep: true})
+			}
+			if exists {
+				aside.Files = append(aside.Files, listFile{Name: file.Base(), Keep: true})
 			}
 		}
-		if err := s.rotate(&l); err != nil {
+
+		if err := s.rotate(&aside); err != nil {
 			return err
 		}
 	}
@@ -137,28 +160,38 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 			return false, err
 		}
 	}
+
 	aside, err := s.origin(ctx, binfile.KeptPath(s.binary), p)
-	if err == nil && aside == NewBinary {
-		if err = s.fs.SyncDir(s.binary.Dir()); err == nil {
-			err = s.rotateAside()
-		}
-	}
 	if err != nil {
 		return false, err
 	}
+	if aside == NewBinary {
+		// The restored files must be durable before the rotation overwrites their other names.
+		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
+			return false, err
+		}
+		if err := s.rotateAside(); err != nil {
+			return false, err
+		}
+	}
+
 	kept, err := s.origin(ctx, s.binary.PreviousPath(), p)
 	return kept == NewBinary, err
 }
 
 // sameOrEqual reports whether a and b are links to one file, or have equal content, mode and capabilities.
 func (s *swap) sameOrEqual(ctx context.Context, a, b string) (bool, error) {
-	ia, err := s.fs.Lstat(a)
+	infoA, err := s.fs.Lstat(a)
 	if err != nil {
 		return false, err
 	}
-	ib, err := s.fs.Lstat(b)
-	if err != nil || ia.Same(ib) {
-		return err == nil, err
+	infoB, err := s.fs.Lstat(b)
+	if err != nil {
+		return false, err
+	}
+
+	if infoA.Same(infoB) {
+		return true, nil
 	}
 	return s.equalFiles(ctx, a, b)
 }

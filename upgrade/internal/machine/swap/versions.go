@@ -29,28 +29,37 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 			}
 		}
 	}()
-	if _, exists, err := s.lstat(binfile.VersionPath(s.binary, v)); err != nil || exists {
+
+	_, alreadyKept, err := s.lstat(binfile.VersionPath(s.binary, v))
+	if err != nil || alreadyKept {
 		return err
 	}
-	for _, p := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
-		from, to := p.Path, binfile.VersionPath(p, v)
+
+	// The binary comes last, so that its name implies those of its companions.
+	for _, file := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
+		to := binfile.VersionPath(file, v)
+		from := file.Path
 		if previous {
-			from = p.PreviousPath()
+			from = file.PreviousPath()
 		}
+
 		info, exists, err := s.lstat(from)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case (!exists || !info.Mode.IsRegular()) && p.Path != s.binary.Path:
+		}
+		isCompanion := file.Path != s.binary.Path
+		isFile := exists && info.Mode.IsRegular()
+		if isCompanion && !isFile {
 			continue
 		}
+
 		if err := s.remove(to); err != nil { // left by an interrupted call
 			return err
 		}
 		made = append(made, to)
 		err = s.fs.Link(from, to)
 		if linkRefused(err) {
-			err = s.copyFile(ctx, p, from, to)
+			err = s.copyFile(ctx, file, from, to)
 		}
 		if err != nil {
 			return err
@@ -88,6 +97,7 @@ func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
+
 	for _, p := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
 		kept, exists, err := s.lstat(binfile.VersionPath(p, v))
 		if err != nil {
@@ -96,12 +106,14 @@ func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 		if !exists {
 			continue // it did not belong to that version
 		}
+
 		previous, hasPrevious, err := s.lstat(p.PreviousPath())
-		switch {
-		case err != nil:
-		case hasPrevious && kept.Same(previous): // a rename between links to one file would leave both
+		if err != nil {
+			return err
+		}
+		if hasPrevious && kept.Same(previous) { // a rename between links to one file would leave both
 			err = s.fs.Remove(binfile.VersionPath(p, v))
-		default:
+		} else {
 			err = s.fs.Rename(binfile.VersionPath(p, v), p.PreviousPath())
 		}
 		if err != nil {
@@ -118,6 +130,7 @@ func DropVersions(e *Executable, except func(binfile.Version) bool) error {
 	if err != nil {
 		return err
 	}
+
 	var errs []error
 	removed := false
 	for _, p := range slices.Concat([]binfile.Program{s.binary}, s.companions) {
@@ -133,6 +146,7 @@ func DropVersions(e *Executable, except func(binfile.Version) bool) error {
 			}
 		}
 	}
+
 	if removed {
 		errs = append(errs, s.fs.SyncDir(s.binary.Dir()))
 	}
