@@ -49,28 +49,39 @@ func (p Machine) unusedFiles() (names []string) {
 	if !ok {
 		return nil
 	}
+
 	var all []string
-	for _, f := range p.Release.Files {
-		all = append(all, f.Name)
+	for _, file := range p.Release.Files {
+		all = append(all, file.Name)
 	}
-	own := p.Release.For(p.Platform)
-	nowhere := filekind.Of(all, p.names()).Unused
-	for _, f := range p.Release.Files {
-		base := path.Base(f.Name)
+	forThisPlatform := p.Release.For(p.Platform)
+	ofNoBuild := filekind.Of(all, p.names()).Unused
+
+	for _, file := range p.Release.Files {
+		base := path.Base(file.Name)
 		switch {
-		case f == binary:
-		case own[base] == f:
-			// A file for this platform is installed only if it is a listed companion that already exists.
-			info, err := os.Lstat(filepath.Join(p.Program.Dir(), base))
-			if err != nil || !info.Mode().IsRegular() || !slices.Contains(p.Companions, base) {
-				names = append(names, f.Name)
+		case file == binary:
+		// The binary is always installed.
+		case forThisPlatform[base] == file:
+			if !p.replacesCompanion(base) {
+				names = append(names, file.Name)
 			}
-		case !slices.Contains(nowhere, f.Name):
-		case !inBin(f.Name), f.Platform.OS == p.Platform.OS && f.Platform.Arch == p.Platform.Arch:
-			names = append(names, f.Name)
+		case slices.Contains(ofNoBuild, file.Name):
+			// Files under bin/ that are meant for other platforms do not concern this machine.
+			samePlatform := file.Platform.OS == p.Platform.OS && file.Platform.Arch == p.Platform.Arch
+			if !inBin(file.Name) || samePlatform {
+				names = append(names, file.Name)
+			}
 		}
 	}
 	return names
+}
+
+// replacesCompanion reports whether an upgrade replaces the file with that base name next to the binary. It does so
+// only for a listed companion that already exists.
+func (p Machine) replacesCompanion(base string) bool {
+	info, err := os.Lstat(filepath.Join(p.Program.Dir(), base))
+	return err == nil && info.Mode().IsRegular() && slices.Contains(p.Companions, base)
 }
 
 // firstNames formats names for a message, abbreviating a list of more than eight.

@@ -32,12 +32,14 @@ func (p Machine) journal(context.Context) finding {
 		}
 		return f
 	}
+
 	command := ""
 	if p.Program.Path != "" { // the path is empty if the check describes another member
 		command = sysinfo.ShellLine("cat", binfile.JournalPath(p.Program))
 	}
 	return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
-		"Repair it or move it away, then restart the server. Without the journal the server no longer refuses releases older than the newest one installed here, or unsigned ones where those are allowed.",
+		"Repair it or move it away, then restart the server. Without the journal the server no longer refuses "+
+			"releases older than the newest one installed here, or unsigned ones where those are allowed.",
 		command)
 }
 
@@ -52,10 +54,12 @@ func (p Machine) binaryPath(context.Context) finding {
 		}
 		return fails(title, seen, "Start the server from a binary on disk, by its full path.", "")
 	}
+
 	if !p.Program.Info.Mode().IsRegular() {
 		return fails(title, fmt.Sprintf("%s is not a regular file (%v)", path, p.Program.Info.Mode()),
 			"Start the server from a binary on disk, by its full path.", "")
 	}
+
 	if now, err := os.Lstat(path); err == nil && now.Mode()&fs.ModeSymlink != 0 {
 		target, _ := os.Readlink(path)
 		return fails("The path of the binary is a symbolic link.", fmt.Sprintf("%s points to %s", path, target),
@@ -84,6 +88,7 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 		}
 		return passes("%s is the running binary", path)
 	}
+
 	seen := fmt.Sprintf("%s is a different file, from %s", path, now.ModTime().UTC().Format(time.RFC3339))
 	if kept, err := os.Lstat(p.Program.PreviousPath()); err == nil && os.SameFile(kept, p.Program.Info) {
 		seen = fmt.Sprintf("%s; the running binary is kept as %s: an upgrade was installed, but the server was not restarted",
@@ -97,24 +102,11 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 // deletion.
 func (p Machine) binaryMissing() finding {
 	path := p.Program.Path
-	moved := ""
-	if link, same := sysinfo.RunningFile(p.Program.Info); same {
-		if at, err := os.Lstat(link); err == nil && os.SameFile(at, p.Program.Info) {
-			moved = link
-		}
-	}
-	if entries, err := os.ReadDir(p.Program.Dir()); moved == "" && err == nil {
-		for _, e := range entries {
-			if at, err := e.Info(); err == nil && os.SameFile(at, p.Program.Info) {
-				moved = filepath.Join(p.Program.Dir(), e.Name())
-				break
-			}
-		}
-	}
-	if moved != "" {
+	if moved := p.movedTo(); moved != "" {
 		return fails("The binary was moved since the server started.", fmt.Sprintf("%s is now %s", path, moved),
 			"Move it back, or restart the server from its new location.", sysinfo.ShellLine("sudo", "mv", "-n", moved, path))
 	}
+
 	command := ""
 	if _, same := sysinfo.RunningFile(p.Program.Info); same {
 		// The deleted file is still readable through /proc while the process runs.
@@ -126,6 +118,30 @@ func (p Machine) binaryMissing() finding {
 	}
 	return fails("The binary was deleted since the server started.", path+" does not exist any more",
 		"Restore the binary and restart the server.", command)
+}
+
+// movedTo returns the new path of the running binary, or "" if none is found.
+func (p Machine) movedTo() string {
+	// The kernel follows a rename, but also reports a path for a deleted file.
+	moved := ""
+	if link, same := sysinfo.RunningFile(p.Program.Info); same {
+		if info, err := os.Lstat(link); err == nil && os.SameFile(info, p.Program.Info) {
+			moved = link
+		}
+	}
+
+	entries, err := os.ReadDir(p.Program.Dir())
+	if moved != "" || err != nil {
+		return moved
+	}
+
+	// The file may still have another name in its directory.
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && os.SameFile(info, p.Program.Info) {
+			return filepath.Join(p.Program.Dir(), entry.Name())
+		}
+	}
+	return ""
 }
 
 // restartCommand returns a shell command that restarts the server's systemd unit, or "" if there is no unit.
@@ -147,6 +163,7 @@ func (p Machine) dirWritable(context.Context) finding {
 		return fails(title, owned+"; "+flagNames(immutable, appendOnly),
 			"Remove the attribute from the directory.", chattrCommand(dir, immutable, appendOnly))
 	}
+
 	err := tryWrite(dir, p.tryPrefix())
 	switch {
 	case err == nil && dir != p.Program.Dir():
@@ -156,7 +173,7 @@ func (p Machine) dirWritable(context.Context) finding {
 	case errors.Is(err, fs.ErrNotExist):
 		return notRun("%s is missing, see binary-unchanged", dir)
 	case errors.Is(err, syscall.EROFS):
-		if m, merr := sysinfo.MountOf(dir); merr == nil && m.ReadOnly {
+		if mount, mountErr := sysinfo.MountOf(dir); mountErr == nil && mount.ReadOnly {
 			return notRun("%s is read-only, see file-system", dir)
 		}
 		return fails(title, err.Error(), "Make "+dir+" writable.", sysinfo.ShellLine("findmnt", "-T", dir))
@@ -164,17 +181,30 @@ func (p Machine) dirWritable(context.Context) finding {
 		return fails(title, err.Error(), "Free up inodes as well as space, or raise the quota.",
 			sysinfo.ShellLine("df", "-h", dir)+" && "+sysinfo.ShellLine("df", "-i", dir))
 	}
+
+	// What remains is a lack of permission.
 	seen := fmt.Sprintf("%s; the server runs as %s", owned, sysinfo.CurrentUser())
-	if notes := binfile.StateDir(p.Program); p.CustomReplacer && dir != notes {
-		return fails(title, seen, "Create a directory there for the server's upgrade journal, and restart the server: its custom Replacer installs the binaries.",
-			sysinfo.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), notes))
+	todo, command := p.permissionFix(dir)
+	return fails(title, seen, todo, command)
+}
+
+// permissionFix returns advice and a shell command for a server that may not write to dir.
+func (p Machine) permissionFix(dir string) (todo, command string) {
+	uid := fmt.Sprint(os.Geteuid())
+	gid := fmt.Sprint(os.Getegid())
+
+	stateDir := binfile.StateDir(p.Program)
+	if p.CustomReplacer && dir != stateDir {
+		todo = "Create a directory there for the server's upgrade journal, and restart the server: " +
+			"its custom Replacer installs the binaries."
+		return todo, sysinfo.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", uid, "-g", gid, stateDir)
 	}
-	if systemDir(dir) {
-		return fails(title, seen, "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
-			p.moveCommand())
+
+	if systemDir(dir) { // its owner should not be changed
+		todo = "Move the binary to a dedicated directory that the server's user can write to, and start it from there."
+		return todo, p.moveCommand()
 	}
-	return fails(title, seen, "Make the server's user the owner of the directory.",
-		sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), dir))
+	return "Make the server's user the owner of the directory.", sysinfo.ShellLine("sudo", "chown", uid+":"+gid, dir)
 }
 
 // writableDir returns the directory that the server must be able to write: the binary's or, with a custom Replacer, the
@@ -192,22 +222,26 @@ func (p Machine) tryPrefix() string { return "." + p.Program.Base() + ".check-" 
 // tryWrite tests write access to dir by creating, renaming and removing a file. It also removes test files left by
 // interrupted attempts.
 func tryWrite(dir, prefix string) (err error) {
-	left, _ := filepath.Glob(filepath.Join(dir, globQuote(prefix)+"*"))
-	for _, l := range left {
-		if info, err := os.Lstat(l); err == nil && time.Since(info.ModTime()) > time.Minute {
-			os.Remove(l)
+	leftovers, _ := filepath.Glob(filepath.Join(dir, globQuote(prefix)+"*"))
+	for _, path := range leftovers {
+		// A recent file may belong to a concurrent check.
+		if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()) > time.Minute {
+			os.Remove(path)
 		}
 	}
+
 	f, err := os.CreateTemp(dir, prefix+"*")
 	if err != nil {
 		return err
 	}
 	name := f.Name()
 	defer func() {
-		if rerr := os.Remove(name); err == nil {
-			err = rerr
+		removeErr := os.Remove(name)
+		if err == nil {
+			err = removeErr
 		}
 	}()
+
 	if err := f.Close(); err != nil {
 		return err
 	}

@@ -25,20 +25,25 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	case text == "":
 		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to copy.")
 	}
+
 	const title = "The file capabilities of the binary cannot be copied to a new one."
 	if p.Copier == nil {
 		return fails(title, p.Program.Path+" has "+text+", and nothing is configured to copy them",
-			"Configure a Copier, or have the service manager grant them (AmbientCapabilities= of systemd) and remove them from the file.",
+			"Configure a Copier, or have the service manager grant them (AmbientCapabilities= of systemd) "+
+				"and remove them from the file.",
 			sysinfo.ShellLine("sudo", "setcap", "-r", p.Program.Path))
 	}
+
 	next := p.Program.NextPath()
 	err = p.Copier.Check(ctx, next, p.Program.Path)
 	switch {
 	case err == nil:
 		return passes("%s can be set", text)
 	case errors.Is(err, fs.ErrExist):
-		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.", sysinfo.ShellLine("sudo", "rm", next))
+		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.",
+			sysinfo.ShellLine("sudo", "rm", next))
 	case errors.Is(err, fs.ErrPermission) && !isCapabilityError(err):
+		// The test file could not be created. Another check reports it if that is due to the directory.
 		if writeErr := tryWrite(p.Program.Dir(), p.tryPrefix()); writeErr != nil {
 			return notRun("no test file can be created, see dir-writable")
 		}
@@ -46,6 +51,8 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 		return fails(title, "it requires sudo, which cannot work under no-new-privileges",
 			"Have the service manager grant "+text+" instead, and remove it from the file.", p.ambientCommand(text))
 	}
+
+	// Otherwise, assume that sudo has refused the command.
 	return fails(title, text+": "+err.Error(),
 		"Allow "+sysinfo.CurrentUser()+" to run just that command without a password.", p.sudoersCommand())
 }
@@ -83,6 +90,7 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 	if text == "" {
 		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to lose.")
 	}
+
 	set, err := sysinfo.NoNewPrivs()
 	switch {
 	case err != nil:
@@ -94,9 +102,11 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 		}
 		return passes("no-new-privileges is not set")
 	}
+
 	return fails("The binary has file capabilities, and the server runs under no-new-privileges.",
 		p.Program.Path+" has "+text,
-		"Have the service manager grant them instead (AmbientCapabilities= of systemd) and remove them from the file, or unset NoNewPrivileges=.",
+		"Have the service manager grant them instead (AmbientCapabilities= of systemd) "+
+			"and remove them from the file, or unset NoNewPrivileges=.",
 		p.ambientCommand(text))
 }
 
@@ -108,6 +118,8 @@ func (p Machine) ambientCommand(text string) string {
 	if unit == "" {
 		return remove
 	}
+
+	// text consists of clauses such as "cap_net_raw,cap_sys_time=ep". systemd wants the bare names in upper case.
 	var names []string
 	for clause := range strings.FieldsSeq(text) {
 		list, _, _ := strings.Cut(clause, "=")
@@ -117,6 +129,7 @@ func (p Machine) ambientCommand(text string) string {
 			}
 		}
 	}
+
 	if len(names) == 0 || os.Geteuid() == 0 {
 		return remove
 	}

@@ -20,11 +20,15 @@ func (p Machine) dataCopy(context.Context) finding {
 	if p.Data == nil {
 		return passes("the library keeps no copies of the data")
 	}
+
 	need := p.Data()
 	f := p.canCopy(need)
-	if len(need.Links) == 0 || f.Result == api.Fail && !f.Warns {
+	blocks := f.Result == api.Fail && !f.Warns
+	if blocks || len(need.Links) == 0 {
 		return f
 	}
+
+	// Warn about the links, as part of another warning if there is one.
 	seen := "a rollback does not restore " + datafiles.LinkTargets(need.Links)
 	if f.Warns {
 		f.Seen += "; " + seen
@@ -43,13 +47,21 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 		return fails("The data cannot be copied, or cannot be restored.", need.Obstacle.Error(),
 			"Give "+sysinfo.CurrentUser()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
 	}
+
 	f := passes("there is nothing to copy")
 	if need.Files > 0 {
 		f = p.spaceForData(need)
 	}
-	if f.Result == api.Fail || need.EarlierCopies && need.EarlierRestores || p.NextIsLegacy == nil || !p.NextIsLegacy() {
+	if f.Result == api.Fail {
 		return f
 	}
+
+	// An older library version supports fewer locations of the data.
+	suitsEveryVersion := need.EarlierCopies && need.EarlierRestores
+	if suitsEveryVersion || p.NextIsLegacy == nil || !p.NextIsLegacy() {
+		return f
+	}
+
 	if !need.EarlierCopies {
 		f = fails("The new binary could not copy the data, and would not start.",
 			"it has an earlier version of the library, which needs to write next to "+need.Path,
@@ -57,6 +69,7 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 		f.Hopeless = true
 		return f
 	}
+
 	f = fails("The new binary could not safely restore a copy of the data.",
 		"it has an earlier version of the library, and "+need.Path+" is a mount point or a link, or holds upgrade files",
 		"Make a backup first, and build the next release with this version of the library.", "")

@@ -41,12 +41,14 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	}
 
 	dropped := ""
-	if p.Privileges != nil && (p.Method.InPlace || p.Method.Overlaps) { // otherwise the supervisor restarts the server
+	inheritsPrivileges := p.Method.InPlace || p.Method.Overlaps // otherwise the supervisor restarts the server
+	if p.Privileges != nil && inheritsPrivileges {
 		dropped = droppedPrivileges(p.Privileges, startup.CurrentPrivileges())
 	}
 	if dropped == "" {
 		return notRun("the server has no Startable hook to check whether its settings would load")
 	}
+
 	then := "The supervisor then has to start the server again, with the privileges of its first start."
 	switch {
 	case p.Method.Overlaps:
@@ -54,9 +56,10 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	case p.Method.Alone != nil && p.Method.Alone():
 		then = "Nothing would restart the server then: you would have to start it manually."
 	}
+
 	f := fails("The server has dropped privileges since its start, and the new binary starts without them.", dropped,
-		"If a start needs those privileges, to read a key for example, the new binary fails, and so would the old one. "+then+
-			" Continue only if a start works without them.", "")
+		"If a start needs those privileges, to read a key for example, the new binary fails, "+
+			"and so would the old one. "+then+" Continue only if a start works without them.", "")
 	f.Warns = true
 	return f
 }
@@ -87,8 +90,12 @@ func (p Machine) askStartable(ctx context.Context) finding {
 // isInvalidCertificate reports whether err comes from x509.Certificate.Verify, which does not keep a server from starting.
 // A failed handshake does not count, since it concerns another server, which the start may need.
 func isInvalidCertificate(err error) bool {
-	return !errors.As(err, new(*tls.CertificateVerificationError)) && (errors.As(err, new(x509.UnknownAuthorityError)) ||
-		errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.HostnameError)))
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return false
+	}
+	return errors.As(err, new(x509.UnknownAuthorityError)) ||
+		errors.As(err, new(x509.CertificateInvalidError)) ||
+		errors.As(err, new(x509.HostnameError))
 }
 
 // nextStartOverdue returns the check result for a timeout of the Startable hook, with which the application tests
@@ -104,19 +111,22 @@ func (p Machine) nextStartOverdue(seen string) finding {
 // droppedPrivileges describes how the process's privileges differ between was and now. It returns "" if they do not.
 func droppedPrivileges(was, now *startup.Privileges) string {
 	var changes []string
-	note := func(changed bool, format string, args ...any) {
-		if changed {
-			changes = append(changes, fmt.Sprintf(format, args...))
-		}
-	}
 	if was.UID != now.UID || was.GID != now.GID {
 		changes = append(changes, fmt.Sprintf("started as %s:%s, runs as %s:%s",
 			sysinfo.UserName(was.UID), sysinfo.GroupName(was.GID), sysinfo.UserName(now.UID), sysinfo.GroupName(now.GID)))
 	}
+
 	left := slices.DeleteFunc(slices.Clone(was.Groups), func(gid int) bool { return slices.Contains(now.Groups, gid) })
-	note(len(left) > 0, "has left the groups %v", left)
-	note(was.Bounding != now.Bounding || was.Ambient != now.Ambient, "has dropped capabilities that an exec does not restore")
-	note(was.Seccomp != now.Seccomp, "has installed a seccomp filter")
+	if len(left) > 0 {
+		changes = append(changes, fmt.Sprintf("has left the groups %v", left))
+	}
+
+	if was.Bounding != now.Bounding || was.Ambient != now.Ambient {
+		changes = append(changes, "has dropped capabilities that an exec does not restore")
+	}
+	if was.Seccomp != now.Seccomp {
+		changes = append(changes, "has installed a seccomp filter")
+	}
 	return strings.Join(changes, "; ")
 }
 
@@ -125,6 +135,7 @@ func (p Machine) restartEffects(ctx context.Context) finding {
 	if p.Method.Warnings == nil {
 		return notRun("%s cannot determine this", p.Method.Name)
 	}
+
 	var seen, todo []string
 	for _, err := range p.Method.Warnings(ctx) {
 		seen = append(seen, err.Error())
@@ -135,6 +146,7 @@ func (p Machine) restartEffects(ctx context.Context) finding {
 		}
 		todo = append(todo, text)
 	}
+
 	todo = slices.Compact(todo)
 	if len(seen) == 0 {
 		return passes("%s reports none", p.Method.Name)

@@ -10,12 +10,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// restartPolicy checks that the supervisor restarts the server however the new binary exits. In a rollback a failure is
-// only a warning: a binary that has run here before is unlikely to crash, and may be the fix.
+// restartPolicy checks that the supervisor restarts the server however the new binary exits.
 func (p Machine) restartPolicy(ctx context.Context) finding {
 	if p.Method.Policy == nil {
 		return notRun("%s cannot determine this", p.Method.Name)
 	}
+
 	err := p.Method.Policy(supervisor.WithStarts(ctx, max(0, p.StartLimit+1)))
 	var policy *restart.PolicyError
 	var unsupervised interface{ Unsupervised() }
@@ -27,22 +27,30 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	case !errors.As(err, &policy):
 		return notRun("%v", err)
 	}
+
+	// In a rollback it is only a warning: a binary that has run here before is unlikely to crash, and may be the fix.
+	f := policyFailure(policy)
+	f.Warns = policy.CleanOnly || policy.Doubtful || p.rollsBack()
+	return f
+}
+
+// policyFailure words the finding for a supervisor that may not restart the server.
+func policyFailure(policy *restart.PolicyError) finding {
 	title := "The server is not restarted if it crashes."
-	todo := "If the new binary crashes, the service stays down."
+	consequence := "If the new binary crashes, the service stays down."
 	switch {
 	case policy.CleanOnly:
 		title = "The server is not restarted if it exits with status 0."
-		todo = "A new binary that no longer recognizes its arguments may exit that way, and would stay down."
+		consequence = "A new binary that no longer recognizes its arguments may exit that way, and would stay down."
 	case policy.Doubtful:
 		title = "The server might not be restarted if it crashes."
 	}
-	f := fails(title, policy.Seen, policy.Todo, policy.Command)
-	if policy.Unit != "" {
-		f = fails(title, fmt.Sprintf("%s has Restart=%s", policy.Unit, policy.Restart),
-			todo+" Set Restart=always in the unit; that needs no restart.", restartAlwaysCommand(policy))
+
+	if policy.Unit == "" { // without a systemd unit, the error has its own advice
+		return fails(title, policy.Seen, policy.Todo, policy.Command)
 	}
-	f.Warns = policy.CleanOnly || policy.Doubtful || p.rollsBack()
-	return f
+	return fails(title, fmt.Sprintf("%s has Restart=%s", policy.Unit, policy.Restart),
+		consequence+" Set Restart=always in the unit; that needs no restart.", restartAlwaysCommand(policy))
 }
 
 // withoutSupervisor returns a sentence that explains how an unsupervised server is protected, if at all, from a crash

@@ -155,6 +155,7 @@ func fails(title, seen, todo, command string) finding {
 // automatically undoes any harm from ignoring it, or if the operator may know better.
 func (p Machine) list() []prereq {
 	return []prereq{
+		// The server and its binary.
 		{id: Enabled, severity: api.Blocker, title: "Upgrades are enabled.",
 			why: "a server may be configured to keep its version, or lack what an upgrade needs", run: p.enabled},
 		{id: "binary-path", severity: api.Blocker, title: "The server can locate its own binary.",
@@ -172,16 +173,22 @@ func (p Machine) list() []prereq {
 			why: "a rename replaces the old file, and write permission on the directory is not always enough for that", run: p.fileWritable},
 		{id: "previous-kept", severity: api.Blocker, title: "The file names that an upgrade uses are available.",
 			why: "the new and the previous binary are stored under those names", run: p.previousKept},
+
+		// File capabilities.
 		{id: "capability-method", severity: api.Blocker, limit: 10 * time.Second, title: "File capabilities can be copied to the new binary.",
 			why: "the new binary needs the same capabilities as the old one", run: p.capabilityMethod},
 		{id: "no-new-privileges", severity: api.Blocker, skippable: true, title: "File capabilities take effect here.",
 			why: "no-new-privileges keeps sudo from working and file capabilities from being granted", run: p.noNewPrivileges},
+
+		// Free space, and the copy of the data.
 		{id: "dir-space", severity: api.Blocker, skippable: true, title: "There is enough free space next to the binary.",
 			why: "the new binary and a copy of the old one are stored there at the same time", run: p.dirSpace},
 		{id: "store-space", severity: api.Blocker, skippable: true, title: "There is enough free space in the archive store.",
 			why: "the archive and its unpacked files are stored there", run: p.storeSpace},
 		{id: DataCopy, severity: api.Blocker, skippable: true, title: "The data can be copied.",
 			why: "the copy is restored for the current binary if the new one damages the data", run: p.dataCopy},
+
+		// The release.
 		{id: "archive-platform", severity: api.Blocker, title: "The archive has a binary for this machine.",
 			why: "nothing else can be installed here", run: p.archivePlatform},
 		{id: "archive-files", severity: api.Warning, skippable: true, title: "All files of the archive are installed.",
@@ -190,12 +197,16 @@ func (p Machine) list() []prereq {
 			why: "a binary that has failed on this machine is likely to fail again", run: p.failedBefore},
 		{id: Withdrawn, severity: api.Blocker, skippable: true, title: "The feed has not withdrawn the release.",
 			why: "a withdrawn release has a known defect", run: p.withdrawn},
+
+		// Others that use or manage the binary.
 		{id: Container, severity: api.Blocker, skippable: true, title: "The binary does not belong to a container image.",
 			why: "a file replaced inside a container is lost when the container is recreated", run: p.container},
 		{id: "binary-shared", severity: api.Blocker, skippable: true, title: "No other server runs from the same file.",
 			why: "that server would switch to the new binary at its next restart, outside the upgrade", run: p.binaryShared},
 		{id: InPackage, severity: api.Warning, skippable: true, title: "The binary is not managed by dpkg or rpm.",
 			why: "the next package upgrade would overwrite the binary", run: p.binaryInPackage},
+
+		// The restart.
 		{id: Restarts, severity: api.Blocker, skippable: true, title: "The server can be restarted.",
 			why: "the new binary runs only after a restart", run: p.restartMethod},
 		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was detected.",
@@ -208,6 +219,8 @@ func (p Machine) list() []prereq {
 		{id: FailedStart, severity: api.Warning, title: "The cost of a failed start is known.",
 			why: "a release that hangs at its start, or never becomes ready, looks like a slow one", run: p.failedStart,
 			overdue: func(string) finding { return finding{Result: omitted} }},
+
+		// The running server and the new binary. These checks enforce their own time limits.
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",
 			why: "an existing problem would be mistaken for a failure of the new binary", run: p.serverReady},
 		{id: Starts, severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
@@ -222,17 +235,36 @@ func (p Machine) list() []prereq {
 func (p Machine) Run(ctx context.Context) []api.Check {
 	var checks []api.Check
 	for _, q := range p.list() {
-		if q.id == DataCopy && p.Data == nil || q.id == Withdrawn && p.Withdrawn == nil ||
-			q.id == Enabled && p.Disabled == nil || q.id == FailedStart && p.Start == nil {
+		if !p.applies(q.id) {
 			continue
 		}
+
 		began := time.Now()
-		if c := p.check(ctx, q); c.Result != omitted {
-			checks = append(checks, c)
+		if result := p.check(ctx, q); result.Result != omitted {
+			checks = append(checks, result)
 		}
-		p.timedOut = p.timedOut || q.limit == 0 && time.Since(began) >= Limit
+
+		// After one check has used up the default limit, the remaining ones get shortLimit.
+		if q.limit == 0 && time.Since(began) >= Limit {
+			p.timedOut = true
+		}
 	}
 	return checks
+}
+
+// applies reports whether the check with the given ID concerns this server. Some need an optional feature.
+func (p Machine) applies(id string) bool {
+	switch id {
+	case DataCopy:
+		return p.Data != nil
+	case Withdrawn:
+		return p.Withdrawn != nil
+	case Enabled:
+		return p.Disabled != nil
+	case FailedStart:
+		return p.Start != nil
+	}
+	return true
 }
 
 // RunOne runs only the check with the given ID, which must exist.
@@ -248,57 +280,61 @@ func (p Machine) prereq(id string) prereq {
 
 // check runs q and converts its finding to an api.Check. A failure that p.Skip covers is marked as skipped.
 func (p Machine) check(ctx context.Context, q prereq) api.Check {
-	c := api.Check{
-		ID: q.id, Member: p.Member, Severity: q.severity, Skippable: q.skippable,
-		Why: q.why,
+	found := p.runWithTimeout(ctx, q)
+	result := api.Check{
+		ID:        q.id,
+		Member:    p.Member,
+		Severity:  q.severity,
+		Skippable: q.skippable,
+		Why:       q.why,
+		Result:    found.Result,
+		Seen:      found.Seen,
+		At:        time.Now(),
+		Title:     cmp.Or(found.Title, q.title),
+		Fix:       found.Fix,
 	}
-	f := p.runWithTimeout(ctx, q)
-	c.Result = f.Result
-	c.Seen = f.Seen
-	c.At = time.Now()
-	if f.Warns {
-		c.Severity = api.Warning
+	if found.Warns {
+		result.Severity = api.Warning
 	}
-	c.Title = cmp.Or(f.Title, q.title)
-	if f.Result == api.NotRun {
-		c.Title = "It is not known whether " + strings.ToLower(q.title[:1]) + q.title[1:]
-	}
-	c.Fix = f.Fix
-	if f.Result == api.Fail {
-		c.Fix.Where = p.Member
+
+	switch found.Result {
+	case api.NotRun:
+		result.Title = "It is not known whether " + strings.ToLower(q.title[:1]) + q.title[1:]
+	case api.Fail:
+		result.Fix.Where = p.Member
 		if q.skippable && slices.Contains(p.Skip, q.id) {
-			c.Result = api.Skipped
+			result.Result = api.Skipped
 		}
-		c.Skippable = q.skippable && !f.Hopeless
+		if found.Hopeless { // skipping it remains possible, but is not suggested
+			result.Skippable = false
+		}
 	}
-	return c
+	return result
 }
 
 // runWithTimeout runs the check q, if it applies, within its time limit. A check that times out is abandoned and fails,
 // because an upgrade would hang at the same point.
 func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
-	if needsNoBinary := q.id == ServerReady || q.id == Journal && p.Journal != nil; p.Program.Path == "" && q.id != "binary-path" && !needsNoBinary {
+	if p.Program.Path == "" && p.needsBinary(q.id) {
 		return notRun("the server's own binary was not found")
 	}
-	if p.CustomReplacer && slices.Contains([]string{"file-writable", "dir-space", "capability-method"}, q.id) {
+	aboutReplacer := slices.Contains([]string{"file-writable", "dir-space", "capability-method"}, q.id)
+	if p.CustomReplacer && aboutReplacer {
 		return notRun("this server uses a custom Replacer, which is responsible for that")
 	}
 	if ctx.Err() != nil {
 		return notRun("not checked: %v", context.Cause(ctx))
 	}
-	limit := q.limit
-	if limit == 0 {
-		limit = Limit
-		if p.timedOut {
-			limit = shortLimit
-		}
-	}
+
+	limit := p.limitOf(q)
 	bounded := ctx
 	if limit > 0 {
 		var cancel context.CancelFunc
 		bounded, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+
+	// The check may block in a system call, which no context can interrupt.
 	done := make(chan finding, 1)
 	go func() { done <- q.run(bounded) }()
 	select {
@@ -306,6 +342,7 @@ func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
 		return f
 	case <-bounded.Done():
 	}
+
 	if ctx.Err() != nil {
 		return notRun("not checked: %v", context.Cause(ctx))
 	}
@@ -316,6 +353,28 @@ func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
 	return fails("This check did not finish in time.", seen,
 		"Check this machine for unresponsive disks and high load, then run the check again.",
 		sysinfo.ShellLine("timeout", "5", "stat", "-f", p.Program.Dir()))
+}
+
+// needsBinary reports whether the check with the given ID can only run if the server's own binary was found.
+func (p Machine) needsBinary(id string) bool {
+	switch id {
+	case "binary-path", ServerReady:
+		return false
+	case Journal:
+		return p.Journal == nil // a known error can be reported anyway
+	}
+	return true
+}
+
+// limitOf returns the time limit of q. It is negative if q enforces its own.
+func (p Machine) limitOf(q prereq) time.Duration {
+	switch {
+	case q.limit != 0:
+		return q.limit
+	case p.timedOut:
+		return shortLimit
+	}
+	return Limit
 }
 
 // Refuse returns an *api.Refusal if any blocking check has failed, and otherwise nil. The refusal describes the first
@@ -330,6 +389,7 @@ func Refuse(checks []api.Check) error {
 	if len(failed) == 0 {
 		return nil
 	}
+
 	first := failed[0]
 	what := fmt.Sprintf("%s on %s: %s", first.ID, first.Member, strings.TrimSuffix(first.Title, "."))
 	// Omit the binary's output, because the message ends up in the record, logs and notifications.
@@ -341,13 +401,18 @@ func Refuse(checks []api.Check) error {
 	} else if more > 1 {
 		what += fmt.Sprintf("; %d more checks fail", more)
 	}
+
 	remedy := first.Fix.Text
 	if first.Fix.Command != "" {
 		remedy = strings.TrimSpace(remedy + " Run: " + first.Fix.Command)
 	}
 	return &api.Refusal{
-		Kind: api.NotReady, Reason: reasons.PrerequisiteFailed, Message: what, Remedy: remedy,
-		Member: first.Member, Checks: failed,
+		Kind:    api.NotReady,
+		Reason:  reasons.PrerequisiteFailed,
+		Message: what,
+		Remedy:  remedy,
+		Member:  first.Member,
+		Checks:  failed,
 	}
 }
 

@@ -26,30 +26,13 @@ func (p Machine) fileWritable(context.Context) finding {
 		return fails("The server's list of companions is invalid.", err.Error(),
 			"Roll back, or manually install a binary whose Companions are file names without a directory.", "")
 	}
-	paths := []string{p.Program.Path}
-	for _, c := range p.Companions {
-		path := filepath.Join(p.Program.Dir(), c)
-		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
-			paths = append(paths, path)
-		}
-	}
+
 	seen := p.describe(p.Program.Path)
-	for _, path := range paths {
-		err := sysinfo.MayReplace(path)
-		switch {
-		case err == nil:
-		case unsupported(err):
-			return notRun("this cannot be checked in advance on this operating system")
-		case errors.Is(err, fs.ErrNotExist):
-			return notRun("%s is missing, see binary-unchanged", path)
-		case errors.Is(err, syscall.EROFS):
-			return notRun("%s is read-only, see file-system", p.Program.Dir())
-		case errors.Is(err, syscall.EACCES):
-			return notRun("%s is not writable, see dir-writable", p.Program.Dir())
-		default:
-			return p.irreplaceable(path, err)
+	for _, path := range p.replacedPaths() {
+		if err := sysinfo.MayReplace(path); err != nil {
+			return p.replaceRefused(path, err)
 		}
-		if m, err := sysinfo.MountOf(path); err == nil && m.Point == path {
+		if mount, err := sysinfo.MountOf(path); err == nil && mount.Point == path {
 			return fails("The binary is mounted as a single file.", path+" is a mount point",
 				"Mount the directory that holds it instead: nothing can be renamed over a mount point.",
 				sysinfo.ShellLine("findmnt", path))
@@ -57,6 +40,33 @@ func (p Machine) fileWritable(context.Context) finding {
 		seen += p.fallbacks(path)
 	}
 	return passes("%s", seen)
+}
+
+// replacedPaths returns the paths of the binary, and of those companions that exist as regular files.
+func (p Machine) replacedPaths() []string {
+	paths := []string{p.Program.Path}
+	for _, companion := range p.Companions {
+		path := filepath.Join(p.Program.Dir(), companion)
+		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// replaceRefused returns the finding for err, the error of sysinfo.MayReplace. It leaves some causes to other checks.
+func (p Machine) replaceRefused(path string, err error) finding {
+	switch {
+	case unsupported(err):
+		return notRun("this cannot be checked in advance on this operating system")
+	case errors.Is(err, fs.ErrNotExist):
+		return notRun("%s is missing, see binary-unchanged", path)
+	case errors.Is(err, syscall.EROFS):
+		return notRun("%s is read-only, see file-system", p.Program.Dir())
+	case errors.Is(err, syscall.EACCES):
+		return notRun("%s is not writable, see dir-writable", p.Program.Dir())
+	}
+	return p.irreplaceable(path, err)
 }
 
 // fallbacks returns a message suffix for a file whose user or group the server cannot give to its replacement. The old
@@ -77,8 +87,9 @@ func (p Machine) fallbacks(path string) string {
 	if os.Geteuid() == 0 && privilege.CheckChown(uid, -1) == nil {
 		return ""
 	}
-	what := fmt.Sprintf("; %s can replace it, because the directory permits that, but cannot preserve its owner: that user will own the new file",
-		sysinfo.CurrentUser())
+
+	what := fmt.Sprintf("; %s can replace it, because the directory permits that, but cannot preserve its owner: "+
+		"that user will own the new file", sysinfo.CurrentUser())
 	if sysinfo.LinkForbidden(path, uid) {
 		what += ", and the old one is kept as a copy"
 	}
@@ -113,16 +124,20 @@ func (p Machine) irreplaceable(path string, err error) finding {
 	if immutable, appendOnly := sysinfo.FileFlags(dir); immutable || appendOnly {
 		return notRun("%s is not writable, see dir-writable", dir)
 	}
-	if info, serr := os.Lstat(dir); serr == nil && info.Mode()&fs.ModeSticky != 0 {
-		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), sysinfo.CurrentUser())
+
+	if info, statErr := os.Lstat(dir); statErr == nil && info.Mode()&fs.ModeSticky != 0 {
+		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s",
+			p.describe(dir), p.describe(path), sysinfo.CurrentUser())
 		command := sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
-		if text, cerr := capabilities.Text(path); cerr == nil && text != "" {
+		if text, capErr := capabilities.Text(path); capErr == nil && text != "" {
 			command += " && " + sysinfo.ShellLine("sudo", "setcap", text, path) // chown drops capabilities
 		}
 		return fails(title, seen, "In a sticky directory only the owner can replace a file: "+
 			"make the server's user the owner of the binary, or move it to a dedicated directory.", command)
 	}
-	return fails(title, err.Error(), "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
+
+	return fails(title, err.Error(),
+		"Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
 		p.moveCommand())
 }
 

@@ -40,21 +40,25 @@ func allChecks() []knownCheck {
 // ValidateSkip returns nil if every id may be skipped, and otherwise a *Refusal
 // that names those that may not.
 func ValidateSkip(ids []string) error {
-	var unknown, mandatory, skippable []string
 	checks := allChecks()
-	for _, k := range checks {
-		if k.skippable {
-			skippable = append(skippable, k.id)
+	var skippable []string
+	for _, check := range checks {
+		if check.skippable {
+			skippable = append(skippable, check.id)
 		}
 	}
+
+	var unknown, mandatory []string
 	for _, id := range ids {
-		switch i := slices.IndexFunc(checks, func(k knownCheck) bool { return k.id == id }); {
+		i := slices.IndexFunc(checks, func(check knownCheck) bool { return check.id == id })
+		switch {
 		case i < 0:
 			unknown = append(unknown, fmt.Sprintf("%q", id))
 		case !checks[i].skippable:
 			mandatory = append(mandatory, id)
 		}
 	}
+
 	remedy := "These may be skipped: " + strings.Join(skippable, ", ") + "."
 	if len(unknown) > 0 {
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.CheckUnknown, Remedy: remedy,

@@ -30,36 +30,44 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 	if p.CustomReplacer {
 		return 0, 0
 	}
-	current := p.Program.Info.Size()
-	next := current // by default, assume the size of the running binary
-	if kept, err := os.Lstat(p.Program.PreviousPath()); p.RollbackDigest != "" && err == nil {
-		next = kept.Size()
-	}
-	if p.Release != nil {
-		if f, ok := p.releaseBinary(); ok {
-			next = f.Size
-		}
-	}
-	need = current + next
+
+	// Each replaced file needs space for its new version and for a copy of the old one.
+	need = p.Program.Info.Size() + p.nextBinarySize()
 	files = 1
-	for _, c := range p.Companions {
-		old, err := os.Lstat(filepath.Join(p.Program.Dir(), c))
+	for _, companion := range p.Companions {
+		old, err := os.Lstat(filepath.Join(p.Program.Dir(), companion))
 		if err != nil {
 			continue // a missing companion is not replaced
 		}
-		size := old.Size()
+		nextSize := old.Size()
 		if p.Release != nil {
-			f, ok := p.Release.For(p.Platform)[c]
-			if !ok {
+			next, inRelease := p.Release.For(p.Platform)[companion]
+			if !inRelease {
 				continue
 			}
-			size = f.Size
+			nextSize = next.Size
 		}
-		need = need + old.Size() + size
-		files = files + 1
+		need += old.Size() + nextSize
+		files++
 	}
+
 	// An already prepared file is either removed or reused.
 	return max(0, need-sysinfo.Allocated(p.Program.NextPath())), files
+}
+
+// nextBinarySize returns the size of the binary to be installed. If that is unknown, it assumes the size of the running
+// one.
+func (p Machine) nextBinarySize() int64 {
+	previous, err := os.Lstat(p.Program.PreviousPath())
+	if p.Release != nil {
+		if binary, ok := p.releaseBinary(); ok {
+			return binary.Size
+		}
+	}
+	if p.RollbackDigest != "" && err == nil {
+		return previous.Size()
+	}
+	return p.Program.Info.Size()
 }
 
 // dirSpace checks that the new binary and a copy of the old one fit into the binary's directory.
@@ -145,21 +153,29 @@ func CheckSpace(need, files int64, dir string) finding {
 	if err != nil {
 		return spaceUnknown(dir, err)
 	}
-	want := need + margin(need, have.Total)
-	command := sysinfo.ShellLine("df", "-h", dir) + " && " + sysinfo.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
+
+	reserve := margin(need, have.Total)
+	want := need + reserve
+	showUsage := sysinfo.ShellLine("df", "-h", dir) + " && " +
+		sysinfo.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
 	if have.Free < want {
-		f := fails("There is not enough free space on the disk.",
-			dir+": "+fmt.Sprintf("%s free, %s needed (%s of that as a reserve)", humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(want-need)),
-			fmt.Sprintf("Free at least %s there.", humanize.Bytes(want-have.Free)), command)
+		seen := fmt.Sprintf("%s: %s free, %s needed (%s of that as a reserve)",
+			dir, humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(reserve))
+		todo := fmt.Sprintf("Free at least %s there.", humanize.Bytes(want-have.Free))
+		f := fails("There is not enough free space on the disk.", seen, todo, showUsage)
 		f.Hopeless = have.Free < need // else only the reserve is missing
 		return f
 	}
-	if have.Inodes >= 0 && have.Inodes < files {
-		return fails("There are not enough free inodes on the disk.",
-			dir+": "+fmt.Sprintf("%d inodes free, %d needed", have.Inodes, files),
-			"Remove files there; each file uses one inode, whatever its size.",
-			sysinfo.ShellLine("df", "-i", dir)+" && "+sysinfo.ShellLine("sudo", "du", "--inodes", "-x", "--max-depth=1", mountPoint(dir))+" | sort -n")
+
+	countsInodes := have.Inodes >= 0
+	if countsInodes && have.Inodes < files {
+		seen := fmt.Sprintf("%s: %d inodes free, %d needed", dir, have.Inodes, files)
+		showInodes := sysinfo.ShellLine("df", "-i", dir) + " && " +
+			sysinfo.ShellLine("sudo", "du", "--inodes", "-x", "--max-depth=1", mountPoint(dir)) + " | sort -n"
+		return fails("There are not enough free inodes on the disk.", seen,
+			"Remove files there; each file uses one inode, whatever its size.", showInodes)
 	}
+
 	return passes("%s free, %s needed", humanize.Bytes(have.Free), humanize.Bytes(want))
 }
 

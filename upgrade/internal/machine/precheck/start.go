@@ -39,22 +39,25 @@ func (p Machine) archivePlatform(context.Context) finding {
 	if f, ok := p.releaseBinary(); ok {
 		return passes("%s, %s", f.Name, humanize.Bytes(f.Size))
 	}
-	var has []string
-	for _, f := range p.Release.Files {
-		if slices.Contains(p.names(), path.Base(f.Name)) && f.Platform.OS != "" &&
-			!slices.Contains(has, f.Platform.String()) {
-			has = append(has, f.Platform.String())
+
+	names := p.names()
+	var platforms []string // those for which the release has the binary
+	for _, file := range p.Release.Files {
+		isBinary := slices.Contains(names, path.Base(file.Name)) && file.Platform.OS != ""
+		if isBinary && !slices.Contains(platforms, file.Platform.String()) {
+			platforms = append(platforms, file.Platform.String())
 		}
 	}
-	slices.Sort(has)
-	seen := fmt.Sprintf("no %s for %s", strings.Join(p.names(), " or "), p.Platform)
-	if len(has) > 0 {
-		seen += ", only for " + strings.Join(has, ", ")
+	slices.Sort(platforms)
+
+	seen := fmt.Sprintf("no %s for %s", strings.Join(names, " or "), p.Platform)
+	if len(platforms) > 0 {
+		seen += ", only for " + strings.Join(platforms, ", ")
 	} else {
 		seen += ", nor for any other platform"
 	}
 	return fails("The archive has no binary for this machine.", seen,
-		fmt.Sprintf("Upload an archive that has bin/%s/%s.", p.Platform, p.names()[len(p.names())-1]), "")
+		fmt.Sprintf("Upload an archive that has bin/%s/%s.", p.Platform, names[len(names)-1]), "")
 }
 
 // binaryShared checks that no other server has locked the same binary. Processes that run it without a lock are
@@ -63,6 +66,7 @@ func (p Machine) binaryShared(context.Context) finding {
 	if p.Lock == nil {
 		return notRun("the binary is not locked: the server is not running, or its file system does not support locks")
 	}
+
 	shared, err := p.Lock.Shared()
 	if err != nil {
 		return notRun("%v", err)
@@ -70,7 +74,9 @@ func (p Machine) binaryShared(context.Context) finding {
 	if !shared {
 		return passes("no other server has locked it")
 	}
-	seen, command := p.Program.Path+" is locked by another server", sysinfo.ShellLine("sudo", "fuser", "-v", p.Program.Path)
+
+	seen := p.Program.Path + " is locked by another server"
+	command := sysinfo.ShellLine("sudo", "fuser", "-v", p.Program.Path)
 	if servers, _, _ := sysinfo.OthersRunning(p.Program.Info); len(servers) > 0 {
 		seen += ": process " + pids(servers)
 		command = sysinfo.ShellLine("ps", "-o", "pid,user,lstart,args", "-p", strings.ReplaceAll(pids(servers), " ", ""))
@@ -104,20 +110,24 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 	if p.Method.Check == nil {
 		return notRun("%s cannot be checked in advance", p.Method.Name)
 	}
+
 	err := p.checkMethod(ctx, func(err error) bool { return err == nil })
 	if err == nil {
 		return passes("%s", p.Method.Name)
 	}
-	if _, missing := os.Lstat(p.Program.Path); errors.Is(err, fs.ErrNotExist) && errors.Is(missing, fs.ErrNotExist) {
+
+	_, statErr := os.Lstat(p.Program.Path)
+	if errors.Is(err, fs.ErrNotExist) && errors.Is(statErr, fs.ErrNotExist) {
 		return notRun("%s is missing, see binary-unchanged", p.Program.Path)
 	}
+
+	todo := "Fix the reported error, or configure another restart method."
+	command := ""
 	var fixable interface{ Fix() (text, command string) }
 	if errors.As(err, &fixable) {
-		text, command := fixable.Fix()
-		return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err), text, command)
+		todo, command = fixable.Fix()
 	}
-	return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err),
-		"Fix the reported error, or configure another restart method.", "")
+	return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err), todo, command)
 }
 
 // checkMethod calls the restart method's Check up to restartTries times. It returns nil as soon as a result is
@@ -144,18 +154,10 @@ func (p Machine) RestartFault(ctx context.Context) string {
 	if p.Method.Check == nil || slices.Contains(p.Skip, Restarts) {
 		return ""
 	}
+
 	f := p.runWithTimeout(ctx, prereq{
-		overdue: func(string) finding { return finding{} },
-		run: func(ctx context.Context) finding {
-			err := p.checkMethod(ctx, func(err error) bool {
-				var anyBuild interface{ Unstartable() }
-				return err == nil || errors.Is(err, restart.ErrDraining) || durable.IsNoSpace(err) || errors.As(err, &anyBuild)
-			})
-			if err == nil || ctx.Err() != nil {
-				return finding{}
-			}
-			return finding{Result: api.Fail, Seen: err.Error()}
-		},
+		run:     p.restartFault,
+		overdue: func(string) finding { return finding{} }, // a timeout shows no fault
 	})
 	if f.Result != api.Fail {
 		return ""
@@ -163,11 +165,30 @@ func (p Machine) RestartFault(ctx context.Context) string {
 	return fmt.Sprintf("cannot be restarted (%s): %s", p.Method.Name, f.Seen)
 }
 
+// restartFault fails if the restart method's Check shows a fault of this build. Otherwise it returns the zero finding.
+func (p Machine) restartFault(ctx context.Context) finding {
+	err := p.checkMethod(ctx, clearsBuild)
+	if err == nil || ctx.Err() != nil {
+		return finding{}
+	}
+	return finding{Result: api.Fail, Seen: err.Error()}
+}
+
+// clearsBuild reports whether err, the result of a restart method's Check, is no fault of this build.
+func clearsBuild(err error) bool {
+	if err == nil {
+		return true
+	}
+	var anyBuild interface{ Unstartable() }
+	return errors.Is(err, restart.ErrDraining) || durable.IsNoSpace(err) || errors.As(err, &anyBuild)
+}
+
 // newBinaryStarts checks that the new binary starts and answers the probe.
 func (p Machine) newBinaryStarts(ctx context.Context) finding {
 	if p.Probe == nil {
 		return notRun("the new binary is only probed during a run")
 	}
+
 	err := p.Probe(ctx)
 	var other *MismatchError
 	switch {
@@ -223,6 +244,7 @@ func (p Machine) failedBefore(context.Context) finding {
 		}
 		next = f.Digest
 	}
+
 	if len(p.Failed) == 0 {
 		return passes("no binary was rolled back here")
 	}
@@ -252,7 +274,8 @@ func (e *MismatchError) fix() string {
 	case e.Answer.Product != e.Product:
 		return fmt.Sprintf("Pack the binary of %s, or set that product in the Identity that it passes to upgrade.Probe.", e.Product) + again
 	case e.Version != "" && !version.Same(e.Answer.Version, e.Version):
-		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its actual version: upgrade pack --version %s.", e.Version, sysinfo.ShellLine(e.Answer.Version)) + again
+		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its "+
+			"actual version: upgrade pack --version %s.", e.Version, sysinfo.ShellLine(e.Answer.Version)) + again
 	case e.Answer.OS != runtime.GOOS || e.Answer.Arch != runtime.GOARCH:
 		return fmt.Sprintf("Put a binary built for that platform under bin/%s/%s.", runtime.GOOS, runtime.GOARCH) + again
 	}

@@ -19,7 +19,7 @@ import (
 // fileSystem checks that the binary's file system is mounted neither read-only nor noexec.
 func (p Machine) fileSystem(context.Context) finding {
 	dir := p.writableDir()
-	m, err := sysinfo.MountOf(dir)
+	mount, err := sysinfo.MountOf(dir)
 	switch {
 	case unsupported(err):
 		return notRun("mounts are not checked on this operating system")
@@ -29,23 +29,28 @@ func (p Machine) fileSystem(context.Context) finding {
 		return fails("The file system of the binary cannot be inspected.", err.Error(),
 			"Check that the disk is responding.", sysinfo.ShellLine("findmnt", "-T", dir))
 	}
-	where := fmt.Sprintf("%s (%s)", m.Point, m.Type)
-	if m.Point == "" {
+
+	where := fmt.Sprintf("%s (%s)", mount.Point, mount.Type)
+	if mount.Point == "" {
 		where = dir
 	}
 	unit := sysinfo.SystemdUnit(p.root)
+
 	switch {
-	case m.ReadOnly && !m.FSReadOnly && unit != "":
+	case mount.ReadOnly && !mount.FSReadOnly && unit != "":
 		// It is read-only just for this service, as with ProtectSystem=.
-		return fails("The directory of the binary is read-only for the server.", where+" is mounted read-only for "+unit,
+		return fails("The directory of the binary is read-only for the server.",
+			where+" is mounted read-only for "+unit,
 			"Let the service write to that directory, or move the binary to its state directory.",
 			sysinfo.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
-	case m.ReadOnly:
+	case mount.ReadOnly:
 		return fails("The file system of the binary is read-only.", where+" is mounted read-only",
-			"Mount it read-write, or install the binary on another file system.", remountCommand("rw", m, dir))
-	case m.NoExec:
+			"Mount it read-write, or install the binary on another file system.",
+			remountCommand("rw", mount, dir))
+	case mount.NoExec:
 		return fails("The file system of the binary does not allow execution.", where+" is mounted noexec",
-			"Mount it without noexec, or install the binary on another file system.", remountCommand("exec", m, dir))
+			"Mount it without noexec, or install the binary on another file system.",
+			remountCommand("exec", mount, dir))
 	}
 	return passes("%s on %s", dir, where)
 }
@@ -86,14 +91,16 @@ func judgeContainer(m sysinfo.Mount, path string, strong, weak []string) finding
 	}
 	all := slices.Concat(strong, weak)
 	seen := strings.Join(all, ", ")
-	if (layered || m.Point == "/" || m.Point == "") && (len(strong) > 0 || len(weak) > 1) {
+
+	inContainer := len(strong) > 0 || len(weak) > 1
+	onVolume := !layered && m.Point != "/" && m.Point != ""
+	switch {
+	case inContainer && !onVolume:
 		return fails("The binary belongs to a container image.", seen,
 			"Build an image with the new binary and replace the container, or keep the binary on a volume.", "")
-	}
-	switch {
 	case len(all) == 0:
 		return passes("no sign of a container").titled("No container was detected.")
-	case len(strong) > 0 || len(weak) > 1:
+	case inContainer:
 		return passes("in a container (%s), but on a volume mounted at %s", seen, m.Point)
 	}
 	return passes("%s alone is not conclusive", seen).titled("No container image was detected.")
@@ -103,6 +110,8 @@ func judgeContainer(m sysinfo.Mount, path string, strong, weak []string) finding
 // containers (LXC, nspawn), whose file systems persist.
 func (p Machine) containerSigns() (strong, weak []string) {
 	at := func(path string) string { return filepath.Join("/", p.root, path) }
+
+	// Marker files of container runtimes.
 	if _, err := os.Lstat(at("run/.containerenv")); err == nil {
 		strong = append(strong, "/run/.containerenv")
 	}
@@ -112,6 +121,8 @@ func (p Machine) containerSigns() (strong, weak []string) {
 			strong = append(strong, "/run/systemd/container ("+name+")")
 		}
 	}
+
+	// The mounts and cgroups that runtimes set up.
 	if text, err := os.ReadFile(at("proc/self/mountinfo")); err == nil {
 		if store := layerStore(string(text)); store != "" {
 			strong = append(strong, "layers from "+store)
@@ -127,6 +138,8 @@ func (p Machine) containerSigns() (strong, weak []string) {
 			break
 		}
 	}
+
+	// These also occur on ordinary machines.
 	if _, err := os.Lstat(at(".dockerenv")); err == nil {
 		weak = append(weak, "/.dockerenv")
 	}
@@ -140,21 +153,33 @@ func (p Machine) containerSigns() (strong, weak []string) {
 // mountinfo, or "" if there is none. This is the only reliable sign of a container that has its own cgroup namespace.
 func layerStore(mounts string) string {
 	for line := range strings.Lines(mounts) {
-		f := strings.Fields(line)
-		if len(f) < 10 || f[4] != "/" {
+		// See proc_pid_mountinfo(5): the fifth field is the mount point, and the last has the file system's options.
+		fields := strings.Fields(line)
+		if len(fields) < 10 || fields[4] != "/" {
 			continue
 		}
-		for option := range strings.SplitSeq(f[len(f)-1], ",") {
-			name, dirs, _ := strings.Cut(option, "=")
+
+		for option := range strings.SplitSeq(fields[len(fields)-1], ",") {
+			name, layers, _ := strings.Cut(option, "=")
 			if name != "lowerdir" && name != "upperdir" {
 				continue
 			}
-			for dir := range strings.SplitSeq(dirs, ":") {
-				for _, store := range []string{"/docker/", "/containers/storage/", "/io.containerd.", "/containerd/", "/buildkit/"} {
-					if before, _, found := strings.Cut(dir, store); found {
-						return before + strings.TrimRight(store, "/.")
-					}
-				}
+			if store := runtimeStore(layers); store != "" {
+				return store
+			}
+		}
+	}
+	return ""
+}
+
+// runtimeStore returns the container runtime's directory that holds one of layers, a list of paths separated by colons.
+// It returns "" if there is none.
+func runtimeStore(layers string) string {
+	stores := []string{"/docker/", "/containers/storage/", "/io.containerd.", "/containerd/", "/buildkit/"}
+	for layer := range strings.SplitSeq(layers, ":") {
+		for _, store := range stores {
+			if before, _, found := strings.Cut(layer, store); found {
+				return before + strings.TrimRight(store, "/.")
 			}
 		}
 	}
@@ -186,7 +211,8 @@ func containerCgroup(text string) string {
 // binaryInPackage checks that neither dpkg nor rpm manages the binary.
 func (p Machine) binaryInPackage(ctx context.Context) finding {
 	path := p.Program.Path
-	const title, todo = "The binary is managed by a package manager.", "Upgrade it as a package, or keep the package manager from touching it."
+	const title = "The binary is managed by a package manager."
+	const todo = "Upgrade it as a package, or keep the package manager from touching it."
 	if p.root == "" && temporary(path) {
 		return passes("no package has files in the directory of %s", path)
 	}
@@ -217,6 +243,7 @@ func dpkgOwner(ctx context.Context, root, path string) string {
 	if short, ok := strings.CutPrefix(path, "/usr"); ok {
 		names = append(names, "\n"+short+"\n")
 	}
+
 	lists, _ := filepath.Glob(filepath.Join("/", root, "var/lib/dpkg/info/*.list"))
 	for _, list := range lists {
 		if ctx.Err() != nil {
