@@ -22,14 +22,26 @@ import (
 // false, so that repeating the command completes that rollback. The exception is a request for yet another version once
 // the removed binary has exited.
 func isAccepted(path string, j journal.Journal, f journal.Found, to string) (bool, error) {
-	if f.Recovery() != journal.StartRolledBack || to == "" || to == j.OldVersion {
-		return f.Recovery() == journal.StartServes, nil
+	recovery := f.Recovery()
+	if recovery != journal.StartRolledBack {
+		return recovery == journal.StartServes, nil
 	}
-	removed, err := find(path, j.NewFile, j.Guard)
-	if removed != nil {
-		removed.close()
+	if to == "" || to == j.OldVersion {
+		return false, nil
 	}
-	return removed == nil, err
+
+	removedRuns, err := removedBinaryRuns(path, &j)
+	return !removedRuns, err
+}
+
+// removedBinaryRuns reports whether a server still runs the binary that a local rollback has removed from path.
+func removedBinaryRuns(path string, j *journal.Journal) (bool, error) {
+	server, err := find(path, j.NewFile, j.Guard)
+	if server == nil {
+		return false, err
+	}
+	server.close()
+	return true, err
 }
 
 // An inventory lists a server's accepted binary and the binaries kept next to it.
@@ -53,11 +65,12 @@ type keptBinary struct {
 // readInventory identifies the installed binary, and lists the kept binaries to which the operator could roll back. It
 // omits a kept file that does not match its name or the journal.
 func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inventory, error) {
-	j := s.Journal.Now()
+	state := s.Journal.Now()
 	st := &inventory{files: &swap.Executable{Program: s.Program}}
-	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
-		st.files.Companions = g.Companions
+	if lastGuard := cmp.Or(state.Guard, state.LastGuard); lastGuard != nil {
+		st.files.Companions = lastGuard.Companions
 	}
+
 	var err error
 	st.digest, err = s.Program.Digest(ctx)
 	if err != nil {
@@ -67,31 +80,51 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
+	// If a rollback has restored the files, proceed as if the journal already showed that.
+	st.journal = state
 	if f.Recovery() == journal.StartRolledBack {
-		st.version, j = j.OldVersion, j.RolledBack(j.Back && previous == j.New)
+		targetKept := state.Back && previous == state.New
+		st.version = state.OldVersion
+		st.journal = state.RolledBack(targetKept)
 	}
-	st.journal = j
-	if w := j.Target(); w != nil && w.New == st.digest {
-		st.target = w
-		st.version = w.NewVersion
-		if previous == w.Old {
-			st.add(keptBinary{version: w.OldVersion, digest: w.Old})
+
+	st.addPrevious(previous)
+	return st, st.addNamed(ctx)
+}
+
+// addPrevious lists the previous binary, which has the digest previous, if the journal knows its version. It also takes
+// the installed binary's version and rollback target from the journal.
+func (st *inventory) addPrevious(previous archive.Digest) {
+	if target := st.journal.Target(); target != nil && target.New == st.digest {
+		st.target = target
+		st.version = target.NewVersion
+		if previous == target.Old {
+			st.add(keptBinary{version: target.OldVersion, digest: target.Old})
 		}
 	}
-	for _, failed := range j.Failed {
+
+	for _, failed := range st.journal.Failed {
 		if failed.Program == previous && previous != st.digest { // an earlier put-back has left it there
 			st.add(keptBinary{version: failed.Version, digest: previous})
 		}
 	}
-	named, err := binfile.Versions(s.Program)
-	for _, v := range named {
-		if v.Is(st.digest) {
-			st.version = v.Name
-		} else if d, err := swap.DigestOfVersion(st.files, ctx, v); err == nil {
-			st.add(keptBinary{version: v.Name, digest: d, named: true})
+}
+
+// addNamed lists the intact binaries that are kept under versioned names. If one of them is the installed binary, its
+// name supplies the version instead.
+func (st *inventory) addNamed(ctx context.Context) error {
+	named, listErr := binfile.Versions(st.files.Program)
+	for _, version := range named {
+		if version.Is(st.digest) {
+			st.version = version.Name
+			continue
+		}
+		if digest, err := swap.DigestOfVersion(st.files, ctx, version); err == nil {
+			st.add(keptBinary{version: version.Name, digest: digest, named: true})
 		}
 	}
-	return st, err
+	return listErr
 }
 
 // add adds k to the candidates for a rollback unless it is already listed, noting whether it has failed here before.
@@ -114,51 +147,68 @@ func (st *inventory) versions() (all []string) {
 // never one that has failed here, so that a second put-back does not undo the first. Otherwise it is the binary with
 // version to.
 func (st *inventory) choose(to string) (keptBinary, error) {
-	w := st.target
+	target := st.target
 	answer := reversal.Decide(reversal.Facts{
-		reversal.Migrated: w != nil && w.Shut,
+		reversal.Migrated: target != nil && target.Shut,
 		reversal.NoTarget: len(st.kept) == 0 || st.version == "",
 	}, reversal.OnPutBack)
 	if answer.Reason == reversal.Migrated {
-		return keptBinary{}, &Obstacle{Reason: NoWayBack,
-			Why: fmt.Sprintf("%s has changed the data so that %s cannot read them", w.NewVersion, w.OldVersion)}
+		why := fmt.Sprintf("%s has changed the data so that %s cannot read them", target.NewVersion, target.OldVersion)
+		return keptBinary{}, &Obstacle{Reason: NoWayBack, Why: why}
 	}
 	if !answer.Allows() {
 		return keptBinary{}, st.nothingKept()
 	}
 
-	candidates := slices.DeleteFunc(slices.Clone(st.kept), func(k keptBinary) bool {
-		if to != "" {
-			return k.version != to
-		}
-		return k.failed || st.target != nil && k.digest != st.target.Old
-	})
-	switch {
-	case len(candidates) == 1, len(candidates) > 1 && to != "":
-		return candidates[0], nil
-	case to != "":
-		return keptBinary{}, &Obstacle{NoPrevious, to + " is not kept", st.versions()}
-	case len(st.kept) == 1 && st.kept[0].failed:
-		return keptBinary{}, &Obstacle{NotChosen,
-			fmt.Sprintf("%s is installed, and the kept %s has failed here", st.version, st.kept[0].version), st.versions()}
+	if to == "" {
+		return st.chooseDefault()
 	}
-	return keptBinary{}, &Obstacle{NotChosen, "it is not clear which of the kept binaries ran before " + st.version, st.versions()}
+	for _, kept := range st.kept {
+		if kept.version == to {
+			return kept, nil
+		}
+	}
+	return keptBinary{}, &Obstacle{Reason: NoPrevious, Why: to + " is not kept", Kept: st.versions()}
+}
+
+// chooseDefault selects the binary to restore if the operator has named none. There must be exactly one candidate.
+func (st *inventory) chooseDefault() (keptBinary, error) {
+	var candidates []keptBinary
+	for _, kept := range st.kept {
+		mayBeTarget := st.target == nil || kept.digest == st.target.Old
+		if mayBeTarget && !kept.failed { // a second put-back must not undo the first
+			candidates = append(candidates, kept)
+		}
+	}
+	if len(candidates) == 1 {
+		return candidates[0], nil
+	}
+
+	why := "it is not clear which of the kept binaries ran before " + st.version
+	if len(st.kept) == 1 && st.kept[0].failed {
+		why = fmt.Sprintf("%s is installed, and the kept %s has failed here", st.version, st.kept[0].version)
+	}
+	return keptBinary{}, &Obstacle{Reason: NotChosen, Why: why, Kept: st.versions()}
 }
 
 // nothingKept returns an *Obstacle that explains why there is no binary to restore.
 func (st *inventory) nothingKept() error {
-	j, previous := st.journal, st.files.Program.PreviousPath()
+	previous := st.files.Program.PreviousPath()
 	_, err := os.Lstat(previous)
+	hasPrevious := err == nil
+	hasUsable := slices.ContainsFunc(st.kept, func(k keptBinary) bool { return !k.failed })
+
 	switch {
 	case st.target != nil:
 		return &Obstacle{Reason: NoPrevious,
 			Why: fmt.Sprintf("%s was kept as %s, but that file is missing or was changed", st.target.OldVersion, previous)}
-	case j.Target() != nil || slices.ContainsFunc(st.kept, func(k keptBinary) bool { return !k.failed }):
+	case st.journal.Target() != nil || hasUsable:
 		return &Obstacle{Reason: NoPrevious,
 			Why: "the binary was replaced manually, or is damaged; the version kept before that is " + previous}
-	case err == nil:
+	case hasPrevious:
 		return &Obstacle{Reason: NoPrevious, Why: "no previous binary is kept"}
-	case j.Floor > 0 || j.Signed: // a release was accepted here, and only a commit removes both the file and its entry
+	case st.journal.Floor > 0 || st.journal.Signed:
+		// A release was accepted here, and only a commit removes both the file and its entry.
 		return &Obstacle{Reason: Committed, Why: "the upgrade was committed, which removed the previous binary"}
 	}
 	return &Obstacle{Reason: NotOnTrial, Why: "no binary is on trial there, and no previous binary is kept"}
@@ -177,51 +227,71 @@ func (p *Plan) planAccepted(ctx context.Context, s *guard.Started, f journal.Fou
 	return err
 }
 
+// fromPrevious makes swap.KeepVersion preserve the previous binary rather than the installed one.
+const fromPrevious = true
+
 // replaceAccepted exchanges the accepted binary with the chosen kept one, on behalf of the operator by. It returns the
 // new path of the removed binary, if that is kept. The server must be suspended (SIGSTOP), so that it cannot write the
 // journal.
 func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, err error) {
-	s, f, err := inspect(p.Program)
+	started, found, err := inspect(p.Program)
 	if err != nil {
 		return "", err
 	}
-	defer s.Program.Close()
-	if r := f.Recovery(); !p.inPlace() || r != journal.StartServes && r != journal.StartRolledBack {
+	defer started.Program.Close()
+
+	// The server may have changed the files since the plan was made.
+	recovery := found.Recovery()
+	noTrial := recovery == journal.StartServes || recovery == journal.StartRolledBack
+	if !p.inPlace() || !noTrial {
 		return "", errChanged
 	}
-	st, err := readInventory(ctx, s, f)
+
+	st, err := readInventory(ctx, started, found)
 	if err != nil {
 		return "", err
 	}
-	k, err := st.choose(p.To)
+	chosen, err := st.choose(p.To)
 	if err != nil {
 		return "", err
 	}
-	target := journal.RollbackTarget{Old: k.digest, OldVersion: k.version, New: st.digest, NewVersion: st.version}
-	if k.named {
+	target := journal.RollbackTarget{
+		Old:        chosen.digest,
+		OldVersion: chosen.version,
+		New:        st.digest,
+		NewVersion: st.version,
+	}
+	if chosen.named {
 		if err := st.makePrevious(ctx, target); err != nil {
 			return "", err
 		}
 	}
+
 	// A later put-back can learn the restored binary's version only from this name. A failure must not prevent the
 	// rollback.
-	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(k.version, k.digest), true)
-	j := st.journal.Revoked(target, journal.CauseOperator.Failure("failed after it was accepted, and %s%s", journal.EndedBy, by))
-	j.NewFile = p.file
-	if err := j.Save(s.Program); err != nil {
+	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(chosen.version, chosen.digest), fromPrevious)
+
+	// Write the journal first, so that the next start can finish an interrupted exchange.
+	why := journal.CauseOperator.Failure("failed after it was accepted, and %s%s", journal.EndedBy, by)
+	revoked := st.journal.Revoked(target, why)
+	revoked.NewFile = p.file
+	if err := revoked.Save(started.Program); err != nil {
 		return "", err
 	}
-	if err := swap.Exchange(st.files, ctx, j.Binaries()); err != nil {
+	if err := swap.Exchange(st.files, ctx, revoked.Binaries()); err != nil {
 		if p.inPlace() { // restore the journal, so that the frozen server can resume
-			return "", errors.Join(err, st.journal.Save(s.Program))
+			return "", errors.Join(err, st.journal.Save(started.Program))
 		}
 		return "", err
 	}
-	if kept, _ := swap.KeepTarget(st.files, ctx, j.Binaries()); kept {
-		keptAt = s.Program.PreviousPath()
-		// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
-		_ = swap.DropVersions(st.files, func(v binfile.Version) bool { return !v.Is(st.digest) })
+
+	if kept, _ := swap.KeepTarget(st.files, ctx, revoked.Binaries()); !kept {
+		return "", nil
 	}
+	keptAt = started.Program.PreviousPath()
+
+	// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
+	_ = swap.DropVersions(st.files, func(v binfile.Version) bool { return !v.Is(st.digest) })
 	return keptAt, nil
 }
 
@@ -229,7 +299,8 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 // rollback installs. The current previous binary gets a versioned name first.
 func (st *inventory) makePrevious(ctx context.Context, target journal.RollbackTarget) error {
 	if first := st.kept[0]; !first.named {
-		if err := swap.KeepVersion(st.files, ctx, binfile.VersionOf(first.version, first.digest), true); err != nil {
+		displaced := binfile.VersionOf(first.version, first.digest)
+		if err := swap.KeepVersion(st.files, ctx, displaced, fromPrevious); err != nil {
 			return err
 		}
 	}

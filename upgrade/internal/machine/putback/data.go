@@ -32,52 +32,69 @@ func (p *Plan) openData(restore bool) (err error) {
 // planDataOnly decides whether to restore only the data and keep the installed binary. It sets p.DataOnly if to names
 // that binary, a rollback has left its data unchecked, or it has a data copy but no rollback target.
 func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
-	j := s.Journal.Now()
+	state := s.Journal.Now()
 	switch f.Recovery() {
 	case journal.StartServes:
+	// The installed binary is accepted.
 	case journal.StartRolledBack:
 		// While the removed binary still runs, its rollback must be completed first.
-		if removed, err := find(p.Program, j.NewFile, j.Guard); removed != nil || err != nil {
-			if removed != nil {
-				removed.close()
-			}
+		if runs, err := removedBinaryRuns(p.Program, &state); runs || err != nil {
 			return err
 		}
 	default:
 		return nil
 	}
+
 	st, err := readInventory(ctx, s, f)
 	if err != nil {
 		return err
 	}
-	version, outcome := p.data.Returned()
-	if st.version != "" && st.version != version {
-		version = st.version
+
+	// The outcome of the last rollback counts only if it concerns the installed version.
+	installed, outcome := p.data.Returned()
+	if st.version != "" && st.version != installed {
+		installed = st.version
 		outcome = ""
 	}
-	_, noTarget := st.choose("")
-	switch {
-	case version == "":
-	case to == "" && outcome == tracking.DataReplaced: // repeating the command must not roll back further
-		return &Obstacle{Reason: Restored, Why: "the data of " + version + " were already restored from the copy"}
-	case to == version, to == "" && (outcome == tracking.DataUnchecked || noTarget != nil && p.data.Source(version) != nil):
-		p.From = version
-		p.To = version
+	if installed == "" {
+		return nil
+	}
+
+	if to == "" && outcome == tracking.DataReplaced { // repeating the command must not roll back further
+		return &Obstacle{Reason: Restored, Why: "the data of " + installed + " were already restored from the copy"}
+	}
+
+	dataOnly := to == installed
+	if to == "" {
+		dataOnly = outcome == tracking.DataUnchecked || p.hasOnlyDataCopy(st, installed)
+	}
+	if dataOnly {
+		p.From = installed
+		p.To = installed
 		p.DataOnly = true
 	}
 	return nil
 }
 
+// hasOnlyDataCopy reports whether the installed version has a copy of its data, but no binary to roll back to.
+func (p *Plan) hasOnlyDataCopy(st *inventory, installed string) bool {
+	_, noTarget := st.choose("")
+	return noTarget != nil && p.data.Source(installed) != nil
+}
+
 // planRestore selects the data copy for the version p.To. It returns an *Obstacle if there is none or the data is
 // replicated.
 func (p *Plan) planRestore() error {
-	d := p.data.Status(p.To)
+	status := p.data.Status(p.To)
 	_, outcome := p.data.Returned()
 	p.Copy = p.data.Source(p.To)
+
+	// If only the data is restored, a completed restore is no reason to omit this one.
+	restoresAgain := p.DataOnly && outcome == tracking.DataReplaced
 	switch {
-	case d.Replicated:
+	case status.Replicated:
 		return &Obstacle{Reason: DataReplicated, Why: datafiles.ErrReplicated.Error()}
-	case d.Outcome == tracking.DataReplaced && (!p.DataOnly || outcome != d.Outcome):
+	case status.Outcome == tracking.DataReplaced && !restoresAgain:
 		// An interrupted put-back has already begun the restore.
 		p.Copy = nil
 	case p.Copy == nil:

@@ -73,18 +73,29 @@ func open(pid int, g *journal.Guard) (*process, error) {
 		fd = -1
 	}
 
-	p := &process{pid: pid, fd: fd, started: started, args: procStrings(pid, "cmdline"), env: procStrings(pid, "environ")}
+	p := &process{
+		pid:     pid,
+		fd:      fd,
+		started: started,
+		args:    procStrings(pid, "cmdline"),
+		env:     procStrings(pid, "environ"),
+	}
 	p.dir, _ = os.Readlink(proc(pid, "cwd"))
 	if g != nil && g.Dir != nil {
 		p.dir = string(g.Dir)
 		p.umask = g.Umask
 	}
+
+	// Any user has capabilities in a new user namespace, so they count only in ours.
 	ours, _ := os.Readlink("/proc/self/ns/user")
-	if theirs, _ := os.Readlink(proc(pid, "ns", "user")); theirs == ours { // any user has capabilities in a new namespace
+	theirs, _ := os.Readlink(proc(pid, "ns", "user"))
+	if theirs == ours {
 		p.ambient = p.capabilities("CapAmb")
 	}
+
+	const appendOutput = os.O_WRONLY | os.O_APPEND | unix.O_NOCTTY | unix.O_NONBLOCK
 	for i := range p.output {
-		p.output[i], _ = os.OpenFile(proc(pid, "fd", strconv.Itoa(i+1)), os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
+		p.output[i], _ = os.OpenFile(proc(pid, "fd", strconv.Itoa(i+1)), appendOutput, 0)
 	}
 	return p, nil
 }
@@ -101,7 +112,8 @@ func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool
 		if err != nil || !matches(exe) || oldfile.Finishing(binfile.Program{Path: path}, pid) {
 			continue
 		}
-		if st := exe.Sys().(*syscall.Stat_t); sysinfo.HoldsLock(pid, st.Ino) || g.OfServer(procStrings(pid, "cmdline")) {
+		inode := exe.Sys().(*syscall.Stat_t).Ino
+		if sysinfo.HoldsLock(pid, inode) || g.OfServer(procStrings(pid, "cmdline")) {
 			pids = append(pids, pid)
 		}
 	}
@@ -113,8 +125,11 @@ func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool
 func deniedServer(path string, g *journal.Guard) bool {
 	return slices.ContainsFunc(procstat.All(), func(pid int) bool {
 		_, err := os.Stat(proc(pid, "exe"))
-		return os.IsPermission(err) && g.OfServer(procStrings(pid, "cmdline")) && unix.Kill(pid, 0) == nil &&
-			!oldfile.Finishing(binfile.Program{Path: path}, pid)
+		if !os.IsPermission(err) || !g.OfServer(procStrings(pid, "cmdline")) {
+			return false
+		}
+		maySignal := unix.Kill(pid, 0) == nil
+		return maySignal && !oldfile.Finishing(binfile.Program{Path: path}, pid)
 	})
 }
 
@@ -144,25 +159,44 @@ func servingPID(path string, g *journal.Guard, by int) int {
 // starter determines what will start the previous binary once p is dead. It also returns the supervisor's name, or the
 // PID of the watchdog or standby process.
 func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
+	// The old process of a hand-over stands by until its successor is confirmed.
 	parent := p.parent()
-	waits, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
-	if j.Waits != "" && !j.Confirmed && boot == j.Waits && waits == strconv.Itoa(parent) {
+	waitingPID, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
+	handOverPending := j.Waits != "" && !j.Confirmed
+	if handOverPending && boot == j.Waits && waitingPID == strconv.Itoa(parent) {
 		if standby := p.standby(parent); standby != 0 {
 			return Parent, "", standby
 		}
 	}
-	if link := strings.Split(p.getenv(guard.WatchdogEnv), ":"); len(link) == 3 && link[2] == strconv.Itoa(p.pid) {
-		if watchdog, err := strconv.Atoi(link[1]); err == nil && (&process{pid: watchdog}).parent() == p.pid {
-			return Watchdog, "", watchdog
-		}
-	}
-	if watchdog := j.Bake.WatchdogPID; j.Bake.Active() && watchdog != 0 && (&process{pid: watchdog}).parent() == p.pid {
+
+	// The watchdog of a trial is named in the environment, and that of an observation in the journal.
+	if watchdog, ok := p.linkedWatchdog(); ok && p.isParentOf(watchdog) {
 		return Watchdog, "", watchdog
 	}
+	if watchdog := j.Bake.WatchdogPID; j.Bake.Active() && watchdog != 0 && p.isParentOf(watchdog) {
+		return Watchdog, "", watchdog
+	}
+
 	if name := p.supervisor(); name != "" {
 		return Supervisor, name, 0
 	}
 	return Command, "", 0
+}
+
+// linkedWatchdog returns the PID of the watchdog that the environment of p names, unless it watches another process.
+func (p *process) linkedWatchdog() (pid int, ok bool) {
+	link := strings.Split(p.getenv(guard.WatchdogEnv), ":") // the descriptor, the watchdog's PID and the server's
+	if len(link) != 3 || link[2] != strconv.Itoa(p.pid) {
+		return 0, false
+	}
+	pid, err := strconv.Atoi(link[1])
+	return pid, err == nil
+}
+
+// isParentOf reports whether the process pid is a running child of p.
+func (p *process) isParentOf(pid int) bool {
+	child := process{pid: pid}
+	return child.parent() == p.pid
 }
 
 // standby returns the PID of the old process that handed over to p, or 0 if it has exited. That is parent, unless both
@@ -194,22 +228,36 @@ func (p *process) supervisorByEnv(typed, orphan bool) string {
 	if typed {
 		return ""
 	}
+
 	if p.getenv("INVOCATION_ID") != "" || p.getenv("NOTIFY_SOCKET") != "" {
-		groups, _ := os.ReadFile(proc(p.pid, "cgroup"))
-		for line := range strings.Lines(string(groups)) {
-			for _, part := range slices.Backward(strings.Split(strings.TrimSpace(line), "/")) {
-				if strings.HasPrefix(part, "user@") {
-					break
-				}
-				if strings.HasSuffix(part, ".service") {
-					return "systemd (" + part + ")"
-				}
-			}
+		if unit := p.systemService(); unit != "" {
+			return "systemd (" + unit + ")"
 		}
 	}
-	for variable, name := range map[string]string{"KUBERNETES_SERVICE_HOST": "Kubernetes", "SUPERVISOR_ENABLED": "supervisord"} {
-		if p.getenv(variable) != "" && !orphan {
-			return name
+
+	switch {
+	case orphan:
+		return ""
+	case p.getenv("KUBERNETES_SERVICE_HOST") != "":
+		return "Kubernetes"
+	case p.getenv("SUPERVISOR_ENABLED") != "":
+		return "supervisord"
+	}
+	return ""
+}
+
+// systemService returns the innermost systemd service in the cgroup paths of p, or "". A user's service manager
+// (user@UID.service) does not count.
+func (p *process) systemService() string {
+	groups, _ := os.ReadFile(proc(p.pid, "cgroup"))
+	for line := range strings.Lines(string(groups)) {
+		for _, part := range slices.Backward(strings.Split(strings.TrimSpace(line), "/")) {
+			if strings.HasPrefix(part, "user@") {
+				break
+			}
+			if strings.HasSuffix(part, ".service") {
+				return part
+			}
 		}
 	}
 	return ""
@@ -233,32 +281,21 @@ func switchUser(p *process, journal string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	var uid, gid int
-	var groups []int
-	if p != nil {
-		u := p.ids("Uid")
-		g := p.ids("Gid")
-		if len(u) < 2 || len(g) < 2 {
-			return fmt.Errorf("the user of process %d is not known: %w", p.pid, fs.ErrInvalid)
-		}
-		uid = u[1]
-		gid = g[1]
-		groups = p.ids("Groups")
-	} else {
-		info, err := os.Stat(journal)
-		if err != nil {
-			return err
-		}
-		uid, gid, _ = sysinfo.FileOwner(info)
-		groups = []int{gid}
+
+	uid, gid, groups, err := serverUser(p, journal)
+	if err != nil {
+		return err
 	}
 	if uid == 0 {
 		return nil
 	}
 
-	if err := privilege.CheckCalls("changing the user", unix.SYS_SETGID, unix.SYS_SETGROUPS, unix.SYS_SETRESUID); err != nil {
+	err = privilege.CheckCalls("changing the user", unix.SYS_SETGID, unix.SYS_SETGROUPS, unix.SYS_SETRESUID)
+	if err != nil {
 		return fmt.Errorf("%w; run the command as %s, or outside the service", err, sysinfo.UserName(uid))
 	}
+
+	// The user comes last, because changing groups needs root.
 	if err := syscall.Setgroups(groups); err != nil {
 		return os.NewSyscallError("setgroups", err)
 	}
@@ -266,6 +303,26 @@ func switchUser(p *process, journal string) error {
 		return os.NewSyscallError("setgid", err)
 	}
 	return os.NewSyscallError("setresuid", syscall.Setresuid(uid, uid, 0))
+}
+
+// serverUser returns the effective user and the groups of the server p or, if p is nil, the owner of the file journal.
+func serverUser(p *process, journal string) (uid, gid int, groups []int, err error) {
+	if p == nil {
+		info, err := os.Stat(journal)
+		if err != nil {
+			return 0, 0, nil, err
+		}
+		uid, gid, _ = sysinfo.FileOwner(info)
+		return uid, gid, []int{gid}, nil
+	}
+
+	// Each field lists the real ID first, and then the effective one.
+	uids := p.ids("Uid")
+	gids := p.ids("Gid")
+	if len(uids) < 2 || len(gids) < 2 {
+		return 0, 0, nil, fmt.Errorf("the user of process %d is not known: %w", p.pid, fs.ErrInvalid)
+	}
+	return uids[1], gids[1], p.ids("Groups"), nil
 }
 
 // seesAll reports whether this process is root, and may inspect those of other users. In a container it often may not.
@@ -299,8 +356,10 @@ func (p *process) status(field string) string {
 
 // capabilities returns the members of a capability set, such as "CapAmb".
 func (p *process) capabilities(field string) (all []uintptr) {
-	for set, _ := strconv.ParseUint(p.status(field), 16, 64); set != 0; set &= set - 1 {
+	set, _ := strconv.ParseUint(p.status(field), 16, 64)
+	for set != 0 {
 		all = append(all, uintptr(bits.TrailingZeros64(set)))
+		set &= set - 1 // clears the lowest bit
 	}
 	return all
 }
@@ -376,14 +435,27 @@ func (p *process) listens() bool {
 		link, _ := os.Readlink(proc(p.pid, "fd", fd.Name()))
 		own[link] = true
 	}
+
 	// The columns of proc_net(5): the state is TCP_LISTEN, or the flags are __SO_ACCEPTCON.
-	for _, table := range []struct {
-		name, listening string
-		inode           int
-	}{{"tcp", "0A", 9}, {"tcp6", "0A", 9}, {"unix", "00010000", 6}} {
+	const stateColumn = 3
+	tables := []struct {
+		name        string
+		listening   string // the value of stateColumn for a listening socket
+		inodeColumn int
+	}{
+		{name: "tcp", listening: "0A", inodeColumn: 9},
+		{name: "tcp6", listening: "0A", inodeColumn: 9},
+		{name: "unix", listening: "00010000", inodeColumn: 6},
+	}
+
+	for _, table := range tables {
 		text, _ := os.ReadFile(proc(p.pid, "net", table.name))
 		for line := range strings.Lines(string(text)) {
-			if f := strings.Fields(line); len(f) > table.inode && f[3] == table.listening && own["socket:["+f[table.inode]+"]"] {
+			columns := strings.Fields(line)
+			if len(columns) <= table.inodeColumn || columns[stateColumn] != table.listening {
+				continue
+			}
+			if own["socket:["+columns[table.inodeColumn]+"]"] {
 				return true
 			}
 		}
@@ -429,6 +501,32 @@ func (p *process) startAgain(ctx context.Context, path string, args []string) (p
 	if len(args) == 0 {
 		return 0, fmt.Errorf("its arguments are not known: %w", fs.ErrInvalid)
 	}
+
+	cmd := p.command(path, args)
+	if p.umask != nil { // the server inherits it
+		ownUmask := unix.Umask(*p.umask)
+		defer unix.Umask(ownUmask)
+	}
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	until(ctx, startTime, func() bool {
+		serving := servingPID(path, nil, 0)
+		onlyLockVisible := serving < 0
+		return serving == cmd.Process.Pid || onlyLockVisible || len(exited) > 0
+	})
+
+	if len(exited) > 0 {
+		return 0, fmt.Errorf("it exited immediately: %v", <-exited)
+	}
+	return cmd.Process.Pid, nil
+}
+
+// command returns a command that starts the binary at path in a new session, in the same way as p was started.
+func (p *process) command(path string, args []string) *exec.Cmd {
 	cmd := exec.Command(path)
 	cmd.Args = args
 	cmd.Dir = p.dir
@@ -439,27 +537,13 @@ func (p *process) startAgain(ctx context.Context, path string, args []string) (p
 	if out := p.output[1]; out != nil {
 		cmd.Stderr = out
 	}
+
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	// Where capset is forbidden, the server still inherits the ambient capabilities of this command.
 	if len(p.ambient) > 0 && privilege.CheckCalls("capset", unix.SYS_CAPSET) == nil {
 		cmd.SysProcAttr.AmbientCaps = p.ambient
 	}
-	if p.umask != nil {
-		defer unix.Umask(unix.Umask(*p.umask))
-	}
-	if err := cmd.Start(); err != nil {
-		return 0, err
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	until(ctx, startTime, func() bool {
-		pid := servingPID(path, nil, 0)
-		return pid == cmd.Process.Pid || pid < 0 || len(ended) > 0
-	})
-	if len(ended) > 0 {
-		return 0, fmt.Errorf("it exited immediately: %v", <-ended)
-	}
-	return cmd.Process.Pid, nil
+	return cmd
 }
 
 func (p *process) getenv(name string) string {

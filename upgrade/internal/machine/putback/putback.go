@@ -126,35 +126,50 @@ func Server(path string) (string, error) {
 // restore, or "" for the previous one. With restore, that version's copy also replaces the data. The error is an
 // *Obstacle if no rollback is possible.
 func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
-	s, f, err := inspect(path)
+	started, found, err := inspect(path)
 	if err != nil {
 		return nil, err
 	}
-	defer s.Program.Close()
-	j := s.Journal.Now()
-	p := &Plan{Program: path, Starter: Operator, guard: cmp.Or(j.Guard, j.LastGuard), file: binfile.StampOf(binfile.Info(s.Program))}
-	err = p.openData(restore)
-	if err == nil && restore {
-		err = p.planDataOnly(ctx, s, f, to)
+	defer started.Program.Close()
+
+	state := started.Journal.Now()
+	plan := &Plan{
+		Program: path,
+		Starter: Operator,
+		guard:   cmp.Or(state.Guard, state.LastGuard),
+		file:    binfile.StampOf(binfile.Info(started.Program)),
 	}
-	if err == nil && !p.DataOnly {
-		err = p.planBinary(ctx, s, f, to)
+	if err := plan.openData(restore); err != nil {
+		return nil, err
 	}
-	if err == nil && restore {
-		err = p.planRestore()
+
+	// Decide what is restored: the binary, the data, or both.
+	if restore {
+		if err := plan.planDataOnly(ctx, started, found, to); err != nil {
+			return nil, err
+		}
 	}
+	if !plan.DataOnly {
+		if err := plan.planBinary(ctx, started, found, to); err != nil {
+			return nil, err
+		}
+	}
+	if restore {
+		if err := plan.planRestore(); err != nil {
+			return nil, err
+		}
+	}
+
+	// Find the process to stop, and what will start its successor.
+	plan.server, err = plan.findServer()
 	if err != nil {
 		return nil, err
 	}
-	p.server, err = p.findServer()
-	if err != nil {
-		return nil, err
+	if plan.server != nil {
+		plan.Server = plan.server.pid
+		plan.Starter, plan.Name, plan.By = plan.server.starter(state)
 	}
-	if p.server != nil {
-		p.Server = p.server.pid
-		p.Starter, p.Name, p.By = p.server.starter(j)
-	}
-	return p, nil
+	return plan, nil
 }
 
 // planBinary determines which version is removed and which is restored. to is the version that the operator asked for,
@@ -174,25 +189,29 @@ func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found
 // binary on trial has used up its allowed starts, so that the startup rules call for a rollback wherever one is
 // possible. The caller must close the result's Program.
 func inspect(path string) (*guard.Started, journal.Found, error) {
-	s := guard.Complete(&guard.Started{})
-	var err error
-	s.Program, err = binfile.At(path)
+	started := guard.Complete(&guard.Started{})
+	program, err := binfile.At(path)
 	if err != nil {
 		return nil, journal.Found{}, err
 	}
-	var f journal.Found
-	spent, err := s.Journal.Open(s.Program)
-	if err == nil {
-		spent.Guard = &journal.Guard{Limit: 1}
-		spent.Starts = 1
-		spent.NoteReadable("") // the operator overrules the hook, which may be what is broken
-		f, err = s.Look(spent, false)
-	}
+	started.Program = program
+
+	spent, err := started.Journal.Open(program)
 	if err != nil {
-		s.Program.Close()
-		return nil, f, err
+		program.Close()
+		return nil, journal.Found{}, err
 	}
-	return s, f, nil
+	spent.Guard = &journal.Guard{Limit: 1}
+	spent.Starts = 1
+	spent.NoteReadable("") // the operator overrules the hook, which may be what is broken
+
+	const unfit = false // the self-check does not apply to this command
+	found, err := started.Look(spent, unfit)
+	if err != nil {
+		program.Close()
+		return nil, found, err
+	}
+	return started, found, nil
 }
 
 // findServer returns a server process that runs the binary to be removed, or nil. It fails if a process that this user
@@ -202,8 +221,15 @@ func (p *Plan) findServer() (*process, error) {
 	for range 5 {
 		server, err := find(p.Program, p.file, p.guard)
 		locked := sysinfo.Locked(p.Program)
-		if server != nil || err != nil || locked && !p.inPlace() || !locked && !deniedServer(p.Program, p.guard) {
+		if server != nil || err != nil {
 			return server, err
+		}
+
+		if locked && !p.inPlace() { // the lock is on another binary than the one to be removed
+			return nil, nil
+		}
+		if !locked && !deniedServer(p.Program, p.guard) { // nothing suggests a hidden server
+			return nil, nil
 		}
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnseen, fs.ErrPermission)
@@ -226,10 +252,14 @@ const (
 // until reports whether done returns true within limit. Once ctx is done, the limit is a second. That suffices for a
 // process that reacts normally, so an interrupted command does not kill a server without starting the next.
 func until(ctx context.Context, limit time.Duration, done func() bool) bool {
-	for began := time.Now(); !done(); time.Sleep(20 * time.Millisecond) {
-		if waited := time.Since(began); waited > limit || ctx.Err() != nil && waited > time.Second {
+	began := time.Now()
+	for !done() {
+		waited := time.Since(began)
+		interrupted := ctx.Err() != nil && waited > time.Second
+		if waited > limit || interrupted {
 			return false
 		}
+		time.Sleep(20 * time.Millisecond)
 	}
 	return true
 }
@@ -254,30 +284,40 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 			p.Starter = Operator // an undetected restart loop could otherwise lead to two servers
 		}
 	}
+
 	out := Outcome{Starter: p.Starter}
 	p.root = seesAll()
 	if err := switchUser(p.server, binfile.JournalPath(binfile.Program{Path: p.Program})); err != nil {
 		return out, err
 	}
+
 	err := p.whileFrozen(ctx, func() (err error) {
-		if err := p.changeData(); err != nil {
-			return err
-		}
-		if p.DataOnly {
-			p.announceKill()
-			return nil
-		}
-		if p.Accepted {
-			out.Kept, err = p.replaceAccepted(ctx, by)
-			return err
-		}
-		return p.replaceOnTrial(ctx, by)
+		out.Kept, err = p.changeFiles(ctx, by)
+		return err
 	})
 	if err != nil {
 		return out, err
 	}
+
 	err = p.resume(ctx, &out)
 	return out, err
+}
+
+// changeFiles restores the data and the binary as planned, while the server is suspended. It returns the new path of a
+// removed accepted binary, if that is kept.
+func (p *Plan) changeFiles(ctx context.Context, by string) (keptAt string, err error) {
+	if err := p.changeData(); err != nil {
+		return "", err
+	}
+
+	switch {
+	case p.DataOnly:
+		p.announceKill()
+		return "", nil
+	case p.Accepted:
+		return p.replaceAccepted(ctx, by)
+	}
+	return "", p.replaceOnTrial(ctx, by)
 }
 
 // resume makes sure that the restored binary is started, and records the result in out.
@@ -301,14 +341,16 @@ func (p *Plan) StartLimit() time.Duration {
 func (p *Plan) Acknowledged() bool {
 	j, err := journal.Load(binfile.Program{Path: p.Program})
 	defer p.asRoot()()
-	noted := err == nil && j.Phase != journal.PhaseReturning && j.Waits == "" && j.Tell == nil
+	if err != nil {
+		return false
+	}
+
+	noted := j.Phase != journal.PhaseReturning && j.Waits == "" && j.Tell == nil
 	return noted && !p.DataOnly && servingPID(p.Program, p.guard, p.By) != 0
 }
 
 // whileFrozen calls change while the server is suspended by SIGSTOP and no other can start, and then kills the server.
 // If change fails, the server resumes instead, unless its data has already been moved.
-//
-// Freezing keeps the journal to a single writer. The server is killed rather than asked to stop, because a requested
 // stop would not be followed by a restart, and a hung server would ignore the request.
 func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 	unlock, err := sysinfo.LockStarts(binfile.Program{Path: p.Program})
@@ -318,14 +360,13 @@ func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 	case !durable.IsNoSpace(err): // a put-back has to work on a full disk
 		return err
 	}
-	locked := p.inPlace() && sysinfo.Locked(p.Program) // asked twice, since a crash loop may start or end a server meanwhile
-	err = p.freeze(ctx)
-	if err == nil && len(p.frozen) == 0 && locked && sysinfo.Locked(p.Program) {
-		err = ErrUnseen // it has started since Look
-	}
+
+	// Freezing keeps the journal to a single writer.
+	err = p.freezeAll(ctx)
 	if err == nil {
 		err = change()
 	}
+
 	defer p.asRoot()()
 	if err != nil && !p.moved {
 		for _, server := range p.frozen {
@@ -333,6 +374,9 @@ func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 		}
 		return err
 	}
+
+	// The server is killed rather than asked to stop, because a requested stop would not be followed by a restart, and
+	// a hung server would ignore the request.
 	err = errors.Join(err, p.freeze(ctx)) // those that a supervisor has started meanwhile
 	for _, server := range p.frozen {
 		err = errors.Join(err, server.kill(ctx))
@@ -340,25 +384,48 @@ func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 	return err
 }
 
+// freezeAll is like freeze, but returns ErrUnseen if a server that this user cannot find has started since Look.
+func (p *Plan) freezeAll(ctx context.Context) error {
+	lockedBefore := p.inPlace() && sysinfo.Locked(p.Program)
+	if err := p.freeze(ctx); err != nil {
+		return err
+	}
+
+	// Ask for the lock twice, since a crash loop may start or end a server meanwhile.
+	if len(p.frozen) == 0 && lockedBefore && sysinfo.Locked(p.Program) {
+		return ErrUnseen
+	}
+	return nil
+}
+
 // freeze sends SIGSTOP to every server that runs the binary to be removed, so that none writes the journal during the
 // rollback. In a crash loop, these may differ from the process that Look found.
 func (p *Plan) freeze(ctx context.Context) (err error) {
 	defer p.asRoot()()
-	if !until(ctx, 2*stopTime, func() bool {
-		next := p.server
-		if next == nil || len(p.frozen) > 0 {
-			next, err = find(p.Program, p.file, p.guard, p.frozen...)
-			if next == nil {
-				return true
-			}
-		}
-		p.frozen = append(p.frozen, next)
-		err = next.stop(ctx)
-		return err != nil
-	}) {
+
+	finished := until(ctx, 2*stopTime, func() bool {
+		var found bool
+		found, err = p.freezeNext(ctx)
+		return !found || err != nil
+	})
+	if !finished {
 		return fmt.Errorf("new processes of %s keep starting; stop their supervisor, and repeat the command", p.Program)
 	}
 	return err
+}
+
+// freezeNext freezes one more server, beginning with the one that Look found. It reports whether there was one.
+func (p *Plan) freezeNext(ctx context.Context) (found bool, err error) {
+	next := p.server
+	if next == nil || len(p.frozen) > 0 {
+		next, err = find(p.Program, p.file, p.guard, p.frozen...)
+		if next == nil {
+			return false, err
+		}
+	}
+
+	p.frozen = append(p.frozen, next)
+	return true, next.stop(ctx)
 }
 
 // start waits for another process to start the restored binary, or starts it itself if the plan calls for that. pid is
@@ -369,6 +436,7 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	if unseen {
 		patience = unsupervisedTime
 	}
+
 	pid = p.await(ctx, patience)
 	switch {
 	case pid != 0 && unseen:
@@ -377,7 +445,9 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	case pid != 0 || p.Starter != Command:
 		return p.Starter, pid, nil
 	}
-	if pid, err = p.server.startAgain(ctx, p.Program, p.Args()); err != nil {
+
+	pid, err = p.server.startAgain(ctx, p.Program, p.Args())
+	if err != nil {
 		err = fmt.Errorf("%s is installed, but could not be started: %w", p.To, err)
 	}
 	return Command, pid, err

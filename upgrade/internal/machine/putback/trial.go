@@ -22,9 +22,10 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 		return err
 	}
 	if to != "" && to != j.OldVersion {
-		return &Obstacle{NoPrevious,
-			fmt.Sprintf("%s is on trial, and can only be rolled back to %s", j.NewVersion, j.OldVersion), []string{j.OldVersion}}
+		why := fmt.Sprintf("%s is on trial, and can only be rolled back to %s", j.NewVersion, j.OldVersion)
+		return &Obstacle{Reason: NoPrevious, Why: why, Kept: []string{j.OldVersion}}
 	}
+
 	p.From = j.NewVersion
 	p.To = j.OldVersion
 	if f.Recovery() == journal.StartRolledBack {
@@ -65,17 +66,20 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 		return err
 	}
 	defer s.Program.Close()
+
 	j := s.Journal.Now()
 	why := journal.CauseOperator.Failure("%s%s", journal.EndedBy, by)
 	if err := trialRefusal(j, f); err != nil {
 		return err
 	}
+
 	if p.Starter == Parent {
 		return s.Journal.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
 	}
 	if f.Recovery() == journal.StartRolledBack {
 		return nil // the server hung after restoring the files
 	}
+
 	if err := s.RestoreFiles(ctx, why); err != nil {
 		// Restore the journal, so that the frozen server can resume.
 		return errors.Join(err, j.Save(s.Program))

@@ -23,6 +23,7 @@ func (w *watchdog) handleTimeout() int {
 	if shuttingDown {
 		return 0
 	}
+
 	_, f, err := w.inspect()
 	if err != nil {
 		return w.logError(fmt.Errorf("it timed out, and is left running: %w", err))
@@ -30,16 +31,19 @@ func (w *watchdog) handleTimeout() int {
 	if f.Recovery() != journal.StartRollsBack {
 		return 0
 	}
+
 	why := journal.CauseUnready.Failure("did not become ready within %v", w.Confirm)
 	advice := guard.MoreTime
 	if w.booted {
 		why = journal.CauseOther.Failure("was not confirmed within %v of its start, and hung", w.Confirm)
 		advice = ""
 	}
+
 	if err := w.kill(why.Why); err != nil {
 		return w.logError(err)
 	}
-	return w.recoverServer(why.Reword("%s%s", why.Why, advice), true)
+	const killed = true
+	return w.recoverServer(why.Reword("%s%s", why.Why, advice), killed)
 }
 
 // kill kills the server and waits for its death. why describes the server's failure, for the error message.
@@ -64,14 +68,17 @@ func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 		return s, journal.Found{}, err
 	}
 	s.Program = p
+
 	j, err := s.Journal.Open(p)
 	if err != nil {
 		return s, journal.Found{}, err
 	}
+
 	if j.Guard != nil { // without a supervisor, there are no further starts
 		j.Starts = max(j.Starts, j.Guard.Limit)
 	}
-	f, err := s.Look(j, false) // the self-check does not apply to the watchdog
+	const unfit = false // the self-check does not apply to the watchdog
+	f, err := s.Look(j, unfit)
 	return s, f, err
 }
 
@@ -80,39 +87,48 @@ func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 // watchdog killed it. If it returns, the result is the watchdog's exit status.
 func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	outliveTerminal()
-	s, f, err := w.inspect()
+	started, found, err := w.inspect()
 	if err != nil {
 		return w.logError(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why.Why, err))
 	}
-	r := f.Recovery()
-	halfWay := f.Phase == journal.PhaseReplacing && f.Runs == swap.OldBinary // it died before the rename
-	if r == journal.StartServes && !killed && !halfWay && !w.Restart {
+
+	// A server that has died after it was confirmed is no longer the watchdog's concern.
+	recovery := found.Recovery()
+	diedBeforeRename := found.Phase == journal.PhaseReplacing && found.Runs == swap.OldBinary
+	confirmed := recovery == journal.StartServes && !diedBeforeRename
+	if confirmed && !killed && !w.Restart {
 		return 0
 	}
+
 	w.awaitFreePID()
 	if w.stoppedOnRequest() { // a terminal's signal may come a moment later than the death
 		return 0
 	}
-	if r == journal.StartRollsBack && !killed && w.deservesSecondStart(s) {
-		return w.startAgain(s, why)
-	}
-	what := "the watchdog starts the installed binary"
-	if r == journal.StartRolledBack && !killed {
-		why = why.Reword("died during its rollback (%s)", w.describeExit())
-	}
-	if r == journal.StartRollsBack {
-		why = w.explainExit(why)
-		what = "the watchdog rolls back to the previous binary and starts it"
-	}
-	w.log(fmt.Sprintf("it %s; %s", why.Why, what))
-	if r == journal.StartRollsBack {
-		if err := s.RestoreFiles(context.Background(), why); err != nil {
-			// If the journal was written, the next start retries the rollback.
-			w.logError(fmt.Errorf("it %s, and the rollback failed: %w", why.Why, err))
+
+	if recovery == journal.StartRollsBack {
+		if !killed && w.deservesSecondStart(started) {
+			return w.startAgain(started, why)
 		}
+		why = w.explainExit(why)
+		w.rollBack(started, why)
+	} else {
+		if recovery == journal.StartRolledBack && !killed {
+			why = why.Reword("died during its rollback (%s)", w.describeExit())
+		}
+		w.log("it " + why.Why + "; the watchdog starts the installed binary")
 	}
-	err = s.ExecAgain(append(w.env, w.lent.passOnExec()...))
+
+	err = started.ExecAgain(append(w.env, w.lent.passOnExec()...)) // returns only if it fails
 	return w.logError(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why.Why, w.binary, err))
+}
+
+// rollBack restores the previous binary after a failed trial. It only logs an error: if the journal was written, the
+// next start retries the rollback.
+func (w *watchdog) rollBack(started *guard.Started, why journal.Failure) {
+	w.log("it " + why.Why + "; the watchdog rolls back to the previous binary and starts it")
+	if err := started.RestoreFiles(context.Background(), why); err != nil {
+		w.logError(fmt.Errorf("it %s, and the rollback failed: %w", why.Why, err))
+	}
 }
 
 // killTimeout limits the wait for a killed process to die.

@@ -48,7 +48,8 @@ func (w *watchdog) killFrozen() int {
 	if err := w.kill(why); err != nil {
 		return w.logError(err)
 	}
-	return w.restart("it "+why+", and was killed", true)
+	const killed = true
+	return w.restart("it "+why+", and was killed", killed)
 }
 
 // classify returns what a wait status shows about the server's exit. A handler of a signal often exits with 128 plus
@@ -75,72 +76,116 @@ func classify(s unix.WaitStatus) crashlog.Exit {
 func (w *watchdog) restart(how string, killed bool) int {
 	outliveTerminal()
 	ctx := context.Background()
-	s, _, err := w.inspect()
+	started, _, err := w.inspect()
 	if err != nil {
 		return w.logError(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
 	}
-	j := s.Journal.Now()
-	if s.CrashedInApply() && !w.stoppedOnRequest() {
-		w.log("it died on a log entry of the new leader; the watchdog starts the prepared binary")
-		err := s.Journal.Edit(func(j *journal.Journal) { j.Escape.Crashes = j.Guard.Limit }) // there are no further starts
-		err = errors.Join(err, s.ExecAgain(append(w.env, w.lent.passOnExec()...)))
-		return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
+	state := started.Journal.Now()
+
+	if started.CrashedInApply() && !w.stoppedOnRequest() {
+		return w.escape(started)
 	}
-	if !j.Bake.Active() && !killed || w.stoppedOnRequest() {
+	responsible := state.Bake.Active() || killed
+	if !responsible || w.stoppedOnRequest() {
 		return 0
 	}
+
+	// Count the exit, unless a turn or put-back has changed the files. The next start handles that.
 	var why journal.Failure
-	if j.Bakes() { // otherwise a turn or put-back has changed the files, and the next start handles that
-		w.noteExit(crashlog.ExitUnknown)
-		exit := max(w.exit(), crashlog.TakeExit(s.Program))
-		restarts := true
-		err = s.Journal.Note(func(j *journal.Journal) {
-			restarts = j.Bake.Killed || j.Bake.CountExit(exit)
-			j.Bake.Killed = false
-		})
-		if !restarts {
+	if state.Bakes() {
+		var crashed bool
+		crashed, err = w.countExit(started)
+		if !crashed {
 			w.log("it has exited cleanly, and is not started again")
 			return 0
 		}
 		if err == nil {
-			why, err = s.FailBake(ctx)
+			why, err = started.FailBake(ctx)
 		}
 	}
-	if why.Why != "" {
+
+	rollsBack := why.Why != ""
+	if rollsBack {
 		w.log("it " + why.Why + "; the watchdog rolls back to the previous binary and starts it")
-		err = s.RestoreFiles(ctx, why)
+		err = started.RestoreFiles(ctx, why)
 	} else {
-		w.log(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), how))
+		w.log(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", state.Bake.Period(), how))
 	}
 	if err != nil {
 		w.logError(err)
 	}
-	if b := j.Bake; why.Why == "" && b.Crashes >= b.Limit {
-		// The binary keeps crashing but cannot be rolled back, so slow down its restarts.
-		until := time.Now().Add(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause))
-		for time.Now().Before(until) && !w.stoppedOnRequest() {
-			if now, err := journal.Load(s.Program); err == nil && !now.Bakes() { // put-back waits for a start
-				j = now
-				break
-			}
-			time.Sleep(deliveryTime)
-		}
+
+	// The binary keeps crashing but cannot be rolled back, so slow down its restarts.
+	if !rollsBack && state.Bake.Crashes >= state.Bake.Limit {
+		state = w.pause(started.Program, state)
 	}
+
+	stillObserved := !rollsBack && state.Bakes()
+	return w.execInstalled(ctx, started, stillObserved)
+}
+
+// escape restarts the last voter after a crash in Apply, so that it installs its prepared binary. If it returns, the
+// result is the watchdog's exit status.
+func (w *watchdog) escape(started *guard.Started) int {
+	w.log("it died on a log entry of the new leader; the watchdog starts the prepared binary")
+
+	// Without a supervisor there are no further starts, so the first crash reaches the limit.
+	editErr := started.Journal.Edit(func(j *journal.Journal) { j.Escape.Crashes = j.Guard.Limit })
+	execErr := started.ExecAgain(append(w.env, w.lent.passOnExec()...))
+	return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, errors.Join(editErr, execErr)))
+}
+
+// countExit records the observed server's exit in the journal, and reports whether it calls for a restart. It assumes
+// so if the journal cannot be consulted.
+func (w *watchdog) countExit(started *guard.Started) (restarts bool, err error) {
+	w.noteExit(crashlog.ExitUnknown) // TakeExit would otherwise wait for this process
+	exit := max(w.exit(), crashlog.TakeExit(started.Program))
+
+	restarts = true
+	err = started.Journal.Note(func(j *journal.Journal) {
+		restarts = j.Bake.Killed || j.Bake.CountExit(exit)
+		j.Bake.Killed = false
+	})
+	return restarts, err
+}
+
+// pause delays the restart of a binary that has reached its crash limit according to state, by a second more for each
+// further crash. It returns state, or the new journal if the observation has ended meanwhile.
+func (w *watchdog) pause(binary binfile.Program, state journal.Journal) journal.Journal {
+	excess := state.Bake.Crashes - state.Bake.Limit
+	end := time.Now().Add(min(time.Duration(1+excess)*time.Second, maxBakePause))
+
+	for time.Now().Before(end) && !w.stoppedOnRequest() {
+		if now, err := journal.Load(binary); err == nil && !now.Bakes() { // put-back waits for a start
+			return now
+		}
+		time.Sleep(deliveryTime)
+	}
+	return state
+}
+
+// execInstalled replaces this process with the installed binary, unless a stop was requested. If that binary is still
+// observed, it first starts a new watchdog. If it returns, the result is the watchdog's exit status.
+func (w *watchdog) execInstalled(ctx context.Context, started *guard.Started, observed bool) int {
 	w.awaitFreePID()
+
 	env := w.env
-	if why.Why == "" && j.Bakes() {
-		if next, err := Start(ctx, s, w.Config); err != nil {
+	if observed {
+		next, err := Start(ctx, started, w.Config)
+		if err != nil {
 			w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {
-			_ = s.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = next.PID }) // put-back reads this PID
-			env = append(env, linkEntry(s, next))
+			// put-back reads this PID.
+			_ = started.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = next.PID })
+			env = append(env, linkEntry(started, next))
 		}
 	}
+
 	if w.stoppedOnRequest() {
-		s.Watchdog.Over()
+		started.Watchdog.Over()
 		return 0
 	}
-	err = s.ExecAgain(append(env, w.lent.passOnExec()...))
-	s.Watchdog.Over()
+	err := started.ExecAgain(append(env, w.lent.passOnExec()...))
+	started.Watchdog.Over()
 	return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
 }

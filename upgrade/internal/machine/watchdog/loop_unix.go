@@ -3,6 +3,7 @@
 package watchdog
 
 import (
+	"os"
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
@@ -18,63 +19,89 @@ func (w *watchdog) run(messages <-chan message) int {
 	}
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
+
 	w.allow(w.Stop + w.Confirm + w.margin())
 	for {
 		select {
-		case s, ok := <-messages:
+		case msg, ok := <-messages:
 			if !ok { // the server has died, or another binary has closed the unknown descriptor
 				messages = nil
 				w.beats = false
-			} else if w.handleMessage(s) {
-				return 0
-			}
-		case sig := <-w.signals.c:
-			if w.Witness && w.server.exiting() { // a supervisor cleans up after the exit
 				continue
 			}
-			w.signals.add(sig, w.server)
-			if isStopSignal(sig) {
-				w.lent.release()
-				if w.Bake { // a server that survives it starts another watchdog
-					w.noteExit(crashlog.ExitClean)
-					return 0
-				}
+			if over := w.handleMessage(msg); over {
+				return 0
 			}
+
+		case sig := <-w.signals.c:
+			if over := w.handleSignal(sig); over {
+				return 0
+			}
+
 		case <-ticker.C:
 			w.releaseClosed()
 			if w.Bake && !w.bakeActive() {
 				return 0
 			}
-			switch {
-			case !w.overdue(interval):
-			case w.awaitPutBack(): // put-back has killed or resumed the server
+			if !w.overdue(interval) {
+				continue
+			}
+			if w.awaitPutBack() { // put-back has killed or resumed the server
 				w.left = w.frozenLimit()
-			case w.Bake:
-				return w.killFrozen()
-			default:
-				return w.handleTimeout()
-			}
-		case <-w.server.gone:
-			w.noteDeath()
-			if w.Witness {
-				w.noteExit(classify(w.exitStatus))
-				return 0
-			}
-			intended := w.stoppedOnRequest()
-			if !intended {
-				intended = !w.drainMessages(messages) // the server may have dismissed the watchdog
-			}
-			if intended {
-				w.noteExit(crashlog.ExitClean)
-				w.reportDoubtfulStop()
-				return 0
+				continue
 			}
 			if w.Bake {
-				return w.restart(w.describeExit(), false)
+				return w.killFrozen()
 			}
-			return w.recoverServer(w.exitFailure(w.exitStatus), false)
+			return w.handleTimeout()
+
+		case <-w.server.gone:
+			return w.handleDeath(messages)
 		}
 	}
+}
+
+// handleSignal processes a signal that this process has received, and reports whether the watchdog should exit.
+func (w *watchdog) handleSignal(sig os.Signal) (over bool) {
+	if w.Witness && w.server.exiting() { // a supervisor cleans up after the exit
+		return false
+	}
+
+	w.signals.add(sig, w.server)
+	if !isStopSignal(sig) {
+		return false
+	}
+
+	w.lent.release()
+	if w.Bake { // a server that survives the signal starts another watchdog
+		w.noteExit(crashlog.ExitClean)
+		return true
+	}
+	return false
+}
+
+// handleDeath recovers from the server's exit, unless that was intended or something else restarts the server. If it
+// returns, the result is the watchdog's exit status.
+func (w *watchdog) handleDeath(messages <-chan message) int {
+	w.noteDeath()
+	if w.Witness {
+		w.noteExit(classify(w.exitStatus))
+		return 0
+	}
+
+	// The server may have dismissed the watchdog in a message that is still unread.
+	intended := w.stoppedOnRequest() || !w.drainMessages(messages)
+	if intended {
+		w.noteExit(crashlog.ExitClean)
+		w.reportDoubtfulStop()
+		return 0
+	}
+
+	const killed = false
+	if w.Bake {
+		return w.restart(w.describeExit(), killed)
+	}
+	return w.recoverServer(w.exitFailure(w.exitStatus), killed)
 }
 
 // allow gives the server d from now before the watchdog treats it as hung. It has no effect in the observation, where
@@ -87,12 +114,18 @@ func (w *watchdog) allow(d time.Duration) {
 
 // overdue deducts one tick from the server's remaining time, and reports whether that time has run out. A ticker drops
 // the ticks of a process that is stopped, so Ctrl-Z and a suspended machine do not count. Nor does time in a debugger.
-// In the observation, the clock runs only if the server has announced heartbeats and a debugger can be ruled out.
 func (w *watchdog) overdue(tick time.Duration) bool {
 	debugged, seen := w.server.debugged()
-	if debugged || w.Bake && !(seen && w.beats) {
+	if debugged {
 		return false
 	}
+
+	// In the observation, the clock runs only if the server has announced heartbeats and a debugger can be ruled out.
+	expectsHeartbeats := w.beats && seen
+	if w.Bake && !expectsHeartbeats {
+		return false
+	}
+
 	w.left -= tick
 	return w.left < 0
 }
@@ -103,32 +136,45 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 	case guard.MsgSockets:
 		w.lent.release()
 		w.lent = m.lent
+
 	case guard.MsgExec: // no margin is needed, since the new binary does not guard itself before Boot
 		w.execed = true
 		w.booted = false
 		w.reportsClosed = false
 		w.beats = false
 		w.allow(w.Confirm)
+
 	case guard.MsgReportsClosed:
 		w.reportsClosed = true
+
 	case guard.MsgBooted:
 		w.booted = true
 		if w.reportsClosed {
 			w.lent.sendInodes(w.link)
 		}
 		w.allow(w.Confirm + w.margin())
+
 	case guard.MsgExtend:
 		w.allow(w.Confirm + w.margin())
+
 	case guard.MsgRollingBack:
 		w.allow(guard.RollbackTimeout)
+
 	case guard.MsgHeartbeatsOn, guard.MsgHeartbeat:
-		if w.Bake && !w.Witness {
-			w.beats, w.left = w.beats || m.Message == guard.MsgHeartbeatsOn, w.frozenLimit()
+		if !w.Bake || w.Witness {
+			return false
 		}
+		if m.Message == guard.MsgHeartbeatsOn {
+			w.beats = true
+		}
+		w.left = w.frozenLimit()
+
 	case guard.MsgDismiss:
 		w.lent.release() // first, because the server may exit as soon as the link closes
 		return true
+
 	default:
+		// The values from MsgClosed on carry the number of a socket that the server has closed.
 		if m.Message >= guard.MsgClosed {
 			w.lent.close(int(m.Message - guard.MsgClosed))
 		}

@@ -43,7 +43,8 @@ func (w *watchdog) startAgain(s *guard.Started, why journal.Failure) int {
 	if err != nil {
 		w.logError(fmt.Errorf("it gets no second start, for lack of a watchdog: %w", err))
 		w.Second = true
-		return w.recoverServer(why, false)
+		const killed = false
+		return w.recoverServer(why, killed)
 	}
 
 	w.log("it " + why.Why + "; the watchdog starts it once more, and rolls back if it exits again")

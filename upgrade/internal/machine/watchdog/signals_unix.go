@@ -74,19 +74,27 @@ func (l *signalLog) hangUp() time.Time {
 // recent signals. The package documentation has the rules as a table.
 func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	const panicked = 2 // the exit status of the Go runtime
-	killed := exitStatus.Signaled() && exitStatus.Signal() == unix.SIGKILL
+	signaled := exitStatus.Signaled()
+	sig := exitStatus.Signal()
+	code := exitStatus.ExitStatus()
+
+	stoppedBySignal := sig == unix.SIGHUP || isStopSignal(sig)
+	killed := signaled && sig == unix.SIGKILL
+	fatalSignal := signaled && !killed
 	hangUpAge := died.Sub(l.hangUp())
+
 	switch {
-	case exitStatus.Signaled() && (exitStatus.Signal() == unix.SIGHUP || isStopSignal(exitStatus.Signal())):
+	case signaled && stoppedBySignal:
 		return true
-	case exitStatus.Signaled() && !killed, exitStatus.ExitStatus() == panicked:
+	case fatalSignal || code == panicked:
 		// A crash counts as requested only right after a stop signal.
 		return l.stopAge(died) < reactionTime
 	case l.stopAge(died) < shutdownTime:
 		return true
 	case killed || hangUpAge < -reactionTime:
+		// SIGHUP explains neither a SIGKILL, nor an exit that came well before it.
 		return false
-	case exitStatus.ExitStatus() == 0 || exitStatus.ExitStatus() == 128+int(unix.SIGHUP):
+	case code == 0 || code == 128+int(unix.SIGHUP):
 		// An orderly exit may be the end of a graceful shutdown that SIGHUP began.
 		return hangUpAge < shutdownTime
 	}
@@ -98,7 +106,8 @@ func isStopSignal(sig os.Signal) bool { return sig == unix.SIGINT || sig == unix
 // noteDeath records the server's exit status and time of death. If the terminal closes with the server, it briefly
 // waits for the resulting signals.
 func (w *watchdog) noteDeath() {
-	w.diedAt, w.exitStatus = time.Now(), w.server.exitStatus()
+	w.diedAt = time.Now()
+	w.exitStatus = w.server.exitStatus()
 	w.traced = w.readTrace()
 	if w.signals.terminalCloses {
 		time.Sleep(deliveryTime)

@@ -42,25 +42,28 @@ type receiver struct {
 
 // Read reads from the socket to the server, and collects any file descriptors passed with the data in r.descriptors.
 func (r *receiver) Read(b []byte) (n int, err error) {
-	c, err := r.file.SyscallConn()
+	conn, err := r.file.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
+
 	oob := make([]byte, 4<<10) // more than any message carries
 	var readErr error
 	oobLen := 0
-	err = c.Read(func(fd uintptr) bool {
+	waitErr := conn.Read(func(fd uintptr) (done bool) {
 		n, oobLen, _, _, readErr = unix.Recvmsg(int(fd), b, oob, 0)
 		return !errors.Is(readErr, unix.EAGAIN) && !errors.Is(readErr, unix.EINTR)
 	})
-	if err = errors.Join(err, readErr); err != nil {
+	if err := errors.Join(waitErr, readErr); err != nil {
 		return 0, err
 	}
+
 	messages, _ := unix.ParseSocketControlMessage(oob[:oobLen])
 	for _, m := range messages {
 		fds, _ := unix.ParseUnixRights(&m)
 		r.descriptors = append(r.descriptors, fds...)
 	}
+
 	if n == 0 {
 		return 0, io.EOF
 	}
@@ -73,21 +76,26 @@ func (r *receiver) Read(b []byte) (n int, err error) {
 func (r *receiver) takeSockets(variable string, server int) *heldSockets {
 	s := &heldSockets{variable: variable, server: guard.SocketView{Process: strconv.Itoa(server)}}
 	for i, from := range r.descriptors {
-		lent := lentSocket{fd: -1}
-		fd, err := unix.FcntlInt(uintptr(from), unix.F_DUPFD_CLOEXEC, guard.FirstSocketFD+i)
-		unix.Close(from)
-		var st unix.Stat_t
-		switch {
-		case err != nil:
-		case fd != guard.FirstSocketFD+i || unix.Fstat(fd, &st) != nil:
-			unix.Close(fd)
-		default:
-			lent = lentSocket{fd, uint64(st.Ino)}
-		}
-		s.sockets = append(s.sockets, lent)
+		s.sockets = append(s.sockets, moveSocket(from, guard.FirstSocketFD+i))
 	}
 	r.descriptors = nil
 	return s
+}
+
+// moveSocket gives the descriptor from the number to. If that fails or the number is taken, it closes the socket.
+func moveSocket(from, to int) lentSocket {
+	fd, err := unix.FcntlInt(uintptr(from), unix.F_DUPFD_CLOEXEC, to)
+	unix.Close(from)
+	if err != nil {
+		return lentSocket{fd: -1}
+	}
+
+	var stat unix.Stat_t
+	if fd != to || unix.Fstat(fd, &stat) != nil {
+		unix.Close(fd)
+		return lentSocket{fd: -1}
+	}
+	return lentSocket{fd: fd, inode: uint64(stat.Ino)}
 }
 
 // close closes socket number n, if it is still open.
@@ -185,6 +193,7 @@ func (w *watchdog) releaseClosed() {
 	if s == nil || !w.execed || w.reportsClosed {
 		return
 	}
+
 	var held []uint64
 	for _, lent := range s.sockets {
 		if lent.fd >= 0 {
@@ -194,16 +203,21 @@ func (w *watchdog) releaseClosed() {
 	if len(held) == 0 {
 		return
 	}
+
 	closed, known := s.server.Closed(held)
-	s.unseen++
 	if known {
 		s.unseen = 0
+	} else {
+		s.unseen++
 	}
+
 	for n, lent := range s.sockets {
 		if slices.Contains(closed, lent.inode) {
 			s.close(n)
 		}
 	}
+
+	// The server cannot be inspected, and a copy might block an address that it has given up.
 	if w.booted && s.unseen > maxUnseen {
 		s.release()
 	}

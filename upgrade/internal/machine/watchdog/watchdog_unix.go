@@ -44,67 +44,95 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	}
 	env := startup.Environ()
 	line, err := json.Marshal(setup{
-		Config: c, Identity: s.Identity, Program: []byte(s.Program.Path), Dir: []byte(dir),
-		Args: joinWords(s.Start.Args), Env: joinWords(env), Umask: s.Start.Umask,
+		Config:   c,
+		Identity: s.Identity,
+		Program:  []byte(s.Program.Path),
+		Dir:      []byte(dir),
+		Args:     joinWords(s.Start.Args),
+		Env:      joinWords(env),
+		Umask:    s.Start.Umask,
 	})
 	if err != nil {
 		return nil, err
 	}
-	pid := strconv.Itoa(os.Getpid())
-	syscall.ForkLock.RLock() // block forks until the sockets are close-on-exec
-	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
-	if err == nil {
-		unix.CloseOnExec(ends[0])
-		unix.CloseOnExec(ends[1])
-	}
-	syscall.ForkLock.RUnlock()
+
+	ourEnd, theirEnd, err := socketPair()
 	if err != nil {
-		return nil, os.NewSyscallError("socketpair", err)
+		return nil, err
 	}
-	start := s.Start
-	until := "until its upgrade is confirmed"
-	switch {
-	case c.Bake:
-		until = "while its release is observed"
-	case c.Restart:
-		until = "until it has restarted"
-	}
-	env = append(env, WatchEnv+"=3:"+pid)
+
+	serverPID := strconv.Itoa(os.Getpid())
+	env = append(env, WatchEnv+"=3:"+serverPID)
 	if !c.Witness && hasReplacer.Load() {
 		env = append(env, fromMainEnv+"=1")
 	}
-	start.Args = []string{start.Args[0], "(watches process " + pid + " " + until + ")"}
-	watchdog, err := start.ForkExec(c.executable(s.Program), &syscall.ProcAttr{
+	start := s.Start
+	start.Args = []string{start.Args[0], "(watches process " + serverPID + " " + c.purpose() + ")"}
+	pid, err := start.ForkExec(c.executable(s.Program), &syscall.ProcAttr{
 		Dir: dir,
 		Env: env,
 		// The watchdog may exec the server, which then needs the same standard streams.
-		Files: []uintptr{0, 1, 2, uintptr(ends[1])},
+		Files: []uintptr{0, 1, 2, uintptr(theirEnd)},
 	})
-	unix.Close(ends[1])
+	unix.Close(theirEnd)
 	if err != nil {
-		unix.Close(ends[0])
+		unix.Close(ourEnd)
 		return nil, err
 	}
-	startup.AddChild(watchdog)
-	k := guard.NewLink(ends[0], watchdog)
-	k.File.SetWriteDeadline(time.Now().Add(readyTimeout))
-	_, err = k.File.Write(append(line, '\n'))
-	select {
-	case <-k.Ready:
-		if err == nil {
-			return k, nil
-		}
-	case <-k.Ended:
-		err = fmt.Errorf("it exited immediately (%s); %s", exitText(k.ExitStatus), startHint)
-	case <-time.After(readyTimeout):
-		err = fmt.Errorf("it did not start monitoring within %v: %w; %s", readyTimeout, os.ErrDeadlineExceeded, startHint)
-	case <-ctx.Done():
-		err = context.Cause(ctx)
+	startup.AddChild(pid)
+
+	link := guard.NewLink(ourEnd, pid)
+	if err := sendSetup(ctx, link, line); err != nil {
+		_ = unix.Kill(pid, unix.SIGKILL)
+		link.File.Close()
+		<-link.Ended
+		return nil, err
 	}
-	_ = unix.Kill(watchdog, unix.SIGKILL)
-	k.File.Close()
-	<-k.Ended
-	return nil, err
+	return link, nil
+}
+
+// socketPair returns two connected sockets that are closed on exec.
+func socketPair() (a, b int, err error) {
+	syscall.ForkLock.RLock() // block forks until the sockets are close-on-exec
+	defer syscall.ForkLock.RUnlock()
+
+	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err != nil {
+		return 0, 0, os.NewSyscallError("socketpair", err)
+	}
+	unix.CloseOnExec(ends[0])
+	unix.CloseOnExec(ends[1])
+	return ends[0], ends[1], nil
+}
+
+// sendSetup sends line, the encoded setup, to a new watchdog, and waits until that is ready.
+func sendSetup(ctx context.Context, link *guard.Link, line []byte) error {
+	link.File.SetWriteDeadline(time.Now().Add(readyTimeout))
+	_, writeErr := link.File.Write(append(line, '\n'))
+
+	// The watchdog's exit or a timeout explains more than a failed write.
+	select {
+	case <-link.Ready:
+		return writeErr
+	case <-link.Ended:
+		return fmt.Errorf("it exited immediately (%s); %s", exitText(link.ExitStatus), startHint)
+	case <-time.After(readyTimeout):
+		return fmt.Errorf("it did not start monitoring within %v: %w; %s",
+			readyTimeout, os.ErrDeadlineExceeded, startHint)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// purpose returns how long the watchdog is needed, for its command line in the process list.
+func (c Config) purpose() string {
+	switch {
+	case c.Bake:
+		return "while its release is observed"
+	case c.Restart:
+		return "until it has restarted"
+	}
+	return "until its upgrade is confirmed"
 }
 
 // executable returns the path from which to start a watchdog for the binary p. That is the running binary, unless it has
@@ -156,71 +184,114 @@ type message struct {
 func watch(back guard.RestoreFunc, spec string) int {
 	signals := newSignalLog() // first, since a signal that stops the server may reach this process at any time
 	sched.ReserveThreads()
-	text, pidText, _ := strings.Cut(spec, ":")
-	fd, err := strconv.Atoi(text)
-	pid, err2 := strconv.Atoi(pidText)
-	if err != nil || err2 != nil || fd < 3 {
+
+	fd, pid, ok := parseSpec(spec)
+	if !ok {
 		return 2
 	}
 	unix.CloseOnExec(fd)
 	unix.SetNonblock(fd, true)
-	file := os.NewFile(uintptr(fd), "server")
-	w := &watchdog{back: back, pid: pid, link: file, signals: signals}
-	r := &receiver{file: file}
-	reader := bufio.NewReader(r)
-	file.SetReadDeadline(time.Now().Add(readyTimeout))
-	line, err := reader.ReadBytes('\n')
-	file.SetReadDeadline(time.Time{})
-	if err != nil {
-		return 2 // the server has died before it was watched
-	}
-	var c setup
-	if err := json.Unmarshal(line, &c); err != nil || len(c.Args) == 0 {
+	link := os.NewFile(uintptr(fd), "server")
+	source := &receiver{file: link}
+	reader := bufio.NewReader(source)
+
+	settings, ok := readSetup(link, reader)
+	if !ok {
 		return 2
 	}
-	w.Config, w.binary, w.env = c.Config, string(c.Program), splitWords(c.Env)
-	w.id = c.Identity
-	w.start = startup.Start{Args: splitWords(c.Args), Dir: string(c.Dir), Umask: c.Umask}
+	w := &watchdog{
+		Config:   settings.Config,
+		binary:   string(settings.Program),
+		start:    startup.Start{Args: splitWords(settings.Args), Dir: string(settings.Dir), Umask: settings.Umask},
+		env:      splitWords(settings.Env),
+		id:       settings.Identity,
+		back:     back,
+		pid:      pid,
+		link:     link,
+		signals:  signals,
+		noteExit: func(crashlog.Exit) {},
+	}
 	if !runsFrom(w.binary) {
 		return 2 // the caller is not the server; never exec a foreign binary
 	}
+
 	w.server = watchParent(pid)
-	if w.server == nil {
+	if w.server == nil { // it has already exited
 		return 0
 	}
-	w.noteExit = func(crashlog.Exit) {}
 	if w.Bake {
 		w.noteExit = crashlog.AwaitExit(binfile.Program{Path: w.binary})
 	}
+
 	// The name would be "exe". Unlike /proc/self/comm, this file stays writable if core dumps are forbidden.
 	_ = os.WriteFile("/proc/self/task/"+strconv.Itoa(os.Getpid())+"/comm", []byte(filepath.Base(w.binary)), 0)
-	if _, seen := w.server.debugged(); !seen && w.Bake && !w.Witness && runtime.GOOS == "linux" {
-		w.log("/proc hides it, so it is not restarted if it freezes; in that case, run put-back as root")
-	}
+	w.reportHiddenServer()
 	w.reportEarlyJobs()
-	if _, err := file.Write([]byte{'.'}); err != nil {
+
+	// Report to the server that the watchdog is ready.
+	if _, err := link.Write([]byte{'.'}); err != nil {
 		return 2
 	}
 	messages := make(chan message, 16)
-	go func() {
-		defer close(messages)
-		for {
-			b, err := reader.ReadByte()
+	go readMessages(reader, source, pid, messages)
+	return w.run(messages)
+}
+
+// parseSpec splits the value of WatchEnv into the descriptor of the link and the server's PID.
+func parseSpec(spec string) (fd, pid int, ok bool) {
+	fdText, pidText, _ := strings.Cut(spec, ":")
+	fd, fdErr := strconv.Atoi(fdText)
+	pid, pidErr := strconv.Atoi(pidText)
+	return fd, pid, fdErr == nil && pidErr == nil && fd >= 3
+}
+
+// readSetup reads the server's first line through reader, which buffers link. It reports false if that line is missing
+// or invalid.
+func readSetup(link *os.File, reader *bufio.Reader) (setup, bool) {
+	link.SetReadDeadline(time.Now().Add(readyTimeout))
+	line, err := reader.ReadBytes('\n')
+	link.SetReadDeadline(time.Time{})
+	if err != nil {
+		return setup{}, false // the server has died before it was watched
+	}
+
+	var settings setup
+	if err := json.Unmarshal(line, &settings); err != nil || len(settings.Args) == 0 {
+		return setup{}, false
+	}
+	return settings, true
+}
+
+// reportHiddenServer logs if the watchdog should restart a frozen server, but cannot rule out a debugger.
+func (w *watchdog) reportHiddenServer() {
+	_, seen := w.server.debugged()
+	watchesHeartbeats := w.Bake && !w.Witness
+	if !seen && watchesHeartbeats && runtime.GOOS == "linux" {
+		w.log("/proc hides it, so it is not restarted if it freezes; in that case, run put-back as root")
+	}
+}
+
+// readMessages sends the messages of the server with the given PID to messages, and closes that channel when the link
+// ends. reader buffers source, which collects the descriptors that come with a message.
+func readMessages(reader *bufio.Reader, source *receiver, server int, messages chan<- message) {
+	defer close(messages)
+
+	for {
+		kind, err := reader.ReadByte()
+		if err != nil {
+			return
+		}
+
+		msg := message{Message: guard.Message(kind)}
+		if msg.Message == guard.MsgSockets { // a line with the description of the sockets follows
+			line, err := reader.ReadString('\n')
 			if err != nil {
 				return
 			}
-			m := message{Message: guard.Message(b)}
-			if m.Message == guard.MsgSockets {
-				line, err := reader.ReadString('\n')
-				if err != nil {
-					return
-				}
-				m.lent = r.takeSockets(strings.TrimSuffix(line, "\n"), pid)
-			}
-			messages <- m
+			msg.lent = source.takeSockets(strings.TrimSuffix(line, "\n"), server)
 		}
-	}()
-	return w.run(messages)
+		messages <- msg
+	}
 }
 
 // runsFrom reports whether this process runs the binary at path or the one that it has replaced.
