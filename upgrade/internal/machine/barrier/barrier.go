@@ -65,13 +65,19 @@ func (b Barrier) read(name string) (m mark, err error) {
 // Set durably records in the named file why the given binary bars older ones. If why is "", it removes the file, unless
 // another binary has written it.
 func (b Barrier) Set(name, version string, program archive.Digest, why string) error {
-	switch was, _ := b.read(name); {
-	case was.Program == program && why == "":
-		return os.Remove(filepath.Join(b.Dir, name))
-	case was.Program == program, why == "", b.Dir == "":
+	stored, _ := b.read(name)
+	ownFile := stored.Program == program
+	if why == "" {
+		if ownFile {
+			return os.Remove(filepath.Join(b.Dir, name))
+		}
 		return nil
 	}
-	text, _ := json.Marshal(mark{version, program, b.From, why})
+	if ownFile || b.Dir == "" {
+		return nil
+	}
+
+	text, _ := json.Marshal(mark{Version: version, Program: program, From: b.From, Why: why})
 	return durable.WriteFile(filepath.Join(b.Dir, name), append(text, '\n'), 0o600)
 }
 

@@ -60,20 +60,32 @@ type Set struct {
 // New returns the Set that manages the binary files of the process c.Started. It uses the built-in Replacer if there is
 // one, and otherwise the application's, with a time limit.
 func New(c Config) *Set {
-	p := c.Started.Program
+	program := c.Started.Program
+
 	// An invalid name refuses upgrades, and must not prevent a rollback.
-	all := swap.ValidCompanions(p, slices.Concat(c.Companions, c.Started.Journal.Now().KnownCompanions()))
-	if e := c.Builtin; e == nil {
-		c.Replacer = Bounded(c.Replacer)
+	known := c.Started.Journal.Now().KnownCompanions()
+	companions := swap.ValidCompanions(program, slices.Concat(c.Companions, known))
+
+	var replacer Replacer
+	if c.Builtin == nil {
+		replacer = Bounded(c.Replacer)
 	} else {
-		e.Companions, e.Former = all, all[len(swap.ValidCompanions(p, c.Companions)):]
-		c.Replacer = e
+		// The configured companions come first. Only earlier releases have listed the rest.
+		configured := swap.ValidCompanions(program, c.Companions)
+		c.Builtin.Companions = companions
+		c.Builtin.Former = companions[len(configured):]
+		replacer = c.Builtin
 	}
+
 	return &Set{
-		started: c.Started, log: c.Log, replacer: serial{r: c.Replacer, lock: c.Started.Files}, builtin: c.Builtin,
-		files:   &swap.Executable{Program: p, Companions: all, Copier: c.Copier},
-		target:  make(chan struct{}, 1),
-		scratch: make(chan struct{}, 1), running: binfile.StampOf(binfile.Info(p)),
+		started:  c.Started,
+		log:      c.Log,
+		replacer: serial{r: replacer, lock: c.Started.Files},
+		builtin:  c.Builtin,
+		files:    &swap.Executable{Program: program, Companions: companions, Copier: c.Copier},
+		target:   make(chan struct{}, 1),
+		scratch:  make(chan struct{}, 1),
+		running:  binfile.StampOf(binfile.Info(program)),
 	}
 }
 

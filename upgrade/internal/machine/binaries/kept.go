@@ -55,33 +55,54 @@ func (s *Set) OnDisk() []string {
 // because a replacement would keep only one of them for a rollback. Call it before this member's turn. A failure is
 // only logged, since it merely costs a rollback target.
 func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
-	j := s.started.Journal.Now()
-	p := s.started.Program
-	if !j.Idle() || p.Path == "" {
+	state := s.started.Journal.Now()
+	if !state.Idle() || s.started.Program.Path == "" {
 		return
 	}
+
 	err := s.whileIdle(func() error {
 		defer s.trackLink()()
-		var previous, current error
-		// A fleet may still roll back to a version between its limit and the running one. To accept that archive,
-		// the member needs an older binary as the lower bound, even one that cannot read the data.
-		needsBound := j.Fleet.Oldest != "" && j.Fleet.Oldest != s.started.Identity.Version
-		switch target := j.Target(); {
-		case target == nil || target.New != running:
-		case target.Shut && !needsBound: // the previous binary cannot read the data, so no older one can
-			previous = s.deleteKept()
-		default:
-			previous = swap.KeepVersion(s.files, ctx, binfile.VersionOf(target.OldVersion, target.Old), true)
-		}
-		if now, err := (durable.OS{}).Lstat(p.Path); err == nil && now.Same(binfile.Info(p)) {
-			current = swap.KeepVersion(s.files, ctx, binfile.VersionOf(s.started.Identity.Version, running), false)
-		}
-		return errors.Join(previous, current)
+		return errors.Join(s.keepPrevious(ctx, &state, running), s.keepRunning(ctx, running))
 	})
+
 	// If a privileged helper installs the binaries, we may not write there, and only the previous one is kept.
-	if err != nil && !(s.builtin == nil && errors.Is(err, fs.ErrPermission)) {
+	expected := s.builtin == nil && errors.Is(err, fs.ErrPermission)
+	if err != nil && !expected {
 		s.log.Warn("cannot keep the binaries that a rollback may go to", "error", err)
 	}
+}
+
+// The files that swap.KeepVersion can preserve.
+const (
+	fromInstalled = false
+	fromPrevious  = true
+)
+
+// keepPrevious gives the previous binary a versioned name, if it is the rollback target of the binary with the digest
+// running. If it can no longer be used, keepPrevious deletes all kept binaries instead.
+func (s *Set) keepPrevious(ctx context.Context, state *journal.Journal, running archive.Digest) error {
+	target := state.Target()
+	if target == nil || target.New != running {
+		return nil
+	}
+
+	// A fleet may still roll back to a version between its limit and the running one. To accept that archive,
+	// the member needs an older binary as the lower bound, even one that cannot read the data.
+	needsBound := state.Fleet.Oldest != "" && state.Fleet.Oldest != s.started.Identity.Version
+	if target.Shut && !needsBound { // the previous binary cannot read the data, so no older one can
+		return s.deleteKept()
+	}
+	return swap.KeepVersion(s.files, ctx, binfile.VersionOf(target.OldVersion, target.Old), fromPrevious)
+}
+
+// keepRunning gives the running binary, whose digest is running, a versioned name if it is still installed.
+func (s *Set) keepRunning(ctx context.Context, running archive.Digest) error {
+	program := s.started.Program
+	installed, err := durable.OS{}.Lstat(program.Path)
+	if err != nil || !installed.Same(binfile.Info(program)) {
+		return nil
+	}
+	return swap.KeepVersion(s.files, ctx, binfile.VersionOf(s.started.Identity.Version, running), fromInstalled)
 }
 
 // Prune makes the rollback target the previous binary once the run r has ended, and deletes the binaries that can no
@@ -97,30 +118,43 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 
 	defer s.HoldTarget()()
 	running := s.started.Identity.Version
-	good := slices.DeleteFunc(slices.Clone(r.Ran), func(ran string) bool { return slices.Contains(r.Rejected, ran) })
-	if target := cmp.Or(decide.Before(good, running), decide.Before(r.Ran, running)); target != "" {
+	if target := rollbackVersion(&r, running); target != "" {
 		if err := s.makePrevious(ctx, target); err != nil {
 			return err
 		}
 	}
-	last := "" // the last version that ran on all members
-	if n := len(r.Ran); n > 0 {
-		last = r.Ran[n-1]
+
+	needed := s.neededVersions(&r)
+	keep := func(v binfile.Version) bool {
+		if len(r.Ran) == 0 {
+			return true // no version is known to have run on all members
+		}
+		lastOnAll := r.Ran[len(r.Ran)-1]
+
+		// Until this member is on that version, any version that has run on all members may become its target.
+		mayBeTarget := lastOnAll != running && slices.Contains(r.Ran, v.Name)
+		return lastOnAll == "" || mayBeTarget || slices.Contains(needed, v.Name)
 	}
-	needed := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
-	if earlier := s.started.Journal.Now().Kept; earlier == nil || !earlier.Shut {
-		good := decide.LastGood(&r)
-		needed = append(needed, good, s.lowerBound(decide.ArchiveOf(&r, good).Version))
+	return s.whileIdle(func() error { return swap.DropVersions(s.files, keep) })
+}
+
+// rollbackVersion returns the version that ran on all members before running, or "". It prefers one that was not
+// rejected.
+func rollbackVersion(run *tracking.Run, running string) string {
+	good := slices.DeleteFunc(slices.Clone(run.Ran), func(ran string) bool { return slices.Contains(run.Rejected, ran) })
+	return cmp.Or(decide.Before(good, running), decide.Before(run.Ran, running))
+}
+
+// neededVersions returns the versions that stay after run in any case: those that a fleet needs to admit an older
+// archive, and the last good one unless a rollback is forbidden.
+func (s *Set) neededVersions(run *tracking.Run) []string {
+	needed := []string{s.lowerBound(run.Fleet.Target.Version), s.lowerBound(run.Fleet.Before.Version)}
+	if earlier := s.started.Journal.Now().Kept; earlier != nil && earlier.Shut {
+		return needed
 	}
 
-	return s.whileIdle(func() error {
-		return swap.DropVersions(s.files, func(v binfile.Version) bool {
-			// Keep a binary if no version is known to have run on all members, if it has and this member is not on the
-			// last such version, if it is the last good one, or if a fleet needs it to admit an older archive.
-			mayBeTarget := last != running && slices.Contains(r.Ran, v.Name)
-			return last == "" || mayBeTarget || slices.Contains(needed, v.Name)
-		})
-	})
+	good := decide.LastGood(run)
+	return append(needed, good, s.lowerBound(decide.ArchiveOf(run, good).Version))
 }
 
 // lowerBound returns the newest kept version that is no newer than target, so that Prune does not delete it. A fleet
@@ -128,7 +162,10 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 // running or the previous binary serves that purpose.
 func (s *Set) lowerBound(target string) (newest string) {
 	for _, have := range s.OnDisk() {
-		if version.AtMost(have, target) && (newest == "" || version.AtMost(newest, have)) {
+		if !version.AtMost(have, target) {
+			continue
+		}
+		if newest == "" || version.AtMost(newest, have) {
 			newest = have
 		}
 	}
@@ -182,45 +219,67 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 	if err != nil {
 		return err
 	}
+
 	all, err := binfile.Versions(s.started.Program)
-	i := slices.IndexFunc(all, func(v binfile.Version) bool { return v.Name == version && !v.Is(running) })
-	if err != nil || i < 0 {
+	if err != nil {
 		return err
 	}
-	kept := all[i]
-	was := s.started.Journal.Now().Target()
-	if was != nil && was.New != running {
-		was = nil
+	i := slices.IndexFunc(all, func(v binfile.Version) bool { return v.Name == version && !v.Is(running) })
+	if i < 0 {
+		return nil
 	}
-	if was != nil && was.OldVersion == version && !kept.Is(was.Old) {
+	kept := all[i]
+
+	current := s.started.Journal.Now().Target()
+	if current != nil && current.New != running {
+		current = nil // it is the target of another binary
+	}
+	if current != nil && current.OldVersion == version && !kept.Is(current.Old) {
 		return nil // the previous binary is another build of that version
 	}
-	return s.whileIdle(func() error {
-		// This only removes a link, so the digest can wait until a rollback reads the file.
-		if was != nil && kept.Is(was.Old) && s.isPrevious(kept) {
-			return swap.RecallVersion(s.files, ctx, kept)
-		}
-		digest, err := swap.DigestOfVersion(s.files, ctx, kept)
-		if err != nil {
-			return err
-		}
-		if was != nil && was.Old == digest { // it is the target already, or a call was interrupted
-			return swap.RecallVersion(s.files, ctx, kept)
-		}
-		target := journal.RollbackTarget{Old: digest, OldVersion: version, New: running, NewVersion: s.started.Identity.Version}
-		if was != nil {
-			target.Run = was.Run
-			target.Shut = was.Shut
-			if err := swap.KeepVersion(s.files, ctx, binfile.VersionOf(was.OldVersion, was.Old), true); err != nil {
-				return err
-			}
-		}
-		// Update the journal first: after a crash, the next call still finds the kept file and finishes the job.
-		if err := s.setTarget(target); err != nil {
-			return err
-		}
+
+	return s.whileIdle(func() error { return s.recall(ctx, kept, current, running) })
+}
+
+// recall makes kept the previous binary and the rollback target of the binary with the digest running. current is the
+// target so far, or nil. The caller must have exclusive access to the binaries.
+func (s *Set) recall(ctx context.Context, kept binfile.Version, current *journal.RollbackTarget,
+	running archive.Digest) error {
+	// This only removes a link, so the digest can wait until a rollback reads the file.
+	if current != nil && kept.Is(current.Old) && s.isPrevious(kept) {
 		return swap.RecallVersion(s.files, ctx, kept)
-	})
+	}
+
+	digest, err := swap.DigestOfVersion(s.files, ctx, kept)
+	if err != nil {
+		return err
+	}
+	if current != nil && current.Old == digest { // it is the target already, or a call was interrupted
+		return swap.RecallVersion(s.files, ctx, kept)
+	}
+
+	target := journal.RollbackTarget{
+		Old:        digest,
+		OldVersion: kept.Name,
+		New:        running,
+		NewVersion: s.started.Identity.Version,
+	}
+	if current != nil {
+		target.Run = current.Run
+		target.Shut = current.Shut
+
+		// The previous binary is about to be overwritten, so it needs a name of its own.
+		displaced := binfile.VersionOf(current.OldVersion, current.Old)
+		if err := swap.KeepVersion(s.files, ctx, displaced, fromPrevious); err != nil {
+			return err
+		}
+	}
+
+	// Update the journal first: after a crash, the next call still finds the kept file and finishes the job.
+	if err := s.setTarget(target); err != nil {
+		return err
+	}
+	return swap.RecallVersion(s.files, ctx, kept)
 }
 
 // isPrevious reports whether the kept version v is a hard link to the previous binary.

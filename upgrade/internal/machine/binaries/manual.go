@@ -38,6 +38,7 @@ func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (manual 
 		return false, err
 	}
 	defer now.Close()
+
 	file := binfile.StampOf(binfile.Info(now))
 	s.mu.Lock()
 	s.displaced = file
@@ -46,6 +47,7 @@ func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (manual 
 	if untouched {
 		return false, nil
 	}
+
 	onDisk, err := now.Digest(ctx)
 	if err != nil {
 		return false, err
@@ -80,7 +82,10 @@ func (s *Set) ChangedSincePrepare() bool {
 	was := s.displaced
 	s.mu.Unlock()
 	now, err := durable.OS{}.Lstat(s.started.Program.Path)
-	return !was.File(now) && (err == nil || errors.Is(err, fs.ErrNotExist))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	return !was.File(now)
 }
 
 // Installed reports whether the file at the binary's path has the given digest.
@@ -97,6 +102,7 @@ func (s *Set) AtPath(ctx context.Context) string {
 	if !s.started.Journal.Now().Idle() || p.Path == "" {
 		return ""
 	}
+
 	info, err := durable.OS{}.Lstat(p.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.AtPathNone
@@ -104,6 +110,7 @@ func (s *Set) AtPath(ctx context.Context) string {
 	if err != nil || binfile.StampOf(info).File(binfile.Info(p)) {
 		return ""
 	}
+
 	installed, _ := s.InstalledDigest(ctx)
 	if running, err := p.Digest(ctx); err != nil || running == installed {
 		return ""
@@ -113,33 +120,38 @@ func (s *Set) AtPath(ctx context.Context) string {
 
 // InstalledDigest returns the digest of the file at the binary's path. It reads the file only if that has changed.
 func (s *Set) InstalledDigest(ctx context.Context) (archive.Digest, error) {
-	p := s.started.Program
-	if info, err := os.Stat(p.Path); err == nil && !info.Mode().IsRegular() { // opening a FIFO would block
-		return "", binfile.NotRegularError(p.Path, info.Mode())
+	running := s.started.Program
+	if info, err := os.Stat(running.Path); err == nil && !info.Mode().IsRegular() { // opening a FIFO would block
+		return "", binfile.NotRegularError(running.Path, info.Mode())
 	}
-	now, err := binfile.At(p.Path)
+
+	installed, err := binfile.At(running.Path)
 	if err != nil {
 		return "", errors.Unwrap(err) // without the mention of the running binary
 	}
-	defer now.Close()
-	info := binfile.Info(now)
+	defer installed.Close()
+	info := binfile.Info(installed)
 	stamp := binfile.StampOf(info).Settled(time.Now())
+
+	// Two digests are cached: that of the running binary, and that of the last other file at its path.
 	s.mu.Lock()
-	known := s.foreign
-	digest := s.foreignDigest
+	cachedFile := s.foreign
+	cachedDigest := s.foreignDigest
 	s.mu.Unlock()
-	switch {
-	case stamp.File(binfile.Info(p)):
-		return p.Digest(ctx)
-	case known.Untouched(info):
-		return digest, nil
+	if stamp.File(binfile.Info(running)) {
+		return running.Digest(ctx)
 	}
-	digest, err = now.Digest(ctx)
-	if err == nil {
-		s.mu.Lock()
-		s.foreign = stamp
-		s.foreignDigest = digest
-		s.mu.Unlock()
+	if cachedFile.Untouched(info) {
+		return cachedDigest, nil
 	}
-	return digest, err
+
+	digest, err := installed.Digest(ctx)
+	if err != nil {
+		return digest, err
+	}
+	s.mu.Lock()
+	s.foreign = stamp
+	s.foreignDigest = digest
+	s.mu.Unlock()
+	return digest, nil
 }

@@ -102,7 +102,8 @@ func RestoreBy(ctx context.Context, r Replacer, rollback bool) error {
 func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, keepErr, err error) {
 	ctx = cutoff.Rollback(ctx)
 	if rollback {
-		if _, keepErr = r.PrepareBack(ctx); keepErr == nil {
+		_, keepErr = r.PrepareBack(ctx)
+		if keepErr == nil {
 			keepErr = r.Commit(ctx)
 		}
 		if keepErr == nil {
@@ -138,10 +139,11 @@ func (s serial) PrepareBack(ctx context.Context) (swap.Prepared, error) {
 // prepare runs f, which places a new or previous binary next to the installed one, under the lock and time limit of s.
 func (s serial) prepare(ctx context.Context, f func(context.Context) (swap.Prepared, error)) (swap.Prepared, error) {
 	var p swap.Prepared
-	if err := s.call(ctx, func(ctx context.Context) (err error) {
+	err := s.call(ctx, func(ctx context.Context) (err error) {
 		p, err = f(ctx)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return swap.Prepared{}, err // an abandoned call may still write p
 	}
 	return p, nil

@@ -133,15 +133,21 @@ func DataPath(p Program) string { return statePath(p, "data") }
 // installed binary. It returns any other path unchanged.
 func Original(path string) string {
 	dir, name := filepath.Split(path)
-	if hidden, is := strings.CutPrefix(name, "."); is {
-		for _, suffix := range []string{".previous", ".previous.next", ".upgrade", ".probe"} {
-			if name, is := strings.CutSuffix(hidden, suffix); is && name != "" {
-				return filepath.Join(dir, name)
-			}
+	hidden, isHidden := strings.CutPrefix(name, ".")
+	if !isHidden {
+		return path
+	}
+
+	for _, suffix := range []string{".previous", ".previous.next", ".upgrade", ".probe"} {
+		if original, found := strings.CutSuffix(hidden, suffix); found && original != "" {
+			return filepath.Join(dir, original)
 		}
-		if name, version, is := strings.Cut(hidden, "."+keptPrefix); is && name != "" && strings.Contains(version, "@") {
-			return filepath.Join(dir, name)
-		}
+	}
+
+	// A kept binary is named ".NAME.kept.VERSION@DIGEST".
+	original, version, isKept := strings.Cut(hidden, "."+keptPrefix)
+	if isKept && original != "" && strings.Contains(version, "@") {
+		return filepath.Join(dir, original)
 	}
 	return path
 }

@@ -11,7 +11,9 @@ import (
 // Variable returns the name of a product's environment variable, such as HELLO_DIR for "hello" and "DIR".
 func Variable(product, name string) string {
 	prefix := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+		isLetter := r >= 'a' && r <= 'z'
+		isDigit := r >= '0' && r <= '9'
+		if isLetter || isDigit {
 			return r
 		}
 		return '_'

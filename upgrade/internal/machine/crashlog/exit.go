@@ -84,9 +84,13 @@ func TakeExit(p binfile.Program) Exit {
 		return ExitUnknown
 	}
 	defer f.Close()
-	for limit := time.Now().Add(time.Second); errors.Is(durable.Flock(f), durable.ErrLocked) && time.Now().Before(limit); {
+
+	// A watchdog holds the lock until it has noted the exit.
+	limit := time.Now().Add(time.Second)
+	for errors.Is(durable.Flock(f), durable.ErrLocked) && time.Now().Before(limit) {
 		time.Sleep(5 * time.Millisecond)
 	}
+
 	exit := readExit(f)
 	_ = f.Truncate(headerSize)
 	return exit

@@ -42,10 +42,13 @@ func head(text []byte) []string { return Bounded(strings.Split(string(text), "\n
 func Bounded(all []string) (lines []string) {
 	total := 0
 	for _, line := range all {
-		if line = clean(line); line == "" {
+		line = clean(line)
+		if line == "" {
 			continue
 		}
-		if total += len(line); total > maxTotal || len(lines) == maxLines {
+
+		total += len(line)
+		if total > maxTotal || len(lines) == maxLines {
 			break
 		}
 		lines = append(lines, line)

@@ -68,7 +68,8 @@ func crashOutputFree() bool {
 		// The runtime's epoll and eventfd have no file type.
 		var st unix.Stat_t
 		mode, _ := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
-		if mode&unix.O_ACCMODE != unix.O_RDONLY && unix.Fstat(fd, &st) == nil && st.Mode&unix.S_IFMT != 0 {
+		writable := mode&unix.O_ACCMODE != unix.O_RDONLY
+		if writable && unix.Fstat(fd, &st) == nil && st.Mode&unix.S_IFMT != 0 {
 			return false
 		}
 	}
@@ -149,7 +150,9 @@ func journalBetween(ctx context.Context, unit supervisor.Unit, from, to time.Tim
 	cmd.Env = []string{}
 	cmd.Stdout = text
 	cmd.WaitDelay = time.Second
-	if _ = cmd.Run(); ctx.Err() != nil { // partial output would lack the last lines
+
+	_ = cmd.Run()
+	if ctx.Err() != nil { // partial output would lack the last lines
 		return nil
 	}
 	return []byte(text.String())

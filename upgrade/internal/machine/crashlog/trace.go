@@ -71,7 +71,8 @@ func (t Trace) Start() {
 	free := crashOutputFree()
 	found := t.edit(func(h *header) {
 		if !h.Started {
-			h.Started, h.From = true, now()
+			h.Started = true
+			h.From = now()
 		}
 	})
 	if found && free {

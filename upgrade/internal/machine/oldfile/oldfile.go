@@ -106,10 +106,16 @@ func list(p binfile.Program) (all []Entry) {
 	files, _ := os.ReadDir(dir) // without the directory there is no journal either, and no hand-over
 	for _, file := range files {
 		suffix, ours := strings.CutPrefix(file.Name(), prefix)
-		if pid, err := strconv.Atoi(suffix); ours && err == nil && pid > 0 && file.Type().IsRegular() {
-			if e, err := Read(dir+file.Name(), pid); err == nil && (pid != os.Getpid() || !e.Alive) {
-				all = append(all, e)
-			}
+		pid, err := strconv.Atoi(suffix)
+		isPID := err == nil && pid > 0
+		if !ours || !isPID || !file.Type().IsRegular() {
+			continue
+		}
+
+		entry, err := Read(dir+file.Name(), pid)
+		isSelf := pid == os.Getpid() && entry.Alive // otherwise an earlier process had this PID
+		if err == nil && !isSelf {
+			all = append(all, entry)
 		}
 	}
 	return all
@@ -125,7 +131,8 @@ func Finishing(p binfile.Program, pid int) bool {
 // DescribeLostWork describes the work that the exited process left unfinished, or returns "" if there was none.
 func (e Entry) DescribeLostWork() string {
 	what := e.Cut
-	if !e.Ended && (e.Connections+e.Jobs > 0 || e.InStop) {
+	hadWork := e.Connections+e.Jobs > 0 || e.InStop
+	if !e.Ended && hadWork {
 		what = "was killed before it had finished its work"
 	}
 	if what == "" {

@@ -29,6 +29,7 @@ func Hold(p binfile.Program) (*ProgramLock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: lock %s: %w", p.Path, err)
 	}
+
 	info, err := f.Stat()
 	if err == nil && !os.SameFile(info, p.Info) {
 		err = fmt.Errorf("the file has been replaced: %w", os.ErrNotExist)

@@ -19,16 +19,19 @@ func LockStarts(p binfile.Program) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 	held, _ := f.Stat()
-	named, _ := os.Lstat(path) // the last holder may have removed it meanwhile
-	if errors.Is(err, unix.EAGAIN) || err == nil && !os.SameFile(held, named) {
+	named, _ := os.Lstat(path)
+	removedByLastHolder := err == nil && !os.SameFile(held, named)
+	if errors.Is(err, unix.EAGAIN) || removedByLastHolder {
 		err = errors.New("another put-back is running; wait until it has finished")
 	}
 	if err != nil {
 		f.Close()
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
+
 	return func() {
 		_ = os.Remove(path) // a leftover file is harmless once it is unlocked
 		f.Close()

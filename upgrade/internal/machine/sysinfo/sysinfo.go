@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -44,21 +45,29 @@ func parseMounts(text []byte) []mountLine {
 	for lines.Scan() {
 		// The fields before " - " vary in number.
 		left, right, ok := strings.Cut(lines.Text(), " - ")
-		l := strings.Fields(left)
-		r := strings.Fields(right)
-		if !ok || len(l) < 6 || len(r) < 2 {
+		ofMount := strings.Fields(left)   // ID, parent's ID, device, root, mount point, options
+		ofSystem := strings.Fields(right) // type, source, options
+		if !ok || len(ofMount) < 6 || len(ofSystem) < 2 {
 			continue
 		}
-		id, err := strconv.ParseUint(l[0], 10, 64)
+
+		id, err := strconv.ParseUint(ofMount[0], 10, 64)
 		if err != nil {
 			continue
 		}
-		parent, _ := strconv.ParseUint(l[1], 10, 64) // 0 is no mount
-		m := mountLine{id: id, parent: parent, point: unescapeMountinfo(l[4]), typ: r[0], options: strings.Split(l[5], ",")}
-		if len(r) > 2 {
-			m.super = strings.Split(r[2], ",")
+		parent, _ := strconv.ParseUint(ofMount[1], 10, 64) // 0 is no mount
+
+		mount := mountLine{
+			id:      id,
+			parent:  parent,
+			point:   unescapeMountinfo(ofMount[4]),
+			typ:     ofSystem[0],
+			options: strings.Split(ofMount[5], ","),
 		}
-		all = append(all, m)
+		if len(ofSystem) > 2 {
+			mount.super = strings.Split(ofSystem[2], ",")
+		}
+		all = append(all, mount)
 	}
 	return all
 }
@@ -84,6 +93,7 @@ func mountIDOf(all []mountLine, path string) (id uint64) {
 		listed[m.id] = true
 	}
 
+	// Each round descends to the child mount that path enters first. The count bounds the loop.
 	for range all {
 		var next *mountLine
 		for _, m := range all {
@@ -153,15 +163,25 @@ func SystemdUnit(root string) string {
 	if err != nil {
 		return ""
 	}
+
 	for line := range strings.Lines(string(text)) {
-		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) != 3 || f[1] != "" && f[1] != "name=systemd" || strings.Contains(f[2], "/user@") {
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(fields) != 3 {
 			continue
 		}
-		elements := strings.Split(f[2], "/")
-		for i := len(elements) - 1; i >= 0; i-- {
-			if strings.HasSuffix(elements[i], ".service") {
-				return elements[i]
+		controllers := fields[1]
+		group := fields[2]
+
+		// systemd uses the unified hierarchy, which lists no controllers, or a named one of its own.
+		ofSystemd := controllers == "" || controllers == "name=systemd"
+		ofUser := strings.Contains(group, "/user@")
+		if !ofSystemd || ofUser {
+			continue
+		}
+
+		for _, element := range slices.Backward(strings.Split(group, "/")) {
+			if strings.HasSuffix(element, ".service") {
+				return element
 			}
 		}
 	}

@@ -17,33 +17,44 @@ import (
 // SpaceAt returns the disk space available to the server in dir or, if dir does not exist, in its nearest existing
 // parent.
 func SpaceAt(dir string) (diskSpace, error) {
-	dir = filepath.Clean(dir)
+	dir, err := nearestExisting(filepath.Clean(dir))
+	if err != nil {
+		return diskSpace{}, err
+	}
+
+	var disk unix.Statfs_t
+	if err := unix.Statfs(dir, &disk); err != nil {
+		return diskSpace{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	var stat unix.Stat_t
+	if err := unix.Stat(dir, &stat); err != nil {
+		return diskSpace{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
+	}
+
+	space := diskSpace{
+		Free:   int64(disk.Bavail) * blockSize(disk),
+		Total:  int64(disk.Blocks) * blockSize(disk),
+		Inodes: int64(disk.Ffree),
+		Dev:    uint64(stat.Dev),
+	}
+	if disk.Files == 0 { // the file system does not count inodes
+		space.Inodes = -1
+	}
+	return space, nil
+}
+
+// nearestExisting returns dir or, if it does not exist, its nearest parent that does.
+func nearestExisting(dir string) (string, error) {
 	for {
 		_, err := os.Stat(dir)
 		if err == nil {
-			break
+			return dir, nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
-			return diskSpace{}, err
+			return "", err
 		}
 		dir = filepath.Dir(dir)
 	}
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return diskSpace{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	var st unix.Stat_t
-	if err := unix.Stat(dir, &st); err != nil {
-		return diskSpace{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
-	}
-	h := diskSpace{
-		Free: int64(s.Bavail) * blockSize(s), Total: int64(s.Blocks) * blockSize(s),
-		Inodes: int64(s.Ffree), Dev: uint64(st.Dev),
-	}
-	if s.Files == 0 {
-		h.Inodes = -1
-	}
-	return h, nil
 }
 
 // blockSize returns the unit of the block counts in s. Bsize is the preferred I/O size, which may differ from that unit
@@ -68,34 +79,49 @@ const aufsMagic = 0x61756673 // missing from the kernel's headers, since aufs is
 
 // MountOf returns the mount that contains path.
 func MountOf(path string) (Mount, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(path, &s); err != nil {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(path, &disk); err != nil {
 		return Mount{}, &fs.PathError{Op: "statfs", Path: path, Err: err}
 	}
-	m := Mount{ReadOnly: s.Flags&unix.MS_RDONLY != 0, NoExec: s.Flags&unix.MS_NOEXEC != 0}
-	switch uint32(s.Type) {
-	case unix.OVERLAYFS_SUPER_MAGIC:
-		m.Type = "overlay"
-	case aufsMagic:
-		m.Type = "aufs"
+	mount := Mount{
+		ReadOnly: disk.Flags&unix.MS_RDONLY != 0,
+		NoExec:   disk.Flags&unix.MS_NOEXEC != 0,
 	}
+	switch uint32(disk.Type) {
+	case unix.OVERLAYFS_SUPER_MAGIC:
+		mount.Type = "overlay"
+	case aufsMagic:
+		mount.Type = "aufs"
+	}
+
+	// statfs has supplied the essential fields, so the rest is optional.
+	if line, ok := mountLineOf(path); ok {
+		mount.Point = line.point
+		mount.Type = line.typ
+		mount.FSReadOnly = mount.ReadOnly && slices.Contains(line.super, "ro")
+	}
+	return mount, nil
+}
+
+// mountLineOf returns the line of /proc/self/mountinfo for the mount that contains path, if there is one.
+func mountLineOf(path string) (mountLine, bool) {
 	text, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
-		return m, nil // statfs has supplied the essential fields
+		return mountLine{}, false
 	}
-	var id uint64
-	var x unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &x) == nil && x.Mask&unix.STATX_MNT_ID != 0 {
-		id = x.Mnt_id
-	} else if real, err := filepath.EvalSymlinks(path); err == nil { // before Linux 5.8, only the path shows the mount
-		path = real
+	mounts := parseMounts(text)
+
+	var stat unix.Statx_t
+	err = unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &stat)
+	if err == nil && stat.Mask&unix.STATX_MNT_ID != 0 {
+		return mountAt(mounts, stat.Mnt_id, path)
 	}
-	if l, ok := mountAt(parseMounts(text), id, path); ok {
-		m.Point = l.point
-		m.Type = l.typ
-		m.FSReadOnly = m.ReadOnly && slices.Contains(l.super, "ro")
+
+	// Before Linux 5.8, only the path shows the mount.
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		path = resolved
 	}
-	return m, nil
+	return mountAt(mounts, 0, path)
 }
 
 // FileOwner returns the owner and group of a file.
@@ -185,6 +211,7 @@ func OthersRunning(info fs.FileInfo) (servers, others []int, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil || pid == os.Getpid() {
@@ -194,6 +221,7 @@ func OthersRunning(info fs.FileInfo) (servers, others []int, err error) {
 		if err != nil || !os.SameFile(exe, info) {
 			continue
 		}
+
 		if HoldsLock(pid, st.Ino) {
 			servers = append(servers, pid)
 		} else {
