@@ -1,71 +1,14 @@
 package precheck
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
-
-// fileSystem checks that the binary's file system is mounted neither read-only nor noexec.
-func (p Machine) fileSystem(context.Context) finding {
-	dir := p.writableDir()
-	mount, err := sysinfo.MountOf(dir)
-	switch {
-	case unsupported(err):
-		return notRun("mounts are not checked on this operating system")
-	case errors.Is(err, fs.ErrNotExist):
-		return notRun("%s is missing, see binary-unchanged", dir)
-	case err != nil:
-		return fails("The file system of the binary cannot be inspected.", err.Error(),
-			"Check that the disk is responding.", sysinfo.ShellLine("findmnt", "-T", dir))
-	}
-
-	where := fmt.Sprintf("%s (%s)", mount.Point, mount.Type)
-	if mount.Point == "" {
-		where = dir
-	}
-	unit := sysinfo.SystemdUnit(p.root)
-
-	switch {
-	case mount.ReadOnly && !mount.FSReadOnly && unit != "":
-		// It is read-only just for this service, as with ProtectSystem=.
-		return fails("The directory of the binary is read-only for the server.",
-			where+" is mounted read-only for "+unit,
-			"Let the service write to that directory, or move the binary to its state directory.",
-			sysinfo.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
-	case mount.ReadOnly:
-		return fails("The file system of the binary is read-only.", where+" is mounted read-only",
-			"Mount it read-write, or install the binary on another file system.",
-			remountCommand("rw", mount, dir))
-	case mount.NoExec:
-		return fails("The file system of the binary does not allow execution.", where+" is mounted noexec",
-			"Mount it without noexec, or install the binary on another file system.",
-			remountCommand("exec", mount, dir))
-	}
-	return passes("%s on %s", dir, where)
-}
-
-// remountCommand returns a shell command that remounts m with option or, if the mount point is unknown, shows the mount
-// of dir.
-func remountCommand(option string, m sysinfo.Mount, dir string) string {
-	if m.Point == "" {
-		return sysinfo.ShellLine("findmnt", "-T", dir)
-	}
-	if option == "rw" && !m.FSReadOnly {
-		option = "bind,rw" // the file system is writable, this mount of it is not
-	}
-	return sysinfo.ShellLine("sudo", "mount", "-o", "remount,"+option, m.Point)
-}
 
 // container checks that the binary is not part of a container image, where recreating the container would undo the
 // upgrade. A binary on a mounted volume passes.
@@ -206,78 +149,4 @@ func containerCgroup(text string) string {
 		}
 	}
 	return ""
-}
-
-// binaryInPackage checks that neither dpkg nor rpm manages the binary.
-func (p Machine) binaryInPackage(ctx context.Context) finding {
-	path := p.Program.Path
-	const title = "The binary is managed by a package manager."
-	const todo = "Upgrade it as a package, or keep the package manager from touching it."
-	if p.root == "" && temporary(path) {
-		return passes("no package has files in the directory of %s", path)
-	}
-	if name := dpkgOwner(ctx, p.root, path); name != "" {
-		return fails(title, path+" belongs to the Debian package "+name, todo, sysinfo.ShellLine("sudo", "apt-mark", "hold", name))
-	}
-	if name := rpmOwner(ctx, p.root, path); name != "" {
-		return fails(title, path+" belongs to the RPM package "+name, todo, sysinfo.ShellLine("sudo", "dnf", "versionlock", "add", name))
-	}
-	if ctx.Err() != nil {
-		return notRun("the package databases did not answer in time")
-	}
-	return passes("no package owns %s", path)
-}
-
-// temporary reports whether path is in a temporary directory. Packages install nothing there, so the caller can save
-// the tenth of a second that reading their file lists takes.
-func temporary(path string) bool {
-	return slices.ContainsFunc([]string{"/tmp/", "/var/tmp/", "/run/", "/dev/shm/"}, func(dir string) bool {
-		return strings.HasPrefix(path, dir)
-	})
-}
-
-// dpkgOwner returns the Debian package that lists path. A package may still
-// name /bin/x where /bin has become a link to /usr/bin.
-func dpkgOwner(ctx context.Context, root, path string) string {
-	names := []string{"\n" + path + "\n"}
-	if short, ok := strings.CutPrefix(path, "/usr"); ok {
-		names = append(names, "\n"+short+"\n")
-	}
-
-	lists, _ := filepath.Glob(filepath.Join("/", root, "var/lib/dpkg/info/*.list"))
-	for _, list := range lists {
-		if ctx.Err() != nil {
-			return ""
-		}
-		text, err := os.ReadFile(list)
-		if err != nil {
-			continue
-		}
-		for _, n := range names {
-			if bytes.Contains(text, []byte(n)) {
-				return strings.TrimSuffix(filepath.Base(list), ".list")
-			}
-		}
-	}
-	return ""
-}
-
-// rpmOwner returns the RPM package that owns path, or "". It runs rpm only if the machine has an RPM database.
-func rpmOwner(ctx context.Context, root, path string) string {
-	found := false
-	for _, db := range []string{"var/lib/rpm", "usr/lib/sysimage/rpm"} {
-		files, _ := filepath.Glob(filepath.Join("/", root, db, "[Prp]*"))
-		found = found || len(files) > 0
-	}
-	tool, err := exec.LookPath("rpm")
-	if !found || err != nil {
-		return ""
-	}
-	cmd := exec.CommandContext(ctx, tool, "-qf", "--queryformat", "%{NAME}", path)
-	cmd.WaitDelay = time.Second
-	out, err := cmd.Output()
-	if err != nil {
-		return "" // not owned, or rpm failed; the check is only a warning
-	}
-	return strings.TrimSpace(string(out))
 }

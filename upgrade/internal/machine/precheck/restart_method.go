@@ -1,0 +1,106 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// The Check of a restart method is retried because it may fail temporarily, for example while an old process is
+// exiting.
+const (
+	restartTries = 4
+	restartPause = 200 * time.Millisecond
+)
+
+// restartMethod checks that a restart method is configured and that its own Check passes.
+func (p Machine) restartMethod(ctx context.Context) finding {
+	if p.Method.Restart == nil {
+		return fails("The server cannot be restarted.", "no restart method is configured",
+			"Configure one: exec in place, exit for a supervisor, or a command.", "")
+	}
+	if p.Method.Check == nil {
+		return notRun("%s cannot be checked in advance", p.Method.Name)
+	}
+
+	err := p.checkMethod(ctx, func(err error) bool { return err == nil })
+	if err == nil {
+		return passes("%s", p.Method.Name)
+	}
+
+	_, statErr := os.Lstat(p.Program.Path)
+	if errors.Is(err, fs.ErrNotExist) && errors.Is(statErr, fs.ErrNotExist) {
+		return notRun("%s is missing, see binary-unchanged", p.Program.Path)
+	}
+
+	todo := "Fix the reported error, or configure another restart method."
+	command := ""
+	var fixable interface{ Fix() (text, command string) }
+	if errors.As(err, &fixable) {
+		todo, command = fixable.Fix()
+	}
+	return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err), todo, command)
+}
+
+// checkMethod calls the restart method's Check up to restartTries times. It returns nil as soon as a result is
+// acceptable, and otherwise the last error.
+func (p Machine) checkMethod(ctx context.Context, acceptable func(error) bool) error {
+	if p.rollsBack() {
+		ctx = cutoff.Rollback(ctx)
+	}
+	for try := 1; ; try++ {
+		err := p.Method.Check(ctx, p.Program.Path)
+		if acceptable(err) {
+			return nil
+		}
+		if try == restartTries || wait.For(ctx, restartPause) != nil {
+			return err
+		}
+	}
+}
+
+// RestartFault returns why the restart method of this build cannot work, as the end of a sentence, or "" if no fault is
+// known. A new binary with such a fault could not be upgraded again. It ignores problems that are temporary or would
+// affect any build: an old process that is still running, a full disk, unreadable settings, and a Check that times out.
+func (p Machine) RestartFault(ctx context.Context) string {
+	if p.Method.Check == nil || slices.Contains(p.Skip, Restarts) {
+		return ""
+	}
+
+	f := p.runWithTimeout(ctx, prereq{
+		run:     p.restartFault,
+		overdue: func(string) finding { return finding{} }, // a timeout shows no fault
+	})
+	if f.Result != api.Fail {
+		return ""
+	}
+	return fmt.Sprintf("cannot be restarted (%s): %s", p.Method.Name, f.Seen)
+}
+
+// restartFault fails if the restart method's Check shows a fault of this build. Otherwise it returns the zero finding.
+func (p Machine) restartFault(ctx context.Context) finding {
+	err := p.checkMethod(ctx, clearsBuild)
+	if err == nil || ctx.Err() != nil {
+		return finding{}
+	}
+	return finding{Result: api.Fail, Seen: err.Error()}
+}
+
+// clearsBuild reports whether err, the result of a restart method's Check, is no fault of this build.
+func clearsBuild(err error) bool {
+	if err == nil {
+		return true
+	}
+	var anyBuild interface{ Unstartable() }
+	return errors.Is(err, restart.ErrDraining) || durable.IsNoSpace(err) || errors.As(err, &anyBuild)
+}
