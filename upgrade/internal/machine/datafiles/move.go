@@ -146,7 +146,7 @@ func syncParents(paths ...string) error {
 	return nil
 }
 
-// finishMovedDir makes the move of dir's entries from the root from to the root to durable, and removes the old
+// finishMovedDir syncs dir, a directory whose entries have moved between the given roots, and removes the old
 // directory if it can.
 func finishMovedDir(to, from string, dir entry) error {
 	_ = copyMetadata(to+dir.rest, dir.info) // another user may own a mount point

@@ -351,7 +351,6 @@ func (p *Plan) Acknowledged() bool {
 
 // whileFrozen calls change while the server is suspended by SIGSTOP and no other can start, and then kills the server.
 // If change fails, the server resumes instead, unless its data has already been moved.
-// stop would not be followed by a restart, and a hung server would ignore the request.
 func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 	unlock, err := sysinfo.LockStarts(binfile.Program{Path: p.Program})
 	switch {

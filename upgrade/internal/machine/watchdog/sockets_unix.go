@@ -82,7 +82,7 @@ func (r *receiver) takeSockets(variable string, server int) *heldSockets {
 	return s
 }
 
-// moveSocket gives the descriptor from the number to. If that fails or the number is taken, it closes the socket.
+// moveSocket renumbers a descriptor. If that fails or the new number is taken, it closes the socket.
 func moveSocket(from, to int) lentSocket {
 	fd, err := unix.FcntlInt(uintptr(from), unix.F_DUPFD_CLOEXEC, to)
 	unix.Close(from)
