@@ -58,12 +58,14 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
+
 	replace := c.r.URL.Query().Get("replace")
 	if replace != "" { // replacing discards the staged archive
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
 			return reply{}, err
 		}
 	}
+
 	if c.r.ContentLength > h.c.MaxUpload {
 		return reply{}, h.archiveTooLarge()
 	}
@@ -71,6 +73,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 		return reply{}, &api.Refusal{Kind: api.Invalid, Reason: ReasonBadRequest,
 			Message: "the body is empty", Remedy: "Send the archive as the body."}
 	}
+
 	select {
 	case h.uploading <- struct{}{}:
 		defer func() { <-h.uploading }()
@@ -78,19 +81,30 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 		return reply{}, &api.Refusal{Kind: api.Busy, Reason: ReasonUploadInProgress,
 			Message: "another upload is being received", Remedy: "Wait until it has ended, and try again."}
 	}
-	b := h.newBody(c, h.c.MaxUpload, h.archiveTooLarge(), h.c.UploadTotal)
-	defer b.close()
-	staged, err := receive(c.r.Context(), b, api.StageOptions{By: c.by, Note: c.note, Size: c.r.ContentLength, Digest: digest,
-		Skip: sent.Skip, Forget: sent.Forget, Replace: replace, FetchByWave: sent.Rollout.FetchByWave})
+
+	body := h.newBody(c, h.c.MaxUpload, h.archiveTooLarge(), h.c.UploadTotal)
+	defer body.close()
+	staged, err := receive(c.r.Context(), body, api.StageOptions{
+		By:          c.by,
+		Note:        c.note,
+		Size:        c.r.ContentLength,
+		Digest:      digest,
+		Skip:        sent.Skip,
+		Forget:      sent.Forget,
+		Replace:     replace,
+		FetchByWave: sent.Rollout.FetchByWave,
+	})
 	if err != nil {
-		if b.err != nil {
-			return reply{}, b.err // more specific than the Upgrader's read error
+		if body.err != nil {
+			return reply{}, body.err // more specific than the Upgrader's read error
 		}
-		return reply{}, b.explain(err)
+		return reply{}, body.explain(err)
 	}
-	h.logChange(c, done, "archive", staged.Release.Archive,
-		"version", staged.Release.Manifest.Version, "size", staged.Release.Size, "already", staged.Already)
-	rep := jsonReply(http.StatusCreated, BlobInfo{Path: string(staged.Release.Archive), Size: staged.Release.Size, Staged: &staged})
+
+	release := &staged.Release
+	h.logChange(c, done, "archive", release.Archive,
+		"version", release.Manifest.Version, "size", release.Size, "already", staged.Already)
+	rep := jsonReply(http.StatusCreated, BlobInfo{Path: string(release.Archive), Size: release.Size, Staged: &staged})
 	rep.flush = true
 	return rep, nil
 }
@@ -209,31 +223,48 @@ func (h *Handler) plan(c *call) (reply, error) {
 }
 
 // checkOptions parses the options of a check or plan request. The body of a POST may hold an archive's head (its
-// manifest, signatures and file list), so that the archive can be checked before it is uploaded. Unknown JSON keys are
-// tolerated only from other members, which may run a newer version.
+// manifest, signatures and file list), so that the archive can be checked before it is uploaded.
 func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 	sent, err := h.runOptions(c, rollout.Check|rollout.Plan)
-	o := sent.ForCheck()
-	q := c.r.URL.Query()
+	options := sent.ForCheck()
 	if err != nil {
-		return o, err
+		return options, err
 	}
-	o.Replace = q.Get("replace")
-	o.Probe, err = boolParam(q, "probe")
+
+	query := c.r.URL.Query()
+	options.Replace = query.Get("replace")
+	wantsProbe, err := boolParam(query, "probe")
 	if err != nil {
-		return o, err
+		return options, err
 	}
+
 	// A probe executes the new binary, so it is only for members and for callers who may start an upgrade.
-	o.Probe = o.Probe && (strings.HasPrefix(c.path, peerRoutes) || h.mayRun(c.r))
-	if c.r.Method != http.MethodPost || c.r.ContentLength == 0 {
-		return o, nil
+	fromMember := strings.HasPrefix(c.path, peerRoutes)
+	if wantsProbe {
+		options.Probe = fromMember || h.mayRun(c.r)
 	}
-	o.Head = new(archive.Head)
-	return o, h.decode(c, maxHead, o.Head, !strings.HasPrefix(c.path, peerRoutes))
+
+	if c.r.Method != http.MethodPost || c.r.ContentLength == 0 {
+		return options, nil
+	}
+	keys := rejectUnknownKeys
+	if fromMember {
+		keys = ignoreUnknownKeys // the member may run a newer version
+	}
+	options.Head = new(archive.Head)
+	return options, h.decode(c, maxHead, options.Head, keys)
 }
 
-// decode reads a JSON body of at most limit bytes into v. If strict is set, unknown keys are an error.
-func (h *Handler) decode(c *call, limit int64, v any, strict bool) error {
+// A keyPolicy determines how decode treats JSON keys that its target does not have.
+type keyPolicy int
+
+const (
+	rejectUnknownKeys keyPolicy = iota
+	ignoreUnknownKeys
+)
+
+// decode reads a JSON body of at most limit bytes into v.
+func (h *Handler) decode(c *call, limit int64, v any, keys keyPolicy) error {
 	if coding := c.r.Header.Get("Content-Encoding"); coding != "" {
 		return &api.Refusal{Kind: api.Invalid, Reason: ReasonMediaType,
 			Message: fmt.Sprintf("the body is sent with Content-Encoding %q", coding), Remedy: "Send plain JSON."}
@@ -241,26 +272,40 @@ func (h *Handler) decode(c *call, limit int64, v any, strict bool) error {
 	if c.r.ContentLength > limit {
 		return jsonTooLarge(limit)
 	}
-	b := h.newBody(c, limit, jsonTooLarge(limit), smallTotal)
-	defer b.close()
-	d := json.NewDecoder(b)
-	if strict {
-		d.DisallowUnknownFields()
+
+	body := h.newBody(c, limit, jsonTooLarge(limit), smallTotal)
+	defer body.close()
+	decoder := json.NewDecoder(body)
+	if keys == rejectUnknownKeys {
+		decoder.DisallowUnknownFields()
 	}
-	err := d.Decode(v)
+
+	err := decodeOnlyValue(decoder, v)
 	if err == nil {
-		if _, err = d.Token(); err == nil {
-			err = errors.New("something follows the object")
-		} else if errors.Is(err, io.EOF) {
-			return nil
-		}
+		return nil
 	}
-	if b.err != nil {
-		return b.err
+	if body.err != nil {
+		return body.err // more specific than the decoder's error
 	}
-	if errors.Is(err, io.EOF) && b.n == 0 && b.want < 0 {
+	if errors.Is(err, io.EOF) && body.n == 0 && body.want < 0 {
 		return nil // an empty body of unknown length
 	}
 	return &api.Refusal{Kind: api.Invalid, Reason: ReasonBadRequest,
 		Message: "the body is not the JSON expected here", Remedy: readDocs, Err: err}
+}
+
+// decodeOnlyValue decodes one JSON value into v, and fails unless the input ends there.
+func decodeOnlyValue(decoder *json.Decoder, v any) error {
+	if err := decoder.Decode(v); err != nil {
+		return err
+	}
+
+	_, err := decoder.Token()
+	if err == nil {
+		return errors.New("something follows the object")
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }

@@ -45,7 +45,14 @@ type body struct {
 // newBody returns a reader for the request body of c. It fails with tooLarge after limit bytes, and times out after
 // total. The caller must close it.
 func (h *Handler) newBody(c *call, limit int64, tooLarge *api.Refusal, total time.Duration) *body {
-	b := &body{src: c.r.Body, want: c.r.ContentLength, limit: limit, tooLarge: tooLarge, idle: h.c.UploadIdle, ends: time.Now().Add(total)}
+	b := &body{
+		src:      c.r.Body,
+		want:     c.r.ContentLength,
+		limit:    limit,
+		tooLarge: tooLarge,
+		idle:     h.c.UploadIdle,
+		ends:     time.Now().Add(total),
+	}
 	b.aborted, b.abort = context.WithCancel(context.Background())
 	c.body = b
 	b.drop = func() {
@@ -53,15 +60,19 @@ func (h *Handler) newBody(c *call, limit int64, tooLarge *api.Refusal, total tim
 			c.w.Header().Set("Connection", "close")
 		}
 	}
-	rc := http.NewResponseController(c.w)
-	if err := rc.SetReadDeadline(b.deadline()); err == nil {
-		b.rc = rc
-		// The server's write timeout starts at the request header, and would expire during a long upload.
-		_ = rc.SetWriteDeadline(time.Time{})
+
+	controller := http.NewResponseController(c.w)
+	if err := controller.SetReadDeadline(b.deadline()); err != nil {
+		// Without deadlines, only a read in another goroutine can be timed out.
+		h.log.Debug("upgrade API: no deadlines on this connection: a middleware hides http.ResponseController",
+			"path", c.r.URL.Path)
+		b.pump = newPump(c.r.Body)
 		return b
 	}
-	h.log.Debug("upgrade API: no deadlines on this connection: a middleware hides http.ResponseController", "path", c.r.URL.Path)
-	b.pump = newPump(c.r.Body)
+	b.rc = controller
+
+	// The server's write timeout starts at the request header, and would expire during a long upload.
+	_ = controller.SetWriteDeadline(time.Time{})
 	return b
 }
 
@@ -117,50 +128,48 @@ func (b *body) Read(p []byte) (int, error) {
 	case len(p) == 0:
 		return 0, nil
 	}
+
 	// Read one byte past the limit, to distinguish an upload of exactly that size from a longer one.
 	if remaining := b.limit + 1 - b.n; int64(len(p)) > remaining {
 		p = p[:remaining]
 	}
-	var n int
-	var err error
-	if b.rc != nil {
-		if err = b.setReadDeadline(); err == nil {
-			n, err = b.src.Read(p)
-		}
-	} else {
-		n, err = b.pump.read(p, b.deadline(), b.aborted.Done())
-	}
+	n, err := b.readUntilDeadline(p)
 	b.n += int64(n)
+
 	switch {
 	case b.n > b.limit:
 		b.err = b.tooLarge
 		return 0, b.err
 	case err == nil:
 		return n, nil
-	case errors.Is(err, io.EOF) && b.n >= b.want:
+	case errors.Is(err, io.EOF) && b.n >= b.want: // want is negative if the length is unknown
 		b.markEOF()
 		return n, io.EOF
+	default:
+		b.err = b.truncatedError(err)
+		return n, b.err
 	}
-	b.err = b.truncatedError(err)
-	return n, b.err
+}
+
+// readUntilDeadline reads once from the request's body, and fails if no data arrives in time.
+func (b *body) readUntilDeadline(p []byte) (int, error) {
+	if b.rc == nil { // the connection supports no deadlines
+		return b.pump.read(p, b.deadline(), b.aborted.Done())
+	}
+
+	if err := b.setReadDeadline(); err != nil {
+		return 0, err
+	}
+	return b.src.Read(p)
 }
 
 // truncatedError returns a refusal that explains why reading the body failed early with err.
 func (b *body) truncatedError(err error) *api.Refusal {
 	var netErr net.Error
 	if errors.As(err, &netErr) && netErr.Timeout() {
-		if b.aborted.Err() != nil {
-			return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Err: err,
-				Message: fmt.Sprintf("the server is stopping, and aborted the upload after %d bytes", b.n), Remedy: "Upload again once it is back, or to another member."}
-		}
-		if !time.Now().Before(b.ends) {
-			return &api.Refusal{Kind: api.Short, Reason: ReasonUploadTooSlow, Err: err,
-				Message: fmt.Sprintf("the upload took too long and was aborted after %d bytes", b.n),
-				Remedy:  "Upload over a faster connection, or raise Config.UploadTotal of the server."}
-		}
-		return &api.Refusal{Kind: api.Short, Reason: ReasonUploadStalled, Err: err,
-			Message: fmt.Sprintf("no data arrived for %v, after %d bytes", b.idle, b.n), Remedy: "Upload again."}
+		return b.timeoutError(err)
 	}
+
 	text := fmt.Sprintf("the body ended early, after %d bytes", b.n)
 	if b.want >= 0 {
 		text += fmt.Sprintf(" of %d", b.want)
@@ -169,11 +178,28 @@ func (b *body) truncatedError(err error) *api.Refusal {
 	if errors.As(err, &limit) {
 		text += fmt.Sprintf(", at a limit of %d", limit.Limit)
 	}
+
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return &api.Refusal{Kind: api.Short, Reason: ReasonBodyEndedEarly, Err: err,
 		Message: text + ": a limit in front of this handler?", Remedy: earlyRemedy}
+}
+
+// timeoutError returns a refusal that explains why a read of the body timed out with err.
+func (b *body) timeoutError(err error) *api.Refusal {
+	if b.aborted.Err() != nil {
+		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Err: err,
+			Message: fmt.Sprintf("the server is stopping, and aborted the upload after %d bytes", b.n),
+			Remedy:  "Upload again once it is back, or to another member."}
+	}
+	if !time.Now().Before(b.ends) {
+		return &api.Refusal{Kind: api.Short, Reason: ReasonUploadTooSlow, Err: err,
+			Message: fmt.Sprintf("the upload took too long and was aborted after %d bytes", b.n),
+			Remedy:  "Upload over a faster connection, or raise Config.UploadTotal of the server."}
+	}
+	return &api.Refusal{Kind: api.Short, Reason: ReasonUploadStalled, Err: err,
+		Message: fmt.Sprintf("no data arrived for %v, after %d bytes", b.idle, b.n), Remedy: "Upload again."}
 }
 
 const earlyRemedy = "Upload again; if it ends at the same place, raise the limit on request bodies in the middleware or proxy in front of the server."
@@ -198,11 +224,17 @@ func (b *body) close() {
 // silently truncate a body of unknown length.
 func (b *body) explain(err error) error {
 	const binary, decimal = 64 << 10, 1_000_000
-	var r *api.Refusal
-	if b.n == 0 || b.n%binary != 0 && b.n%decimal != 0 || b.want >= 0 || !errors.As(err, &r) || r.Kind != api.Invalid {
+	roundSize := b.n%binary == 0 || b.n%decimal == 0
+	lengthKnown := b.want >= 0
+	if b.n == 0 || !roundSize || lengthKnown {
 		return err
 	}
-	guess := *r
+	var refusal *api.Refusal
+	if !errors.As(err, &refusal) || refusal.Kind != api.Invalid {
+		return err
+	}
+
+	guess := *refusal
 	guess.Remedy = strings.TrimSpace(guess.Remedy + fmt.Sprintf(
 		" The body ended after exactly %d bytes: a limit in front of this handler?", b.n))
 	return &guess
@@ -244,6 +276,7 @@ func checkUploadHeaders(r *http.Request) error {
 			Message: fmt.Sprintf("the body is sent with Content-Encoding %q", coding),
 			Remedy:  "Send the archive as it is, without Content-Encoding."}
 	}
+
 	sent := r.Header.Get("Content-Type")
 	if sent == "" {
 		return nil
@@ -254,6 +287,7 @@ func checkUploadHeaders(r *http.Request) error {
 		"application/gzip", "application/x-gzip", "application/tar+gzip", "application/x-gtar", "application/x-compressed-tar":
 		return nil
 	}
+
 	refusal := &api.Refusal{Kind: api.Invalid, Reason: ReasonMediaType,
 		Message: fmt.Sprintf("the body is sent as %q", sent),
 		Remedy:  "Send the bytes of the archive as Content-Type: application/octet-stream."}
@@ -267,34 +301,40 @@ func checkUploadHeaders(r *http.Request) error {
 // sent neither.
 func declaredDigest(r *http.Request) (archive.Digest, error) {
 	var found archive.Digest
-	add := func(raw []byte, err error, where, value string) error {
-		if err != nil || len(raw) != 32 {
+
+	// add records one decoded digest, or reports its decoding error. All digests must be equal.
+	add := func(raw []byte, decodeErr error, where, value string) error {
+		if decodeErr != nil || len(raw) != 32 {
 			return badRequest("%s is %q, which is not a SHA-256 digest", where, value)
 		}
-		d := archive.Digest("sha256:" + hex.EncodeToString(raw))
-		if found != "" && found != d {
-			return badRequest("two digests are announced for the body, %s and %s", found, d)
+		digest := archive.Digest("sha256:" + hex.EncodeToString(raw))
+		if found != "" && found != digest {
+			return badRequest("two digests are announced for the body, %s and %s", found, digest)
 		}
-		found = d
+		found = digest
 		return nil
 	}
+
 	for _, value := range r.URL.Query()["sha256"] {
 		raw, err := hex.DecodeString(strings.TrimPrefix(value, "sha256:"))
 		if err := add(raw, err, "the parameter sha256", value); err != nil {
 			return "", err
 		}
 	}
+
 	// A dictionary of byte sequences between colons (RFC 9530, 2; RFC 8941, 3.2).
 	// Algorithms that we do not know are to be ignored.
-	for field := range strings.SplitSeq(strings.Join(r.Header.Values("Content-Digest"), ","), ",") {
+	dictionary := strings.Join(r.Header.Values("Content-Digest"), ",")
+	for field := range strings.SplitSeq(dictionary, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(field), "=")
 		if !strings.EqualFold(name, "sha-256") {
 			continue
 		}
-		value, _, _ = strings.Cut(value, ";")
-		inner, ok := strings.CutPrefix(strings.TrimSpace(value), ":")
-		inner, ok2 := strings.CutSuffix(inner, ":")
-		if !ok || !ok2 {
+
+		value, _, _ = strings.Cut(value, ";") // drop the parameters
+		inner, opened := strings.CutPrefix(strings.TrimSpace(value), ":")
+		inner, closed := strings.CutSuffix(inner, ":")
+		if !opened || !closed {
 			return "", badRequest("Content-Digest is %q, which is not a SHA-256 digest", value)
 		}
 		raw, err := base64.StdEncoding.DecodeString(inner)

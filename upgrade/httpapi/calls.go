@@ -145,30 +145,40 @@ func (c *Client) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, 
 
 // report sends a check or plan request to path, and decodes the response into the value that into points to.
 func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, into any) error {
-	q := request{method: http.MethodGet, path: path, query: queryOf(rollout.Check|rollout.Plan, rollout.Options{
-		Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, BakeTime: o.BakeTime, Rollout: o.Rollout})}
+	query := queryOf(rollout.Check|rollout.Plan, rollout.Options{
+		Skip:        o.Skip,
+		Forget:      o.Forget,
+		AllowOutage: o.AllowOutage,
+		BakeTime:    o.BakeTime,
+		Rollout:     o.Rollout,
+	})
 	if o.Probe {
-		q.query.Set("probe", "1")
+		query.Set("probe", "1")
 	}
 	if o.Replace != "" {
-		q.query.Set("replace", o.Replace)
+		query.Set("replace", o.Replace)
 	}
+
+	req := request{method: http.MethodGet, path: path, query: query}
 	if o.Head != nil {
-		var err error
-		q.body, err = json.Marshal(o.Head)
+		head, err := json.Marshal(o.Head)
 		if err != nil {
 			return fmt.Errorf("httpapi: encode the head of the archive: %w", err)
 		}
-		q.method = http.MethodPost
+		req.method = http.MethodPost
+		req.body = head
 	}
-	a, err := c.ask(ctx, q)
+
+	answer, err := c.ask(ctx, req)
 	if err != nil {
 		return err
 	}
-	if o.Rollout != (tracking.Rollout{}) && a.header.Get(headerRollout) == "" {
+
+	// A server that does not acknowledge the rollout options has ignored them.
+	if o.Rollout != (tracking.Rollout{}) && answer.header.Get(headerRollout) == "" {
 		return rolloutUnsupported()
 	}
-	return a.decode(into)
+	return answer.decode(into)
 }
 
 // Status returns the state of the members and the progress of the current or last upgrade.
@@ -210,47 +220,54 @@ func (c *Client) Profile(ctx context.Context) (tracking.Profile, error) {
 
 // upload posts an archive to path. It fails over to other servers and retries only while the archive is unread.
 func (c *Client) upload(ctx context.Context, path string, from io.Reader, size int64, o UploadOptions) (api.Staged, error) {
-	header := map[string]string{"Content-Type": "application/octet-stream", "Expect": "100-continue"}
-	if o.Digest != "" {
-		raw, err := hex.DecodeString(strings.TrimPrefix(string(o.Digest), "sha256:"))
-		if err != nil || len(raw) != 32 {
-			return api.Staged{}, badRequest("the digest of the archive is %q, which is not a SHA-256 digest", o.Digest)
-		}
-		header["Content-Digest"] = "sha-256=:" + base64.StdEncoding.EncodeToString(raw) + ":"
+	header, err := uploadHeader(o.Digest)
+	if err != nil {
+		return api.Staged{}, err
 	}
 	query := queryOf(rollout.Stage,
 		rollout.Options{Skip: o.Skip, Forget: o.Forget, Rollout: tracking.Rollout{FetchByWave: o.FetchByWave}})
 	if o.Replace != "" {
 		query.Set("replace", o.Replace)
 	}
+
 	if err := c.findLiveServer(ctx); err != nil {
 		return api.Staged{}, err
 	}
 	source := &uploadReader{from: from, progress: o.Progress}
 	defer source.stop()
+
 	refreshed := false
-	for round, asked := 0, 1; ; asked++ {
+	failures := 0
+	round := 0
+	for {
 		server := c.server()
-		a, err := c.uploadOnce(ctx, server+path, query, source, size, header)
-		switch {
-		case err == nil:
-			return decodeStaged(a)
-		case source.wasRead():
+		answer, err := c.uploadOnce(ctx, server+path, query, source, size, header)
+		if err == nil {
+			return decodeStaged(answer)
+		}
+		if source.wasRead() { // the reader cannot be rewound
 			return api.Staged{}, source.explain(err, size)
-		case errors.Is(err, ErrUnauthenticated) && c.refresh != nil && !refreshed:
+		}
+
+		// Try once with fresh credentials. That does not count as a failure of the server.
+		if errors.Is(err, ErrUnauthenticated) && c.refresh != nil && !refreshed {
 			refreshed = true
-			asked = asked - 1
 			if err := c.refresh(ctx); err != nil {
 				return api.Staged{}, fmt.Errorf("httpapi: get fresh credentials for %s: %w", server, err)
 			}
 			continue
-		case !temporary(err) || ctx.Err() != nil:
+		}
+		if !temporary(err) || ctx.Err() != nil {
 			return api.Staged{}, err
 		}
+
+		// Try the next server immediately, until each has failed in this round.
 		c.moveOnFrom(server)
-		if asked%len(c.servers) != 0 {
+		failures++
+		if failures%len(c.servers) != 0 {
 			continue
 		}
+
 		if round >= c.retries {
 			return api.Staged{}, err
 		}
@@ -259,6 +276,21 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 		}
 		round++
 	}
+}
+
+// uploadHeader returns the request header for the upload of an archive. digest may be empty.
+func uploadHeader(digest archive.Digest) (map[string]string, error) {
+	header := map[string]string{"Content-Type": "application/octet-stream", "Expect": "100-continue"}
+	if digest == "" {
+		return header, nil
+	}
+
+	raw, err := hex.DecodeString(strings.TrimPrefix(string(digest), "sha256:"))
+	if err != nil || len(raw) != 32 {
+		return nil, badRequest("the digest of the archive is %q, which is not a SHA-256 digest", digest)
+	}
+	header["Content-Digest"] = "sha-256=:" + base64.StdEncoding.EncodeToString(raw) + ":"
+	return header, nil
 }
 
 // decodeStaged returns the description of the stored release from the response to a successful upload.
@@ -309,7 +341,10 @@ func (s *uploadReader) Read(p []byte) (int, error) {
 	if stopped {
 		return 0, io.ErrClosedPipe
 	}
+
+	// The read may block, so it runs without the lock. The upload may be stopped meanwhile.
 	n, err := s.from.Read(p)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {

@@ -99,23 +99,44 @@ func NewClient(c ClientConfig) (*Client, error) {
 	if err := checkNote(c.Note); err != nil {
 		return nil, fmt.Errorf("httpapi: new client: %w", err)
 	}
+
 	prefix := strings.TrimRight(cmp.Or(c.Prefix, DefaultPrefix), "/") + "/"
-	client := &Client{prefix: prefix, onlyServers: c.OnlyServers, auth: c.Auth, refresh: c.Refresh, silent: c.Silent, note: c.Note,
-		timeout: cmp.Or(c.Timeout, time.Minute), retries: max(cmp.Or(c.Retries, 6), 0)}
-	client.users = map[string]*url.Userinfo{}
-	for _, s := range c.Servers {
-		u, err := parseServer(s)
+	client := &Client{
+		prefix:      prefix,
+		onlyServers: c.OnlyServers,
+		auth:        c.Auth,
+		refresh:     c.Refresh,
+		silent:      c.Silent,
+		note:        c.Note,
+		timeout:     cmp.Or(c.Timeout, time.Minute),
+		retries:     max(cmp.Or(c.Retries, 6), 0),
+		users:       map[string]*url.Userinfo{},
+	}
+
+	for _, server := range c.Servers {
+		u, err := parseServer(server)
 		if err != nil {
 			return nil, fmt.Errorf("httpapi: new client: %w", err)
 		}
-		if u.User != nil {
+		if u.User != nil { // keep the credentials out of the address, which errors quote
 			client.users[u.Scheme+"://"+u.Host] = u.User
 			u.User = nil
-			s = u.String()
+			server = u.String()
 		}
-		client.servers = append(client.servers, strings.TrimRight(s, "/")+prefix)
+		client.servers = append(client.servers, strings.TrimRight(server, "/")+prefix)
 	}
-	hc := http.Client{Transport: &http.Transport{
+
+	httpClient, err := newHTTPClient(&c)
+	if err != nil {
+		return nil, fmt.Errorf("httpapi: new client: %w", err)
+	}
+	client.http = httpClient
+	return client, nil
+}
+
+// newHTTPClient returns a default client, or a copy of c.HTTP, that trusts c.CAFile and follows no redirects.
+func newHTTPClient(c *ClientConfig) (*http.Client, error) {
+	client := http.Client{Transport: &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
 		TLSHandshakeTimeout:   5 * time.Second,
@@ -124,18 +145,19 @@ func NewClient(c ClientConfig) (*Client, error) {
 		ForceAttemptHTTP2:     true,
 	}}
 	if c.HTTP != nil {
-		hc = *c.HTTP
+		client = *c.HTTP
 	}
+
 	if c.CAFile != "" {
-		trusting, err := withCAFile(hc.Transport, c.CAFile)
+		trusting, err := withCAFile(client.Transport, c.CAFile)
 		if err != nil {
-			return nil, fmt.Errorf("httpapi: new client: %w", err)
+			return nil, err
 		}
-		hc.Transport = trusting
+		client.Transport = trusting
 	}
-	hc.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	client.http = &hc
-	return client, nil
+
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &client, nil
 }
 
 // withCAFile returns a transport based on t that trusts the CA certificates in file.
@@ -155,18 +177,35 @@ func parseServer(text string) (*url.URL, error) {
 	if secret.IsKey(text) {
 		return nil, fmt.Errorf("a server address is needed: %w", secret.ErrKey)
 	}
+
 	u, err := url.Parse(text)
-	if err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.RawQuery == "" &&
-		u.Fragment == "" {
+	if err == nil && isServerURL(u) {
 		return u, nil
 	}
 
 	shown := secret.Address(text)
-	if u, err := url.Parse("https://" + text); err == nil && u.Host != "" && u.RawQuery == "" &&
-		!strings.Contains(text, "//") {
-		return nil, fmt.Errorf("the address %s has no scheme: write https://%[1]s, or http://%[1]s if it has no certificate", shown)
+	if lacksOnlyScheme(text) {
+		return nil, fmt.Errorf(
+			"the address %s has no scheme: write https://%[1]s, or http://%[1]s if it has no certificate", shown)
 	}
 	return nil, fmt.Errorf("%q is not a server address, such as https://127.0.0.1:8092", shown)
+}
+
+// isServerURL reports whether u is an HTTP or HTTPS URL to which the API's paths can be appended.
+func isServerURL(u *url.URL) bool {
+	if u.Scheme != "http" && u.Scheme != "https" {
+		return false
+	}
+	return u.Host != "" && u.RawQuery == "" && u.Fragment == ""
+}
+
+// lacksOnlyScheme reports whether text looks like a server's address without its scheme, such as "host:8092".
+func lacksOnlyScheme(text string) bool {
+	if strings.Contains(text, "//") {
+		return false
+	}
+	u, err := url.Parse("https://" + text)
+	return err == nil && u.Host != "" && u.RawQuery == ""
 }
 
 // A request describes an API request other than an upload.
@@ -231,6 +270,7 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 	for k, v := range header {
 		r.Header.Set(k, v)
 	}
+
 	if c.auth != nil {
 		if err := c.auth(r); err != nil {
 			return response{}, fmt.Errorf("httpapi: credentials for %s: %w", r.URL.Host, err)
@@ -241,30 +281,36 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 		password, _ := user.Password()
 		r.SetBasicAuth(user.Username(), password)
 	}
+
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return response{}, transportError(r.Context(), from, c.proxyFor(r), err)
 	}
 	defer resp.Body.Close()
-	a := response{status: resp.StatusCode, header: resp.Header}
-	a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+
+	// Read one byte past the limit, to detect a response that is too long.
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	if err != nil {
 		return response{}, transportError(r.Context(), from, c.proxyFor(r), err)
 	}
-	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
-	isJSON := kind == "application/json"
+	answer := response{status: resp.StatusCode, header: resp.Header, body: body}
+
+	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	isJSON := mediaType == "application/json"
+	notModified := answer.status == http.StatusNotModified
 	switch {
-	case a.status >= 400:
-		return a, decodeError(a.status, a.header, a.body, isJSON, from)
-	case a.status >= 300 && a.status != http.StatusNotModified:
+	case answer.status >= 400:
+		return answer, decodeError(answer.status, answer.header, body, isJSON, from)
+	case answer.status >= 300 && !notModified:
 		return response{}, redirectError(from, resp.Header.Get("Location"))
-	case isJSON && len(a.body) > maxResponse:
-		return response{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this binary reads", maxResponse>>20)
-	case !isJSON && a.status != http.StatusNotModified:
+	case isJSON && len(body) > maxResponse:
+		return response{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this binary reads",
+			maxResponse>>20)
+	case !isJSON && !notModified:
 		return response{}, notTheAPI("what answers at "+from+" is not the API, but sends %.50q: %s",
-			resp.Header.Get("Content-Type"), excerptOf(a.body))
+			resp.Header.Get("Content-Type"), excerptOf(body))
 	}
-	return a, nil
+	return answer, nil
 }
 
 func (a response) decode(v any) error {

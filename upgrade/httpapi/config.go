@@ -209,6 +209,7 @@ func New(c Config) (*Handler, error) {
 	if !strings.HasPrefix(prefix, "/") {
 		return nil, fmt.Errorf("httpapi: new handler: prefix %q does not begin with a slash", c.Prefix)
 	}
+
 	h := &Handler{
 		c:         c,
 		prefix:    strings.TrimRight(prefix, "/") + "/",
@@ -219,6 +220,8 @@ func New(c Config) (*Handler, error) {
 		checks:    make(slots, maxChecks),
 		checking:  make(slots, runningChecks),
 	}
+
+	// Fill in the defaults.
 	h.followsMaxArchive = c.MaxUpload == 0 && maxArchive(c.Upgrader) > 0
 	h.c.MaxUpload = cmp.Or(c.MaxUpload, max(DefaultMaxUpload, maxArchive(c.Upgrader)))
 	h.c.UploadIdle = cmp.Or(c.UploadIdle, DefaultUploadIdle)
@@ -229,6 +232,7 @@ func New(c Config) (*Handler, error) {
 	} else {
 		h.log = cutoff.Log(h.log)
 	}
+
 	for _, origin := range c.Origins {
 		if err := h.origins.AddTrustedOrigin(origin); err != nil {
 			return nil, fmt.Errorf("httpapi: new handler: origin %q: %w", origin, err)

@@ -42,6 +42,7 @@ func newPump(r io.Reader) *pump {
 // read is like io.Reader's Read, but fails at the deadline or when aborted is closed. It must not be called again after
 // an error.
 func (p *pump) read(into []byte, deadline time.Time, aborted <-chan struct{}) (int, error) {
+	// Ask the goroutine for more only when its last data is used up.
 	if len(p.rest) == 0 && p.err == nil {
 		timer := time.NewTimer(time.Until(deadline))
 		defer timer.Stop()
@@ -56,10 +57,11 @@ func (p *pump) read(into []byte, deadline time.Time, aborted <-chan struct{}) (i
 			return 0, os.ErrDeadlineExceeded
 		}
 	}
+
 	n := copy(into, p.rest)
 	p.rest = p.rest[n:]
 	if len(p.rest) > 0 {
-		return n, nil
+		return n, nil // an error is reported only after all data
 	}
 	return n, p.err
 }

@@ -70,6 +70,7 @@ func (e *Error) Error() string {
 
 // statusOf returns the HTTP status for r, as listed in the package comment.
 func statusOf(r *api.Refusal) int {
+	// A few reasons override the status of their kind.
 	switch r.Reason {
 	case ReasonUnauthenticated:
 		return http.StatusUnauthorized
@@ -86,6 +87,7 @@ func statusOf(r *api.Refusal) int {
 	case reasons.ReplicationIncomplete:
 		return http.StatusGatewayTimeout
 	}
+
 	switch r.Kind {
 	case api.Invalid:
 		return http.StatusUnprocessableEntity
@@ -140,6 +142,7 @@ func kindOf(status int) api.Kind {
 	case http.StatusInsufficientStorage:
 		return api.NoSpace
 	}
+
 	if status >= 400 && status < 500 {
 		return api.Invalid
 	}
@@ -165,35 +168,54 @@ func refusalOf(err error) *api.Refusal {
 
 // encodeError converts err to the body of an error response. model and key identify the requested resource.
 func encodeError(model, key string, err error) Error {
-	r := refusalOf(err)
-	if r == nil || !knownKind(r.Kind) {
+	refusal := refusalOf(err)
+	if refusal == nil || !knownKind(refusal.Kind) {
 		return Error{Model: model, Key: key, Type: TypeInternal, Reason: TypeInternal,
 			Messages: []string{err.Error()}, Code: http.StatusInternalServerError}
 	}
-	e := Error{Model: model, Key: key, Type: string(r.Kind), Code: statusOf(r), Reason: r.Reason, Remedy: r.Remedy,
-		Member: r.Member, Gate: r.Gate, Until: r.Until, Checks: r.Checks}
-	if r.Reason == ReasonNoSuchProfile {
-		e.Type = http.MethodGet // as Digital Rebar Provision does
+
+	encoded := Error{
+		Model:    model,
+		Key:      key,
+		Type:     string(refusal.Kind),
+		Code:     statusOf(refusal),
+		Reason:   refusal.Reason,
+		Messages: messagesOf(refusal),
+		Remedy:   refusal.Remedy,
+		Member:   refusal.Member,
+		Gate:     refusal.Gate,
+		Until:    refusal.Until,
+		Checks:   refusal.Checks,
 	}
-	text := r.Message
-	if r.Err != nil {
-		text += ": " + r.Err.Error()
+	if refusal.Reason == ReasonNoSuchProfile {
+		encoded.Type = http.MethodGet // as Digital Rebar Provision does
 	}
-	e.Messages = append(e.Messages, text)
-	for _, c := range r.Checks {
-		line := c.ID + ": " + c.Title
-		if c.Fix.Text != "" {
-			line += " " + c.Fix.Text
+	return encoded
+}
+
+// messagesOf returns a refusal as lines of text: its message and cause, a line for each check, and the remedy.
+func messagesOf(refusal *api.Refusal) []string {
+	first := refusal.Message
+	if refusal.Err != nil {
+		first += ": " + refusal.Err.Error()
+	}
+	messages := []string{first}
+
+	for _, check := range refusal.Checks {
+		line := check.ID + ": " + check.Title
+		if check.Fix.Text != "" {
+			line += " " + check.Fix.Text
 		}
-		if c.Fix.Command != "" {
-			line += " Run: " + c.Fix.Command
+		if check.Fix.Command != "" {
+			line += " Run: " + check.Fix.Command
 		}
-		e.Messages = append(e.Messages, line)
+		messages = append(messages, line)
 	}
-	if r.Remedy != "" {
-		e.Messages = append(e.Messages, r.Remedy)
+
+	if refusal.Remedy != "" {
+		messages = append(messages, refusal.Remedy)
 	}
-	return e
+	return messages
 }
 
 // markUnauthenticated returns r, after making it wrap ErrUnauthenticated if status is 401.

@@ -89,28 +89,36 @@ type outcome struct {
 // returns the last temporary error.
 func (a *failover) run() outcome {
 	for round := 0; ; round++ {
-		turn := a.c.serverOrder()
-		for i, server := range turn {
+		// Ask one server after the other. A request to a slow server stays pending while the next is asked.
+		order := a.c.serverOrder()
+		for i, server := range order {
 			if a.pending[server] {
-				continue
+				continue // it has not answered since an earlier round
 			}
 			a.send(server)
-			if r, ok := a.await(func() bool { return !a.pending[server] }, a.hedgeDelay()); ok {
-				return r
+			answered := func() bool { return !a.pending[server] }
+			if result, final := a.await(answered, a.hedgeDelay()); final {
+				return result
 			}
 			if a.pending[server] {
-				a.skipSlow(server, turn[i+1:])
+				a.skipSlow(server, order[i+1:])
 			}
 		}
+
+		// After the last round, only the pending requests can still succeed.
 		if round >= a.c.retries {
-			r, ok := a.await(func() bool { return len(a.pending) == 0 }, 0)
-			if !ok {
-				r.err = a.last
+			allAnswered := func() bool { return len(a.pending) == 0 }
+			result, final := a.await(allAnswered, 0)
+			if !final {
+				result.err = a.last
 			}
-			return r
+			return result
 		}
-		if r, ok := a.await(func() bool { return false }, retryDelay(round)); ok {
-			return r
+
+		// Back off before the next round, but accept a late response meanwhile.
+		never := func() bool { return false }
+		if result, final := a.await(never, retryDelay(round)); final {
+			return result
 		}
 		a.before = cmp.Or(a.last, a.before)
 		a.last = nil
@@ -128,43 +136,63 @@ func (a *failover) send(server string) {
 
 // await waits until any pending server returns a final outcome, and records temporary errors meanwhile. It returns
 // false once enough reports true or limit has passed. A limit of 0 means no limit.
-func (a *failover) await(enough func() bool, limit time.Duration) (r outcome, ok bool) {
-	var late <-chan time.Time
+func (a *failover) await(enough func() bool, limit time.Duration) (_ outcome, final bool) {
+	var timeout <-chan time.Time
 	if limit > 0 {
-		t := time.NewTimer(limit)
-		defer t.Stop()
-		late = t.C
+		timer := time.NewTimer(limit)
+		defer timer.Stop()
+		timeout = timer.C
 	}
+
 	for !enough() {
+		var result outcome
 		select {
-		case r = <-a.replies:
-		case <-late:
+		case result = <-a.replies:
+		case <-timeout:
 			return outcome{}, false
 		case <-a.ctx.Done():
-			r = outcome{err: fmt.Errorf("httpapi: ask %s: %w", a.c.base(a.c.server()), context.Cause(a.ctx))}
+			result.err = fmt.Errorf("httpapi: ask %s: %w", a.c.base(a.c.server()), context.Cause(a.ctx))
 		}
-		delete(a.pending, r.server)
-		switch earlier := cmp.Or(a.last, a.before); {
-		case a.ctx.Err() != nil && r.err != nil && earlier != nil:
-			r.err = fmt.Errorf("%w; given up: %w", earlier, r.err)
-			return r, true
-		case a.ctx.Err() != nil, errors.Is(r.err, errNoAnswer):
-			return r, true
-		case r.err == nil, !temporary(r.err) && (a.q.changes || !busy(r.err)):
-			a.c.markLive(r.server)
-			return r, true
+		delete(a.pending, result.server)
+
+		// If the caller has given up, an earlier error explains what it was waiting for.
+		if a.ctx.Err() != nil {
+			earlier := cmp.Or(a.last, a.before)
+			if result.err != nil && earlier != nil {
+				result.err = fmt.Errorf("%w; given up: %w", earlier, result.err)
+			}
+			return result, true
 		}
-		if _, stale := r.answer.staleStatus(); stale && a.q.acceptsStale {
-			a.c.markLive(r.server)
-			return r, true
+		if errors.Is(result.err, errNoAnswer) {
+			return result, true
 		}
-		a.c.moveOnFrom(r.server)
+		if a.isFinalResponse(result) {
+			a.c.markLive(result.server)
+			return result, true
+		}
+
+		a.c.moveOnFrom(result.server)
 		// An error response is more informative than a connection failure.
 		if a.last == nil || unreachable(a.last) {
-			a.last = r.err
+			a.last = result.err
 		}
 	}
 	return outcome{}, false
+}
+
+// isFinalResponse reports whether result is a success, or an error for which the request is not repeated.
+func (a *failover) isFinalResponse(result outcome) bool {
+	if result.err == nil {
+		return true
+	}
+
+	busyRead := busy(result.err) && !a.q.changes
+	if !temporary(result.err) && !busyRead {
+		return true
+	}
+
+	_, stale := result.answer.staleStatus()
+	return stale && a.q.acceptsStale
 }
 
 // hedgeDelay returns how long to wait for a server before also asking the next, or 0 if the request must not be

@@ -98,8 +98,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // dispatch routes, authorizes and serves r, and returns the response. Errors and panics become error responses.
 func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
-	path, below := strings.CutPrefix(r.URL.Path, h.prefix)
+	path, hasPrefix := strings.CutPrefix(r.URL.Path, h.prefix)
 	res := h.resource(path)
+
 	defer func() {
 		v := recover()
 		if v == nil {
@@ -108,10 +109,13 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 		if v == http.ErrAbortHandler { //nolint:errorlint // it is compared so by net/http
 			panic(v)
 		}
-		h.log.Error("upgrade API: panic", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
+		h.log.Error("upgrade API: panic",
+			"method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
 		rep = h.refuse(res, errors.New("the server met an error in its own code; its log has the details"))
 	}()
-	if !below || res.methods == nil {
+
+	// Find the endpoint.
+	if !hasPrefix || res.methods == nil {
 		return h.refuse(res, &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchPath,
 			Message: fmt.Sprintf("nothing is served at %s", strconv.Quote(r.URL.Path)), Remedy: readDocs})
 	}
@@ -119,31 +123,42 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	e, ok := res.methods[method]
+	target, ok := res.methods[method]
 	if !ok {
 		rep := h.refuse(res, &api.Refusal{Kind: api.Unsupported, Reason: ReasonMethodNotAllowed,
 			Message: fmt.Sprintf("%s is not allowed here", strconv.Quote(r.Method)), Remedy: "Use " + res.allow() + "."})
 		rep.header["Allow"] = res.allow()
 		return rep
 	}
-	if err := h.permit(r, e); err != nil {
+
+	if err := h.permit(r, target); err != nil {
 		h.log.Warn("upgrade API: refused", "method", r.Method, "path", r.URL.Path, "remote", r.RemoteAddr, "error", err)
 		return h.refuse(res, err)
 	}
+
 	c := &call{w: w, r: r, path: path, by: h.principal(r)}
-	rep, err := h.serve(c, e)
+	rep, err := h.serve(c, target)
 	if err != nil {
 		rep = h.refuse(res, h.errorFor(r, err))
-		switch {
-		case isRoutine(err):
-		case rep.status >= http.StatusInternalServerError:
-			h.log.Error("upgrade API: failed", "method", r.Method, "path", r.URL.Path, "status", rep.status, "error", err)
-		case method != http.MethodGet:
-			h.log.Info("upgrade API: refused", "method", r.Method, "path", r.URL.Path, "status", rep.status, "error", err)
-		}
+		h.logFailure(r, rep.status, err)
 	}
 	rep.read = c.body
 	return rep
+}
+
+// logFailure logs the error with which an endpoint failed, unless it is routine or merely a refused read.
+func (h *Handler) logFailure(r *http.Request, status int, err error) {
+	if isRoutine(err) {
+		return
+	}
+
+	if status >= http.StatusInternalServerError {
+		h.log.Error("upgrade API: failed", "method", r.Method, "path", r.URL.Path, "status", status, "error", err)
+		return
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		h.log.Info("upgrade API: refused", "method", r.Method, "path", r.URL.Path, "status", status, "error", err)
+	}
 }
 
 // isRoutine reports whether the refusal err is not worth a line in the log. A caller that waits for a drain gets several
@@ -165,6 +180,7 @@ func (h *Handler) permit(r *http.Request, e endpoint) error {
 			Remedy: "Ask from a page of this server, or without a browser. A proxy must forward the Host header with its " +
 				"port (nginx: proxy_set_header Host $http_host), or the server must list the page's origin in Origins."}
 	}
+
 	for _, right := range e.rights {
 		err := h.c.Authorize(r, right)
 		remedy := fmt.Sprintf("Ask for the permission %q.", right)
@@ -172,21 +188,26 @@ func (h *Handler) permit(r *http.Request, e endpoint) error {
 			err = h.c.Authorize(r, e.altRight)
 			remedy = fmt.Sprintf("Ask for the permission %q or %q.", right, e.altRight)
 		}
-		var own *api.Refusal
-		switch {
-		case err == nil:
-		case errors.Is(err, ErrUnauthenticated):
-			return &api.Refusal{Kind: api.Forbidden, Reason: ReasonUnauthenticated,
-				Message: strings.TrimSuffix(err.Error(), ": "+ErrUnauthenticated.Error()),
-				Remedy:  "Send valid credentials; the token may have expired."}
-		case errors.As(err, &own):
-			return own
-		default:
-			return &api.Refusal{Kind: api.Forbidden, Reason: ReasonForbidden, Message: err.Error(),
-				Remedy: remedy}
+		if err != nil {
+			return authorizationRefusal(err, remedy)
 		}
 	}
 	return nil
+}
+
+// authorizationRefusal converts an error from Config.Authorize to a refusal. remedy applies to a missing permission.
+func authorizationRefusal(err error, remedy string) *api.Refusal {
+	if errors.Is(err, ErrUnauthenticated) {
+		return &api.Refusal{Kind: api.Forbidden, Reason: ReasonUnauthenticated,
+			Message: strings.TrimSuffix(err.Error(), ": "+ErrUnauthenticated.Error()),
+			Remedy:  "Send valid credentials; the token may have expired."}
+	}
+
+	var own *api.Refusal
+	if errors.As(err, &own) {
+		return own
+	}
+	return &api.Refusal{Kind: api.Forbidden, Reason: ReasonForbidden, Message: err.Error(), Remedy: remedy}
 }
 
 // principal returns the caller's name from Config.Principal, or else its network address.
@@ -241,6 +262,7 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 		defer rep.send.close()
 		length = rep.send.size
 	}
+
 	header := w.Header()
 	header.Set("Content-Type", "application/json")
 	header.Set("Cache-Control", "no-store")
@@ -249,7 +271,7 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 		header.Set(k, v)
 	}
 	switch rep.status {
-	case http.StatusNoContent:
+	case http.StatusNoContent: // must have no Content-Length
 	case http.StatusNotModified:
 		// In HTTP/1, net/http strips Content-Type from a 304, but only under its canonical name.
 		if r.ProtoMajor < 2 {
@@ -260,6 +282,7 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 		header.Set("Content-Length", strconv.FormatInt(length, 10))
 	}
 	w.WriteHeader(rep.status)
+
 	if r.Method != http.MethodHead && rep.send != nil {
 		h.stream(w, r, rep.send)
 	}
@@ -269,6 +292,7 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 			return
 		}
 	}
+
 	if rep.flush {
 		if err := http.NewResponseController(w).Flush(); err != nil {
 			h.log.Debug("upgrade API: reply not flushed", "path", r.URL.Path, "error", err)

@@ -20,14 +20,16 @@ type Historian interface {
 func (h *Handler) history(c *call) (reply, error) {
 	past, ok := h.c.Upgrader.(Historian)
 	if !ok {
-		return reply{}, &api.Refusal{Kind: api.Unsupported, Reason: ReasonNoHistory, Message: "this server keeps no history of its upgrades",
-			Remedy: "Give the Upgrader of its httpapi.Config the method History."}
+		return reply{}, &api.Refusal{Kind: api.Unsupported, Reason: ReasonNoHistory,
+			Message: "this server keeps no history of its upgrades",
+			Remedy:  "Give the Upgrader of its httpapi.Config the method History."}
 	}
-	return h.read(c, func(ctx context.Context, g *readers) (reply, string, error) {
-		runs, err := g.history.do(ctx, func(ctx context.Context) ([]tracking.Ending, error) {
+
+	return h.read(c, func(ctx context.Context, group *readers) (reply, string, error) {
+		runs, err := group.history.do(ctx, func(ctx context.Context) ([]tracking.Ending, error) {
 			runs, err := past.History(ctx)
-			runs = append([]tracking.Ending{}, runs...)
-			if !g.mayRun {
+			runs = append([]tracking.Ending{}, runs...) // an empty history is [] in JSON, not null
+			if !group.mayRun {
 				runs = edited(runs, redactEnding)
 			}
 			return runs, err

@@ -34,23 +34,37 @@ func foldChecks(r api.CheckReport) []api.Check {
 	if len(r.Members) <= foldAbove {
 		return r.Checks
 	}
+
+	// Count the checks that each member has passed on its own machine.
 	passed := map[string]int{}
 	for _, c := range r.Checks {
 		if c.Result == api.Pass && c.Member != "" && !checkedRemotely(c.ID) {
 			passed[c.Member]++
 		}
 	}
+
 	var checks []api.Check
 	folded := map[string]bool{}
 	for _, c := range r.Checks {
-		switch {
-		case passed[c.Member] == 0, c.Result == api.Fail, c.Result == api.Skipped:
+		needsAttention := c.Result == api.Fail || c.Result == api.Skipped
+		if needsAttention || passed[c.Member] == 0 {
 			checks = append(checks, c)
-		case !folded[c.Member]:
-			folded[c.Member] = true
-			checks = append(checks, api.Check{ID: api.CheckOwn, Member: c.Member, Severity: api.Blocker, Result: api.Pass, At: c.At,
-				Title: fmt.Sprintf("Checks of its own machine that pass: %d.", passed[c.Member])})
+			continue
 		}
+		if folded[c.Member] {
+			continue
+		}
+
+		// One entry stands for all other checks of this member.
+		folded[c.Member] = true
+		checks = append(checks, api.Check{
+			ID:       api.CheckOwn,
+			Member:   c.Member,
+			Severity: api.Blocker,
+			Result:   api.Pass,
+			At:       c.At,
+			Title:    fmt.Sprintf("Checks of its own machine that pass: %d.", passed[c.Member]),
+		})
 	}
 	return checks
 }

@@ -87,7 +87,9 @@ func serveWithNote(c *call, serve func(*call) (reply, error)) (rep reply, err er
 	if err != nil {
 		return rep, err
 	}
-	if rep, err = serve(c); err == nil && c.note != (tracking.Note{}) {
+
+	rep, err = serve(c)
+	if err == nil && c.note != (tracking.Note{}) {
 		rep.header[headerNote] = "1"
 	}
 	return rep, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
@@ -21,87 +22,143 @@ type inputs struct {
 	body  bool          // the route reads and validates the body itself
 }
 
-// rejectUnknownInputs returns an error if the request has a query parameter or body that t does not allow. Ignoring it
+// rejectUnknownInputs returns an error if the request has a query parameter or body that is not allowed. Ignoring it
 // would be unsafe, because a misspelled option may have been meant to limit an upgrade.
-func (h *Handler) rejectUnknownInputs(c *call, t inputs) error {
-	q, err := url.ParseQuery(c.r.URL.RawQuery) // URL.Query would drop "waves=5%"
+func (h *Handler) rejectUnknownInputs(c *call, allowed inputs) error {
+	query, err := url.ParseQuery(c.r.URL.RawQuery) // URL.Query would drop "waves=5%"
 	if err != nil {
 		return badRequest("the query cannot be read: %v; write %% as %%25, and ; as %%3B", err)
 	}
-	repeatable := map[string]bool{"sha256": true}
-	keys := map[string]string{}
-	if t.scope == rollout.Latest {
-		keys["version"] = "version"
-	}
-	for _, o := range new(rollout.Options).Table() {
-		if o.Query&t.scope != 0 {
-			t.query = append(slices.Clip(t.query), o.Param)
-			repeatable[o.Param] = o.List != nil
-		} else if o.Body&t.scope != 0 {
-			keys[cmp.Or(o.Param, o.Flag)], keys[o.Key] = o.Key, o.Key
+
+	rules := allowed.queryRules()
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		if name == "token" || name == "access_token" {
+			continue // credentials, for Config.Authorize
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(q)) {
-		switch known := slices.Contains(t.query, name); {
-		case name == "token", name == "access_token": // credentials, for Config.Authorize
-		case !known:
-			no := badRequest("%.64q is not read from the query of this request, which takes %s", name,
-				cmp.Or(strings.Join(t.query, ", "), "no options there"))
-			if key := cmp.Or(keys[name], keys[strings.ReplaceAll(name, "_", "-")]); key != "" {
-				no.Remedy = `Send it in a JSON body, as "` + key + `".`
-			}
-			return no
-		case len(q[name]) > 1 && !repeatable[name]:
+		if !slices.Contains(rules.known, name) {
+			return rules.unknownParam(name)
+		}
+		if len(query[name]) > 1 && !rules.repeatable[name] {
 			return badRequest("%s is in the query more than once", name)
 		}
 	}
-	if t.body {
+
+	if allowed.body {
 		return nil
 	}
+	// Decoding into an empty struct refuses every key.
 	return h.options(c, new(struct{}))
+}
+
+// queryRules describes the query parameters of one route.
+type queryRules struct {
+	known      []string
+	repeatable map[string]bool
+	bodyKeys   map[string]string // the JSON key for each name of an option that belongs in the body instead
+}
+
+// queryRules combines the parameters that in lists with those of the run options in its scope.
+func (in inputs) queryRules() queryRules {
+	rules := queryRules{
+		known:      slices.Clip(in.query), // shared between requests, so append must copy
+		repeatable: map[string]bool{"sha256": true},
+		bodyKeys:   map[string]string{},
+	}
+	if in.scope == rollout.Latest {
+		rules.bodyKeys["version"] = "version"
+	}
+
+	for _, option := range new(rollout.Options).Table() {
+		switch {
+		case option.Query&in.scope != 0:
+			rules.known = append(rules.known, option.Param)
+			rules.repeatable[option.Param] = option.List != nil
+		case option.Body&in.scope != 0:
+			rules.bodyKeys[cmp.Or(option.Param, option.Flag)] = option.Key
+			rules.bodyKeys[option.Key] = option.Key
+		}
+	}
+	return rules
+}
+
+// unknownParam returns the refusal for a query parameter that the route does not read.
+func (r queryRules) unknownParam(name string) *api.Refusal {
+	refusal := badRequest("%.64q is not read from the query of this request, which takes %s", name,
+		cmp.Or(strings.Join(r.known, ", "), "no options there"))
+
+	key := cmp.Or(r.bodyKeys[name], r.bodyKeys[strings.ReplaceAll(name, "_", "-")])
+	if key != "" {
+		refusal.Remedy = `Send it in a JSON body, as "` + key + `".`
+	}
+	return refusal
 }
 
 // runOptions parses a request's upgrade options, such as checks to skip or batch sizes, from its query and, for a
 // start, retry or rollback, from its JSON body. route is the requested operation, which determines the options that
 // apply.
-func (h *Handler) runOptions(c *call, route rollout.Scope) (all rollout.Options, err error) {
+func (h *Handler) runOptions(c *call, route rollout.Scope) (rollout.Options, error) {
+	var all rollout.Options
 	all.By = c.by
 	all.Note = c.note
 	if route&(rollout.Start|rollout.Retry|rollout.Rollback) != 0 {
-		err = h.options(c, &all)
-	}
-	q := c.r.URL.Query()
-	for _, o := range all.Table() {
-		switch text := q.Get(o.Param); {
-		case err != nil:
-		case o.Key != "" && o.Body&route == 0 && o.Values() != nil:
-			err = badRequest("this request does not accept %q in its body", o.Key)
-		case o.Min > 0 && *o.Count < 0:
-			err = badRequest("%s is %d; expected a number of members", o.Key, *o.Count)
-		case o.Query&route == 0 || !q.Has(o.Param):
-		case o.List != nil:
-			*o.List = append(q[o.Param], *o.List...)
-		case o.Bool != nil:
-			var set bool
-			set, err = boolParam(q, o.Param)
-			*o.Bool = *o.Bool || set
-		case o.Count != nil:
-			*o.Count, err = strconv.Atoi(text)
-			if err != nil {
-				err = badRequest("%s is %q; expected a number of members", o.Param, text)
-			}
-		case o.Span != nil:
-			*o.Span, err = time.ParseDuration(text)
-			if err != nil {
-				err = badRequest("%s is %q; expected a duration such as 1h", o.Param, text)
-			}
-		case *o.Text == "":
-			*o.Text = text
-		case text != "" && text != *o.Text:
-			err = badRequest("%s is %q in the query, and %q in the body", o.Param, text, *o.Text)
+		if err := h.options(c, &all); err != nil {
+			return all, err
 		}
 	}
-	return all, err
+
+	query := c.r.URL.Query()
+	for _, option := range all.Table() { // each option points into all
+		// Validate what the body has set.
+		forbiddenInBody := option.Key != "" && option.Body&route == 0
+		if forbiddenInBody && option.Values() != nil {
+			return all, badRequest("this request does not accept %q in its body", option.Key)
+		}
+		if option.Min > 0 && *option.Count < 0 {
+			return all, badRequest("%s is %d; expected a number of members", option.Key, *option.Count)
+		}
+
+		if option.Query&route != 0 && query.Has(option.Param) {
+			if err := setFromQuery(option, query); err != nil {
+				return all, err
+			}
+		}
+	}
+	return all, nil
+}
+
+// setFromQuery merges the query's value for option with the value that the body may have set.
+func setFromQuery(option rollout.Option, query url.Values) error {
+	text := query.Get(option.Param)
+	var err error
+
+	switch {
+	case option.List != nil:
+		*option.List = append(query[option.Param], *option.List...)
+
+	case option.Bool != nil:
+		var set bool
+		set, err = boolParam(query, option.Param)
+		*option.Bool = *option.Bool || set
+
+	case option.Count != nil:
+		*option.Count, err = strconv.Atoi(text)
+		if err != nil {
+			return badRequest("%s is %q; expected a number of members", option.Param, text)
+		}
+
+	case option.Span != nil:
+		*option.Span, err = time.ParseDuration(text)
+		if err != nil {
+			return badRequest("%s is %q; expected a duration such as 1h", option.Param, text)
+		}
+
+	case *option.Text == "":
+		*option.Text = text
+
+	case text != "" && text != *option.Text:
+		return badRequest("%s is %q in the query, and %q in the body", option.Param, text, *option.Text)
+	}
+	return err
 }
 
 // queryOf returns the URL query for those upgrade options in all that the operation route takes as query parameters.
@@ -120,18 +177,22 @@ func (h *Handler) options(c *call, into any) error {
 	if c.r.ContentLength == 0 {
 		return nil
 	}
-	return h.decode(c, maxOptions, into, true)
+	return h.decode(c, maxOptions, into, rejectUnknownKeys)
 }
 
 // boolParam parses the boolean query parameter name. It is true if it is "1", "true" or empty, and false if it is "0",
 // "false" or absent.
 func boolParam(q url.Values, name string) (bool, error) {
-	switch v := q.Get(name); {
-	case !q.Has(name), v == "0", v == "false":
+	if !q.Has(name) {
 		return false, nil
-	case v == "", v == "1", v == "true":
+	}
+
+	switch value := q.Get(name); value {
+	case "0", "false":
+		return false, nil
+	case "", "1", "true":
 		return true, nil
 	default:
-		return false, badRequest("%s is %q; it is 1 or 0", name, v)
+		return false, badRequest("%s is %q; it is 1 or 0", name, value)
 	}
 }

@@ -34,31 +34,42 @@ func (h *Handler) withPage(routes map[string]resource) map[string]resource {
 
 // forBrowser sets the headers that only browsers need. It answers CORS preflights and redirects to the status page
 // itself, and reports whether it has done so.
-//
-// A browser keeps idle connections open, while the page keeps using only the one that polls the status. A restart would
-// wait for the others until LameDuck expires, so they are closed after each response.
 func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered bool) {
 	origin := r.Header.Get("Origin")
 	header := w.Header()
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	polls := reads && r.URL.Path == h.prefix+statusPath
-	if !polls && r.ProtoMajor < 2 && (origin != "" || r.Header.Get("Sec-Fetch-Site") != "") {
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+
+	// A browser keeps idle connections open, while the page keeps using only the one that polls the status. A restart
+	// would wait for the others until LameDuck expires, so they are closed after each response.
+	fromBrowser := origin != "" || r.Header.Get("Sec-Fetch-Site") != ""
+	pollsStatus := isRead && r.URL.Path == h.prefix+statusPath
+	if fromBrowser && !pollsStatus && r.ProtoMajor < 2 {
 		header.Set("Connection", "close")
 	}
+
+	if !h.c.Page {
+		return false
+	}
+
 	// The page uses relative URLs, to work under any prefix, so it needs the trailing slash. Other clients still get
 	// 405.
-	if h.c.Page && reads && r.URL.Path == h.prefix+strings.TrimSuffix(pagePath, "/") && accepts(r, "text/html") {
+	lacksSlash := r.URL.Path == h.prefix+strings.TrimSuffix(pagePath, "/")
+	if isRead && lacksSlash && accepts(r, "text/html") {
 		header.Set("Location", "upgrade/")
 		w.WriteHeader(http.StatusTemporaryRedirect)
 		return true
 	}
-	if !h.c.Page || !slices.Contains(h.c.Origins, origin) {
+
+	// Only trusted origins get CORS headers.
+	if !slices.Contains(h.c.Origins, origin) {
 		return false
 	}
 	header.Set("Access-Control-Allow-Origin", origin)
 	header.Set("Access-Control-Allow-Credentials", "true")
 	header.Set("Access-Control-Expose-Headers", "ETag, "+headerRun)
-	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
+
+	isPreflight := r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
+	if !isPreflight {
 		return false
 	}
 	header.Set("Access-Control-Allow-Methods", "GET, POST, DELETE")
@@ -75,23 +86,30 @@ type statusResponse struct {
 	May []string `json:"may,omitzero"` // the verbs of Status.Actions, and rollback-now
 }
 
-// permittedVerbs returns the actions that the caller of r may perform, or nil if the status page is disabled. run is
+// permittedVerbs returns the actions that the caller of r may perform, or nil if the status page is disabled. mayRun is
 // whether the caller has RightRun.
-func (h *Handler) permittedVerbs(r *http.Request, run bool) []string {
+func (h *Handler) permittedVerbs(r *http.Request, mayRun bool) []string {
 	if !h.c.Page {
 		return nil
 	}
-	stage, abort := h.c.Authorize(r, RightStage) == nil, h.c.Authorize(r, RightAbort) == nil
+	mayStage := h.c.Authorize(r, RightStage) == nil
+	mayAbort := h.c.Authorize(r, RightAbort) == nil
+
 	verbs := []string{}
-	add := func(ok bool, more ...string) {
-		if ok {
-			verbs = append(verbs, more...)
-		}
+	if mayStage {
+		verbs = append(verbs, "stage")
 	}
-	add(stage, "stage")
-	add(run, "start", "resume", "retry", "rollback", "commit")
-	add(abort, "unstage")
-	add(run || abort, "pause")
-	add(run && abort, "rollback-now")
+	if mayRun {
+		verbs = append(verbs, "start", "resume", "retry", "rollback", "commit")
+	}
+	if mayAbort {
+		verbs = append(verbs, "unstage")
+	}
+	if mayRun || mayAbort {
+		verbs = append(verbs, "pause")
+	}
+	if mayRun && mayAbort {
+		verbs = append(verbs, "rollback-now")
+	}
 	return verbs
 }

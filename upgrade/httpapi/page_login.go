@@ -18,30 +18,36 @@ type loginShare struct {
 // reading or deleting it requires only its ID.
 func (h *Handler) loginRoute() resource {
 	shares := new(page.Shares)
-	withID := func(serve func(c *call, id string) (reply, error)) func(*call) (reply, error) {
-		return func(c *call) (reply, error) {
-			id := c.r.Header.Get(headerLogin)
-			if len(id) < 32 {
-				return reply{}, badRequest("the header %s needs a random ID of 32 characters or more", headerLogin)
-			}
-			return serve(c, id)
+	put := func(c *call, id string) (reply, error) {
+		var sent loginShare
+		if err := h.decode(c, page.MaxShare, &sent, rejectUnknownKeys); err != nil {
+			return reply{}, err
 		}
+		shares.Put(id, c.by, sent.Share)
+		return emptyReply(http.StatusNoContent), nil
 	}
-	return resource{model: "system", key: "upgrade", methods: map[string]endpoint{
-		http.MethodPost: {rights: []Right{RightStatus}, serve: withID(func(c *call, id string) (reply, error) {
-			var sent loginShare
-			if err := h.decode(c, page.MaxShare, &sent, true); err != nil {
-				return reply{}, err
-			}
-			shares.Put(id, c.by, sent.Share)
-			return emptyReply(http.StatusNoContent), nil
-		})},
-		http.MethodGet: {serve: withID(func(_ *call, id string) (reply, error) {
-			return jsonReply(http.StatusOK, loginShare{shares.Get(id)}), nil
-		})},
-		http.MethodDelete: {serve: withID(func(_ *call, id string) (reply, error) {
-			shares.Delete(id)
-			return emptyReply(http.StatusNoContent), nil
-		})},
-	}}
+	get := func(_ *call, id string) (reply, error) {
+		return jsonReply(http.StatusOK, loginShare{shares.Get(id)}), nil
+	}
+	remove := func(_ *call, id string) (reply, error) {
+		shares.Delete(id)
+		return emptyReply(http.StatusNoContent), nil
+	}
+
+	return upgradeResource(map[string]endpoint{
+		http.MethodPost:   {rights: []Right{RightStatus}, serve: withLoginID(put)},
+		http.MethodGet:    {serve: withLoginID(get)},
+		http.MethodDelete: {serve: withLoginID(remove)},
+	})
+}
+
+// withLoginID returns a handler that validates the login ID in the request's header, and passes it to serve.
+func withLoginID(serve func(c *call, id string) (reply, error)) func(*call) (reply, error) {
+	return func(c *call) (reply, error) {
+		id := c.r.Header.Get(headerLogin)
+		if len(id) < 32 {
+			return reply{}, badRequest("the header %s needs a random ID of 32 characters or more", headerLogin)
+		}
+		return serve(c, id)
+	}
 }

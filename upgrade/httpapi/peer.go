@@ -39,13 +39,16 @@ func (h *Handler) peerReport(c *call) (reply, error) {
 
 // peerCheck runs the prerequisite checks on this machine, for a member that is checking the whole cluster.
 func (h *Handler) peerCheck(c *call) (reply, error) {
-	o, err := h.checkOptions(c)
+	options, err := h.checkOptions(c)
 	if err != nil {
 		return reply{}, err
 	}
-	o.Here, o.Rollback = true, c.r.URL.Query().Get("rollback")
-	o.RestoreData = c.r.URL.Query().Has("restore-data")
-	report, err := h.c.Upgrader.Check(c.r.Context(), o)
+	query := c.r.URL.Query()
+	options.Here = true
+	options.Rollback = query.Get("rollback")
+	options.RestoreData = query.Has("restore-data")
+
+	report, err := h.c.Upgrader.Check(c.r.Context(), options)
 	if err != nil {
 		return reply{}, err
 	}
@@ -76,10 +79,12 @@ func (h *Handler) peerQuestion(c *call) (reply, error) {
 			Message: "this server answers no questions about its replica",
 			Remedy:  "Give the Upgrader of its httpapi.Config the method PeerQuestion."}
 	}
+
 	var question json.RawMessage
-	if err := h.decode(c, maxQuestion, &question, false); err != nil {
+	if err := h.decode(c, maxQuestion, &question, ignoreUnknownKeys); err != nil {
 		return reply{}, err
 	}
+
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{}) // a checksum may take long
 	answer, err := u.PeerQuestion(c.r.Context(), question)
 	if err != nil {
@@ -90,70 +95,84 @@ func (h *Handler) peerQuestion(c *call) (reply, error) {
 
 // peerBlob sends an archive, or the requested byte range of it, to another member.
 func (h *Handler) peerBlob(c *call) (reply, error) {
-	src, size, err := h.c.Upgrader.PeerBlob(c.r.Context(), archive.Digest(strings.TrimPrefix(c.path, peerBlobs)))
+	digest := archive.Digest(strings.TrimPrefix(c.path, peerBlobs))
+	src, size, err := h.c.Upgrader.PeerBlob(c.r.Context(), digest)
 	if err != nil {
 		return reply{}, err
 	}
-	s := &streamBody{src: src, size: size}
-	rep := reply{status: http.StatusOK, send: s, header: map[string]string{
-		"Content-Type": "application/octet-stream", "Accept-Ranges": "bytes"}}
+	blob := &streamBody{src: src, size: size}
+	rep := reply{
+		status: http.StatusOK,
+		send:   blob,
+		header: map[string]string{"Content-Type": "application/octet-stream", "Accept-Ranges": "bytes"},
+	}
+
+	// Only GET supports ranges (RFC 9110, 14.2).
 	if c.r.Method != http.MethodGet {
 		return rep, nil
 	}
-	from, n, part := parseRange(c.r.Header.Get("Range"), size)
-	if !part {
+	wanted := c.r.Header.Get("Range")
+	offset, length, isRange := parseRange(wanted, size)
+	if !isRange {
 		return rep, nil
 	}
-	if n == 0 {
-		s.close()
-		rep = h.refuse(resource{model: "system", key: "upgrade"}, &api.Refusal{Kind: api.Invalid, Reason: ReasonRange,
-			Message: fmt.Sprintf("the archive has %d bytes; none of them is in %q", size, c.r.Header.Get("Range")), Remedy: "Ask for it from the start."})
-		rep.header["Content-Range"] = fmt.Sprintf("bytes */%d", size)
-		return rep, nil
+
+	if length == 0 {
+		blob.close()
+		refused := h.refuse(upgradeResource(nil), &api.Refusal{Kind: api.Invalid, Reason: ReasonRange,
+			Message: fmt.Sprintf("the archive has %d bytes; none of them is in %q", size, wanted),
+			Remedy:  "Ask for it from the start."})
+		refused.header["Content-Range"] = fmt.Sprintf("bytes */%d", size)
+		return refused, nil
 	}
-	if _, err := src.Seek(from, io.SeekStart); err != nil {
-		s.close()
+
+	if _, err := src.Seek(offset, io.SeekStart); err != nil {
+		blob.close()
 		return reply{}, fmt.Errorf("httpapi: seek in the archive: %w", err)
 	}
-	s.size = n
+	blob.size = length
 	rep.status = http.StatusPartialContent
-	rep.header["Content-Range"] = fmt.Sprintf("bytes %d-%d/%d", from, from+n-1, size)
+	rep.header["Content-Range"] = fmt.Sprintf("bytes %d-%d/%d", offset, offset+length-1, size)
 	return rep, nil
 }
 
-// parseRange returns the offset and length that a Range header selects from size bytes. n is 0 if the range is
-// unsatisfiable. Anything but a single byte range is ignored, as RFC 9110, 14.2 allows, and part is then false.
-func parseRange(header string, size int64) (from, n int64, part bool) {
-	spec, ok := strings.CutPrefix(header, "bytes=")
-	first, last, ok2 := strings.Cut(strings.TrimSpace(spec), "-")
-	if !ok || !ok2 {
+// parseRange returns the offset and length that a Range header selects from size bytes. length is 0 if the range is
+// unsatisfiable. Anything but a single byte range is ignored, as RFC 9110, 14.2 allows, and isRange is then false.
+func parseRange(header string, size int64) (offset, length int64, isRange bool) {
+	spec, inBytes := strings.CutPrefix(header, "bytes=")
+	first, last, hasDash := strings.Cut(strings.TrimSpace(spec), "-")
+	if !inBytes || !hasDash {
 		return 0, size, false
 	}
-	end := int64(-1)
-	if last != "" {
-		var err error
-		if end, err = strconv.ParseInt(last, 10, 64); err != nil || end < 0 {
-			return 0, size, false
-		}
-	}
+
+	// "-N" selects the last N bytes.
 	if first == "" {
-		if end < 0 {
+		suffix, err := strconv.ParseInt(last, 10, 64)
+		if err != nil || suffix < 0 {
 			return 0, size, false
 		}
-		n = min(end, size)
-		return size - n, n, true
+		length = min(suffix, size)
+		return size - length, length, true
 	}
-	from, err := strconv.ParseInt(first, 10, 64)
-	if err != nil || from < 0 || end >= 0 && end < from {
+
+	// "N-" selects the bytes from N to the end, and "N-M" those up to and including M.
+	offset, err := strconv.ParseInt(first, 10, 64)
+	if err != nil || offset < 0 {
 		return 0, size, false
 	}
-	if from >= size {
+	end := size - 1
+	if last != "" {
+		wantedEnd, err := strconv.ParseInt(last, 10, 64)
+		if err != nil || wantedEnd < offset {
+			return 0, size, false
+		}
+		end = min(end, wantedEnd)
+	}
+
+	if offset >= size {
 		return 0, 0, true
 	}
-	if end < 0 || end >= size {
-		end = size - 1
-	}
-	return from, end - from + 1, true
+	return offset, end - offset + 1, true
 }
 
 // A streamBody is a response body that is not held in memory.
@@ -173,18 +192,21 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) 
 	// The timeouts of the server or a middleware are meant for short responses. Even the read timeout would cancel the
 	// request's context, because net/http keeps reading to detect a disconnect.
 	_ = rc.SetReadDeadline(time.Time{})
+
 	var draining <-chan struct{}
 	if h.c.Draining != nil {
 		draining = h.c.Draining()
 		lameduck.Awaited(r.Context()) // marks the download as one that ends at a drain, so that no restart waits for it
 	}
+
 	src := sched.Yielding(io.LimitReader(s.src, s.size))
 	n, err := io.Copy(w, &streamReader{src: src, rc: rc, draining: draining})
 	if err == nil && n < s.size {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		h.log.Info("upgrade API: archive not delivered", "path", r.URL.Path, "remote", r.RemoteAddr, "sent", n, "of", s.size, "error", err)
+		h.log.Info("upgrade API: archive not delivered",
+			"path", r.URL.Path, "remote", r.RemoteAddr, "sent", n, "of", s.size, "error", err)
 		panic(http.ErrAbortHandler)
 	}
 	_ = rc.SetWriteDeadline(time.Time{})

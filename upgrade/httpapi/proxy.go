@@ -18,33 +18,52 @@ import (
 
 // decodeError converts a response with a status of 400 or above to an error. from is the server's base URL.
 func decodeError(status int, header http.Header, body []byte, isJSON bool, from string) error {
-	var e Error
-	if isJSON && json.Unmarshal(body, &e) == nil && len(e.Messages) > 0 {
-		kind := api.Kind(e.Type)
-		if !knownKind(kind) {
-			if kind = kindOf(status); kind == "" {
-				e.Code = status
-				return &e
-			}
-		}
-		r := &api.Refusal{Kind: kind, Reason: cmp.Or(e.Reason, string(kind)), Message: e.Messages[0],
-			Remedy: e.Remedy, Member: e.Member, Gate: e.Gate, Until: e.Until, Checks: e.Checks}
-		return markUnauthenticated(status, r)
+	var sent Error
+	if isJSON && json.Unmarshal(body, &sent) == nil && len(sent.Messages) > 0 {
+		return apiError(status, &sent)
 	}
+
+	// A TLS server answers plain HTTP with a 400 that says so.
 	if status == http.StatusBadRequest && strings.HasPrefix(from, "http://") && toTLS().Match(body) {
 		return wrongSchemeError(from, "https", nil)
 	}
+
+	// Any other response comes from something in front of the server.
 	detail := fmt.Sprintf("HTTP %d %s", status, http.StatusText(status))
 	if text := excerptOf(body); text != "" && !strings.Contains(text, http.StatusText(status)) {
 		detail += ", " + text
 	}
 	message, remedy := explainProxyStatus(status, proxyName(header, from))
 	message += " (" + detail + ")"
+
 	kind := kindOf(status)
 	if kind == "" {
 		return &Error{Type: TypeInternal, Reason: TypeInternal, Messages: []string{message}, Remedy: remedy, Code: status}
 	}
 	return markUnauthenticated(status, &api.Refusal{Kind: kind, Reason: string(kind), Message: message, Remedy: remedy})
+}
+
+// apiError converts an error response in the API's own format to a refusal. If no kind fits, it returns sent.
+func apiError(status int, sent *Error) error {
+	kind := api.Kind(sent.Type)
+	if !knownKind(kind) {
+		kind = kindOf(status)
+		if kind == "" {
+			sent.Code = status
+			return sent
+		}
+	}
+
+	return markUnauthenticated(status, &api.Refusal{
+		Kind:    kind,
+		Reason:  cmp.Or(sent.Reason, string(kind)),
+		Message: sent.Messages[0],
+		Remedy:  sent.Remedy,
+		Member:  sent.Member,
+		Gate:    sent.Gate,
+		Until:   sent.Until,
+		Checks:  sent.Checks,
+	})
 }
 
 // toTLS matches the messages with which common servers reject plain HTTP on an HTTPS port.
@@ -53,7 +72,8 @@ var toTLS = lazy.Regexp(`(?i)HTTP request (was sent )?to (an )?HTTPS (server|por
 // proxyName describes the proxy that responded instead of the server at from, using its Server header.
 func proxyName(header http.Header, from string) string {
 	name, _, _ := strings.Cut(header.Get("Server"), "/")
-	if name = strings.TrimSpace(name); name == "" || len(name) > 30 {
+	name = strings.TrimSpace(name)
+	if name == "" || len(name) > 30 {
 		name = "something"
 	}
 	return name + " in front of " + from
@@ -86,13 +106,16 @@ var login = lazy.Regexp(`(?i)log-?in|sign-?in|/auth|sso|oauth|saml|openid`)
 // redirectError returns the error for a redirect from the server at from. It recognizes redirects to HTTPS and to login
 // pages.
 func redirectError(from, location string) error {
-	to, err := url.Parse(location)
-	asked, err2 := url.Parse(from)
-	switch {
-	case err == nil && err2 == nil && to.Scheme == "https" && asked.Scheme == "http" &&
-		to.Hostname() == asked.Hostname():
-		return wrongSchemeError("http://"+to.Host, "https", nil)
-	case login().MatchString(location):
+	target, targetErr := url.Parse(location)
+	asked, askedErr := url.Parse(from)
+	if targetErr == nil && askedErr == nil {
+		toHTTPS := asked.Scheme == "http" && target.Scheme == "https"
+		if toHTTPS && target.Hostname() == asked.Hostname() {
+			return wrongSchemeError("http://"+target.Host, "https", nil)
+		}
+	}
+
+	if login().MatchString(location) {
 		return notTheAPI("something in front of "+from+" requires a login of its own, at %.200q", location)
 	}
 	return notTheAPI(from+" redirects to %.200q", location)

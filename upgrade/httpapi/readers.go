@@ -39,9 +39,11 @@ type readers struct {
 // newReaders returns the limits on status and history requests for one group of callers. mayRun is set for callers who
 // may run upgrades; only the others are rate-limited.
 func newReaders(mayRun bool) *readers {
-	g := &readers{mayRun: mayRun, waiting: make(slots, MaxWaiting)}
-	g.status.paced, g.profiles.paced, g.history.paced = !mayRun, !mayRun, !mayRun
-	return g
+	group := &readers{mayRun: mayRun, waiting: make(slots, MaxWaiting)}
+	group.status.paced = !mayRun
+	group.profiles.paced = !mayRun
+	group.history.paced = !mayRun
+	return group
 }
 
 // readersOf returns the request limits of the caller's group: operators or read-only viewers. Each group has its own,
@@ -79,18 +81,23 @@ func tooMany(limit int, what string) error {
 // of read-only callers.
 func runCheck[T any](h *Handler, c *call, check func(context.Context, api.CheckOptions) (T, error)) (report T, err error) {
 	ctx := c.r.Context()
-	limited := !h.mayRun(c.r)
-	if limited {
-		if !h.checks.take() { // before the body takes up memory
+	readOnly := !h.mayRun(c.r)
+
+	// Limit the requests that are admitted, before their bodies take up memory.
+	if readOnly {
+		if !h.checks.take() {
 			return report, tooMany(maxChecks, "checks and plans of read-only callers")
 		}
 		defer h.checks.release()
 	}
-	o, err := h.checkOptions(c)
+
+	options, err := h.checkOptions(c)
 	if err != nil {
 		return report, err
 	}
-	if limited {
+
+	// Of the admitted requests, only a few run at a time. The others wait here.
+	if readOnly {
 		select {
 		case h.checking <- struct{}{}:
 			defer h.checking.release()
@@ -98,7 +105,7 @@ func runCheck[T any](h *Handler, c *call, check func(context.Context, api.CheckO
 			return report, ctx.Err()
 		}
 	}
-	return check(ctx, o)
+	return check(ctx, options)
 }
 
 // A sharedRead coalesces concurrent reads into one. A caller never gets the result of a read that began before its
@@ -126,34 +133,37 @@ type reading[T any] struct {
 // do returns the result of read, sharing one call with concurrent callers. The result must not be modified.
 func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, error)) (none T, _ error) {
 	for ctx.Err() == nil {
+		// Join the read that has not begun yet. If there is none, this caller performs it.
 		s.mu.Lock()
-		r := s.next
 		last := s.last
 		first := s.next == nil
 		if first {
-			r = &reading[T]{done: make(chan struct{})}
-			s.next = r
+			s.next = &reading[T]{done: make(chan struct{})}
 		}
+		shared := s.next
 		s.mu.Unlock()
 		if first {
-			return s.run(ctx, r, last, read)
+			return s.run(ctx, shared, last, read)
 		}
+
 		select {
-		case <-r.done:
-			if r.valid {
-				return r.value, r.err
+		case <-shared.done:
+			if shared.valid {
+				return shared.value, shared.err
 			}
+			// The caller that performed the read was cancelled. Try again.
 		case <-ctx.Done():
 		}
 	}
 	return none, ctx.Err()
 }
 
-// run performs the read r on behalf of all callers that share it, and stores the result in r. To limit the load, it
-// first waits until readGap has passed since the previous read, last, began. Unless s.paced is set, the end of last
-// also ends that wait.
+// run performs the read r for all callers that share it, and stores the result in r. last is the previous read.
 func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(context.Context) (T, error)) (T, error) {
 	defer close(r.done)
+
+	// To limit the load, wait until readGap has passed since the previous read began. Unless reads are paced, its end
+	// also ends the wait.
 	if last != nil {
 		ended := last.done
 		if s.paced {
@@ -167,6 +177,8 @@ func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(
 		case <-ctx.Done():
 		}
 	}
+
+	// From here on, new callers share a later read, so that no result predates its request.
 	s.mu.Lock()
 	s.next = nil
 	r.err = ctx.Err()
@@ -175,6 +187,7 @@ func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(
 		r.began = time.Now()
 	}
 	s.mu.Unlock()
+
 	if r.err == nil {
 		r.value, r.err = read(ctx)
 		r.valid = ctx.Err() == nil

@@ -46,10 +46,12 @@ func edited[T any](all []T, edit func(*T)) []T {
 func redactCheck(c *api.Check) {
 	c.Title = situation.WithoutPaths(c.Title)
 	c.Fix.Command = ""
+
 	switch c.ID {
 	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents, api.CheckOlder, api.CheckServing,
 		api.CheckDistinct, api.CheckSkipped, api.CheckGate, "archive-platform":
-		c.Seen, c.Fix.Text = situation.WithoutPaths(c.Seen), situation.WithoutPaths(c.Fix.Text)
+		c.Seen = situation.WithoutPaths(c.Seen)
+		c.Fix.Text = situation.WithoutPaths(c.Fix.Text)
 	default:
 		c.Seen = ""
 		if c.Result == api.Fail || c.Fix.Text != "" {
@@ -62,24 +64,55 @@ func redactCheck(c *api.Check) {
 func (h *Handler) errorFor(r *http.Request, err error) error {
 	refusal := refusalOf(err)
 	internal := refusal == nil || !knownKind(refusal.Kind)
-	private := internal || len(refusal.Checks) > 0 || refusal.Kind == api.Unavailable || refusal.Kind == api.NoSpace ||
-		errors.As(refusal.Err, new(*fs.PathError)) || situation.WithoutPaths(refusal.Error()+" "+refusal.Remedy) != refusal.Error()+" "+refusal.Remedy
+	private := internal || revealsServer(refusal)
 	if !private || h.mayRun(r) {
 		return err
-	} else if internal {
+	}
+
+	if internal {
 		return errors.New("the server failed; its log has the details")
 	}
+	return redactRefusal(refusal)
+}
+
+// revealsServer reports whether refusal may contain a path or another detail of the server.
+func revealsServer(refusal *api.Refusal) bool {
+	if len(refusal.Checks) > 0 {
+		return true
+	}
+	if refusal.Kind == api.Unavailable || refusal.Kind == api.NoSpace {
+		return true
+	}
+	if errors.As(refusal.Err, new(*fs.PathError)) {
+		return true
+	}
+
+	text := refusal.Error() + " " + refusal.Remedy
+	return situation.WithoutPaths(text) != text
+}
+
+// redactRefusal returns a copy of refusal for read-only callers.
+func redactRefusal(refusal *api.Refusal) *api.Refusal {
 	brief := *refusal
-	brief.Err, brief.Checks = nil, edited(refusal.Checks, redactCheck)
-	brief.Message, brief.Remedy = situation.WithoutPaths(refusal.Message), situation.WithoutPaths(refusal.Remedy)
-	if errno := syscall.Errno(0); errors.As(refusal.Err, &errno) {
+	brief.Checks = edited(refusal.Checks, redactCheck)
+
+	// Of the cause, keep only the error number, which names no path.
+	brief.Err = nil
+	var errno syscall.Errno
+	if errors.As(refusal.Err, &errno) {
 		brief.Err = errno
 	}
-	if len(refusal.Checks) > 0 {
-		brief.Message, brief.Remedy = summary(refusal.Member, reasons.PrerequisiteFailed), brief.Checks[0].Fix.Text
-	} else if refusal.Kind == api.NoSpace {
+
+	switch {
+	case len(refusal.Checks) > 0:
+		brief.Message = summary(refusal.Member, reasons.PrerequisiteFailed)
+		brief.Remedy = brief.Checks[0].Fix.Text
+	case refusal.Kind == api.NoSpace:
 		brief.Message = summary(refusal.Member, reasons.NoSpace)
 		brief.Remedy = redactedNotice
+	default:
+		brief.Message = situation.WithoutPaths(refusal.Message)
+		brief.Remedy = situation.WithoutPaths(refusal.Remedy)
 	}
 	return &brief
 }
@@ -117,71 +150,139 @@ func redactWaiting(w *tracking.Waiting) *tracking.Waiting {
 // redactLine hides internal errors in a line of an upgrade's event log from read-only callers. It replaces the text
 // with the event's name, unless that type of line never quotes an error.
 func redactLine(l *tracking.Line) {
-	switch kind, event, _ := strings.Cut(l.Type, "."); {
-	case kind == "run" && event != "failed", kind == "wave", kind == "fleet", kind == "leader", kind == "canary":
-	case slices.Contains([]string{"granted", "restarting", "rejoining", "accepted", "done", "joined", "left", "revoked",
-		"forgotten", "caught-up", "received", "verified"}, event):
-	default:
+	kind, event, _ := strings.Cut(l.Type, ".")
+	if mayQuoteError(kind, event) {
 		l.Text = strings.ReplaceAll(event, "-", " ")
 	}
 }
 
+// mayQuoteError reports whether a line of the event log with the type kind.event may quote an error.
+func mayQuoteError(kind, event string) bool {
+	switch event {
+	case "granted", "restarting", "rejoining", "accepted", "done", "joined", "left", "revoked", "forgotten",
+		"caught-up", "received", "verified":
+		return false
+	}
+
+	switch kind {
+	case "wave", "fleet", "leader", "canary":
+		return false
+	case "run":
+		return event == "failed"
+	}
+	return true
+}
+
 // redactStatus returns a copy of s without paths, addresses and error texts, for callers without RightRun.
 func redactStatus(s api.Status) api.Status {
-	text := func(of *string) string { return *cmp.Or(of, new(string)) }
-	s.ProgramPath, s.Dir, s.Feed, s.Waiting = "", "", redactFeed(s.Feed), redactWaiting(s.Waiting)
+	s.ProgramPath = ""
+	s.Dir = ""
+	s.Feed = redactFeed(s.Feed)
+	s.Waiting = redactWaiting(s.Waiting)
 	s.Transcript.Lines = edited(s.Transcript.Lines, redactLine)
+	s.RollingRestart = redactRestart(s.RollingRestart)
+	s.Members = edited(s.Members, redactMember)
+	s.Alarms = edited(s.Alarms, func(alarm *api.Alarm) {
+		if alarm.Source == situation.AlarmBake {
+			alarm.Text = redactedNotice
+		}
+	})
+
+	// s shares what it points to with the original, so each part is copied before it changes.
 	if s.Analysis != nil {
-		a := *s.Analysis
-		s.Analysis = &a
-		a.Route = ""
+		analysis := *s.Analysis
+		analysis.Route = ""
+		s.Analysis = &analysis
 	}
+
 	if s.Run != nil {
 		run := *s.Run
-		s.Run, run.Cut = &run, redactCutWork(run.Cut)
+		run.Cut = redactCutWork(run.Cut)
+		if s.FinalState != nil {
+			member := orEmpty(run.FailedMember)
+			reason := orEmpty(run.Reason)
+			final := redactFinalState(*s.FinalState, orEmpty(run.Result), member, reason)
+			s.FinalState = &final
+			if run.Message != "" {
+				run.Message = summary(member, reason)
+			}
+		}
+		s.Run = &run
 	}
-	if s.RollingRestart != nil {
-		r := *s.RollingRestart
-		t := *cmp.Or(r.Turn, &tracking.Turn{})
-		t.Addr, t.Text, t.Waiting = "", summary("", t.Reason), redactWaiting(t.Waiting)
-		if r.Turn != nil {
-			r.Turn = &t
-		}
-		r.Result, r.Do = cmp.Or(summary(t.Member, r.Reason), r.Result), "" // a cancellation may quote an error too
-		s.RollingRestart, r.Note, r.Waiting, r.Cut = &r, tracking.Note{}, redactWaiting(r.Waiting), redactCutWork(r.Cut)
-	}
-	if run := s.Run; run != nil && s.FinalState != nil {
-		final := redactFinalState(*s.FinalState, text(run.Result), text(run.FailedMember), text(run.Reason))
-		s.FinalState = &final
-		if run.Message != "" {
-			run.Message = summary(text(run.FailedMember), text(run.Reason))
-		}
-	}
-	s.Alarms = edited(s.Alarms, func(a *api.Alarm) {
-		if a.Source == situation.AlarmBake {
-			a.Text = redactedNotice
-		}
-	})
-	s.Members = edited(s.Members, func(m *api.StatusMember) {
-		m.ProgramPath = ""
-		m.Output = nil
-		m.Silent = ""
-		message := summary("", text(m.Reason))
-		if m.Message != nil && !situation.QuotesNoError(text(m.Reason)) {
-			m.Message = &message
-		}
-		if m.Behind != "" {
-			m.Behind = redactedNotice
-		}
-		if b := m.Bake; b != nil && b.Alarm != "" {
-			m.Bake = &api.StatusBake{Version: b.Version, Until: b.Until, Crashes: b.Crashes, Alarm: redactedNotice}
-		}
-		if d, hide := m.Data, func(f *api.DataFile) { f.Path = "" }; d != nil {
-			m.Data = &api.StatusData{Outcome: d.Outcome, Text: d.Outcome, Copies: edited(d.Copies, hide),
-				Aside: edited(d.Aside, hide), Replicated: d.Replicated, PreviousUnchecked: d.PreviousUnchecked}
-		}
-	})
 	return s
+}
+
+// orEmpty returns the string that text points to, or "" if text is nil.
+func orEmpty(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
+}
+
+// redactRestart returns a copy of a rolling restart for read-only callers, without its note, addresses and error texts.
+func redactRestart(restart *tracking.Restart) *tracking.Restart {
+	if restart == nil {
+		return nil
+	}
+	shown := *restart
+	shown.Do = ""
+	shown.Note = tracking.Note{}
+	shown.Waiting = redactWaiting(restart.Waiting)
+	shown.Cut = redactCutWork(restart.Cut)
+
+	member := ""
+	if restart.Turn != nil {
+		turn := *restart.Turn
+		turn.Addr = ""
+		redactTurn(&turn)
+		shown.Turn = &turn
+		member = turn.Member
+	}
+
+	// Any result with a reason is replaced, because a cancellation may quote an error too.
+	if brief := summary(member, restart.Reason); brief != "" {
+		shown.Result = brief
+	}
+	return &shown
+}
+
+// redactTurn removes error texts from a member's turn.
+func redactTurn(turn *tracking.Turn) {
+	turn.Text = summary("", turn.Reason)
+	turn.Waiting = redactWaiting(turn.Waiting)
+}
+
+// redactMember removes paths, output and error texts from a member's status.
+func redactMember(m *api.StatusMember) {
+	m.ProgramPath = ""
+	m.Output = nil
+	m.Silent = ""
+	if m.Behind != "" {
+		m.Behind = redactedNotice
+	}
+
+	reason := orEmpty(m.Reason)
+	if m.Message != nil && !situation.QuotesNoError(reason) {
+		message := summary("", reason)
+		m.Message = &message
+	}
+
+	if bake := m.Bake; bake != nil && bake.Alarm != "" {
+		m.Bake = &api.StatusBake{Version: bake.Version, Until: bake.Until, Crashes: bake.Crashes, Alarm: redactedNotice}
+	}
+
+	if data := m.Data; data != nil {
+		hidePath := func(file *api.DataFile) { file.Path = "" }
+		m.Data = &api.StatusData{
+			Outcome:           data.Outcome,
+			Text:              data.Outcome,
+			Copies:            edited(data.Copies, hidePath),
+			Aside:             edited(data.Aside, hidePath),
+			Replicated:        data.Replicated,
+			PreviousUnchecked: data.PreviousUnchecked,
+		}
+	}
 }
 
 // redactFeed returns a copy of the release feed's status f for read-only callers, without its address and error texts.
@@ -189,11 +290,15 @@ func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 	if f == nil {
 		return nil
 	}
+
 	shown := *f
-	shown.Source, shown.Problem, shown.Waiting = "", redactWaiting(f.Problem), redactWaiting(f.Waiting)
+	shown.Source = ""
+	shown.Problem = redactWaiting(f.Problem)
+	shown.Waiting = redactWaiting(f.Waiting)
 	if f.Download != nil {
-		d := *f.Download
-		d.Failed, shown.Download = redactWaiting(d.Failed), &d
+		download := *f.Download
+		download.Failed = redactWaiting(download.Failed)
+		shown.Download = &download
 	}
 	return &shown
 }
@@ -203,17 +308,19 @@ func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 func redactRun(r tracking.Run) tracking.Run {
 	end, _ := r.Ending()
 	r.FinalState = redactFinalState(r.FinalState, end.Result, r.FailedMember, r.Reason)
-	r.Waiting, r.Log = redactWaiting(r.Waiting), edited(r.Log, redactLine)
+	r.Waiting = redactWaiting(r.Waiting)
+	r.Log = edited(r.Log, redactLine)
 	if r.LastState != "" && r.Status != tracking.Finished {
 		r.LastState = cmp.Or(summary("", r.Reason), string(r.Status))
 	}
-	r.Turns = edited(r.Turns, func(t *tracking.Turn) { t.Text, t.Waiting = summary("", t.Reason), redactWaiting(t.Waiting) })
+	r.Turns = edited(r.Turns, redactTurn)
 	return r
 }
 
 // redactEnding removes paths and error texts from a history entry.
 func redactEnding(e *tracking.Ending) {
-	e.Text, e.Cut = redactFinalState(e.Text, e.Result, e.FailedMember, e.Reason), redactCutWork(e.Cut)
+	e.Text = redactFinalState(e.Text, e.Result, e.FailedMember, e.Reason)
+	e.Cut = redactCutWork(e.Cut)
 	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome}
 }
 

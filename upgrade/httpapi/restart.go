@@ -40,20 +40,30 @@ func restartUnsupported() error {
 
 // restart serves POST restart, which begins a rolling restart of the members.
 func (h *Handler) restart(c *call) (reply, error) {
-	var b restartBody
-	u, ok := h.c.Upgrader.(restarter)
+	upgrader, ok := h.c.Upgrader.(restarter)
 	if !ok {
 		return reply{}, restartUnsupported()
-	} else if err := h.options(c, &b); err != nil {
+	}
+	var sent restartBody
+	if err := h.options(c, &sent); err != nil {
 		return reply{}, err
 	}
-	id, err := u.Restart(c.r.Context(),
-		api.RestartOptions{By: c.by, Note: c.note, Members: b.Members, Skip: b.Skip, AllowOutage: b.AllowOutage,
-			Installed: b.Installed, AllowDowngrade: b.AllowDowngrade, Stagger: b.Stagger,
-			Follows: c.r.Header.Get(headerFollows)})
+
+	id, err := upgrader.Restart(c.r.Context(), api.RestartOptions{
+		By:             c.by,
+		Note:           c.note,
+		Members:        sent.Members,
+		Skip:           sent.Skip,
+		AllowOutage:    sent.AllowOutage,
+		Installed:      sent.Installed,
+		AllowDowngrade: sent.AllowDowngrade,
+		Stagger:        sent.Stagger,
+		Follows:        c.r.Header.Get(headerFollows),
+	})
 	if err == nil {
-		h.logChange(c, "began a restart", "id", id, "members", b.Members, "skip", b.Skip, "allow_outage", b.AllowOutage,
-			"installed", b.Installed, "allow_downgrade", b.AllowDowngrade, "stagger", b.Stagger)
+		h.logChange(c, "began a restart", "id", id, "members", sent.Members, "skip", sent.Skip,
+			"allow_outage", sent.AllowOutage, "installed", sent.Installed, "allow_downgrade", sent.AllowDowngrade,
+			"stagger", sent.Stagger)
 	}
 	return runReply(id), err
 }
@@ -61,15 +71,19 @@ func (h *Handler) restart(c *call) (reply, error) {
 // cancelRestart serves DELETE restart, which cancels a rolling restart. The Upgrader does that through an option of
 // Unstage, its general method for cancelling.
 func (h *Handler) cancelRestart(c *call) (reply, error) {
-	o := api.UnstageOptions{By: c.by, Note: c.note, Restart: c.r.URL.Query().Get("id")}
 	if _, ok := h.c.Upgrader.(restarter); !ok { // its Unstage would remove the archive
 		return reply{}, restartUnsupported()
-	} else if o.Restart == "" {
+	}
+	id := c.r.URL.Query().Get("id")
+	if id == "" {
 		return reply{}, badRequest("id is missing; it names the restart to cancel")
-	} else if err := h.c.Upgrader.Unstage(c.r.Context(), o); err != nil {
+	}
+
+	options := api.UnstageOptions{By: c.by, Note: c.note, Restart: id}
+	if err := h.c.Upgrader.Unstage(c.r.Context(), options); err != nil {
 		return reply{}, err
 	}
-	h.logChange(c, "cancelled a restart", "id", o.Restart)
+	h.logChange(c, "cancelled a restart", "id", id)
 	return emptyReply(http.StatusNoContent), nil
 }
 
@@ -79,11 +93,13 @@ func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, err
 	if err := c.findLiveServer(ctx); err != nil {
 		return "", err
 	}
+
 	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage, o.Installed, o.AllowDowngrade, o.Stagger})
 	q := request{method: "POST", path: restartPath, body: body, changes: true}
 	if o.Follows != "" {
 		q.header = map[string]string{headerFollows: o.Follows}
 	}
+
 	a, err := c.exchange(ctx, c.server(), q)
 	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
 		err = restartUnsupported()

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,75 +12,123 @@ import (
 
 // table returns the routes with a fixed path.
 func (h *Handler) table() map[string]resource {
-	read := []Right{RightStatus}
-	at := func(model, key string, methods map[string]endpoint) resource {
-		return resource{model: model, key: key, methods: methods}
-	}
-	get := func(e endpoint) resource { return at("system", "upgrade", map[string]endpoint{http.MethodGet: e}) }
-	post := func(e endpoint) resource { return at("system", "upgrade", map[string]endpoint{http.MethodPost: e}) }
-	action := func(serve func(*call) (reply, error), in *inputs, rights ...Right) resource {
-		return post(endpoint{rights: rights, serve: serve, inputs: in, changes: true})
-	}
-	bare := &inputs{}
-	with := func(scope rollout.Scope, query ...string) *inputs { return &inputs{scope, query, true} }
-	upload := with(rollout.Stage, "sha256", "replace")
-	run := with(rollout.Start)
-	retry := with(rollout.Retry)
-	rollback := with(rollout.Rollback)
-	checkMethods := func(serve func(*call) (reply, error)) map[string]endpoint {
-		scope := rollout.Check | rollout.Plan
-		query := []string{"probe", "replace"}
-		return map[string]endpoint{
-			http.MethodGet:  {rights: read, serve: serve, inputs: &inputs{scope: scope, query: query}},
-			http.MethodPost: {rights: read, serve: serve, inputs: with(scope, query...)}}
-	}
-	latest := h.subscribed(h.latest, RightStage, RightRun)
-	auto := h.subscribed(h.auto, RightStage, RightRun)
-	latest.inputs = with(rollout.Latest)
-	latest.changes = true
-	auto.inputs = with(rollout.Auto)
-	auto.changes = true
+	routes := h.actionRoutes()
+	maps.Copy(routes, h.readRoutes())
+	maps.Copy(routes, h.memberRoutes())
+	return routes
+}
+
+// actionRoutes returns the routes with which an operator changes state.
+func (h *Handler) actionRoutes() map[string]resource {
+	none := &inputs{}
+	ownBody := &inputs{body: true}
+	upload := &inputs{scope: rollout.Stage, query: []string{"sha256", "replace"}, body: true}
+	restartID := &inputs{query: []string{"id"}}
+	version := &inputs{query: []string{"version"}}
+
+	pause := changeEndpoint(h.pause, none, RightAbort)
+	pause.altRight = RightRun
+	latest := changeEndpoint(h.subscribed(h.latest).serve, optionsOf(rollout.Latest), RightStage, RightRun)
+	auto := changeEndpoint(h.subscribed(h.auto).serve, optionsOf(rollout.Auto), RightStage, RightRun)
+
 	return map[string]resource{
-		"system/upgrade": action(h.legacy, upload, RightStage, RightRun),
-		"system/upgrade/stage": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage, inputs: upload, changes: true},
-			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage, inputs: bare, changes: true}}),
-		"system/upgrade/run":  action(h.run, run, RightRun),
-		"system/upgrade/exec": action(h.exec, bare, RightRun),
-		"system/upgrade/pause": post(endpoint{rights: []Right{RightAbort}, serve: h.pause, inputs: bare,
-			changes: true, altRight: RightRun}),
-		"system/upgrade/resume":   action(h.resume, bare, RightRun),
-		"system/upgrade/retry":    action(h.retry, retry, RightRun),
-		"system/upgrade/rollback": action(h.rollback, rollback, RightRun),
-		restartPath: at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.restart, inputs: with(0), changes: true},
-			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.cancelRestart, changes: true,
-				inputs: &inputs{query: []string{"id"}}}}),
-		drainPath:               action(h.drain, with(0), RightRun),
-		"system/upgrade/commit": action(h.commit, bare, RightRun),
-		"system/upgrade/schema-unchanged": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightAbort, RightRun}, serve: h.schemaUnchanged, changes: true,
-				inputs: &inputs{query: []string{"version"}}}}),
-		"system/upgrade/status": at("profiles", tracking.ProfileName, map[string]endpoint{
-			http.MethodGet: {rights: read, serve: h.status}}),
-		"system/upgrade/history":       get(endpoint{rights: read, serve: h.history}),
-		"system/upgrade/check":         at("system", "upgrade", checkMethods(h.check)),
-		"system/upgrade/plan":          at("system", "upgrade", checkMethods(h.plan)),
-		"system/upgrade/available":     post(h.subscribed(h.available, RightStatus)),
-		"system/upgrade/latest":        post(latest),
-		"system/upgrade/auto":          post(auto),
-		"system/upgrade/openapi.yaml":  get(endpoint{rights: read, serve: h.describe}),
-		"system/upgrade/peer/report":   get(endpoint{rights: []Right{RightPeer}, serve: h.peerReport}),
-		"system/upgrade/peer/check":    post(endpoint{rights: []Right{RightPeer}, serve: h.peerCheck}),
-		"system/upgrade/peer/look":     post(endpoint{rights: []Right{RightPeer}, serve: h.peerLook}),
-		"system/upgrade/peer/question": post(endpoint{rights: []Right{RightPeer}, serve: h.peerQuestion}),
-		"system/upgrade/peer/feed": at("system", "upgrade", map[string]endpoint{
-			http.MethodGet: h.subscribed(peerFeed, RightPeer), http.MethodPost: h.subscribed(peerFeed, RightPeer)}),
-		"system/upgrade/peer/bake": at("system", "upgrade", map[string]endpoint{
-			http.MethodDelete: h.subscribed(peerEndBake, RightPeer)}),
-		"profiles": at("profiles", "", map[string]endpoint{
-			http.MethodGet: {rights: read, serve: h.profiles}}),
+		"system/upgrade": onPost(changeEndpoint(h.legacy, upload, RightStage, RightRun)),
+		"system/upgrade/stage": upgradeResource(map[string]endpoint{
+			http.MethodPost:   changeEndpoint(h.stage, upload, RightStage),
+			http.MethodDelete: changeEndpoint(h.unstage, none, RightAbort),
+		}),
+
+		"system/upgrade/run":      onPost(changeEndpoint(h.run, optionsOf(rollout.Start), RightRun)),
+		"system/upgrade/exec":     onPost(changeEndpoint(h.exec, none, RightRun)),
+		"system/upgrade/pause":    onPost(pause),
+		"system/upgrade/resume":   onPost(changeEndpoint(h.resume, none, RightRun)),
+		"system/upgrade/retry":    onPost(changeEndpoint(h.retry, optionsOf(rollout.Retry), RightRun)),
+		"system/upgrade/rollback": onPost(changeEndpoint(h.rollback, optionsOf(rollout.Rollback), RightRun)),
+		"system/upgrade/commit":   onPost(changeEndpoint(h.commit, none, RightRun)),
+		"system/upgrade/latest":   onPost(latest),
+		"system/upgrade/auto":     onPost(auto),
+
+		"system/upgrade/schema-unchanged": onPost(changeEndpoint(h.schemaUnchanged, version, RightAbort, RightRun)),
+
+		drainPath: onPost(changeEndpoint(h.drain, ownBody, RightRun)),
+		restartPath: upgradeResource(map[string]endpoint{
+			http.MethodPost:   changeEndpoint(h.restart, ownBody, RightRun),
+			http.MethodDelete: changeEndpoint(h.cancelRestart, restartID, RightAbort),
+		}),
 	}
+}
+
+// readRoutes returns the routes that read-only callers may use.
+func (h *Handler) readRoutes() map[string]resource {
+	read := []Right{RightStatus}
+
+	return map[string]resource{
+		"system/upgrade/history":      onGet(endpoint{rights: read, serve: h.history}),
+		"system/upgrade/check":        checkResource(h.check),
+		"system/upgrade/plan":         checkResource(h.plan),
+		"system/upgrade/available":    onPost(h.subscribed(h.available, RightStatus)),
+		"system/upgrade/openapi.yaml": onGet(endpoint{rights: read, serve: h.describe}),
+
+		"system/upgrade/status": {
+			model:   "profiles",
+			key:     tracking.ProfileName,
+			methods: map[string]endpoint{http.MethodGet: {rights: read, serve: h.status}},
+		},
+		"profiles": {
+			model:   "profiles",
+			methods: map[string]endpoint{http.MethodGet: {rights: read, serve: h.profiles}},
+		},
+	}
+}
+
+// memberRoutes returns the routes that other members call.
+func (h *Handler) memberRoutes() map[string]resource {
+	peer := []Right{RightPeer}
+
+	return map[string]resource{
+		"system/upgrade/peer/report":   onGet(endpoint{rights: peer, serve: h.peerReport}),
+		"system/upgrade/peer/check":    onPost(endpoint{rights: peer, serve: h.peerCheck}),
+		"system/upgrade/peer/look":     onPost(endpoint{rights: peer, serve: h.peerLook}),
+		"system/upgrade/peer/question": onPost(endpoint{rights: peer, serve: h.peerQuestion}),
+		"system/upgrade/peer/feed": upgradeResource(map[string]endpoint{
+			http.MethodGet:  h.subscribed(peerFeed, RightPeer),
+			http.MethodPost: h.subscribed(peerFeed, RightPeer),
+		}),
+		"system/upgrade/peer/bake": upgradeResource(map[string]endpoint{
+			http.MethodDelete: h.subscribed(peerEndBake, RightPeer),
+		}),
+	}
+}
+
+// upgradeResource returns a resource whose errors name the model "system" and the key "upgrade".
+func upgradeResource(methods map[string]endpoint) resource {
+	return resource{model: "system", key: "upgrade", methods: methods}
+}
+
+// onGet returns a resource that serves only GET.
+func onGet(e endpoint) resource { return upgradeResource(map[string]endpoint{http.MethodGet: e}) }
+
+// onPost returns a resource that serves only POST.
+func onPost(e endpoint) resource { return upgradeResource(map[string]endpoint{http.MethodPost: e}) }
+
+// changeEndpoint returns an endpoint that changes state, accepts only the given inputs, and requires all of rights.
+func changeEndpoint(serve func(*call) (reply, error), in *inputs, rights ...Right) endpoint {
+	return endpoint{rights: rights, serve: serve, inputs: in, changes: true}
+}
+
+// optionsOf returns the inputs of a route that accepts the run options of scope, and reads its body itself.
+func optionsOf(scope rollout.Scope) *inputs { return &inputs{scope: scope, body: true} }
+
+// checkResource returns the resource for a check or plan. Only its POST has a body, the head of an archive.
+func checkResource(serve func(*call) (reply, error)) resource {
+	read := []Right{RightStatus}
+	scope := rollout.Check | rollout.Plan
+	query := []string{"probe", "replace"}
+
+	return upgradeResource(map[string]endpoint{
+		http.MethodGet:  {rights: read, serve: serve, inputs: &inputs{scope: scope, query: query}},
+		http.MethodPost: {rights: read, serve: serve, inputs: &inputs{scope: scope, query: query, body: true}},
+	})
 }
 
 // resource returns the resource at path. For an unknown path, it has no methods, but a model and key for the error.
@@ -88,21 +137,24 @@ func (h *Handler) resource(path string) resource {
 		return res
 	}
 	if strings.HasPrefix(path, peerBlobs) {
-		return resource{model: "system", key: "upgrade", methods: map[string]endpoint{
-			http.MethodGet: {rights: []Right{RightPeer}, serve: h.peerBlob}}}
+		return onGet(endpoint{rights: []Right{RightPeer}, serve: h.peerBlob})
 	}
-	model, rest, _ := strings.Cut(path, "/")
-	name, rest, deep := strings.Cut(rest, "/")
+
+	// The remaining routes are profiles/NAME, profiles/NAME/params and profiles/NAME/params/KEY.
+	model, belowModel, _ := strings.Cut(path, "/")
+	name, subpath, hasSubpath := strings.Cut(belowModel, "/")
 	res := resource{model: model, key: name}
 	if model != "profiles" || name == "" {
 		return res
 	}
-	serve := h.profile
+
+	var serve func(*call) (reply, error)
 	switch {
-	case !deep:
-	case rest == "params":
+	case !hasSubpath:
+		serve = h.profile
+	case subpath == "params":
 		serve = h.params
-	case strings.HasPrefix(rest, "params/"):
+	case strings.HasPrefix(subpath, "params/"):
 		serve = h.param
 	default:
 		return res

@@ -46,11 +46,12 @@ func transportError(ctx context.Context, from, via string, err error) error {
 		if !errors.Is(ended, errNoAnswer) {
 			return fmt.Errorf("httpapi: ask %s: %w", from, ended)
 		}
-		err = ended
+		err = ended // the client's own timeout means that the server is unreachable
 	}
 	if other, ok := otherScheme(from, err); ok {
 		return wrongSchemeError(from, other, err)
 	}
+
 	refusal := &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable, Message: "no answer from " + from}
 	why := &cause{err: err}
 	var bad *tls.CertificateVerificationError
@@ -61,6 +62,7 @@ func transportError(ctx context.Context, from, via string, err error) error {
 	} else {
 		why.text, refusal.Remedy = explainNetError(err)
 	}
+
 	if via != "" {
 		why.text = "through the proxy " + via + ", " + why.text
 		refusal.Remedy = "Check that this proxy runs and leads there, or name the server in NO_PROXY."
@@ -73,13 +75,14 @@ func transportError(ctx context.Context, from, via string, err error) error {
 func explainNetError(err error) (why, remedy string) {
 	const runs = "Check the address, and that the server runs."
 	var (
-		name *net.DNSError
-		call *url.Error
-		late net.Error
+		dnsErr *net.DNSError
+		urlErr *url.Error
+		netErr net.Error
 	)
+
 	switch {
-	case errors.As(err, &name) && name.IsNotFound:
-		return "the name " + name.Name + " is not known", "Check the name, or give the address itself."
+	case errors.As(err, &dnsErr) && dnsErr.IsNotFound:
+		return "the name " + dnsErr.Name + " is not known", "Check the name, or give the address itself."
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "the connection was refused", runs
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
@@ -89,10 +92,10 @@ func explainNetError(err error) (why, remedy string) {
 		return "the connection was closed before a reply came", runs
 	case errors.Is(err, errNoAnswer):
 		return err.Error(), runs
-	case errors.As(err, &late) && late.Timeout():
+	case errors.As(err, &netErr) && netErr.Timeout():
 		return "the request timed out", "Check the address, that the server runs, and that no firewall is in between."
-	case errors.As(err, &call):
-		return call.Err.Error(), runs
+	case errors.As(err, &urlErr):
+		return urlErr.Err.Error(), runs // without the method and URL
 	}
 	return err.Error(), runs
 }

@@ -29,14 +29,18 @@ type view func(ctx context.Context, g *readers) (doc reply, etag string, err err
 // status serves GET status. With view=2 or the matching Accept header, it responds with an api.Status. The default is a
 // "profile", the format that clients of the product Digital Rebar Provision expect.
 func (h *Handler) status(c *call) (reply, error) {
-	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
-	switch asked := c.r.URL.Query().Get("view"); {
-	case asked == "2", asked == "" && accepts(c.r, StatusMediaType):
-		show = h.statusView(c.r)
-		c.statusView = true
-	case asked != "" && asked != "1":
+	asked := c.r.URL.Query().Get("view")
+	if asked != "" && asked != "1" && asked != "2" {
 		return reply{}, badRequest("there is no view %q; the views are 1, the profile, and 2, the status", asked)
 	}
+
+	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
+	askedByHeader := asked == "" && accepts(c.r, StatusMediaType)
+	if asked == "2" || askedByHeader {
+		show = h.statusView(c.r)
+		c.statusView = true
+	}
+
 	rep, err := h.read(c, show)
 	if stale := asStale(err); stale != nil {
 		return h.staleReply(c.r, stale), nil
@@ -50,39 +54,54 @@ func (h *Handler) status(c *call) (reply, error) {
 // statusView returns a function that builds the status response and its ETag. The status is redacted for callers
 // without RightRun.
 func (h *Handler) statusView(r *http.Request) view {
-	var verbs []string
-	return func(ctx context.Context, g *readers) (reply, string, error) {
+	var verbs []string // determined once, although a long poll builds the response repeatedly
+	return func(ctx context.Context, group *readers) (reply, string, error) {
 		if verbs == nil {
-			verbs = h.permittedVerbs(r, g.mayRun)
+			verbs = h.permittedVerbs(r, group.mayRun)
 		}
-		s, err := g.status.do(ctx, func(ctx context.Context) (api.Status, error) {
-			s, err := h.c.Upgrader.Status(ctx)
-			if !g.mayRun {
-				s = redactStatus(s)
-			}
-			return s, err
-		})
-		if err != nil && s.Stale {
-			doc := situation.Document{Status: s, Situation: situation.Of(&s, s.ObservedAt)}
-			return reply{}, "", &staleError{err, statusResponse{doc, verbs}}
-		}
-		if err != nil {
+
+		status, err := h.sharedStatus(ctx, group)
+		if err != nil && !status.Stale {
 			return reply{}, "", err
 		}
-		// The tag is weak, because documents of one revision differ in their timestamps. The record is shared, so all
-		// members return the same tag.
-		etag := fmt.Sprintf(`W/"status-%d"`, s.Revision)
-		doc := situation.Document{Status: s, Situation: situation.Of(&s, s.ObservedAt)}
-		if s.Stale {
-			etag = fmt.Sprintf(`W/"status-%d-stale"`, s.Revision)
-		} else if wait := localWait(&s); wait != "" {
-			etag = fmt.Sprintf(`W/"status-%d-%s"`, s.Revision, wait)
-		} else if state := doc.Situation.State; state == situation.StateStalled || state == situation.StateUnavailable {
-			etag = fmt.Sprintf(`W/"status-%d-%s"`, s.Revision, state) // these too come without a new revision
+
+		doc := situation.Document{Status: status, Situation: situation.Of(&status, status.ObservedAt)}
+		if err != nil { // the error response includes the stale status
+			return reply{}, "", &staleError{err, statusResponse{doc, verbs}}
 		}
-		etag = strings.TrimSuffix(etag, `"`) + analysisTag(&s) + `"`
-		return jsonReply(http.StatusOK, statusResponse{doc, verbs}), etag, nil
+		return jsonReply(http.StatusOK, statusResponse{doc, verbs}), statusETag(&doc), nil
 	}
+}
+
+// sharedStatus returns the status as the callers in group may see it. Concurrent callers share one read.
+func (h *Handler) sharedStatus(ctx context.Context, group *readers) (api.Status, error) {
+	return group.status.do(ctx, func(ctx context.Context) (api.Status, error) {
+		status, err := h.c.Upgrader.Status(ctx)
+		if !group.mayRun {
+			status = redactStatus(status)
+		}
+		return status, err
+	})
+}
+
+// statusETag returns the ETag of doc. It is weak, because documents of one revision differ in their timestamps. The
+// record is shared, so all members return the same tag.
+func statusETag(doc *situation.Document) string {
+	status := &doc.Status
+	state := doc.Situation.State
+	wait := localWait(status)
+
+	// These conditions come without a new revision, so the tag must name them.
+	condition := ""
+	switch {
+	case status.Stale:
+		condition = "-stale"
+	case wait != "":
+		condition = "-" + wait
+	case state == situation.StateStalled, state == situation.StateUnavailable:
+		condition = "-" + string(state)
+	}
+	return fmt.Sprintf(`W/"status-%d%s%s"`, status.Revision, condition, analysisTag(status))
 }
 
 // localWait returns an ETag suffix if s reports that a member is short of resources or its upgrade loop has stalled,
@@ -213,30 +232,49 @@ func withETag(v any) (reply, string, error) {
 // read serves a conditional GET: it returns the response from show, or 304 if the client's ETag matches. With "Prefer:
 // wait" it first waits for a change, or refuses if too many requests are already waiting.
 func (h *Handler) read(c *call, show view) (reply, error) {
-	ctx := c.r.Context()
-	g := h.readersOf(c.r)
+	group := h.readersOf(c.r)
 	have := c.r.Header.Values("If-None-Match")
 	wait := preferWait(c.r.Header)
-	var revision tracking.Revision
-	waits := wait > 0 && len(have) > 0
-	held := waits && g.waiting.take()
-	if held {
-		defer g.waiting.release()
-		// Get the revision before reading, so that a change in between ends the wait immediately.
-		var err error
-		if revision, err = h.pollPosition(ctx, c); err != nil {
-			return reply{}, err
-		}
-		var cancel context.CancelFunc
-		ctx, cancel = h.untilDraining(ctx, wait)
-		defer cancel()
-		// The server's timeouts start at the request header, and do not allow for a long poll. net/http resets them for
-		// the next request.
-		rc := http.NewResponseController(c.w)
-		_ = errors.Join(rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}))
+
+	wantsToWait := wait > 0 && len(have) > 0
+	if wantsToWait && group.waiting.take() {
+		defer group.waiting.release()
+		return h.longPoll(c, show, group, have, wait)
 	}
+
+	rep, etag, err := show(c.r.Context(), group)
+	if err != nil {
+		return reply{}, err
+	}
+	if !etagMatches(have, etag) {
+		rep.header["ETag"] = etag
+		return withWait(rep, wait), nil
+	}
+	if wantsToWait { // nothing has changed, and no slot is free to wait in
+		return reply{}, tooMany(MaxWaiting, "requests that wait for a change")
+	}
+	return withWait(notModifiedReply(etag), wait), nil
+}
+
+// longPoll returns the response from show as soon as its ETag matches none in have. It gives up after wait, or when the
+// server drains.
+func (h *Handler) longPoll(c *call, show view, group *readers, have []string, wait time.Duration) (reply, error) {
+	// Get the revision before reading, so that a change in between ends the wait immediately.
+	revision, err := h.pollPosition(c.r.Context(), c)
+	if err != nil {
+		return reply{}, err
+	}
+	waitCtx, cancel := h.untilDraining(c.r.Context(), wait)
+	defer cancel()
+
+	// The server's timeouts start at the request header, and do not allow for a long poll. net/http resets them for
+	// the next request.
+	controller := http.NewResponseController(c.w)
+	_ = controller.SetReadDeadline(time.Time{})
+	_ = controller.SetWriteDeadline(time.Time{})
+
 	for {
-		rep, etag, err := show(c.r.Context(), g)
+		rep, etag, err := show(c.r.Context(), group)
 		if err != nil {
 			return reply{}, err
 		}
@@ -244,29 +282,34 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 			rep.header["ETag"] = etag
 			return withWait(rep, wait), nil
 		}
-		if waits && !held {
-			return reply{}, tooMany(MaxWaiting, "requests that wait for a change")
+
+		revision, err = h.c.Upgrader.Wait(waitCtx, revision)
+		if err == nil {
+			continue
 		}
-		if held {
-			if revision, err = h.c.Upgrader.Wait(ctx, revision); err == nil {
-				continue
-			}
-			var no *api.Refusal
-			ends := errors.As(err, &no) && no.Reason == reasons.ServerEnds
-			if ctx.Err() == nil && !ends {
-				return reply{}, err
-			}
-			drains := errors.Is(context.Cause(ctx), errDraining)
-			if !c.statusView && (ends || drains) {
-				return redirectToSelf(c.r), nil
-			}
-			if drains && c.r.ProtoMajor < 2 {
-				c.w.Header().Set("Connection", "close")
-			}
+
+		// Wait has failed. That is expected if the time is up or the server is stopping.
+		var refusal *api.Refusal
+		stopping := errors.As(err, &refusal) && refusal.Reason == reasons.ServerEnds
+		if waitCtx.Err() == nil && !stopping {
+			return reply{}, err
 		}
-		rep = reply{status: http.StatusNotModified, header: map[string]string{"ETag": etag}}
-		return withWait(rep, wait), nil
+
+		draining := errors.Is(context.Cause(waitCtx), errDraining)
+		goingAway := stopping || draining
+		if goingAway && !c.statusView {
+			return redirectToSelf(c.r), nil
+		}
+		if draining && c.r.ProtoMajor < 2 {
+			c.w.Header().Set("Connection", "close")
+		}
+		return withWait(notModifiedReply(etag), wait), nil
 	}
+}
+
+// notModifiedReply returns a 304 response with the given ETag.
+func notModifiedReply(etag string) reply {
+	return reply{status: http.StatusNotModified, header: map[string]string{"ETag": etag}}
 }
 
 // untilDraining returns a context that is done after wait, or with the cause errDraining when the server is about to
@@ -330,8 +373,13 @@ func etagMatches(have []string, etag string) bool {
 	bare := func(tag string) string {
 		return strings.Trim(strings.TrimPrefix(strings.TrimSpace(tag), "W/"), `"`)
 	}
-	for tag := range strings.SplitSeq(strings.Join(have, ","), ",") {
-		if tag = bare(tag); tag != "" && (tag == "*" || tag == bare(etag)) {
+
+	for listed := range strings.SplitSeq(strings.Join(have, ","), ",") {
+		tag := bare(listed)
+		if tag == "" {
+			continue
+		}
+		if tag == "*" || tag == bare(etag) {
 			return true
 		}
 	}

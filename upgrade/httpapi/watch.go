@@ -129,31 +129,47 @@ func (w *watch) follow(ctx context.Context) error {
 	for {
 		server := w.servers.current
 		asked := time.Now()
-		s, err := w.poll(ctx, server)
+		status, err := w.poll(ctx, server)
 		if ctx.Err() != nil {
 			return fmt.Errorf("httpapi: watch: %w", context.Cause(ctx))
 		}
 		if err == nil {
-			err = w.servers.checkIdentity(s, w.status)
+			err = w.checkUsable(server, status)
 		}
-		if err == nil && s != nil && w.status != nil && s.Revision < w.status.Revision {
-			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind,
-				Message: fmt.Sprintf("%s is at revision %d of the record, behind the %d that was seen", server, s.Revision, w.status.Revision),
-				Remedy:  "Ask again: it catches up automatically."}
-		} else if err == nil && s != nil && s.Stale {
-			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind, Message: server + " is cut off",
-				Remedy: "Ask another member."}
-		}
-		switch {
-		case err != nil:
-			err = w.handleFailure(ctx, server, err)
-		default:
-			err = w.handleResponse(ctx, server, s, time.Since(asked))
-		}
+
+		var end error
 		if err != nil {
-			return err
+			end = w.handleFailure(ctx, server, err)
+		} else {
+			end = w.handleResponse(ctx, server, status, time.Since(asked))
+		}
+		if end != nil {
+			return end
 		}
 	}
+}
+
+// checkUsable returns an error if status comes from the wrong server, or is out of date. status is nil if nothing has
+// changed.
+func (w *watch) checkUsable(server string, status *api.Status) error {
+	if status == nil {
+		return nil
+	}
+	if err := w.servers.checkIdentity(status, w.status); err != nil {
+		return err
+	}
+
+	if w.status != nil && status.Revision < w.status.Revision {
+		return &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind,
+			Message: fmt.Sprintf("%s is at revision %d of the record, behind the %d that was seen",
+				server, status.Revision, w.status.Revision),
+			Remedy: "Ask again: it catches up automatically."}
+	}
+	if status.Stale {
+		return &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind, Message: server + " is cut off",
+			Remedy: "Ask another member."}
+	}
+	return nil
 }
 
 // statusTime is the timeout of a status request. It is ample even if the server cannot reach its cluster.
@@ -162,121 +178,161 @@ const statusTime = 8 * time.Second
 // poll waits for a status change on server, and returns nil if there was none. The timeout doubles with each round of
 // an outage, in case the servers are merely slow.
 func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
-	q := request{method: http.MethodGet, path: statusPath, query: statusQuery()}
-	q.timeout = backoff.Delay(w.servers.round, statusTime, min(w.c.timeout, 256*statusTime))
+	req := request{method: http.MethodGet, path: statusPath, query: statusQuery()}
+	req.timeout = backoff.Delay(w.servers.round, statusTime, min(w.c.timeout, 256*statusTime))
+
 	// After an outage, request the full status without waiting: EventBack should come promptly, and the last status
 	// came from the member that was lost.
-	if w.etag != "" && w.since.IsZero() {
-		q.header = map[string]string{"If-None-Match": w.etag, "Prefer": "wait=" + strconv.Itoa(int(w.wait/time.Second))}
-		q.timeout = w.wait + statusTime
+	inOutage := !w.since.IsZero()
+	if w.etag != "" && !inOutage {
+		req.header = map[string]string{
+			"If-None-Match": w.etag,
+			"Prefer":        "wait=" + strconv.Itoa(int(w.wait/time.Second)),
+		}
+		req.timeout = w.wait + statusTime
 	}
-	a, err := w.c.exchange(ctx, server, q)
-	if no := refusalOf(err); no != nil && no.Reason == ReasonTooManyWaiting {
+
+	answer, err := w.c.exchange(ctx, server, req)
+	if refusal := refusalOf(err); refusal != nil && refusal.Reason == ReasonTooManyWaiting {
 		// This is not an outage: the server refuses only if nothing has changed.
 		return nil, wait.For(ctx, busyRetry+retryDelay(0))
 	}
-	if err != nil || a.status == http.StatusNotModified {
+	if err != nil || answer.status == http.StatusNotModified {
 		return nil, err
 	}
-	s := new(api.Status)
-	if err := a.decode(s); err != nil {
+
+	status := new(api.Status)
+	if err := answer.decode(status); err != nil {
 		return nil, err
 	}
-	w.tag = a.header.Get("ETag")
-	return s, nil
+	w.tag = answer.header.Get("ETag")
+	return status, nil
 }
 
 // handleFailure handles a poll that failed with err. It yields the outage events and selects the next server, backing
 // off after each round. It returns an error if the watch must end.
 func (w *watch) handleFailure(ctx context.Context, server string, err error) error {
-	seen := w.status != nil
-	// A starting server or its proxy may return almost any error, so most are retried. A denied permission is final.
-	var r *api.Refusal
-	var failed *Error
-	switch refused := errors.As(err, &r); {
-	case temporary(err), busy(err), w.servers.learned(server):
-	case !seen, refused && r.Kind == api.Forbidden, !refused && !errors.As(err, &failed):
+	if !w.mayRetry(server, err) {
 		return err
 	}
-	w.servers.lost(w.since.IsZero())
-	if w.since.IsZero() {
+
+	outageBegins := w.since.IsZero()
+	w.servers.lost(outageBegins)
+	if outageBegins {
 		w.since = time.Now()
-		if seen {
-			if stop := w.emit(Event{Type: EventLost, Server: server, Err: err, Planned: restarting(w.status)}); stop != nil {
+		if w.status != nil {
+			lost := Event{Type: EventLost, Server: server, Err: err, Planned: restarting(w.status)}
+			if stop := w.emit(lost); stop != nil {
 				return stop
 			}
 		}
 	}
+
 	w.attempt++
-	if r != nil && r.Reason == reasons.NoQuorum {
+	var refusal *api.Refusal
+	if errors.As(err, &refusal) && refusal.Reason == reasons.NoQuorum {
 		w.noQuorum = err
 	}
 	if w.servers.next() {
 		return nil // try the next server immediately
 	}
-	err = cmp.Or(w.noQuorum, err) // it explains the errors of the other servers
-	w.noQuorum = nil
+
+	// All servers have failed in this round. A lost quorum explains the errors of the others.
+	if w.noQuorum != nil {
+		err = w.noQuorum
+		w.noQuorum = nil
+	}
+	return w.backOff(ctx, server, err)
+}
+
+// mayRetry reports whether the watch continues after a poll of server has failed with err.
+func (w *watch) mayRetry(server string, err error) bool {
+	if temporary(err) || busy(err) {
+		return true
+	}
+	if w.servers.learned(server) {
+		return true // the caller has not chosen this address
+	}
+	if w.status == nil {
+		return false // the watch has never worked
+	}
+
+	// A starting server or its proxy may return almost any error, so most are retried. A denied permission is final.
+	var refusal *api.Refusal
+	if errors.As(err, &refusal) {
+		return refusal.Kind != api.Forbidden
+	}
+	var failed *Error
+	return errors.As(err, &failed)
+}
+
+// backOff pauses after a round in which every server has failed, and then begins the next round. It returns an error if
+// the watch must end instead. err is the failure to report.
+func (w *watch) backOff(ctx context.Context, server string, err error) error {
 	round := w.servers.round
-	away := time.Since(w.since)
-	if !seen && round >= w.c.retries {
+	outage := time.Since(w.since)
+	neverAnswered := w.status == nil
+	if neverAnswered && round >= w.c.retries {
 		return err
 	}
-	if away >= w.patience {
-		return fmt.Errorf("httpapi: watch: no usable server for %v: %w", away.Round(time.Second), err)
+	if outage >= w.patience {
+		return fmt.Errorf("httpapi: watch: no usable server for %v: %w", outage.Round(time.Second), err)
 	}
-	pause := min(retryDelay(round), w.patience-away)
-	if stop := w.emit(Event{Type: EventRetry, Server: server, Err: err, Attempt: w.attempt, Next: pause}); stop != nil {
+
+	pause := min(retryDelay(round), w.patience-outage)
+	retry := Event{Type: EventRetry, Server: server, Err: err, Attempt: w.attempt, Next: pause}
+	if stop := w.emit(retry); stop != nil {
 		return stop
 	}
 	if cause := wait.For(ctx, pause); cause != nil {
 		return fmt.Errorf("httpapi: watch: %w", cause)
 	}
+
 	w.servers.nextRound()
 	return nil
 }
 
-// handleResponse yields the events for a successful poll that lasted took, and pauses if polls return too quickly. s is
-// nil if nothing has changed.
-func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status, took time.Duration) error {
-	newer := s != nil && (w.status == nil || s.Revision > w.status.Revision ||
-		localWait(s) != localWait(w.status) || analysisTag(s) != analysisTag(w.status))
-	if w.run == "" && s != nil && s.Run != nil {
-		w.run = s.Run.ID
-	}
-	back := !w.since.IsZero()
-	seen := w.status != nil
-	if s != nil {
-		w.status = s
+// handleResponse yields the events for a successful poll that lasted took, and pauses if polls return too quickly.
+// status is nil if nothing has changed.
+func (w *watch) handleResponse(ctx context.Context, server string, status *api.Status, took time.Duration) error {
+	newer := w.isNewer(status)
+	hadStatus := w.status != nil
+	outageEnds := !w.since.IsZero()
+
+	if status != nil {
+		if w.run == "" && status.Run != nil {
+			w.run = status.Run.ID
+		}
+		w.status = status
 		w.etag = w.tag
 	}
-	w.servers.answered(s)
+	w.servers.answered(status)
 	w.noQuorum = nil
-	if back {
-		e := Event{Type: EventBack, Server: server, Away: time.Since(w.since)}
-		if s != nil && s.Transcript.Total >= w.next {
-			e.Missed = s.Transcript.Total - w.next + 1
-		}
-		w.since = time.Time{}
-		w.attempt = 0
-		if seen {
-			if err := w.emit(e); err != nil {
+
+	if outageEnds {
+		back := w.endOutage(server, status)
+		if hadStatus { // otherwise no EventLost was yielded
+			if err := w.emit(back); err != nil {
 				return err
 			}
 		}
 	}
-	if s != nil {
-		if err := w.emitChanges(s, newer); err != nil {
+	if status != nil {
+		if err := w.emitChanges(status, newer); err != nil {
 			return err
 		}
 	}
-	// Avoid spinning: a draining server responds immediately, and long polls may not work through a proxy.
-	if newer || back || took > 500*time.Millisecond {
+
+	if newer || outageEnds || took > 500*time.Millisecond {
 		w.quick = 0
-		if d := pace(s); d > 0 {
-			_ = wait.For(ctx, d) // the next poll notices that ctx is done
+		if pause := pace(status); pause > 0 {
+			_ = wait.For(ctx, pause) // the next poll notices that ctx is done
 		}
 		return nil
 	}
+
+	// The poll returned quickly and without news. Avoid spinning: a draining server responds immediately, and long
+	// polls may not work through a proxy.
 	pause := min(retryDelay(w.quick), time.Second)
 	w.quick++
 	if err := wait.For(ctx, pause); err != nil {
@@ -285,29 +341,48 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 	return nil
 }
 
-// emitChanges yields the lines of the event log in s that the caller has not seen, and a status event if newer is set.
-// It returns errStop if the watched run has ended, and a refusal if another has replaced it. A watch of a rolling
-// restart yields only status and end events.
-func (w *watch) emitChanges(s *api.Status, newer bool) error {
-	switch r := s.RollingRestart; {
-	case w.restart == nil:
-	case r == nil || r.ID != w.restart.ID:
-		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced, Remedy: "Check the status.",
-			Message: "the restart has ended, and a later operation has replaced its result"}
-	case r.InProgress():
-		return w.emit(Event{Type: EventStatus})
-	default:
-		return cmp.Or(w.emit(Event{Type: EventEnd}), errStop)
+// isNewer reports whether status, which may be nil, has news compared with the last one.
+func (w *watch) isNewer(status *api.Status) bool {
+	if status == nil {
+		return false
 	}
+	if w.status == nil || status.Revision > w.status.Revision {
+		return true
+	}
+	// These change without a new revision.
+	return localWait(status) != localWait(w.status) || analysisTag(status) != analysisTag(w.status)
+}
+
+// endOutage records that server has answered with status after an outage, and returns the event that reports it.
+func (w *watch) endOutage(server string, status *api.Status) Event {
+	back := Event{Type: EventBack, Server: server, Away: time.Since(w.since)}
+	if status != nil && status.Transcript.Total >= w.next {
+		back.Missed = status.Transcript.Total - w.next + 1
+	}
+
+	w.since = time.Time{}
+	w.attempt = 0
+	return back
+}
+
+// emitChanges yields the lines of the event log in s that the caller has not seen, and a status event if newer is set.
+// It returns errStop if the watched run has ended, and a refusal if another has replaced it.
+func (w *watch) emitChanges(s *api.Status, newer bool) error {
+	if w.restart != nil {
+		return w.emitRestart(s.RollingRestart)
+	}
+
 	over := s.Status == "none" || s.Status == string(tracking.Finished) || s.Status == string(tracking.Failed)
 	if s.Run != nil && s.Run.ID != w.run {
 		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced,
-			Message: fmt.Sprintf("run %s is no longer in the record; it holds run %s, which is %s", w.run, s.Run.ID, s.Status),
-			Remedy:  "Check the status: it shows the run that is on record."}
+			Message: fmt.Sprintf("run %s is no longer in the record; it holds run %s, which is %s",
+				w.run, s.Run.ID, s.Status),
+			Remedy: "Check the status: it shows the run that is on record."}
 	}
+
 	for _, line := range s.Transcript.Lines {
 		if line.Seq < w.next {
-			continue
+			continue // already yielded
 		}
 		if err := w.emitGap(line.Seq); err != nil {
 			return err
@@ -320,15 +395,37 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	if err := w.emitGap(s.Transcript.Total + 1); err != nil {
 		return err
 	}
+
 	if newer {
 		if err := w.emit(Event{Type: EventStatus}); err != nil {
 			return err
 		}
 	}
-	if !over {
-		return nil
+	if over {
+		return w.emitEnd()
 	}
-	return cmp.Or(w.emit(Event{Type: EventEnd}), errStop)
+	return nil
+}
+
+// emitRestart is emitChanges for a watch of a rolling restart, which yields only status and end events. current is the
+// restart in the latest status, if any.
+func (w *watch) emitRestart(current *tracking.Restart) error {
+	if current == nil || current.ID != w.restart.ID {
+		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced, Remedy: "Check the status.",
+			Message: "the restart has ended, and a later operation has replaced its result"}
+	}
+	if current.InProgress() {
+		return w.emit(Event{Type: EventStatus})
+	}
+	return w.emitEnd()
+}
+
+// emitEnd yields the last event of the watch, and returns errStop.
+func (w *watch) emitEnd() error {
+	if err := w.emit(Event{Type: EventEnd}); err != nil {
+		return err
+	}
+	return errStop
 }
 
 // emitGap yields an EventGap if the server has dropped lines of the upgrade's event log, before line number seq, that

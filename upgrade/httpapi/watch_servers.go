@@ -57,10 +57,14 @@ func (s *servers) checkIdentity(status, before *api.Status) error {
 	if status == nil || !s.learned(s.current) {
 		return nil
 	}
-	if want := s.member[s.current]; status.ObservedBy != want || before != nil && status.Product != before.Product {
+
+	want := s.member[s.current]
+	otherProduct := before != nil && status.Product != before.Product
+	if status.ObservedBy != want || otherProduct {
 		return &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable,
-			Message: fmt.Sprintf("%s is the address of %s, but %s of %s answers there", s.current, want, status.ObservedBy, status.Product),
-			Remedy:  "Name a member of this cluster (--endpoint)."}
+			Message: fmt.Sprintf("%s is the address of %s, but %s of %s answers there",
+				s.current, want, status.ObservedBy, status.Product),
+			Remedy: "Name a member of this cluster (--endpoint)."}
 	}
 	return nil
 }
@@ -99,19 +103,21 @@ func (s *servers) order() []string {
 	if s.known == nil || s.c.onlyServers {
 		return all
 	}
+
 	members := slices.Clone(s.known.Members)
 	stable.Sort(members, func(a, b api.StatusMember) int { return preference(&a) - preference(&b) })
 	if len(members) > maxLearned { // not all can be tried, so keep only healthy ones
 		members = slices.DeleteFunc(members, func(m api.StatusMember) bool { return !m.Healthy })
 		members = members[:min(len(members), maxLearned)]
 	}
+
 	for _, m := range members {
 		server, ok := s.c.memberURL(m.URL)
-		switch {
-		case !ok, slices.Contains(all, server), s.isConfigured(m.ID):
+		if !ok || slices.Contains(all, server) || s.isConfigured(m.ID) {
 			continue
+		}
 		// An address that has never responded may be unreachable from here, so it is tried only every few rounds.
-		case !s.heard[server] && s.round%unprovenRetryRounds != 0:
+		if !s.heard[server] && s.round%unprovenRetryRounds != 0 {
 			continue
 		}
 		s.member[server] = m.ID
@@ -141,10 +147,12 @@ func preference(m *api.StatusMember) int {
 // configured server uses HTTPS, so that credentials are not exposed.
 func (c *Client) memberURL(addr string) (string, bool) {
 	u, err := url.Parse(addr)
-	if err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+	if err != nil || !isServerURL(u) || u.User != nil {
 		return "", false
 	}
-	if u.Scheme != "https" && (u.Scheme != "http" || slices.ContainsFunc(c.servers, func(s string) bool { return strings.HasPrefix(s, "https:") })) {
+
+	usesHTTPS := func(server string) bool { return strings.HasPrefix(server, "https:") }
+	if u.Scheme == "http" && slices.ContainsFunc(c.servers, usesHTTPS) {
 		return "", false
 	}
 	return strings.TrimRight(addr, "/") + c.prefix, true
