@@ -74,32 +74,40 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		s.h2c.Store(true)
 	}
 
-	state := srv.ConnState
-	srv.ConnState = func(c net.Conn, st http.ConnState) {
-		s.connState(c, st, internal)
-		if state != nil {
-			state(c, st)
+	appConnState := srv.ConnState
+	srv.ConnState = func(c net.Conn, state http.ConnState) {
+		s.connState(c, state, internal)
+		if appConnState != nil {
+			appConnState(c, state)
 		}
 	}
 
-	conn := srv.ConnContext
+	appConnContext := srv.ConnContext
 	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		if conn != nil {
-			if ctx = conn(ctx, c); ctx == nil {
+		if appConnContext != nil {
+			ctx = appConnContext(ctx, c)
+			if ctx == nil {
 				return nil // net/http panics with its own message
 			}
 		}
-		t := trackerOf(c)
-		if t == nil && reflect.TypeOf(c).Comparable() {
-			t = s.newTracker(nil, nil)
-			s.foreign.Store(c, t)
-		}
-		if t != nil {
-			ctx = lameduck.With(ctx, t.awaited)
-		}
-		return context.WithValue(ctx, trackerKey{}, t)
+		return s.connContext(ctx, c)
 	}
 	return nil
+}
+
+// connContext is the ConnContext hook of an attached server. It adds the tracker of c, which may be nil, to ctx.
+func (s *Sockets) connContext(ctx context.Context, c net.Conn) context.Context {
+	t := trackerOf(c)
+	if t == nil && reflect.TypeOf(c).Comparable() {
+		// The listener did not come from s, so the connection has no tracker yet.
+		t = s.newTracker(nil, nil)
+		s.foreign.Store(c, t)
+	}
+
+	if t != nil {
+		ctx = lameduck.With(ctx, t.awaited)
+	}
+	return context.WithValue(ctx, trackerKey{}, t)
 }
 
 // trackerOf returns the tracker of c or of a connection that c wraps, or nil if there is none.
@@ -119,36 +127,59 @@ func trackerOf(c net.Conn) *tracker {
 
 // connState is the ConnState hook of an attached server. It updates the state and protocol in the tracker of c. It also
 // counts dropped connections, unless internal is true, which marks one of the library's own servers.
-func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
-	t := trackerOf(c)
-	if t == nil && reflect.TypeOf(c).Comparable() {
-		if v, ok := s.foreign.Load(c); ok {
-			t = v.(*tracker)
-		}
-	}
+func (s *Sockets) connState(c net.Conn, state http.ConnState, internal bool) {
+	t := s.findTracker(c)
 	if t == nil {
-		if t = s.hijackedTracker(c); t == nil {
-			return
-		}
+		return
 	}
-	t.detectH2C(st)
-	if tc, ok := c.(*tls.Conn); ok && (st == http.StateActive || st == http.StateIdle) {
-		if p := t.proto.Load(); p != http1Proto && p != http2Proto {
-			// ConnectionState does not block here: the handshake is complete in both states.
-			p = http1Proto
-			if tc.ConnectionState().NegotiatedProtocol == "h2" {
-				p = http2Proto
-			}
-			t.proto.Store(p)
-		}
+
+	// These steps need the previous state, so they come before setState.
+	t.detectH2C(state)
+	if state == http.StateActive || state == http.StateIdle {
+		t.detectTLSProtocol(c)
 	}
-	if st == http.StateClosed && !internal {
+	if state == http.StateClosed && !internal {
 		s.meter.Drop(t.dropped(c))
 	}
-	t.setState(st)
-	if t.raw == nil && (st == http.StateClosed || st == http.StateHijacked) {
+	t.setState(state)
+
+	// A connection from another listener has no wrapper that would see its Close, so tracking ends here.
+	foreign := t.raw == nil
+	leavesServer := state == http.StateClosed || state == http.StateHijacked
+	if foreign && leavesServer {
 		s.foreign.Delete(c)
 		t.markClosed()
+	}
+}
+
+// findTracker returns the tracker of a connection that a server reports, or nil if it has none.
+func (s *Sockets) findTracker(c net.Conn) *tracker {
+	if t := trackerOf(c); t != nil {
+		return t
+	}
+	if reflect.TypeOf(c).Comparable() { // otherwise it cannot be a map key
+		if t, ok := s.foreign.Load(c); ok {
+			return t.(*tracker)
+		}
+	}
+	return s.hijackedTracker(c)
+}
+
+// detectTLSProtocol records the HTTP version that c has negotiated, if it uses TLS. The handshake must be complete, as
+// it is for an active or idle connection. Otherwise ConnectionState would block.
+func (t *tracker) detectTLSProtocol(c net.Conn) {
+	tlsConn, ok := c.(*tls.Conn)
+	if !ok {
+		return
+	}
+	if known := t.proto.Load(); known == http1Proto || known == http2Proto {
+		return
+	}
+
+	if tlsConn.ConnectionState().NegotiatedProtocol == "h2" {
+		t.proto.Store(http2Proto)
+	} else {
+		t.proto.Store(http1Proto)
 	}
 }
 
@@ -161,11 +192,8 @@ type handler struct {
 // ServeHTTP registers and counts the request. During a drain it also asks the client to disconnect, with Connection:
 // close. The header is set before the handler runs, so a response that began before the drain keeps its connection, and
 // the next response carries the header.
-//
-// HTTP/2 has no such header; net/http turns it into a GOAWAY (golang/go#20977). If that changed, the drain would wait
-// for the connection like any other. A request that crosses the GOAWAY is lost if its body cannot be sent twice. So
-// GOAWAY is sent only once, after accepting has paused, when the client's next connection goes to the new binary.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// Register the request, so that a drain waits for it.
 	t, _ := r.Context().Value(trackerKey{}).(*tracker)
 	next := h.next
 	if t != nil {
@@ -177,22 +205,40 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		t.addRequest(&c.request, r.ProtoMajor)
 		defer t.removeRequest(&c.request)
 	}
-	if h.s.lameDuck.Load() && (r.ProtoMajor < 2 || h.s.paused.Load()) {
+
+	if h.s.asksToClose(r) {
 		w.Header().Set("Connection", "close")
 		if t != nil {
 			t.closeHeaderSet.Store(true)
-		}
-		if t != nil && !r.Close && !t.askedToClose.Load() {
-			t.askedToClose.Store(true)
-			h.s.notify()
+			if !r.Close && !t.askedToClose.Load() {
+				t.askedToClose.Store(true)
+				h.s.notify()
+			}
 		}
 	}
+
 	if closed := h.s.meter.Serve(next, w, r); closed != nil {
 		t.afterClose(closed)
 	}
 	if r.Method == "PRI" && t != nil && !t.h2c.Load() { // the client speaks HTTP/2, and the server does not
 		h.s.meter.Drop(traffic.Plain)
 	}
+}
+
+// asksToClose reports whether the response to r must ask the client to disconnect, because a drain is in progress.
+func (s *Sockets) asksToClose(r *http.Request) bool {
+	if !s.lameDuck.Load() {
+		return false
+	}
+	if r.ProtoMajor < 2 {
+		return true
+	}
+
+	// HTTP/2 has no Connection header; net/http turns it into a GOAWAY (golang/go#20977). If that changed, the drain
+	// would wait for the connection like any other. A request that crosses the GOAWAY is lost if its body cannot be
+	// sent twice. So GOAWAY is sent only once, after accepting has paused, when the client's next connection goes to
+	// the new binary.
+	return s.paused.Load()
 }
 
 // awaited lets a long poll respond early when a restart is waiting for it; see lameduck.Awaited. It marks the current

@@ -22,30 +22,44 @@ const (
 // bind calls open to bind a new socket. If a leftover of this server occupies the address, bind removes it and retries.
 // A leftover is an unused inherited socket, or the file of a Unix socket without a listener. displaced reports whether
 // an inherited socket occupied the address.
-func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (v T, displaced bool, err error) {
-	v, err = open()
-	var op *net.OpError
-	if !errors.Is(err, syscall.EADDRINUSE) || !errors.As(err, &op) {
-		return v, false, err
+func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (socket T, displaced bool, err error) {
+	socket, err = open()
+	var opErr *net.OpError
+	if !errors.Is(err, syscall.EADDRINUSE) || !errors.As(err, &opErr) {
+		return socket, false, err
 	}
-	switch addr := op.Addr.(type) {
+
+	switch addr := opErr.Addr.(type) {
 	case *net.UnixAddr:
-		if isStaleSocketFile(op.Net, addr.Name) && os.Remove(addr.Name) == nil {
-			v, err = open()
+		if isStaleSocketFile(opErr.Net, addr.Name) && os.Remove(addr.Name) == nil {
+			socket, err = open()
 		}
-	case interface{ AddrPort() netip.AddrPort }:
-		var shared error
-		if displaced, shared = s.closeBlocking(op.Net, addr.AddrPort()); shared != nil {
-			return v, false, fmt.Errorf("%w; %w", err, shared)
+
+	case interface{ AddrPort() netip.AddrPort }: // TCP or UDP
+		var closeErr error
+		displaced, closeErr = s.closeBlocking(opErr.Net, addr.AddrPort())
+		if closeErr != nil {
+			return socket, false, fmt.Errorf("%w; %w", err, closeErr)
 		}
-		for end := time.Now().Add(releaseTimeout); displaced; {
-			v, err = open()
-			if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(end) || sleepContext(ctx, bindRetryInterval) != nil {
-				break
-			}
+		if displaced {
+			socket, err = openWhenReleased(ctx, open)
 		}
 	}
-	return v, displaced, err
+	return socket, displaced, err
+}
+
+// openWhenReleased calls open until the address is no longer in use, for at most releaseTimeout or until ctx ends.
+func openWhenReleased[T any](ctx context.Context, open func() (T, error)) (T, error) {
+	deadline := time.Now().Add(releaseTimeout)
+	for {
+		socket, err := open()
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+			return socket, err
+		}
+		if sleepContext(ctx, bindRetryInterval) != nil {
+			return socket, err
+		}
+	}
 }
 
 // closeBlocking closes the inherited sockets that keep want from being bound, and reports
@@ -53,16 +67,22 @@ func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (v T, 
 func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	blocks := func(h *inheritedFile) bool { return h.blocks(network, want) }
-	inUse := func(h *heldFile) bool { return h.from != nil && blocks(h.from) && descriptor(h.conn) >= 0 }
-	i := slices.IndexFunc(s.received, blocks)
-	switch {
-	case i < 0, slices.ContainsFunc(s.held, inUse):
+	blocker := slices.IndexFunc(s.received, blocks)
+	if blocker < 0 {
 		return false, nil
-	case s.parent != nil:
-		return false, fmt.Errorf("the previous process still listens on %s, "+
-			"so no hand-over can change that address: restart the server first", s.received[i].addr)
 	}
+
+	blocksAndInUse := func(h *heldFile) bool { return h.from != nil && blocks(h.from) && descriptor(h.conn) >= 0 }
+	if slices.ContainsFunc(s.held, blocksAndInUse) {
+		return false, nil
+	}
+	if s.parent != nil {
+		return false, fmt.Errorf("the previous process still listens on %s, "+
+			"so no hand-over can change that address: restart the server first", s.received[blocker].addr)
+	}
+
 	s.inherited = slices.DeleteFunc(s.inherited, func(h *inheritedFile) bool {
 		if blocks(h) {
 			h.close()

@@ -43,37 +43,46 @@ type successor struct {
 	statusKnown      bool // status is valid
 }
 
-// spawn starts the binary at path as the new process of a hand-over, and passes it the sockets, files and p, the
+// spawn starts the binary at path as the new process of a hand-over, and passes it the sockets, files and stats, the
 // statistics of this restart. The process becomes a child of this process, or of systemd.
-func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*successor, error) {
+func (s *Sockets) spawn(ctx context.Context, path string, stats predecessor) (*successor, error) {
 	dir, err := s.start.WorkDir()
 	if err != nil {
 		return nil, err
 	}
+
 	nonce := rand.Text()
 	ours, theirs, err := openLink(nonce)
 	if err != nil {
 		return nil, err
 	}
 	defer unix.Close(theirs)
-	p.OOMScore = oomScore(os.Getpid())
-	env, files, done, err := s.successorEnvAndFiles(features.At(ctx, path), p, theirs, nonce)
+
+	stats.OOMScore = oomScore(os.Getpid())
+	env, files, closeFiles, err := s.successorEnvAndFiles(features.At(ctx, path), stats, theirs, nonce)
 	if err != nil {
 		ours.Close()
 		return nil, err
 	}
-	defer done()
-	c := &successor{
-		link: ours, oomScore: p.OOMScore, started: make(chan struct{}),
-		ready: make(chan struct{}), confirmed: make(chan struct{}), linkClosed: make(chan struct{}), exited: make(chan struct{}),
+	defer closeFiles()
+
+	child := &successor{
+		link:       ours,
+		oomScore:   stats.OOMScore,
+		started:    make(chan struct{}),
+		ready:      make(chan struct{}),
+		confirmed:  make(chan struct{}),
+		linkClosed: make(chan struct{}),
+		exited:     make(chan struct{}),
 	}
-	pid := 0
 	var sys *syscall.SysProcAttr
-	if _, other := nextParent(); other {
-		c.sibling, sys = newSibling()
+	if _, asSibling := nextParent(); asSibling {
+		child.sibling, sys = newSibling()
 	}
+
+	var pid int
 	err = retryWhileBusy(ctx, func() (err error) {
-		c.began = time.Now()
+		child.began = time.Now()
 		// os.StartProcess would switch the sockets to blocking mode, in both processes.
 		pid, err = s.start.ForkExec(path, &syscall.ProcAttr{Dir: dir, Env: env, Files: files, Sys: sys})
 		return err
@@ -82,60 +91,78 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 		ours.Close()
 		return nil, err
 	}
-	c.oomFile = s.raiseOOMScore(pid)
-	c.process, _ = os.FindProcess(pid) // it cannot fail on Unix
-	go c.wait()
-	go c.readMessages()
-	return c, nil
+
+	child.oomFile = s.raiseOOMScore(pid)
+	child.process, _ = os.FindProcess(pid) // it cannot fail on Unix
+	go child.wait()
+	go child.readMessages()
+	return child, nil
 }
 
 // successorEnvAndFiles returns the environment and the descriptors for the new process of a hand-over. The standard
 // streams come first, then the service manager's sockets with their original numbers, then the other files, and last
 // theirs, the successor's end of the socket pair between both processes, which it recognizes by nonce. The caller must
 // call done after the fork, even if that fails.
-func (s *Sockets) successorEnvAndFiles(next features.Binary, p predecessor, theirs int,
+func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, theirs int,
 	nonce string) (env []string, files []uintptr, done func(), err error) {
-	var dups []int
-	done = func() {
-		for _, fd := range dups {
-			unix.Close(fd)
-		}
-	}
-	give := func(fd int) (childFD int) {
-		files = append(files, uintptr(fd))
-		return len(files) - 1
-	}
+	var table descriptorTable
 	for fd := range firstFD {
 		if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
 			fd = -1 // keep it closed in the successor too
 		}
-		give(fd)
+		table.add(fd)
 	}
-	l := inheritedState{Format: stateFormat, Started: s.started, predecessor: p}
-	var other bool
-	l.PID, other = nextParent()
-	if other {
-		l.Elder = os.Getpid()
+
+	parentPID, asSibling := nextParent()
+	state := inheritedState{Format: stateFormat, PID: parentPID, Started: s.started, predecessor: stats}
+	if asSibling {
+		state.Elder = os.Getpid()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l.Manager, err = s.passFiles(&l, next, func(fd int) (int, error) {
-		// Pass a duplicate, because the application may close its descriptor before the fork.
-		fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD)
-		if err != nil {
-			return 0, os.NewSyscallError("dup", err)
-		}
-		dups = append(dups, fd)
-		return give(fd), nil
-	})
+
+	// Pass duplicates, because the application may close its descriptors before the fork.
+	state.Manager, err = s.passFiles(&state, next, table.addDuplicate)
 	if err != nil {
-		done()
+		table.closeDuplicates()
 		return nil, nil, nil, err
 	}
-	l.Link = &link{FD: give(theirs), Nonce: nonce}
+	state.Link = &link{FD: table.add(theirs), Nonce: nonce}
+
 	// Without WATCHDOG_PID, any process assumes that the systemd watchdog applies to it. Binaries built with older
 	// library versions rely on that.
-	return append(startup.Without(environ(), watchdogPID), l.variable()), files, done, nil
+	env = append(startup.Without(environ(), watchdogPID), state.variable())
+	return env, table.files, table.closeDuplicates, nil
+}
+
+// A descriptorTable collects the descriptors for a new process. The index in files is a descriptor's number there.
+type descriptorTable struct {
+	files      []uintptr
+	duplicates []int
+}
+
+// add appends fd, and returns its number in the new process.
+func (t *descriptorTable) add(fd int) (childFD int) {
+	t.files = append(t.files, uintptr(fd))
+	return len(t.files) - 1
+}
+
+// addDuplicate is like add, but appends a duplicate of fd, which stays open until closeDuplicates.
+func (t *descriptorTable) addDuplicate(fd int) (childFD int, err error) {
+	duplicate, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD)
+	if err != nil {
+		return 0, os.NewSyscallError("dup", err)
+	}
+	t.duplicates = append(t.duplicates, duplicate)
+	return t.add(duplicate), nil
+}
+
+// closeDuplicates closes the descriptors that addDuplicate has opened.
+func (t *descriptorTable) closeDuplicates() {
+	for _, fd := range t.duplicates {
+		unix.Close(fd)
+	}
 }
 
 // wait waits for the successor to exit, stores its exit status if available, and closes c.exited.
@@ -159,10 +186,11 @@ func (c *successor) readMessages() {
 	started := sync.OnceFunc(func() { close(c.started) })
 	ready := sync.OnceFunc(func() { close(c.ready) })
 	confirmed := sync.OnceFunc(func() { close(c.confirmed) })
-	b := make([]byte, 64)
+
+	buf := make([]byte, 64)
 	for {
-		n, err := c.link.Read(b)
-		for _, msg := range b[:n] {
+		n, err := c.link.Read(buf)
+		for _, msg := range buf[:n] { // each byte is a message
 			switch msg {
 			case msgWarmingUp:
 				started()

@@ -34,20 +34,10 @@ func Command(line string) (Method, error) {
 	if len(args) == 0 {
 		return Method{}, fmt.Errorf("restart: command: the line is empty: %w", os.ErrInvalid)
 	}
+
 	return Method{
-		Name: "command",
-		Check: func(ctx context.Context, path string) error {
-			if err := checkExecutable(path); err != nil {
-				return fmt.Errorf("restart: command: %w", err)
-			}
-			if _, err := exec.LookPath(args[0]); err != nil {
-				return fmt.Errorf("restart: command: %w; install it or name it by its full path", err)
-			}
-			if err := checkSudo(ctx, args); err != nil {
-				return fmt.Errorf("restart: command %s: %w; permit it without a password, in a file of /etc/sudoers.d", shellquote.Join(args...), err)
-			}
-			return ctx.Err()
-		},
+		Name:  "command",
+		Check: func(ctx context.Context, path string) error { return checkCommand(ctx, args, path) },
 		Restart: func(ctx context.Context, _ string) error {
 			if err := runDetached(ctx, args); err != nil {
 				return fmt.Errorf("restart: command %s: %w", shellquote.Join(args...), err)
@@ -57,6 +47,21 @@ func Command(line string) (Method, error) {
 		Policy: checkPolicy,
 		Last:   func() Report { return Report{} },
 	}, nil
+}
+
+// checkCommand implements Method.Check for Command: both the new binary at path and the command args must be runnable.
+func checkCommand(ctx context.Context, args []string, path string) error {
+	if err := checkExecutable(path); err != nil {
+		return fmt.Errorf("restart: command: %w", err)
+	}
+	if _, err := exec.LookPath(args[0]); err != nil {
+		return fmt.Errorf("restart: command: %w; install it or name it by its full path", err)
+	}
+	if err := checkSudo(ctx, args); err != nil {
+		return fmt.Errorf("restart: command %s: %w; permit it without a password, in a file of /etc/sudoers.d",
+			shellquote.Join(args...), err)
+	}
+	return ctx.Err()
 }
 
 // checkSudo returns an error if args is a sudo command that sudo would not permit without a password.
@@ -90,8 +95,10 @@ func runDetached(ctx context.Context, args []string) error {
 		ctx, cancel = context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
 	}
+
 	cmd := exec.Command(args[0], args[1:]...)
 	subprocess.OwnSession(cmd)
+
 	// Use a file rather than a pipe: the command must still be able to write after it has stopped this process.
 	out, _ := anonymousFile() // without a file, run it anyway and discard its output
 	if out != nil {
@@ -99,26 +106,34 @@ func runDetached(ctx context.Context, args []string) error {
 		cmd.Stdout = out
 		cmd.Stderr = out
 	}
-	err := cmd.Start()
-	if err != nil {
+
+	if err := cmd.Start(); err != nil {
 		return err
 	}
-	done := make(chan error, 1)
-	go func() { done <- cmd.Wait() }()
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		subprocess.KillGroup(cmd)
-		<-done
-		err = fmt.Errorf("it did not exit in time, and was killed: %w", context.Cause(ctx))
-	}
+	err := waitOrKill(ctx, cmd)
 	if err == nil {
 		return nil
 	}
-	if s := tail(out); s != "" {
-		err = fmt.Errorf("%w: %s", err, s)
+
+	if output := tail(out); output != "" {
+		return fmt.Errorf("%w: %s", err, output)
 	}
 	return err
+}
+
+// waitOrKill waits for cmd to exit. If ctx ends first, it kills the command's process group.
+func waitOrKill(ctx context.Context, cmd *exec.Cmd) error {
+	done := make(chan error, 1)
+	go func() { done <- cmd.Wait() }()
+
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		subprocess.KillGroup(cmd)
+		<-done
+		return fmt.Errorf("it did not exit in time, and was killed: %w", context.Cause(ctx))
+	}
 }
 
 // tail returns the last KiB of f as a single line, or "" if f is nil or unreadable.

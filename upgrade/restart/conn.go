@@ -103,6 +103,7 @@ func (t *tracker) markClosed() {
 		if onClose != nil {
 			onClose()
 		}
+
 		t.s.connMu.Lock()
 		delete(t.s.conns, t)
 		t.s.connMu.Unlock()
@@ -110,6 +111,7 @@ func (t *tracker) markClosed() {
 		if t.raw != nil {
 			t.s.hijacked.Delete(t.raw.LocalAddr())
 		}
+
 		// Count a client that left because a drain asked it to; see Report.Retired.
 		if t.askedToClose.Load() && http.ConnState(t.state.Load()) != http.StateHijacked {
 			t.s.retired.Add(1)
@@ -138,6 +140,7 @@ func (t *tracker) read(p []byte) (int, error) {
 	if http.ConnState(t.state.Load()) == http.StateNew {
 		t.resetSilence() // the client had to wait while the server did its part of a handshake
 	}
+
 	for {
 		t.reading.Store(true)
 		n, err := t.raw.Read(p)
@@ -146,28 +149,37 @@ func (t *tracker) read(p []byte) (int, error) {
 			t.noteRead(p[:n])
 			return n, err
 		}
-		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
-			if err != nil && !errors.Is(err, net.ErrClosed) {
+		if err == nil {
+			return n, nil
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			if !errors.Is(err, net.ErrClosed) { // the client has ended the connection, not the server
 				t.hungUp.Store(true)
 			}
 			return n, err
 		}
-		h := t.currentHold()
-		if h == nil {
+
+		// The read has timed out. Unless a drain has interrupted it, the deadline is the server's own.
+		hold := t.currentHold()
+		if hold == nil {
 			return n, err
 		}
+
+		// Do not freeze a connection that has been active since the drain judged it idle.
 		if hasUnread(t.raw) {
 			t.resetSilence() // the server was late, and the client was not silent
 		}
-		if t.seq.Load() != h.seq {
-			t.releaseHold(h)
+		if t.seq.Load() != hold.seq {
+			t.releaseHold(hold)
 			t.s.notify() // the drain must judge the connection again
 			continue
 		}
-		h.parked.Store(true)
+
+		// The connection is frozen from here on.
+		hold.parked.Store(true)
 		t.s.notify()
 		select {
-		case <-h.release:
+		case <-hold.release:
 		case <-t.closed:
 			return 0, net.ErrClosed
 		}

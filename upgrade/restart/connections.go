@@ -48,16 +48,19 @@ func (e *BusyError) Error() string {
 	if e.clients != "" {
 		inFlight += " (" + e.clients + ")"
 	}
-	inFlight += "; the application can end them when Draining is closed, cut them with CloseAfter, or keep them with HandOver"
+	inFlight += "; the application can end them when Draining is closed, cut them with CloseAfter, " +
+		"or keep them with HandOver"
+
+	// The drain was given up early, because the requests would not have finished in time.
 	if e.needed > 0 {
 		return fmt.Sprintf("restart: drain: it would take about %v, and may take only %v: %s %s", e.needed.Round(time.Second),
 			e.Bound, humanize.Count(len(e.Requests), "request is", "requests are"), inFlight)
 	}
 
 	var parts []string
-	add := func(n int, one, many, rest string) {
-		if n > 0 {
-			parts = append(parts, humanize.Count(n, one, many)+" "+rest)
+	add := func(count int, singular, plural, problem string) {
+		if count > 0 {
+			parts = append(parts, humanize.Count(count, singular, plural)+" "+problem)
 		}
 	}
 	add(len(e.Requests), "request is", "requests are", inFlight)
@@ -104,38 +107,48 @@ func (v verdict) blocks() bool { return v == serving || v == partial || v == rec
 // judge classifies the connection for a drain, at the time now: busy with a request, recently active, quiet (idle for
 // long enough), frozen (no longer read), or managed by the application. It also returns the value of the activity
 // counter t.seq for which that holds and, for a recently active connection, the time at which it may become quiet.
-func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
-	if h := t.currentHold(); h != nil && h.parked.Load() {
-		return frozen, h.seq, 0
+func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
+	if hold := t.currentHold(); hold != nil && hold.parked.Load() {
+		return frozen, hold.seq, 0
 	}
+
+	// Load the counter first, so that any later activity invalidates the verdict.
 	seq = t.seq.Load()
-	state := t.state.Load()
-	silent := int64(t.s.c.Quiet)
-	since := max(t.silentSince.Load(), t.accepted)
+	rawState := t.state.Load()
+	state := http.ConnState(rawState)
+	quietPeriod := int64(t.s.c.Quiet)
+	silentSince := max(t.silentSince.Load(), t.accepted)
+	recentlyActive := now-silentSince < quietPeriod
+
 	switch {
 	case t.h2c.Load():
-		if http.ConnState(state) != http.StateIdle {
+		if state != http.StateIdle {
 			return unlisted, seq, 0
 		}
-	case http.ConnState(state) == http.StateHijacked:
+	case state == http.StateHijacked:
 		return appOwned, seq, 0
 	case t.busy():
 		return serving, seq, 0
-	case state == noState:
+	case rawState == noState:
 		// The server has not reported a state yet, or is not attached.
-		if now-since < silent {
-			return recent, seq, since + silent
+		if recentlyActive {
+			return recent, seq, silentSince + quietPeriod
 		}
 		return appOwned, seq, 0
-	case http.ConnState(state) == http.StateActive, http.ConnState(state) == http.StateClosed:
+	case state == http.StateActive, state == http.StateClosed:
 		return partial, seq, 0
 	}
-	if p := t.proto.Load(); t.dirty.Load() && p != http2Proto && p != tlsProto {
-		// In HTTP/2 and in a TLS handshake, not every byte belongs to a request.
+
+	// The connection is new or idle, but a request may have begun to arrive. In HTTP/2 and in a TLS handshake, not
+	// every byte belongs to a request.
+	proto := t.proto.Load()
+	bytesAreRequests := proto != http2Proto && proto != tlsProto
+	if t.dirty.Load() && bytesAreRequests {
 		return partial, seq, 0
 	}
-	if now-since < silent {
-		return recent, seq, since + silent
+
+	if recentlyActive {
+		return recent, seq, silentSince + quietPeriod
 	}
 	return quiet, seq, 0
 }
@@ -198,9 +211,12 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, next in
 			continue
 		}
 		t.endStreams()
+
 		// leftToStop: the application's stop functions will close hijacked and non-HTTP connections after the drain.
-		switch v, seq, at := s.assess(t, now, s.long.leftToStop.Load()); v {
+		verdict, seq, at := s.assess(t, now, s.long.leftToStop.Load())
+		switch verdict {
 		case frozen, exempt:
+			// There is nothing to wait for.
 		case expired:
 			s.closeOverdue(t)
 		case appOwned:
@@ -220,25 +236,36 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, next in
 	return busy, unsettled, appManaged, next
 }
 
-// countKeepAlive counts the connections in list that have not yet been sent Connection: close. The first phase of a drain
-// waits for that to reach zero. It skips those for which waiting would not help: connections with a long-running
-// request, HTTP/2 connections, which are asked later, and hijacked or non-HTTP ones that are closed in another way.
+// countKeepAlive counts the connections in list that have not yet been sent Connection: close. The first phase of a
+// drain waits for that to reach zero. It skips those for which waiting would not help.
 func (s *Sockets) countKeepAlive(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
 		if isClosed(t.closed) {
 			continue
 		}
-		v, _, _ := t.judge(now)
-		if t.askedToClose.Load() || v == appOwned || t.proto.Load() == http2Proto {
+		verdict, _, _ := t.judge(now)
+		if t.askedToClose.Load() || verdict == appOwned {
 			continue
 		}
-		if end, _ := s.graceEnd(t, v, s.long.leftToStop.Load()); end > 0 && t.opaque() {
+
+		// HTTP/2 connections are asked later.
+		if t.proto.Load() == http2Proto {
 			continue
 		}
-		if since := t.oldestRequestStart(); !since.IsZero() && time.Since(since) > s.c.Quiet {
+
+		// A hijacked or non-HTTP connection with a grace period is closed in another way.
+		graceEnd, _ := s.graceEnd(t, verdict, s.long.leftToStop.Load())
+		if graceEnd > 0 && t.opaque() {
 			continue
 		}
+
+		// A long-running request delays the next one, whose response would carry the header.
+		oldest := t.oldestRequestStart()
+		if !oldest.IsZero() && time.Since(oldest) > s.c.Quiet {
+			continue
+		}
+
 		n++
 	}
 	return n
@@ -249,10 +276,13 @@ func (s *Sockets) countKeepAlive(list []*tracker) (n int) {
 func (s *Sockets) countConns() (idle, cut, owned int) {
 	now := s.now()
 	for _, t := range s.connections() {
-		switch v, _, _ := t.judge(now); {
-		case v == appOwned:
+		verdict, _, _ := t.judge(now)
+		switch {
+		case verdict == appOwned:
 			owned++
-		case v == serving, v == unlisted, v == partial, t.raw != nil && !t.sentGoAway() && hasUnread(t.raw):
+		case verdict == serving, verdict == unlisted, verdict == partial:
+			cut++
+		case t.raw != nil && !t.sentGoAway() && hasUnread(t.raw): // a request has arrived, but was not read
 			cut++
 		default:
 			idle++
@@ -294,28 +324,32 @@ func (s *Sockets) resumeLateRequests() bool {
 
 // busyError returns an error that describes the requests and connections that block the drain.
 func (s *Sockets) busyError() *BusyError {
-	e := &BusyError{Bound: s.c.DrainBound}
-	now := s.now()
+	busy := &BusyError{Bound: s.c.DrainBound}
 	var opaque []*tracker // connections whose requests are invisible: hijacked, or of a server not passed to Attach
 	var withRequests []*tracker
+
+	now := s.now()
 	for _, t := range s.connections() {
 		// With leftToStop, the application's stop functions will close the opaque connections after the drain.
-		switch v, _, _ := s.assess(t, now, s.long.leftToStop.Load()); {
+		verdict, _, _ := s.assess(t, now, s.long.leftToStop.Load())
+		switch {
 		case t.opaque():
-			if v.blocks() {
+			if verdict.blocks() {
 				opaque = append(opaque, t)
 			}
-		case v == serving, v == inGrace, v == expired:
-			e.Requests = t.appendRequests(e.Requests, func(*request) bool { return true })
+		case verdict == serving, verdict == inGrace, verdict == expired:
+			busy.Requests = t.appendRequests(busy.Requests, func(*request) bool { return true })
 			withRequests = append(withRequests, t)
-		case v == partial:
-			e.Half++ // part-way through a request or a response
-		case v.blocks() && !t.h2c.Load():
-			e.Restless++ // no request in flight, but not yet silent for Config.Quiet
+		case verdict == partial:
+			busy.Half++ // part-way through a request or a response
+		case verdict.blocks() && !t.h2c.Load():
+			busy.Restless++ // no request in flight, but not yet silent for Config.Quiet
 		}
 	}
-	e.Unattached, e.peers = len(opaque), describePeers(opaque)
-	e.clients = describePeers(withRequests)
-	sortByAge(e.Requests)
-	return e
+
+	busy.Unattached = len(opaque)
+	busy.peers = describePeers(opaque)
+	busy.clients = describePeers(withRequests)
+	sortByAge(busy.Requests)
+	return busy
 }

@@ -83,8 +83,10 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 		return nil, fmt.Errorf("restart: drain: %w", err)
 	}
 	undo = sync.OnceFunc(func() { s.undrain(gates) })
+
 	err = s.drainSteps(ctx, d, gates)
 	if err != nil && cutoff.InRollback(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
+		// A rollback does not wait any longer, but must still stop accepting.
 		err = nil
 		if !s.paused.Load() { // the deadline passed during the lame-duck phase
 			err = s.stopAccepting(context.WithoutCancel(ctx), d, gates)
@@ -94,6 +96,7 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 		undo()
 		return nil, err
 	}
+
 	s.closeFrozen() // the drain may have ended with requests in flight
 	if cutoff.InRollback(ctx) {
 		left := s.busyError()
@@ -136,6 +139,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		drainBound = min(drainBound, boundAfterHang)
 	}
 
+	// Step 1: keep serving until the existing clients have been asked to disconnect, or the time for that is up.
 	err := s.await(ctx, time.Now().Add(lameDuck), func() (bool, int64) {
 		// Poll, because the result depends on request ages.
 		return s.countKeepAlive(existing) == 0, s.now() + int64(ageScanInterval)
@@ -147,12 +151,15 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		return fmt.Errorf("restart: drain: %w", err)
 	}
 
+	// Step 2: stop accepting, unless a long transfer would make the drain fail.
 	if err := s.checkTransfers(ctx); err != nil {
 		return err
 	}
 	if err := s.stopAccepting(ctx, d, gates); err != nil {
 		return err
 	}
+
+	// Step 3: let the requests in flight finish.
 	return s.awaitRequests(ctx, d, time.Now().Add(drainBound))
 }
 
@@ -162,8 +169,10 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 	d.frozenChecked = s.now()
 	scan := func() (bool, int64) { return s.drainConnections(d) }
 
+	// Wait in short intervals, and check between them whether the long transfers can still finish.
 	for !d.overdue {
-		err := s.await(ctx, time.Now().Add(min(transferScanInterval, time.Until(bound))), scan)
+		interval := min(transferScanInterval, time.Until(bound))
+		err := s.await(ctx, time.Now().Add(interval), scan)
 		if !errors.Is(err, errBound) {
 			return err
 		}
@@ -175,13 +184,15 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 		}
 	}
 
-	err := errBound
-	if busy, _, _, _ := s.settle(d.overdue); busy == 0 { // give the connections that just became idle time to freeze
-		err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
+	// The time is up. If no request is left, give the connections that just became idle time to freeze.
+	busy, _, _, _ := s.settle(d.overdue)
+	if busy == 0 {
+		err := s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
+		if !errors.Is(err, errBound) {
+			return err
+		}
 	}
-	if !errors.Is(err, errBound) {
-		return err
-	}
+
 	if s.c.CutRequests {
 		return nil
 	}
@@ -220,28 +231,32 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 	var rest time.Duration // accumulated sleep time; a timer for less than a millisecond may take a whole one
 	for {
 		begun := time.Now()
-		ok, next := done()
-		if ok {
+		finished, nextScan := done()
+		if finished {
 			return nil
 		}
-		took := time.Since(begun)
-		left := time.Until(bound)
-		if left <= 0 {
+		scanTime := time.Since(begun)
+
+		timeout := time.Until(bound)
+		if timeout <= 0 {
 			return errBound
 		}
-		if next > 0 {
-			left = min(left, time.Duration(next-s.now()))
+		if nextScan > 0 {
+			timeout = min(timeout, time.Duration(nextScan-s.now()))
 		}
+
 		select {
 		case <-s.changed:
-			rest = max(0, rest+scanRestFactor*took-time.Since(begun))
+			// Connections may change constantly. Rest in proportion to the scan, so that scanning leaves the CPU to
+			// the requests.
+			rest = max(0, rest+scanRestFactor*scanTime-time.Since(begun))
 			if rest >= time.Millisecond {
 				if err := sleepContext(ctx, rest); err != nil {
 					return err
 				}
 				rest = 0
 			}
-		case <-time.After(max(left, minScanInterval)):
+		case <-time.After(max(timeout, minScanInterval)):
 		case <-ctx.Done():
 			return fmt.Errorf("restart: drain: %w", context.Cause(ctx))
 		}
@@ -313,6 +328,8 @@ func (s *Sockets) undrain(gates []*gate) {
 	for _, t := range s.connections() {
 		t.thaw()
 	}
+
+	// The next drain needs open channels to announce itself.
 	s.mu.Lock()
 	if isClosed(s.draining) {
 		s.draining = make(chan struct{})
@@ -322,6 +339,7 @@ func (s *Sockets) undrain(gates []*gate) {
 	}
 	s.drain = nil
 	s.mu.Unlock()
+
 	for _, g := range gates {
 		g.resume()
 	}

@@ -21,21 +21,25 @@ const minClientTimeout = time.Second
 // an error response from net/http.
 func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 	if http.ConnState(t.state.Load()) != http.StateNew && t.proto.Load() != tlsProto {
-		return 0
+		return 0 // it has got as far as a request
 	}
-	spoken := traffic.Plain | traffic.TLS
+
+	spoken := traffic.Plain | traffic.TLS // as long as nothing shows which
 	switch t.proto.Load() {
 	case tlsProto:
 		spoken = traffic.TLS
 	case plainProto, http2Proto:
 		spoken = traffic.Plain
 	}
+
 	switch c := c.(type) {
-	case interface{ ConnectionState() tls.ConnectionState }:
-		// On a listener of the application, the only evidence of bytes is a negotiated version.
-		if state := c.ConnectionState(); state.HandshakeComplete {
+	case interface{ ConnectionState() tls.ConnectionState }: // the server speaks TLS
+		state := c.ConnectionState()
+		if state.HandshakeComplete {
 			return 0
-		} else if t.dirty.Load() || state.Version != 0 {
+		}
+		// On a listener of the application, the only evidence of bytes is a negotiated version.
+		if t.dirty.Load() || state.Version != 0 {
 			return spoken
 		}
 	case interface{ tracked() *tracker }: // the server does not speak TLS
@@ -43,8 +47,13 @@ func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 			return spoken
 		}
 	}
+
+	// Otherwise it counts only if the server has closed it early, while the client was still there.
 	fresh := t.raw != nil && http.ConnState(t.state.Load()) == http.StateNew
-	if fresh && !t.hungUp.Load() && time.Duration(t.s.now()-t.accepted) < minClientTimeout {
+	if !fresh || t.hungUp.Load() {
+		return 0
+	}
+	if age := time.Duration(t.s.now() - t.accepted); age < minClientTimeout {
 		return spoken
 	}
 	return 0

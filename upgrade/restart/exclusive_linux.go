@@ -22,17 +22,16 @@ import (
 func (s *Sockets) socketWarnings() []error {
 	var names []string
 	for _, fd := range s.unpassedFDs(unix.S_IFSOCK) {
-		f := inheritedFile{handoffFile: handoffFile{FD: fd}}
-		f.inspect()
-		_, unconnected := unix.Getpeername(fd)
-		bound := f.network != "" && f.addr != "" && f.addr != "@"
-		if bound && (f.Kind == kindListener || f.Kind == kindPacket && unconnected != nil && !isEphemeralAddr(f.addr)) {
-			names = append(names, f.network+" "+f.addr)
+		socket := inheritedFile{handoffFile: handoffFile{FD: fd}}
+		socket.inspect()
+		if socket.awaitsClients() {
+			names = append(names, socket.network+" "+socket.addr)
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
+
 	slices.Sort(names)
 	return []error{fixable{
 		error: fmt.Errorf("the server has opened %s without the library, so the new process of a hand-over may lack it",
@@ -41,18 +40,39 @@ func (s *Sockets) socketWarnings() []error {
 	}}
 }
 
+// awaitsClients reports whether h is bound to an address at which clients reach this process.
+func (h *inheritedFile) awaitsClients() bool {
+	_, peerErr := unix.Getpeername(h.FD)
+	connected := peerErr == nil
+	bound := h.network != "" && h.addr != "" && h.addr != "@"
+	if !bound {
+		return false
+	}
+
+	if h.Kind == kindPacket {
+		// A packet socket that is connected, or has an ephemeral port, belongs to a client.
+		return !connected && !isEphemeralAddr(h.addr)
+	}
+	return h.Kind == kindListener
+}
+
 // isEphemeralAddr reports whether the kernel seems to have chosen the address of a packet socket, as for a QUIC client.
 func isEphemeralAddr(addr string) bool {
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
 	var low, high uint16 = 32768, 60999 // the kernel's default, since systemd's ProcSubset hides the file
 	_, _ = fmt.Sscan(string(text), &low, &high)
-	a, err := netip.ParseAddrPort(addr)
-	return err == nil && a.Addr().IsUnspecified() && (a.Port() == 0 || low <= a.Port() && a.Port() <= high)
+
+	parsed, err := netip.ParseAddrPort(addr)
+	if err != nil || !parsed.Addr().IsUnspecified() {
+		return false
+	}
+	port := parsed.Port()
+	inRange := low <= port && port <= high
+	return port == 0 || inRange
 }
 
 // lockWarnings returns a warning for each file that this process has locked exclusively, since the new process of a
-// hand-over could not lock it. A lock on part of a file counts only if it persists, since it may belong to a
-// transaction.
+// hand-over could not lock it.
 func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 	for _, fd := range s.unpassedFDs(unix.S_IFREG) {
 		lock, err := exclusiveLock(fd)
@@ -65,11 +85,16 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 		if lock == "" {
 			continue
 		}
+
+		// The library's own lock and a deleted file are no obstacle.
 		name, _ := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
 		if filepath.Base(name) == linger.From(ctx).OwnLock || strings.HasSuffix(name, " (deleted)") {
 			continue
 		}
-		if strings.HasSuffix(lock, " 0 EOF") || lockPersists(ctx, fd, lock) {
+
+		// A lock on part of a file counts only if it persists, since it may belong to a transaction.
+		wholeFile := strings.HasSuffix(lock, " 0 EOF")
+		if wholeFile || lockPersists(ctx, fd, lock) {
 			list = append(list, fixable{
 				error: fmt.Errorf("the server has locked %s, so the new process of a hand-over cannot", name),
 				text:  "The application should restart by exec, or release that lock in HandOverConfig.Release.",

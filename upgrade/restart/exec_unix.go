@@ -39,23 +39,28 @@ func (s *Sockets) checkStart(path string) error {
 	if err := checkExecutable(path); err != nil {
 		return err
 	}
-	const elsewhere = "start the server in a directory that is not removed"
 	dir, err := s.start.WorkDir()
 	if err == nil {
 		return nil
 	}
+
+	const elsewhere = "start the server in a directory that is not removed"
 	if s.start.DirErr != nil {
 		return fixable{
 			error: fmt.Errorf("the original working directory is not known: %w", err),
 			text:  "Restart it manually: " + elsewhere + ".",
 		}
 	}
-	f := fixable{error: fmt.Errorf("the new binary cannot start in %s, where this process started: %w", dir, err)}
-	f.text = "Give the server's user access to that directory; or " + elsewhere + "."
+
+	problem := fmt.Errorf("the new binary cannot start in %s, where this process started: %w", dir, err)
 	if errors.Is(err, fs.ErrNotExist) {
-		f.text, f.command = "Recreate that directory; or "+elsewhere+".", shellquote.Join("mkdir", "-p", dir)
+		return fixable{
+			error:   problem,
+			text:    "Recreate that directory; or " + elsewhere + ".",
+			command: shellquote.Join("mkdir", "-p", dir),
+		}
 	}
-	return f
+	return fixable{error: problem, text: "Give the server's user access to that directory; or " + elsewhere + "."}
 }
 
 // busyRetries limits the retries of an exec that fails with ETXTBSY. A child that was forked while the binary was being
@@ -71,6 +76,7 @@ func (s *Sockets) restartExec(ctx context.Context, path string) error {
 	defer s.endRestart()
 	signals := catchStopSignals()
 	defer signals.release(ctx)
+
 	if err := checkExecutable(path); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
 	}
@@ -78,6 +84,7 @@ func (s *Sockets) restartExec(ctx context.Context, path string) error {
 	if err != nil {
 		return fmt.Errorf("restart: exec: return to the original working directory, %s: %w", dir, err)
 	}
+
 	if notified, _ := sdNotify(reloadingMessage()); notified {
 		defer sdNotify(notifyReady) // reached only if exec failed
 	}
@@ -159,7 +166,7 @@ func (e stopSignals) reraise() {
 // execve executes the binary at path in directory dir, and passes it the sockets. It returns only on failure, after
 // restoring signal handlers and descriptor flags.
 func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSignals) error {
-	p := s.restartCost()
+	stats := s.restartCost()
 
 	// Block forks until the exec, so that no child inherits the descriptors. A child that held a listener would keep
 	// clients waiting in its queue after the server has exited.
@@ -168,41 +175,60 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 
 	ignored, restore := ignoreSignals()
 	defer restore()
-	p.Ignored = ignored
-	s.noteChildren(&p)
+	stats.Ignored = ignored
+	s.noteChildren(&stats)
 	if err := signals.err(ctx); err != nil {
 		return err
 	}
-	l := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: s.started, predecessor: p}
-	var fds, copies []int
-	defer func() {
-		for _, fd := range fds {
-			setCloseOnExec(fd, true)
-		}
-		for _, fd := range copies {
-			unix.Close(fd)
-		}
-	}()
+
+	state := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: s.started, predecessor: stats}
+	var kept keptDescriptors
+	defer kept.restore() // reached only if exec failed
 	s.mu.Lock()
-	l.Lent = s.lent
-	names, err := s.passFiles(&l, features.At(ctx, path), func(fd int) (nextFD int, err error) {
-		if slices.Contains(fds, fd) { // each alias of a socket needs its own descriptor
-			if fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD); err != nil {
-				return 0, os.NewSyscallError("dup", err)
-			}
-			copies = append(copies, fd)
-		}
-		fds = append(fds, fd)
-		return fd, os.NewSyscallError("fcntl", setCloseOnExec(fd, false))
-	})
+	state.Lent = s.lent
+	managerNames, err := s.passFiles(&state, features.At(ctx, path), kept.keep)
 	s.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	env := append(environ(), l.variable())
-	if len(names) > 0 {
-		env = append(env, listenPID+"="+strconv.Itoa(os.Getpid()), listenFDs+"="+strconv.Itoa(len(names)),
-			listenNames+"="+strings.Join(names, ":"))
+
+	env := append(environ(), state.variable())
+	if len(managerNames) > 0 { // describe the service manager's sockets as it does itself
+		env = append(env,
+			listenPID+"="+strconv.Itoa(os.Getpid()),
+			listenFDs+"="+strconv.Itoa(len(managerNames)),
+			listenNames+"="+strings.Join(managerNames, ":"))
 	}
 	return s.start.Exec(path, dir, env)
+}
+
+// keptDescriptors records the descriptors that stay open across an exec, so that a failed exec can be undone.
+type keptDescriptors struct {
+	fds        []int
+	duplicates []int // those of fds that keep has opened
+}
+
+// keep makes fd survive the exec, and returns its number in the new binary.
+func (k *keptDescriptors) keep(fd int) (nextFD int, err error) {
+	nextFD = fd
+	if slices.Contains(k.fds, fd) { // each alias of a socket needs its own descriptor
+		nextFD, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD)
+		if err != nil {
+			return 0, os.NewSyscallError("dup", err)
+		}
+		k.duplicates = append(k.duplicates, nextFD)
+	}
+
+	k.fds = append(k.fds, nextFD)
+	return nextFD, os.NewSyscallError("fcntl", setCloseOnExec(nextFD, false))
+}
+
+// restore undoes all calls of keep.
+func (k *keptDescriptors) restore() {
+	for _, fd := range k.fds {
+		setCloseOnExec(fd, true)
+	}
+	for _, fd := range k.duplicates {
+		unix.Close(fd)
+	}
 }

@@ -35,72 +35,92 @@ type ExitConfig struct {
 // Sockets stay open only if the supervisor holds them (socket activation). Otherwise clients are refused until the new
 // binary listens, and connections in the accept queue are lost. Last always returns the zero [Report].
 func Exit(c ExitConfig) Method {
-	m := Method{
-		Name: "exit",
-		Check: func(ctx context.Context, path string) error {
-			if c.Code < 0 || c.Code > 125 {
-				return fmt.Errorf("restart: exit: %d is not an exit status from 0 to 125: %w", c.Code, os.ErrInvalid)
-			}
-			if err := checkExecutable(path); err != nil {
-				return fmt.Errorf("restart: exit: %w", err)
-			}
-			if c.Trust {
-				return nil
-			}
-			if err := checkRestartsOnExit(ctx, c.Code); err != nil {
-				return fmt.Errorf("restart: exit: %w", err)
-			}
-			return nil
-		},
-		Restart: func(ctx context.Context, _ string) error {
-			if ctx.Err() != nil {
-				return fmt.Errorf("restart: exit: %w", context.Cause(ctx))
-			}
-			os.Exit(c.Code)
-			return nil
-		},
-		Policy: func(ctx context.Context) error {
-			if c.Trust {
-				return nil
-			}
-			if checkRestartsOnExit(ctx, c.Code) != nil { // Check reports the reason
-				return errors.New("restart: exit: the check of this method fails")
-			}
-			return checkPolicy(ctx)
-		},
-		Last: func() Report { return Report{} },
+	method := Method{
+		Name:    "exit",
+		Check:   c.check,
+		Restart: c.exit,
+		Policy:  c.policy,
+		Last:    func() Report { return Report{} },
 	}
+
 	if s := c.Sockets; s != nil {
-		m.Become = s.restartExec
-		m.KeepSockets = s.keepSockets
-		m.Traffic = s.meter
-		m.Control = control{s, beforeRestart}
-		m.Warnings = func(ctx context.Context) []error { return s.drainWarnings(ctx, s.stops.attached()) }
+		method.Become = s.restartExec
+		method.KeepSockets = s.keepSockets
+		method.Traffic = s.meter
+		method.Control = control{s, beforeRestart}
+		method.Warnings = func(ctx context.Context) []error { return s.drainWarnings(ctx, s.stops.attached()) }
 	}
-	return m
+	return method
+}
+
+// check implements Method.Check for Exit.
+func (c ExitConfig) check(ctx context.Context, path string) error {
+	if c.Code < 0 || c.Code > 125 {
+		return fmt.Errorf("restart: exit: %d is not an exit status from 0 to 125: %w", c.Code, os.ErrInvalid)
+	}
+	if err := checkExecutable(path); err != nil {
+		return fmt.Errorf("restart: exit: %w", err)
+	}
+
+	if c.Trust {
+		return nil
+	}
+	if err := checkRestartsOnExit(ctx, c.Code); err != nil {
+		return fmt.Errorf("restart: exit: %w", err)
+	}
+	return nil
+}
+
+// exit implements Method.Restart for Exit. It returns only if ctx has ended.
+func (c ExitConfig) exit(ctx context.Context, _ string) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("restart: exit: %w", context.Cause(ctx))
+	}
+	os.Exit(c.Code)
+	return nil
+}
+
+// policy implements Method.Policy for Exit.
+func (c ExitConfig) policy(ctx context.Context) error {
+	if c.Trust {
+		return nil
+	}
+	if checkRestartsOnExit(ctx, c.Code) != nil { // Check reports the reason
+		return errors.New("restart: exit: the check of this method fails")
+	}
+	return checkPolicy(ctx)
 }
 
 // checkRestartsOnExit returns an error unless it detects a supervisor that restarts this process after exit status
 // code.
 func checkRestartsOnExit(ctx context.Context, code int) error {
-	e := gatherEvidence()
-	if e.unit != "" && e.invocation {
-		props, err := unitProperties(ctx, e)
-		if err != nil {
-			return fmt.Errorf("%s was started by systemd as %s, but its Restart= cannot be read: %w; set Trust if it restarts on exit status %d", e.self, e.unit, err, code)
-		}
-		return judgeUnit(e.unit, os.Getpid(), props, code)
-	}
+	found := gatherEvidence()
+
 	switch {
-	case supervisor.Always(e.parent), e.parent == supervisor.OpenRC:
-		return nil
-	case e.parent == supervisor.Supervisord:
-		c, err := supervisordProgram(e.parentPID)
-		if err != nil || c.restartsOn(code) {
+	case found.startedBySystemd():
+		props, err := unitProperties(ctx, found)
+		if err != nil {
+			return fmt.Errorf("%s was started by systemd as %s, but its Restart= cannot be read: %w; "+
+				"set Trust if it restarts on exit status %d", found.self, found.unit, err, code)
+		}
+		return judgeUnit(found.unit, os.Getpid(), props, code)
+
+	case supervisor.Always(found.parent), found.parent == supervisor.OpenRC:
+		return nil // these restart a server after any exit
+
+	case found.parent == supervisor.Supervisord:
+		program, err := supervisordProgram(found.parentPID)
+		if err != nil {
 			return err
 		}
-		return fmt.Errorf("supervisord does not start a program again that exits with status %d: set autorestart=true in the section [%s] of %s, then: supervisorctl update",
-			code, c.section, c.file)
+		if program.restartsOn(code) {
+			return nil
+		}
+		return fmt.Errorf("supervisord does not start a program again that exits with status %d: "+
+			"set autorestart=true in the section [%s] of %s, then: supervisorctl update",
+			code, program.section, program.file)
 	}
-	return fmt.Errorf("no supervisor that restarts %s was detected (%s): run it under a supervisor, or set Trust if it has one: %w", e.self, e, os.ErrNotExist)
+
+	return fmt.Errorf("no supervisor that restarts %s was detected (%s): "+
+		"run it under a supervisor, or set Trust if it has one: %w", found.self, found, os.ErrNotExist)
 }

@@ -70,31 +70,59 @@ func spareOf(c syscall.Conn) (*os.File, error) {
 // inspect asks the kernel for the descriptor's kind, network and bound address, and stores them in h.
 func (h *inheritedFile) inspect() {
 	h.Kind = kindFile
-	sotype, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_TYPE)
+	socketType, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_TYPE)
 	if err != nil {
 		return // not a socket
 	}
-	if sotype == unix.SOCK_DGRAM {
+
+	if socketType == unix.SOCK_DGRAM {
 		h.Kind = kindPacket
-	} else if on, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_ACCEPTCONN); err == nil && on != 0 {
-		h.Kind = kindListener
+	} else {
+		listening, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_ACCEPTCONN)
+		if err == nil && listening != 0 {
+			h.Kind = kindListener
+		}
 	}
-	sa, err := unix.Getsockname(h.FD)
+
+	bound, err := unix.Getsockname(h.FD)
 	if err != nil {
 		return
 	}
-	inet := map[int]string{unix.SOCK_STREAM: "tcp", unix.SOCK_DGRAM: "udp"}
-	switch sa := sa.(type) {
+	switch bound := bound.(type) {
 	case *unix.SockaddrInet4:
-		h.network = inet[sotype]
-		h.addr = (&net.TCPAddr{IP: sa.Addr[:], Port: sa.Port}).String()
+		h.network = inetNetwork(socketType)
+		h.addr = (&net.TCPAddr{IP: bound.Addr[:], Port: bound.Port}).String()
 	case *unix.SockaddrInet6:
-		h.network = inet[sotype]
-		h.addr = (&net.TCPAddr{IP: sa.Addr[:], Port: sa.Port}).String()
+		h.network = inetNetwork(socketType)
+		h.addr = (&net.TCPAddr{IP: bound.Addr[:], Port: bound.Port}).String()
 	case *unix.SockaddrUnix:
-		h.network = map[int]string{unix.SOCK_STREAM: "unix", unix.SOCK_DGRAM: "unixgram", unix.SOCK_SEQPACKET: "unixpacket"}[sotype]
-		h.addr = strings.TrimRight(sa.Name, "\x00")
+		h.network = unixNetwork(socketType)
+		h.addr = strings.TrimRight(bound.Name, "\x00")
 	}
+}
+
+// inetNetwork returns package net's name for a type of IP socket, or "" if it is neither TCP nor UDP.
+func inetNetwork(socketType int) string {
+	switch socketType {
+	case unix.SOCK_STREAM:
+		return "tcp"
+	case unix.SOCK_DGRAM:
+		return "udp"
+	}
+	return ""
+}
+
+// unixNetwork returns package net's name for a type of Unix socket, or "" if there is none.
+func unixNetwork(socketType int) string {
+	switch socketType {
+	case unix.SOCK_STREAM:
+		return "unix"
+	case unix.SOCK_DGRAM:
+		return "unixgram"
+	case unix.SOCK_SEQPACKET:
+		return "unixpacket"
+	}
+	return ""
 }
 
 func setCloseOnExec(fd int, on bool) error {

@@ -42,17 +42,25 @@ func (s *Sockets) hijackedTracker(c net.Conn) *tracker {
 // or idle after being hijacked. A drain then waits for its cleartext HTTP/2 requests, unlike for other hijacked
 // connections. It must be called before the state of t changes to next.
 func (t *tracker) detectH2C(next http.ConnState) {
-	switch was := http.ConnState(t.state.Load()); {
-	case t.raw == nil:
-		return
-	case next == http.StateHijacked:
-		t.s.hijacked.Store(t.raw.LocalAddr(), t)
-		if t.proto.Load() != http2Proto { // unless it began with the preface of HTTP/2
-			return
-		}
-	case was != http.StateHijacked || next != http.StateActive && next != http.StateIdle:
+	wasHijacked := http.ConnState(t.state.Load()) == http.StateHijacked
+	if t.raw == nil {
 		return
 	}
+
+	switch next {
+	case http.StateHijacked:
+		t.s.hijacked.Store(t.raw.LocalAddr(), t)
+		if t.proto.Load() != http2Proto { // it did not begin with the preface of HTTP/2
+			return
+		}
+	case http.StateActive, http.StateIdle:
+		if !wasHijacked {
+			return
+		}
+	default:
+		return
+	}
+
 	t.proto.Store(http2Proto) // also after Upgrade: h2c
 	t.h2c.Store(true)
 	t.s.h2c.Store(true)

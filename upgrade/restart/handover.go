@@ -143,16 +143,11 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 	if c.Release != nil {
 		drain = withinRestart
 	}
+
 	return Method{
-		Name:  "hand-over",
-		Check: func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
-		Warnings: func(ctx context.Context) []error {
-			list := slices.Concat(s.warnings(ctx), s.socketWarnings(), trackingWarnings(ctx, c.Trust))
-			if c.Release == nil { // there is no drain that could fail
-				return append(list, s.lockWarnings(ctx)...)
-			}
-			return append(list, s.drainWarnings(ctx, false)...)
-		},
+		Name:     "hand-over",
+		Check:    func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
+		Warnings: func(ctx context.Context) []error { return s.handOverWarnings(ctx, c) },
 		Restart:  func(ctx context.Context, path string) error { return s.restartHandOver(ctx, c.withDefaults(), path) },
 		Overlaps: true,
 		Confirm:  s.Confirm,
@@ -172,4 +167,15 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 		Control:        control{s, drain},
 		ConfirmTimeout: confirmTimeout,
 	}
+}
+
+// handOverWarnings implements Method.Warnings for HandOver.
+func (s *Sockets) handOverWarnings(ctx context.Context, c HandOverConfig) []error {
+	list := slices.Concat(s.warnings(ctx), s.socketWarnings(), trackingWarnings(ctx, c.Trust))
+	if c.Release == nil { // there is no drain that could fail
+		return append(list, s.lockWarnings(ctx)...)
+	}
+
+	const stopFollows = false
+	return append(list, s.drainWarnings(ctx, stopFollows)...)
 }

@@ -93,6 +93,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 		return err
 	}
 	defer s.endRestart()
+
 	if err := s.checkHandOver(ctx, c, path); err != nil {
 		return fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
@@ -101,6 +102,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 			return fmt.Errorf("restart: hand-over: %w: %w", cutoff.ErrNeedsExec, err)
 		}
 	}
+
 	sched.ReserveThreads()
 	notified, _ := sdNotify(reloadingMessage())
 	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}, hooks: linger.From(ctx)}
@@ -109,12 +111,15 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 		h.finishAndExit(ctx)
 		return nil // unreachable
 	}
+
+	// The attempt has failed. If only an exec can continue, nothing is undone.
 	if errors.Is(err, cutoff.ErrNeedsExec) {
 		return fmt.Errorf("restart: hand-over to %s: %w: %w", path, ErrNotReacquired, err)
 	}
-	if h.stopEarly == nil {
+	if h.stopEarly == nil { // attempt sets it just before it starts the successor
 		err = fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
+
 	err = h.abort(ctx, err)
 	if notified && !errors.Is(err, ErrNotReacquired) {
 		sdNotify(notifyReady)
@@ -125,40 +130,26 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 // attempt performs the reversible part of a hand-over. It drains and frees exclusive resources if the Release hook is
 // set, starts the new process, stops accepting, and, if so configured, waits until the new binary is accepted. abort
 // undoes these steps.
-func (h *handOver) attempt(ctx context.Context, path string) (err error) {
-	s := h.s
-	c := h.c
-	var p predecessor
-	if c.Release != nil {
-		h.undo, err = s.runDrain(ctx, false)
-		if err != nil {
-			return err
-		}
-		if err := h.release(ctx); err != nil {
-			return fmt.Errorf("release: %w", err)
-		}
-		h.released = true
-		p = s.restartCost()
-		h.gates = s.gates()
-	} else {
-		h.drain, h.gates, err = s.beginDrain(s.stops.attached())
-		if err != nil {
-			return err
-		}
-		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
+func (h *handOver) attempt(ctx context.Context, path string) error {
+	stats, err := h.prepare(ctx)
+	if err != nil {
+		return err
 	}
+
 	stopEarly := context.Background()
 	if h.hooks.Begin != nil {
 		// standbyWork counts the work that this process still has while it stands by to replace a failed successor.
-		if stopEarly, err = h.hooks.Begin(h.standbyWork); err != nil {
+		stopEarly, err = h.hooks.Begin(h.standbyWork)
+		if err != nil {
 			return err
 		}
 	}
 	h.stopEarly, h.requestStop = context.WithCancelCause(stopEarly)
 	h.urgent, h.hurry = context.WithCancel(context.Background())
-	h.unshare = s.shareFiles()
-	p.KeepsServing = h.offersToServe()
-	if err := h.startSuccessor(ctx, path, p); err != nil {
+
+	h.unshare = h.s.shareFiles()
+	stats.KeepsServing = h.offersToServe()
+	if err := h.startSuccessor(ctx, path, stats); err != nil {
 		return err
 	}
 	if !isClosed(h.child.ready) {
@@ -166,16 +157,52 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 			return err
 		}
 	}
+
+	// The successor is ready, so new clients go to it.
 	if err := h.stopAccepting(ctx); err != nil {
 		return err
 	}
-	if c.Until == UntilReady {
+	if h.c.Until == UntilReady {
 		return nil
 	}
 	return h.await(ctx, phase{
-		done: h.child.confirmed, before: "before it was confirmed", limit: c.ConfirmTimeout, setting: "ConfirmTimeout",
-		last: true,
+		done:    h.child.confirmed,
+		before:  "before it was confirmed",
+		limit:   h.c.ConfirmTimeout,
+		setting: "ConfirmTimeout",
+		last:    true,
 	})
+}
+
+// prepare gets this process ready for the start of its successor, and sets h.undo. It returns the statistics of the
+// drain, if it has performed one.
+func (h *handOver) prepare(ctx context.Context) (stats predecessor, err error) {
+	s := h.s
+
+	// With nothing to release, both processes can run at once, and this one keeps serving for now.
+	if h.c.Release == nil {
+		h.drain, h.gates, err = s.beginDrain(s.stops.attached())
+		if err != nil {
+			return predecessor{}, err
+		}
+		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
+		return predecessor{}, nil
+	}
+
+	// Otherwise the requests must finish before their resources are released.
+	const stopFollows = false
+	h.undo, err = s.runDrain(ctx, stopFollows)
+	if err != nil {
+		return predecessor{}, err
+	}
+	if err := h.release(ctx); err != nil {
+		return predecessor{}, fmt.Errorf("release: %w", err)
+	}
+	h.released = true
+
+	stats = s.restartCost()
+	h.gates = s.gates()
+	return stats, nil
 }
 
 // startSuccessor starts the new process and waits until it is ready or warming up. It retries if SIGHUP kills the
@@ -243,10 +270,10 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 	timer := time.NewTimer(p.limit)
 	defer timer.Stop()
 
-	c := h.child
+	child := h.child
 	stopEarly := h.stopEarly.Done()
 	if h.retirement != nil {
-		stopEarly = nil
+		stopEarly = nil // this process has stopped serving already
 	}
 
 	select {
@@ -254,33 +281,35 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 		h.stopServing(ctx)
 		return h.await(ctx, p)
 	case <-p.done:
-		if p.last || !isClosed(c.exited) {
+		if p.last || !isClosed(child.exited) {
 			return nil
 		}
-		closedWithin(c.linkClosed, exitTimeout) // the confirmation may still be unread
-	case <-c.exited:
-		closedWithin(c.linkClosed, exitTimeout) // its messages may still be unread
-	case <-c.linkClosed:
-		closedWithin(c.exited, exitTimeout) // it is about to exit, or has only closed the link
+		closedWithin(child.linkClosed, exitTimeout) // the confirmation may still be unread
+	case <-child.exited:
+		closedWithin(child.linkClosed, exitTimeout) // its messages may still be unread
+	case <-child.linkClosed:
+		closedWithin(child.exited, exitTimeout) // it is about to exit, or has only closed the link
 	case <-timer.C:
 		return fmt.Errorf("the successor (process %d) took longer than %v, %s, "+
 			"and was stopped: %w; if it is only slow, the application can raise HandOverConfig.%s",
-			c.process.Pid, p.limit, p.before, os.ErrDeadlineExceeded, p.setting)
+			child.process.Pid, p.limit, p.before, os.ErrDeadlineExceeded, p.setting)
 	case <-ctx.Done():
-		return fmt.Errorf("%s the successor (process %d) was stopped: %w", p.before, c.process.Pid, context.Cause(ctx))
+		return fmt.Errorf("%s the successor (process %d) was stopped: %w",
+			p.before, child.process.Pid, context.Cause(ctx))
 	}
 
-	switch {
-	case isClosed(p.done) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
+	// The successor has exited or closed the link. That is a failure unless it was confirmed first.
+	if isClosed(p.done) && h.c.Until == UntilConfirmed && isClosed(child.confirmed) {
 		return nil
-	case isClosed(c.exited):
+	}
+	if isClosed(child.exited) {
 		return linger.ExitError{
 			Message: fmt.Sprintf("the successor (process %d) %s, %s; check its output",
-				c.process.Pid, c.describeExit(), p.before),
+				child.process.Pid, child.describeExit(), p.before),
 		}
 	}
 	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped",
-		c.process.Pid, p.before)
+		child.process.Pid, p.before)
 }
 
 // stopServing makes this process finish its work while it stands by. It keeps the sockets for the next binary.
@@ -294,16 +323,19 @@ func (h *handOver) stopServing(ctx context.Context) {
 // returns err, extended by anything that could not be undone.
 func (h *handOver) abort(ctx context.Context, err error) error {
 	if h.child != nil {
-		if e := h.child.terminate(); e != nil {
-			err = fmt.Errorf("%w; %w", err, e)
+		if stopErr := h.child.terminate(); stopErr != nil {
+			err = fmt.Errorf("%w; %w", err, stopErr)
 		}
 	}
+
+	// After a successor has run, the Resumable hook may forbid this process to continue.
 	if h.child != nil && h.retirement == nil && h.hooks.Resumable != nil {
 		if why := h.hooks.Resumable(!h.released); why != nil {
 			h.requestStop(why)
 			h.stopServing(context.WithoutCancel(ctx))
 		}
 	}
+
 	// This process was asked to stop while it stood by, and so cannot resume serving.
 	if h.retirement != nil {
 		h.awaitRetirement()
@@ -312,10 +344,13 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 		why := context.Cause(h.stopEarly)
 		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, why)
 	}
+
+	// Take back the files and resources, and only then the clients.
 	h.unshare(true)
 	if h.released {
-		if e := h.s.reacquireCalls.Call(context.WithoutCancel(ctx), cutoff.Reacquire, h.c.Reacquire); e != nil {
-			return fmt.Errorf("%w; %w: %w; the server stays drained, restart it", err, ErrNotReacquired, e)
+		failure := h.s.reacquireCalls.Call(context.WithoutCancel(ctx), cutoff.Reacquire, h.c.Reacquire)
+		if failure != nil {
+			return fmt.Errorf("%w; %w: %w; the server stays drained, restart it", err, ErrNotReacquired, failure)
 		}
 	}
 	if h.hooks.Resume != nil {
@@ -335,11 +370,35 @@ func (h *handOver) finishAndExit(ctx context.Context) {
 	}
 	h.unshare(false)
 	h.s.restoreOOMScore(h.child.process.Pid, h.child.oomFile, h.child.oomScore)
+
+	h.yieldMainProcess()
+	for _, g := range h.gates {
+		g.acceptor.Close() // otherwise clients would hang in the queue if the successor exited now
+	}
+
+	retirement := h.retire(ctx)
+	if h.hooks.EndStandby != nil { // announce that this process can no longer replace a failed successor
+		h.hooks.EndStandby(linger.Terms{Limit: h.c.MaxOld, Holds: h.remainingWork})
+	}
+	h.child.send([]byte{msgReleased})
+
+	// The report is complete only when the remaining work has ended.
+	h.awaitRetirement()
+	if report, err := json.Marshal(retirement.report); err == nil {
+		h.child.send(report)
+	}
+	os.Exit(0)
+}
+
+// yieldMainProcess makes the successor systemd's main process. From then on, a stop signal makes this process cut its
+// remaining work short.
+func (h *handOver) yieldMainProcess() {
 	// Send everything in one message. systemd would refuse a second one, since this is then no longer the main process.
 	msg := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, notifyReady)
 	if startup.Getenv(watchdogUsec) != "" {
 		msg += "\n" + notifyWatchdog // give the successor a full watchdog interval
 	}
+
 	signals := catchStopSignals()
 	notified, _ := sdNotify(msg)
 	go func() {
@@ -349,20 +408,8 @@ func (h *handOver) finishAndExit(ctx context.Context) {
 			h.hurry()
 		}
 	}()
+
 	startup.Unsetenv(notifySocket) // systemd would refuse and log any further message from this process
-	for _, g := range h.gates {
-		g.acceptor.Close() // otherwise clients would hang in the queue if the successor exited now
-	}
-	r := h.retire(ctx)
-	if h.hooks.EndStandby != nil { // announce that this process can no longer replace a failed successor
-		h.hooks.EndStandby(linger.Terms{Limit: h.c.MaxOld, Holds: h.remainingWork})
-	}
-	h.child.send([]byte{msgReleased})
-	h.awaitRetirement()
-	if b, err := json.Marshal(r.report); err == nil {
-		h.child.send(b)
-	}
-	os.Exit(0)
 }
 
 // send writes msg to the successor. It ignores errors, which occur only if the successor has exited or called exec.

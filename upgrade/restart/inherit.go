@@ -125,59 +125,83 @@ type inheritedFile struct {
 // inherit takes over the descriptors that the previous binary and the service manager have passed, and removes their
 // environment variables. It ignores descriptors that are meant for another process or do not match their description.
 func (s *Sockets) inherit() {
+	s.inheritFromPredecessor()
+	s.inheritFromManager()
+}
+
+// inheritFromPredecessor takes over the descriptors and statistics that the previous binary has described in Variable.
+func (s *Sockets) inheritFromPredecessor() {
 	value := startup.Getenv(Variable)
 	startup.Unsetenv(Variable)
-	var l inheritedState
-	err := json.Unmarshal([]byte(value), &l) // fails if the variable is not set
-	if err == nil && l.Format == stateFormat && s.isRecipient(&l) {
-		s.last = l.predecessor
-		s.last.known = true
-		for _, b := range l.Sockets {
-			inherited := isInheritedFD(b.FD) // if not, it was closed just before the exec, and its number may be reused
-			if h := adopt(b.FD); h != nil {
-				h.inspect()
-				if inherited || h.network != "" {
-					h.handoffFile = b
-					s.inherited = append(s.inherited, h)
-				}
-			}
+
+	var state inheritedState
+	if err := json.Unmarshal([]byte(value), &state); err != nil {
+		return // also if the variable is not set
+	}
+	if state.Format != stateFormat || !s.isRecipient(&state) {
+		return
+	}
+	s.last = state.predecessor
+	s.last.known = true
+
+	for _, described := range state.Sockets {
+		// If it is not inherited, it was closed just before the exec, and its number may be reused.
+		inherited := isInheritedFD(described.FD)
+		file := adopt(described.FD)
+		if file == nil {
+			continue
 		}
-		s.received = slices.Clone(s.inherited)
-		for _, b := range l.Lent {
-			h := &inheritedFile{network: b.Network, addr: b.Addr}
-			h.Network = b.Asked
-			s.received = append(s.received, h)
+		file.inspect()
+		if inherited || file.network != "" {
+			file.handoffFile = described
+			s.inherited = append(s.inherited, file)
 		}
-		s.reapChildren(l.predecessor)
-		s.activate(len(l.Manager), l.Manager)
 	}
 
+	// The sockets that were lent to the watchdog occupy their addresses too.
+	s.received = slices.Clone(s.inherited)
+	for _, lent := range state.Lent {
+		file := &inheritedFile{network: lent.Network, addr: lent.Addr}
+		file.Network = lent.Asked
+		s.received = append(s.received, file)
+	}
+
+	s.reapChildren(state.predecessor)
+	s.activate(len(state.Manager), state.Manager)
+}
+
+// inheritFromManager takes over the sockets that a service manager has described in LISTEN_FDS.
+func (s *Sockets) inheritFromManager() {
 	pid := startup.Getenv(listenPID)
 	fds := startup.Getenv(listenFDs)
 	names := startup.Getenv(listenNames)
-	removed := os.Getenv(listenFDs) == "" // by the application
-	for _, v := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
-		startup.Unsetenv(v)
+	removedByApp := os.Getenv(listenFDs) == ""
+	for _, variable := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
+		startup.Unsetenv(variable)
 	}
-	warn := func(what string) { s.c.Logger.Warn("restart: "+what, listenPID, pid, listenFDs, fds) }
 	if fds == "" {
 		return
 	}
+
+	warn := func(what string) { s.c.Logger.Warn("restart: "+what, listenPID, pid, listenFDs, fds) }
 	if pid != strconv.Itoa(os.Getpid()) {
 		warn("the sockets of the service manager are for another process, and this one opens its own")
 		return
 	}
-	n, err := strconv.Atoi(fds)
-	if err == nil {
-		s.activate(n, strings.Split(names, ":"))
+
+	if count, err := strconv.Atoi(fds); err == nil {
+		s.activate(count, strings.Split(names, ":"))
+		if len(s.activated) >= count {
+			return
+		}
 	}
-	switch {
-	case err == nil && len(s.activated) >= n:
-	case removed:
+
+	// Some of the sockets are missing.
+	if removedByApp {
 		s.activationLost = true
-	default:
-		warn("the service manager has not passed the sockets that it names, and this process opens its own")
+		return
 	}
+	warn("the service manager has not passed the sockets that it names, and this process opens its own")
 }
 
 // checkWatchdog logs a warning if WATCHDOG_PID names another process, because the application then sends no keep-alives
@@ -227,7 +251,9 @@ func (s *Sockets) activate(n int, names []string) {
 		if h == nil {
 			break
 		}
-		h.manager, h.name = true, "unknown" // the default name in sd_listen_fds_with_names
+
+		h.manager = true
+		h.name = "unknown" // the default name in sd_listen_fds_with_names
 		if i < len(names) && names[i] != "" {
 			h.name = names[i]
 		}

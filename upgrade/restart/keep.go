@@ -11,7 +11,9 @@ func (s *Sockets) keepSockets() {
 			continue
 		}
 		h.drops = h.dropsBefore()
-		switch spare, err := spareOf(h.conn); {
+
+		spare, err := spareOf(h.conn)
+		switch {
 		case err != nil:
 			s.c.Logger.Warn("restart: cannot keep a socket open, so its clients are refused if the server closes it",
 				"socket", h.key.String(), "error", err)

@@ -14,50 +14,69 @@ const maxLent = 128
 
 // lend implements Method.Lend: it calls give with duplicates of the sockets for the watchdog process pid, which keeps
 // them open if the server crashes. variable is an environment entry that describes them, numbered from first on.
-//
-// A socket from the service manager is listed under the key that the application requested, since LISTEN_FDS would
-// require a fixed descriptor number. Only listeners and packet connections are lent: a lock that the watchdog held
-// would keep the next binary from starting.
 func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []int) error) error {
-	l := inheritedState{Format: stateFormat, PID: pid, Started: startOf(pid)}
-	var fds []int
+	state := inheritedState{Format: stateFormat, PID: pid, Started: startOf(pid)}
+	fds, err := s.duplicateForLending(&state, first)
 	defer func() {
 		for _, fd := range fds {
 			unix.Close(fd)
 		}
 	}()
-	s.mu.Lock()
-	s.lent = nil
-	var listeners, packets []*heldFile
-	for _, h := range s.held {
-		if h.Kind == kindPacket {
-			packets = append(packets, h)
-		} else {
-			listeners = append(listeners, h)
-		}
+	if err != nil {
+		return err
 	}
-	for _, h := range append(listeners, packets...) {
-		fd, err := duplicate(h.conn)
-		if err != nil {
-			s.mu.Unlock()
-			return fmt.Errorf("restart: lend %v: %w", h.key, err)
-		}
-		if fd < 0 {
-			continue
-		}
-		bound := inheritedFile{handoffFile: handoffFile{FD: fd}}
-		if bound.inspect(); bound.Kind != kindListener && h.Kind != kindPacket || len(fds) == maxLent {
-			unix.Close(fd)
-			continue
-		}
-		l.Sockets = append(l.Sockets, h.handoff(first+len(fds)))
-		fds = append(fds, fd)
-		s.lent = append(s.lent, lentSocket{h.Network, bound.network, bound.addr})
-	}
-	s.mu.Unlock()
-	l.Counts.Passed = len(fds)
 	if len(fds) == 0 {
 		return nil
 	}
-	return give(l.variable(), fds)
+
+	state.Counts.Passed = len(fds)
+	return give(state.variable(), fds)
+}
+
+// duplicateForLending duplicates up to maxLent sockets, and lists them in s.lent and, numbered from first on, in state.
+// The caller must close fds, even after an error.
+func (s *Sockets) duplicateForLending(state *inheritedState, first int) (fds []int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.lent = nil
+	for _, held := range packetsLast(s.held) {
+		fd, err := duplicate(held.conn)
+		if err != nil {
+			return fds, fmt.Errorf("restart: lend %v: %w", held.key, err)
+		}
+		if fd < 0 {
+			continue // the application has closed it
+		}
+
+		// Only listeners and packet connections are lent: a lock that the watchdog held would keep the next binary
+		// from starting.
+		bound := inheritedFile{handoffFile: handoffFile{FD: fd}}
+		bound.inspect()
+		lendable := bound.Kind == kindListener || held.Kind == kindPacket
+		if !lendable || len(fds) == maxLent {
+			unix.Close(fd)
+			continue
+		}
+
+		// Even a socket from the service manager is listed under the key that the application requested, since
+		// LISTEN_FDS would require a fixed descriptor number.
+		state.Sockets = append(state.Sockets, held.handoff(first+len(fds)))
+		fds = append(fds, fd)
+		s.lent = append(s.lent, lentSocket{held.Network, bound.network, bound.addr})
+	}
+	return fds, nil
+}
+
+// packetsLast returns a copy of files with the packet connections at the end, so that maxLent excludes them first.
+func packetsLast(files []*heldFile) []*heldFile {
+	var others, packets []*heldFile
+	for _, file := range files {
+		if file.Kind == kindPacket {
+			packets = append(packets, file)
+		} else {
+			others = append(others, file)
+		}
+	}
+	return append(others, packets...)
 }

@@ -10,20 +10,27 @@ import (
 )
 
 // claimLink returns the connection to the old process of a hand-over if this process is its successor. Otherwise it
-// returns nil and leaves the descriptor untouched. A child of the successor may have inherited both descriptor and
-// variable; it is recognized by having another parent while the old process still runs.
+// returns nil and leaves the descriptor untouched.
 func claimLink(l *link, parent int) *parentProcess {
-	b := make([]byte, len(l.Nonce))
-	if l.FD < firstFD || len(b) == 0 {
+	nonce := make([]byte, len(l.Nonce))
+	if l.FD < firstFD || len(nonce) == 0 {
 		return nil
 	}
-	if n, _, err := unix.Recvfrom(l.FD, b, unix.MSG_PEEK|unix.MSG_DONTWAIT); err != nil || string(b[:n]) != l.Nonce {
+
+	// The nonce identifies the link. Only peek at it, since the descriptor may be something else.
+	n, _, err := unix.Recvfrom(l.FD, nonce, unix.MSG_PEEK|unix.MSG_DONTWAIT)
+	if err != nil || string(nonce[:n]) != l.Nonce {
 		return nil
 	}
+
+	// A child of the successor may have inherited both descriptor and variable. It is recognized by having another
+	// parent while the old process still runs.
 	if os.Getppid() != parent && !peerClosed(l.FD) {
 		return nil
 	}
-	if _, _, err := unix.Recvfrom(l.FD, b, unix.MSG_DONTWAIT); err != nil {
+
+	// The link is ours, so consume the nonce.
+	if _, _, err := unix.Recvfrom(l.FD, nonce, unix.MSG_DONTWAIT); err != nil {
 		return nil
 	}
 	if setCloseOnExec(l.FD, true) != nil || unix.SetNonblock(l.FD, true) != nil {
@@ -43,6 +50,7 @@ func peerClosed(fd int) bool {
 // openLink creates the socket pair between the old and the new process of a hand-over, and writes nonce into it for the
 // new process to read. Only ours supports deadlines.
 func openLink(nonce string) (ours *os.File, theirs int, err error) {
+	// Block forks until close-on-exec is set, so that no child inherits the pair.
 	syscall.ForkLock.RLock()
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err == nil {
@@ -53,7 +61,9 @@ func openLink(nonce string) (ours *os.File, theirs int, err error) {
 	if err != nil {
 		return nil, -1, os.NewSyscallError("socketpair", err)
 	}
-	if _, err = unix.Write(fds[0], []byte(nonce)); err == nil {
+
+	_, err = unix.Write(fds[0], []byte(nonce))
+	if err == nil {
 		err = unix.SetNonblock(fds[0], true)
 	}
 	if err != nil {

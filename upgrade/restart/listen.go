@@ -80,32 +80,39 @@ func (s *Sockets) ListenPeers(ctx context.Context, network, addr string) (net.Li
 // listen inherits or opens a listener, wraps it so that it can pause, and registers it for the next restart. If
 // whenReady is true, the listener accepts only after Ready.
 func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bool) (net.Listener, error) {
-	h := &heldFile{key: key{kindListener, network, addr}}
-	l, err := inheritOrOpen(ctx, s, h, net.FileListener, func() (net.Listener, error) { return s.c.ListenConfig.Listen(ctx, network, addr) })
+	held := &heldFile{key: key{kindListener, network, addr}}
+	open := func() (net.Listener, error) { return s.c.ListenConfig.Listen(ctx, network, addr) }
+	listener, err := inheritOrOpen(ctx, s, held, net.FileListener, open)
 	if err != nil {
 		return nil, fmt.Errorf("restart: listen: %w", err)
 	}
-	a, ok := l.(interface {
+
+	pausable, ok := listener.(interface {
 		acceptor
 		syscall.Conn
 	})
 	if !ok {
-		l.Close()
-		return nil, fmt.Errorf("restart: listen: %v: a %T cannot pause: %w", h.key, l, errors.ErrUnsupported)
+		listener.Close()
+		return nil, fmt.Errorf("restart: listen: %v: a %T cannot pause: %w", held.key, listener, errors.ErrUnsupported)
 	}
-	g := newGate(s, a)
-	g.awaitingReady = whenReady
-	if h.from != nil {
-		g.tune = s.tuneConn
+
+	gate := newGate(s, pausable)
+	gate.awaitingReady = whenReady
+	if held.from != nil { // an inherited listener was not made by ListenConfig
+		gate.tune = s.tuneConn
 	}
-	if u, ok := l.(*net.UnixListener); ok && (h.file != nil || h.managed()) {
-		u.SetUnlinkOnClose(false) // package net would remove the path even if it belonged to another socket by then
-		g.file = h.file
+	if unixListener, ok := listener.(*net.UnixListener); ok {
+		if held.file != nil || held.managed() {
+			// Package net would remove the path even if it belonged to another socket by then.
+			unixListener.SetUnlinkOnClose(false)
+			gate.file = held.file
+		}
 	}
-	h.conn = a
-	h.gate = g
-	s.register(h)
-	return g, nil
+
+	held.conn = pausable
+	held.gate = gate
+	s.register(held)
+	return gate, nil
 }
 
 // ListenPacket is like [Sockets.Listen], for packet connections. It returns the plain connection of package net, such
@@ -226,46 +233,58 @@ func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 
 // inheritOrOpen returns the inherited descriptor that matches h.key, converted by convert. If there is none, it calls
 // open. It records the origin in h.
-func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile, convert func(*os.File) (T, error), open func() (T, error)) (v T, err error) {
+func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile,
+	convert func(*os.File) (T, error), open func() (T, error)) (socket T, err error) {
 	h.from, err = s.claim(ctx, h.key)
-	if err == nil && h.from != nil {
-		var f *os.File
-		if f, err = h.from.open(); err == nil {
-			v, err = convert(f)
-			f.Close()
-			if err != nil && !h.managed() {
-				h.from, err = nil, nil // the descriptor does not match its description, so open a new one
+	if err != nil {
+		return socket, fmt.Errorf("%v: %w", h.key, err)
+	}
+
+	if h.from != nil {
+		file, err := h.from.open()
+		if err != nil {
+			return socket, fmt.Errorf("%v: %w", h.key, err)
+		}
+		socket, err = convert(file)
+		file.Close()
+		if err != nil {
+			if h.managed() {
+				return socket, fmt.Errorf("%v: %w", h.key, err)
 			}
+			h.from = nil // the descriptor does not match its description, so open a new one
 		}
 	}
-	if err != nil {
-		return v, fmt.Errorf("%v: %w", h.key, err)
-	}
+
 	if h.from == nil {
-		v, h.displaced, err = bind(ctx, s, open)
+		socket, h.displaced, err = bind(ctx, s, open)
 	}
 	h.file = socketFileOf(h.key)
-	return v, err
+	return socket, err
 }
 
 // claim returns the inherited file that matches k and marks it as taken. It returns nil if there is none.
 func (s *Sockets) claim(ctx context.Context, k key) (*inheritedFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, spelled := range []bool{true, false} { // prefer the same spelling, since sockets may share an address
+
+	// Look among the previous binary's files. Prefer the same spelling, since sockets may share an address.
+	for _, sameSpelling := range []bool{true, false} {
 		for i, h := range s.inherited {
-			if h.sameSpelling(k) == spelled && h.matches(ctx, k) {
+			if h.sameSpelling(k) == sameSpelling && h.matches(ctx, k) {
 				s.inherited = slices.Delete(s.inherited, i, i+1)
 				return h, nil
 			}
 		}
 	}
+
+	// Then among those of the service manager.
 	for _, h := range s.activated {
 		if !h.taken && h.matchesActivated(ctx, k) {
 			h.taken = true
 			return h, nil
 		}
 	}
+
 	if k.Network == FromManager {
 		return nil, fmt.Errorf("the service manager passed no such socket: %w", fs.ErrNotExist)
 	}

@@ -56,6 +56,7 @@ func (g *gate) Accept() (net.Conn, error) {
 	if g.inBurst() {
 		sched.Yield()
 	}
+
 	for {
 		if err := g.enter(); err != nil {
 			return nil, err
@@ -69,6 +70,8 @@ func (g *gate) Accept() (net.Conn, error) {
 			c = g.wrapConn(c)
 		}
 		g.leave()
+
+		// A pause interrupts Accept with a deadline. Only the server's own deadline is an error for the caller.
 		if err != nil && errors.Is(err, os.ErrDeadlineExceeded) && !g.expired() {
 			continue
 		}
@@ -89,6 +92,7 @@ func (g *gate) enter() error {
 		change := g.change
 		deadline := g.deadline
 		g.mu.Unlock()
+
 		var expired <-chan time.Time
 		if !deadline.IsZero() {
 			expired = time.After(time.Until(deadline))
@@ -140,11 +144,12 @@ func (g *gate) wakeLocked() {
 func (g *gate) pause(ctx context.Context) error {
 	g.mu.Lock()
 	g.paused = true
-	err := g.acceptor.SetDeadline(longAgo())
+	err := g.acceptor.SetDeadline(longAgo()) // interrupts any Accept in progress
 	g.mu.Unlock()
 	if errors.Is(err, net.ErrClosed) {
 		return nil
 	}
+
 	for err == nil {
 		g.mu.Lock()
 		accepting := g.accepting
@@ -159,6 +164,7 @@ func (g *gate) pause(ctx context.Context) error {
 			err = context.Cause(ctx)
 		}
 	}
+
 	g.resume()
 	return err
 }
@@ -214,7 +220,8 @@ func (g *gate) Close() (err error) {
 	g.once.Do(func() { // a woken accept loop also calls Close, and must not overtake this call
 		close(g.closed)
 		g.file.remove()
-		if err = g.acceptor.Close(); errors.Is(err, net.ErrClosed) {
+		err = g.acceptor.Close()
+		if errors.Is(err, net.ErrClosed) {
 			err = nil // a hand-over closes the socket before it calls the server's stop
 		}
 	})

@@ -41,7 +41,8 @@ func (l *longLived) begin(leftToStop bool) {
 // is hijacked or its server was not passed to Attach (as with protocols other than HTTP).
 func (t *tracker) opaque() bool {
 	state := t.state.Load()
-	return t.raw != nil && !t.h2c.Load() && (state == noState || http.ConnState(state) == http.StateHijacked)
+	withoutHTTP := state == noState || http.ConnState(state) == http.StateHijacked
+	return t.raw != nil && !t.h2c.Load() && withoutHTTP
 }
 
 // assess decides whether a drain waits for the connection t, closes it or ignores it. It adds the policy for long-lived
@@ -50,8 +51,11 @@ func (t *tracker) opaque() bool {
 // application's stop functions run after the drain.
 func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq uint64, at int64) {
 	v, seq, at = t.judge(now)
-	switch end, closes := s.graceEnd(t, v, leftToStop); {
-	case t.raw == nil && (v == quiet || v == recent): // idle, and cannot be frozen because the listener is not ours
+	end, closes := s.graceEnd(t, v, leftToStop)
+	idle := v == quiet || v == recent
+
+	switch {
+	case idle && t.raw == nil: // it cannot be frozen, because the listener is not ours
 		return exempt, seq, 0
 	case t.opaque() && s.c.CloseAfter < 0: // hijacked or non-HTTP, and the drain must never close it
 		return serving, seq, 0 // it fails the drain, as a request does
@@ -70,25 +74,38 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 // functions to close. end is 0 if neither that nor CloseAfter applies to t, unless it has only event streams.
 func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, closes bool) {
 	grace := s.c.CloseAfter
+	quietPeriod := int64(s.c.Quiet)
 	end = s.long.notifiedAt.Load() + int64(grace)
 	// Allow time for the first request, because a graceful stop would mistake a new connection for an idle one.
-	first := t.accepted + int64(s.c.Quiet)
+	firstRequestDue := t.accepted + quietPeriod
 	closable := t.raw != nil && v == serving && !t.opaque()
-	switch {
-	case t.opaque() && grace >= 0 && leftToStop:
-		return first, false
-	case grace == 0 && closable && t.onlyEventStreams():
-		// The handlers have ignored their contexts. The last other response on the connection may still be on its way.
-		return max(end, t.answeredAt.Load()) + int64(s.c.Quiet), true
-	case grace <= 0 || t.raw == nil:
-		return 0, false
-	case t.opaque():
-		return max(end, first), true
-	case v != serving:
+
+	// The stop functions close it, unless CloseAfter is Never.
+	if t.opaque() && grace >= 0 && leftToStop {
+		return firstRequestDue, false
+	}
+
+	// Event streams are closed even without CloseAfter if their handlers have ignored their contexts. The last other
+	// response on the connection may still be on its way.
+	if grace == 0 && closable && t.onlyEventStreams() {
+		return max(end, t.answeredAt.Load()) + quietPeriod, true
+	}
+
+	// Anything else is closed only with CloseAfter, and only if it came from a listener of s.
+	if grace <= 0 || t.raw == nil {
 		return 0, false
 	}
-	if since := t.newestOrdinary(); !since.IsZero() {
-		began := min(int64(since.Sub(s.epoch)), s.long.notifiedAt.Load()+int64(s.c.Quiet)) // a drain waits no longer
+	if t.opaque() {
+		return max(end, firstRequestDue), true
+	}
+	if v != serving {
+		return 0, false
+	}
+
+	// An ordinary request on the connection still gets DrainBound to finish.
+	if newest := t.newestOrdinary(); !newest.IsZero() {
+		latestStart := s.long.notifiedAt.Load() + quietPeriod // a drain waits no longer
+		began := min(int64(newest.Sub(s.epoch)), latestStart)
 		end = max(end, began+int64(s.c.DrainBound))
 	}
 	return end, true
@@ -127,6 +144,7 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	if s.c.CutRequests {
 		return nil
 	}
+
 	const appAdvice = "The application can have a restart close them: restart.Config.CloseAfter."
 	if busy := s.lastingConnections(ctx, stopFollows); len(busy) > 0 {
 		list = append(list, fixable{
@@ -135,6 +153,7 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 			text: "Disconnect these clients for the upgrade. " + appAdvice,
 		})
 	}
+
 	if open := s.lastingRequests(stopFollows); len(open) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
@@ -143,6 +162,7 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
 		})
 	}
+
 	if awaited := s.lastingTransfers(); len(awaited) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s in progress (%s): unless the server ends such requests when it drains, "+

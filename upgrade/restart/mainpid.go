@@ -28,7 +28,8 @@ func nextParent() (pid int, other bool) {
 
 // parentIsSystemd reports whether the parent is the systemd that listens on NOTIFY_SOCKET.
 func (e evidence) parentIsSystemd(parent int) bool {
-	return e.notify && e.unit != "" && (parent == 1 || e.parent == "systemd")
+	isSystemd := parent == 1 || e.parent == "systemd"
+	return e.notify && e.unit != "" && isSystemd
 }
 
 // checkNotifySocket returns an error if systemd's NOTIFY_SOCKET is unreachable.
@@ -42,45 +43,61 @@ func checkNotifySocket() error {
 
 // reannounceMainPID makes systemd recognize this process as its own child once the parent, oldPID, has exited. This is
 // needed after a hand-over from older library versions, which start the successor as their own child.
-//
-// systemd ignores a MAINPID= message that names the current main process. So this process names a helper shell as the
-// main process, and the helper then names this process again.
 func reannounceMainPID(oldPID int) {
 	if startup.Getenv(notifySocket) == "" {
 		return
 	}
-	for end := time.Now().Add(exitTimeout); os.Getppid() == oldPID; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
+
+	deadline := time.Now().Add(exitTimeout)
+	for os.Getppid() == oldPID {
+		if time.Now().After(deadline) {
 			return
 		}
+		time.Sleep(time.Millisecond)
 	}
-	e := gatherEvidence()
-	if !e.parentIsSystemd(os.Getppid()) {
+
+	found := gatherEvidence()
+	if !found.parentIsSystemd(os.Getppid()) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), reannounceTimeout)
 	defer cancel()
-	if props, err := unitProperties(ctx, e); err == nil && props["MainPID"] != strconv.Itoa(os.Getpid()) {
-		return
+	props, err := unitProperties(ctx, found)
+	if err == nil && props["MainPID"] != strconv.Itoa(os.Getpid()) {
+		return // another process is the main one
 	}
-	// As root, systemd-notify sends on behalf of its parent, the shell. Otherwise it sends with its own PID.
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c",
-		`command -v systemd-notify && read _ && systemd-notify "MAINPID=$0"; exec systemd-notify "MAINPID=$0"`, strconv.Itoa(os.Getpid()))
-	in, err := cmd.StdinPipe()
+	announceThroughHelper(ctx)
+}
+
+// announceThroughHelper sends systemd a MAINPID= message for this process. systemd ignores one that names the current
+// main process. So this process names a helper shell as the main process, and the helper then names this process again.
+func announceThroughHelper(ctx context.Context) {
+	// The helper prints a line if systemd-notify exists, and waits for a line before it uses it. As root,
+	// systemd-notify sends on behalf of its parent, the shell. Otherwise it sends with its own PID.
+	const script = `command -v systemd-notify && read _ && systemd-notify "MAINPID=$0"; ` +
+		`exec systemd-notify "MAINPID=$0"`
+	helper := exec.CommandContext(ctx, "/bin/sh", "-c", script, strconv.Itoa(os.Getpid()))
+	stdin, err := helper.StdinPipe()
 	if err != nil {
 		return
 	}
-	out, err := cmd.StdoutPipe()
-	if err != nil || cmd.Start() != nil {
+	stdout, err := helper.StdoutPipe()
+	if err != nil {
 		return
 	}
-	defer cmd.Wait()
-	defer in.Close()
-	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+
+	if err := helper.Start(); err != nil {
+		return
+	}
+	defer helper.Wait()
+	defer stdin.Close()
+
+	if _, err := bufio.NewReader(stdout).ReadString('\n'); err != nil {
 		return // there is no systemd-notify
 	}
-	if notified, _ := sdNotify(fmt.Sprintf("MAINPID=%d", cmd.Process.Pid)); notified {
-		fmt.Fprintln(in)
+	if notified, _ := sdNotify(fmt.Sprintf("MAINPID=%d", helper.Process.Pid)); notified {
+		fmt.Fprintln(stdin) // let the helper continue
 	}
 }
 

@@ -28,21 +28,40 @@ func (h *inheritedFile) sameSpelling(k key) bool {
 // address that a new socket for k would get. If the address does not decide that (port 0, a file name, a failed
 // lookup), it compares the spelling of the keys.
 func (h *inheritedFile) matches(ctx context.Context, k key) bool {
-	switch {
-	case k.Kind == kindFile, k.Network == FromManager, h.network == "":
+	hasNoAddress := k.Kind == kindFile || k.Network == FromManager || h.network == ""
+	if hasNoAddress {
 		return h.sameSpelling(k)
-	case h.Kind != k.Kind, strings.TrimRight(k.Network, "46") != h.network:
+	}
+	if h.Kind != k.Kind || !h.isOnNetwork(k.Network) {
 		return false
-	case strings.HasPrefix(h.network, "unix"):
+	}
+
+	if strings.HasPrefix(h.network, "unix") {
 		return h.isAtPath(k)
 	}
+	return h.isAtHostPort(ctx, k)
+}
+
+// isOnNetwork reports whether h belongs to network, regardless of the IP version in a name such as "tcp4".
+func (h *inheritedFile) isOnNetwork(network string) bool {
+	return strings.TrimRight(network, "46") == h.network
+}
+
+// isAtHostPort implements matches for a TCP or UDP socket.
+func (h *inheritedFile) isAtHostPort(ctx context.Context, k key) bool {
 	have, err := netip.ParseAddrPort(h.addr)
-	host, service, malformed := net.SplitHostPort(k.Addr)
-	if err != nil || malformed != nil || strings.Contains(host, "%") {
+	if err != nil {
 		return h.sameSpelling(k)
 	}
+	host, service, err := net.SplitHostPort(k.Addr)
+	if err != nil || strings.Contains(host, "%") { // h.addr has no IPv6 zone to compare
+		return h.sameSpelling(k)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+
+	// Compare the ports.
 	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
 	if err != nil || port == 0 {
 		return h.sameSpelling(k)
@@ -50,21 +69,36 @@ func (h *inheritedFile) matches(ctx context.Context, k key) bool {
 	if port != int(have.Port()) {
 		return false
 	}
-	ips := []net.IP{net.IPv6unspecified}
+
+	// Compare the hosts. An empty one is the wildcard.
+	candidates := []net.IP{net.IPv6unspecified}
 	if host != "" {
-		if ips, err = net.DefaultResolver.LookupIP(ctx, "ip"+k.Network[len(h.network):], host); err != nil {
+		ipVersion := k.Network[len(h.network):] // "4", "6" or ""
+		candidates, err = net.DefaultResolver.LookupIP(ctx, "ip"+ipVersion, host)
+		if err != nil {
 			return h.sameSpelling(k)
 		}
 	}
-	if !h.sameSpelling(k) { // given several addresses, package net binds the first IPv4 address
-		ips = ips[max(0, slices.IndexFunc(ips, func(ip net.IP) bool { return ip.To4() != nil })):][:1]
-	}
-	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+	isBoundTo := func(ip net.IP) bool {
 		if ip.IsUnspecified() { // for a wildcard, the network determines the address families
 			return have.Addr().IsUnspecified() && h.Network == k.Network
 		}
 		return ip.Equal(have.Addr().AsSlice())
-	})
+	}
+	if h.sameSpelling(k) {
+		return slices.ContainsFunc(candidates, isBoundTo)
+	}
+	return isBoundTo(preferredIP(candidates))
+}
+
+// preferredIP returns the one of ips that package net would bind: the first IPv4 address, or else the first of all.
+func preferredIP(ips []net.IP) net.IP {
+	for _, ip := range ips {
+		if ip.To4() != nil {
+			return ip
+		}
+	}
+	return ips[0]
 }
 
 // isAtPath reports whether clients that connect to the path of k reach the unix socket h.
@@ -72,6 +106,7 @@ func (h *inheritedFile) isAtPath(k key) bool {
 	if isAbstract(k.Addr) {
 		return h.sameSpelling(k) || k.Addr == h.addr
 	}
+
 	info, err := os.Stat(k.Addr)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -81,9 +116,14 @@ func (h *inheritedFile) isAtPath(k key) bool {
 	case h.File != (fileID{}):
 		return h.File == idOf(info)
 	}
+
 	// Older library versions do not pass the file's identity.
 	bound, err := os.Stat(h.addr)
-	return info.Mode()&fs.ModeSocket != 0 && (h.sameSpelling(k) || err == nil && os.SameFile(info, bound))
+	sameFile := err == nil && os.SameFile(info, bound)
+	if info.Mode()&fs.ModeSocket == 0 {
+		return false
+	}
+	return h.sameSpelling(k) || sameFile
 }
 
 // isAbstract reports whether the address of a unix socket names no file.
@@ -92,17 +132,20 @@ func isAbstract(addr string) bool { return addr == "" || addr[0] == '@' || addr[
 // blocks reports whether h keeps a TCP or UDP socket of this network from binding to want.
 func (h *inheritedFile) blocks(network string, want netip.AddrPort) bool {
 	have, err := netip.ParseAddrPort(h.addr)
-	if err != nil || strings.TrimRight(network, "46") != h.network || have.Port() != want.Port() {
+	if err != nil || !h.isOnNetwork(network) || have.Port() != want.Port() {
 		return false
 	}
-	a := have.Addr().Unmap()
-	b := want.Addr().Unmap().WithZone("")
-	if !b.IsValid() || b.IsUnspecified() {
-		if b = netip.IPv6Unspecified(); strings.HasSuffix(network, "4") {
-			b = netip.IPv4Unspecified()
+
+	haveIP := have.Addr().Unmap()
+	wantIP := want.Addr().Unmap().WithZone("")
+	if !wantIP.IsValid() || wantIP.IsUnspecified() { // for a wildcard, the network determines the address family
+		if strings.HasSuffix(network, "4") {
+			wantIP = netip.IPv4Unspecified()
+		} else {
+			wantIP = netip.IPv6Unspecified()
 		}
 	}
-	return a == b || covers(a, h.Network, b) || covers(b, network, a)
+	return haveIP == wantIP || covers(haveIP, h.Network, wantIP) || covers(wantIP, network, haveIP)
 }
 
 // covers reports whether wide is a wildcard that, bound on this network, includes addr.
@@ -113,15 +156,25 @@ func covers(wide netip.Addr, network string, addr netip.Addr) bool {
 
 // matchesActivated reports whether h, a socket from the service manager, has the name or address that k requests.
 func (h *inheritedFile) matchesActivated(ctx context.Context, k key) bool {
-	if k.Kind == kindFile || k.Network == FromManager {
-		return h.name == k.Addr && (k.Kind == kindFile || h.Kind == k.Kind)
+	// These are requested by name.
+	if k.Kind == kindFile {
+		return h.name == k.Addr
 	}
-	if h.Kind != k.Kind || strings.TrimRight(k.Network, "46") != h.network {
+	if k.Network == FromManager {
+		return h.name == k.Addr && h.Kind == k.Kind
+	}
+
+	if h.Kind != k.Kind || !h.isOnNetwork(k.Network) {
 		return false
 	}
-	if !strings.HasPrefix(h.network, "tcp") && !strings.HasPrefix(h.network, "udp") {
-		return k.Addr == h.addr
+	if strings.HasPrefix(h.network, "tcp") || strings.HasPrefix(h.network, "udp") {
+		return h.isActivatedAtHostPort(ctx, k)
 	}
+	return k.Addr == h.addr
+}
+
+// isActivatedAtHostPort implements matchesActivated for a TCP or UDP socket.
+func (h *inheritedFile) isActivatedAtHostPort(ctx context.Context, k key) bool {
 	have, err := net.ResolveTCPAddr("tcp", h.addr)
 	if err != nil {
 		return false
@@ -130,14 +183,20 @@ func (h *inheritedFile) matchesActivated(ctx context.Context, k key) bool {
 	if err != nil {
 		return false
 	}
+
 	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
 	if err != nil || port != have.Port || port == 0 {
 		return false
 	}
-	v4 := have.IP.To4() != nil
-	if strings.HasSuffix(k.Network, "4") && !v4 || strings.HasSuffix(k.Network, "6") && v4 {
+
+	isIPv4 := have.IP.To4() != nil
+	if strings.HasSuffix(k.Network, "4") && !isIPv4 {
 		return false
 	}
+	if strings.HasSuffix(k.Network, "6") && isIPv4 {
+		return false
+	}
+
 	if host == "" {
 		return have.IP.IsUnspecified()
 	}

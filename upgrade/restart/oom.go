@@ -42,10 +42,12 @@ func (s *Sockets) restoreOOMScore(pid int, raised *os.File, score string) {
 	if score == "" || score == maxOOMScore {
 		return
 	}
+
+	// Use the file that is still open, if there is one. Leave the score alone if the process has changed it.
 	var err error
-	now := make([]byte, len(maxOOMScore))
-	_, _ = raised.ReadAt(now, 0)
-	if string(now) == maxOOMScore {
+	current := make([]byte, len(maxOOMScore))
+	_, _ = raised.ReadAt(current, 0) // fails harmlessly if raised is nil
+	if string(current) == maxOOMScore {
 		_, err = raised.WriteString(score)
 	} else if oomScore(pid) == maxOOMScore {
 		err = os.WriteFile(oomScorePath(pid), []byte(score), 0)
@@ -54,6 +56,7 @@ func (s *Sockets) restoreOOMScore(pid int, raised *os.File, score string) {
 		s.c.Logger.Warn("restart: a process remains the first that Linux kills if memory runs out; as root, write "+
 			score+" to "+oomScorePath(pid), "error", err)
 	}
+
 	for _, child := range children.Of(pid) {
 		if oomScore(child) == maxOOMScore {
 			s.restoreOOMScore(child, nil, score)

@@ -39,10 +39,13 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 		return fmt.Errorf("respawn_max of supervise-daemon cannot be read: %w", err)
 	}
 	if limit == 0 {
-		return nil
+		return nil // there is no limit
 	}
+
 	seen := fmt.Sprintf("supervise-daemon has respawn_max=%d", limit)
-	if period, err := option("respawn_period"); err == nil && period > 0 {
+	remaining := limit
+	period, err := option("respawn_period")
+	if err == nil && period > 0 {
 		if limit >= startsForRollback {
 			return nil
 		}
@@ -50,9 +53,13 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 	} else {
 		used, _ := option("start_count")
 		seen += fmt.Sprintf(", and counts for as long as the service runs: %d so far", used)
-		limit -= used
+		remaining -= used
 	}
-	return &PolicyError{Doubtful: limit >= startsForRollback, Seen: seen,
-		Todo:    fmt.Sprintf("Set respawn_max=0 in /etc/init.d/%s, and restart the service.", service),
-		Command: shellquote.Join("sudo", "rc-service", service, "restart")}
+
+	return &PolicyError{
+		Doubtful: remaining >= startsForRollback, // enough for now, but later crashes use them up
+		Seen:     seen,
+		Todo:     fmt.Sprintf("Set respawn_max=0 in /etc/init.d/%s, and restart the service.", service),
+		Command:  shellquote.Join("sudo", "rc-service", service, "restart"),
+	}
 }

@@ -42,29 +42,33 @@ func (e *parentProcess) send(msg byte) { e.link.Write([]byte{msg}) }
 
 // awaitParent reads from the old process of a hand-over until it exits, and stores its final Report if it sends one. It
 // calls forgetParent as soon as that process no longer stands by.
-func (s *Sockets) awaitParent(e *parentProcess) {
-	defer e.link.Close()
-	link := bufio.NewReader(e.link)
-	e.readWarmUpMessages(link)
-	if first, _ := link.Peek(1); len(first) == 1 && first[0] == msgReleased {
+func (s *Sockets) awaitParent(parent *parentProcess) {
+	defer parent.link.Close()
+	link := bufio.NewReader(parent.link)
+	parent.readWarmUpMessages(link)
+
+	next, _ := link.Peek(1)
+	if len(next) == 1 && next[0] == msgReleased {
 		s.forgetParent()
 	}
-	msg, _ := io.ReadAll(link) // an error also means that the process has exited
-	var r Report
-	reported := json.Unmarshal(msg, &r) == nil
-	if e.child {
-		reannounceMainPID(e.pid)
+
+	// The rest is the report, and ends when the process exits.
+	rest, _ := io.ReadAll(link) // an error also means that the process has exited
+	var report Report
+	reported := json.Unmarshal(rest, &report) == nil
+	if parent.child {
+		reannounceMainPID(parent.pid)
 	}
 
-	defer s.forgetParent()
+	defer s.forgetParent() // after the unlock
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if reported {
-		c := &s.last.Counts
-		c.Waited = r.Waited
-		c.Retired = r.Retired
-		c.Cut = r.Cut
-		c.Hijacked = r.Hijacked
+		counts := &s.last.Counts
+		counts.Waited = report.Waited
+		counts.Retired = report.Retired
+		counts.Cut = report.Cut
+		counts.Hijacked = report.Hijacked
 	}
 }
 

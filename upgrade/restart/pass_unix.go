@@ -3,7 +3,6 @@
 package restart
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -16,24 +15,11 @@ import (
 // maxAliases is how many earlier spellings of a socket are remembered.
 const maxAliases = 3
 
-// passFiles lists in l the descriptors that the binary next will inherit, and returns the names of the service
+// passFiles lists in state the descriptors that the binary next will inherit, and returns the names of the service
 // manager's sockets, which come first. give passes one descriptor on, and returns its number in the new binary. s.mu
 // must be held.
-//
-// Older library versions match a socket only by the spelling of its address, and do not close an inherited socket that
-// blocks a bind. So they get each socket once for every spelling that it has had. They do not get a socket that has
-// displaced another, since it would keep them from binding their former address.
-func (s *Sockets) passFiles(l *inheritedState, next features.Binary,
+func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 	give func(fd int) (nextFD int, err error)) (names []string, err error) {
-	pass := func(f handoffFile) {
-		var failed error
-		f.FD, failed = give(f.FD)
-		if failed != nil {
-			err = cmp.Or(err, fmt.Errorf("%v: %w", f.key, failed))
-		}
-		l.Sockets = append(l.Sockets, f)
-	}
-
 	for _, h := range s.activated {
 		names = append(names, h.name)
 		if _, err := give(h.FD); err != nil {
@@ -41,26 +27,41 @@ func (s *Sockets) passFiles(l *inheritedState, next features.Binary,
 		}
 	}
 
-	// This may read the whole file while clients wait, so ask only if the answer matters.
-	bySpelling := sync.OnceValue(func() bool {
+	var firstErr error
+	pass := func(file handoffFile) {
+		nextFD, err := give(file.FD)
+		if err != nil && firstErr == nil {
+			firstErr = fmt.Errorf("%v: %w", file.key, err)
+		}
+		file.FD = nextFD
+		state.Sockets = append(state.Sockets, file)
+	}
+
+	// Older library versions match a socket only by the spelling of its address, and do not close an inherited socket
+	// that blocks a bind. Finding out may read the whole binary while clients wait, so ask only if the answer matters.
+	nextIsOlder := sync.OnceValue(func() bool {
 		knowsAliases, _ := next.Supports(features.SocketAliases)
 		return !knowsAliases
 	})
+
 	for _, h := range s.held {
-		raw, closed := h.conn.SyscallConn()
-		if closed != nil || h.managed() {
+		raw, closedErr := h.conn.SyscallConn()
+		if closedErr != nil || h.managed() {
 			continue
 		}
-		if h.displaced && bySpelling() {
+		// A socket that has displaced another would keep an older version from binding its former address.
+		if h.displaced && nextIsOlder() {
 			continue
 		}
 
 		raw.Control(func(fd uintptr) { // not called if the application has closed it
-			f := h.handoff(int(fd))
-			pass(f)
-			for _, alias := range f.Aliases {
-				if bySpelling() {
-					pass(handoffFile{FD: f.FD, key: alias})
+			file := h.handoff(int(fd))
+			pass(file)
+
+			// An older version gets the socket once for every spelling that it has had.
+			if len(file.Aliases) > 0 && nextIsOlder() {
+				for _, alias := range file.Aliases {
+					pass(handoffFile{FD: file.FD, key: alias})
 				}
 			}
 		})
@@ -69,8 +70,8 @@ func (s *Sockets) passFiles(l *inheritedState, next features.Binary,
 	for _, h := range s.inherited { // Ready was not called yet
 		pass(h.handoffFile)
 	}
-	l.Counts.Passed = len(names) + len(l.Sockets)
-	return names, err
+	state.Counts.Passed = len(names) + len(state.Sockets)
+	return names, firstErr
 }
 
 // handoff returns the description of h for the new binary, which inherits it as descriptor fd. It includes the address
@@ -80,8 +81,12 @@ func (h *heldFile) handoff(fd int) handoffFile {
 	if h.from == nil || h.managed() {
 		return f
 	}
+
 	for _, k := range slices.Concat([]key{h.from.key}, h.from.Aliases) {
-		if k != h.key && len(f.Aliases) < maxAliases && (h.file == nil || h.file.isAt(k.Addr)) {
+		if k == h.key || len(f.Aliases) >= maxAliases {
+			continue
+		}
+		if h.file == nil || h.file.isAt(k.Addr) {
 			f.Aliases = append(f.Aliases, k)
 		}
 	}

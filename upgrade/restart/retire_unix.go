@@ -78,69 +78,101 @@ func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra ti
 // stops limit those two waits. It stores the counts and a description of unfinished work in h.retirement.
 func (h *handOver) finishWork(clients, stops context.Context) {
 	s := h.s
-	r := h.retirement
-	if !h.released {
-		if h.hooks.StopServers != nil {
-			// The Shutdown of an http.Server would drop the next request of a busy connection.
-			poll(clients, func() bool { return s.countKeepAlive(s.connections()) == 0 || time.Since(h.begun) >= s.c.Quiet })
-			h.hooks.StopServers(stops)
-		}
-		s.awaitLingering(clients, h.hooks.CloseIdle)
-		s.stops.linger = clients
+	retirement := h.retirement
+	if !h.released { // otherwise a drain has dealt with the clients
+		h.dismissClients(clients, stops)
 	}
-	r.inStop.Store(true)
-	var err error
+
+	retirement.inStop.Store(true)
+	var stopErr error
 	if s.stops.attached() {
-		err = s.runStops(stops)
+		stopErr = s.runStops(stops)
 	}
-	r.report.Waited = time.Since(h.begun)
+
+	// Count the connections before the Stop hook runs.
+	retirement.report.Waited = time.Since(h.begun)
 	idle, cut, owned := s.countConns()
-	r.report.Retired = int(s.retired.Load()) + idle
-	r.report.Cut = cut
-	r.report.Hijacked = owned
+	retirement.report.Retired = int(s.retired.Load()) + idle
+	retirement.report.Cut = cut
+	retirement.report.Hijacked = owned
+
 	if h.c.Stop != nil {
-		last, cancel := h.retirementContext(stops, time.Now().Add(h.stopTimeout()), 0)
-		err = errors.Join(err, s.runStop(last, h.c.Stop))
+		stopCtx, cancel := h.retirementContext(stops, time.Now().Add(h.stopTimeout()), 0)
+		stopErr = errors.Join(stopErr, s.runStop(stopCtx, h.c.Stop))
 		cancel()
 	}
-	var lost []string
-	if h.released { // the successor has reported the connections
+
+	closedConns := cut + owned
+	if h.released {
+		closedConns = 0 // the successor has reported the connections
 		s.mu.Lock()
-		r.report.Waited = s.drain.waited
+		retirement.report.Waited = s.drain.waited
 		s.mu.Unlock()
-	} else if n := cut + owned; n > 0 {
-		lost = append(lost, "closed "+humanize.Count(n, "connection", "connections"))
 	}
-	if n := s.meter.OpenJobs(); n > 0 {
-		lost = append(lost, "left "+humanize.Count(n, "job", "jobs")+" unfinished")
+
+	retirement.cut = s.describeLostWork(stops, closedConns, stopErr)
+	if retirement.cut == "" {
+		return
 	}
-	if text := describeClosedPipes(s.withPipes(startup.Children())); text != "" {
-		lost = append(lost, text)
+	if why := context.Cause(clients); why != nil && !h.released {
+		retirement.cut += ", because " + why.Error()
 	}
-	if err != nil && stops.Err() != nil {
-		lost = append(lost, "did not finish its stop functions")
-	} else if err != nil {
-		lost = append(lost, "did not stop cleanly ("+strings.ReplaceAll(err.Error(), "\n", "; ")+")")
+	s.c.Logger.Warn("restart: the old process has cut work after its hand-over", "it", retirement.cut)
+}
+
+// dismissClients stops the servers of the old process, and waits for its clients to disconnect. The contexts are those
+// of finishWork.
+func (h *handOver) dismissClients(clients, stops context.Context) {
+	s := h.s
+	if h.hooks.StopServers != nil {
+		// The Shutdown of an http.Server would drop the next request of a busy connection.
+		poll(clients, func() bool {
+			allAsked := s.countKeepAlive(s.connections()) == 0
+			return allAsked || time.Since(h.begun) >= s.c.Quiet
+		})
+		h.hooks.StopServers(stops)
 	}
-	r.cut = strings.Join(lost, " and ")
-	if r.cut != "" {
-		if why := context.Cause(clients); why != nil && !h.released {
-			r.cut += ", because " + why.Error()
+
+	s.awaitLingering(clients, h.hooks.CloseIdle)
+	s.stops.linger = clients
+}
+
+// describeLostWork returns what the old process leaves unfinished, or "" if there is nothing. stops is the context of
+// its stop functions, and stopErr their result.
+func (s *Sockets) describeLostWork(stops context.Context, closedConns int, stopErr error) string {
+	var lost []string
+	if closedConns > 0 {
+		lost = append(lost, "closed "+humanize.Count(closedConns, "connection", "connections"))
+	}
+	if jobs := s.meter.OpenJobs(); jobs > 0 {
+		lost = append(lost, "left "+humanize.Count(jobs, "job", "jobs")+" unfinished")
+	}
+	if pipes := describeClosedPipes(s.withPipes(startup.Children())); pipes != "" {
+		lost = append(lost, pipes)
+	}
+
+	if stopErr != nil {
+		if stops.Err() != nil {
+			lost = append(lost, "did not finish its stop functions")
+		} else {
+			lost = append(lost, "did not stop cleanly ("+strings.ReplaceAll(stopErr.Error(), "\n", "; ")+")")
 		}
-		s.c.Logger.Warn("restart: the old process has cut work after its hand-over", "it", r.cut)
 	}
+	return strings.Join(lost, " and ")
 }
 
 // standbyWork counts the jobs and connections that would be lost if the old process were killed while it stands by.
 // Idle connections do not count.
 func (h *handOver) standbyWork() linger.Work {
-	w := linger.Work{Jobs: h.s.meter.OpenJobs()}
+	work := linger.Work{Jobs: h.s.meter.OpenJobs()}
 	for _, t := range h.s.connections() {
-		if v, _, _ := t.judge(h.s.now()); v == serving && !t.onlyPolls() || v == unlisted || t.opaque() {
-			w.Connections++
+		verdict, _, _ := t.judge(h.s.now())
+		hasRequests := verdict == serving && !t.onlyPolls()
+		if hasRequests || verdict == unlisted || t.opaque() {
+			work.Connections++
 		}
 	}
-	return w
+	return work
 }
 
 // remainingWork returns the connections and jobs that the old process still has open after a hand-over, and its
@@ -161,27 +193,58 @@ func (h *handOver) remainingWork() linger.Work {
 // ctx ends, it closes busy connections and stops reading from idle ones, so that no request begins that this process
 // will not answer.
 func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
-	ownStop := s.stops.attached()
-	ended := poll(ctx, func() (none bool) {
-		none = true
+	hasStops := s.stops.attached()
+	allGone := poll(ctx, func() bool {
+		remaining := 0
 		for _, t := range s.connections() {
-			switch v, _, _ := t.judge(s.now()); {
-			case closeIdle && v == quiet && t.raw != nil && !hasUnread(t.raw):
+			verdict, _, _ := t.judge(s.now())
+			if closeIdle && t.closableWhenIdle(verdict) {
 				t.askedToClose.Store(true) // counted as retired
 				t.raw.Close()
-			case !ownStop || t.state.Load() != noState || v == recent && s.now()-t.accepted < int64(s.c.Quiet):
-				none = false // a stop function would mistake a new connection for an idle one
+				continue
 			}
+			if hasStops && s.needsStopFunction(t, verdict) {
+				continue
+			}
+			remaining++
 		}
-		return none
+		return remaining == 0
 	})
-	if !ended {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+freezeTimeout)
-		defer cancel()
-		poll(last, func() bool { _, unsettled, _, _ := s.settle(false); return unsettled == 0 })
-		s.closeAll(func(t *tracker) bool { // or else a server's Shutdown would wait for them
-			v, _, _ := t.judge(s.now())
-			return t.raw != nil && (v == serving || t.opaque()) // opaque: hijacked or non-HTTP, so possibly busy
-		})
+	if allGone {
+		return
 	}
+
+	// The time is up. Freeze the idle connections.
+	freezeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+freezeTimeout)
+	defer cancel()
+	poll(freezeCtx, func() bool {
+		const overdue = false
+		_, unsettled, _, _ := s.settle(overdue)
+		return unsettled == 0
+	})
+
+	// Close the busy ones, or else a server's Shutdown would wait for them.
+	s.closeAll(func(t *tracker) bool {
+		verdict, _, _ := t.judge(s.now())
+		if t.raw == nil {
+			return false
+		}
+		return verdict == serving || t.opaque() // opaque: hijacked or non-HTTP, so possibly busy
+	})
+}
+
+// closableWhenIdle reports whether t, whose state is v, is idle and can be closed without losing a request.
+func (t *tracker) closableWhenIdle(v verdict) bool {
+	return v == quiet && t.raw != nil && !hasUnread(t.raw)
+}
+
+// needsStopFunction reports whether t, whose state is v, is left for the application's stop functions to disconnect.
+func (s *Sockets) needsStopFunction(t *tracker, v verdict) bool {
+	if t.state.Load() != noState {
+		return false // it belongs to an attached server
+	}
+
+	// A stop function would mistake a new connection for an idle one.
+	isNew := v == recent && s.now()-t.accepted < int64(s.c.Quiet)
+	return !isNew
 }

@@ -158,23 +158,10 @@ type Sockets struct {
 // An inherited socket that does not match its description is dropped, and opened anew on request. So New fails only if
 // the configuration is invalid.
 func New(c Config) (*Sockets, error) {
-	if c.DrainBound < 0 || c.Quiet < 0 {
-		return nil, fmt.Errorf("restart: new: negative DrainBound or Quiet: %w", os.ErrInvalid)
+	if err := c.complete(); err != nil {
+		return nil, err
 	}
-	c.LameDuck = cmp.Or(c.LameDuck, DefaultLameDuck)
-	c.DrainBound = cmp.Or(c.DrainBound, DefaultDrainBound)
-	if c.CloseAfter < Never {
-		return nil, fmt.Errorf("restart: new: CloseAfter is %v; to close no connection, set it to Never: %w", c.CloseAfter, os.ErrInvalid)
-	}
-	if c.CloseAfter > c.DrainBound {
-		return nil, fmt.Errorf("restart: new: CloseAfter is %v, and new clients may wait only for DrainBound, %v; raise that too: %w",
-			c.CloseAfter, c.DrainBound, os.ErrInvalid)
-	}
-	c.Quiet = cmp.Or(c.Quiet, DefaultQuiet)
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
-	c.Logger = cutoff.Warnings(c.Logger)
+
 	s := &Sockets{
 		c:             c,
 		epoch:         time.Now(),
@@ -183,16 +170,44 @@ func New(c Config) (*Sockets, error) {
 		lameDuckBegun: make(chan struct{}),
 		conns:         make(map[*tracker]struct{}),
 		changed:       make(chan struct{}, 1),
+		start:         startup.Get(),
+		started:       processStart(),
 	}
-	s.start, s.started = startup.Get(), processStart()
 	s.inherit()
 	s.checkWatchdog()
-	if s.parent != nil {
+
+	if s.parent != nil { // this process is the successor in a hand-over
 		startup.CatchHangUp()
 		s.outlivesTerminal, _ = supervisor.Terminal(os.Getpid())
 		go s.awaitParent(s.parent)
 	}
 	return s, nil
+}
+
+// complete validates c, and fills in its defaults.
+func (c *Config) complete() error {
+	if c.DrainBound < 0 || c.Quiet < 0 {
+		return fmt.Errorf("restart: new: negative DrainBound or Quiet: %w", os.ErrInvalid)
+	}
+	c.LameDuck = cmp.Or(c.LameDuck, DefaultLameDuck)
+	c.DrainBound = cmp.Or(c.DrainBound, DefaultDrainBound)
+	c.Quiet = cmp.Or(c.Quiet, DefaultQuiet)
+
+	if c.CloseAfter < Never {
+		return fmt.Errorf("restart: new: CloseAfter is %v; to close no connection, set it to Never: %w",
+			c.CloseAfter, os.ErrInvalid)
+	}
+	if c.CloseAfter > c.DrainBound {
+		return fmt.Errorf(
+			"restart: new: CloseAfter is %v, and new clients may wait only for DrainBound, %v; raise that too: %w",
+			c.CloseAfter, c.DrainBound, os.ErrInvalid)
+	}
+
+	if c.Logger == nil {
+		c.Logger = slog.Default()
+	}
+	c.Logger = cutoff.Warnings(c.Logger)
+	return nil
 }
 
 // Ready declares that the server has finished starting. With [Config.AcceptWhenReady], the listeners begin to accept
@@ -229,10 +244,12 @@ func (s *Sockets) Ready() error {
 		}
 		h.close()
 	}
+
 	restoreIgnored(ignored)
 	if !s.outlivesTerminal {
 		startup.ReleaseHangUp()
 	}
+
 	for _, g := range gates {
 		g.open()
 	}
@@ -240,6 +257,8 @@ func (s *Sockets) Ready() error {
 		s.c.Logger.Warn("restart: connections were cut with a request in flight", "connections", cut)
 	}
 	s.logDrops()
+
+	// In a hand-over, the old process notifies the service manager.
 	if parent != nil {
 		parent.send(msgReady)
 		return nil

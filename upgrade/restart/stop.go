@@ -70,22 +70,28 @@ func (s *Sockets) runStops(ctx context.Context) error {
 	s.stops.once.Do(func() {
 		s.hasWaiter.Store(s.stops.linger == nil)
 		defer s.hasWaiter.Store(false)
+
+		// Pause accepting, unless a drain has done so.
 		if !isClosed(s.drainingChannel()) {
 			_ = s.pause(ctx, s.gates()) // if this fails, accepting ends when the stop functions close the listeners
 			s.announcePause()
 		}
+
 		begun := s.now()
-		closed := s.long.closed.Load()
+		closedBefore := s.long.closed.Load()
 		for _, stop := range s.stops.all() {
 			s.stops.err = errors.Join(s.stops.err, s.runStop(ctx, stop))
 		}
+
 		// Opaque connections are those whose requests the library cannot see, such as hijacked or non-HTTP ones.
 		if !s.awaitClients(ctx, begun, nil, (*tracker).opaque) {
 			s.closeAll((*tracker).opaque)
 		}
-		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
+
+		closed := s.long.closed.Load() - closedBefore
+		if closed > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
 			s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
-				"and were closed; set CloseAfter to limit how long clients wait for that", "connections", n)
+				"and were closed; set CloseAfter to limit how long clients wait for that", "connections", closed)
 		}
 	})
 	return s.stops.err
@@ -97,7 +103,9 @@ func (s *Sockets) runStops(ctx context.Context) error {
 func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
 	// A connection is orphaned if it is opaque (hijacked or non-HTTP) and its listener has been closed.
 	orphaned := func(t *tracker) bool { return t.opaque() && isClosed(t.gate.closed) }
-	var err error
+	hijacked := func(t *tracker) bool { return t.opaque() && t.state.Load() != noState }
+
+	var err error // may be read only after returned is closed
 	begun := s.now()
 	returned := make(chan struct{})
 	go func() {
@@ -105,18 +113,23 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 		defer close(returned)
 		err = stop(ctx)
 	}()
+
 	if !s.awaitClients(ctx, begun, returned, orphaned) {
-		s.closeAll(func(t *tracker) bool { return orphaned(t) || t.opaque() && t.state.Load() != noState })
+		s.closeAll(func(t *tracker) bool { return orphaned(t) || hijacked(t) })
 	}
+
 	select {
 	case <-returned:
 		return err
 	case <-ctx.Done():
 	}
+
+	// Give the function a moment to react to the end of ctx.
 	if closedWithin(returned, stopGrace) {
 		return err
 	}
-	return fmt.Errorf("restart: a stop function of the server has not returned, and is abandoned: %w", context.Cause(ctx))
+	return fmt.Errorf("restart: a stop function of the server has not returned, and is abandoned: %w",
+		context.Cause(ctx))
 }
 
 // awaitClients waits until all connections that awaited selects have closed. If returned is not nil, it also waits for

@@ -117,23 +117,28 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 		return
 	}
 
-	kind := ordinary
-	name := mediaType(h)
-	if name == "" && c.asked && flushed {
-		name = eventStreamType
+	contentType := mediaType(h)
+	if contentType == "" && c.asked && flushed {
+		contentType = eventStreamType // assume that the client gets the events that it has asked for
 	}
+
+	kind := ordinary
 	switch {
 	case isDownload(h):
-	case name == eventStreamType && c.method == http.MethodGet:
-		if !flushed {
+		// A download is ordinary, even if it is flushed.
+	case contentType == eventStreamType && c.method == http.MethodGet:
+		if !flushed { // the header can still be changed
 			c.askToReconnect(h)
 		}
 		if c.asked || flushed {
 			kind = eventStream
 		}
-	case flushed && (c.asked || isStreamingType(name)):
-		kind = stream
+	case flushed:
+		if c.asked || isStreamingType(contentType) {
+			kind = stream
+		}
 	}
+
 	c.status = status
 	c.events = kind == eventStream
 	c.t.mu.Lock()

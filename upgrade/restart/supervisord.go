@@ -23,22 +23,29 @@ type supervisordConfig struct {
 
 // supervisordProgram returns this server's [program] section from the configuration of the supervisord process pid.
 func supervisordProgram(pid int) (supervisordConfig, error) {
-	line, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
-	var err error
-	for _, main := range supervisordFiles(strings.Split(string(line), "\x00")) {
+	proc := "/proc/" + strconv.Itoa(pid)
+	commandLine, _ := os.ReadFile(proc + "/cmdline")
+
+	var lastErr error
+	for _, main := range supervisordFiles(strings.Split(string(commandLine), "\x00")) {
 		if !filepath.IsAbs(main) {
-			var dir string
-			if dir, err = os.Readlink("/proc/" + strconv.Itoa(pid) + "/cwd"); err != nil {
-				err = fmt.Errorf("%s is in an unknown directory: %w", main, err)
+			dir, err := os.Readlink(proc + "/cwd")
+			if err != nil {
+				lastErr = fmt.Errorf("%s is in an unknown directory: %w", main, err)
 				continue
 			}
 			main = filepath.Join(dir, main)
 		}
-		if _, err = os.Stat(main); err == nil {
-			return readSupervisord(main, startup.Getenv("SUPERVISOR_GROUP_NAME"), startup.Getenv("SUPERVISOR_PROCESS_NAME"))
+		if _, err := os.Stat(main); err != nil {
+			lastErr = err
+			continue
 		}
+
+		group := startup.Getenv("SUPERVISOR_GROUP_NAME")
+		process := startup.Getenv("SUPERVISOR_PROCESS_NAME")
+		return readSupervisord(main, group, process)
 	}
-	return supervisordConfig{}, fmt.Errorf("the configuration of supervisord was not found: %w", err)
+	return supervisordConfig{}, fmt.Errorf("the configuration of supervisord was not found: %w", lastErr)
 }
 
 // readSupervisord returns the [program] section for a process of group, with defaults applied. It searches the file
@@ -48,37 +55,53 @@ func readSupervisord(main, group, process string) (supervisordConfig, error) {
 	if err := all.read(main); err != nil {
 		return supervisordConfig{}, fmt.Errorf("the configuration of supervisord: %w", err)
 	}
-	dir := filepath.Dir(main)
-	for pattern := range strings.FieldsSeq(expandINI(strings.ReplaceAll(all["include"].settings["files"], "%(here)s", dir))) {
-		if !filepath.IsAbs(pattern) {
-			pattern = filepath.Join(dir, pattern)
-		}
-		files, _ := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^"))
-		for _, file := range files {
-			// Python's wildcards match no hidden file.
-			if filepath.Base(file)[0] != '.' || filepath.Base(pattern)[0] == '.' {
-				all.read(file) // ignore errors: the files of other services may be readable only by root
-			}
-		}
-	}
+	all.readIncluded(filepath.Dir(main))
+
 	name := group // a program is a group of its own, unless a section lists it
-	if g, ok := all["group:"+group]; ok {
-		name = programOf(process, g.settings["programs"])
+	if listing, ok := all["group:"+group]; ok {
+		name = programOf(process, listing.settings["programs"])
 	}
+
 	for _, section := range []string{"program:" + name, "fcgi-program:" + name, "program:" + process} {
-		if c, ok := all[section]; ok {
-			settings := map[string]string{}
-			maps.Copy(settings, all["DEFAULT"].settings)
-			maps.Copy(settings, c.settings)
-			for key, value := range settings {
-				settings[key] = expandINI(value)
-			}
-			c.settings = settings
-			return c, nil
+		if program, ok := all[section]; ok {
+			program.settings = all.resolve(program.settings)
+			return program, nil
 		}
 	}
 	return supervisordConfig{}, fmt.Errorf(
 		"no readable supervisord configuration has the program %s: make sure that its autorestart is true", process)
+}
+
+// readIncluded adds the sections of the files that the [include] section names. dir is the main file's directory.
+func (all iniSections) readIncluded(dir string) {
+	patterns := strings.ReplaceAll(all["include"].settings["files"], "%(here)s", dir)
+	for pattern := range strings.FieldsSeq(expandINI(patterns)) {
+		if !filepath.IsAbs(pattern) {
+			pattern = filepath.Join(dir, pattern)
+		}
+
+		// Python negates a character class with "!", and its wildcards match no hidden file.
+		files, _ := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^"))
+		wantsHidden := filepath.Base(pattern)[0] == '.'
+		for _, file := range files {
+			hidden := filepath.Base(file)[0] == '.'
+			if !hidden || wantsHidden {
+				all.read(file) // ignore errors: the files of other services may be readable only by root
+			}
+		}
+	}
+}
+
+// resolve returns the settings of a section with those of [DEFAULT] added, and all values expanded.
+func (all iniSections) resolve(own map[string]string) map[string]string {
+	settings := map[string]string{}
+	maps.Copy(settings, all["DEFAULT"].settings)
+	maps.Copy(settings, own)
+
+	for key, value := range settings {
+		settings[key] = expandINI(value)
+	}
+	return settings
 }
 
 // programOf returns the entry of programs, a supervisord group's comma-separated list, to which process belongs. A
@@ -111,26 +134,36 @@ func expandINI(value string) string {
 // supervisordFiles returns the configuration files that a supervisord with the command line args tries, in order.
 func supervisordFiles(args []string) (files []string) {
 	for i, arg := range args {
-		var file string
-		var given bool
-		if long, ok := strings.CutPrefix(arg, "--"); ok {
-			long, file, _ = strings.Cut(long, "=")
-			given = len(long) > 1 && strings.HasPrefix("configuration", long) // options may be abbreviated
-		} else if strings.HasPrefix(arg, "-") {
-			// Short flags may be combined, as in -nc.
-			file, given = strings.CutPrefix(strings.TrimLeft(arg, "-nstk"), "c")
-		}
-		switch {
-		case given && file != "":
+		file, isOption := configOption(arg)
+		if isOption && file != "" {
 			return []string{file}
-		case given && i+1 < len(args):
+		}
+		if isOption && i+1 < len(args) {
 			return []string{args[i+1]}
-		case files == nil && filepath.Base(arg) == "supervisord":
+		}
+
+		// Without the option, supervisord first searches the prefix in which it is installed.
+		if files == nil && filepath.Base(arg) == "supervisord" {
 			prefix := filepath.Dir(filepath.Dir(arg))
 			files = []string{filepath.Join(prefix, "etc/supervisord.conf"), filepath.Join(prefix, "supervisord.conf")}
 		}
 	}
-	return append(files, "supervisord.conf", "etc/supervisord.conf", "/etc/supervisord.conf", "/etc/supervisor/supervisord.conf")
+	return append(files,
+		"supervisord.conf", "etc/supervisord.conf", "/etc/supervisord.conf", "/etc/supervisor/supervisord.conf")
+}
+
+// configOption reports whether arg is supervisord's option -c or --configuration. If so, file is the value in the same
+// argument, if any.
+func configOption(arg string) (file string, ok bool) {
+	if long, isLong := strings.CutPrefix(arg, "--"); isLong {
+		name, value, _ := strings.Cut(long, "=")
+		return value, len(name) > 1 && strings.HasPrefix("configuration", name) // options may be abbreviated
+	}
+	if strings.HasPrefix(arg, "-") {
+		// Short flags may be combined, as in -nc.
+		return strings.CutPrefix(strings.TrimLeft(arg, "-nstk"), "c")
+	}
+	return "", false
 }
 
 // iniSections are the sections of supervisord's files, by name.
@@ -143,41 +176,61 @@ func (all iniSections) read(path string) error {
 	if err != nil {
 		return err
 	}
-	settings := map[string]string{}
-	last := ""
+
+	settings := map[string]string{} // of the current section
+	lastKey := ""
 	lastIndent := 0
 	for line := range strings.Lines(string(text)) {
 		line = withoutComment(line)
 		trimmed := strings.TrimSpace(line)
+		if trimmed == "" {
+			continue
+		}
+
+		// A line with a deeper indentation continues the last value.
 		indent := len(line) - len(strings.TrimLeft(line, " \t"))
-		switch {
-		case trimmed == "":
-		case last != "" && indent > lastIndent:
-			settings[last] += " " + trimmed
-		case trimmed[0] == '[':
-			name, _, _ := strings.Cut(trimmed[1:], "]")
-			if kind, of, ok := strings.Cut(name, ":"); ok {
-				name = kind + ":" + strings.TrimSpace(of)
-			}
-			if settings, last = all[name].settings, ""; settings == nil {
-				settings = map[string]string{}
-			}
-			all[name] = supervisordConfig{section: name, file: path, settings: settings}
-		default:
-			if i := strings.IndexAny(trimmed, "=:"); i > 0 {
-				last = strings.ToLower(strings.TrimSpace(trimmed[:i]))
-				lastIndent = indent
-				settings[last] = strings.TrimSpace(trimmed[i+1:])
-			}
+		if lastKey != "" && indent > lastIndent {
+			settings[lastKey] += " " + trimmed
+			continue
+		}
+
+		if trimmed[0] == '[' {
+			settings = all.beginSection(trimmed, path)
+			lastKey = ""
+			continue
+		}
+
+		if i := strings.IndexAny(trimmed, "=:"); i > 0 {
+			lastKey = strings.ToLower(strings.TrimSpace(trimmed[:i]))
+			lastIndent = indent
+			settings[lastKey] = strings.TrimSpace(trimmed[i+1:])
 		}
 	}
 	return nil
 }
 
+// beginSection adds the section with a header such as "[program:app]" from the file at path, and returns its settings.
+// A section that exists already keeps them.
+func (all iniSections) beginSection(header, path string) map[string]string {
+	name, _, _ := strings.Cut(header[1:], "]")
+	if kind, instance, ok := strings.Cut(name, ":"); ok {
+		name = kind + ":" + strings.TrimSpace(instance)
+	}
+
+	settings := all[name].settings
+	if settings == nil {
+		settings = map[string]string{}
+	}
+	all[name] = supervisordConfig{section: name, file: path, settings: settings}
+	return settings
+}
+
 // withoutComment cuts a line at a ";" or "#" that stands first, or after white space.
 func withoutComment(line string) string {
 	for i, c := range line {
-		if (c == ';' || c == '#') && (i == 0 || line[i-1] == ' ' || line[i-1] == '\t') {
+		isMarker := c == ';' || c == '#'
+		startsWord := i == 0 || line[i-1] == ' ' || line[i-1] == '\t'
+		if isMarker && startsWord {
 			return line[:i]
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -56,42 +55,57 @@ func evidenceOf(interactive, orphan bool) evidence {
 	if !interactive {
 		e.openRC = startup.Getenv("RC_SVCNAME")
 	}
+
 	if supervisor.Restarts(e.parent) || interactive {
-		e.invocation, e.notify = false, false // these describe the unit in which the supervisor or terminal runs
-	} else if b, err := os.ReadFile("/proc/self/cgroup"); err == nil {
-		unit := supervisor.UnitOf(string(b))
+		// These describe the unit in which the supervisor or terminal runs.
+		e.invocation = false
+		e.notify = false
+	} else if cgroups, err := os.ReadFile("/proc/self/cgroup"); err == nil {
+		unit := supervisor.UnitOf(string(cgroups))
 		e.unit = unit.Name
 		e.user = unit.User
 	}
+
 	if interactive || orphan {
 		return e
 	}
-	for v, what := range map[string]string{
-		"KUBERNETES_SERVICE_HOST": "in a Kubernetes pod, whose new container would hold the old binary",
-		"SUPERVISOR_ENABLED":      "under supervisord, whose autorestart cannot be read",
-	} {
-		if startup.Getenv(v) != "" {
-			e.hints = append(e.hints, what)
-		}
+	if startup.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		e.hints = append(e.hints, "in a Kubernetes pod, whose new container would hold the old binary")
 	}
-	slices.Sort(e.hints)
+	if startup.Getenv("SUPERVISOR_ENABLED") != "" {
+		e.hints = append(e.hints, "under supervisord, whose autorestart cannot be read")
+	}
 	return e
 }
+
+// startedBySystemd reports whether e shows that systemd has started this process, as part of e.unit.
+func (e evidence) startedBySystemd() bool { return e.unit != "" && e.invocation }
 
 // checkHandOver returns an error if a supervisor, container or terminal would treat the exit of process pid after a
 // hand-over as the exit of the server. trust is HandOverConfig.Trust.
 func (e evidence) checkHandOver(pid int, trust bool) error {
-	switch {
-	case pid == 1:
+	if pid == 1 {
 		return needsExecError("this is process 1, and its container exits with it: restart by exec in place")
-	case e.unit != "" && e.invocation:
+	}
+	if e.startedBySystemd() {
 		if e.notify {
 			return nil
 		}
-		return fmt.Errorf("%s was started by systemd as %s without NOTIFY_SOCKET, and systemd cannot be notified of the successor: set Type=notify in the unit: %w", e.self, e.unit, errors.ErrUnsupported)
-	case (isSupervisor(e.parent) || e.containerMain) && !trust:
-		return needsExecError(e.parent + ", which supervises this process, would treat its exit as the server's exit: restart by exec in place, or set Trust if it tracks the successor")
-	case e.ownsTerminal && !trust:
+		return fmt.Errorf("%s was started by systemd as %s without NOTIFY_SOCKET, "+
+			"and systemd cannot be notified of the successor: set Type=notify in the unit: %w",
+			e.self, e.unit, errors.ErrUnsupported)
+	}
+
+	// Trust overrides the remaining checks.
+	if trust {
+		return nil
+	}
+	if isSupervisor(e.parent) || e.containerMain {
+		return needsExecError(e.parent +
+			", which supervises this process, would treat its exit as the server's exit: " +
+			"restart by exec in place, or set Trust if it tracks the successor")
+	}
+	if e.ownsTerminal {
 		return fixable{
 			error: fmt.Errorf("%s is the command of its terminal, which would close when it exits, and stop the successor: %w",
 				e.self, errors.ErrUnsupported),
@@ -112,7 +126,7 @@ func needsExecError(why string) error {
 // isUnsupervised reports whether no supervisor is detected that would restart this process.
 func isUnsupervised() bool {
 	e := gatherEvidence()
-	if e.unit != "" && e.invocation && os.Getppid() != 1 && e.parent != "systemd" {
+	if e.startedBySystemd() && os.Getppid() != 1 && e.parent != "systemd" {
 		// The unit may be unrelated to the server, such as that of the terminal in which it was started.
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
@@ -125,5 +139,8 @@ func isUnsupervised() bool {
 
 // isUnsupervised reports whether e shows no sign of a supervisor for process pid.
 func (e evidence) isUnsupervised(pid int) bool {
-	return pid != 1 && !(e.unit != "" && e.invocation) && !isSupervisor(e.parent) && len(e.hints) == 0
+	if pid == 1 || e.startedBySystemd() {
+		return false
+	}
+	return !isSupervisor(e.parent) && len(e.hints) == 0
 }

@@ -38,16 +38,17 @@ func (h *handOver) serveDuringWarmUp(ctx context.Context) error {
 	defer end()
 
 	helpers.Go(func() { h.yieldCommands(warmUp) })
-	helpers.Go(func() {
+	helpers.Go(func() { // heartbeats, so that the successor knows that this process still serves
 		for sleepContext(warmUp, parentSilence/10) == nil {
 			h.child.send([]byte{msgServing})
 		}
 	})
-	helpers.Go(func() {
+	helpers.Go(func() { // if this process can no longer serve, the successor must accept early
 		if h.awaitUnfit(warmUp) {
 			h.child.send([]byte{msgAccept})
 		}
 	})
+
 	return h.await(ctx, phase{
 		done: h.child.ready, before: "before it was ready", limit: h.c.ConfirmTimeout, setting: "ConfirmTimeout",
 	})

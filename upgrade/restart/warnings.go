@@ -32,24 +32,36 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 
 // trackingWarnings warns of supervisors that may lose track of the server in a hand-over, although Check passes.
 func trackingWarnings(ctx context.Context, trust bool) []error {
-	switch e := gatherEvidence(); {
-	case e.unit != "" && e.invocation:
-		if props, _ := unitProperties(ctx, e); props["ExitType"] == "cgroup" {
-			return []error{fixable{
-				error: fmt.Errorf("%s has ExitType=cgroup, so a crashed server is not restarted while an old process runs", e.unit),
-				text:  "Remove ExitType from the unit.",
-			}}
+	found := gatherEvidence()
+	if found.startedBySystemd() {
+		props, _ := unitProperties(ctx, found)
+		if props["ExitType"] != "cgroup" {
+			return nil
 		}
-	case e.openRC != "" && !trust && !isSupervisor(e.parent):
+		return []error{fixable{
+			error: fmt.Errorf("%s has ExitType=cgroup, so a crashed server is not restarted while an old process runs",
+				found.unit),
+			text: "Remove ExitType from the unit.",
+		}}
+	}
+
+	if trust {
+		return nil
+	}
+	if found.openRC != "" && !isSupervisor(found.parent) {
 		return []error{fixable{
 			error: fmt.Errorf("OpenRC tracks the service %q by a PID file, "+
-				"and loses it unless each new process writes that file", e.openRC),
+				"and loses it unless each new process writes that file", found.openRC),
 			text: "The application should restart by exec, or write its PID file and set HandOverConfig.Trust.",
 		}}
-	case e.parent == "" && e.parentPID > 1 && !trust && ofAnotherUser(e.parentPID):
+	}
+
+	parentUnknown := found.parent == "" && found.parentPID > 1
+	if parentUnknown && ofAnotherUser(found.parentPID) {
 		return []error{fixable{
-			error: fmt.Errorf("/proc hides the parent process %d; if that is a supervisor, it starts a second server", e.parentPID),
-			text:  "The application should restart by exec under a supervisor, and otherwise set HandOverConfig.Trust.",
+			error: fmt.Errorf("/proc hides the parent process %d; if that is a supervisor, it starts a second server",
+				found.parentPID),
+			text: "The application should restart by exec under a supervisor, and otherwise set HandOverConfig.Trust.",
 		}}
 	}
 	return nil
