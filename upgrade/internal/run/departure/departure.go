@@ -207,8 +207,9 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 
 	// The hook may return after it was abandoned, so it passes its resume function through a channel.
 	resumes := make(chan func(), 1)
+	noMoreResumes := sync.OnceFunc(func() { close(resumes) })
 	err := a.drainCalls.CallWithin(ctx, cutoff.ForcedDrain, limit, func(ctx context.Context) error {
-		defer close(resumes)
+		defer noMoreResumes()
 		resume, err := a.Drain(ctx)
 		if err == nil {
 			resumes <- resume
@@ -216,7 +217,7 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 		return err
 	})
 	if errors.Is(err, cutoff.ErrEarlierCall) { // the earlier call has its own undo
-		close(resumes)
+		noMoreResumes()
 	}
 
 	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
