@@ -102,10 +102,17 @@ func TestUnreadableFileIsNotRemembered(t *testing.T) {
 
 func TestMarkerIsFoundAcrossReads(t *testing.T) {
 	binary := Binary{Open: func() (io.ReadCloser, error) {
-		return io.NopCloser(iotest.OneByteReader(strings.NewReader("LEADERLEADERLAST_PROBE"))), nil
+		return io.NopCloser(iotest.OneByteReader(strings.NewReader(`json:"by_json:"by_zone,`))), nil
 	}}
 
-	if got, err := binary.Supports(Probe); !got || err != nil {
+	if got, err := binary.Supports(Waves); !got || err != nil {
 		t.Errorf("got %v, %v; want true", got, err)
+	}
+}
+
+// This test binary links the table of markers, as does a server that uses only package restart. Neither answers a probe.
+func TestTableDoesNotMarkItsOwnBinaryForProbes(t *testing.T) {
+	if got, err := (Binary{Path: os.Args[0]}).Supports(Probe); got || err != nil {
+		t.Errorf("got %v, %v; want false", got, err)
 	}
 }

@@ -3,6 +3,7 @@ package features
 import (
 	"bytes"
 	"io"
+	"strings"
 )
 
 // A marker is a string that every binary with a certain feature contains. A compressed binary hides it, and an
@@ -32,8 +33,10 @@ func markerOf(feature string) (m marker, ok bool) {
 		SocketAliases:    {text: `json:"socket_aliases`},
 		OptionalUpgrades: {text: "upgrades-enabled"},
 
-		Probe:         {text: "LEADERLAST_PROBE"},
 		BuildSettings: {text: "\nbuild\t-compiler="},
+
+		// As a constant, this would also be in a binary that uses only package restart, and get it started as a probe.
+		Probe: {text: strings.ToUpper("leaderlast_probe")},
 	}[feature]
 	return m, ok
 }
