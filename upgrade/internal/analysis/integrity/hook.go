@@ -44,10 +44,15 @@ func (h hook) Checksum(ctx context.Context, marker string) (replica.Checksum, er
 		return replica.Checksum{}, err
 	}
 
-	var scheme string
-	var sum []byte
-	err = h.calls.Call(ctx, cutoff.Checksum, func(ctx context.Context) (err error) {
-		scheme, sum, err = h.c.Checksum(ctx, at)
+	var checksum replica.Checksum
+	err = h.calls.Call(ctx, cutoff.Checksum, func(ctx context.Context) error {
+		scheme, sum, err := h.c.Checksum(ctx, at)
+		if err != nil {
+			return err
+		}
+
+		// Copy the sum before the next call can begin, since the application may reuse its buffer.
+		checksum, err = replica.NewChecksum(scheme, sum)
 		return err
 	})
 	switch {
@@ -55,10 +60,10 @@ func (h hook) Checksum(ctx context.Context, marker string) (replica.Checksum, er
 		return replica.Checksum{}, fmt.Errorf("its checksum is not ready: %w", err)
 	case err != nil:
 		return replica.Checksum{}, err
-	case len(sum) == 0:
+	case len(checksum.Sum) == 0:
 		return replica.Checksum{}, errors.New("its Checksum returned an empty sum")
 	}
-	return replica.NewChecksum(scheme, sum)
+	return checksum, nil
 }
 
 // awaitMarker waits until this member has applied the write of marker, and returns the revision of that write.
