@@ -2,7 +2,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -51,12 +50,16 @@ func FlagBool(cmd *cobra.Command, name string) bool {
 // An explicit zero is therefore returned as -1.
 func FlagSpan(cmd *cobra.Command, name string) (time.Duration, error) {
 	text := plaintext.Value(FlagText(cmd, name))
-	if d, ok := humanize.ParseSpan(text); ok {
-		return cmp.Or(d, -1), nil
-	} else if text != "" {
-		return 0, Usagef("--%s %s is not a duration from 0 to 365d, such as 90m, 12h or 3d", name, term.Quote(text))
+	span, ok := humanize.ParseSpan(text)
+	switch {
+	case ok && span == 0:
+		return -1, nil
+	case ok:
+		return span, nil
+	case text == "":
+		return 0, nil
 	}
-	return 0, nil
+	return 0, Usagef("--%s %s is not a duration from 0 to 365d, such as 90m, 12h or 3d", name, term.Quote(text))
 }
 
 // Fixed returns a shell completion function that offers the given words.

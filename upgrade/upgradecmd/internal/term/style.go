@@ -88,7 +88,8 @@ type View struct {
 
 // Clock formats t in the view's time zone, with the date unless it is today.
 func (v View) Clock(t time.Time) string {
-	t, now := t.In(v.Loc), v.Now.In(v.Loc)
+	t = t.In(v.Loc)
+	now := v.Now.In(v.Loc)
 	if t.YearDay() == now.YearDay() && t.Year() == now.Year() {
 		return t.Format("15:04:05")
 	}

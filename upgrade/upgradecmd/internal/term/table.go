@@ -1,6 +1,9 @@
 package term
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // A Table aligns rows in columns that are two spaces apart.
 type Table struct {
@@ -13,34 +16,37 @@ func (t *Table) Add(cells ...string) { t.rows = append(t.rows, cells) }
 
 // Lines returns the aligned rows.
 func (t *Table) Lines() []string {
-	var widths []int
-	for _, row := range t.rows {
-		for i, cell := range row {
-			if i == len(widths) {
-				n := 0
-				if i < len(t.Min) {
-					n = t.Min[i]
-				}
-				widths = append(widths, n)
-			}
-			widths[i] = max(widths[i], Width(cell))
-		}
-	}
+	widths := t.columnWidths()
+
 	lines := make([]string, 0, len(t.rows))
 	for _, row := range t.rows {
-		var b strings.Builder
-		for i, cell := range row {
-			if i > 0 {
-				b.WriteString("  ")
+		var line strings.Builder
+		for column, cell := range row {
+			if column > 0 {
+				line.WriteString("  ")
 			}
-			fill := strings.Repeat(" ", widths[i]-Width(cell))
-			if t.Right[i] {
-				b.WriteString(fill + cell)
+			padding := strings.Repeat(" ", widths[column]-Width(cell))
+			if t.Right[column] {
+				line.WriteString(padding + cell)
 			} else {
-				b.WriteString(cell + fill)
+				line.WriteString(cell + padding)
 			}
 		}
-		lines = append(lines, strings.TrimRight(b.String(), " "))
+		lines = append(lines, strings.TrimRight(line.String(), " "))
 	}
 	return lines
+}
+
+// columnWidths returns the width of each column: that of its widest cell, but at least its minimum.
+func (t *Table) columnWidths() []int {
+	widths := slices.Clone(t.Min)
+	for _, row := range t.rows {
+		for column, cell := range row {
+			if column == len(widths) {
+				widths = append(widths, 0)
+			}
+			widths[column] = max(widths[column], Width(cell))
+		}
+	}
+	return widths
 }

@@ -90,7 +90,16 @@ func (m Machine) colour(tty bool) bool {
 	case Enabled(m.Getenv("CLICOLOR_FORCE")), Enabled(m.Getenv("FORCE_COLOR")):
 		return true
 	}
-	return tty && m.Getenv("CLICOLOR") != "0" && m.Getenv("TERM") != "dumb" && (m.Getenv("TERM") != "" || runtime.GOOS == "windows")
+	return tty && m.Getenv("CLICOLOR") != "0" && m.supportsEscapes()
+}
+
+// supportsEscapes reports whether TERM describes a terminal that interprets escape sequences.
+func (m Machine) supportsEscapes() bool {
+	name := m.Getenv("TERM")
+	if name == "" {
+		return runtime.GOOS == "windows" // its consoles do not set TERM
+	}
+	return name != "dumb"
 }
 
 // utf8 reports whether the locale supports UTF-8. As usual, the first locale variable that is set decides.
@@ -106,9 +115,7 @@ func (m Machine) utf8() bool {
 
 // Live reports whether w supports a redrawn display, and the user has not disabled it with ACCESSIBLE.
 func (m Machine) Live(w Stream) bool {
-	term := m.Getenv("TERM")
-	known := term != "" && term != "dumb" || term == "" && runtime.GOOS == "windows"
-	return w.TTY && known && !Enabled(m.Getenv("ACCESSIBLE"))
+	return w.TTY && m.supportsEscapes() && !Enabled(m.Getenv("ACCESSIBLE"))
 }
 
 // Enabled reports whether the value of a boolean environment variable means true.

@@ -15,16 +15,18 @@ import (
 // characters whose width or direction may vary between terminals. It also hides the credentials in URLs.
 func Clean(s string) string {
 	s = secret.HideUsers(s)
-	if !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' }) {
+	needsCare := func(r rune) bool { return r < ' ' || r > '~' } // anything but printable ASCII
+	if !strings.ContainsFunc(s, needsCare) {
 		return s
 	}
+
 	var b strings.Builder
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
 		switch {
-		case r == utf8.RuneError && n <= 1:
+		case r == utf8.RuneError && n <= 1: // not valid UTF-8
 			fmt.Fprintf(&b, `\x%02x`, s[0])
-		case r >= ' ' && r <= '~':
+		case !needsCare(r):
 			b.WriteRune(r)
 		case r == '\n':
 			b.WriteString(`\n`)
@@ -151,32 +153,35 @@ func Cut(s string, n int) string {
 	if n <= 0 || Width(s) <= n {
 		return s
 	}
+
 	mark := "..."
 	if n <= len(mark) {
 		mark = ""
 	}
-	keep := n - len(mark)
-	esc := false
+
+	// Copy characters until the columns are used up. Color sequences, from ESC to "m", take none.
+	var kept strings.Builder
+	columnsLeft := n - len(mark)
+	inSequence := false
 	coloured := false
-	var b strings.Builder
 	for _, r := range s {
 		switch {
 		case r == '\x1b':
-			esc = true
+			inSequence = true
 			coloured = true
-		case esc:
-			esc = r != 'm'
-		case keep == 0:
+		case inSequence:
+			inSequence = r != 'm'
+		case columnsLeft == 0:
 			if coloured {
-				mark += SGRReset
+				mark += SGRReset // the original reset may be cut off
 			}
-			return strings.TrimRight(b.String(), " ") + mark
+			return strings.TrimRight(kept.String(), " ") + mark
 		default:
-			keep--
+			columnsLeft--
 		}
-		b.WriteRune(r)
+		kept.WriteRune(r)
 	}
-	return b.String()
+	return kept.String()
 }
 
 // CutMiddle shortens a text without colours to n columns, and keeps both of its ends.
@@ -195,7 +200,8 @@ func Flow(line string, n int) []string {
 	const gap = "   "
 	var lines []string
 	for i, part := range strings.Split(line, gap) {
-		switch last := len(lines) - 1; {
+		last := len(lines) - 1
+		switch {
 		case i == 0:
 			lines = append(lines, part)
 		case Width(lines[last])+len(gap)+Width(part) > n:
@@ -218,27 +224,34 @@ func Whole(text string) string { return strings.ReplaceAll(text, " ", glue) }
 func Wrap(first, hang, text string, n int) []string {
 	var lines []string
 	line := first
-	empty := true
-	for text = strings.TrimSpace(text); text != ""; {
-		gap := len(text) - len(strings.TrimLeft(text, " "))
-		end := strings.IndexByte(text[gap:], ' ')
-		if end < 0 {
-			end = len(text) - gap
-		}
-		blanks := text[:gap]
-		word := text[gap : gap+end]
-		text = text[gap+end:]
-		if !empty && Width(line)+gap+Width(word) > n {
+	firstWord := true
+	rest := strings.TrimSpace(text)
+	for rest != "" {
+		var blanks, word string
+		blanks, word, rest = cutWord(rest)
+
+		fits := Width(line)+len(blanks)+Width(word) <= n
+		if fits || firstWord {
+			line += blanks + word
+		} else {
 			lines = append(lines, line)
-			line = hang
-			blanks = ""
+			line = hang + word
 		}
-		line = line + blanks + word
-		empty = false
+		firstWord = false
 	}
 	lines = append(lines, strings.TrimRight(line, " "))
+
+	// The non-breaking spaces of Whole have served their purpose.
 	for i := range lines {
 		lines[i] = strings.ReplaceAll(lines[i], glue, " ")
 	}
 	return lines
+}
+
+// cutWord splits text into its leading spaces, the word after them, and the rest.
+func cutWord(text string) (blanks, word, rest string) {
+	trimmed := strings.TrimLeft(text, " ")
+	blanks = text[:len(text)-len(trimmed)]
+	word, _, _ = strings.Cut(trimmed, " ")
+	return blanks, word, trimmed[len(word):]
 }
