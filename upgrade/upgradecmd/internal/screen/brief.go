@@ -16,30 +16,42 @@ import (
 func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []string {
 	waves := wavesLines(v, s)
 	counts := countLines(v, s)
+
+	// Find the space for waves and tail. Until the run has ended, the smallest table comes first.
 	spare := height - len(head) - len(counts)
 	if !situation.Ended(s) {
 		spare -= len(rowLines(v, s, 0))
 	}
+
 	if len(waves)+len(tail) > spare {
 		tail = slices.DeleteFunc(tail, func(line string) bool { return line == "" })
 	}
 	for len(waves) > 0 && len(waves)+len(tail) > spare {
-		last := len(waves) - 1
-		for last > 0 && strings.HasPrefix(waves[last], " ") { // a wrapped line is dropped as a whole
-			last--
-		}
-		waves = waves[:last]
+		waves = withoutLastParagraph(waves)
 	}
+
 	lines := slices.Concat(head, waves, counts)
 	available := height - len(lines) - len(tail)
-	if available > minRows+2 { // with the head of the table, and the line that counts the others
+	const minTable = minRows + 2 // with the head of the table, and the line that counts the others
+	switch {
+	case available > minTable:
 		if rows := rowLines(v, s, available-1); len(rows) > 0 {
-			lines = append(append(lines, ""), rows...)
+			lines = append(lines, "")
+			lines = append(lines, rows...)
 		}
-	} else if !situation.Ended(s) { // the result names the members that have failed
+	case !situation.Ended(s): // afterwards, the result names the members that have failed
 		lines = append(lines, rowLines(v, s, available)...)
 	}
 	return append(lines, tail...)
+}
+
+// withoutLastParagraph drops the last line that is not indented, with the indented lines that continue it.
+func withoutLastParagraph(lines []string) []string {
+	start := len(lines) - 1
+	for start > 0 && strings.HasPrefix(lines[start], " ") {
+		start--
+	}
+	return lines[:start]
 }
 
 // Limits of a brief status in plain output.
@@ -65,29 +77,38 @@ func briefPlain(v term.View, s *api.Status) (members []api.StatusMember, more []
 // briefDataFiles summarizes the application data that a large cluster retains, with total sizes instead of paths: the
 // pre-upgrade copies, and newer data that was set aside when a rollback restored such a copy.
 func briefDataFiles(s *api.Status) (texts []string) {
-	var aside, copied []string
-	var asideSize, copiedSize int64
-	add := func(ids *[]string, size *int64, id string, files []api.DataFile) {
-		if len(files) > 0 {
-			*ids = append(*ids, term.Clean(id))
-		}
-		for _, f := range files {
-			*size += f.Size
-		}
-	}
+	var aside, copies dataTotal
 	for _, m := range s.Members {
 		if m.Data != nil {
-			add(&aside, &asideSize, m.ID, m.Data.Aside)
-			add(&copied, &copiedSize, m.ID, m.Data.Copies)
+			aside.add(m.ID, m.Data.Aside)
+			copies.add(m.ID, m.Data.Copies)
 		}
 	}
-	if len(aside) > 0 {
-		texts = append(texts, "data that was set aside on "+Abridged(aside)+", and exists nowhere else ("+term.SizeText(asideSize)+")")
+
+	if len(aside.members) > 0 {
+		texts = append(texts, fmt.Sprintf("data that was set aside on %s, and exists nowhere else (%s)",
+			Abridged(aside.members), term.SizeText(aside.size)))
 	}
-	if len(copied) > 0 {
-		texts = append(texts, "the copies of the data on "+CountOf(s, copied)+" ("+term.SizeText(copiedSize)+")")
+	if len(copies.members) > 0 {
+		texts = append(texts, fmt.Sprintf("the copies of the data on %s (%s)",
+			CountOf(s, copies.members), term.SizeText(copies.size)))
 	}
 	return texts
+}
+
+// A dataTotal sums up data files of one kind across members.
+type dataTotal struct {
+	members []string // those that have such files
+	size    int64
+}
+
+func (t *dataTotal) add(id string, files []api.DataFile) {
+	if len(files) > 0 {
+		t.members = append(t.members, term.Clean(id))
+	}
+	for _, f := range files {
+		t.size += f.Size
+	}
 }
 
 // screenRows returns how many lines an abridged screen may use, leaving one for the shell prompt.

@@ -23,15 +23,19 @@ type finding struct {
 // findings groups checks by ID, result and severity, ignoring each member's details. A problem that many members share
 // can then be printed once.
 func findings(checks []api.Check) []finding {
+	type kind struct{ id, result, severity string }
+
 	var list []finding
-	at := map[[3]string]int{}
+	indexOf := map[kind]int{}
 	for _, c := range checks {
-		key := [3]string{c.ID, string(c.Result), string(c.Severity)}
-		i, seen := at[key]
+		key := kind{c.ID, string(c.Result), string(c.Severity)}
+		i, seen := indexOf[key]
 		if !seen {
-			i, at[key], list = len(list), len(list), append(list, finding{Check: c})
+			i = len(list)
+			indexOf[key] = i
+			list = append(list, finding{Check: c})
 		}
-		list[i].on = append(list[i].on, member(c))
+		list[i].on = append(list[i].on, subjectOf(c))
 	}
 	return list
 }
@@ -53,44 +57,63 @@ func findingParts(checks []api.Check) (parts []string) {
 func briefProblems(v term.View, checks []api.Check) (lines []string) {
 	all := findings(checks)
 	for i, f := range all[:min(len(all), maxFindings)] {
-		c := f.Check
-		sign, verdict := checkVerdict(v, c)
-		head := sign + " " + Abridged(f.on) + "  " + term.Clean(c.ID) + "  "
-		if i > 0 || c.Result != api.Fail || c.Severity != api.Blocker {
-			lines = append(lines, term.Cut(head+term.Clean(c.Title), v.Width))
+		check := f.Check
+		sign, verdict := checkVerdict(v, check)
+		head := sign + " " + Abridged(f.on) + "  " + term.Clean(check.ID) + "  "
+
+		inFull := i == 0 && blocks(check)
+		if !inFull {
+			lines = append(lines, term.Cut(head+term.Clean(check.Title), v.Width))
 			continue
 		}
-		c.Title, c.Seen, c.Fix.Text = ServerText(v, c.Title), ServerText(v, c.Seen), ServerText(v, c.Fix.Text)
-		c.Fix.Where = shortID(term.Clean(c.Fix.Where))
-		c.Why = ""
-		lines = append(append(lines, term.Cut(head+verdict, v.Width)), CheckLines(v, c)[1:]...)
+
+		// The heading names all members, and replaces that of CheckLines.
+		details := CheckLines(v, abridgeCheck(v, check))[1:]
+		lines = append(lines, term.Cut(head+verdict, v.Width))
+		lines = append(lines, details...)
 	}
+
 	if more := len(all) - maxFindings; more > 0 {
 		lines = append(lines, "  ... and "+humanize.Count(more, "more check", "more checks")+"; see check --all")
 	}
 	return lines
 }
 
+// abridgeCheck returns c with shortened texts, and without its explanation.
+func abridgeCheck(v term.View, c api.Check) api.Check {
+	c.Title = ServerText(v, c.Title)
+	c.Seen = ServerText(v, c.Seen)
+	c.Fix.Text = ServerText(v, c.Fix.Text)
+	c.Fix.Where = shortID(term.Clean(c.Fix.Where))
+	c.Why = ""
+	return c
+}
+
 // checkedLines returns two lines that count the members of a large report by result and by version.
 func checkedLines(v term.View, r api.CheckReport) []string {
-	by := talliesOf(r.Checks)
+	tallies := talliesByMember(r.Checks)
 	asked := selfChecked(r.Checks)
+
 	results := counts{}
 	versions := counts{}
 	for _, m := range r.Members {
 		versions[VersionText(m.Version)]++
-		switch n := by[m.ID]; {
-		case n[2] > 0:
+		switch {
+		case tallies[m.ID].fail > 0:
 			results["not ready"]++
 		case !asked[m.ID]:
 			results["not asked"]++
-		case n[1] > 0:
+		case tallies[m.ID].warn > 0:
 			results["ready with warnings"]++
 		default:
 			results["ready"]++
 		}
 	}
-	return []string{"Members   " + strings.Join(results.parts("%d %s"), ", "), "Versions  " + oneLine(v, versions.parts("%d on %s"))}
+
+	return []string{
+		"Members   " + strings.Join(results.parts("%d %s"), ", "),
+		"Versions  " + oneLine(v, versions.parts("%d on %s")),
+	}
 }
 
 // briefReadyText summarizes the passed pre-upgrade checks of a large cluster, with counts instead of names. later lists
@@ -104,7 +127,8 @@ func briefReadyText(r api.CheckReport, later unasked) string {
 	if len(warned) == 0 {
 		return text
 	}
-	return text + ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + andMore(findingParts(warned), maxParts, ", ") + ")"
+	examples := andMore(findingParts(warned), maxParts, ", ")
+	return text + ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + examples + ")"
 }
 
 // briefChecks abridges the check results of a large cluster for scripts. It returns one example for each of the first
@@ -112,7 +136,8 @@ func briefReadyText(r api.CheckReport, later unasked) string {
 func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []string) {
 	all := findings(Problems(checks))
 	for _, f := range all[:min(len(all), plainRows)] {
-		f.Title, f.Seen = ServerText(v, f.Title), ServerText(v, f.Seen)
+		f.Title = ServerText(v, f.Title)
+		f.Seen = ServerText(v, f.Seen)
 		if len(f.on) > 1 {
 			f.Title += fmt.Sprintf("  also_on=%d", len(f.on)-1)
 		}
@@ -124,33 +149,32 @@ func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []str
 // briefSteps formats the upgrade plan of a large cluster as a short table. Members share a row if they have the same
 // version change and the same reason for their place in the order.
 func briefSteps(v term.View, p *api.PlanReport) []string {
-	var ways [][3]string
-	who := map[[3]string][]string{}
-	for _, step := range p.Steps {
-		way := [3]string{VersionText(step.From), VersionText(step.To), term.Clean(step.Because)}
-		if who[way] == nil {
-			ways = append(ways, way)
-		}
-		who[way] = append(who[way], term.Clean(step.Member))
-	}
-	const most = 4 // rows; the last is the leader's
+	groups := groupSteps(p.Steps)
+
+	// A long table keeps its first rows and its last, which is the leader's.
+	const firstRows = 3
 	hidden := 0
-	t := term.Table{}
-	t.Add("MEMBERS", "NOW", "THEN", "BECAUSE")
-	for i, way := range ways {
-		name := fmt.Sprintf("%d x", len(who[way]))
-		if len(who[way]) == 1 {
-			name = shortID(who[way][0])
+	if len(groups) > firstRows+2 { // hiding a single row would save no line
+		last := len(groups) - 1
+		for _, group := range groups[firstRows:last] {
+			hidden += len(group.members)
 		}
-		if len(ways) > most+1 && i >= most-1 && i < len(ways)-1 {
-			hidden += len(who[way])
-			continue
-		}
-		t.Add(name, shortID(way[0]), shortID(way[1]), way[2])
+		groups = slices.Delete(groups, firstRows, last)
 	}
-	lines := t.Lines()
+
+	var table term.Table
+	table.Add("MEMBERS", "NOW", "THEN", "BECAUSE")
+	for _, group := range groups {
+		name := fmt.Sprintf("%d x", len(group.members))
+		if len(group.members) == 1 {
+			name = shortID(group.members[0])
+		}
+		table.Add(name, shortID(group.from), shortID(group.to), group.because)
+	}
+
+	lines := table.Lines()
 	if hidden > 0 {
-		lines = slices.Insert(lines, most, fmt.Sprintf("... and %d more; see --all", hidden))
+		lines = slices.Insert(lines, len(lines)-1, fmt.Sprintf("... and %d more; see --all", hidden))
 	}
 	for i := range lines {
 		lines[i] = term.Cut(lines[i], v.Width)
@@ -158,12 +182,40 @@ func briefSteps(v term.View, p *api.PlanReport) []string {
 	return lines
 }
 
+// A stepKind is a version change, and the reason for its place in the order.
+type stepKind struct{ from, to, because string }
+
+// A stepGroup holds the members of a plan whose steps are of one kind.
+type stepGroup struct {
+	stepKind
+	members []string
+}
+
+// groupSteps groups the steps of a plan by kind, in order of first appearance.
+func groupSteps(steps []api.PlanStep) []stepGroup {
+	var groups []stepGroup
+	indexOf := map[stepKind]int{}
+	for _, step := range steps {
+		kind := stepKind{from: VersionText(step.From), to: VersionText(step.To), because: term.Clean(step.Because)}
+		i, seen := indexOf[kind]
+		if !seen {
+			i = len(groups)
+			indexOf[kind] = i
+			groups = append(groups, stepGroup{stepKind: kind})
+		}
+		groups[i].members = append(groups[i].members, term.Clean(step.Member))
+	}
+	return groups
+}
+
 // plannedZones returns a line that counts the members of an upgrade plan by availability zone. It returns "" for a
 // small cluster, or if no member has a zone.
 func plannedZones(v term.View, p *api.PlanReport) string {
-	if len(p.Steps) <= situation.MaxListed || !slices.ContainsFunc(p.Steps, func(step api.PlanStep) bool { return step.Zone != "" }) {
+	hasZone := func(step api.PlanStep) bool { return step.Zone != "" }
+	if len(p.Steps) <= situation.MaxListed || !slices.ContainsFunc(p.Steps, hasZone) {
 		return ""
 	}
+
 	zones := counts{}
 	for _, step := range p.Steps {
 		zones[zoneText(step.Zone)]++

@@ -20,49 +20,76 @@ func verdictText(a tracking.Analysis) string {
 func canaryLines(v term.View, s *api.Status) []string {
 	if s.Analysis == nil {
 		return nil
-	} else if v.Plain {
+	}
+	if v.Plain {
 		return []string{canaryPlain(v, *s.Analysis)}
 	}
+
 	const indent = "         "
-	a, head := s.Analysis.Evidence, verdictText(s.Analysis.Evidence)
-	if a.Verdict == tracking.VerdictFailed || a.Verdict == tracking.VerdictDegraded {
-		head = v.Red(head)
-	}
-	if !situation.Single(s) {
-		head += " on " + shortID(term.Clean(a.Member))
-	}
-	if head += ": "; a.Verdict == tracking.VerdictNotJudged { // the text has these words
-		head = ""
-	}
-	lines := term.Wrap("Canary   ", indent, head+term.Clean(a.Version+" "+a.Text), v.Width)
+	evidence := s.Analysis.Evidence
+	text := verdictPrefix(v, s) + term.Clean(evidence.Version+" "+evidence.Text)
+	lines := term.Wrap("Canary   ", indent, text, v.Width)
 	if s.Analysis.Route != "" {
 		lines = append(lines, indent+"worst route: "+term.Clean(s.Analysis.Route))
 	}
-	if !situation.HasTraffic(a) {
+
+	if !situation.HasTraffic(evidence) {
 		return lines
-	} else if v.Brief {
-		return append(lines, term.Wrap(indent, indent, situation.Comparison(a), v.Width)...)
 	}
-	t := term.Table{Right: map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true, 6: true}}
-	t.Add(indent, "PERIOD", "REQUESTS", "PER SEC", "ERRORS", "REJECTED", "LATENCY")
-	for i, traffic := range []tracking.Traffic{a.Before, a.After} {
-		f := situation.FiguresOf(traffic)
+	if v.Brief {
+		return append(lines, term.Wrap(indent, indent, situation.Comparison(evidence), v.Width)...)
+	}
+	return append(lines, trafficTable(indent, evidence)...)
+}
+
+// verdictPrefix returns the words that introduce the result of canary analysis, such as "degraded on m2: ".
+func verdictPrefix(v term.View, s *api.Status) string {
+	evidence := s.Analysis.Evidence
+	if evidence.Verdict == tracking.VerdictNotJudged {
+		return "" // the text of the result has these words
+	}
+
+	prefix := verdictText(evidence)
+	if evidence.Verdict == tracking.VerdictFailed || evidence.Verdict == tracking.VerdictDegraded {
+		prefix = v.Red(prefix)
+	}
+	if !situation.Single(s) {
+		prefix += " on " + shortID(term.Clean(evidence.Member))
+	}
+	return prefix + ": "
+}
+
+// trafficTable compares the traffic before and after the restart.
+func trafficTable(indent string, a tracking.Analysis) []string {
+	table := term.Table{Right: map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true, 6: true}}
+	table.Add(indent, "PERIOD", "REQUESTS", "PER SEC", "ERRORS", "REJECTED", "LATENCY")
+
+	addRow := func(label string, traffic tracking.Traffic) {
 		period := term.SpanText(time.Duration(traffic.Seconds) * time.Second)
-		t.Add(indent+[]string{"before", "after"}[i], period, fmt.Sprint(traffic.Requests), f.Rate, f.Errors, f.Rejected,
-			f.Latency)
+		figures := situation.FiguresOf(traffic)
+		table.Add(indent+label, period, fmt.Sprint(traffic.Requests),
+			figures.Rate, figures.Errors, figures.Rejected, figures.Latency)
 	}
-	return append(lines, t.Lines()...)
+	addRow("before", a.Before)
+	addRow("after", a.After)
+	return table.Lines()
+}
+
+// trafficPlain formats traffic as key=value pairs, whose keys begin with period.
+func trafficPlain(period string, traffic tracking.Traffic) string {
+	return fmt.Sprintf("  %s_seconds=%d", period, traffic.Seconds) +
+		fmt.Sprintf("  %s_requests=%d", period, traffic.Requests) +
+		fmt.Sprintf("  %s_errors=%d", period, traffic.Failed) +
+		fmt.Sprintf("  %s_rejected=%d", period, traffic.Rejected) +
+		fmt.Sprintf("  %s_latency_ms=%.1f", period, traffic.Latency.Seconds()*1000)
 }
 
 // canaryPlain formats the result of canary analysis as one line of key=value pairs.
 func canaryPlain(v term.View, s api.StatusAnalysis) string {
 	a := s.Evidence
 	line := "canary=" + term.Clean(a.Verdict) + "  on=" + term.Clean(a.Member) + "  version=" + term.Clean(a.Version)
-	for i, t := range []tracking.Traffic{a.Before, a.After} {
-		line += fmt.Sprintf("  %[1]s_seconds=%[2]d  %[1]s_requests=%[3]d  %[1]s_errors=%[4]d  %[1]s_rejected=%[5]d"+
-			"  %[1]s_latency_ms=%.1[6]f", []string{"before", "after"}[i], t.Seconds, t.Requests, t.Failed, t.Rejected,
-			t.Latency.Seconds()*1000)
-	}
+	line += trafficPlain("before", a.Before)
+	line += trafficPlain("after", a.After)
 	line += fmt.Sprintf("  degraded=%d  deferred=%d  held=%t", len(s.Degraded), len(s.Deferred), s.Held)
 	if s.Alarm != "" {
 		line += "  alarm=" + term.Quote(ServerText(v, s.Alarm))

@@ -63,37 +63,47 @@ func ExpiryText(at time.Time) string {
 	return at.UTC().Format(time.DateOnly)
 }
 
-// member returns the ID of the member that c concerns, or "--" for a check of the archive or the whole cluster.
-func member(c api.Check) string {
+// subjectOf returns the ID of the member that c concerns, or "--" for a check of the archive or the whole cluster.
+func subjectOf(c api.Check) string {
 	return cmp.Or(term.Clean(c.Member), "--")
 }
 
-// tally counts the pre-upgrade checks that passed, that only warn, and that block the upgrade. It ignores those that
-// were not run.
-func tally(checks []api.Check) (pass, warn, fail int) {
-	for _, c := range checks {
-		switch {
-		case c.Result == api.NotRun:
-		case c.Result == api.Pass:
-			pass++
-		case c.Result == api.Fail && c.Severity == api.Blocker:
-			fail++
-		default:
-			warn++
-		}
+// blocks reports whether c has failed and prevents the upgrade.
+func blocks(c api.Check) bool { return c.Result == api.Fail && c.Severity == api.Blocker }
+
+// A tally counts the pre-upgrade checks that passed, that only warn, and that block the upgrade.
+type tally struct{ pass, warn, fail int }
+
+// plus returns t with c counted, unless c was not run.
+func (t tally) plus(c api.Check) tally {
+	switch {
+	case c.Result == api.NotRun:
+	case c.Result == api.Pass:
+		t.pass++
+	case blocks(c):
+		t.fail++
+	default:
+		t.warn++
 	}
-	return pass, warn, fail
+	return t
 }
 
-// talliesOf returns the numbers of passed, warning and failed checks for each member.
-func talliesOf(checks []api.Check) map[string][3]int {
-	by := map[string][3]int{}
-	for i, c := range checks {
-		n := by[c.Member]
-		pass, warn, fail := tally(checks[i : i+1])
-		by[c.Member] = [...]int{n[0] + pass, n[1] + warn, n[2] + fail}
+// tallyOf counts all of checks.
+func tallyOf(checks []api.Check) tally {
+	var total tally
+	for _, c := range checks {
+		total = total.plus(c)
 	}
-	return by
+	return total
+}
+
+// talliesByMember counts the checks of each member.
+func talliesByMember(checks []api.Check) map[string]tally {
+	tallies := map[string]tally{}
+	for _, c := range checks {
+		tallies[c.Member] = tallies[c.Member].plus(c)
+	}
+	return tallies
 }
 
 // remoteChecks lists the checks that one member performs about another.
@@ -113,30 +123,44 @@ func selfChecked(checks []api.Check) map[string]bool {
 
 // mergeIdentical merges checks that differ only in member and time into one that lists all their members.
 func mergeIdentical(checks []api.Check) []api.Check {
-	var list []api.Check
-	var who, where [][]string
-	at := map[api.Check]int{}
+	var groups [][]api.Check
+	indexOf := map[api.Check]int{}
 	for _, c := range checks {
-		same := c
-		same.Member = ""
-		same.Fix.Where = ""
-		same.At = time.Time{}
-		i, seen := at[same]
-		if !seen || c.Member == "" {
-			i = len(list)
-			at[same] = len(list)
-			list = append(list, c)
-			who = append(who, nil)
-			where = append(where, nil)
+		key := c
+		key.Member = ""
+		key.Fix.Where = ""
+		key.At = time.Time{}
+
+		i, seen := indexOf[key]
+		if !seen || c.Member == "" { // a check of the archive or the cluster has no member to add to a list
+			i = len(groups)
+			indexOf[key] = i
+			groups = append(groups, nil)
 		}
-		if who[i] = append(who[i], c.Member); c.Fix.Where != "" {
-			where[i] = append(where[i], c.Fix.Where)
+		groups[i] = append(groups[i], c)
+	}
+
+	var merged []api.Check
+	for _, group := range groups {
+		merged = append(merged, mergeChecks(group))
+	}
+	return merged
+}
+
+// mergeChecks returns the first check of group, with the members of all, and all places at which to apply the fix.
+func mergeChecks(group []api.Check) api.Check {
+	var members, places []string
+	for _, c := range group {
+		members = append(members, c.Member)
+		if c.Fix.Where != "" {
+			places = append(places, c.Fix.Where)
 		}
 	}
-	for i := range list {
-		list[i].Member, list[i].Fix.Where = strings.Join(who[i], " "), strings.Join(where[i], " ")
-	}
-	return list
+
+	merged := group[0]
+	merged.Member = strings.Join(members, " ")
+	merged.Fix.Where = strings.Join(places, " ")
+	return merged
 }
 
 // Problems returns the checks that failed or were skipped, with the blocking ones first.
@@ -145,7 +169,7 @@ func Problems(checks []api.Check) []api.Check {
 	for _, c := range checks {
 		switch {
 		case c.Result == api.Pass, c.Result == api.NotRun:
-		case c.Result == api.Fail && c.Severity == api.Blocker:
+		case blocks(c):
 			blocking = append(blocking, c)
 		default:
 			rest = append(rest, c)
@@ -164,14 +188,13 @@ func needsOtherRelease(checks []api.Check) bool {
 
 // AgainLine suggests repeating the command in words after a fix, or using another release if this one cannot pass.
 func AgainLine(v term.View, checks []api.Check, words ...string) string {
-	if needsOtherRelease(checks) {
-		verb := []string{words[0], "FILE"}
-		if words[0] != "check" && words[0] != "plan" {
-			verb = verb[1:]
-		}
-		return "With another release:  " + v.Hint(verb...)
+	if !needsOtherRelease(checks) {
+		return "Then try again:  " + v.Hint(words...)
 	}
-	return "Then try again:  " + v.Hint(words...)
+	if command := words[0]; command == "check" || command == "plan" {
+		return "With another release:  " + v.Hint(command, "FILE")
+	}
+	return "With another release:  " + v.Hint("FILE")
 }
 
 // ProblemLines formats failed checks, starting with a blank line.
@@ -181,7 +204,8 @@ func ProblemLines(v term.View, checks []api.Check) []string {
 	}
 	var lines []string
 	for _, c := range mergeIdentical(checks) {
-		lines = append(append(lines, ""), CheckLines(v, c)...)
+		lines = append(lines, "")
+		lines = append(lines, CheckLines(v, c)...)
 	}
 	return lines
 }
@@ -195,60 +219,62 @@ func noteLines(v term.View, r api.CheckReport) (lines []string) {
 	for _, f := range findings(notes) {
 		label := "Note: "
 		if len(r.Members) > 1 {
-			label = "Note on " + member(f.Check) + ": "
+			label = "Note on " + subjectOf(f.Check) + ": "
 		}
+		text := term.Clean(strings.TrimSpace(f.Title + " " + f.Fix.Text))
 		lines = append(lines, "")
-		lines = append(lines, term.Wrap("", "  ", label+term.Clean(strings.TrimSpace(f.Title+" "+f.Fix.Text)), v.Width)...)
+		lines = append(lines, term.Wrap("", "  ", label+text, v.Width)...)
 	}
 	return lines
 }
 
 // checkVerdict returns the symbol and the consequence to display for a check that did not pass.
 func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
-	sign = v.Yellow("!")
-	verdict = "does not block"
 	switch {
 	case c.Result == api.NotRun:
-		sign = v.Yellow("?")
-		verdict = "could not be checked"
+		return v.Yellow("?"), "could not be checked"
 	case c.Result == api.Skipped && c.Severity == api.Warning:
-		verdict = "would be a warning; skipped at your request"
+		return v.Yellow("!"), "would be a warning; skipped at your request"
 	case c.Result == api.Skipped:
-		verdict = "would block; skipped at your request"
+		return v.Yellow("!"), "would block; skipped at your request"
 	case c.Severity == api.Blocker:
-		sign = v.Failed()
-		verdict = "blocks the upgrade"
+		return v.Failed(), "blocks the upgrade"
 	}
-	return sign, verdict
+	return v.Yellow("!"), "does not block"
 }
 
 // CheckLines formats one check that did not pass, with its finding, explanation and fix.
 func CheckLines(v term.View, c api.Check) []string {
+	const indent = "      "
 	sign, verdict := checkVerdict(v, c)
-	lines := []string{sign + " " + member(c) + "  " + term.Clean(c.ID) + "  " + verdict}
-	lines = append(lines, term.Wrap("      ", "      ", term.Clean(c.Title), v.Width)...)
-	say := func(word, text string) {
+	lines := []string{sign + " " + subjectOf(c) + "  " + term.Clean(c.ID) + "  " + verdict}
+	lines = append(lines, term.Wrap(indent, indent, term.Clean(c.Title), v.Width)...)
+
+	addDetail := func(label, text string) {
 		if text != "" {
-			lines = append(lines, term.Wrap("      "+term.Pad(word, 4)+"  ", "            ", term.Clean(text), v.Width)...)
+			lines = append(lines, term.Wrap(indent+term.Pad(label, 6), indent+indent, term.Clean(text), v.Width)...)
 		}
 	}
-	say("seen", c.Seen)
-	say("why", c.Why)
+	addDetail("seen", c.Seen)
+	addDetail("why", c.Why)
+
 	where := ""
 	if c.Fix.Where != "" {
 		where = "on " + c.Fix.Where + ":  "
 	}
 	if c.Fix.Command != "" {
-		lines = append(lines, "      fix   "+term.Clean(where+c.Fix.Command)) // not wrapped, so that it can be pasted
-		say("", c.Fix.Text)
+		// The command is not wrapped, so that it can be pasted.
+		lines = append(lines, indent+"fix   "+term.Clean(where+c.Fix.Command))
+		addDetail("", c.Fix.Text)
 	} else {
-		say("fix", strings.TrimSpace(where+c.Fix.Text))
+		addDetail("fix", strings.TrimSpace(where+c.Fix.Text))
 	}
+
 	if c.ID == api.CheckCounter && c.Result == api.Fail {
-		say("or", "to downgrade, pack the old version again with a higher --counter")
+		addDetail("or", "to downgrade, pack the old version again with a higher --counter")
 	}
-	if c.Result == api.Fail && c.Severity == api.Blocker && c.Skippable {
-		say("or", "skip it: --skip-check "+c.ID)
+	if blocks(c) && c.Skippable {
+		addDetail("or", "skip it: --skip-check "+c.ID)
 	}
 	return lines
 }

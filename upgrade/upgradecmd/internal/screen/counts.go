@@ -82,17 +82,22 @@ func censusOf(s *api.Status) census {
 		c.versions[VersionOf(&m)]++
 		c.states[stateWord(s, &m)]++
 		c.zones[zone]++
+
+		inFlight := situation.InFlight(m.State)
 		switch {
-		case situation.InFlight(m.State) && !situation.Idle(*s):
+		case inFlight && !situation.Idle(*s):
 			c.inFlight++
 			c.busyIn[zone]++
 		case !m.Healthy:
 			c.silent++
 		}
-		if s.Run != nil && m.Version == s.Run.To && !situation.InFlight(m.State) {
+
+		onTarget := s.Run != nil && m.Version == s.Run.To
+		if onTarget && !inFlight {
 			c.doneIn[zone]++
 		}
 	}
+
 	if !hasZones(s) {
 		c.zones = nil
 	}
@@ -101,18 +106,23 @@ func censusOf(s *api.Status) census {
 
 // statesText formats the number of members in each state, such as "3 done, 1 in flight, 5 pending".
 func (c census) statesText() string {
-	left := maps.Clone(c.states)
-	parts := []string(nil)
-	maps.DeleteFunc(left, func(state string, _ int) bool {
+	// The steps of a turn count as one state, and unresponsive members are reported at the end.
+	remaining := maps.Clone(c.states)
+	maps.DeleteFunc(remaining, func(state string, _ int) bool {
 		return situation.InFlight(state) || state == preparing || state == "silent"
 	})
-	left["in flight"] = c.inFlight
-	for _, state := range slices.Concat([]string{"done", "in flight", "pending", "skipped", "failed"}, left.keys()) {
-		if left[state] > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", left[state], state))
+	remaining["in flight"] = c.inFlight
+
+	// The usual states have a fixed order, and any others follow.
+	order := slices.Concat([]string{"done", "in flight", "pending", "skipped", "failed"}, remaining.keys())
+	var parts []string
+	for _, state := range order {
+		if remaining[state] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", remaining[state], state))
 		}
-		delete(left, state)
+		delete(remaining, state) // order may have it twice
 	}
+
 	text := strings.Join(parts, ", ")
 	if c.silent > 0 {
 		text += fmt.Sprintf("; %d not answering", c.silent)
@@ -156,21 +166,25 @@ func countsPlain(v term.View, s *api.Status) (lines []string) {
 		return nil
 	}
 	c := censusOf(s)
-	add := func(word string, of counts) {
-		keys := of.keys()
-		for i, key := range keys {
-			if v.Brief && i == situation.MaxListed {
-				word += fmt.Sprintf("  more=%d", len(keys)-i)
-				break
-			}
-			word += fmt.Sprintf("  %s=%d", strings.ReplaceAll(key, " ", `\x20`), of[key])
-		}
-		if len(keys) > 0 {
-			lines = append(lines, word)
+	add := func(label string, of counts) {
+		if len(of) > 0 {
+			lines = append(lines, label+of.pairs(v))
 		}
 	}
 	add("states", c.states)
 	add("versions", c.versions)
 	add("zones", c.zones)
 	return lines
+}
+
+// pairs formats c as key=value pairs, each after a gap. Abridged output has the largest few, and counts the others.
+func (c counts) pairs(v term.View) string {
+	text := ""
+	for i, key := range c.keys() {
+		if v.Brief && i == situation.MaxListed {
+			return text + fmt.Sprintf("  more=%d", len(c)-i)
+		}
+		text += fmt.Sprintf("  %s=%d", strings.ReplaceAll(key, " ", `\x20`), c[key])
+	}
+	return text
 }

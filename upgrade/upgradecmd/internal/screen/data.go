@@ -18,22 +18,26 @@ func onMember(s *api.Status, m *api.StatusMember) string {
 // dataLines describes what happened to the data of members that rolled back. Abridged output shows one member,
 // preferring one whose data was not simply kept.
 func dataLines(v term.View, s *api.Status) (lines []string) {
-	var grave, kept []string
+	var first, last []string
 	for _, m := range s.Members {
 		if m.Data == nil || m.Data.Outcome == "" {
 			continue
 		}
+
 		text := term.Clean(m.Data.Text)
 		if !situation.Single(s) {
 			text = term.Clean(m.ID) + ": " + text
 		}
-		if v.Brief && m.Data.Outcome == tracking.DataKept { // only the first is shown
-			kept = append(kept, text)
+
+		// Abridged output shows only the first text, so the harmless outcome goes last.
+		if v.Brief && m.Data.Outcome == tracking.DataKept {
+			last = append(last, text)
 		} else {
-			grave = append(grave, text)
+			first = append(first, text)
 		}
 	}
-	for _, text := range FirstOf(v, append(grave, kept...)) {
+
+	for _, text := range FirstOf(v, append(first, last...)) {
 		lines = append(lines, Row(v, "data", text)...)
 	}
 	return lines
@@ -76,25 +80,28 @@ func dataFileLines(v term.View, s *api.Status) (lines []string) {
 
 // dataPlain returns key=value lines for the members' retained data files, and for their data's state after a rollback.
 func dataPlain(v term.View, s *api.Status) (lines []string) {
-	for _, m := range s.Members {
-		d, who := m.Data, "member="+term.Clean(m.ID)
-		if d == nil || v.Brief {
-			continue
-		}
-		if d.Outcome != "" {
-			lines = append(lines, "data "+who+" outcome="+term.Clean(d.Outcome)+" text="+term.Quote(d.Text))
-		}
-		for _, f := range d.Aside {
-			lines = append(lines, "aside "+who+" written="+term.Stamp(f.Written)+" path="+term.Quote(f.Path))
-		}
-		for _, f := range d.Copies {
-			lines = append(lines, "copy "+who+" version="+term.Clean(f.Version)+
-				" written="+term.Stamp(f.Written)+" path="+term.Quote(f.Path))
-		}
-	}
 	if v.Brief {
 		for _, text := range briefDataFiles(s) {
 			lines = append(lines, "kept "+text)
+		}
+		return lines
+	}
+
+	for _, m := range s.Members {
+		if m.Data == nil {
+			continue
+		}
+
+		who := "member=" + term.Clean(m.ID)
+		if m.Data.Outcome != "" {
+			lines = append(lines, "data "+who+" outcome="+term.Clean(m.Data.Outcome)+" text="+term.Quote(m.Data.Text))
+		}
+		for _, f := range m.Data.Aside {
+			lines = append(lines, "aside "+who+" written="+term.Stamp(f.Written)+" path="+term.Quote(f.Path))
+		}
+		for _, f := range m.Data.Copies {
+			lines = append(lines, "copy "+who+" version="+term.Clean(f.Version)+
+				" written="+term.Stamp(f.Written)+" path="+term.Quote(f.Path))
 		}
 	}
 	return lines
@@ -105,10 +112,14 @@ func dataPlain(v term.View, s *api.Status) (lines []string) {
 // will not check that it can read the current data.
 func RollbackData(s *api.Status, to string, restore bool) (texts []string) {
 	for _, m := range s.Members {
-		switch copy := m.Data.CopyFor(to); {
-		case m.Data == nil || deref(m.Previous) != to:
-		case restore && copy != nil:
-			texts = append(texts, RestoreText(onMember(s, &m), *copy))
+		if m.Data == nil || deref(m.Previous) != to {
+			continue
+		}
+
+		dataCopy := m.Data.CopyFor(to)
+		switch {
+		case restore && dataCopy != nil:
+			texts = append(texts, RestoreText(onMember(s, &m), *dataCopy))
 		case !restore && m.Data.PreviousUnchecked:
 			texts = append(texts, term.Clean(to)+onMember(s, &m)+
 				" has an earlier version of the library, and does not check the data at its start.")

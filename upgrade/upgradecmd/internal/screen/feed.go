@@ -82,24 +82,36 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 	if f == nil {
 		return nil
 	}
+
 	lines := feedHead(v, f)
-	w := f.Waiting
-	d := f.Download
+	waiting := f.Waiting
+	download := f.Download
 	switch {
-	case w == nil:
+	case waiting == nil:
 		return append(lines, labelled(v, "Updates", "an automatic download or update is about to start")...)
-	case f.Problem != nil && w.Reason == f.Problem.Reason:
-		return lines
+	case waitsForProblem(f):
+		return lines // the head has the problem
 	case situation.FeedBlocked(*f) != nil:
-		return append(lines, whyLines(v, "BLOCKED", w)...)
-	case w.Reason == reasons.TriedBefore:
-		return append(lines, whyLines(v, "HELD", w)...)
-	case w.Reason == reasons.Downloading && d != nil:
-		return append(lines, labelled(v, "Updates", term.Clean(w.Message)+", "+term.SizeOf(d.Received, d.Size))...)
-	case d != nil && d.Failed != nil && d.Version == f.Latest && d.Failed.Reason != w.Reason:
-		lines = append(lines, labelled(v, "Download", term.Clean(d.Failed.Message+" ("+d.Failed.Reason+")"))...)
+		return append(lines, whyLines(v, "BLOCKED", waiting)...)
+	case waiting.Reason == reasons.TriedBefore:
+		return append(lines, whyLines(v, "HELD", waiting)...)
+	case waiting.Reason == reasons.Downloading && download != nil:
+		text := term.Clean(waiting.Message) + ", " + term.SizeOf(download.Received, download.Size)
+		return append(lines, labelled(v, "Updates", text)...)
 	}
-	return append(lines, whyLines(v, "Updates", w)...)
+
+	// Mention a failed download of the latest release, unless the wait already has that reason.
+	latestFailed := download != nil && download.Failed != nil && download.Version == f.Latest
+	if latestFailed && download.Failed.Reason != waiting.Reason {
+		text := term.Clean(download.Failed.Message + " (" + download.Failed.Reason + ")")
+		lines = append(lines, labelled(v, "Download", text)...)
+	}
+	return append(lines, whyLines(v, "Updates", waiting)...)
+}
+
+// waitsForProblem reports whether updates wait because of the problem with reading the feed.
+func waitsForProblem(f *api.StatusFeed) bool {
+	return f.Waiting != nil && f.Problem != nil && f.Waiting.Reason == f.Problem.Reason
 }
 
 // maxShown is how many releases available shows.
@@ -109,33 +121,28 @@ const maxShown = 10
 func AvailableText(v term.View, f api.StatusFeed) []string {
 	lines := FeedLines(v, &f)
 	if f.Withdrawn != "" {
-		text := term.Clean(f.Withdrawn) + "; it is running here. Roll back, or install a fixed release; see:  " + v.Hint("status")
+		text := term.Clean(f.Withdrawn) + "; it is running here. Roll back, or install a fixed release; see:  " +
+			v.Hint("status")
 		lines = append(labelled(v, "ALERT", text), lines...)
 	}
-	if all := slices.Sorted(maps.Keys(f.WithdrawnReleases)); len(all) > 0 {
-		lines = append(lines, labelled(v, "Avoid", "withdrawn releases: "+andMore(Cleaned(all), maxShown, ", "))...)
+	if len(f.WithdrawnReleases) > 0 {
+		withdrawn := Cleaned(slices.Sorted(maps.Keys(f.WithdrawnReleases)))
+		lines = append(lines, labelled(v, "Avoid", "withdrawn releases: "+andMore(withdrawn, maxShown, ", "))...)
 	}
-	for _, r := range f.Releases[:min(len(f.Releases), maxShown)] {
-		head := term.Clean(r.Version) + "   published " + v.Clock(r.Published)
-		if f.WithdrawnReleases[r.Version] != "" {
-			head += "   WITHDRAWN"
-		} else if r.Required {
-			head += "   required"
-		}
-		lines = append(lines, "", head)
-		if w := r.Waiting; w != nil && (f.Waiting == nil || w.Message != f.Waiting.Message) {
-			lines = append(lines, whyLines(v, "  waits", w)...)
-		}
-		for line := range strings.Lines(r.Notes) { // the bar distinguishes release notes from the command's output
-			lines = append(lines, term.Wrap("  | ", "  | ", feed.PlainText(line), v.Width)...)
-		}
+
+	for _, release := range f.Releases[:min(len(f.Releases), maxShown)] {
+		lines = append(lines, "")
+		lines = append(lines, feedReleaseLines(v, &f, release)...)
 	}
 	if more := len(f.Releases) - maxShown; more > 0 {
 		lines = append(lines, "", fmt.Sprintf("And %d more; -o json has them all.", more))
 	}
-	if slices.ContainsFunc(f.Releases, func(r api.FeedRelease) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.TriedBefore }) {
-		lines = append(append(lines, ""),
-			term.Wrap("", "", "Releases older than one that was rolled back cannot be installed.", v.Width)...)
+
+	triedBefore := func(r api.FeedRelease) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.TriedBefore }
+	if slices.ContainsFunc(f.Releases, triedBefore) {
+		const text = "Releases older than one that was rolled back cannot be installed."
+		lines = append(lines, "")
+		lines = append(lines, term.Wrap("", "", text, v.Width)...)
 	}
 	if f.Latest != "" {
 		lines = append(lines, "", "Install "+term.Clean(f.Latest)+":  "+v.Hint("latest"))
@@ -143,8 +150,33 @@ func AvailableText(v term.View, f api.StatusFeed) []string {
 	return lines
 }
 
+// feedReleaseLines describes one release of the feed f: its version, why it is not installed yet, and its notes.
+func feedReleaseLines(v term.View, f *api.StatusFeed, release api.FeedRelease) []string {
+	head := term.Clean(release.Version) + "   published " + v.Clock(release.Published)
+	if f.WithdrawnReleases[release.Version] != "" {
+		head += "   WITHDRAWN"
+	} else if release.Required {
+		head += "   required"
+	}
+	lines := []string{head}
+
+	if release.Waiting != nil {
+		shownWithFeed := f.Waiting != nil && f.Waiting.Message == release.Waiting.Message
+		if !shownWithFeed {
+			lines = append(lines, whyLines(v, "  waits", release.Waiting)...)
+		}
+	}
+
+	// The bar distinguishes release notes from the command's output.
+	for line := range strings.Lines(release.Notes) {
+		lines = append(lines, term.Wrap("  | ", "  | ", feed.PlainText(line), v.Width)...)
+	}
+	return lines
+}
+
 // bakeLines describes until when the new version is monitored after the upgrade. It returns nil if it is not.
-func bakeLines(v term.View, s *api.Status) (lines []string) {
+func bakeLines(v term.View, s *api.Status) []string {
+	// Find the bake time that ends last, and count the crashes of all members.
 	var last *api.StatusBake
 	crashes := 0
 	for _, m := range s.Members {
@@ -152,25 +184,38 @@ func bakeLines(v term.View, s *api.Status) (lines []string) {
 			continue
 		}
 		crashes += m.Bake.Crashes
-		if !m.Bake.Until.IsZero() && (last == nil || m.Bake.Until.After(last.Until)) {
+		if m.Bake.Until.IsZero() {
+			continue
+		}
+		if last == nil || m.Bake.Until.After(last.Until) {
 			last = m.Bake
 		}
 	}
-	if o := longestObservation(s); last == nil && o != nil {
-		faults := "crashes and worse service"
-		if situation.IsRollback(s.Run) {
-			faults = "crashes and total failure"
-		}
-		return labelled(v, "Observed", term.Clean(o.Version)+" until "+v.Clock(o.Until)+", for "+faults)
-	} else if last == nil {
-		return lines
+	if last == nil {
+		return observationLines(v, s)
 	}
+
 	text := term.Clean(last.Version) + " is monitored until " + v.Clock(last.Until) +
 		", and rolled back if it keeps crashing or stays unhealthy"
 	if crashes > 0 {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)
 	}
 	return labelled(v, "Bake", text)
+}
+
+// observationLines describes until when, and for which faults, the new binary is observed. It returns nil if it is not.
+func observationLines(v term.View, s *api.Status) []string {
+	observation := longestObservation(s)
+	if observation == nil {
+		return nil
+	}
+
+	faults := "crashes and worse service"
+	if situation.IsRollback(s.Run) {
+		faults = "crashes and total failure"
+	}
+	text := term.Clean(observation.Version) + " until " + v.Clock(observation.Until) + ", for " + faults
+	return labelled(v, "Observed", text)
 }
 
 // longestObservation returns the observation of a new binary that ends last, with the crashes of all members. It
@@ -192,51 +237,71 @@ func longestObservation(s *api.Status) *api.StatusBake {
 	return &all
 }
 
-// feedPlain returns the key=value status lines, for scripts, about post-upgrade monitoring (the bake time) and
-// automatic updates from the release feed.
-func feedPlain(v term.View, s *api.Status) (lines []string) {
-	stamp := func(name string, t time.Time) string {
-		if t.IsZero() {
-			return ""
-		}
-		return "  " + name + "=" + term.Stamp(t)
-	}
+// bakePlain returns the key=value status lines, for scripts, about post-upgrade monitoring: each member's bake time,
+// and the observation that ends last.
+func bakePlain(v term.View, s *api.Status) []string {
+	var lines []string
 	for _, m := range s.Members {
-		if b := m.Bake; b != nil {
-			line := fmt.Sprintf("bake=%s  on=%s  crashes=%d%s", term.Clean(b.Version), term.Clean(m.ID), b.Crashes, stamp("until", b.Until))
-			if b.Alarm != "" {
-				line += "  alarm=" + term.Quote(b.Alarm)
-			}
-			lines = append(lines, line)
+		if m.Bake == nil {
+			continue
 		}
+		line := fmt.Sprintf("bake=%s  on=%s  crashes=%d", term.Clean(m.Bake.Version), term.Clean(m.ID), m.Bake.Crashes)
+		line += timePair("until", m.Bake.Until)
+		if m.Bake.Alarm != "" {
+			line += "  alarm=" + term.Quote(m.Bake.Alarm)
+		}
+		lines = append(lines, line)
 	}
+
+	// Abridged output shows one member, preferably one with an alarm.
 	if v.Brief && len(lines) > 1 {
-		first := max(0, slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "  alarm=") }))
-		lines = []string{fmt.Sprintf("%s  more=%d", lines[first], len(lines)-1)}
+		hasAlarm := func(line string) bool { return strings.Contains(line, "  alarm=") }
+		shown := max(0, slices.IndexFunc(lines, hasAlarm))
+		lines = []string{fmt.Sprintf("%s  more=%d", lines[shown], len(lines)-1)}
 	}
-	if o := longestObservation(s); o != nil {
-		lines = append(lines, fmt.Sprintf("observed=%s  crashes=%d%s", term.Clean(o.Version), o.Crashes, stamp("until", o.Until)))
-	}
-	f := s.Feed
-	if f == nil {
-		return lines
-	}
-	line := fmt.Sprintf("feed=%s  serial=%d  latest=%s%s", term.Clean(f.Policy.Mode), f.Serial, cmp.Or(term.Clean(f.Latest), "none"),
-		stamp("asked", f.CheckedAt))
-	if f.Withdrawn != "" {
-		line += "  withdrawn=" + term.Quote(f.Withdrawn)
-	}
-	lines = append(lines, line)
-	for name, w := range []*tracking.Waiting{f.Problem, f.Waiting} {
-		if w != nil && (name == 0 || f.Problem == nil || w.Reason != f.Problem.Reason) {
-			key := []string{"feed-problem=", "feed-waiting="}[name]
-			lines = append(lines, key+term.Clean(w.Reason)+stamp("until", w.Until)+"  "+term.Quote(w.Message))
-			if w == situation.FeedBlocked(*f) {
-				lines = append(lines, "todo  "+term.Clean(w.Do))
-			}
-		}
+
+	if observation := longestObservation(s); observation != nil {
+		line := fmt.Sprintf("observed=%s  crashes=%d", term.Clean(observation.Version), observation.Crashes)
+		lines = append(lines, line+timePair("until", observation.Until))
 	}
 	return lines
+}
+
+// feedPlain returns the key=value status lines, for scripts, about automatic updates from the release feed.
+func feedPlain(f *api.StatusFeed) []string {
+	if f == nil {
+		return nil
+	}
+
+	latest := cmp.Or(term.Clean(f.Latest), "none")
+	head := fmt.Sprintf("feed=%s  serial=%d  latest=%s", term.Clean(f.Policy.Mode), f.Serial, latest)
+	head += timePair("asked", f.CheckedAt)
+	if f.Withdrawn != "" {
+		head += "  withdrawn=" + term.Quote(f.Withdrawn)
+	}
+	lines := []string{head}
+
+	addWait := func(key string, w *tracking.Waiting) {
+		lines = append(lines, key+"="+term.Clean(w.Reason)+timePair("until", w.Until)+"  "+term.Quote(w.Message))
+		if w == situation.FeedBlocked(*f) {
+			lines = append(lines, "todo  "+term.Clean(w.Do))
+		}
+	}
+	if f.Problem != nil {
+		addWait("feed-problem", f.Problem)
+	}
+	if f.Waiting != nil && !waitsForProblem(f) {
+		addWait("feed-waiting", f.Waiting)
+	}
+	return lines
+}
+
+// timePair formats t as a key=value pair after a gap, or returns "" if t is zero.
+func timePair(key string, t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return "  " + key + "=" + term.Stamp(t)
 }
 
 // SpanText formats a duration in the syntax of the flags.

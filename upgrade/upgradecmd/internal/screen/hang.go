@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -42,36 +43,49 @@ func localCommand(v term.View, s *api.Status, id, name string, flags ...string) 
 			file = m.ProgramPath
 		}
 	}
+
 	line := v.Hint(append([]string{name}, flags...)...)
-	switch binary, rest, _ := strings.Cut(line, " "); {
-	case file == "":
+	if file == "" {
 		return line
-	case path.Base(file) == path.Base(binary):
-		return shellquote.Join(term.Clean(file)) + " " + rest
 	}
-	return v.Hint(slices.Concat([]string{name}, PutBackWords(file)[1:], flags)...)
+
+	ownBinary, arguments, _ := strings.Cut(line, " ")
+	if path.Base(file) == path.Base(ownBinary) {
+		return shellquote.Join(term.Clean(file)) + " " + arguments
+	}
+	programFlag := PutBackWords(file)[1:]
+	return v.Hint(slices.Concat([]string{name}, programFlag, flags)...)
 }
 
 // SilentLines explains how to roll back a server that has been unresponsive for the duration silent, and may hang on a
 // new version. It returns nil unless a reversible upgrade was in progress and the restart is overdue. The caller must
 // not truncate or wrap the command.
 func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
-	if !situation.Working(last) || silent < situation.MinStartTime+situation.StopTime(last) ||
-		!situation.Reversible(last, silentMemberOf(last)) {
+	if !situation.Working(last) {
 		return nil
 	}
-	if w := last.Waiting; w != nil && w.Reason == reasons.LeaderOnTrial { // the member with the turn has not restarted
+	overdue := silent >= situation.MinStartTime+situation.StopTime(last)
+	if !overdue || !situation.Reversible(last, silentMemberOf(last)) {
+		return nil
+	}
+
+	if w := last.Waiting; w != nil && w.Reason == reasons.LeaderOnTrial {
+		// The member with the turn has not restarted.
 		return []string{"The new leader may hang. Make sure that " + term.Clean(w.Member) + " runs, and can lead."}
 	}
-	who := "the server"
+
 	id := SilentID(last)
-	if id == "" && !situation.Single(last) {
-		who = "a member"
-	} else if !situation.Single(last) && len(situation.InFlightIDs(last)) > 0 {
-		who = term.Clean(id)
+	who := "the server"
+	if !situation.Single(last) {
+		if id == "" {
+			who = "a member"
+		} else if len(situation.InFlightIDs(last)) > 0 {
+			who = term.Clean(id)
+		}
 	}
 	return []string{
-		"If " + who + " hangs on " + term.Clean(last.Run.To) + ", roll back to " + term.Clean(last.Run.From) + " on its machine:",
+		fmt.Sprintf("If %s hangs on %s, roll back to %s on its machine:",
+			who, term.Clean(last.Run.To), term.Clean(last.Run.From)),
 		"  " + PutBackOn(v, last, id),
 	}
 }
@@ -80,7 +94,8 @@ func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
 // last is the last status received. The guess is the member that sent it, unless only others were being upgraded: then
 // it is that other member, or "" if there were several.
 func SilentID(last *api.Status) string {
-	switch busy := situation.InFlightIDs(last); {
+	busy := situation.InFlightIDs(last)
+	switch {
 	case len(busy) == 0, slices.Contains(busy, last.ObservedBy):
 		return last.ObservedBy
 	case len(busy) == 1:
@@ -103,14 +118,19 @@ func silentMemberOf(last *api.Status) api.StatusMember {
 // planned restart. As time passes, it explains that the server is restarting, that its shutdown may be slow, and
 // finally when it will roll back automatically.
 func absentLines(v term.View, last *api.Status, silent time.Duration) []string {
+	member := silentMemberOf(last)
+	stopTime := situation.StopTime(last)
+
 	text := "No response for " + term.SpanText(silent)
-	if m := silentMemberOf(last); silent < situation.MinStartTime {
+	switch {
+	case silent < situation.MinStartTime:
 		text += ": the server is restarting"
-	} else if stop := situation.StopTime(last); silent < situation.MinStartTime+stop {
-		text += ": the server may wait for its stop for up to " + term.SpanText(stop)
-	} else if situation.Reversible(last, m) {
-		if text += ". Unless it recovers, the server rolls back to " + term.Clean(last.Run.From); m.PutBackAt != nil {
-			text += " at " + v.Clock(*m.PutBackAt)
+	case silent < situation.MinStartTime+stopTime:
+		text += ": the server may wait for its stop for up to " + term.SpanText(stopTime)
+	case situation.Reversible(last, member):
+		text += ". Unless it recovers, the server rolls back to " + term.Clean(last.Run.From)
+		if member.PutBackAt != nil {
+			text += " at " + v.Clock(*member.PutBackAt)
 		}
 	}
 	return term.Wrap("", "  ", text+".", v.Width)

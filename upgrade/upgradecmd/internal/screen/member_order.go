@@ -38,16 +38,19 @@ func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusM
 	if !limited || len(all) <= n {
 		return all, nil
 	}
-	n = max(n-1, 1)
-	order := make([]int, len(all))
-	for i := range order {
-		order[i] = i
+	rows := max(n-1, 1)
+
+	// Choose by index, so that the members keep their order.
+	byUrgency := make([]int, len(all))
+	for i := range byUrgency {
+		byUrgency[i] = i
 	}
-	stable.Sort(order, func(a, b int) int { return urgency(&all[b]) - urgency(&all[a]) })
-	keep := make(map[int]bool, n)
-	for _, i := range order[:n] {
+	stable.Sort(byUrgency, func(a, b int) int { return urgency(&all[b]) - urgency(&all[a]) })
+	keep := make(map[int]bool, rows)
+	for _, i := range byUrgency[:rows] {
 		keep[i] = true
 	}
+
 	for i, m := range all {
 		if keep[i] {
 			shown = append(shown, m)

@@ -30,33 +30,37 @@ func headline(v term.View, s *api.Status) string {
 
 // howFar describes the run's state, duration and progress for the headline.
 func howFar(v term.View, s api.Status) string {
-	run, word := s.Run, term.Clean(s.Status)
-	if s.Status == string(tracking.Working) {
-		word = "running"
+	run := s.Run
+	working := s.Status == string(tracking.Working)
+
+	text := term.Clean(s.Status)
+	if working {
+		text = "running"
 	}
 	switch {
-	case run.FinishedAt != nil && run.StartedAt != nil:
-		word += " after " + term.SpanText(run.FinishedAt.Sub(*run.StartedAt))
-	case run.StartedAt != nil && s.Status == string(tracking.Working):
-		word += " for " + term.SpanText(v.Now.Sub(*run.StartedAt))
+	case run.StartedAt != nil && run.FinishedAt != nil:
+		text += " after " + term.SpanText(run.FinishedAt.Sub(*run.StartedAt))
+	case run.StartedAt != nil && working:
+		text += " for " + term.SpanText(v.Now.Sub(*run.StartedAt))
 	}
-	head := word
-	if !situation.Single(&s) && s.Status == string(tracking.Working) {
-		head += "   " + progressText(&s)
-		s.ObservedAt = v.Now
-		if s.Waves == nil { // else the line about the waves has it
-			head += leftSuffix(&s)
+
+	if working && !situation.Single(&s) {
+		text += "   " + progressText(&s)
+		s.ObservedAt = v.Now // estimate the remaining time from now
+		if s.Waves == nil {  // otherwise the line about the waves has the estimate
+			text += leftSuffix(&s)
 		}
 	}
+
 	switch {
 	case deref(s.Phase) == "cancelling":
-		head += "   " + v.Yellow("CANCELLING")
+		text += "   " + v.Yellow("CANCELLING")
 	case s.Paused != nil:
-		head += "   " + v.Yellow("PAUSED")
+		text += "   " + v.Yellow("PAUSED")
 	case s.Waiting != nil && !situation.Soaking(&s):
-		head += "   " + v.Yellow("WAITING")
+		text += "   " + v.Yellow("WAITING")
 	}
-	return head
+	return text
 }
 
 // title returns the run's product and versions, and marks a rollback as such.
@@ -110,48 +114,69 @@ func memberLines(v term.View, s *api.Status, limit int) []string {
 	if s.Status == string(tracking.Staging) {
 		return stagingLines(v, s)
 	}
-	wide := v.Width >= 120
-	t := term.Table{Min: []int{1, 6, 6, 7, 20, 3}, Right: map[int]bool{5: true}}
-	head := []string{"", "MEMBER", "ROLE", "VERSION", "STEP", "FOR", "UNTIL"}
-	if wide {
-		t.Right[8] = true
-		t.Min = append(t.Min, 8)
-		head = append(head, "PROCESS", "TRY", "REASON")
-	}
-	zones := hasZones(s) && (situation.Large(s) || situation.Rollout(s).ByZone)
-	if zones { // in place of the role, which is the same for nearly all
-		head[2] = "ZONE"
-	}
-	t.Add(head...)
+
+	// Divide the lines between the table and the messages below it.
+	tableLines := limit
 	messageLines := math.MaxInt
-	if limit > 0 && s.Waves != nil { // many members have messages, but the rows take priority
-		messageLines = min(len(messages(v, s, s.Members)), max(limit-1-len(s.Members), maxParts))
-		limit = max(limit-messageLines, minRows+2)
+	if limit > 0 && s.Waves != nil {
+		// Many members have messages, but the rows take priority.
+		spare := limit - 1 - len(s.Members)
+		messageLines = min(len(messages(v, s, s.Members)), max(spare, maxParts))
+		tableLines = max(limit-messageLines, minRows+2)
 	}
-	shown, rest := fit(inUpgradeOrder(s.Members), limit-1, limit > 0)
-	for _, m := range shown {
+
+	shown, rest := fit(inUpgradeOrder(s.Members), tableLines-1, limit > 0) // one line is the heading
+	lines := memberTable(v, s, shown)
+	if len(rest) > 0 {
+		lines = append(lines, "   ... and "+restText(rest))
+	}
+
+	notes := messages(v, s, shown)
+	return append(lines, notes[:min(len(notes), messageLines)]...)
+}
+
+// wideScreen is the width from which tables have additional columns.
+const wideScreen = 120
+
+// memberTable returns a heading, and a row for each of members.
+func memberTable(v term.View, s *api.Status, members []api.StatusMember) []string {
+	wide := v.Width >= wideScreen
+
+	// The zone takes the place of the role, which is the same for nearly all.
+	zonesMatter := situation.Large(s) || situation.Rollout(s).ByZone
+	showZones := zonesMatter && hasZones(s)
+	const roleColumn = 2
+
+	table := term.Table{Min: []int{1, 6, 6, 7, 20, 3}, Right: map[int]bool{5: true}}
+	heading := []string{"", "MEMBER", "ROLE", "VERSION", "STEP", "FOR", "UNTIL"}
+	if showZones {
+		heading[roleColumn] = "ZONE"
+	}
+	if wide {
+		heading = append(heading, "PROCESS", "TRY", "REASON")
+		table.Min = append(table.Min, 8)
+		table.Right[8] = true
+	}
+	table.Add(heading...)
+
+	for _, m := range members {
 		row := []string{
 			memberSign(v, s, &m), term.Clean(m.ID), term.Clean(m.Role), startedVersion(s, &m),
 			stepBar(v.Style, m.State), memberFor(v, &m), memberUntil(v, s, &m),
 		}
-		if zones {
-			row[2] = term.Clean(m.Zone)
+		if showZones {
+			row[roleColumn] = term.Clean(m.Zone)
 		}
 		if wide {
-			boot := "old"
+			process := "old"
 			if m.NewBoot {
-				boot = "new"
+				process = "new"
 			}
-			row = append(row, boot, fmt.Sprint(m.Attempt), term.Clean(deref(m.Reason)))
+			row = append(row, process, fmt.Sprint(m.Attempt), term.Clean(deref(m.Reason)))
 		}
-		t.Add(row...)
+		table.Add(row...)
 	}
-	lines := t.Lines()
-	if len(rest) > 0 {
-		lines = append(lines, "   ... and "+restText(rest))
-	}
-	words := messages(v, s, shown)
-	return append(lines, words[:min(len(words), messageLines)]...)
+	return table.Lines()
 }
 
 // stagingLines describes which members have the archive.
@@ -176,11 +201,13 @@ func stagingLines(v term.View, s *api.Status) []string {
 func messages(v term.View, s *api.Status, members []api.StatusMember) []string {
 	var lines []string
 	for _, m := range members {
-		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message || situation.Restarting(&m) {
+		message := deref(m.Message)
+		repeatsWait := s.Waiting != nil && message == s.Waiting.Message
+		if repeatsWait || situation.Restarting(&m) {
 			continue // shown in full elsewhere
 		}
-		if situation.InFlight(m.State) && deref(m.Message) != "" {
-			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(*m.Message), v.Width)...)
+		if situation.InFlight(m.State) && message != "" {
+			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(message), v.Width)...)
 		}
 	}
 	return lines
@@ -207,9 +234,12 @@ func memberSign(v term.View, s *api.Status, m *api.StatusMember) string {
 	// The operator has excluded m from the upgrade.
 	case deref(m.Reason) == reasons.Forgotten:
 		return ""
-	// AtPath is set if the running binary was replaced or deleted on disk.
-	case m.State == string(tracking.TurnFailed), m.State == "reverted", m.AtPath != "",
-		!situation.InFlight(m.State) && situation.NotServing(s, m) != "":
+	case m.State == string(tracking.TurnFailed), m.State == "reverted":
+		return v.Failed()
+	// The running binary was replaced or deleted on disk.
+	case m.AtPath != "":
+		return v.Failed()
+	case !situation.InFlight(m.State) && situation.NotServing(s, m) != "":
 		return v.Failed()
 	case m.State == string(tracking.Done), m.State == string(tracking.Skipped):
 		return v.OK()
@@ -239,7 +269,8 @@ func TurnWord(state string) string {
 // stepBar returns a progress bar and a label for a member's upgrade state.
 func stepBar(st term.Style, state string) string {
 	word := TurnWord(state)
-	i := slices.Index(steps[:], tracking.State(state))
+	position := slices.Index(steps[:], tracking.State(state))
+
 	switch {
 	case st.Plain:
 		return word
@@ -249,14 +280,14 @@ func stepBar(st term.Style, state string) string {
 		return "[<------] rolled back"
 	case state == string(tracking.Skipped):
 		return "[skipped]"
-	case i < 0:
+	case position < 0: // not one of the steps
 		return word
-	case i == 0:
+	case position == 0:
 		return "[-------] " + word
-	case i == len(steps)-1:
+	case position == len(steps)-1:
 		return "[=======] " + word
 	}
-	return "[" + strings.Repeat("=", i) + ">" + strings.Repeat("-", 6-i) + "] " + word
+	return "[" + strings.Repeat("=", position) + ">" + strings.Repeat("-", 6-position) + "] " + word
 }
 
 // memberFor returns the FOR column of m: its time in the current step, or the duration of its completed upgrade.
@@ -276,10 +307,13 @@ func memberFor(v term.View, m *api.StatusMember) string {
 // else the end of its current wait. It returns nil if there is neither. It ignores the time limit of the member's whole
 // upgrade, which is an hour away and would be replaced by a nearer one a second later.
 func untilOf(v term.View, s *api.Status, m *api.StatusMember) *time.Time {
-	switch w := s.Waiting; {
-	case situation.Restarting(m) && m.PutBackAt != nil:
+	if situation.Restarting(m) && m.PutBackAt != nil {
 		return m.PutBackAt
-	case situation.InFlight(m.State) && w != nil && w.Member == m.ID && !w.Until.IsZero():
+	}
+
+	w := s.Waiting
+	waitsForMember := w != nil && w.Member == m.ID
+	if waitsForMember && situation.InFlight(m.State) && !w.Until.IsZero() {
 		return &w.Until
 	}
 	return nil
@@ -287,9 +321,11 @@ func untilOf(v term.View, s *api.Status, m *api.StatusMember) *time.Time {
 
 // memberUntil returns the UNTIL column of m: its next deadline, or a note on its order or health.
 func memberUntil(v term.View, s *api.Status, m *api.StatusMember) string {
-	switch until := untilOf(v, s, m); {
-	case until != nil:
+	if until := untilOf(v, s, m); until != nil {
 		return v.Clock(*until)
+	}
+
+	switch {
 	case situation.InFlight(m.State):
 		return ""
 	case m.State == string(tracking.Pending) && deref(m.Reason) == reasons.LeaderGoesLast:

@@ -39,7 +39,8 @@ func ServerText(v term.View, text string) string {
 func fitting(parts []string, gap, width int) int {
 	used := -gap
 	for i, part := range parts {
-		if used += gap + term.Width(part); used > width {
+		used += gap + term.Width(part)
+		if used > width {
 			return max(i, 1)
 		}
 	}

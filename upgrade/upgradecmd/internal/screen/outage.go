@@ -32,15 +32,19 @@ type Outage struct {
 
 // outageLines returns the live display for an unplanned loss of contact with all members.
 func outageLines(v term.View, o Outage) []string {
-	lines := append([]string{""}, term.Wrap("Connection lost at "+v.Clock(o.Since)+": ", "  ", causeText(o.Err), v.Width)...)
-	where := "cluster"
-	if o.Single {
-		where = "server"
-	}
-	lines = append(lines, "The "+o.Run+" does not need this command; it continues in the "+where+".")
+	lines := []string{""}
 	if text := noQuorumText(o); text != "" {
-		lines = append([]string{""}, term.Wrap("Since "+v.Clock(o.Since)+", ", "  ", text+".", v.Width)...)
+		lines = append(lines, term.Wrap("Since "+v.Clock(o.Since)+", ", "  ", text+".", v.Width)...)
+	} else {
+		where := "cluster"
+		if o.Single {
+			where = "server"
+		}
+		lost := "Connection lost at " + v.Clock(o.Since) + ": "
+		lines = append(lines, term.Wrap(lost, "  ", causeText(o.Err), v.Width)...)
+		lines = append(lines, "The "+o.Run+" does not need this command; it continues in the "+where+".")
 	}
+
 	line := "Trying " + o.Targets + " again"
 	if o.Tries > 0 {
 		line += fmt.Sprintf(", %s so far, next in %s", times(o.Tries), term.SpanText(max(o.Next, time.Second)))
@@ -68,6 +72,7 @@ func foundText(o Outage) string {
 	case o.Planned:
 		return term.Clean(o.Member) + " is restarting; watching through " + through
 	}
+
 	text := "again through " + through + " after " + term.SpanText(o.Took)
 	switch {
 	case o.Missed > 0:

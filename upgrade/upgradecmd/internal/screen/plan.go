@@ -12,43 +12,55 @@ import (
 
 // PlanText returns the output of the plan command. file is the archive argument, or "".
 func PlanText(v term.View, p *api.PlanReport, file string) []string {
-	single := len(p.Steps) <= 1
-	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
-	if single {
-		head += "   standalone server"
-	} else if p.Fleet {
-		head += fmt.Sprintf("   %s, %s", humanize.Count(p.Voters, "server", "servers"), paceText(p.Waves))
-	} else {
-		head += fmt.Sprintf("   %s, quorum %d, %s", humanize.Count(p.Voters, "voter", "voters"), p.Quorum, paceText(p.Waves))
-	}
-	lines := []string{head, ""}
+	lines := []string{planHead(p), ""}
 	switch {
-	case single:
+	case len(p.Steps) <= 1:
 		lines = append(lines, planStandalone(v, p)...)
 	case v.Brief:
 		lines = append(lines, briefSteps(v, p)...)
 	default:
 		lines = append(lines, planTable(v, p)...)
 	}
-	if p.Ready || !v.Brief { // a brief screen needs the space for the blocking checks
+
+	// If the plan is not ready, a brief screen needs the space for the blocking checks.
+	if p.Ready || !v.Brief {
 		lines = slices.Concat(lines, []string{""}, planWaves(v, p), planGates(v, p), planCost(v, p))
 	}
-	if v.Brief && p.Ready && len(p.Problems) > 0 {
+
+	onlyWarnings := p.Ready && len(p.Problems) > 0
+	if v.Brief && onlyWarnings {
 		lines = append(lines, term.Pad("Warnings", 11)+oneLine(v, findingParts(p.Problems)))
 	} else {
 		lines = append(lines, ProblemLines(v, p.Problems)...)
 	}
 	lines = append(lines, "")
-	again := []string{"plan"}
-	next := []string{"start"}
-	if file != "" {
-		again = append(again, file)
-		next = []string{file}
-	}
+
+	// End with the next command.
 	if !p.Ready {
+		again := []string{"plan"}
+		if file != "" {
+			again = append(again, file)
+		}
 		return append(lines, "Not ready. Nothing was changed.", AgainLine(v, p.Problems, again...))
 	}
-	return append(lines, "Ready. Nothing was changed.", "Run it:  "+v.Hint(append(next, "--plan", p.ID)...))
+	start := "start"
+	if file != "" {
+		start = file
+	}
+	return append(lines, "Ready. Nothing was changed.", "Run it:  "+v.Hint(start, "--plan", p.ID))
+}
+
+// planHead returns the heading of a plan: its ID, its versions, and the size and pace of the cluster.
+func planHead(p *api.PlanReport) string {
+	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
+	switch {
+	case len(p.Steps) <= 1:
+		return head + "   standalone server"
+	case p.Fleet:
+		return head + fmt.Sprintf("   %s, %s", humanize.Count(p.Voters, "server", "servers"), paceText(p.Waves))
+	}
+	voters := humanize.Count(p.Voters, "voter", "voters")
+	return head + fmt.Sprintf("   %s, quorum %d, %s", voters, p.Quorum, paceText(p.Waves))
 }
 
 // planRows wraps texts as paragraphs under the label word. On an abridged screen, it merges them into one.
@@ -73,48 +85,66 @@ func planRows(v term.View, word string, texts ...string) (lines []string) {
 // (waves), and the limits on failures.
 func planWaves(v term.View, p *api.PlanReport) []string {
 	lines := planRows(v, "Zones", plannedZones(v, p))
-	if w := p.Waves; w != nil {
-		text := wavesText(w) + ", " + paceText(w)
-		if w.Left > 0 {
-			text += ", about " + leftSpan(w.Left)
-		}
-		lines = slices.Concat(lines, planRows(v, "Waves", text), planRows(v, "", limitsText(w, 0)), planRows(v, "Note", w.Notes...))
+	waves := p.Waves
+	if waves == nil {
+		return lines
 	}
-	return lines
+
+	text := wavesText(waves) + ", " + paceText(waves)
+	if waves.Left > 0 {
+		text += ", about " + leftSpan(waves.Left)
+	}
+	return slices.Concat(lines,
+		planRows(v, "Waves", text),
+		planRows(v, "", limitsText(waves, 0)),
+		planRows(v, "Note", waves.Notes...))
 }
 
 // planGates describes the preconditions of each upgrade step, and the time limit for a member.
 func planGates(v term.View, p *api.PlanReport) []string {
-	steady := term.LimitText(p.Limits.MinHealthy)
-	limit := term.LimitText(p.Limits.Member)
-	if len(p.Steps) <= 1 {
-		return append(planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+steady+" or more"),
-			planRows(v, "Limits", limit+" (then: the run fails)")...)
+	minHealthy := term.LimitText(p.Limits.MinHealthy)
+	timeLimit := term.LimitText(p.Limits.Member)
+
+	standalone := len(p.Steps) <= 1
+	if standalone {
+		return slices.Concat(
+			planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+minHealthy+" or more"),
+			planRows(v, "Limits", timeLimit+" (then: the run fails)"))
 	}
+
+	onTimeout := "the run fails"
+	toleratesFailures := p.Fleet && p.Waves != nil && p.Waves.Rollout.MaxFailures > 0
+	if toleratesFailures {
+		onTimeout = "it has failed"
+	}
+	limits := timeLimit + " a member (then: " + onTimeout + ")"
+
+	if v.Brief {
+		return planRows(v, "Limits", limits+", done when ready for "+minHealthy)
+	}
+	return append(clusterRules(v, p), planRows(v, "Limits", limits)...)
+}
+
+// clusterRules describes when a member of a cluster may begin, when it may restart, and when it is done.
+func clusterRules(v term.View, p *api.PlanReport) []string {
 	admission := "no other member upgrading"
-	then := "the run fails"
 	if p.Waves != nil && p.Waves.AtOnce > 1 {
 		admission = "its wave has room"
 	}
-	if p.Waves != nil && p.Waves.Rollout.MaxFailures > 0 && p.Fleet {
-		then = "it has failed"
-	}
-	limit += " a member (then: " + then + ")"
-	if v.Brief {
-		return planRows(v, "Limits", limit+", done when ready for "+steady)
-	}
-	start := "all others healthy"
-	without := humanize.Count(p.Quorum, "voter", "voters") + " up"
+
+	health := "all others healthy"
+	quorum := humanize.Count(p.Quorum, "voter", "voters") + " up"
 	done := "caught up, ready"
 	if p.Fleet {
-		start = "it answers and is ready"
-		without = humanize.Count(p.Quorum, "server serves", "servers serve")
+		health = "it answers and is ready"
+		quorum = humanize.Count(p.Quorum, "server serves", "servers serve")
 		done = "ready"
 	}
-	return append(planRows(v, "Rules",
-		"start a member    "+start+", "+admission,
-		"restart it        it does not lead, "+without+" without it",
-		"done when         restarted, new binary runs, "+done+" for "+steady+" or more"), planRows(v, "Limits", limit)...)
+
+	return planRows(v, "Rules",
+		"start a member    "+health+", "+admission,
+		"restart it        it does not lead, "+quorum+" without it",
+		"done when         restarted, new binary runs, "+done+" for "+term.LimitText(p.Limits.MinHealthy)+" or more")
 }
 
 // planCost returns the lines of the plan command about an upgrade's impact on clients, the rollback target, the
@@ -137,8 +167,8 @@ func planStandalone(v term.View, p *api.PlanReport) []string {
 	if step.Last > 0 {
 		lines[0] += "   last time " + lastTime(step)
 	}
-	if v.Width >= 120 {
-		lines[0] += "   digest " + term.ShortDigest(step.Now, 4, 2) + " -> " + term.ShortDigest(step.Then, 4, 2) + "   " + term.Clean(step.Addr)
+	if v.Width >= wideScreen {
+		lines[0] += "   digest " + digestChange(step) + "   " + term.Clean(step.Addr)
 	}
 	if step.Because != "" && step.Now == step.Then {
 		lines = append(lines, term.Wrap("Because    ", "           ", term.Clean(step.Because), v.Width)...)
@@ -148,15 +178,16 @@ func planStandalone(v term.View, p *api.PlanReport) []string {
 
 // planTable formats the members of a plan as a table in upgrade order. A wide terminal also gets addresses and digests.
 func planTable(v term.View, p *api.PlanReport) []string {
-	wide := v.Width >= 120
-	t := term.Table{Min: []int{1, 6, 6, 6}}
+	wide := v.Width >= wideScreen
+	table := term.Table{Min: []int{1, 6, 6, 6}}
 	if wide {
-		t.Right = map[int]bool{7: true}
-		t.Add("#", "MEMBER", "ADDRESS", "NOW", "THEN", "DIGEST NOW -> THEN", "BECAUSE", "LAST TIME")
+		table.Right = map[int]bool{7: true}
+		table.Add("#", "MEMBER", "ADDRESS", "NOW", "THEN", "DIGEST NOW -> THEN", "BECAUSE", "LAST TIME")
 	} else {
-		t.Right = map[int]bool{5: true}
-		t.Add("#", "MEMBER", "NOW", "THEN", "BECAUSE", "LAST TIME")
+		table.Right = map[int]bool{5: true}
+		table.Add("#", "MEMBER", "NOW", "THEN", "BECAUSE", "LAST TIME")
 	}
+
 	for i, step := range p.Steps {
 		row := []string{fmt.Sprint(i + 1), term.Clean(step.Member)}
 		if wide {
@@ -164,12 +195,19 @@ func planTable(v term.View, p *api.PlanReport) []string {
 		}
 		row = append(row, term.Clean(step.From), VersionText(step.To))
 		if wide {
-			row = append(row, term.ShortDigest(step.Now, 4, 2)+" -> "+term.ShortDigest(step.Then, 4, 2))
+			row = append(row, digestChange(step))
 		}
-		t.Add(append(row, term.Clean(step.Because), lastTime(step))...)
+		row = append(row, term.Clean(step.Because), lastTime(step))
+		table.Add(row...)
 	}
-	return append(t.Lines(),
-		"   The leader at that time goes last, even if it is no longer "+term.Clean(p.Steps[len(p.Steps)-1].Member)+".")
+
+	leader := term.Clean(p.Steps[len(p.Steps)-1].Member)
+	return append(table.Lines(), "   The leader at that time goes last, even if it is no longer "+leader+".")
+}
+
+// digestChange formats the digests of a member's binary before and after step.
+func digestChange(step api.PlanStep) string {
+	return term.ShortDigest(step.Now, 4, 2) + " -> " + term.ShortDigest(step.Then, 4, 2)
 }
 
 // lastTime formats the measured duration of the member's previous upgrade, or returns "unknown".

@@ -43,8 +43,10 @@ type Step struct {
 // shows, and so need not be printed.
 func routine(typ string) bool {
 	switch typ {
-	case "archive.received", "archive.verified", "run.staging", "run.staged", "run.started", "run.finished", "run.failed",
-		"member.granted", "member.claimed", "member.prepared", "member.restarting", "member.rejoining", "member.accepted", typeProgress:
+	case "archive.received", "archive.verified", "run.staging", "run.staged",
+		"run.started", "run.finished", "run.failed",
+		"member.granted", "member.claimed", "member.prepared",
+		"member.restarting", "member.rejoining", "member.accepted", typeProgress:
 		return true
 	}
 	return false
@@ -57,8 +59,10 @@ func sameWait(a, b *tracking.Waiting) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	prolonged := a.Reason == reasons.Soaking && (a.Owner != b.Owner || a.Message != b.Message)
-	return a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate && !prolonged
+	sameCause := a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate
+	reworded := a.Owner != b.Owner || a.Message != b.Message
+	prolonged := a.Reason == reasons.Soaking && reworded
+	return sameCause && !prolonged
 }
 
 // Silent is the reporter of --progress=none.
@@ -155,5 +159,6 @@ func skewText(member string, ahead time.Duration) string {
 	if ahead < 0 {
 		side = "behind"
 	}
-	return "the clock of " + term.Clean(member) + " is " + term.ShortSpan(ahead.Abs()) + " " + side + " this one; times are the server's"
+	return "the clock of " + term.Clean(member) + " is " + term.ShortSpan(ahead.Abs()) + " " + side +
+		" this one; times are the server's"
 }

@@ -32,26 +32,35 @@ const (
 // restart interrupted ("cut") pass, followed by a notice that more are hidden.
 func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	l.Text = ServerText(v, situation.WithoutFailureCount(l.Text))
-	switch {
-	case l.Type == "wave.started", l.Type == "member.done", l.Type == "member.joined", l.Type == "member.left", l.Type == "member.caught-up":
+
+	switch l.Type {
+	case "wave.started", "member.done", "member.joined", "member.left", "member.caught-up":
 		return l, false
-	case strings.HasPrefix(l.Type, "run."), strings.HasPrefix(l.Type, "fleet."), strings.HasPrefix(l.Type, "leader."),
-		strings.HasPrefix(l.Type, "canary."):
-		return l, true
-	case l.Type == "member.cut":
+	case "member.cut":
 		d.cuts++
-		if d.cuts == maxTroubles+1 {
-			l = tracking.Line{At: l.At, Type: "watching", Text: "further cut work is not shown; --all shows each"}
+		return limitLines(l, d.cuts, "further cut work is not shown; --all shows each")
+	}
+
+	for _, clusterWide := range []string{"run.", "fleet.", "leader.", "canary."} {
+		if strings.HasPrefix(l.Type, clusterWide) {
+			return l, true
 		}
-		return l, d.cuts <= maxTroubles+1
-	case !isFailure(l):
+	}
+
+	if !isFailure(l) {
 		return l, false
 	}
 	d.troubles++
-	if d.troubles == maxTroubles+1 {
-		l = tracking.Line{At: l.At, Type: "watching", Text: "further failures are only counted; --all shows each"}
+	return limitLines(l, d.troubles, "further failures are only counted; --all shows each")
+}
+
+// limitLines returns the line to print for l, which is the nth of its kind, and false if there is none. The first line
+// over the limit is replaced by notice.
+func limitLines(l tracking.Line, n int, notice string) (tracking.Line, bool) {
+	if n == maxTroubles+1 {
+		return tracking.Line{At: l.At, Type: "watching", Text: notice}, true
 	}
-	return l, d.troubles <= maxTroubles+1
+	return l, n <= maxTroubles
 }
 
 // Status returns a progress line for a large cluster's upgrade, and whether to print it. A line is due at each new
@@ -61,23 +70,30 @@ func (d *Digest) Status(s *api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
 	}
-	l := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}
-	w := s.Waves
-	byWave := w != nil && len(w.Sizes) <= maxReportedWaves
+	waves := s.Waves
+	byWave := waves != nil && len(waves.Sizes) <= maxReportedWaves
+
+	// Record how many tenths or quarters of the members are complete.
 	parts := 10
-	before := d.part
 	if byWave {
 		parts = 4
 	}
-	d.part = max(before, parts*(s.Progress.Done+s.Progress.Skipped)/max(s.Progress.Total, 1))
-	if byWave && w.Current > d.wave && w.Current <= len(w.Sizes) {
-		d.wave = w.Current
-		l.Type = "wave"
-		l.Text = fmt.Sprintf("%s: %s; %d done%s", waveText(w), humanize.Count(w.Sizes[w.Current-1], "member", "members"), s.Progress.Done,
-			leftSuffix(s))
-		return l, true
+	complete := parts * (s.Progress.Done + s.Progress.Skipped) / max(s.Progress.Total, 1)
+	advanced := complete > d.part
+	if advanced {
+		d.part = complete
 	}
-	return l, d.part > before && d.part < parts
+
+	newWave := byWave && waves.Current > d.wave && waves.Current <= len(waves.Sizes)
+	if newWave {
+		d.wave = waves.Current
+		size := humanize.Count(waves.Sizes[waves.Current-1], "member", "members")
+		text := fmt.Sprintf("%s: %s; %d done%s", waveText(waves), size, s.Progress.Done, leftSuffix(s))
+		return tracking.Line{At: s.ObservedAt, Type: "wave", Text: text}, true
+	}
+
+	line := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}
+	return line, advanced && complete < parts // the result reports the last part
 }
 
 // progressSummary describes the progress of a large run on one line.

@@ -73,7 +73,7 @@ func (r *JSONReporter) Close()             {}
 
 // Done emits a JSON object for a completed step of the command.
 func (r *JSONReporter) Done(s Step) {
-	r.Emit(jsonStep{"step", time.Now().UTC(), s.Word, s.Text, s.Fields})
+	r.Emit(jsonStep{Type: "step", At: time.Now().UTC(), Step: s.Word, Text: s.Text, Fields: s.Fields})
 }
 
 // Sending emits the progress of an upload, at its start and after each quarter.
@@ -86,8 +86,9 @@ func (r *JSONReporter) Sending(sent, total int64, _ string) {
 	more := part > r.quarter
 	r.quarter = max(part, r.quarter)
 	r.mu.Unlock()
+
 	if more {
-		r.Emit(jsonUpload{"upload", time.Now().UTC(), sent, total})
+		r.Emit(jsonUpload{Type: "upload", At: time.Now().UTC(), Bytes: sent, Total: total})
 	}
 }
 
@@ -95,34 +96,46 @@ func (r *JSONReporter) Sending(sent, total int64, _ string) {
 // waiting, or waits for something else.
 func (r *JSONReporter) Status(s api.Status, _ time.Time) {
 	r.mu.Lock()
-	was := r.waiting
-	is := s.Waiting
-	analyzed := s.Analysis != nil && !reflect.DeepEqual(r.canary, s.Analysis)
-	r.waiting = is
+	newWait := !sameWait(r.waiting, s.Waiting)
+	newAnalysis := s.Analysis != nil && !reflect.DeepEqual(r.canary, s.Analysis)
+	r.waiting = s.Waiting
 	r.canary = s.Analysis
 	r.mu.Unlock()
-	if analyzed {
-		r.Emit(jsonAnalysis{"analysis", time.Now().UTC(), s.Analysis})
+
+	if newAnalysis {
+		r.Emit(jsonAnalysis{Type: "analysis", At: time.Now().UTC(), Analysis: s.Analysis})
 	}
-	if sameWait(was, is) {
-		return
+	if newWait {
+		r.Emit(jsonWaiting{Type: "waiting", At: time.Now().UTC(), Waiting: s.Waiting})
 	}
-	r.Emit(jsonWaiting{"waiting", time.Now().UTC(), is})
 }
 
 // Line emits a line of the upgrade's event log as a JSON object.
 func (r *JSONReporter) Line(l tracking.Line) {
-	r.Emit(jsonLine{"line", l.Seq, l.At, l.Member, l.Type, l.Text})
+	r.Emit(jsonLine{Type: "line", Seq: l.Seq, At: l.At, Member: l.Member, Event: l.Type, Text: l.Text})
 }
 
 // Lost emits that the connection to the server was lost. It ignores the further calls for each retry.
 func (r *JSONReporter) Lost(o Outage) {
 	if o.Tries == 0 {
-		r.Emit(jsonConnection{"connection", time.Now().UTC(), "lost", o.Planned, o.Err.Error(), "", 0})
+		r.Emit(jsonConnection{
+			Type:    "connection",
+			At:      time.Now().UTC(),
+			State:   "lost",
+			Planned: o.Planned,
+			Error:   o.Err.Error(),
+		})
 	}
 }
 
 // Found emits that the connection to a server is restored.
 func (r *JSONReporter) Found(o Outage) {
-	r.Emit(jsonConnection{"connection", time.Now().UTC(), "back", o.Planned, "", o.Through, o.Missed})
+	r.Emit(jsonConnection{
+		Type:    "connection",
+		At:      time.Now().UTC(),
+		State:   "back",
+		Planned: o.Planned,
+		Through: o.Through,
+		Missed:  o.Missed,
+	})
 }

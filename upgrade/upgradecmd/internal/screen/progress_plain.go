@@ -43,7 +43,14 @@ type plainReporter struct {
 
 // NewPlainReporter returns the Reporter for --progress=plain. The caller must close it.
 func NewPlainReporter(s Output) Reporter {
-	r := &plainReporter{print: s.Print, view: s.OutView, stop: make(chan struct{}), last: time.Now(), since: time.Now()}
+	r := &plainReporter{
+		print: s.Print,
+		view:  s.OutView,
+		stop:  make(chan struct{}),
+		last:  time.Now(),
+		since: time.Now(),
+	}
+
 	r.stopped.Go(func() {
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
@@ -71,33 +78,49 @@ func (r *plainReporter) Close() {
 func (r *plainReporter) pulse() {
 	now := time.Now()
 	v := r.view(r.ahead)
-	if w := r.latest.Waiting; v.Brief && w != nil && !situation.Soaking(&r.latest) &&
-		v.Now.Sub(w.Since) >= situation.LongWait && !sameWait(r.waiting, w) {
-		r.waiting = w
-		r.say("waiting " + waitingPlain(v, w))
+
+	if r.hasUnreportedLongWait(v) {
+		r.waiting = r.latest.Waiting
+		r.say("waiting " + waitingPlain(v, r.waiting))
 	}
-	if now.Sub(r.last) < heartbeat || r.what == "" {
-		return
+
+	if now.Sub(r.last) >= heartbeat && r.what != "" {
+		r.say(r.heartbeatText(v, now.Add(r.ahead)))
 	}
+}
+
+// hasUnreportedLongWait reports whether a large run has been waiting for long, and the output does not say so yet.
+func (r *plainReporter) hasUnreportedLongWait(v term.View) bool {
+	wait := r.latest.Waiting
+	if !v.Brief || wait == nil || situation.Soaking(&r.latest) {
+		return false
+	}
+	return v.Now.Sub(wait.Since) >= situation.LongWait && !sameWait(r.waiting, wait)
+}
+
+// heartbeatText describes what the command is still doing or waiting for, at the server's time now.
+func (r *plainReporter) heartbeatText(v term.View, now time.Time) string {
 	if r.waiting != nil {
-		text := "still waiting, " + term.PlainSpan(now.Add(r.ahead).Sub(r.waiting.Since))
-		r.say(strings.Join(append([]string{text}, rescueLines(v, &r.latest)...), ". "))
-		return
+		sentences := []string{"still waiting, " + term.PlainSpan(now.Sub(r.waiting.Since))}
+		sentences = append(sentences, rescueLines(v, &r.latest)...)
+		return strings.Join(sentences, ". ")
 	}
+
 	text := "still " + r.what
 	if v.Brief && r.latest.Status == string(tracking.Working) {
-		r.say(text + ", " + progressSummary(&r.latest))
-		return
+		return text + ", " + progressSummary(&r.latest)
 	}
+
 	for _, m := range r.latest.Members {
-		if situation.InFlight(m.State) {
-			text += ", " + term.Clean(m.ID) + " " + TurnWord(m.State)
-			if m.Since != nil {
-				text += " for " + term.PlainSpan(now.Add(r.ahead).Sub(*m.Since))
-			}
+		if !situation.InFlight(m.State) {
+			continue
+		}
+		text += ", " + term.Clean(m.ID) + " " + TurnWord(m.State)
+		if m.Since != nil {
+			text += " for " + term.PlainSpan(now.Sub(*m.Since))
 		}
 	}
-	r.say(text)
+	return text
 }
 
 // say prints text with a timestamp in the server's time.
@@ -136,7 +159,9 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	if r.quarter == 0 {
+
+	firstCall := r.quarter == 0
+	if firstCall {
 		r.quarter = 1
 		r.beat = now
 		r.what = "uploading"
@@ -145,12 +170,13 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 	if total <= 0 {
 		return
 	}
-	part := sent*4/total + 1
+
+	quarter := sent*4/total + 1 // the one in progress, counted from 1
 	switch {
-	case part > r.quarter:
-		r.quarter = part
+	case quarter > r.quarter:
+		r.quarter = quarter
 		r.beat = now
-		r.say(fmt.Sprintf("upload %d%%", (part-1)*25))
+		r.say(fmt.Sprintf("upload %d%%", (quarter-1)*25))
 		if sent == total {
 			r.what = "staging"
 		}
@@ -165,24 +191,18 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.latest, r.ahead, r.what = s, Skew(s.ObservedAt, heard), term.Clean(s.Status)
+
+	r.latest = s
+	r.ahead = Skew(s.ObservedAt, heard)
+	r.what = term.Clean(s.Status)
 	if r.ahead != 0 && !r.skewReported {
 		r.skewReported = true
 		r.say("clock " + skewText(s.ObservedBy, r.ahead))
 	}
-	was := r.waiting
-	is := s.Waiting
+
 	v := r.view(r.ahead)
-	if v.Brief && !sameWait(was, is) {
-		is = nil // a large run always waits for some turn; pulse reports long waits
-	}
-	r.waiting = is
-	switch {
-	case is != nil && !sameWait(was, is):
-		r.say("waiting " + waitingPlain(v, is))
-	case is == nil && was != nil:
-		r.say("waited " + term.PlainSpan(time.Now().Add(r.ahead).Sub(was.Since)))
-	}
+	r.reportWait(v, s.Waiting)
+
 	news := canaryNews(v, &s)
 	if news != "" && news != r.canary {
 		r.say(canaryPlain(v, *s.Analysis))
@@ -191,8 +211,25 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 		}
 	}
 	r.canary = news
+
 	if situation.Held(&s) {
 		r.what = "paused by canary analysis"
+	}
+}
+
+// reportWait records what the run is waiting for, and logs if a wait has begun or ended.
+func (r *plainReporter) reportWait(v term.View, current *tracking.Waiting) {
+	previous := r.waiting
+	if v.Brief && !sameWait(previous, current) {
+		current = nil // a large run always waits for some turn; pulse reports long waits
+	}
+	r.waiting = current
+
+	switch {
+	case current != nil && !sameWait(previous, current):
+		r.say("waiting " + waitingPlain(v, current))
+	case current == nil && previous != nil:
+		r.say("waited " + term.PlainSpan(time.Now().Add(r.ahead).Sub(previous.Since)))
 	}
 }
 
@@ -217,10 +254,13 @@ func (r *plainReporter) Line(l tracking.Line) {
 func (r *plainReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if lines := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
+
+	advice := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since))
+	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since
-		r.say(strings.Join(lines, ""))
+		r.say(strings.Join(advice, ""))
 	}
+
 	switch {
 	case noQuorumText(o) != "" && r.noQuorum != o.Since:
 		r.noQuorum = o.Since

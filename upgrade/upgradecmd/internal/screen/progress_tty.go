@@ -3,6 +3,7 @@ package screen
 import (
 	"cmp"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 // RedrawEvery is the interval at which the live display is redrawn.
 const RedrawEvery = 100 * time.Millisecond
+
+// regionMargin is how many lines of the terminal the live display leaves free.
+const regionMargin = 2
 
 // barAfter is how long an upload takes before its bar appears.
 const barAfter = 500 * time.Millisecond
@@ -54,25 +58,33 @@ func NewTTYReporter(s Output) Reporter {
 		held:  map[string]tracking.Line{},
 		stop:  make(chan struct{}),
 	}
-	resized, quiet := s.Resized()
+
+	resized, unsubscribe := s.Resized()
 	r.stopped.Go(func() {
-		defer quiet()
-		tick := time.NewTicker(RedrawEvery)
-		defer tick.Stop()
-		for {
-			select {
-			case <-r.stop:
-				return
-			case <-tick.C:
-			case <-resized:
-			}
-			r.mu.Lock()
-			r.keepWhole()
-			r.redraw()
-			r.mu.Unlock()
-		}
+		defer unsubscribe()
+		r.redrawUntilClosed(resized)
 	})
 	return r
+}
+
+// redrawUntilClosed redraws the live region periodically, and whenever the terminal is resized.
+func (r *ttyReporter) redrawUntilClosed(resized <-chan os.Signal) {
+	tick := time.NewTicker(RedrawEvery)
+	defer tick.Stop()
+
+	for {
+		select {
+		case <-r.stop:
+			return
+		case <-tick.C:
+		case <-resized:
+		}
+
+		r.mu.Lock()
+		r.keepWhole()
+		r.redraw()
+		r.mu.Unlock()
+	}
 }
 
 func (r *ttyReporter) Close() {
@@ -92,8 +104,8 @@ func (r *ttyReporter) redraw() {
 		lines = r.live(v)
 	}
 	height := 0
-	if v.Height > 2 {
-		height = v.Height - 2
+	if v.Height > regionMargin {
+		height = v.Height - regionMargin
 	}
 	if out := r.region.Draw(lines, v.Width, height); out != "" {
 		_, _ = io.WriteString(r.err, out)
@@ -201,37 +213,57 @@ func (r *ttyReporter) Status(s api.Status, heard time.Time) {
 
 // WatchLines renders the live display of a run in progress, fitted to the terminal.
 func WatchLines(v term.View, s *api.Status) []string {
-	lines := append([]string{""}, term.Cut(headline(v, s), v.Width))
+	head := []string{""}
 	if v.Brief {
-		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
-	}
-	sit := situation.Of(s, v.Now)
-	tail := slices.Concat(FindingLines(v, sit), canaryLines(v, s), cancelLines(v, s), waitingLines(v, *s),
-		pausedLines(v, s), watchSteps(v, *s, sit))
-	useful := s.Paused != nil || len(rescueSteps(s, sit)) == 0 // neither pause nor cancel ends a hang
-	if stop := stopText(v, s); stop != "" && situation.PendingRollback(s) == nil && useful {
-		if leave := "Ctrl-C leaves the " + situation.Kind(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
-			tail = append(tail, leave+"   "+stop)
-		} else if tail = append(tail, leave); !isCut(v, stop) { // half a command is of no use
-			tail = append(tail, stop)
-		}
+		head = append(head, term.Flow(headline(v, s), v.Width)...)
 	} else {
-		tail = append(tail, "Ctrl-C only stops watching.")
+		head = append(head, term.Cut(headline(v, s), v.Width))
 	}
-	if v.Brief { // two lines of the region are left for absentLines
-		return briefScreen(v, s, lines, tail, cmp.Or(v.Height, 24)-2-2)
+
+	sit := situation.Of(s, v.Now)
+	tail := slices.Concat(
+		FindingLines(v, sit), canaryLines(v, s), cancelLines(v, s), waitingLines(v, *s), pausedLines(v, s),
+		watchSteps(v, *s, sit), watchFooter(v, s, sit))
+
+	if v.Brief {
+		const forAbsentLines = 2
+		return briefScreen(v, s, head, tail, cmp.Or(v.Height, 24)-regionMargin-forAbsentLines)
 	}
-	lines = slices.Concat(lines, wavesLines(v, s), countLines(v, s))
-	available := 0
+
+	// The members get the lines that remain.
+	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s))
+	limit := 0 // none, if the height is unknown
 	if v.Height > 0 {
-		available = max(v.Height-2-len(lines)-len(tail)-1, 3)
+		limit = max(v.Height-regionMargin-len(lines)-len(tail)-1, 3)
 	}
-	lines = append(lines, memberLines(v, s, available)...)
-	return append(lines, tail...)
+	return slices.Concat(lines, memberLines(v, s, limit), tail)
+}
+
+// watchFooter returns the last lines of the live display: what Ctrl-C does, and how to stop or resume the run.
+func watchFooter(v term.View, s *api.Status, sit situation.Situation) []string {
+	stop := stopText(v, s)
+	hangs := s.Paused == nil && len(rescueSteps(s, sit)) > 0 // neither pause nor cancel ends a hang
+	if stop == "" || hangs || situation.PendingRollback(s) != nil {
+		return []string{"Ctrl-C only stops watching."}
+	}
+
+	leave := "Ctrl-C leaves the " + situation.Kind(s.Run) + " running."
+	if both := leave + "   " + stop; !isCut(v, both) {
+		return []string{both}
+	}
+	if isCut(v, stop) {
+		return []string{leave} // half a command is of no use
+	}
+	return []string{leave, stop}
 }
 
 // isCut reports whether line is too wide for the terminal's live progress display, which truncates rather than wraps.
 func isCut(v term.View, line string) bool { return v.Width > 0 && term.Width(line) >= v.Width }
+
+// anyCut reports whether the live progress display would truncate one of lines.
+func anyCut(v term.View, lines []string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool { return isCut(v, line) })
+}
 
 // keepWhole prints each suggested recovery command once as a permanent line, if the live progress display would
 // truncate any of them. The operator can then copy them in full.
@@ -240,10 +272,12 @@ func (r *ttyReporter) keepWhole() {
 	if v.Brief { // a line for each member would flood the screen
 		return
 	}
+
 	lines := rescueLines(v, &r.latest)
-	if r.live == nil || !slices.ContainsFunc(lines, func(line string) bool { return isCut(v, line) }) {
+	if r.live == nil || !anyCut(v, lines) {
 		return
 	}
+
 	for _, line := range lines {
 		if !slices.Contains(r.kept, line) {
 			r.kept = append(r.kept, line)
@@ -272,18 +306,22 @@ func stopText(v term.View, s *api.Status) string {
 func (r *ttyReporter) Line(l tracking.Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if routine(l.Type) {
 		if l.Type == "member.restarting" {
 			r.held[l.Member] = l
 		}
 		return
 	}
+
 	v := r.outv(r.ahead)
 	var lines []string
-	if before, ok := r.held[l.Member]; ok && isFailure(l) && !before.At.Before(r.last) {
+	restart, held := r.held[l.Member]
+	if held && isFailure(l) && !restart.At.Before(r.last) {
 		delete(r.held, l.Member)
-		lines = append(lines, transcriptLines(v, before)...)
+		lines = append(lines, transcriptLines(v, restart)...)
 	}
+
 	r.last = l.At
 	r.printAbove(append(lines, transcriptLines(v, l)...)...)
 }
@@ -313,24 +351,30 @@ func isFailure(l tracking.Line) bool {
 func (r *ttyReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	v := r.outv(r.ahead)
-	if lines := SilentLines(v, &r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
+	advice := SilentLines(v, &r.latest, time.Since(o.Since))
+	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since
-		r.printAbove(lines...) // a region is cut to the width of the terminal
+		r.printAbove(advice...) // the live region would cut the command to the width of the terminal
 	}
-	if o.Planned {
-		if o.Single && o.Tries == 0 {
-			r.printAbove(note(v, "watching", o.Product+" is restarting; waiting for it")...)
-		}
-		status := r.latest
-		r.show(func(v term.View) []string {
-			lines := WatchLines(v, &status)
-			last := len(lines) - 1
-			return slices.Concat(lines[:last], absentLines(v, &status, time.Since(o.Since)), lines[last:])
-		})
+
+	if !o.Planned {
+		r.show(func(v term.View) []string { return outageLines(v, o) })
 		return
 	}
-	r.show(func(v term.View) []string { return outageLines(v, o) })
+
+	if o.Single && o.Tries == 0 {
+		r.printAbove(note(v, "watching", o.Product+" is restarting; waiting for it")...)
+	}
+
+	// Keep showing the last status, with the notice above its last line.
+	status := r.latest
+	r.show(func(v term.View) []string {
+		lines := WatchLines(v, &status)
+		last := len(lines) - 1
+		return slices.Concat(lines[:last], absentLines(v, &status, time.Since(o.Since)), lines[last:])
+	})
 }
 
 // Found prints that the connection to a server is restored after the outage o.

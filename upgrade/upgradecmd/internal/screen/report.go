@@ -18,62 +18,96 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	if len(lines) > 0 {
 		lines = append(lines, "")
 	}
-	if len(r.Members) == 1 {
-		m := r.Members[0]
-		pass, warn, fail := tally(r.Checks)
-		lines = append(lines, fmt.Sprintf("Server    %s %s  %s   %d pass  %d warn  %d fail",
-			term.Clean(r.Product), term.Clean(m.Version), term.Clean(r.Platform.String()), pass, warn, fail))
-	} else if v.Brief {
+
+	switch {
+	case len(r.Members) == 1:
+		lines = append(lines, checkedServerLine(r))
+	case v.Brief:
 		lines = append(lines, checkedLines(v, r)...)
-	} else {
-		by := talliesOf(r.Checks)
-		asked := selfChecked(r.Checks)
-		t := term.Table{Min: []int{6, 6, 7}, Right: map[int]bool{3: true, 4: true, 5: true}}
-		t.Add("MEMBER", "ROLE", "VERSION", "PASS", "WARN", "FAIL")
-		for _, m := range r.Members {
-			cells := []string{"-", "-", "-"}
-			if n := by[m.ID]; asked[m.ID] || n[1]+n[2] > 0 {
-				for i := range n {
-					cells[i] = fmt.Sprint(n[i])
-				}
-			}
-			t.Add(append([]string{term.Clean(m.ID), term.Clean(m.Role), VersionText(m.Version)}, cells...)...)
-		}
-		lines = append(lines, t.Lines()...)
-		for _, c := range r.Checks {
-			if c.ID == api.CheckOwn && c.Result == api.NotRun && c.Seen != "" {
-				lines = append(lines, term.Wrap("", "  ", "Not asked: "+term.Clean(c.Seen)+".", v.Width)...)
-			}
-		}
+	default:
+		lines = append(lines, checkedTable(v, r)...)
 	}
+
 	for _, c := range r.Checks {
 		if c.ID == api.CheckServing && c.Result == api.Pass {
 			lines = append(lines, term.Wrap("", "  ", ServerText(v, c.Title+" "+c.Seen), v.Width)...)
 		}
 	}
+
 	lines = append(lines, ProblemLines(v, Problems(r.Checks))...)
 	lines = append(lines, noteLines(v, r)...)
 	if all {
 		lines = append(lines, "")
-		for _, c := range r.Checks {
-			if c.Result == api.Pass {
-				lines = append(lines, term.Wrap(v.OK()+" "+member(c)+"  "+term.Clean(c.ID)+"  ", "      ", term.Clean(c.Title), v.Width)...)
-			}
+		lines = append(lines, passedLines(v, r.Checks)...)
+	}
+
+	lines = append(lines, "")
+	return append(lines, checkConclusion(v, r, file)...)
+}
+
+// checkedServerLine describes a standalone server, and counts the results of its checks.
+func checkedServerLine(r api.CheckReport) string {
+	total := tallyOf(r.Checks)
+	return fmt.Sprintf("Server    %s %s  %s   %d pass  %d warn  %d fail",
+		term.Clean(r.Product), term.Clean(r.Members[0].Version), term.Clean(r.Platform.String()),
+		total.pass, total.warn, total.fail)
+}
+
+// checkedTable counts the results of each member's checks, and explains why some members were not asked.
+func checkedTable(v term.View, r api.CheckReport) []string {
+	tallies := talliesByMember(r.Checks)
+	asked := selfChecked(r.Checks)
+
+	table := term.Table{Min: []int{6, 6, 7}, Right: map[int]bool{3: true, 4: true, 5: true}}
+	table.Add("MEMBER", "ROLE", "VERSION", "PASS", "WARN", "FAIL")
+	for _, m := range r.Members {
+		row := []string{term.Clean(m.ID), term.Clean(m.Role), VersionText(m.Version)}
+		results := tallies[m.ID]
+		if asked[m.ID] || results.warn > 0 || results.fail > 0 {
+			row = append(row, fmt.Sprint(results.pass), fmt.Sprint(results.warn), fmt.Sprint(results.fail))
+		} else {
+			row = append(row, "-", "-", "-")
+		}
+		table.Add(row...)
+	}
+
+	lines := table.Lines()
+	for _, c := range r.Checks {
+		if c.ID == api.CheckOwn && c.Result == api.NotRun && c.Seen != "" {
+			lines = append(lines, term.Wrap("", "  ", "Not asked: "+term.Clean(c.Seen)+".", v.Width)...)
 		}
 	}
-	lines = append(lines, "")
-	again := []string{"check"}
-	if file != "" {
-		again = append(again, file)
+	return lines
+}
+
+// passedLines lists those of checks that have passed.
+func passedLines(v term.View, checks []api.Check) (lines []string) {
+	for _, c := range checks {
+		if c.Result == api.Pass {
+			head := v.OK() + " " + subjectOf(c) + "  " + term.Clean(c.ID) + "  "
+			lines = append(lines, term.Wrap(head, "      ", term.Clean(c.Title), v.Width)...)
+		}
 	}
+	return lines
+}
+
+// checkConclusion says whether the upgrade can start, and suggests the next command. file is the archive argument, or
+// "".
+func checkConclusion(v term.View, r api.CheckReport, file string) []string {
 	if !r.Ready {
-		return append(append(lines, NotReadyLines(v, r.Checks)...), AgainLine(v, r.Checks, again...))
+		again := []string{"check"}
+		if file != "" {
+			again = append(again, file)
+		}
+		return append(NotReadyLines(v, r.Checks), AgainLine(v, r.Checks, again...))
 	}
+
 	ready := "Ready."
 	if later := notAsked(r); len(later) > 0 {
 		ready = later.text(r)
 	}
-	lines = append(lines, term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)...)
+	lines := term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)
+
 	switch {
 	case file != "":
 		lines = append(lines, "Run it:  "+v.Hint(file))
@@ -120,20 +154,24 @@ func notAsked(r api.CheckReport) (ids unasked) {
 
 // ReadyText summarizes a report whose checks allow the upgrade, and lists its warnings.
 func ReadyText(r api.CheckReport) (text string, warned []string) {
-	later := notAsked(r)
 	for _, c := range Problems(r.Checks) {
-		warned = append(warned, strings.TrimPrefix(member(c)+": ", "--: ")+term.Clean(c.ID))
+		warning := strings.TrimPrefix(subjectOf(c)+": ", "--: ") // a check without a member gets no prefix
+		warned = append(warned, warning+term.Clean(c.ID))
 	}
+
+	later := notAsked(r)
 	if len(r.Members) > situation.MaxListed {
 		return briefReadyText(r, later), warned
 	}
-	var ids []string
+
+	var ready []string
 	for _, m := range r.Members {
 		if id := term.Clean(m.ID); !slices.Contains(later, id) {
-			ids = append(ids, id)
+			ready = append(ready, id)
 		}
 	}
-	text = strings.Join(ids, " ") + " ready"
+
+	text = strings.Join(ready, " ") + " ready"
 	if len(later) > 0 {
 		text += ", " + strings.Join(later, " ") + " checked at start"
 	}
@@ -154,69 +192,89 @@ func NotReadyLines(v term.View, checks []api.Check) []string {
 
 // NotReadyText returns a sentence with the number of blocking checks, and the members on which they fail.
 func NotReadyText(checks []api.Check, brief bool) string {
-	n := 0
-	on := []string(nil)
+	blocking := 0
+	var members []string
 	seen := map[string]bool{}
-	for _, c := range Problems(checks) {
-		if c.Result != api.Fail || c.Severity != api.Blocker {
+	for _, c := range checks {
+		if !blocks(c) {
 			continue
 		}
-		n++
+		blocking++
 		if c.Member != "" && !seen[c.Member] {
 			seen[c.Member] = true
-			on = append(on, term.Clean(c.Member))
+			members = append(members, term.Clean(c.Member))
 		}
 	}
-	text := fmt.Sprintf("Not ready: %d checks fail", n)
-	if n == 1 {
+
+	text := fmt.Sprintf("Not ready: %d checks fail", blocking)
+	if blocking == 1 {
 		text = "Not ready: 1 check fails"
 	}
-	if len(on) > situation.MaxListed || brief && len(on) > 0 {
-		text += ", on " + Abridged(on)
-	} else if len(on) > 0 {
-		text += ", on " + strings.Join(on, " ")
+
+	switch {
+	case len(members) == 0:
+		return text + "."
+	case brief || len(members) > situation.MaxListed:
+		return text + ", on " + Abridged(members) + "."
 	}
-	return text + "."
+	return text + ", on " + strings.Join(members, " ") + "."
 }
 
 // CheckPlain returns the output of the check command for scripts, with one line per check.
 func CheckPlain(v term.View, r api.CheckReport) []string {
-	t := term.Table{}
 	checks := r.Checks
-	more := []string(nil)
+	var omitted []string
 	if v.Brief {
-		checks, more = briefChecks(v, checks)
+		checks, omitted = briefChecks(v, checks)
 	}
+
+	var table term.Table
 	for _, c := range checks {
-		word := string(c.Result)
+		result := string(c.Result)
 		if c.Result == api.Fail && c.Severity == api.Warning {
-			word = "warn"
+			result = "warn"
 		}
-		text := term.Clean(c.Title)
-		switch {
-		case c.Seen == "" || c.Result == api.Pass:
-		case c.Result == api.NotRun:
+		table.Add(subjectOf(c), term.Clean(result), term.Clean(c.ID), checkDetailPlain(c))
+	}
+
+	return slices.Concat(table.Lines(), omitted, []string{checkResultPlain(v, r)})
+}
+
+// checkDetailPlain describes for scripts what the check c has found, and how to fix it.
+func checkDetailPlain(c api.Check) string {
+	text := term.Clean(c.Title)
+	if c.Seen != "" && c.Result != api.Pass {
+		if c.Result == api.NotRun {
 			text = term.Clean(c.Seen)
-		default: // the title has the finding and, for a cluster check, the members
+		} else {
+			// The title stays, because it has the finding and, for a cluster check, the members.
 			text += "  seen=" + term.Quote(c.Seen)
 		}
-		if c.Result == api.Fail {
-			text += "  fix=" + term.Quote(cmp.Or(c.Fix.Command, c.Fix.Text))
-		} else if isNote(c) && c.Fix.Text != "" {
-			text += "  note=" + term.Quote(c.Fix.Text)
-		}
-		t.Add(member(c), term.Clean(word), term.Clean(c.ID), text)
 	}
-	_, warn, fail := tally(r.Checks)
-	word := "ready"
+
+	if c.Result == api.Fail {
+		text += "  fix=" + term.Quote(cmp.Or(c.Fix.Command, c.Fix.Text))
+	} else if isNote(c) && c.Fix.Text != "" {
+		text += "  note=" + term.Quote(c.Fix.Text)
+	}
+	return text
+}
+
+// checkResultPlain returns the last line of the check command's output for scripts.
+func checkResultPlain(v term.View, r api.CheckReport) string {
+	verdict := "ready"
 	if !r.Ready {
-		word = "not ready"
+		verdict = "not ready"
 	}
-	result := fmt.Sprintf("result: %s, %d fail, %d warn", word, fail, warn)
-	if later := notAsked(r); len(later) > 0 && v.Brief {
-		result += "; not asked: " + Abridged(later)
-	} else if len(later) > 0 {
-		result += "; not asked: " + strings.Join(later, " ")
+	total := tallyOf(r.Checks)
+	line := fmt.Sprintf("result: %s, %d fail, %d warn", verdict, total.fail, total.warn)
+
+	later := notAsked(r)
+	switch {
+	case len(later) == 0:
+		return line
+	case v.Brief:
+		return line + "; not asked: " + Abridged(later)
 	}
-	return slices.Concat(t.Lines(), more, []string{result})
+	return line + "; not asked: " + strings.Join(later, " ")
 }

@@ -32,6 +32,7 @@ func warningLines(v term.View, s *api.Status) (lines []string) {
 		}
 		members[l.Text] = append(members[l.Text], term.Clean(l.Member))
 	}
+
 	for _, text := range texts {
 		who := ""
 		if !situation.Single(s) {
@@ -62,54 +63,98 @@ func resultLines(v term.View, s *api.Status, sit situation.Situation) []string {
 // finishedText summarizes a finished run: its version, members and duration, and whether it is committed.
 func finishedText(v term.View, s *api.Status) string {
 	run := cmp.Or(s.Run, &api.StatusRun{})
+	members := outcomesOf(s, run)
+	tolerated := len(situation.Tolerated(s))
+	allSkipped := s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
+	unchanged := allSkipped && tolerated == 0 // a tolerated failure counts as skipped, too
+
 	text := "finished: "
-	var done, skipped, behind []string
-	for _, m := range s.Members {
-		switch {
-		case situation.Excluded(s, &m), m.State == string(tracking.TurnFailed):
-		case m.Healthy && !situation.OffTarget(s, &m):
-			done = append(done, term.Clean(m.ID))
-		case !m.Healthy && s.Fleet != nil && m.Version != run.To:
-			skipped = append(skipped, term.Clean(m.ID))
-		case s.Fleet != nil && m.Version != run.To && !situation.IsRollback(run):
-			behind = append(behind, term.Clean(m.ID))
-		}
-	}
-	unchanged := s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total && len(situation.Tolerated(s)) == 0
 	if situation.IsRollback(run) {
-		text = "rolled back: "
-		if unchanged && len(done) == len(s.Members) {
+		if unchanged && len(members.done) == len(s.Members) {
 			return "nothing left to roll back: " + RunningText(s) + "."
 		}
+		text = "rolled back: "
 	}
-	add := func(when bool, more string) {
-		if when {
-			text += more
-		}
-	}
+
+	// Say which version runs where.
 	text += Product(s) + " " + VersionText(run.To)
-	add(unchanged, " was already running")
-	add(!situation.Single(s) && len(done) > 0, " on "+CountOf(s, done))
-	add(unchanged, "; nothing was replaced")
-	if run.StartedAt != nil && run.FinishedAt != nil && !unchanged {
+	if unchanged {
+		text += " was already running"
+	}
+	if !situation.Single(s) && len(members.done) > 0 {
+		text += " on " + CountOf(s, members.done)
+	}
+	if unchanged {
+		text += "; nothing was replaced"
+	} else if run.StartedAt != nil && run.FinishedAt != nil {
 		text += " in " + term.TookText(run.FinishedAt.Sub(*run.StartedAt))
 	}
-	add(len(run.Forgotten) > 0, ", without "+NamesOf(s, Cleaned(run.Forgotten), " "))
-	add(len(situation.Tolerated(s)) > 0, fmt.Sprintf(", but %d failed", len(situation.Tolerated(s))))
-	add(len(skipped) > 0, ". Skipped, will catch up automatically: "+NamesOf(s, skipped, " "))
-	add(len(behind) > 0, ". Not upgraded: "+NamesOf(s, behind, " "))
+
+	// Name the exceptions.
+	if len(run.Forgotten) > 0 {
+		text += ", without " + NamesOf(s, Cleaned(run.Forgotten), " ")
+	}
+	if tolerated > 0 {
+		text += fmt.Sprintf(", but %d failed", tolerated)
+	}
+	if len(members.skipped) > 0 {
+		text += ". Skipped, will catch up automatically: " + NamesOf(s, members.skipped, " ")
+	}
+	if len(members.behind) > 0 {
+		text += ". Not upgraded: " + NamesOf(s, members.behind, " ")
+	}
+
 	if s.Leader != nil && !situation.Single(s) {
 		text += ". Leader: " + NamesOf(s, []string{term.Clean(s.Leader.Member)}, "")
 	}
+	return text + "." + commitText(v, s, run)
+}
+
+// outcomes sorts the members of a finished run by what became of them.
+type outcomes struct {
+	done    []string // healthy and on the target
+	skipped []string // unhealthy members of a fleet, on another version
+	behind  []string // healthy members of a fleet, on another version after an upgrade
+}
+
+// outcomesOf sorts the members of the finished run. It omits those that were excluded or have failed.
+func outcomesOf(s *api.Status, run *api.StatusRun) outcomes {
+	var members outcomes
+	for _, m := range s.Members {
+		if situation.Excluded(s, &m) || m.State == string(tracking.TurnFailed) {
+			continue
+		}
+
+		id := term.Clean(m.ID)
+		lagsInFleet := s.Fleet != nil && m.Version != run.To
+		switch {
+		case m.Healthy && !situation.OffTarget(s, &m):
+			members.done = append(members.done, id)
+		case lagsInFleet && !m.Healthy:
+			members.skipped = append(members.skipped, id)
+		case lagsInFleet && !situation.IsRollback(run):
+			members.behind = append(members.behind, id)
+		}
+	}
+	return members
+}
+
+// commitText returns a sentence, after a space, on whether the finished run is committed or its previous binaries are
+// kept. It returns "" if neither applies.
+func commitText(v term.View, s *api.Status, run *api.StatusRun) string {
 	if run.CommittedAt != nil {
-		return text + ". Committed" + ByWhom(run.CommittedBy) + " at " + v.Clock(*run.CommittedAt) +
+		return " Committed" + ByWhom(run.CommittedBy) + " at " + v.Clock(*run.CommittedAt) +
 			"; rollback is no longer possible."
 	}
-	if KeptPhrase(s) != "" && slices.Equal(s.Actions, []string{"unstage"}) { // this server cannot commit
-		return text + ". " + KeptPhrase(s) + "."
+
+	kept := KeptPhrase(s)
+	switch {
+	case kept == "":
+		return ""
+	case slices.Equal(s.Actions, []string{"unstage"}): // this server cannot commit
+		return " " + kept + "."
 	}
-	add(KeptPhrase(s) != "", ". Not committed: "+KeptPhrase(s))
-	return text + "."
+	return " Not committed: " + kept + "."
 }
 
 // MemberIDs joins the IDs of members for use in a message. If the cluster in s is large, it only counts them.
@@ -127,20 +172,29 @@ func failedLines(v term.View, s *api.Status) []string {
 	if s.Run != nil && deref(s.Run.Reason) != "" {
 		text += " (" + term.Clean(*s.Run.Reason) + ")"
 	}
-	count := situation.CountServing(s)
+
 	text += "."
+
+	// Say whether clients are still served.
+	serving := situation.CountServing(s)
 	if !situation.Single(s) {
-		text += " " + count.String() + "."
-	} else if count.Count == 1 {
+		text += " " + serving.String() + "."
+	} else if serving.Count == 1 {
 		text += " The server is up."
 	}
 	lines := term.Wrap(v.Sign(false, "failed: "), "  ", text, v.Width)
+
+	// Add the errors of failed members, unless the cause above quotes them.
 	for _, m := range s.Members {
+		if v.Brief || m.State != string(tracking.TurnFailed) {
+			continue
+		}
 		message := term.Clean(deref(m.Message))
-		if !v.Brief && m.State == string(tracking.TurnFailed) && !strings.Contains(text, message) {
+		if !strings.Contains(text, message) {
 			lines = append(lines, Row(v, "error", term.Clean(m.ID)+": "+message)...)
 		}
 	}
+
 	if failed := failedIDs(s); len(failed) > 1 {
 		lines = append(lines, Row(v, "failed", NamesOf(s, failed, " "))...)
 	}
@@ -154,8 +208,10 @@ func HistoryText(runs []tracking.Ending) []string {
 		return []string{"No upgrade has ended yet."}
 	}
 	var lines []string
+
 	for _, e := range runs {
-		head := term.Stamp(e.Ended) + "  " + term.Clean(e.Product) + " " + term.Clean(e.From) + " -> " + term.Clean(e.To)
+		head := fmt.Sprintf("%s  %s %s -> %s",
+			term.Stamp(e.Ended), term.Clean(e.Product), term.Clean(e.From), term.Clean(e.To))
 		if e.Kind == tracking.KindRollback {
 			head += "  rollback"
 		}
@@ -163,12 +219,14 @@ func HistoryText(runs []tracking.Ending) []string {
 			head += "  " + who
 		}
 		lines = append(lines, head, "  "+term.Clean(e.Text))
+
 		if a := e.Analysis; a != nil {
 			lines = append(lines, "  canary "+verdictText(*a)+": "+term.Clean(situation.Comparison(*a)))
 			if a.Verdict == tracking.VerdictDegraded && !a.Final { // a change on one route may not show in the figures
 				lines = append(lines, "  "+term.Clean(a.Version+" "+a.Text))
 			}
 		}
+
 		if e.Cut != nil {
 			lines = append(lines, "  work was cut on "+term.Clean(situation.CutText(e.Cut)))
 		}
@@ -184,7 +242,12 @@ func HistoryText(runs []tracking.Ending) []string {
 func outputLines(s api.Status) (lines []string) {
 	var shown *api.StatusMember
 	for i, m := range s.Members {
-		if len(m.Output) > 0 && (shown == nil || s.Run != nil && m.ID == deref(s.Run.FailedMember)) {
+		if len(m.Output) == 0 {
+			continue
+		}
+		// Prefer the member at which the run has failed.
+		failedTheRun := s.Run != nil && m.ID == deref(s.Run.FailedMember)
+		if shown == nil || failedTheRun {
 			shown = &s.Members[i]
 		}
 	}

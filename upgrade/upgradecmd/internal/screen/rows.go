@@ -1,10 +1,10 @@
 package screen
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -23,30 +23,62 @@ type notable struct {
 // upgraded. Each group gets half of the rows if it needs them. The worst problems come first, as do the members that
 // have been in their step the longest. rest counts those that did not fit, by kind.
 func notables(v term.View, s *api.Status, n int) (shown []notable, rest counts) {
-	var troubled, busy []notable
-	listed := map[string]bool{}
-	for _, t := range situation.Troubles(s, v.Now) {
-		if note := strings.TrimSuffix(t.Headline+": "+t.Detail, ": "); !listed[t.Member.ID] {
-			if t.Topic == situation.Failed { // the state column already shows the failure
-				note = t.Detail
-			}
-			troubled = append(troubled, notable{t.Member, t.Topic, note})
-			listed[t.Member.ID] = true
-		}
-	}
-	for i, m := range s.Members {
-		if situation.InFlight(m.State) && !situation.Idle(*s) && !listed[m.ID] {
-			busy = append(busy, notable{&s.Members[i], "in flight", deref(m.Message)})
-		}
-	}
-	stable.Sort(busy, func(a, b notable) int { return cmp.Or(a.Since, &v.Now).Compare(*cmp.Or(b.Since, &v.Now)) })
-	failing := min(len(troubled), max(n-len(busy), (n+1)/2))
-	working := min(len(busy), n-failing)
+	troubled := troubledMembers(v, s)
+	busy := busyMembers(v, s, troubled)
+
+	// Troubled members get half of the rows, and any that the busy ones do not need.
+	troubledRows := min(len(troubled), max((n+1)/2, n-len(busy)))
+	busyRows := min(len(busy), n-troubledRows)
+
 	rest = counts{}
-	for _, m := range slices.Concat(troubled[failing:], busy[working:]) {
+	for _, m := range slices.Concat(troubled[troubledRows:], busy[busyRows:]) {
 		rest[m.kind]++
 	}
-	return slices.Concat(troubled[:failing], busy[:working]), rest
+	return slices.Concat(troubled[:troubledRows], busy[:busyRows]), rest
+}
+
+// troubledMembers returns the members that have problems, each once and with its worst.
+func troubledMembers(v term.View, s *api.Status) []notable {
+	var troubled []notable
+	listed := map[string]bool{}
+	for _, trouble := range situation.Troubles(s, v.Now) {
+		if listed[trouble.Member.ID] {
+			continue
+		}
+		listed[trouble.Member.ID] = true
+
+		note := strings.TrimSuffix(trouble.Headline+": "+trouble.Detail, ": ")
+		if trouble.Topic == situation.Failed { // the state column already shows the failure
+			note = trouble.Detail
+		}
+		troubled = append(troubled, notable{StatusMember: trouble.Member, kind: trouble.Topic, note: note})
+	}
+	return troubled
+}
+
+// busyMembers returns the members that are being upgraded and are not among except. Those that have been in their step
+// the longest come first.
+func busyMembers(v term.View, s *api.Status, except []notable) []notable {
+	listed := map[string]bool{}
+	for _, m := range except {
+		listed[m.ID] = true
+	}
+
+	var busy []notable
+	for i, m := range s.Members {
+		if situation.InFlight(m.State) && !situation.Idle(*s) && !listed[m.ID] {
+			busy = append(busy, notable{StatusMember: &s.Members[i], kind: "in flight", note: deref(m.Message)})
+		}
+	}
+
+	since := func(m notable) time.Time {
+		if m.Since == nil {
+			return v.Now
+		}
+		return *m.Since
+	}
+	stable.Sort(busy, func(a, b notable) int { return since(a).Compare(since(b)) })
+	return busy
 }
 
 func (c counts) sum() (n int) {
@@ -62,6 +94,7 @@ const minRows = 2
 // rowLines returns a table of the members that are upgrading or have problems, fitted to height lines, or nil if there
 // are none.
 func rowLines(v term.View, s *api.Status, height int) []string {
+	// The heading takes a line. If not all members fit, the count of the others takes another.
 	shown, rest := notables(v, s, max(height-1, minRows))
 	if len(rest) > 0 {
 		shown, rest = notables(v, s, max(height-2, minRows))
@@ -69,30 +102,8 @@ func rowLines(v term.View, s *api.Status, height int) []string {
 	if len(shown) == 0 {
 		return nil
 	}
-	// Long names leave no space for zones, which are counted above the table.
-	zones := hasZones(s) && (v.Width >= 120 || !slices.ContainsFunc(shown, func(m notable) bool { return len(m.ID)+len(m.Zone) > idWidth }))
-	t := term.Table{Min: []int{1}}
-	add := func(sign, id, zone string, cells ...string) {
-		if zones {
-			cells = append([]string{zone}, cells...)
-		}
-		t.Add(append([]string{sign, id}, cells...)...)
-	}
-	add("", "MEMBER", "ZONE", "VERSION", "STATE", "FOR", "NOTE")
-	for _, m := range shown {
-		sign := v.Yellow("!")
-		id := term.Clean(m.ID)
-		switch m.kind {
-		case "failed":
-			sign = v.Failed()
-		case "in flight":
-			sign = ">"
-		}
-		note := strings.TrimPrefix(strings.TrimSuffix(term.Clean(m.note), "."), id+" ")
-		add(sign, shortID(id), shortID(term.Clean(m.Zone)), shortID(startedVersion(s, m.StatusMember)), stateWord(s, m.StatusMember),
-			memberFor(v, m.StatusMember), note)
-	}
-	lines := t.Lines()
+
+	lines := notableTable(v, s, shown)
 	if len(rest) > 0 {
 		lines = append(lines, moreLine(v, rest))
 	}
@@ -100,6 +111,48 @@ func rowLines(v term.View, s *api.Status, height int) []string {
 		lines[i] = term.Cut(lines[i], v.Width)
 	}
 	return lines
+}
+
+// notableTable returns a heading, and a row for each of members.
+func notableTable(v term.View, s *api.Status, members []notable) []string {
+	// Long names leave no space for zones, which are counted above the table.
+	longNames := slices.ContainsFunc(members, func(m notable) bool { return len(m.ID)+len(m.Zone) > idWidth })
+	zonesFit := v.Width >= wideScreen || !longNames
+	showZones := zonesFit && hasZones(s)
+
+	table := term.Table{Min: []int{1}}
+	heading := []string{"", "MEMBER"}
+	if showZones {
+		heading = append(heading, "ZONE")
+	}
+	heading = append(heading, "VERSION", "STATE", "FOR", "NOTE")
+	table.Add(heading...)
+
+	for _, m := range members {
+		id := term.Clean(m.ID)
+		version := shortID(startedVersion(s, m.StatusMember))
+		note := strings.TrimSuffix(term.Clean(m.note), ".")
+		note = strings.TrimPrefix(note, id+" ") // the row already names the member
+
+		row := []string{m.sign(v), shortID(id)}
+		if showZones {
+			row = append(row, shortID(term.Clean(m.Zone)))
+		}
+		row = append(row, version, stateWord(s, m.StatusMember), memberFor(v, m.StatusMember), note)
+		table.Add(row...)
+	}
+	return table.Lines()
+}
+
+// sign returns the symbol that begins the row of m.
+func (m notable) sign(v term.View) string {
+	switch m.kind {
+	case "failed":
+		return v.Failed()
+	case "in flight":
+		return ">"
+	}
+	return v.Yellow("!")
 }
 
 // moreLine returns the last line of an abridged member table, such as "... and 7 more: 4 failed, 3 in flight; see

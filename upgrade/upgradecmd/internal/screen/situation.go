@@ -1,7 +1,6 @@
 package screen
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,11 +12,18 @@ import (
 
 // withSeveritySign wraps text after the symbol for severity. Plain output has no symbol.
 func withSeveritySign(v term.View, severity situation.Severity, text string) []string {
-	sign := map[situation.Severity]string{situation.Critical: v.Failed(), situation.OK: v.OK()}[severity]
 	if v.Plain {
 		return []string{text}
 	}
-	return term.Wrap(cmp.Or(sign, v.Yellow("!"))+" ", "  ", text, v.Width)
+
+	sign := v.Yellow("!")
+	switch severity {
+	case situation.Critical:
+		sign = v.Failed()
+	case situation.OK:
+		sign = v.OK()
+	}
+	return term.Wrap(sign+" ", "  ", text, v.Width)
 }
 
 // FindingLines formats the problems and notices that were derived from a status. It omits those about the run, the
@@ -25,36 +31,56 @@ func withSeveritySign(v term.View, severity situation.Severity, text string) []s
 // those about restarts and interrupted work.
 func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	for _, f := range sit.Findings {
-		own := f.Topic == situation.TopicRun || f.Topic == situation.TopicFeed || f.Topic == situation.TopicData
-		if own || v.Brief && len(lines) > 0 && f.Topic != situation.TopicCut && f.Topic != situation.TopicRestart {
-			continue
+		switch f.Topic {
+		case situation.TopicRun, situation.TopicFeed, situation.TopicData:
+			continue // other sections cover these
+		case situation.TopicCut, situation.TopicRestart:
+		// Even an abridged screen shows these.
+		default:
+			if v.Brief && len(lines) > 0 {
+				continue
+			}
 		}
-		text, detail := f.Headline+".", strings.TrimSuffix(f.Detail, ".")
-		if detail != "" && IsUpper(detail[0]) {
-			text += " " + detail + "."
-		} else if detail != "" {
-			text = f.Headline + ": " + detail + "."
-		}
-		if !f.Deadline.IsZero() {
-			text += " " + f.Then + " at " + v.Clock(f.Deadline) + "."
-		}
-		if v.Plain && f.Topic == situation.TopicRestart {
-			text = "restart " + text
-		} else if v.Plain {
-			text = "warning " + text
-		}
-		lines = append(lines, withSeveritySign(v, f.Severity, ServerText(v, text))...)
+		lines = append(lines, withSeveritySign(v, f.Severity, ServerText(v, findingText(v, f)))...)
 	}
 	return lines
+}
+
+// findingText joins the headline, detail and deadline of f into sentences.
+func findingText(v term.View, f situation.Finding) string {
+	var text string
+	detail := strings.TrimSuffix(f.Detail, ".")
+	switch {
+	case detail == "":
+		text = f.Headline + "."
+	case IsUpper(detail[0]): // a sentence of its own
+		text = f.Headline + ". " + detail + "."
+	default:
+		text = f.Headline + ": " + detail + "."
+	}
+	if !f.Deadline.IsZero() {
+		text += " " + f.Then + " at " + v.Clock(f.Deadline) + "."
+	}
+
+	// Plain output has a keyword in place of a symbol.
+	switch {
+	case !v.Plain:
+		return text
+	case f.Topic == situation.TopicRestart:
+		return "restart " + text
+	}
+	return "warning " + text
 }
 
 // servingLines returns the status line that counts the members that serve clients. It returns nil for a standalone
 // server, whose outage is reported separately as a problem.
 func servingLines(v term.View, count situation.Serving) []string {
-	text := fmt.Sprintf("%d of %d members", count.Count, count.Total)
 	if count.Total < 2 {
 		return nil
-	} else if count.Why != "" {
+	}
+
+	text := fmt.Sprintf("%d of %d members", count.Count, count.Total)
+	if count.Why != "" {
 		text += " (" + term.Clean(count.Why) + ")"
 	}
 	if v.Brief {
@@ -73,53 +99,84 @@ func stepText(v term.View, s *api.Status, st situation.Step) (command, text stri
 	case st.Member == "":
 		return v.Hint(slices.Clone(st.Command)...), text
 	}
-	return localCommand(v, s, st.Member, st.Command[0], st.Command[1:]...), "on " + term.Clean(st.Member) + ": " + text
+	command = localCommand(v, s, st.Member, st.Command[0], st.Command[1:]...)
+	return command, "on " + term.Clean(st.Member) + ": " + text
 }
 
 // StepLines formats the suggested next steps, with each command's purpose as a shell comment.
 func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []string) {
 	const indent = "       "
-	fits := func(command int, text string) bool {
-		return v.Plain || len(indent)+command+4+term.Width(text) <= v.Width
+	const commentMark = "  # "
+	fitsOneLine := func(commandWidth int, text string) bool {
+		return v.Plain || len(indent)+commandWidth+len(commentMark)+term.Width(text) <= v.Width
 	}
+
+	// Comments are aligned after the longest command that has space for its own.
 	column := 0
-	label := "Next:  "
-	wrapped := false
-	for _, st := range steps {
-		if command, text := stepText(v, s, st); fits(len(command), text) {
+	for _, step := range steps {
+		command, text := stepText(v, s, step)
+		if fitsOneLine(len(command), text) {
 			column = max(column, len(command))
 		}
 	}
-	for i, st := range steps {
-		if i > 0 && steps[i-1].Command == nil && st.Command != nil && !situation.Working(s) {
-			label = "Then:  "
-		}
-		switch command, text := stepText(v, s, st); {
-		case command == "":
+
+	wrappedLocalStep := false // a step for one member's machine has taken several lines
+	for i, step := range steps {
+		label := stepLabel(s, steps, i, indent)
+		command, text := stepText(v, s, step)
+		local := step.Member != ""
+
+		switch {
+		case command == "": // a manual step
 			lines = append(lines, term.Wrap(label, indent, text, v.Width)...)
-		case fits(max(column, len(command)), text):
-			lines = append(lines, label+term.Pad(command, column)+"  # "+text)
-		case fits(len(command), text):
-			lines = append(lines, label+command+"  # "+text)
-		case v.Brief && st.Member != "" && wrapped: // there is space for only one machine
-		case v.Brief && !conditional(s, st) && !partial(s, st):
+		case fitsOneLine(max(column, len(command)), text):
+			lines = append(lines, label+term.Pad(command, column)+commentMark+text)
+		case fitsOneLine(len(command), text):
+			lines = append(lines, label+command+commentMark+text)
+		case v.Brief && local && wrappedLocalStep:
+		// There is space for only one machine.
+		case v.Brief && !conditional(s, step) && !partial(s, step):
+			// The command is safe to run without its comment.
 			lines = append(lines, commandLines(v, label, command)...)
 		default:
-			comment := term.Wrap(indent+"  # ", indent+"  # ", text, v.Width)
+			comment := term.Wrap(indent+commentMark, indent+commentMark, text, v.Width)
 			lines = slices.Concat(lines, commandLines(v, label, command), comment)
-			wrapped = wrapped || st.Member != ""
+			if local {
+				wrappedLocalStep = true
+			}
 		}
-		label = indent
 	}
 	return lines
 }
 
+// stepLabel returns the label that precedes steps[i], or indent if it has none.
+func stepLabel(s *api.Status, steps []situation.Step, i int, indent string) string {
+	if i == 0 {
+		return "Next:  "
+	}
+	commandAfterManualStep := steps[i-1].Command == nil && steps[i].Command != nil
+	if commandAfterManualStep && !situation.Working(s) {
+		return "Then:  "
+	}
+	return indent
+}
+
 // conditional reports whether the suggested command st is safe only on a certain machine or under a certain condition,
-// so that its explanation must be printed even in terse output. Examples are any advice after a failed irreversible
-// migration, and overruling an alarm.
+// so that its explanation must be printed even in terse output.
 func conditional(s *api.Status, st situation.Step) bool {
-	return st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data") ||
-		situation.Working(s) && st.Command[0] == "retry" || len(situation.Alarms(s)) > 0 && st.Command[0] == "resume"
+	switch {
+	case st.Member != "": // only for that member's machine
+		return true
+	case situation.Migration(s) != "": // any advice after a failed irreversible migration
+		return true
+	case slices.Contains(st.Command, "--restore-data"):
+		return true
+	case situation.Working(s) && st.Command[0] == "retry":
+		return true
+	case len(situation.Alarms(s)) > 0 && st.Command[0] == "resume": // overrules the alarm
+		return true
+	}
+	return false
 }
 
 // partial reports whether the suggested command st is a rollback that some members cannot follow. Its explanation is
@@ -130,26 +187,31 @@ func partial(s *api.Status, st situation.Step) bool {
 
 // commandLines formats a command after label. A long command continues after a backslash, as in a shell.
 func commandLines(v term.View, label, command string) []string {
-	parts := strings.Split(command, " --")
-	if v.Width == 0 || term.Width(label+command) <= v.Width || strings.ContainsAny(command, `'\`) {
+	fits := v.Width == 0 || term.Width(label+command) <= v.Width
+	quoted := strings.ContainsAny(command, `'\`) // " --" may then be part of an argument
+	if fits || quoted {
 		return []string{label + command}
 	}
-	lines := []string{label + parts[0]}
+
+	var lines []string
+	parts := strings.Split(command, " --")
+	line := label + parts[0]
 	for _, flag := range parts[1:] {
-		if term.Width(lines[len(lines)-1]+" --"+flag+` \`) > v.Width {
-			lines[len(lines)-1] += ` \`
-			lines = append(lines, strings.Repeat(" ", len(label)+1))
+		if term.Width(line+" --"+flag+` \`) > v.Width {
+			lines = append(lines, line+` \`)
+			line = strings.Repeat(" ", len(label)+1)
 		}
-		lines[len(lines)-1] += " --" + flag
+		line += " --" + flag
 	}
-	return lines
+	return append(lines, line)
 }
 
 // stepsPlain formats the suggested next steps for scripts: "todo" for a manual step, and "next" for a command. A
 // command keeps its explanation only if it is not safe to run everywhere or unconditionally.
 func stepsPlain(v term.View, s *api.Status, steps []situation.Step) (lines []string) {
 	for _, st := range steps {
-		switch command, text := stepText(v, s, st); {
+		command, text := stepText(v, s, st)
+		switch {
 		case command == "":
 			lines = append(lines, "todo  "+text)
 		case conditional(s, st):
@@ -165,8 +227,13 @@ func stepsPlain(v term.View, s *api.Status, steps []situation.Step) (lines []str
 // local rollbacks (put-back) or, if a member is overdue after an irreversible migration, all suggested commands.
 func rescueSteps(s *api.Status, sit situation.Situation) (steps []situation.Step) {
 	late := slices.ContainsFunc(sit.Findings, func(f situation.Finding) bool { return f.Topic == situation.Overdue })
+	lateAfterMigration := late && situation.Migration(s) != ""
+
 	for _, st := range sit.Next {
-		if slices.Contains(st.Command, "put-back") || late && situation.Migration(s) != "" && st.Command != nil {
+		if st.Command == nil {
+			continue
+		}
+		if lateAfterMigration || slices.Contains(st.Command, "put-back") {
 			steps = append(steps, st)
 		}
 	}
@@ -186,24 +253,30 @@ func rescueLines(v term.View, s *api.Status) (lines []string) {
 // that hangs, or the options after canary analysis has paused the upgrade (Held). It replaces recovery commands that
 // the display would truncate with a pointer to their full text.
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
-	var manual []situation.Step
 	s.ObservedAt = v.Now
+
+	var manual []situation.Step
 	if situation.NeedsIntervention(&s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
 		manual = sit.Next[:1]
 	}
+	rescue := rescueSteps(&s, sit)
+
+	// A line of the full width counts as cut, so wrap one column earlier.
 	narrow := v
-	steps := rescueSteps(&s, sit)
 	narrow.Width = max(v.Width-1, 0)
-	cut := func(line string) bool { return isCut(v, line) }
-	if v.Brief && slices.ContainsFunc(StepLines(narrow, &s, steps), cut) {
-		steps = []situation.Step{{Text: "run status for the next steps"}}
-	} else if !v.Brief && slices.ContainsFunc(rescueLines(v, &s), cut) { // keepWhole has printed them
-		steps = []situation.Step{{Text: "see the command above"}}
-	} else if situation.Held(&s) {
-		manual = nil
+
+	var steps []situation.Step
+	switch {
+	case v.Brief && anyCut(v, StepLines(narrow, &s, rescue)):
+		steps = slices.Concat(manual, []situation.Step{{Text: "run status for the next steps"}})
+	case !v.Brief && anyCut(v, rescueLines(v, &s)): // keepWhole has printed them
+		steps = slices.Concat(manual, []situation.Step{{Text: "see the command above"}})
+	case situation.Held(&s):
 		steps = sit.Next
+	default:
+		steps = slices.Concat(manual, rescue)
 	}
-	return StepLines(narrow, &s, slices.Concat(manual, steps))
+	return StepLines(narrow, &s, steps)
 }
 
 // HeldUpLines returns a warning if a cancellation has to wait for a member that has not returned from its restart.

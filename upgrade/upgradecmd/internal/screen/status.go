@@ -24,49 +24,83 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 	if situation.CutOff(s) {
 		return cutOffText(v, s, sit)
 	}
+
 	head := FindingLines(v, sit)
-	body := []string(nil)
-	tail := waitingLines(v, *s)
 	if len(head) > 0 && !v.Brief {
 		head = append(head, "")
 	}
-	if s.Run == nil || situation.Idle(*s) && situation.PendingRollback(s) == nil {
-		head = append(head, term.Wrap("", "  ", "No upgrade is staged or running. "+RunningText(s)+".", v.Width)...)
-		if body = idleTable(v, s); KeptPhrase(s) != "" && (situation.Allows(s, "rollback") || situation.Allows(s, "commit")) {
-			tail = append(tail, term.Wrap("Not committed: ", "  ", KeptPhrase(s)+".", v.Width)...)
-		}
-		tail = append(tail, canaryLines(v, s)...)
+
+	var parts statusParts
+	idle := situation.Idle(*s) && situation.PendingRollback(s) == nil
+	if idle || s.Run == nil {
+		parts = idleStatus(v, s)
 	} else {
-		head = append(head, runHead(v, s)...)
-		tail = slices.Concat(tail, pausedLines(v, s), cancelLines(v, s))
-		if !v.Brief {
-			body = append([]string{""}, memberLines(v, s, 0)...)
-			tail = append(tail, recentLines(v, s)...)
-		}
-		if tail = append(tail, ""); situation.Ended(s) {
-			tail = append(tail, resultLines(v, s, sit)...)
-		}
-		tail = append(tail, canaryLines(v, s)...)
+		parts = runStatus(v, s, sit)
 	}
+	head = slices.Concat(head, parts.head, servingLines(v, sit.Serving))
+
+	tail := slices.Concat(waitingLines(v, *s), parts.tail, canaryLines(v, s))
 	if !situation.Working(s) {
 		tail = slices.Concat(tail, dataLines(v, s), dataFileLines(v, s), bakeLines(v, s), FeedLines(v, s.Feed))
 	}
-	head = append(head, servingLines(v, sit.Serving)...)
 	tail = append(tail, StepLines(v, s, sit.Next)...)
+
 	if v.Brief {
 		return briefScreen(v, s, head, tail, screenRows(v))
 	}
-	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s), body, tail)
-	return slices.CompactFunc(lines, func(a, b string) bool { return a+b == "" })
+	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s), parts.members, tail)
+	bothBlank := func(a, b string) bool { return a == "" && b == "" }
+	return slices.CompactFunc(lines, bothBlank)
+}
+
+// statusParts holds the sections of the status screen that depend on whether there is a run.
+type statusParts struct {
+	head    []string // above the members
+	members []string
+	tail    []string // below them
+}
+
+// idleStatus returns the sections of the status screen when no upgrade is staged or running.
+func idleStatus(v term.View, s *api.Status) statusParts {
+	parts := statusParts{
+		head:    term.Wrap("", "  ", "No upgrade is staged or running. "+RunningText(s)+".", v.Width),
+		members: idleTable(v, s),
+	}
+
+	undecided := situation.Allows(s, "rollback") || situation.Allows(s, "commit")
+	if kept := KeptPhrase(s); kept != "" && undecided {
+		parts.tail = term.Wrap("Not committed: ", "  ", kept+".", v.Width)
+	}
+	return parts
+}
+
+// runStatus returns the sections of the status screen that describe a run.
+func runStatus(v term.View, s *api.Status, sit situation.Situation) statusParts {
+	parts := statusParts{
+		head: runHead(v, s),
+		tail: slices.Concat(pausedLines(v, s), cancelLines(v, s)),
+	}
+	if !v.Brief {
+		parts.members = append([]string{""}, memberLines(v, s, 0)...)
+		parts.tail = append(parts.tail, recentLines(v, s)...)
+	}
+
+	parts.tail = append(parts.tail, "")
+	if situation.Ended(s) {
+		parts.tail = append(parts.tail, resultLines(v, s, sit)...)
+	}
+	return parts
 }
 
 // recentLines formats the last lines of the upgrade's event log for the status command. Once the upgrade has ended, it
 // omits the events that the summary of its result covers.
 func recentLines(v term.View, s *api.Status) []string {
-	log := slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
-		return situation.Ended(s) &&
-			slices.Contains([]string{"run.failed", "run.finished", "member.data", "member.put-back"}, l.Type)
-	})
+	log := slices.Clone(s.Transcript.Lines)
+	if situation.Ended(s) {
+		inResult := []string{"run.failed", "run.finished", "member.data", "member.put-back"}
+		log = slices.DeleteFunc(log, func(l tracking.Line) bool { return slices.Contains(inResult, l.Type) })
+	}
+
 	lines := []string{""}
 	first := "Last lines  "
 	for _, l := range log[max(0, len(log)-lastLines):] {
@@ -103,9 +137,11 @@ func idleTable(v term.View, s *api.Status) []string {
 func cancelLines(v term.View, s *api.Status) []string {
 	if situation.PendingRollback(s) != nil {
 		return term.Wrap("", "  ", v.Yellow(PendingRollbackText(s)), v.Width)
-	} else if !situation.Working(s) || !situation.Cancelling(s) {
+	}
+	if !situation.Working(s) || !situation.Cancelling(s) {
 		return nil
 	}
+
 	text := "The " + situation.Kind(s.Run) + " is being cancelled."
 	if busy := situation.InFlightIDs(s); len(busy) > 0 && !situation.Single(s) {
 		text += " It ends when " + sentenceOf(s, Cleaned(busy)) + Verb(busy, " is done.", " are done.")
@@ -156,16 +192,20 @@ func RunningText(s *api.Status) string {
 			groups[VersionOf(&m)] = append(groups[VersionOf(&m)], term.Clean(m.ID))
 		}
 	}
-	parts := slices.Sorted(maps.Keys(groups))
-	if len(parts) == 0 && len(s.Members) == 1 { // as with --member, where the others may respond
+	running := slices.Sorted(maps.Keys(groups))
+
+	switch {
+	case len(running) == 0 && len(s.Members) == 1: // as with --member, where the others may respond
 		return term.Clean(s.Members[0].ID) + " is not responding"
-	} else if len(parts) == 0 {
+	case len(running) == 0:
 		return "No member is responding"
-	} else if situation.Single(s) {
-		return Product(s) + " " + parts[0] + " is running"
+	case situation.Single(s):
+		return Product(s) + " " + running[0] + " is running"
 	}
-	for i, version := range parts {
-		parts[i] += " on " + CountOf(s, groups[version])
+
+	var parts []string
+	for _, version := range running {
+		parts = append(parts, version+" on "+CountOf(s, groups[version]))
 	}
 	return Product(s) + " " + PartsOf(s, parts, ", ")
 }
@@ -179,6 +219,7 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 	} else if v.Brief {
 		member = shortID(member)
 	}
+
 	word, text := lineWords(l)
 	switch l.Type { // the names of these states mean nothing to an operator
 	case "member.granted":
@@ -187,17 +228,22 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 		word = "preparing"
 		text = ""
 	}
+
 	clock := v.Clock(l.At)
 	if l.At.IsZero() {
 		clock = term.Pad("", len(time.TimeOnly))
 	}
-	first += fmt.Sprintf("%s  %s  %s ", clock, term.Pad(member, 2), term.Pad(word, 12))
-	if v.Brief { // two lines at most
-		const hang = "          "
-		lines := term.Wrap(first, hang, term.CutMiddle(text, max(2*v.Width-len(first+hang)-10, idWidth)), v.Width)
-		return lines[:min(len(lines), 2)]
+	prefix := first + fmt.Sprintf("%s  %s  %s ", clock, term.Pad(member, 2), term.Pad(word, 12))
+	if !v.Brief {
+		return term.Wrap(prefix, strings.Repeat(" ", len(prefix)), text, v.Width)
 	}
-	return term.Wrap(first, strings.Repeat(" ", len(first)), text, v.Width)
+
+	// An abridged screen has two lines at most, and wrapping between words leaves some of their columns unused.
+	const hang = "          "
+	const unused = 10
+	space := max(2*v.Width-len(prefix)-len(hang)-unused, idWidth)
+	lines := term.Wrap(prefix, hang, term.CutMiddle(text, space), v.Width)
+	return lines[:min(len(lines), 2)]
 }
 
 // lineWords returns a label for the transcript line l, derived from its type, and its text without a leading repetition
@@ -209,13 +255,26 @@ func lineWords(l tracking.Line) (word, text string) {
 	if l.Type == "member.tolerated" {
 		word = "failed"
 	}
+
+	// The ID may come before or after the label.
 	text = term.Clean(l.Text)
-	for _, prefix := range []string{term.Clean(l.Member), word, term.Clean(l.Member)} {
-		if rest, ok := strings.CutPrefix(text, prefix); ok && prefix != "" && (rest == "" || rest[0] == ' ' || rest[0] == ':' || rest[0] == ',') {
-			text = strings.TrimLeft(rest, " :,")
-		}
-	}
+	text = trimLeadingWord(text, term.Clean(l.Member))
+	text = trimLeadingWord(text, word)
+	text = trimLeadingWord(text, term.Clean(l.Member))
 	return word, text
+}
+
+// trimLeadingWord removes word and the punctuation after it from the start of text, unless it is part of a longer word.
+func trimLeadingWord(text, word string) string {
+	const separators = " :,"
+	rest, ok := strings.CutPrefix(text, word)
+	if !ok || word == "" {
+		return text
+	}
+	if rest != "" && !strings.Contains(separators, rest[:1]) {
+		return text
+	}
+	return strings.TrimLeft(rest, separators)
 }
 
 // linePlain formats a transcript line for scripts and logs.

@@ -13,127 +13,164 @@ import (
 
 // statusPlain returns the output of the status command for scripts, mostly as lines of key=value pairs.
 func statusPlain(v term.View, s *api.Status, sit situation.Situation) []string {
-	state := cmp.Or(s.Status, "none")
-	head := "status=" + term.Clean(state) + "  product=" + Product(s)
-	if run := s.Run; run != nil {
-		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + VersionText(run.To)
-		if result := deref(run.Result); situation.Idle(*s) && result != "" {
-			head += "  result=" + term.Clean(result)
-		} else if !situation.Idle(*s) && !situation.CutOff(s) {
-			head += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, skippedCount(s), s.Progress.Total)
-		}
-		if situation.IsRollback(run) {
-			head += "  kind=" + tracking.KindRollback
-			if of := deref(run.RollbackOf); of != "" {
-				head += "  rollback_of=" + term.Clean(of)
-			}
-		}
-		if run.CommittedAt != nil {
-			head += "  committed=" + term.Stamp(*run.CommittedAt)
-		} else if situation.Allows(s, "commit") {
-			head += "  committed=no"
-		}
-		if b := situation.PendingRollback(s); b != nil {
-			head += "  goes_back=" + term.Clean(b.To)
-		}
-		if situation.Expired(s) && s.Status == string(tracking.Staged) {
-			head += "  expired=" + term.Stamp(*run.Expires)
-		}
-		if phase := deref(s.Phase); phase != "" {
-			head += "  phase=" + term.Clean(phase)
-		}
-		if run.Reason != nil && *run.Reason != "" {
-			head += "  reason=" + term.Clean(*run.Reason)
-		}
-	}
-	if s.Rollback != nil && s.Rollback.To != "" {
-		head += "  back_to=" + term.Clean(s.Rollback.To)
-	}
-	if s.Stale {
-		head += "  stale=" + term.Stamp(s.ObservedAt)
-	}
-	lines := slices.Concat([]string{head}, wavesPlain(v, s), countsPlain(v, s))
-	members := s.Members
-	more := []string(nil)
-	log := s.Transcript.Lines
-	if v.Brief {
-		members, more = briefPlain(v, s)
-		log = log[max(0, len(log)-plainLines):]
-	}
-	var cannot map[string]bool
-	if s.Rollback != nil {
-		cannot = SetOf(s.Rollback.Cannot)
-	}
-	for _, m := range members {
-		if situation.Idle(*s) { // no member has a turn, or waits for one
-			m.State = "-"
-			m.Since = nil
-			m.Until = nil
-			m.Reason = nil
-		}
-		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), VersionOf(&m), term.Clean(m.State))
-		if m.Zone != "" {
-			line += "  zone=" + term.Quote(m.Zone)
-		}
-		if m.Since != nil {
-			line += "  since=" + term.Stamp(*m.Since)
-		}
-		if m.Until != nil {
-			line += "  until=" + term.Stamp(*m.Until)
-		}
-		if r := deref(m.Reason); r != "" {
-			line += "  reason=" + term.Clean(r)
-		}
-		if !m.Healthy {
-			line += "  healthy=false"
-			if m.Ill != nil {
-				line += "  unhealthy_since=" + term.Stamp(*m.Ill)
-			}
-		}
-		if !m.Healthy && m.Silent != "" {
-			line += "  no_answer=" + term.Quote(m.Silent)
-		}
-		if m.OnTrial {
-			line += "  on_trial=true"
-		}
-		if m.PutBackAt != nil {
-			line += "  put_back_at=" + term.Stamp(*m.PutBackAt)
-		}
-		if m.Certificate != nil {
-			line += "  certificate_until=" + term.Stamp(*m.Certificate)
-		}
-		if m.AtPath != "" {
-			line += "  at_path=" + term.Clean(m.AtPath)
-		}
-		if version := situation.Expected(s, &m); version != "" {
-			line += "  expected_version=" + term.Clean(version)
-		}
-		if cannot[m.ID] {
-			line += "  can_go_back=false"
-		}
-		if reason := situation.NotServing(s, &m); reason != "" && m.Healthy {
-			line += "  not_serving=" + term.Clean(reason)
-		}
-		lines = append(lines, line)
-	}
-	lines = append(lines, more...)
-	lines = append(lines, fmt.Sprintf("state=%s  severity=%s  serving=%d  members=%d  headline=%s", sit.State, sit.Severity,
-		sit.Serving.Count, sit.Serving.Total, term.Quote(sit.Headline)))
+	lines := slices.Concat([]string{headPlain(s)}, wavesPlain(v, s), countsPlain(v, s), membersPlain(v, s))
+	lines = append(lines, fmt.Sprintf("state=%s  severity=%s  serving=%d  members=%d  headline=%s",
+		sit.State, sit.Severity, sit.Serving.Count, sit.Serving.Total, term.Quote(sit.Headline)))
 	lines = append(lines, FindingLines(v, sit)...)
+
 	if run := s.Run; run != nil && run.Note.Reason != "" {
 		lines = append(lines, "note by="+term.Quote(run.StartedBy)+" local_user="+term.Quote(run.Note.LocalUser)+
 			" text="+term.Quote(run.Note.Reason))
 	}
-	if p := s.Paused; p != nil {
-		lines = append(lines, "paused by="+term.Quote(p.By)+" since="+term.Stamp(p.Since))
+	if s.Paused != nil {
+		lines = append(lines, "paused by="+term.Quote(s.Paused.By)+" since="+term.Stamp(s.Paused.Since))
 	}
 	if s.Waiting != nil {
 		lines = append(lines, "waiting "+waitingPlain(v, s.Waiting))
 	}
-	for _, l := range log {
-		l.Text = ServerText(v, l.Text)
-		lines = append(lines, linePlain(l))
+
+	transcript := s.Transcript.Lines
+	if v.Brief {
+		transcript = transcript[max(0, len(transcript)-plainLines):]
 	}
-	lines = append(lines, outputPlain(s)...)
-	return slices.Concat(lines, canaryLines(v, s), dataPlain(v, s), feedPlain(v, s), stepsPlain(v, s, sit.Next))
+	for _, line := range transcript {
+		line.Text = ServerText(v, line.Text)
+		lines = append(lines, linePlain(line))
+	}
+
+	return slices.Concat(lines, outputPlain(s), canaryLines(v, s), dataPlain(v, s),
+		bakePlain(v, s), feedPlain(s.Feed), stepsPlain(v, s, sit.Next))
+}
+
+// headPlain returns the first line of the status for scripts.
+func headPlain(s *api.Status) string {
+	line := "status=" + term.Clean(cmp.Or(s.Status, "none")) + "  product=" + Product(s)
+	if s.Run != nil {
+		line += runPlain(s)
+	}
+	if s.Rollback != nil && s.Rollback.To != "" {
+		line += "  back_to=" + term.Clean(s.Rollback.To)
+	}
+	if s.Stale {
+		line += "  stale=" + term.Stamp(s.ObservedAt)
+	}
+	return line
+}
+
+// runPlain returns the key=value pairs that describe the run of s, each after a gap.
+func runPlain(s *api.Status) string {
+	run := s.Run
+	pairs := "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + VersionText(run.To)
+
+	if situation.Idle(*s) {
+		if result := deref(run.Result); result != "" {
+			pairs += "  result=" + term.Clean(result)
+		}
+	} else if !situation.CutOff(s) { // a member that cannot reach the record does not know the progress
+		pairs += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, skippedCount(s), s.Progress.Total)
+	}
+
+	if situation.IsRollback(run) {
+		pairs += "  kind=" + tracking.KindRollback
+		if original := deref(run.RollbackOf); original != "" {
+			pairs += "  rollback_of=" + term.Clean(original)
+		}
+	}
+
+	if run.CommittedAt != nil {
+		pairs += "  committed=" + term.Stamp(*run.CommittedAt)
+	} else if situation.Allows(s, "commit") {
+		pairs += "  committed=no"
+	}
+
+	if rollback := situation.PendingRollback(s); rollback != nil {
+		pairs += "  goes_back=" + term.Clean(rollback.To)
+	}
+	if situation.Expired(s) && s.Status == string(tracking.Staged) {
+		pairs += "  expired=" + term.Stamp(*run.Expires)
+	}
+	if phase := deref(s.Phase); phase != "" {
+		pairs += "  phase=" + term.Clean(phase)
+	}
+	if reason := deref(run.Reason); reason != "" {
+		pairs += "  reason=" + term.Clean(reason)
+	}
+	return pairs
+}
+
+// membersPlain returns a line for each member. Abridged output has a few, and a line that counts the others.
+func membersPlain(v term.View, s *api.Status) []string {
+	members := s.Members
+	var omitted []string
+	if v.Brief {
+		members, omitted = briefPlain(v, s)
+	}
+
+	var cannotRollBack map[string]bool
+	if s.Rollback != nil {
+		cannotRollBack = SetOf(s.Rollback.Cannot)
+	}
+
+	var lines []string
+	for _, m := range members {
+		lines = append(lines, memberPlain(s, m, cannotRollBack[m.ID]))
+	}
+	return append(lines, omitted...)
+}
+
+// memberPlain returns the line for m: four fixed columns, and the key=value pairs that apply.
+func memberPlain(s *api.Status, m api.StatusMember, cannotRollBack bool) string {
+	if situation.Idle(*s) { // no member has a turn, or waits for one
+		m.State = "-"
+		m.Since = nil
+		m.Until = nil
+		m.Reason = nil
+	}
+
+	line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), VersionOf(&m), term.Clean(m.State))
+	if m.Zone != "" {
+		line += "  zone=" + term.Quote(m.Zone)
+	}
+	if m.Since != nil {
+		line += "  since=" + term.Stamp(*m.Since)
+	}
+	if m.Until != nil {
+		line += "  until=" + term.Stamp(*m.Until)
+	}
+	if reason := deref(m.Reason); reason != "" {
+		line += "  reason=" + term.Clean(reason)
+	}
+
+	if !m.Healthy {
+		line += "  healthy=false"
+		if m.Ill != nil {
+			line += "  unhealthy_since=" + term.Stamp(*m.Ill)
+		}
+		if m.Silent != "" {
+			line += "  no_answer=" + term.Quote(m.Silent)
+		}
+	}
+
+	if m.OnTrial {
+		line += "  on_trial=true"
+	}
+	if m.PutBackAt != nil {
+		line += "  put_back_at=" + term.Stamp(*m.PutBackAt)
+	}
+	if m.Certificate != nil {
+		line += "  certificate_until=" + term.Stamp(*m.Certificate)
+	}
+	if m.AtPath != "" {
+		line += "  at_path=" + term.Clean(m.AtPath)
+	}
+	if version := situation.Expected(s, &m); version != "" {
+		line += "  expected_version=" + term.Clean(version)
+	}
+	if cannotRollBack {
+		line += "  can_go_back=false"
+	}
+	if reason := situation.NotServing(s, &m); reason != "" && m.Healthy {
+		line += "  not_serving=" + term.Clean(reason)
+	}
+	return line
 }

@@ -15,17 +15,24 @@ import (
 
 // waitingLines describes what the run waits for, since and until when, and whether it needs manual intervention.
 func waitingLines(v term.View, s api.Status) []string {
-	w := s.Waiting
-	if w == nil || v.Brief && situation.Soaking(&s) { // a brief screen has that in the row of the member
+	wait := s.Waiting
+	if wait == nil {
 		return nil
 	}
-	text := ServerText(v, w.Message) + " (" + term.Clean(w.Reason) + "). Since " + v.Clock(w.Since)
-	if !w.Until.IsZero() {
-		if text += ", until " + v.Clock(w.Until); w.Owner != "" && !v.Brief {
-			text += " (" + term.Clean(w.Owner) + ")"
+	if v.Brief && situation.Soaking(&s) {
+		return nil // a brief screen has that in the row of the member
+	}
+
+	text := ServerText(v, wait.Message) + " (" + term.Clean(wait.Reason) + "). Since " + v.Clock(wait.Since)
+	if !wait.Until.IsZero() {
+		text += ", until " + v.Clock(wait.Until)
+		if wait.Owner != "" && !v.Brief {
+			text += " (" + term.Clean(wait.Owner) + ")"
 		}
 	}
-	switch situation.ReasonOf(w.Reason).Wait {
+
+	// Say whether the operator has to act.
+	switch situation.ReasonOf(wait.Reason).Wait {
 	case situation.Routine:
 		text += ". No action is required"
 	case situation.Manual:
@@ -34,8 +41,9 @@ func waitingLines(v term.View, s api.Status) []string {
 			text += ". This needs manual intervention"
 		}
 	case 0: // a reason of a newer server
-		text += ". To do: " + ServerText(v, cmp.Or(w.Do, "check the logs"))
+		text += ". To do: " + ServerText(v, cmp.Or(wait.Do, "check the logs"))
 	}
+
 	return append([]string{""}, term.Wrap(v.Yellow("Waiting")+": ", "  ", text+".", v.Width)...)
 }
 
@@ -76,6 +84,7 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 			parts = append(parts, key+"="+term.Clean(value))
 		}
 	}
+
 	add("gate", w.Gate)
 	add("reason", w.Reason)
 	if v.Brief && len(w.Because) > maxParts {
@@ -88,6 +97,7 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 	if !w.Until.IsZero() {
 		add("until", term.Stamp(w.Until))
 	}
+
 	parts = append(parts, "message="+term.Quote(ServerText(v, w.Message)))
 	if w.Do != "" {
 		parts = append(parts, "do="+term.Quote(ServerText(v, w.Do)))
@@ -109,7 +119,8 @@ func pausedLines(v term.View, s *api.Status) []string {
 
 // PendingRollbackText describes a cancellation and the rollback that follows it as one operation.
 func PendingRollbackText(s *api.Status) string {
-	return "rolling back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
+	return "rolling back to " + term.Clean(s.Run.GoesBack.To) +
+		": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
 }
 
 // MemberStatesText returns a suffix with each member's progress, such as ": m2 is done, m3 is restarting".

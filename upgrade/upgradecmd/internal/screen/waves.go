@@ -23,19 +23,20 @@ const maxSizes = 6
 func sizesText(sizes []int) string {
 	var parts []string
 	for len(sizes) > 0 {
-		n := 1
-		part := strconv.Itoa(sizes[0])
-		for n < len(sizes) && sizes[n] == sizes[0] {
-			n++
+		repeats := 1
+		for repeats < len(sizes) && sizes[repeats] == sizes[0] {
+			repeats++
 		}
-		if n > 2 {
-			part = fmt.Sprintf("%d x %s", n, part)
+
+		if repeats > 2 {
+			parts = append(parts, fmt.Sprintf("%d x %d", repeats, sizes[0]))
+			sizes = sizes[repeats:]
 		} else {
-			n = 1
+			parts = append(parts, strconv.Itoa(sizes[0]))
+			sizes = sizes[1:]
 		}
-		parts = append(parts, part)
-		sizes = sizes[n:]
 	}
+
 	if len(parts) > maxSizes {
 		parts = append(parts[:maxSizes-1], "...")
 	}
@@ -74,20 +75,22 @@ func leftSuffix(s *api.Status) string {
 // paceUnknown reports whether the output must omit how many members were upgraded at a time. AtOnce covers only the
 // rest of an upgrade, so after the end it may claim one at a time although there were larger batches (waves).
 func paceUnknown(s *api.Status) bool {
-	return situation.Ended(s) && s.Waves.AtOnce <= 1 && slices.ContainsFunc(s.Waves.Sizes, func(n int) bool { return n > 1 })
+	hadBatches := slices.ContainsFunc(s.Waves.Sizes, func(size int) bool { return size > 1 })
+	return situation.Ended(s) && s.Waves.AtOnce <= 1 && hadBatches
 }
 
 // wavesText describes the batches (waves) in which members are upgraded: the current one, their number and their sizes,
 // as in "2 of 3 (1, 5, 20)". It returns "none" if the upgrade has no waves.
 func wavesText(w *api.Waves) string {
-	text := "none"
-	if w.Rollout.Waves != "" && len(w.Sizes) > 0 {
-		if text = strconv.Itoa(len(w.Sizes)); w.Current > 0 {
-			text = waveText(w)
-		}
-		text += " (" + sizesText(w.Sizes) + ")"
+	if w.Rollout.Waves == "" || len(w.Sizes) == 0 {
+		return "none"
 	}
-	return text
+
+	position := strconv.Itoa(len(w.Sizes))
+	if w.Current > 0 {
+		position = waveText(w)
+	}
+	return position + " (" + sizesText(w.Sizes) + ")"
 }
 
 // limitsText describes a run's limits on zones, unavailable members and failures, or returns "" if it has none. failed
@@ -141,6 +144,7 @@ func wavesPlain(v term.View, s *api.Status) []string {
 	if w == nil {
 		return nil
 	}
+
 	atOnce := strconv.Itoa(w.AtOnce)
 	left := term.PlainSpan(w.Left)
 	if paceUnknown(s) {
@@ -149,6 +153,7 @@ func wavesPlain(v term.View, s *api.Status) []string {
 	if situation.HeldUp(s) {
 		left = "-"
 	}
+
 	line := fmt.Sprintf("wave=%d  waves=%d  at_once=%s  left=%s  failed=%d  rollout=%s",
 		w.Current, len(w.Sizes), atOnce, left, len(failedIDs(s)), term.Quote(rollout.Flags(w.Rollout)))
 	if len(w.Notes) > 0 {
