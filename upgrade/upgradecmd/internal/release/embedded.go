@@ -29,28 +29,41 @@ func examine(d *publish.Draft, r *feedResult, files []archive.PackFile, servers 
 		if !slices.Contains(servers, f.Name) {
 			continue
 		}
-		switch hasLibrary, err := read(f, guard.CanAnswer); {
-		case err != nil:
+
+		hasLibrary, err := read(f, guard.CanAnswer)
+		if err != nil {
 			return err
-		case !hasLibrary && isPlainGo(f):
-			r.Warnings = append(r.Warnings, f.Name+" was built without this library: servers reject it, "+
-				"unless it starts a binary that has the library")
-			continue
-		case !hasLibrary:
-			r.Notes = append(r.Notes, f.Name+" was not examined for this library and the signing keys: "+opaque)
+		}
+		if !hasLibrary {
+			if isPlainGo(f) {
+				r.Warnings = append(r.Warnings, f.Name+" was built without this library: servers reject it, "+
+					"unless it starts a binary that has the library")
+			} else {
+				r.Notes = append(r.Notes, f.Name+" was not examined for this library and the signing keys: "+opaque)
+			}
 			continue
 		}
+
 		keys, err := read(f, keysIn)
 		if err != nil {
 			return err
 		}
-		if d.Embedded == nil {
-			d.Embedded = append([]string{}, slices.Compact(slices.Sorted(slices.Values(keys.ids)))...)
+		d.Embedded = commonKeys(d.Embedded, keys.ids)
+		if keys.outsideAssets {
+			d.HasKey = true
 		}
-		d.Embedded = slices.DeleteFunc(d.Embedded, func(id string) bool { return !slices.Contains(keys.ids, id) })
-		d.HasKey = d.HasKey || keys.outsideAssets
 	}
 	return requireLibrary(files, servers)
+}
+
+// commonKeys returns the sorted IDs that are both in common and in found. A nil common means that found is from the
+// first binary, so the result is never nil.
+func commonKeys(common, found []string) []string {
+	if common == nil {
+		distinct := slices.Compact(slices.Sorted(slices.Values(found)))
+		return append([]string{}, distinct...)
+	}
+	return slices.DeleteFunc(common, func(id string) bool { return !slices.Contains(found, id) })
 }
 
 // foundKeys holds the strings in a binary that look like public keys. In a base64 asset, one position in 65,536 matches
@@ -62,32 +75,63 @@ type foundKeys struct {
 
 // keysIn scans a binary for embedded minisign public keys. It also records whether any match is outside a long base64
 // text, such as an embedded asset, where matches occur by chance.
-func keysIn(file io.Reader) (keys foundKeys, err error) {
-	r := bufio.NewReaderSize(file, 64<<10)
-	run, found := 0, false // the length of the current base64 text, and whether it has a key
+func keysIn(file io.Reader) (foundKeys, error) {
+	var keys foundKeys
+	reader := bufio.NewReaderSize(file, 64<<10)
+
+	// These describe the current run of base64 text.
+	runLength := 0
+	runHasKey := false
+
 	for {
-		c, err := r.ReadByte()
-		switch run++; {
-		case c == 'R':
-			if next, _ := r.Peek(55); keyTail().Match(next) {
-				if key, err := archive.ParsePublicKey("R" + string(next)); err == nil {
-					keys.ids = append(keys.ids, key.ID())
-					found = true
-				}
+		c, err := reader.ReadByte() // on an error, c is 0 and ends the run
+		runLength++
+
+		if c == 'R' {
+			if id, ok := peekKey(reader); ok {
+				keys.ids = append(keys.ids, id)
+				runHasKey = true
 			}
-		case 'A' <= c && c <= 'Z', 'a' <= c && c <= 'z', '0' <= c && c <= '9':
-		case c == '+', c == '/', c == '-', c == '_', c == '\r', c == '\n', c == '\\': // also wrapped or escaped
-		default:
-			keys.outsideAssets = keys.outsideAssets || found && run <= maxKeyRun
-			run = 0
-			found = false
 		}
+		if !inBase64Text(c) {
+			if runHasKey && runLength <= maxKeyRun {
+				keys.outsideAssets = true
+			}
+			runLength = 0
+			runHasKey = false
+		}
+
 		if err == io.EOF {
 			return keys, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return keys, err
 		}
 	}
+}
+
+// peekKey returns the ID of the public key whose first letter, R, was just read from reader, if there is one.
+func peekKey(reader *bufio.Reader) (id string, ok bool) {
+	tail, _ := reader.Peek(55)
+	if !keyTail().Match(tail) {
+		return "", false
+	}
+	key, err := archive.ParsePublicKey("R" + string(tail))
+	if err != nil {
+		return "", false
+	}
+	return key.ID(), true
+}
+
+// inBase64Text reports whether c can occur in base64 text, which may be wrapped or escaped.
+func inBase64Text(c byte) bool {
+	switch {
+	case 'A' <= c && c <= 'Z', 'a' <= c && c <= 'z', '0' <= c && c <= '9':
+		return true
+	case c == '+', c == '/', c == '-', c == '_':
+		return true
+	}
+	return c == '\r' || c == '\n' || c == '\\'
 }
 
 // opaque explains a file that shows neither this library nor Go's build settings.

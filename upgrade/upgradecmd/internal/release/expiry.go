@@ -18,16 +18,22 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return t.UTC(), nil
 	}
+
+	// Whole days, weeks and years may exceed a year, unlike other durations.
 	now = now.UTC().Truncate(time.Second)
-	for unit, days := range map[string]int{"d": 1, "w": 7, "y": 365} { // unlike other durations, may exceed a year
-		count, ok := strings.CutSuffix(text, unit)
-		if n, err := strconv.ParseUint(count, 10, 20); ok && err == nil && n > 0 {
-			if at := now.AddDate(0, 0, int(n)*days); at.Year() <= 9999 {
-				return at, nil
-			}
+	for unit, days := range map[string]int{"d": 1, "w": 7, "y": 365} {
+		number, hasUnit := strings.CutSuffix(text, unit)
+		count, err := strconv.ParseUint(number, 10, 20)
+		if !hasUnit || err != nil || count == 0 {
+			continue
+		}
+		if at := now.AddDate(0, 0, int(count)*days); at.Year() <= 9999 {
+			return at, nil
 		}
 	}
-	if d, ok := humanize.ParseSpan(text); ok && d >= time.Hour { // 6m is more likely to mean months than minutes
+
+	// Less than an hour is refused, because 6m is more likely to mean months than minutes.
+	if d, ok := humanize.ParseSpan(text); ok && d >= time.Hour {
 		return now.Add(d).Truncate(time.Second), nil
 	}
 	return time.Time{}, cli.Usagef("--expires %s is not a date (2027-02-01), a time (RFC 3339) or a duration of at "+

@@ -50,6 +50,7 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 	if len(args) != 1 {
 		return cli.Usagef("specify one archive to inspect")
 	}
+
 	policy := archive.Policy{Product: s.Product, MaxSize: cmp.Or(s.MaxArchive, archive.DefaultMaxSize)}
 	for _, name := range cli.FlagList(s.Cmd, "pub") {
 		key, err := archive.ReadPublicKey(name)
@@ -58,66 +59,97 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 		}
 		policy.Keys = append(policy.Keys, key)
 	}
-	checked := len(policy.Keys) > 0
-	policy.AllowUnsigned = !checked
-	file, err := s.Open(ctx, args[0], func(size int64) error {
-		if size <= policy.MaxSize {
-			return nil
-		}
-		return &archive.Error{Reason: archive.TooLarge, Limit: archive.LimitSize,
-			Detail: fmt.Sprintf("it has %d bytes, more than the %d allowed", size, policy.MaxSize)}
-	})
+	checkSignatures := len(policy.Keys) > 0
+	policy.AllowUnsigned = !checkSignatures
+
+	file, err := s.Open(ctx, args[0], func(size int64) error { return checkSize(size, policy.MaxSize) })
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	// Without a manifest, CheckHead decides whether one is required.
+
+	// Complete the policy from the archive itself. Without a manifest, CheckHead decides whether one is required.
 	policy.Product = cmp.Or(policy.Product, file.manifest().Product, "unknown")
 	policy.Program, policy.Platforms = file.serverBinary(cli.FlagText(s.Cmd, "program"), s.serverNames(policy.Product))
+
 	s.Progress("checking " + term.Clean(args[0]))
-	r := inspectResult{File: args[0], Program: policy.Program, Checked: checked, Signatures: file.Head.Signers()}
-	if err := file.check(ctx, policy, func(v archive.Verified) error { r.Release = v.Release(); return nil }); err != nil {
+	result := inspectResult{
+		File:       args[0],
+		Program:    policy.Program,
+		Checked:    checkSignatures,
+		Signatures: file.Head.Signers(),
+	}
+	err = file.check(ctx, policy, func(verified archive.Verified) error {
+		result.Release = verified.Release()
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	r.Unused = filekind.Of(slices.Collect(maps.Keys(file.Head.Sizes)), []string{r.Program}).Unused
-	s.Result(r, func() []string { return inspectText(s, r) })
+
+	names := slices.Collect(maps.Keys(file.Head.Sizes))
+	result.Unused = filekind.Of(names, []string{result.Program}).Unused
+	s.Result(result, func() []string { return inspectText(s, result) })
 	return nil
+}
+
+// checkSize returns an error if the size of an archive exceeds limit.
+func checkSize(size, limit int64) error {
+	if size <= limit {
+		return nil
+	}
+	return &archive.Error{
+		Reason: archive.TooLarge,
+		Limit:  archive.LimitSize,
+		Detail: fmt.Sprintf("it has %d bytes, more than the %d allowed", size, limit),
+	}
 }
 
 // inspectText returns the output of the inspect command: a summary of the archive, and a table of its files.
 func inspectText(s *Session, r inspectResult) []string {
-	v := s.View
-	signed := screen.SignedText(r.Signatures, false)
-	switch {
-	case r.Checked:
-		signed = screen.SignedText(r.Release.SignedBy, false)
-	case len(r.Signatures) > 0:
-		signed += " (not checked: give --pub)"
-	}
-	head := screen.ReleaseText(r.Release)
-	if r.Release.Manifest.Counter > 0 {
-		head += fmt.Sprintf("  counter %d", r.Release.Manifest.Counter)
-	}
-	head += "  " + signed + "  layout ok"
-	if m := r.Release.Manifest; !m.Expires.IsZero() {
-		head += "  " + screen.ValidText(m)
-	}
+	head := term.Wrap("", "  ", inspectSummary(r), s.View.Width)
+
 	var footer []string
-	t := term.Table{Right: map[int]bool{1: true}}
+	table := term.Table{Right: map[int]bool{1: true}}
 	for _, f := range r.Release.Files {
+		isBinary := f.Platform.OS != ""
 		role := "other"
 		switch {
 		case slices.Contains(r.Unused, f.Name):
 			role = "not installed"
-		case f.Platform.OS != "" && path.Base(f.Name) == r.Program:
+		case isBinary && path.Base(f.Name) == r.Program:
 			role = "server"
-		case f.Platform.OS != "":
+		case isBinary:
 			role = "companion"
 			footer = []string{"A server installs a companion only if its Companions setting names it."}
 		}
-		t.Add("  "+term.Clean(f.Name), term.SizeText(f.Size), term.ShortDigest(string(f.Digest), 6, 4), role)
+		table.Add("  "+term.Clean(f.Name), term.SizeText(f.Size), term.ShortDigest(string(f.Digest), 6, 4), role)
 	}
-	return slices.Concat(term.Wrap("", "  ", head, v.Width), t.Lines(), footer)
+
+	return slices.Concat(head, table.Lines(), footer)
+}
+
+// inspectSummary describes an archive on one line: its release, counter, signers and expiry.
+func inspectSummary(r inspectResult) string {
+	const unsigned = false // an empty list of signers already says so
+	signed := screen.SignedText(r.Signatures, unsigned)
+	switch {
+	case r.Checked:
+		signed = screen.SignedText(r.Release.SignedBy, unsigned)
+	case len(r.Signatures) > 0:
+		signed += " (not checked: give --pub)"
+	}
+
+	manifest := r.Release.Manifest
+	text := screen.ReleaseText(r.Release)
+	if manifest.Counter > 0 {
+		text += fmt.Sprintf("  counter %d", manifest.Counter)
+	}
+	text += "  " + signed + "  layout ok"
+	if !manifest.Expires.IsZero() {
+		text += "  " + screen.ValidText(manifest)
+	}
+	return text
 }
 
 // manifest returns the archive's release metadata without verifying its signature, or the zero value if it is missing
@@ -131,36 +163,52 @@ func (a *Archive) manifest() archive.Manifest {
 }
 
 // serverBinary returns the name of the server binary in the archive, and the platforms that it is built for. The name
-// is asked, from --program, if that is set. Otherwise it is the last of the usual names in servers that the archive
-// has, or else the file that exists for the most platforms.
+// is asked, from --program, if that is set. Otherwise it is detected with the help of the usual names in servers.
 func (a *Archive) serverBinary(asked string, servers []string) (string, []archive.Platform) {
-	platforms := map[string][]archive.Platform{}
+	platformsOf := map[string][]archive.Platform{}
 	for name := range a.Head.Sizes {
-		if p, base, ok := platformIn(name); ok {
-			platforms[base] = append(platforms[base], p)
+		if platform, base, ok := platformIn(name); ok {
+			platformsOf[base] = append(platformsOf[base], platform)
 		}
 	}
+
 	binary := asked
+	if binary == "" {
+		binary = detectServer(platformsOf, servers)
+	}
+
+	platforms := platformsOf[binary]
+	if platforms == nil {
+		// Return all platforms, so that CheckHead reports those that lack the binary.
+		for _, others := range platformsOf {
+			platforms = append(platforms, others...)
+		}
+	}
+	stable.Sort(platforms, func(x, y archive.Platform) int { return strings.Compare(x.String(), y.String()) })
+	return binary, slices.Compact(platforms)
+}
+
+// detectServer returns the name of the server binary, given the platforms for which each file name exists. That is the
+// last of the usual names in servers that exists, or else the name that exists for the most platforms.
+func detectServer(platformsOf map[string][]archive.Platform, servers []string) string {
+	binary := ""
 	for _, name := range slices.Backward(servers) {
-		if asked == "" && platforms[binary] == nil {
+		if platformsOf[binary] == nil {
 			binary = name
 		}
 	}
-	if platforms[binary] == nil && asked == "" {
-		for base, has := range platforms {
-			if best := len(platforms[binary]); len(has) > best || len(has) == best && base < binary {
-				binary = base
-			}
+	if platformsOf[binary] != nil {
+		return binary
+	}
+
+	for name, platforms := range platformsOf {
+		most := len(platformsOf[binary])
+		winsTie := len(platforms) == most && name < binary // so that the order of the map does not matter
+		if len(platforms) > most || winsTie {
+			binary = name
 		}
 	}
-	list := platforms[binary]
-	if list == nil { // CheckHead reports the platforms that lack the binary
-		for _, has := range platforms {
-			list = append(list, has...)
-		}
-	}
-	stable.Sort(list, func(x, y archive.Platform) int { return strings.Compare(x.String(), y.String()) })
-	return binary, slices.Compact(list)
+	return binary
 }
 
 // check verifies the archive as a server does, in a temporary directory that exists while use runs.

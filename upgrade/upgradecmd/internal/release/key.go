@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,8 +46,12 @@ func runKeygen(ctx context.Context, s *Session, args []string) error {
 	if name == "" || len(args) > 0 {
 		return cli.Usagef("specify --out NAME to write NAME.key and NAME.pub")
 	}
+	secretFile := name + ".key"
+	publicFile := name + ".pub"
+
+	// Refuse existing files before asking for a password.
 	s.OnInterrupt("No key was written.")
-	for _, file := range []string{name + ".key", name + ".pub"} {
+	for _, file := range []string{secretFile, publicFile} {
 		if _, err := os.Lstat(file); err == nil {
 			return refuseOverwrite(file)
 		}
@@ -57,6 +60,7 @@ func runKeygen(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	s.Progress("generating a key")
 	key, err := archive.GenerateKey()
 	if err != nil {
@@ -69,18 +73,22 @@ func runKeygen(ctx context.Context, s *Session, args []string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err := writeNew(name+".key", 0o600, text); err != nil {
+
+	// Write both files, or neither.
+	if err := writeNew(secretFile, 0o600, text); err != nil {
 		return err
 	}
-	if err := writeNew(name+".pub", 0o644, key.Public().Text()); err != nil {
-		os.Remove(name + ".key") // created above
+	if err := writeNew(publicFile, 0o644, key.Public().Text()); err != nil {
+		os.Remove(secretFile)
 		return err
 	}
-	s.Result(keyResult{key.ID(), name + ".key", name + ".pub", key.Public().String()}, func() []string {
+
+	result := keyResult{ID: key.ID(), Key: secretFile, Public: publicFile, Text: key.Public().String()}
+	s.Result(result, func() []string {
 		v := s.View
 		return []string{
 			v.Step("wrote", term.Clean(name)+".key (mode 0600, keep it offline) and "+term.Clean(name)+".pub"),
-			"Key " + key.ID() + ". Sign with it:  " + v.Hint("pack", "--key", name+".key", "BINARY"),
+			"Key " + key.ID() + ". Sign with it:  " + v.Hint("pack", "--key", secretFile, "BINARY"),
 		}
 	})
 	return nil
@@ -100,8 +108,9 @@ func writeNew(name string, mode os.FileMode, text string) (err error) {
 	if err != nil {
 		return fmt.Errorf("create key: %w", err)
 	}
-	_, err = io.WriteString(f, text)
-	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
+
+	_, writeErr := io.WriteString(f, text)
+	if err := cmp.Or(writeErr, f.Sync(), f.Close()); err != nil {
 		os.Remove(name)
 		return fmt.Errorf("create key: %w", err)
 	}
@@ -129,34 +138,47 @@ type signResult struct {
 }
 
 func runSign(ctx context.Context, s *Session, args []string) error {
-	keyFiles := slices.DeleteFunc([]string{cli.FlagText(s.Cmd, "key")}, func(file string) bool { return file == "" })
-	if len(args) != 1 || (len(keyFiles) == 0) == (cli.FlagText(s.Cmd, "key-env") == "") {
+	var keyFiles []string
+	if file := cli.FlagText(s.Cmd, "key"); file != "" {
+		keyFiles = []string{file}
+	}
+	hasKeyFile := len(keyFiles) > 0
+	hasKeyEnv := cli.FlagText(s.Cmd, "key-env") != ""
+	exactlyOneKey := hasKeyFile != hasKeyEnv
+	if len(args) != 1 || !exactlyOneKey {
 		return cli.Usagef("specify --key FILE and one archive to sign")
 	}
-	if cli.IsStream(args[0]) && cli.FlagText(s.Cmd, "out") == "" {
-		return cli.Usagef("--out FILE is required when the archive is a URL or standard input")
+
+	out := cli.FlagText(s.Cmd, "out")
+	if out == "" {
+		if cli.IsStream(args[0]) {
+			return cli.Usagef("--out FILE is required when the archive is a URL or standard input")
+		}
+		out = args[0]
 	}
+
 	file, err := s.Open(ctx, args[0], nil)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	if m := file.manifest(); !m.Expires.IsZero() && !m.Expires.After(time.Now()) {
-		return &api.Refusal{Kind: api.Untrusted, Reason: archive.Expired,
-			Message: "the archive expired on " + screen.ExpiryText(m.Expires) + ", so servers would reject it",
-			Remedy:  "pack it again with a later --expires"}
+	manifest := file.manifest()
+	if err := refuseExpired(manifest); err != nil {
+		return err
 	}
+
 	s.OnInterrupt("The archive is unchanged.")
 	keys, err := readKeys(ctx, s, keyFiles)
 	if err != nil {
 		return err
 	}
 	key := keys[0]
+
+	// The signed archive gets the permissions of the original.
 	info, err := file.Stat()
 	if err != nil {
 		return fmt.Errorf("sign: %w", err)
 	}
-	out := cmp.Or(cli.FlagText(s.Cmd, "out"), args[0])
 	s.Progress("signing")
 	err = writeFile(out, info.Mode().Perm(), func(w io.Writer) error {
 		return archive.Sign(cli.ContextWriter{Ctx: ctx, W: w}, file, file.Size, key, "")
@@ -164,9 +186,22 @@ func runSign(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return err
 	}
-	manifest := file.manifest()
-	s.Result(signResult{out, key.ID(), manifest}, func() []string {
+
+	s.Result(signResult{File: out, Key: key.ID(), Manifest: manifest}, func() []string {
 		return []string{s.View.Step("signed", "by "+key.ID()+", "+screen.ValidText(manifest))}
 	})
 	return nil
+}
+
+// refuseExpired returns a refusal if the archive with the manifest m has expired.
+func refuseExpired(m archive.Manifest) error {
+	if m.Expires.IsZero() || m.Expires.After(time.Now()) {
+		return nil
+	}
+	return &api.Refusal{
+		Kind:    api.Untrusted,
+		Reason:  archive.Expired,
+		Message: "the archive expired on " + screen.ExpiryText(m.Expires) + ", so servers would reject it",
+		Remedy:  "pack it again with a later --expires",
+	}
 }

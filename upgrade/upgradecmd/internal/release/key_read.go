@@ -19,63 +19,97 @@ func addKeyEnv(cmd *cobra.Command) {
 }
 
 // readKeys returns the distinct keys from files and --key-env. It fails if there are none.
-func readKeys(ctx context.Context, s *Session, files []string) (keys []archive.PrivateKey, err error) {
-	add := func(name, text string) error {
-		key, err := unlockKey(ctx, s, name, text, len(files) > 1 || len(files) == 1 && cli.FlagText(s.Cmd, "key-env") != "")
-		if err == nil && !slices.ContainsFunc(keys, func(k archive.PrivateKey) bool { return k.ID() == key.ID() }) {
+func readKeys(ctx context.Context, s *Session, files []string) ([]archive.PrivateKey, error) {
+	sources := len(files)
+	if cli.FlagText(s.Cmd, "key-env") != "" {
+		sources++
+	}
+
+	var keys []archive.PrivateKey
+	addKey := func(name, text string) error {
+		key, err := unlockKey(ctx, s, name, text, sources > 1)
+		if err != nil {
+			return err
+		}
+		duplicate := slices.ContainsFunc(keys, func(k archive.PrivateKey) bool { return k.ID() == key.ID() })
+		if !duplicate {
 			keys = append(keys, key)
 		}
-		return err
+		return nil
 	}
+
 	for _, file := range files {
 		data, err := cli.ReadSecretFile(file)
-		if err == nil {
-			err = add(file, string(data))
-		}
 		if err != nil {
 			return nil, err
 		}
+		if err := addKey(file, string(data)); err != nil {
+			return nil, err
+		}
 	}
-	name, text, err := s.secretOf("key-env")
-	switch {
-	case err == nil && name != "":
-		err = add(name, text)
-	case err == nil && len(keys) == 0:
-		err = cli.Usagef("specify --key FILE or --key-env NAME")
+
+	variable, text, err := s.secretOf("key-env")
+	if err != nil {
+		return keys, err
 	}
-	return keys, err
+	if variable != "" {
+		if err := addKey(variable, text); err != nil {
+			return keys, err
+		}
+	}
+
+	if len(keys) == 0 {
+		return nil, cli.Usagef("specify --key FILE or --key-env NAME")
+	}
+	return keys, nil
 }
 
 // secretOf returns the name and value of the environment variable that flag names. Both are "" if the flag is unset.
 func (s *Session) secretOf(flag string) (name, value string, err error) {
-	if name = cli.FlagText(s.Cmd, flag); name == "" {
+	name = cli.FlagText(s.Cmd, flag)
+	if name == "" {
 		return "", "", nil
 	}
-	if value = s.Getenv(name); value == "" { // the name is not shown: it may be the secret itself
+
+	value = s.Getenv(name)
+	if value == "" { // the name is not shown: it may be the secret itself
 		return "", "", cli.Usagef("--%s must name an environment variable; that variable is not set or empty", flag)
 	}
 	return "$" + name, value, nil
 }
 
-// unlockKey parses the secret signing key in text, and decrypts it with the password from the flags or a prompt. name
-// identifies it in messages. several means that the command has other keys too, to which the given password may belong,
-// so a mismatch leads to a prompt if there is a terminal.
-func unlockKey(ctx context.Context, s *Session, name, text string, several bool) (archive.PrivateKey, error) {
-	from, password, err := s.secretOf("password-env")
-	password = strings.TrimRight(password, "\r\n")
-	if file := cli.FlagText(s.Cmd, "password-file"); err == nil && file != "" {
-		from = file
-		password, err = readSecret(file)
+// givenPassword returns the password from --password-file, or else from --password-env, and the name of its source.
+// Both are "" if neither flag is set.
+func (s *Session) givenPassword() (source, password string, err error) {
+	source, password, err = s.secretOf("password-env")
+	if err != nil {
+		return "", "", err
 	}
+
+	if file := cli.FlagText(s.Cmd, "password-file"); file != "" {
+		password, err = readSecret(file)
+		return file, password, err
+	}
+	return source, strings.TrimRight(password, "\r\n"), nil
+}
+
+// unlockKey parses the secret signing key in text, and decrypts it with the password from the flags or a prompt. name
+// identifies it in messages. several means that the command has other keys too.
+func unlockKey(ctx context.Context, s *Session, name, text string, several bool) (archive.PrivateKey, error) {
+	source, password, err := s.givenPassword()
 	if err != nil {
 		return archive.PrivateKey{}, err
 	}
+
+	// With several keys, the given password may be for another, and this one may need none.
 	s.Progress("reading the key")
 	if key, err := archive.ParsePrivateKey(text, ""); err == nil && several {
 		return key, nil
 	}
+
 	key, err := archive.ParsePrivateKey(text, password)
 	if !errors.Is(err, archive.ErrPassword) {
+		// Either the key is unlocked, or no password would help.
 		var bad *archive.Error
 		if errors.As(err, &bad) {
 			bad.Name = name
@@ -83,17 +117,22 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 		}
 		return key, err
 	}
-	if password != "" && !(several && s.Interactive) {
-		return key, wrongPassword(from, password)
+
+	// The password is missing or wrong. A wrong one leads to a prompt only if it may belong to another key.
+	mayAskAgain := several && s.Interactive
+	if password != "" && !mayAskAgain {
+		return key, wrongPassword(source, password)
 	}
 	if !s.Interactive {
 		return key, cli.Usagef("the key is encrypted and there is no terminal: " +
 			"use --password-file FILE or --password-env NAME")
 	}
+
 	s.Progress("")
-	if password, err = s.AskSecret(ctx, "Password of "+term.Clean(name)+": "); err != nil {
+	typed, err := s.AskSecret(ctx, "Password of "+term.Clean(name)+": ")
+	if err != nil {
 		return key, err
 	}
 	s.Progress("decrypting the key")
-	return archive.ParsePrivateKey(text, password)
+	return archive.ParsePrivateKey(text, typed)
 }

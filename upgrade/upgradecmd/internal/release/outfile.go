@@ -14,6 +14,7 @@ func writeFile(name string, mode os.FileMode, write func(io.Writer) error) (err 
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
 		return writeThrough(name, write)
 	}
+
 	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
@@ -24,6 +25,7 @@ func writeFile(name string, mode os.FileMode, write func(io.Writer) error) (err 
 			os.Remove(f.Name())
 		}
 	}()
+
 	if err := write(f); err != nil {
 		return err
 	}

@@ -41,6 +41,7 @@ excluded and listed. NAME=FILE accepts any file except a signing key.
 
 A binary that runs on this machine is probed for its version, because servers
 reject a binary whose version differs from the archive's.`)
+
 	f := cmd.Flags()
 	f.String("product", t.Product, "product name")
 	f.String("version", "", "release version (default: from BINARY or GoReleaser's dist)")
@@ -52,10 +53,12 @@ reject a binary whose version differs from the archive's.`)
 	f.StringArray("key", nil, "secret key file to sign with (repeatable)")
 	addPassword(cmd)
 	addKeyEnv(cmd)
+
 	for _, name := range []string{"product", "version", "counter", "expires"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions)
 	}
 	_ = cmd.RegisterFlagCompletionFunc("format", cli.Fixed(string(archive.Zip), string(archive.TarGzip)))
+
 	cmd.ValidArgsFunction = nil
 	cmd.RunE = t.Run(runPack)
 	return cmd
@@ -76,35 +79,40 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 	if len(args) == 0 {
 		return cli.Usagef("specify a binary, or the directory that contains bin/<os>/<arch>/<name>")
 	}
+
+	// In the short form, the arguments are bare binaries, which describe the release themselves.
 	short := isShortForm(args)
-	config, out, left, err := packConfig(s, args, short)
+	config, out, leftOut, err := packConfig(s, args, short)
 	if err != nil {
 		return refusePack(err)
 	}
+
 	s.OnInterrupt("Nothing was written.")
-	var t *probe
+	var probed *probe
 	if short {
-		t, err = describeBinaries(ctx, s, config, args)
+		probed, err = describeBinaries(ctx, s, config, args)
 	} else {
-		t, err = probeBinaries(ctx, s, &config.Manifest, config.Files)
+		probed, err = probeBinaries(ctx, s, &config.Manifest, config.Files)
 	}
 	if err != nil {
 		return refusePack(err)
 	}
+
 	if out == "" {
 		out = config.Manifest.Product + "-" + config.Manifest.Version + "." + string(config.Format)
 		if !isSafeName(out) {
 			return cli.Usagef("--out is required: %s is not a plain file name", term.Quote(out))
 		}
 	}
-	err = protectInputs(s, out, config.Files)
+	if err := protectInputs(s, out, config.Files); err != nil {
+		return err
+	}
+
+	keys, err := packKeys(ctx, s, probed.warnings)
 	if err != nil {
 		return err
 	}
-	keys, err := packKeys(ctx, s, t.warnings)
-	if err != nil {
-		return err
-	}
+
 	s.Progress("packing")
 	var release archive.Release
 	err = writeFile(out, 0o644, func(w io.Writer) (err error) {
@@ -114,9 +122,18 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return refusePack(err)
 	}
-	r := &packResult{out, len(config.Files), release.Unsigned, release, left, t.notes, t.warnings}
-	platforms := filekind.Of(namesOf(config.Files), t.names).Platforms
-	s.Result(r, func() []string { return packText(s, r, platforms, short) })
+
+	result := &packResult{
+		File:     out,
+		Packed:   len(config.Files),
+		Unsigned: release.Unsigned,
+		Release:  release,
+		LeftOut:  leftOut,
+		Notes:    probed.notes,
+		Warnings: probed.warnings,
+	}
+	platforms := filekind.Of(namesOf(config.Files), probed.names).Platforms
+	s.Result(result, func() []string { return packText(s, result, platforms, short) })
 	return nil
 }
 
@@ -126,6 +143,7 @@ func refusePack(err error) error {
 	if !errors.As(err, &bad) {
 		return err
 	}
+
 	no := api.RefuseArchive(bad)
 	switch {
 	case bad.Name == archive.ManifestName:
@@ -154,86 +172,107 @@ const maxPackedNames = 20
 // packText returns the output of the pack command: the packed and excluded files, notes, warnings and the next step.
 func packText(s *Session, r *packResult, platforms []string, short bool) []string {
 	v := &s.View
-	text := fmt.Sprintf("%s, %s, %s, sha256 %s", humanize.Count(r.Packed, "file", "files"),
-		strings.Join(platforms, " "), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
+	summary := fmt.Sprintf("%s, %s, %s, sha256 %s",
+		humanize.Count(r.Packed, "file", "files"), strings.Join(platforms, " "),
+		term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
 	if r.Unsigned {
-		text += "; NOT signed yet"
+		summary += "; NOT signed yet"
 	}
-	t := term.Table{Right: map[int]bool{1: true}}
-	listed := 0
-	for _, f := range r.Release.Files {
-		if f.Name != archive.ManifestName && listed < maxPackedNames {
-			t.Add("  "+term.Clean(f.Name), term.SizeText(f.Size))
-			listed++
-		}
-	}
-	lines := append([]string{v.Step("packed", text)}, t.Lines()...)
-	if more := r.Packed - listed; more > 0 {
-		lines = append(lines, fmt.Sprintf("  and %d more; -o json lists them all", more))
-	}
-	if short {
+	lines := append([]string{v.Step("packed", summary)}, packedFileLines(r)...)
+
+	if short { // show what was derived from the binaries
 		m := &r.Release.Manifest
 		lines = append(lines, v.Step("release", fmt.Sprintf("%s %s, counter %d", m.Product, m.Version, m.Counter)))
 	}
-	for _, l := range r.LeftOut {
-		lines = append(lines, term.Wrap(v.Step("left out", ""), "  ", term.Clean(l.Name)+", "+l.Why, v.Width)...)
+	for _, file := range r.LeftOut {
+		lines = append(lines, term.Wrap(v.Step("left out", ""), "  ", term.Clean(file.Name)+", "+file.Why, v.Width)...)
 	}
 	for _, note := range r.Notes {
 		lines = append(lines, term.Wrap(v.Step("note", ""), "  ", term.Clean(note), v.Width)...)
 	}
+
+	// A signed archive has no warnings, because packKeys refuses to sign then.
 	if !r.Unsigned {
-		return append(lines, v.Step("signed", "by "+strings.Join(r.Release.SignedBy, ", ")+", "+screen.ValidText(r.Release.Manifest)),
-			"Install it:  "+v.Hint(cli.FileWord(r.File)))
+		signed := "by " + strings.Join(r.Release.SignedBy, ", ") + ", " + screen.ValidText(r.Release.Manifest)
+		return append(lines, v.Step("signed", signed), "Install it:  "+v.Hint(cli.FileWord(r.File)))
+	}
+
+	for _, warning := range r.Warnings {
+		lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(warning)+".", v.Width)...)
 	}
 	next := "Sign it:  "
 	if len(r.Warnings) > 0 {
 		next = "Fix this and pack again. If it affects only this machine, sign it:  "
 	}
-	for _, text := range r.Warnings {
-		lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(text)+".", v.Width)...)
-	}
 	return append(lines, next+v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
+}
+
+// packedFileLines lists the first of the packed files with their sizes, and counts the others.
+func packedFileLines(r *packResult) []string {
+	table := term.Table{Right: map[int]bool{1: true}}
+	listed := 0
+	for _, f := range r.Release.Files {
+		if f.Name != archive.ManifestName && listed < maxPackedNames {
+			table.Add("  "+term.Clean(f.Name), term.SizeText(f.Size))
+			listed++
+		}
+	}
+
+	lines := table.Lines()
+	if more := r.Packed - listed; more > 0 {
+		lines = append(lines, fmt.Sprintf("  and %d more; -o json lists them all", more))
+	}
+	return lines
 }
 
 // packConfig builds the configuration of the pack command from its flags and arguments. It also returns the output path
 // and the excluded files. In the short form, it reads only the flags, and requires none.
-func packConfig(s *Session, args []string, short bool) (c *archive.PackConfig, out string, left []publish.LeftOut, err error) {
-	c = new(archive.PackConfig)
-	c.Manifest.Product = cli.FlagText(s.Cmd, "product")
-	c.Manifest.Version = cli.FlagText(s.Cmd, "version")
-	c.Manifest.Counter, _ = s.Cmd.Flags().GetUint64("counter")
-	c.Stored = cli.FlagBool(s.Cmd, "stored")
-	out = cli.FlagText(s.Cmd, "out")
+func packConfig(s *Session, args []string, short bool) (*archive.PackConfig, string, []publish.LeftOut, error) {
+	config := new(archive.PackConfig)
+	manifest := &config.Manifest
+	manifest.Product = cli.FlagText(s.Cmd, "product")
+	manifest.Version = cli.FlagText(s.Cmd, "version")
+	manifest.Counter, _ = s.Cmd.Flags().GetUint64("counter")
+	config.Stored = cli.FlagBool(s.Cmd, "stored")
+	out := cli.FlagText(s.Cmd, "out")
 	if short {
-		return c, out, nil, setExpiryAndFormat(s, c, out)
+		return config, out, nil, setExpiryAndFormat(s, config, out)
 	}
-	p := packer{out: out, servers: s.serverNames(c.Manifest.Product)}
-	for _, arg := range args {
-		if err = p.add(arg); err != nil {
-			break // flag errors are reported first
-		}
+
+	// Collect the files. GoReleaser's dist directory also provides the product and version.
+	collected := packer{out: out, servers: s.serverNames(manifest.Product)}
+	argErr := collected.addAll(args)
+	config.Files = collected.files
+	manifest.Product = cmp.Or(manifest.Product, collected.dist.Project)
+	manifest.Version = cmp.Or(manifest.Version, collected.dist.Version)
+
+	// Errors in flags come first, unless a flag may be missing only because an argument that would provide it is wrong.
+	reliesOnArgs := slices.ContainsFunc(args, publish.IsDist) || manifest.Version == ""
+	if argErr != nil && reliesOnArgs {
+		return config, out, nil, argErr
 	}
-	unread := err
-	c.Manifest.Product = cmp.Or(c.Manifest.Product, p.dist.Project)
-	c.Manifest.Version = cmp.Or(c.Manifest.Version, p.dist.Version)
-	// The flags below may be missing only because an argument that would provide them is wrong.
-	reliesOnArgs := slices.ContainsFunc(args, publish.IsDist) || c.Manifest.Version == ""
-	if unread != nil && reliesOnArgs {
-		return c, out, nil, unread
+	if err := requirePackFlags(s, manifest, out); err != nil {
+		return config, out, nil, err
 	}
-	for _, need := range []struct{ name, value string }{
-		{"product", c.Manifest.Product}, {"version", c.Manifest.Version}, {"out", out},
-	} {
-		if need.value == "" {
-			return c, out, nil, cli.Usagef("--%s is required", need.name)
-		}
+	if err := setExpiryAndFormat(s, config, out); err != nil {
+		return config, out, nil, err
 	}
-	if !s.Cmd.Flags().Changed("counter") {
-		return c, out, nil, cli.Usagef("--counter is required and must be higher than that of the previous release")
+	return config, out, collected.left, argErr
+}
+
+// requirePackFlags returns an error for the first setting that is missing, and that only the short form could derive.
+func requirePackFlags(s *Session, m *archive.Manifest, out string) error {
+	switch {
+	case m.Product == "":
+		return cli.Usagef("--product is required")
+	case m.Version == "":
+		return cli.Usagef("--version is required")
+	case out == "":
+		return cli.Usagef("--out is required")
+	case !s.Cmd.Flags().Changed("counter"):
+		return cli.Usagef("--counter is required and must be higher than that of the previous release")
 	}
-	c.Files = p.files
-	err = setExpiryAndFormat(s, c, out)
-	return c, out, p.left, cmp.Or(err, unread)
+	return nil
 }
 
 // setExpiryAndFormat applies --expires and --format to c. The default format depends on the output path.
@@ -248,6 +287,7 @@ func setExpiryAndFormat(s *Session, c *archive.PackConfig, out string) (err erro
 			return cli.Usagef("--expires %s is in the past; servers would reject it", term.Clean(text))
 		}
 	}
+
 	switch format := cli.FlagText(s.Cmd, "format"); format {
 	case string(archive.Zip), string(archive.TarGzip):
 		c.Format = archive.Format(format)

@@ -27,10 +27,15 @@ func isSafeName(text string) bool { return regexp.MustCompile(`^\w[\w.+-]*$`).Ma
 func isShortForm(args []string) bool {
 	for _, arg := range args {
 		info, err := os.Stat(arg)
+		if err != nil || !info.Mode().IsRegular() {
+			return false
+		}
+
 		full, _ := filepath.Abs(arg)
 		full = filepath.ToSlash(full)
-		_, _, inLayout := platformIn(full[strings.LastIndex(full, "/bin/")+1:])
-		if err != nil || !info.Mode().IsRegular() || inLayout || cli.IsArchiveName(filepath.Base(arg)) {
+		fromBin := full[strings.LastIndex(full, "/bin/")+1:]
+		_, _, inLayout := platformIn(fromBin)
+		if inLayout || cli.IsArchiveName(filepath.Base(arg)) {
 			return false
 		}
 	}
@@ -39,48 +44,48 @@ func isShortForm(args []string) bool {
 
 // describeBinaries completes c from the files of the short form: their archive paths, and the product, version and
 // counter unless flags set them. It takes the place of [probeBinaries].
-func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, files []string) (t *probe, err error) {
-	m := &c.Manifest
-	defaultProduct := c.Manifest.Product
-	t = &probe{manifest: m, names: s.serverNames(defaultProduct)}
+func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, files []string) (*probe, error) {
+	manifest := &c.Manifest
+	defaultProduct := manifest.Product
+	probed := &probe{manifest: manifest, names: s.serverNames(defaultProduct)}
 	if !s.Cmd.Flags().Changed("product") {
-		m.Product = ""
+		manifest.Product = "" // the product that a binary reports takes precedence over the default
 	}
+
 	builds, err := groupByPlatform(files)
 	if err != nil {
-		return t, err
+		return probed, err
 	}
+
+	// Probing fills in what the manifest lacks.
 	s.Progress("probing the binary")
 	for _, b := range builds {
-		err = t.checkBuild(ctx, b)
-		if err != nil {
-			return t, err
+		if err := probed.checkBuild(ctx, b); err != nil {
+			return probed, err
 		}
 	}
-	m.Product = cmp.Or(m.Product, defaultProduct)
+	manifest.Product = cmp.Or(manifest.Product, defaultProduct)
+
 	switch {
-	case m.Version == "":
-		return t, cli.Usagef("--version is required: %s", term.Clean(strings.Join(append(t.warnings, t.notes...), ". ")))
-	case m.Product == "":
-		return t, cli.Usagef("--product is required")
-	case !isSafeName(m.Product):
-		return t, needsLayout("the product "+m.Product+" is not a file name", builds[0].server)
+	case manifest.Version == "":
+		why := strings.Join(slices.Concat(probed.warnings, probed.notes), ". ")
+		return probed, cli.Usagef("--version is required: %s", term.Clean(why))
+	case manifest.Product == "":
+		return probed, cli.Usagef("--product is required")
+	case !isSafeName(manifest.Product):
+		return probed, needsLayout("the product "+manifest.Product+" is not a file name", builds[0].server)
 	}
-	t.names = []string{m.Product}
+
+	probed.names = []string{manifest.Product}
 	for _, b := range builds {
-		b.platform.Variant = t.variant
-		for _, file := range b.files {
-			name := filepath.Base(file)
-			if file == b.server {
-				name = m.Product // every server looks for this name, whatever its own file is called
-			}
-			c.Files = append(c.Files, archive.PackFile{Name: "bin/" + b.platform.String() + "/" + name, Path: file})
-		}
+		b.platform.Variant = probed.variant
+		c.Files = append(c.Files, b.packFiles(manifest.Product)...)
 	}
-	if !s.Cmd.Flags().Changed("counter") {
-		err = t.deriveCounter()
+
+	if s.Cmd.Flags().Changed("counter") {
+		return probed, nil
 	}
-	return t, err
+	return probed, probed.deriveCounter()
 }
 
 // A build holds the files of the short form for one platform.
@@ -88,6 +93,19 @@ type build struct {
 	platform archive.Platform
 	files    []string
 	server   string // one of files; the others are its companions
+}
+
+// packFiles returns the files of b with their paths in the archive.
+func (b *build) packFiles(product string) []archive.PackFile {
+	var files []archive.PackFile
+	for _, file := range b.files {
+		name := filepath.Base(file)
+		if file == b.server {
+			name = product // every server looks for this name, whatever its own file is called
+		}
+		files = append(files, archive.PackFile{Name: "bin/" + b.platform.String() + "/" + name, Path: file})
+	}
+	return files
 }
 
 func groupByPlatform(files []string) (builds []*build, err error) {
@@ -107,42 +125,61 @@ func groupByPlatform(files []string) (builds []*build, err error) {
 }
 
 // detectPlatform returns the only platform on which servers would accept file. A script has several.
-func detectPlatform(file string) (found archive.Platform, err error) {
+func detectPlatform(file string) (archive.Platform, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
-		return found, fmt.Errorf("pack: %w", err)
+		return archive.Platform{}, fmt.Errorf("pack: %w", err)
 	}
-	// An ELF header does not reliably name the system, but Go's build settings do.
-	hasSettings := isPlainGo(archive.PackFile{Path: file})
-	systems := "linux darwin"
-	if hasSettings {
-		systems += " freebsd netbsd openbsd"
-	}
-	var p archive.Platform
-	matches := 0
-	for _, p.OS = range strings.Fields(systems) {
-		if hasSettings {
-			if named, _ := (features.Binary{Path: file}).BuiltFor(p.OS); !named {
-				continue
-			}
-		}
-		known := "amd64 arm64" // CheckProgram accepts any architecture that it does not know
-		if p.OS != "darwin" {
-			known += " 386 arm loong64 mips mipsle mips64 mips64le ppc64 ppc64le riscv64 s390x"
-		}
-		for _, p.Arch = range strings.Fields(known) {
-			if archive.CheckProgram(bytes.NewReader(content), file, p) == nil {
-				found = p
-				matches = matches + 1
+
+	var matches []archive.Platform
+	for _, system := range possibleSystems(file) {
+		for _, arch := range knownArchitectures(system) {
+			platform := archive.Platform{OS: system, Arch: arch}
+			if archive.CheckProgram(bytes.NewReader(content), file, platform) == nil {
+				matches = append(matches, platform)
 			}
 		}
 	}
-	const osABI, systemV, gnu = 7, 0, 3 // an offset in the ELF header, and its values on Linux
-	certain := matches == 1 && (found.OS != "linux" || content[osABI] == systemV || content[osABI] == gnu)
-	if !certain {
-		return found, needsLayout("cannot determine the platform of "+file, file)
+
+	if len(matches) == 1 {
+		platform := matches[0]
+		if platform.OS != "linux" || hasLinuxABI(content) {
+			return platform, nil
+		}
 	}
-	return found, nil
+	return archive.Platform{}, needsLayout("cannot determine the platform of "+file, file)
+}
+
+// possibleSystems returns the operating systems for which file may be built. An ELF header does not reliably name the
+// system, but Go's build settings do.
+func possibleSystems(file string) []string {
+	if !isPlainGo(archive.PackFile{Path: file}) {
+		return []string{"linux", "darwin"}
+	}
+
+	var systems []string
+	binary := features.Binary{Path: file}
+	for _, system := range []string{"linux", "darwin", "freebsd", "netbsd", "openbsd"} {
+		if named, _ := binary.BuiltFor(system); named {
+			systems = append(systems, system)
+		}
+	}
+	return systems
+}
+
+// knownArchitectures returns those that archive.CheckProgram can recognize on system. It accepts any other.
+func knownArchitectures(system string) []string {
+	if system == "darwin" {
+		return []string{"amd64", "arm64"}
+	}
+	return strings.Fields("amd64 arm64 386 arm loong64 mips mipsle mips64 mips64le ppc64 ppc64le riscv64 s390x")
+}
+
+// hasLinuxABI reports whether the header of the ELF file content names an ABI that Linux uses.
+func hasLinuxABI(content []byte) bool {
+	const osABI = 7 // an offset in the header
+	const systemV, gnu = 0, 3
+	return content[osABI] == systemV || content[osABI] == gnu
 }
 
 // needsLayout returns the error for a release that the short form cannot describe. file serves as the example.
@@ -157,7 +194,9 @@ func (t *probe) checkBuild(ctx context.Context, b *build) error {
 	var servers []string
 	for _, file := range b.files {
 		base := filepath.Base(file)
-		namedLikeServer := slices.ContainsFunc(t.names, func(name string) bool { return base == name || isBuildOf(base, name) })
+		namedLikeServer := slices.ContainsFunc(t.names, func(name string) bool {
+			return base == name || isBuildOf(base, name)
+		})
 		if namedLikeServer || len(b.files) == 1 {
 			servers = append(servers, file)
 		}
@@ -166,11 +205,12 @@ func (t *probe) checkBuild(ctx context.Context, b *build) error {
 		return needsLayout("cannot determine which is the server: "+strings.Join(b.files, ", "), b.files[0])
 	}
 	b.server = servers[0]
+
 	server := archive.PackFile{Name: b.server, Path: b.server}
-	err := requireLibrary([]archive.PackFile{server}, servers)
-	if err != nil {
+	if err := requireLibrary([]archive.PackFile{server}, servers); err != nil {
 		return err
 	}
+
 	if b.platform.OS != runtime.GOOS || b.platform.Arch != runtime.GOARCH {
 		t.note("%s is built for %s, so only servers can check its version", b.server, b.platform)
 		return nil

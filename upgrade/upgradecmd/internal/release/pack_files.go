@@ -27,36 +27,59 @@ type packer struct {
 	dist    publish.Dist // set if an argument is GoReleaser's dist directory
 }
 
+// addAll adds the files that args select, and stops at the first error.
+func (p *packer) addAll(args []string) error {
+	for _, arg := range args {
+		if err := p.add(arg); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // add adds the files that one command-line argument selects to the release: NAME=FILE, a directory, or a file whose
 // path contains bin/<os>/<arch>.
 func (p *packer) add(arg string) error {
 	info, err := os.Stat(arg)
-	if name, file, ok := strings.Cut(arg, "="); ok && (strings.HasPrefix(name, "bin/") || errors.Is(err, fs.ErrNotExist)) {
-		return p.addAs(name, file)
+
+	// An argument with "=" may also be the name of an existing file.
+	if name, file, ok := strings.Cut(arg, "="); ok {
+		if strings.HasPrefix(name, "bin/") || errors.Is(err, fs.ErrNotExist) {
+			return p.addAs(name, file)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("pack: %w", err)
 	}
+
 	full, err := filepath.Abs(arg)
 	if err != nil {
 		return fmt.Errorf("pack: %w", err)
 	}
-	if info.IsDir() && publish.IsDist(arg) {
+	switch {
+	case !info.IsDir():
+		return p.addFile(arg, full, info)
+	case publish.IsDist(arg):
 		return p.addDist(arg)
 	}
-	if info.IsDir() {
-		return p.addDir(arg, full)
-	}
+	return p.addDir(arg, full)
+}
+
+// addFile adds the file arg, whose absolute path is full, unless it is excluded. Its name in the archive is its path
+// from the last bin directory on.
+func (p *packer) addFile(arg, full string, info fs.FileInfo) error {
 	slashed := filepath.ToSlash(full)
-	i := strings.LastIndex(slashed, "/bin/")
-	if i < 0 && cli.IsArchiveName(filepath.Base(arg)) {
-		return cli.Usagef("%s is an archive, not a binary\nFor GoReleaser, specify its dist directory.", term.Clean(arg))
-	}
-	if i < 0 {
+	binAt := strings.LastIndex(slashed, "/bin/")
+	if binAt < 0 {
+		if cli.IsArchiveName(filepath.Base(arg)) {
+			return cli.Usagef("%s is an archive, not a binary\nFor GoReleaser, specify its dist directory.",
+				term.Clean(arg))
+		}
 		return cli.Usagef("cannot determine the platform of %s from its path\nSpecify it:  bin/<os>/<arch>/%s=%s",
 			term.Clean(arg), term.Clean(filepath.Base(arg)), term.Clean(arg))
 	}
-	name := slashed[i+1:]
+	name := slashed[binAt+1:]
+
 	why, err := p.exclusionReason(name, info, func() (io.ReadCloser, error) { return os.Open(arg) })
 	if err != nil {
 		return err
@@ -65,6 +88,7 @@ func (p *packer) add(arg string) error {
 		p.exclude(arg, why)
 		return nil
 	}
+
 	p.files = append(p.files, archive.PackFile{Name: name, Path: arg, Executable: info.Mode()&0o111 != 0})
 	return nil
 }
@@ -101,11 +125,14 @@ func (p *packer) addDist(dir string) (err error) {
 
 // addDir adds the files in the directory arg, whose absolute path is full, except the excluded ones.
 func (p *packer) addDir(arg, full string) error {
-	prefix := ""
+	// If arg is the bin directory itself, the names in the archive still begin with bin.
 	inside, err := os.Stat(filepath.Join(arg, "bin"))
-	if filepath.Base(full) == "bin" && (err != nil || !inside.IsDir()) {
+	containsBin := err == nil && inside.IsDir()
+	prefix := ""
+	if filepath.Base(full) == "bin" && !containsBin {
 		prefix = "bin"
 	}
+
 	files, err := archive.FilesIn(&packedDir{FS: os.DirFS(arg), root: arg, prefix: prefix, p: p})
 	if err != nil {
 		return err
@@ -137,26 +164,39 @@ func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	taken := entries[:0]
-	for _, e := range entries {
-		name := path.Join(dir, e.Name())
-		why := junkReason(e.Name())
-		if made := path.Join(d.prefix, name); made == archive.ManifestName || made == archive.SumsName {
-			why = "regenerated from the packed files and the flags"
-		}
-		if info, err := e.Info(); why == "" && err == nil && info.Mode().IsRegular() {
-			open := func() (io.ReadCloser, error) { return d.Open(name) }
-			if why, err = d.p.exclusionReason(path.Join(d.prefix, name), info, open); err != nil {
-				return nil, err
-			}
+
+	kept := entries[:0]
+	for _, entry := range entries {
+		name := path.Join(dir, entry.Name())
+		why, err := d.exclusionReason(name, entry)
+		if err != nil {
+			return nil, err
 		}
 		if why != "" {
 			d.p.exclude(filepath.Join(d.root, name), why)
 			continue
 		}
-		taken = append(taken, e)
+		kept = append(kept, entry)
 	}
-	return taken, nil
+	return kept, nil
+}
+
+// exclusionReason returns the reason to exclude entry, whose path in d is name, or "" to include it.
+func (d *packedDir) exclusionReason(name string, entry fs.DirEntry) (string, error) {
+	packedName := path.Join(d.prefix, name)
+	if packedName == archive.ManifestName || packedName == archive.SumsName {
+		return "regenerated from the packed files and the flags", nil
+	}
+	if why := junkReason(entry.Name()); why != "" {
+		return why, nil
+	}
+
+	// Only a regular file has contents to examine.
+	info, err := entry.Info()
+	if err != nil || !info.Mode().IsRegular() {
+		return "", nil
+	}
+	return d.p.exclusionReason(packedName, info, func() (io.ReadCloser, error) { return d.Open(name) })
 }
 
 // exclusionReason returns the reason to exclude a regular file, or "" to include it.
@@ -167,11 +207,13 @@ func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.
 	if last, err := os.Stat(p.out); err == nil && os.SameFile(last, info) {
 		return "the output archive", nil
 	}
+
 	r, err := open()
 	if err != nil {
 		return "", fmt.Errorf("pack: %w", err)
 	}
 	defer r.Close()
+
 	start, err := startOf(r)
 	switch {
 	case err != nil:
@@ -189,17 +231,31 @@ func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.
 // junkReason returns why a file with this name is excluded, if version control, a desktop or an editor created it.
 // Otherwise it returns "".
 func junkReason(name string) string {
-	lower := strings.ToLower(name)
-	is := func(names ...string) bool { return slices.Contains(names, lower) }
 	switch {
-	case is(".git", ".hg", ".svn", ".bzr", ".jj"):
+	case slices.Contains([]string{".git", ".hg", ".svn", ".bzr", ".jj"}, strings.ToLower(name)):
 		return "version control"
 	case litter.Desktop(name):
 		return "left by a desktop"
-	case is(".idea", ".vscode"), strings.HasSuffix(name, "~"), strings.HasPrefix(name, ".#"),
-		strings.HasPrefix(name, ".~lock."), len(name) > 2 && name[0] == '#' && name[len(name)-1] == '#',
-		strings.HasPrefix(name, ".") && (strings.HasSuffix(name, ".swp") || strings.HasSuffix(name, ".swo")):
+	case isEditorFile(name):
 		return "left by an editor"
 	}
 	return ""
+}
+
+// isEditorFile reports whether name is that of an editor's settings, or of its backup, lock or swap file.
+func isEditorFile(name string) bool {
+	lower := strings.ToLower(name)
+	switch {
+	case lower == ".idea", lower == ".vscode":
+		return true
+	case strings.HasSuffix(name, "~"): // a backup
+		return true
+	case strings.HasPrefix(name, ".#"), strings.HasPrefix(name, ".~lock."): // a lock
+		return true
+	case len(name) > 2 && strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#"): // an automatic save
+		return true
+	case strings.HasSuffix(name, ".swp"), strings.HasSuffix(name, ".swo"):
+		return strings.HasPrefix(name, ".")
+	}
+	return false
 }

@@ -51,11 +51,15 @@ func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files [
 // platformIn splits the archive path of a binary into platform and file name.
 func platformIn(name string) (p archive.Platform, base string, ok bool) {
 	parts := strings.Split(name, "/")
-	if parts[0] != "bin" || len(parts) != 4 && len(parts) != 5 {
+	noVariant := len(parts) == 4  // bin/<os>/<arch>/<name>
+	hasVariant := len(parts) == 5 // bin/<os>/<arch>/<variant>/<name>
+	inLayout := noVariant || hasVariant
+	if parts[0] != "bin" || !inLayout {
 		return p, "", false
 	}
+
 	p = archive.Platform{OS: parts[1], Arch: parts[2]}
-	if len(parts) == 5 {
+	if hasVariant {
 		p.Variant = parts[3]
 	}
 	return p, parts[len(parts)-1], true
@@ -74,6 +78,7 @@ func (t *probe) checkBinaries(ctx context.Context, files []archive.PackFile) err
 			builds[p] = append(builds[p], f)
 		}
 	}
+
 	for _, p := range order {
 		server, ok := t.server(p, builds[p])
 		if !ok {
@@ -82,6 +87,7 @@ func (t *probe) checkBinaries(ctx context.Context, files []archive.PackFile) err
 		if err := t.checkPlatform(server, p); err != nil {
 			return err
 		}
+
 		if p.OS != runtime.GOOS || p.Arch != runtime.GOARCH {
 			continue
 		}
@@ -105,11 +111,15 @@ func (t *probe) server(p archive.Platform, files []archive.PackFile) (found arch
 			others = append(others, path.Base(f.Name))
 		}
 	}
+
 	switch {
 	case ok && len(others) > 0:
 		t.note("there are two builds for %s: servers use %s, and %s is only included", p, path.Base(found.Name),
 			strings.Join(others, ", "))
-	case ok || p.Variant != "": // the plain build has it
+	case ok:
+	// The server binary is the only build.
+	case p.Variant != "":
+		// The plain build has the server binary.
 	case len(others) > 0:
 		t.note("servers look for %[1]s, and use %[2]s only if their binary has that name: "+
 			"pack it as bin/%[3]s/%[1]s=FILE",
@@ -160,43 +170,55 @@ func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 	}
 	defer r.Close()
 	name := path.Base(f.Name)
+
+	// Copy the binary, and search it for the probe on the way.
 	copied, err := os.CreateTemp("", "pack-*")
 	if err != nil {
 		return t.noteNotProbed(name, err)
 	}
 	defer os.Remove(copied.Name())
-	answers, err := guard.CanAnswer(io.TeeReader(r, copied))
+	hasProbe, err := guard.CanAnswer(io.TeeReader(r, copied))
 	if err == nil {
-		_, err = io.Copy(copied, r)
+		_, err = io.Copy(copied, r) // the part that the search has not read
 	}
-	err = cmp.Or(err, copied.Chmod(0o700), copied.Close())
-	switch {
-	case err != nil:
+	if err := cmp.Or(err, copied.Chmod(0o700), copied.Close()); err != nil {
 		return t.noteNotProbed(name, err)
-	case !answers && !isPlainGo(f):
-		t.note("%s was not probed: %s. Servers reject the archive unless its main calls httpserver.New, daemon.New "+
-			"or upgrade.Probe", name, opaque)
-		return nil
-	case !answers:
-		t.warn("%s was not probed: its main does not seem to call httpserver.New, daemon.New or upgrade.Probe. "+
-			"Servers reject the archive without that call", name)
+	}
+
+	// A binary without the probe is not run, because it could take that for an ordinary start.
+	if !hasProbe {
+		if isPlainGo(f) {
+			t.warn("%s was not probed: its main does not seem to call httpserver.New, daemon.New or upgrade.Probe. "+
+				"Servers reject the archive without that call", name)
+		} else {
+			t.note("%s was not probed: %s. Servers reject the archive unless its main calls httpserver.New, "+
+				"daemon.New or upgrade.Probe", name, opaque)
+		}
 		return nil
 	}
-	a, err := guard.Ask(ctx, copied.Name(), probeTimeout)
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	var ended *exec.ExitError
-	var unstarted *fs.PathError
+
+	answer, err := guard.Ask(ctx, copied.Name(), probeTimeout)
 	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case err == nil:
-		return t.matchManifest(name, a)
-	case errors.As(err, &unstarted), errors.As(err, &ended) && ended.ExitCode() == noLibrary:
+		return t.matchManifest(name, answer)
+	case cannotRunHere(err):
 		return t.noteNotProbed(name, err)
 	}
 	t.warn("%s failed the version probe: %s. Servers reject the archive if the probe also fails there",
 		name, probeErrorText(err))
 	return nil
+}
+
+// cannotRunHere reports whether a probe has failed because the binary could not be started, or lacks a shared library.
+func cannotRunHere(err error) bool {
+	var unstarted *fs.PathError
+	if errors.As(err, &unstarted) {
+		return true
+	}
+	var exited *exec.ExitError
+	return errors.As(err, &exited) && exited.ExitCode() == noLibrary
 }
 
 // noLibrary is the exit status of a binary whose shared library is missing.
@@ -219,18 +241,26 @@ func (t *probe) matchManifest(name string, a api.Answer) error {
 	t.manifest.Product = cmp.Or(t.manifest.Product, a.Product)
 	t.manifest.Version = cmp.Or(t.manifest.Version, a.Version)
 	t.variant = a.Variant
-	version := t.manifest.Version
-	switch {
-	case a.Product != t.manifest.Product:
+
+	if a.Product != t.manifest.Product {
 		return cli.Usagef("%s reports product %s, not %s; servers would reject it\nPack it with:  --product %s",
-			term.Clean(name), term.Clean(a.Product), term.Clean(t.manifest.Product), shellquote.Join(term.Clean(a.Product)))
-	case a.Version == version, strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }):
+			term.Clean(name), term.Clean(a.Product), term.Clean(t.manifest.Product),
+			shellquote.Join(term.Clean(a.Product)))
+	}
+
+	version := t.manifest.Version
+	if a.Version == version {
+		return nil
+	}
+	if strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil // archive.Pack rejects an invalid version
-	case strings.TrimPrefix(a.Version, "v") == strings.TrimPrefix(version, "v"):
+	}
+	if strings.TrimPrefix(a.Version, "v") == strings.TrimPrefix(version, "v") {
 		t.manifest.Version = a.Version
 		t.note("the version is %s, as the binary reports; --version is %s", a.Version, version)
 		return nil
 	}
+
 	advice := "Rebuild it with:  go build -ldflags " + shellquote.Join("-X main.version="+term.Clean(version)) + " ..."
 	advice += "\nOr pack it with:  --version " + shellquote.Join(term.Clean(a.Version))
 	return cli.Usagef("%s reports version %s, not %s; servers would reject it\n%s",

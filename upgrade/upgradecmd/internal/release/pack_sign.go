@@ -46,26 +46,32 @@ func protectInputs(s *Session, out string, files []archive.PackFile) error {
 
 // packAndSign is like [archive.Pack], but adds a signature by each of keys. It signs in memory, where no other process
 // can replace the unsigned archive.
-func packAndSign(ctx context.Context, w io.Writer, c *archive.PackConfig, keys []archive.PrivateKey) (r archive.Release, err error) {
+func packAndSign(
+	ctx context.Context, w io.Writer, c *archive.PackConfig, keys []archive.PrivateKey,
+) (archive.Release, error) {
 	w = cli.ContextWriter{Ctx: ctx, W: w}
 	if len(keys) == 0 {
 		return archive.Pack(w, *c)
 	}
+
 	packed := new(bytes.Buffer)
-	r, err = archive.Pack(cli.ContextWriter{Ctx: ctx, W: packed}, *c)
+	release, err := archive.Pack(cli.ContextWriter{Ctx: ctx, W: packed}, *c)
 	if err != nil {
-		return r, err
+		return release, err
 	}
+
 	for _, key := range keys {
 		signed := new(bytes.Buffer)
-		err = archive.Sign(signed, bytes.NewReader(packed.Bytes()), int64(packed.Len()), key, "")
-		if err != nil {
-			return r, err
+		if err := archive.Sign(signed, bytes.NewReader(packed.Bytes()), int64(packed.Len()), key, ""); err != nil {
+			return release, err
 		}
 		packed = signed
-		r.SignedBy = append(r.SignedBy, key.ID())
+		release.SignedBy = append(release.SignedBy, key.ID())
 	}
-	r.Unsigned, r.Archive = false, archive.DigestOf(packed.Bytes())
-	r.Size, err = packed.WriteTo(w)
-	return r, err
+
+	// The signatures have changed the archive's digest and size.
+	release.Unsigned = false
+	release.Archive = archive.DigestOf(packed.Bytes())
+	release.Size, err = packed.WriteTo(w)
+	return release, err
 }

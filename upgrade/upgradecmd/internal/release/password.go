@@ -55,15 +55,16 @@ func passwordFault(text string) string {
 			return "is in UTF-16 without a byte-order mark: save it as UTF-8"
 		}
 	}
-	core := plaintext.Trim(text)
-	if strings.ContainsFunc(core, func(r rune) bool {
-		return r == unicode.ReplacementChar || r != '\n' && r != '\r' && r != '\t' && r != '\u00a0' && !unicode.IsPrint(r)
-	}) {
+
+	// Random bytes were not typed into an editor.
+	if strings.ContainsFunc(plaintext.Trim(text), isNotText) {
 		return ""
 	}
+
 	if what := plaintext.DescribeOddChar(text); what != "" {
 		return "has " + what + " in it: type it again"
 	}
+
 	first, _, more := strings.Cut(text, "\n")
 	switch {
 	case strings.TrimSpace(first) == "":
@@ -74,29 +75,45 @@ func passwordFault(text string) string {
 	return ""
 }
 
+// isNotText reports whether r is invalid UTF-8, or neither printable nor common white space.
+func isNotText(r rune) bool {
+	switch r {
+	case unicode.ReplacementChar:
+		return true
+	case '\n', '\r', '\t', '\u00a0':
+		return false
+	}
+	return !unicode.IsPrint(r)
+}
+
 // newPassword reads or prompts for the password of a new key; "" means no encryption.
 func newPassword(ctx context.Context, s *Session) (string, error) {
 	file := cli.FlagText(s.Cmd, "password-file")
+	noPassword := cli.FlagBool(s.Cmd, "no-password")
+	out := cli.FlagText(s.Cmd, "out")
+
 	switch {
-	case cli.FlagBool(s.Cmd, "no-password") && file != "":
+	case noPassword && file != "":
 		return "", cli.Usagef("--no-password and --password-file are mutually exclusive")
-	case cli.FlagBool(s.Cmd, "no-password"):
+	case noPassword:
 		return "", nil
 	case file != "":
 		return readNewPassword(file)
 	case !s.Interactive:
 		return "", cli.Usagef("no terminal to prompt for a password\nUse a file:   %s\nNo password:  %s",
-			s.View.Hint("keygen", "--out", cli.FlagText(s.Cmd, "out"), "--password-file", "FILE"),
-			s.View.Hint("keygen", "--out", cli.FlagText(s.Cmd, "out"), "--no-password"))
+			s.View.Hint("keygen", "--out", out, "--password-file", "FILE"),
+			s.View.Hint("keygen", "--out", out, "--no-password"))
 	}
+
 	first, err := s.AskSecret(ctx, "Password for the new key: ")
 	if err != nil {
 		return "", err
 	}
 	if first == "" {
 		return "", cli.Usagef("the password is empty; to create an unencrypted key:  %s",
-			s.View.Hint("keygen", "--out", cli.FlagText(s.Cmd, "out"), "--no-password"))
+			s.View.Hint("keygen", "--out", out, "--no-password"))
 	}
+
 	second, err := s.AskSecret(ctx, "Repeat the password: ")
 	if err != nil {
 		return "", err

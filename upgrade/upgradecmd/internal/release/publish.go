@@ -71,12 +71,15 @@ func addOffer(cmd *cobra.Command, channel string) {
 
 // offerFlags validates and returns the values of --channel and --rollout.
 func offerFlags(cmd *cobra.Command) (channel string, rollout time.Duration, err error) {
-	if channel = cli.FlagText(cmd, "channel"); channel != "" {
+	channel = cli.FlagText(cmd, "channel")
+	if channel != "" {
 		if err := feed.CheckChannel(channel); err != nil {
 			return "", 0, cli.Usagef("%v", err)
 		}
 	}
-	if rollout, err = cli.FlagSpan(cmd, "rollout"); rollout > feed.MaxRollout {
+
+	rollout, err = cli.FlagSpan(cmd, "rollout")
+	if rollout > feed.MaxRollout {
 		err = cli.Usagef("--rollout is at most 90d")
 	}
 	return channel, max(rollout, 0), err
@@ -85,7 +88,8 @@ func offerFlags(cmd *cobra.Command) (channel string, rollout time.Duration, err 
 // folderConfig returns a release feed's local directory, product and trusted public keys, from --to, --product and
 // --pub.
 func folderConfig(s *Session) (c publish.Config, err error) {
-	c.Dir, c.Product = cli.FlagText(s.Cmd, "to"), cli.FlagText(s.Cmd, "product")
+	c.Dir = cli.FlagText(s.Cmd, "to")
+	c.Product = cli.FlagText(s.Cmd, "product")
 	switch {
 	case c.Dir == "":
 		return c, cli.Usagef("--to is required: the feed directory")
@@ -94,6 +98,7 @@ func folderConfig(s *Session) (c publish.Config, err error) {
 	case c.Product == "" || strings.ContainsAny(c.Product, `/\`):
 		return c, cli.Usagef("--product is required and must not contain a slash")
 	}
+
 	for _, text := range cli.FlagList(s.Cmd, "pub") {
 		key, err := archive.ReadPublicKey(text)
 		if err != nil {
@@ -110,6 +115,7 @@ func signingConfig(ctx context.Context, s *Session) (c publish.Config, err error
 	if c, err = folderConfig(s); err != nil {
 		return c, err
 	}
+
 	if text := cli.FlagText(s.Cmd, "expires"); text != "" {
 		c.Expires, err = parseExpiry(text, time.Now())
 		if err != nil {
@@ -119,6 +125,7 @@ func signingConfig(ctx context.Context, s *Session) (c publish.Config, err error
 			return c, cli.Usagef("--expires %s is in the past; servers would reject the feed", term.Clean(text))
 		}
 	}
+
 	s.OnInterrupt("The feed is unchanged.")
 	c.Keys, err = readKeys(ctx, s, cli.FlagList(s.Cmd, "key"))
 	return c, err
@@ -141,97 +148,143 @@ type step struct{ word, text string }
 
 // printFeed prints the completed steps and the state of the feed.
 func (s *Session) printFeed(f *publish.Folder, r feedResult, steps ...step) {
-	r.File, r.Serial, r.Expires, r.Warnings = f.Path(), f.Feed.Serial, f.Feed.Expires, append(r.Warnings, f.Warnings...)
+	r.File = f.Path()
+	r.Serial = f.Feed.Serial
+	r.Expires = f.Feed.Expires
+	r.Warnings = append(r.Warnings, f.Warnings...)
 	r.Notes = append(r.Notes, f.Notes...)
-	s.Result(r, func() (lines []string) {
-		v := s.View
-		for _, l := range r.LeftOut {
-			steps = append(steps, step{word: "left out", text: l.Name + ", " + l.Why})
-		}
-		for _, note := range r.Notes {
-			steps = append(steps, step{word: "note", text: note})
-		}
-		steps = append(steps, step{word: "feed", text: fmt.Sprintf("%s, %s, serial %d, expires %s",
-			r.File, humanize.Count(len(f.Feed.Releases), "release", "releases"), r.Serial, screen.ExpiryText(r.Expires))})
-		for _, st := range steps {
-			lines = append(lines, term.Wrap(v.Step(st.word, ""), "  ", term.Clean(st.text), v.Width)...)
-		}
-		for _, text := range r.Warnings {
-			lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(text)+".", v.Width)...)
-		}
-		return lines
-	})
+
+	s.Result(r, func() []string { return feedText(s.View, r, len(f.Feed.Releases), steps) })
+}
+
+// feedText returns the output of a command that has written a feed with the given number of releases: the completed
+// steps, the excluded files, notes, the state of the feed, and warnings.
+func feedText(v term.View, r feedResult, releases int, steps []step) []string {
+	for _, file := range r.LeftOut {
+		steps = append(steps, step{word: "left out", text: file.Name + ", " + file.Why})
+	}
+	for _, note := range r.Notes {
+		steps = append(steps, step{word: "note", text: note})
+	}
+	state := fmt.Sprintf("%s, %s, serial %d, expires %s",
+		r.File, humanize.Count(releases, "release", "releases"), r.Serial, screen.ExpiryText(r.Expires))
+	steps = append(steps, step{word: "feed", text: state})
+
+	var lines []string
+	for _, st := range steps {
+		lines = append(lines, term.Wrap(v.Step(st.word, ""), "  ", term.Clean(st.text), v.Width)...)
+	}
+	for _, warning := range r.Warnings {
+		lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(warning)+".", v.Width)...)
+	}
+	return lines
 }
 
 // runPublish implements the publish command, which packs and signs a release and adds it to the feed in a local
 // directory. Releases are ordered by an increasing counter, which is derived from the version unless --counter is used.
 func runPublish(ctx context.Context, s *Session, args []string) error {
 	s.OnInterrupt("The feed is unchanged.")
-	d, r, err := draft(ctx, s, args)
+	release, result, err := draft(ctx, s, args)
 	if err != nil {
 		return refusePack(err)
 	}
-	highest, _ := s.Cmd.Flags().GetUint64("highest-counter")
-	begins := cli.FlagBool(s.Cmd, "new")
-	ownCounters := s.Cmd.Flags().Changed("counter")
-	switch given := s.Cmd.Flags().Changed("highest-counter"); {
-	case given && (!begins || ownCounters):
-		return cli.Usagef("--highest-counter requires --new and cannot be combined with --counter")
-	case highest > publish.MaxCounterBase:
-		return cli.Usagef("--highest-counter %d is too high to derive counters from versions; use --counter", highest)
-	case begins && !given && !ownCounters:
-		r.Notes = append(r.Notes, "counters are derived from versions; if a server has installed a higher counter, "+
-			"recreate the feed with --highest-counter")
-	}
-	c, err := signingConfig(ctx, s)
+
+	config, err := publishConfig(ctx, s, release.Manifest.Version, &result)
 	if err != nil {
 		return err
 	}
-	c.New = begins
-	c.First = d.Manifest.Version
-	if !ownCounters {
-		c.CounterBase = &highest
-	}
-	f, err := publish.Open(ctx, c)
+	folder, err := publish.Open(ctx, config)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	// A feed that derives counters refuses these versions anyway.
-	if v := d.Manifest.Version; d.Channel == "" && f.Feed.CounterBase == nil && f.Feed.Find(v) == nil &&
-		!version.Final(v) && !version.Prerelease(v) {
-		return cli.Usagef("%s may be a pre-release: pass --channel beta, or --channel stable to offer it to every server",
-			term.Clean(v))
+	defer folder.Close()
+
+	if needsChannel(folder, &release) {
+		return cli.Usagef("%s may be a pre-release: "+
+			"pass --channel beta, or --channel stable to offer it to every server", term.Clean(release.Manifest.Version))
 	}
+
 	s.Progress("packing and signing")
-	release, changed, err := f.Add(ctx, d)
-	if err == nil && changed {
-		err = cmp.Or(context.Cause(ctx), f.Save())
-	}
+	published, changed, err := folder.Add(ctx, release)
 	if err != nil {
 		return refusePack(err)
 	}
-	steps := shipSteps(r.Files, filekind.Of(r.Files, d.Servers))
-	for _, a := range release.Archives {
-		steps = append(steps, step{word: "archive", text: a.Path + ", " + term.SizeText(a.Size)})
+	if changed {
+		saveErr := cmp.Or(context.Cause(ctx), folder.Save())
+		if saveErr != nil {
+			return refusePack(saveErr)
+		}
 	}
-	text := fmt.Sprintf("%s in %s, counter %d", release.Version, channelsOf(release), release.Counter)
-	r.Release = &release
+
+	result.Release = &published
+	steps := shipSteps(result.Files, filekind.Of(result.Files, release.Servers))
+	for _, file := range published.Archives {
+		steps = append(steps, step{word: "archive", text: file.Path + ", " + term.SizeText(file.Size)})
+	}
+	text := fmt.Sprintf("%s in %s, counter %d", published.Version, channelsOf(published), published.Counter)
 	if !changed {
 		text += ", already published; the feed is not changed"
 	}
-	s.printFeed(f, r, append(steps, step{word: "published", text: text})...)
+	steps = append(steps, step{word: "published", text: text})
+	s.printFeed(folder, result, steps...)
 	return nil
+}
+
+// publishConfig returns the settings for publishing a release with the given version: those of signingConfig, and how
+// a new feed numbers its releases. It may add a note to the command's output r.
+func publishConfig(ctx context.Context, s *Session, releaseVersion string, r *feedResult) (publish.Config, error) {
+	newFeed := cli.FlagBool(s.Cmd, "new")
+	derivesCounters := !s.Cmd.Flags().Changed("counter")
+	hasHighest := s.Cmd.Flags().Changed("highest-counter")
+	highest, _ := s.Cmd.Flags().GetUint64("highest-counter")
+
+	takesHighest := newFeed && derivesCounters
+	switch {
+	case hasHighest && !takesHighest:
+		return publish.Config{}, cli.Usagef("--highest-counter requires --new and cannot be combined with --counter")
+	case highest > publish.MaxCounterBase:
+		return publish.Config{}, cli.Usagef(
+			"--highest-counter %d is too high to derive counters from versions; use --counter", highest)
+	case takesHighest && !hasHighest:
+		r.Notes = append(r.Notes, "counters are derived from versions; if a server has installed a higher counter, "+
+			"recreate the feed with --highest-counter")
+	}
+
+	config, err := signingConfig(ctx, s)
+	if err != nil {
+		return config, err
+	}
+	config.New = newFeed
+	config.First = releaseVersion
+	if derivesCounters {
+		config.CounterBase = &highest
+	}
+	return config, nil
+}
+
+// needsChannel reports whether the author must choose the channel of d, because its version does not show whether it
+// is a pre-release.
+func needsChannel(folder *publish.Folder, d *publish.Draft) bool {
+	v := d.Manifest.Version
+	switch {
+	case d.Channel != "":
+		return false
+	case folder.Feed.CounterBase != nil: // a feed that derives counters refuses these versions anyway
+		return false
+	case folder.Feed.Find(v) != nil: // already published
+		return false
+	}
+	return !version.Final(v) && !version.Prerelease(v)
 }
 
 // channelsOf describes the channels that offer r.
 func channelsOf(r feed.Release) string {
-	switch text := strings.Join(r.Channels, " and "); {
+	text := strings.Join(r.Channels, " and ")
+	switch {
 	case r.Withdrawn != "":
 		return text + ", but withdrawn"
 	case r.Paused:
 		return text + ", but paused"
-	default:
-		return text
 	}
+	return text
 }

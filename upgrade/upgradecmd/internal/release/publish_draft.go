@@ -24,30 +24,41 @@ func draft(ctx context.Context, s *Session, args []string) (d publish.Draft, r f
 	if len(args) == 0 {
 		return d, r, cli.Usagef("specify GoReleaser's dist directory, or one that contains bin/<os>/<arch>/<name>")
 	}
+
 	d.Channel, d.Rollout, err = offerFlags(s.Cmd)
 	if err != nil {
 		return d, r, err
 	}
 	d.ArchiveURL = cli.FlagText(s.Cmd, "archive-url")
-	if d.ArchiveURL != "" &&
-		(!download.IsURL(d.ArchiveURL) || strings.ContainsAny(d.ArchiveURL, "?#@")) {
+	plainURL := download.IsURL(d.ArchiveURL) && !strings.ContainsAny(d.ArchiveURL, "?#@")
+	if d.ArchiveURL != "" && !plainURL {
 		return d, r, cli.Usagef("--archive-url must be the https URL of a directory, without a query or a password")
 	}
-	m := &d.Manifest
-	m.Product, m.Version = cli.FlagText(s.Cmd, "product"), cli.FlagText(s.Cmd, "version")
-	m.Counter, _ = s.Cmd.Flags().GetUint64("counter")
+	d.Manifest.Product = cli.FlagText(s.Cmd, "product")
+	d.Manifest.Version = cli.FlagText(s.Cmd, "version")
+	d.Manifest.Counter, _ = s.Cmd.Flags().GetUint64("counter")
+
 	if len(args) == 1 && isPacked(args[0]) {
 		err = draftPacked(ctx, s, &d, &r, args[0])
 	} else {
 		err = draftFiles(ctx, s, &d, &r, args)
 	}
-	if file := cli.FlagText(s.Cmd, "notes-file"); err == nil && file != "" {
+	if err != nil {
+		return d, r, err
+	}
+
+	// A notes file replaces GoReleaser's changelog.
+	if file := cli.FlagText(s.Cmd, "notes-file"); file != "" {
 		d.Notes, err = publish.ReadText(file)
+		if err != nil {
+			return d, r, err
+		}
 	}
-	if err == nil && holdsSigningKey([]byte(d.Notes)) {
-		err = cli.Usagef("the release notes contain a secret key, and the feed is public; give --notes-file another file")
+	if holdsSigningKey([]byte(d.Notes)) {
+		return d, r, cli.Usagef("the release notes contain a secret key, and the feed is public; " +
+			"give --notes-file another file")
 	}
-	return d, r, err
+	return d, r, nil
 }
 
 // isPacked reports whether the file is an archive that pack has made.
@@ -69,33 +80,52 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 		return err
 	}
 	defer file.Close()
-	m := file.manifest()
-	want := d.Manifest
-	if m.Counter == 0 || m.Product != want.Product || m.Counter != cmp.Or(want.Counter, m.Counter) ||
-		!version.Same(m.Version, cmp.Or(want.Version, m.Version)) {
+
+	manifest := file.manifest()
+	if manifest.Counter == 0 || !matchesFlags(manifest, d.Manifest) {
 		return cli.Usagef("%s is %s %s with counter %d: it must have a counter and match the flags",
-			term.Clean(name), m.Product, m.Version, m.Counter)
+			term.Clean(name), manifest.Product, manifest.Version, manifest.Counter)
 	}
-	d.Manifest, d.Archive, d.Signers = m, name, file.Head.Signers()
-	l := layOut(s, d, r, slices.Sorted(maps.Keys(file.Head.Sizes)))
-	r.Notes = unusedNotes(l)
-	policy := archive.Policy{Product: m.Product, AllowUnsigned: true, MaxSize: file.Size}
+
+	d.Manifest = manifest
+	d.Archive = name
+	d.Signers = file.Head.Signers()
+	layout := layOut(s, d, r, slices.Sorted(maps.Keys(file.Head.Sizes)))
+	r.Notes = unusedNotes(layout)
+
+	policy := archive.Policy{Product: manifest.Product, AllowUnsigned: true, MaxSize: file.Size}
 	policy.Program, policy.Platforms = file.serverBinary("", d.Servers)
-	err = file.check(ctx, policy, func(v archive.Verified) error {
-		var files []archive.PackFile
-		for _, name := range l.Servers {
-			files = append(files, archive.PackFile{Name: name, Open: func() (io.ReadCloser, error) {
-				r, _, err := v.Open(ctx, name)
-				return r, err
-			}})
-		}
-		return examine(d, r, files, l.Servers)
+	err = file.check(ctx, policy, func(verified archive.Verified) error {
+		return examine(d, r, unpackedFiles(ctx, verified, layout.Servers), layout.Servers)
 	})
-	if bad := new(archive.Error); errors.As(err, &bad) { // the servers' own policy decides
+
+	// A rejection here is only a warning, because the servers' own policy decides.
+	var rejected *archive.Error
+	if errors.As(err, &rejected) {
 		r.Warnings = append(r.Warnings, "servers may reject the archive, and its keys were not compared: "+err.Error())
 		return nil
 	}
 	return err
+}
+
+// matchesFlags reports whether the manifest m has the product of flags, and its counter and version if those are set.
+func matchesFlags(m, flags archive.Manifest) bool {
+	counter := cmp.Or(flags.Counter, m.Counter)
+	releaseVersion := cmp.Or(flags.Version, m.Version)
+	return m.Product == flags.Product && m.Counter == counter && version.Same(m.Version, releaseVersion)
+}
+
+// unpackedFiles returns the files of a verified archive that have the given names.
+func unpackedFiles(ctx context.Context, verified archive.Verified, names []string) []archive.PackFile {
+	var files []archive.PackFile
+	for _, name := range names {
+		open := func() (io.ReadCloser, error) {
+			content, _, err := verified.Open(ctx, name)
+			return content, err
+		}
+		files = append(files, archive.PackFile{Name: name, Open: open})
+	}
+	return files
 }
 
 // layOut determines from the paths in names which files of a release are server binaries, and which no server would
@@ -111,26 +141,33 @@ func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) filekin
 // draftFiles fills in d, the release to publish, from the files and directories in args. It checks the binaries, and
 // adds notes and warnings to the command's output r.
 func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult, args []string) error {
-	p := packer{servers: s.serverNames(d.Manifest.Product)}
-	for _, arg := range args {
-		if err := p.add(arg); err != nil {
-			return err
-		}
-	}
-	m := &d.Manifest
-	m.Product = cmp.Or(m.Product, p.dist.Project)
-	m.Version = cmp.Or(m.Version, p.dist.Version)
-	if m.Product == "" || m.Version == "" {
-		return cli.Usagef("--version and --product are required, unless GoReleaser's dist directory provides them")
-	}
-	if err := s.Cmd.Flags().Set("product", m.Product); err != nil {
+	collected := packer{servers: s.serverNames(d.Manifest.Product)}
+	if err := collected.addAll(args); err != nil {
 		return err
 	}
-	l := layOut(s, d, r, namesOf(p.files))
-	t, err := probeBinaries(ctx, s, m, p.files)
+
+	manifest := &d.Manifest
+	manifest.Product = cmp.Or(manifest.Product, collected.dist.Project)
+	manifest.Version = cmp.Or(manifest.Version, collected.dist.Version)
+	if manifest.Product == "" || manifest.Version == "" {
+		return cli.Usagef("--version and --product are required, unless GoReleaser's dist directory provides them")
+	}
+
+	// folderConfig reads the flag later, to find the product's feed.
+	if err := s.Cmd.Flags().Set("product", manifest.Product); err != nil {
+		return err
+	}
+
+	layout := layOut(s, d, r, namesOf(collected.files))
+	probed, err := probeBinaries(ctx, s, manifest, collected.files)
 	if err != nil {
 		return err
 	}
-	d.Files, d.Notes, r.LeftOut, r.Notes, r.Warnings = p.files, p.dist.Notes, p.left, t.notes, t.warnings
-	return examine(d, r, p.files, l.Servers)
+
+	d.Files = collected.files
+	d.Notes = collected.dist.Notes
+	r.LeftOut = collected.left
+	r.Notes = probed.notes
+	r.Warnings = probed.warnings
+	return examine(d, r, collected.files, layout.Servers)
 }

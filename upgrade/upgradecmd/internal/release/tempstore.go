@@ -62,6 +62,7 @@ func (s *scratch) Put(ctx context.Context, want archive.Digest, r io.Reader) (_ 
 			os.Remove(f.Name())
 		}
 	}()
+
 	h := sha256.New()
 	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: io.MultiWriter(f, h)}, r); err != nil {
 		return "", err
@@ -70,6 +71,7 @@ func (s *scratch) Put(ctx context.Context, want archive.Digest, r io.Reader) (_ 
 	if want != "" && d != want {
 		return "", fmt.Errorf("unpack %s: %w", want, archive.ErrDigest)
 	}
+
 	if err := f.Close(); err != nil {
 		return "", err
 	}
