@@ -1,7 +1,6 @@
 package screen
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -9,85 +8,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// withSeveritySign wraps text after the symbol for severity. Plain output has no symbol.
-func withSeveritySign(v term.View, severity situation.Severity, text string) []string {
-	if v.Plain {
-		return []string{text}
-	}
-
-	sign := v.Yellow("!")
-	switch severity {
-	case situation.Critical:
-		sign = v.Failed()
-	case situation.OK:
-		sign = v.OK()
-	}
-	return term.Wrap(sign+" ", "  ", text, v.Width)
-}
-
-// FindingLines formats the problems and notices that were derived from a status. It omits those about the run, the
-// release feed and the data, which other sections of the output cover. An abridged screen shows only the worst, and
-// those about restarts and interrupted work.
-func FindingLines(v term.View, sit situation.Situation) (lines []string) {
-	for _, f := range sit.Findings {
-		switch f.Topic {
-		case situation.TopicRun, situation.TopicFeed, situation.TopicData:
-			continue // other sections cover these
-		case situation.TopicCut, situation.TopicRestart:
-		// Even an abridged screen shows these.
-		default:
-			if v.Brief && len(lines) > 0 {
-				continue
-			}
-		}
-		lines = append(lines, withSeveritySign(v, f.Severity, ServerText(v, findingText(v, f)))...)
-	}
-	return lines
-}
-
-// findingText joins the headline, detail and deadline of f into sentences.
-func findingText(v term.View, f situation.Finding) string {
-	var text string
-	detail := strings.TrimSuffix(f.Detail, ".")
-	switch {
-	case detail == "":
-		text = f.Headline + "."
-	case IsUpper(detail[0]): // a sentence of its own
-		text = f.Headline + ". " + detail + "."
-	default:
-		text = f.Headline + ": " + detail + "."
-	}
-	if !f.Deadline.IsZero() {
-		text += " " + f.Then + " at " + v.Clock(f.Deadline) + "."
-	}
-
-	// Plain output has a keyword in place of a symbol.
-	switch {
-	case !v.Plain:
-		return text
-	case f.Topic == situation.TopicRestart:
-		return "restart " + text
-	}
-	return "warning " + text
-}
-
-// servingLines returns the status line that counts the members that serve clients. It returns nil for a standalone
-// server, whose outage is reported separately as a problem.
-func servingLines(v term.View, count situation.Serving) []string {
-	if count.Total < 2 {
-		return nil
-	}
-
-	text := fmt.Sprintf("%d of %d members", count.Count, count.Total)
-	if count.Why != "" {
-		text += " (" + term.Clean(count.Why) + ")"
-	}
-	if v.Brief {
-		return []string{term.Cut("Serving  "+text, v.Width)}
-	}
-	return labelled(v, "Serving", text)
-}
 
 // stepText returns the command line for a suggested next step, ready to paste, and its explanation. command is "" for a
 // manual step. If the command must run on one member's machine, the explanation names that member.

@@ -1,0 +1,45 @@
+package screen
+
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// HistoryText returns the output of the history command. Each run has a heading and a result line, plus one line each
+// for canary analysis, the cause of its alarm, interrupted work and a cancellation note.
+func HistoryText(runs []tracking.Ending) []string {
+	if len(runs) == 0 {
+		return []string{"No upgrade has ended yet."}
+	}
+	var lines []string
+
+	for _, e := range runs {
+		head := fmt.Sprintf("%s  %s %s -> %s",
+			term.Stamp(e.Ended), term.Clean(e.Product), term.Clean(e.From), term.Clean(e.To))
+		if e.Kind == tracking.KindRollback {
+			head += "  rollback"
+		}
+		if who := notedText(e.By, e.Note); who != "" {
+			head += "  " + who
+		}
+		lines = append(lines, head, "  "+term.Clean(e.Text))
+
+		if a := e.Analysis; a != nil {
+			lines = append(lines, "  canary "+verdictText(*a)+": "+term.Clean(situation.Comparison(*a)))
+			if a.Verdict == tracking.VerdictDegraded && !a.Final { // a change on one route may not show in the figures
+				lines = append(lines, "  "+term.Clean(a.Version+" "+a.Text))
+			}
+		}
+
+		if e.Cut != nil {
+			lines = append(lines, "  work was cut on "+term.Clean(situation.CutText(e.Cut)))
+		}
+		if e.CancelNote != (tracking.Note{}) {
+			lines = append(lines, "  cancelled "+notedText(e.CancelledBy, e.CancelNote))
+		}
+	}
+	return lines
+}
