@@ -126,8 +126,11 @@ func (d *demo) surviveBad(ctx context.Context) error {
 		return err
 	}
 	skipsBadRelease := func(s upgrade.Status) bool {
+		if s.Members[0].Version != demoNew {
+			return false
+		}
 		wait := s.Feed.Waiting
-		return s.Members[0].Version == demoNew && wait != nil && strings.Contains(wait.Message, "not tried again")
+		return wait != nil && strings.Contains(wait.Message, "not tried again")
 	}
 
 	var afterRollback upgrade.Status
