@@ -47,7 +47,7 @@ func (s *Shares) Put(id, subject string, value []byte) {
 	for i, e := range slices.Backward(s.all) {
 		if e.subject == subject {
 			oldest = i
-			own = own + 1
+			own++
 		}
 	}
 	if own < maxPerSubject {

@@ -175,7 +175,7 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 		childInfo, infoErr := child.Info()
 		switch {
 		case errors.Is(infoErr, fs.ErrNotExist):
-		// The running server has just removed it.
+			// The running server has just removed it.
 		case infoErr != nil:
 			return infoErr
 		case childInfo.IsDir():

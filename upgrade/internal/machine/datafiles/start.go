@@ -151,7 +151,7 @@ func (l layout) resume(version string, rollback bool) (note, error) {
 	isTarget := rollback && n.Undo.For == version
 	switch {
 	case n.Move == move{}:
-	// No restore is pending.
+		// No restore is pending.
 	case begun || isTarget:
 		n, err = l.restore(n)
 	default:

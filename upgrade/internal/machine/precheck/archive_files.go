@@ -61,7 +61,7 @@ func (p Machine) unusedFiles() (names []string) {
 		base := path.Base(file.Name)
 		switch {
 		case file == binary:
-		// The binary is always installed.
+			// The binary is always installed.
 		case forThisPlatform[base] == file:
 			if !p.replacesCompanion(base) {
 				names = append(names, file.Name)

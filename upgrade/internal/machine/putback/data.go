@@ -35,7 +35,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	state := s.Journal.Now()
 	switch f.Recovery() {
 	case journal.StartServes:
-	// The installed binary is accepted.
+		// The installed binary is accepted.
 	case journal.StartRolledBack:
 		// While the removed binary still runs, its rollback must be completed first.
 		if runs, err := removedBinaryRuns(p.Program, &state); runs || err != nil {

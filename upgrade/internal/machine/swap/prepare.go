@@ -118,7 +118,7 @@ func (s *swap) companionTarget(companion binfile.Program, platform archive.Platf
 	file, inRelease := files[name]
 	switch {
 	case slices.Contains(s.former, name):
-	// Only an earlier release listed it.
+		// Only an earlier release listed it.
 	case !exists:
 		s.note("companion %s is not installed next to the server; skipped.", name)
 	case !info.Mode.IsRegular():

@@ -117,7 +117,7 @@ func (t *probe) server(p archive.Platform, files []archive.PackFile) (found arch
 		t.note("there are two builds for %s: servers use %s, and %s is only included", p, path.Base(found.Name),
 			strings.Join(others, ", "))
 	case ok:
-	// The server binary is the only build.
+		// The server binary is the only build.
 	case p.Variant != "":
 		// The plain build has the server binary.
 	case len(others) > 0:

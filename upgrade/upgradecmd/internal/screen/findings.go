@@ -33,7 +33,7 @@ func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 		case situation.TopicRun, situation.TopicFeed, situation.TopicData:
 			continue // other sections cover these
 		case situation.TopicCut, situation.TopicRestart:
-		// Even an abridged screen shows these.
+			// Even an abridged screen shows these.
 		default:
 			if v.Brief && len(lines) > 0 {
 				continue

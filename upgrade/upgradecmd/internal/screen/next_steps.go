@@ -54,7 +54,7 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 		case fitsOneLine(len(command), text):
 			lines = append(lines, label+command+commentMark+text)
 		case v.Brief && local && wrappedLocalStep:
-		// There is space for only one machine.
+			// There is space for only one machine.
 		case v.Brief && !conditional(s, step) && !partial(s, step):
 			// The command is safe to run without its comment.
 			lines = append(lines, commandLines(v, label, command)...)
