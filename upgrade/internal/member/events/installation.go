@@ -92,30 +92,40 @@ func (i *Installation) name(ctx context.Context) string {
 // not read the write.
 func (i *Installation) loadSharedName(ctx context.Context) {
 	name := deriveName(i.Fleet, rand.Text())
-	mayWrite := i.Fleet != ""
+	mayWrite := true
 	if i.Fleet == "" {
 		members, err := i.Cluster.Members(ctx)
 		if err != nil || len(members) < 2 {
 			return
 		}
-		var parts []string
-		for _, m := range members {
-			parts = append(parts, string(m.ID)+" "+m.Addr)
-		}
-		slices.Sort(parts)
-		first, _, _ := strings.Cut(parts[0], " ")
-		name = deriveName(first, parts...)
-		run, _, _ := i.Store.Load(ctx, tracking.KeyRun)
+		name = clusterName(members)
 		i.last = name
+
+		run, _, _ := i.Store.Load(ctx, tracking.KeyRun)
 		mayWrite = len(run) > 0
 	}
-	data, rev, err := i.Store.Load(ctx, installationKey)
-	if err == nil && len(data) == 0 && mayWrite {
-		data, _ = json.Marshal(name)
-		_, _ = i.Store.Swap(ctx, installationKey, rev, data) // another member may have been faster
-		data, _, _ = i.Store.Load(ctx, installationKey)
+
+	stored, rev, err := i.Store.Load(ctx, installationKey)
+	missing := err == nil && len(stored) == 0
+	if missing && mayWrite {
+		// Read the name back, because another member may have been faster.
+		proposed, _ := json.Marshal(name)
+		_, _ = i.Store.Swap(ctx, installationKey, rev, proposed)
+		stored, _, _ = i.Store.Load(ctx, installationKey)
 	}
-	_ = json.Unmarshal(data, &i.shared)
+	_ = json.Unmarshal(stored, &i.shared)
+}
+
+// clusterName derives a name from the IDs and addresses of members, whatever their order.
+func clusterName(members []cluster.Member) string {
+	var parts []string
+	for _, m := range members {
+		parts = append(parts, string(m.ID)+" "+m.Addr)
+	}
+	slices.Sort(parts)
+
+	firstID, _, _ := strings.Cut(parts[0], " ")
+	return deriveName(firstID, parts...)
 }
 
 // deriveName returns label with a short hash of parts, which distinguishes installations that have the same label.

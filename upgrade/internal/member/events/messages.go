@@ -18,54 +18,94 @@ import (
 // therefore causes none.
 const stuckAfter = 2 * time.Minute
 
-// messagesOf returns the notifications that apply to r at the time now. due is the time until another one applies if r
-// does not change, or 0 for never.
-func messagesOf(r *tracking.Run, now time.Time) (all []message, due time.Duration) {
-	if at := r.Fleet.HaltedAt; !at.IsZero() {
-		// No run ID, because a halt outlasts runs.
-		halt := tracking.Run{Archive: tracking.Archive{Product: r.Archive.Product}}
-		all = append(all, noticeMessage(&halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
-			"the fleet needs manual intervention: "+r.Fleet.Halted+". Next: check the status, then resume."))
+// messagesOf returns the notifications that apply to run at the time now. due is the time until another one applies if
+// run does not change, or 0 for never.
+func messagesOf(run *tracking.Run, now time.Time) (all []message, due time.Duration) {
+	if !run.Fleet.HaltedAt.IsZero() {
+		all = append(all, haltMessage(run))
 	}
-	if e, ended := r.Ending(); ended && r.Status != tracking.None && r.Told != e.ID {
-		all = append(all, message{ID: e.ID, End: &e})
+
+	ending, ended := run.Ending()
+	if ended && run.Status != tracking.None && run.Told != ending.ID {
+		all = append(all, message{ID: ending.ID, End: &ending})
 	}
-	for _, l := range slices.Backward(r.Log) {
-		if l.Type == decide.LineAlarmEnded {
-			all = append(all, noticeMessage(r, l.Type, "", stamp(l.At), l.At, l.Text))
+
+	all = append(all, alarmMessages(run)...)
+	if run.Status != tracking.Working {
+		return all, 0
+	}
+
+	title := fmt.Sprintf("%s from %s to %s", cmp.Or(run.Kind, tracking.KindUpgrade), run.From, run.Archive.Version)
+	all = append(all, startedMessage(run, title))
+	if run.Wish == tracking.Pause {
+		return append(all, pausedMessage(run, title)), 0
+	}
+
+	// A wait is reported only if it needs manual intervention, and has lasted for a while.
+	waiting := run.WaitsFor()
+	if waiting == nil || situation.ReasonOf(waiting.Reason).Wait != situation.Manual {
+		return all, 0
+	}
+	if waited := now.Sub(waiting.Since); waited < stuckAfter {
+		return all, stuckAfter - waited
+	}
+	return append(all, stuckMessage(run, title, waiting)), 0
+}
+
+// haltMessage returns the notification that the fleet of run is halted.
+func haltMessage(run *tracking.Run) message {
+	// No run ID, because a halt outlasts runs.
+	subject := tracking.Run{Archive: tracking.Archive{Product: run.Archive.Product}}
+	at := run.Fleet.HaltedAt
+	text := "the fleet needs manual intervention: " + run.Fleet.Halted + ". Next: check the status, then resume."
+	return noticeMessage(&subject, "upgrade.waiting", reasons.CommitsLost, stamp(at), at, text)
+}
+
+// startedMessage returns the notification that run has started. title is the subject of the text.
+func startedMessage(run *tracking.Run, title string) message {
+	text := title + " started" + decide.By(run.By)
+	if why := run.Note().Reason; why != "" {
+		text += " (" + why + ")"
+	}
+	return noticeMessage(run, "upgrade.started", "", "", run.Started, text)
+}
+
+// pausedMessage returns the notification that run is paused. title is the subject of the text.
+func pausedMessage(run *tracking.Run, title string) message {
+	var text string
+	if run.PausedBy == decide.ByAnalysis {
+		text = title + " is held until the alarm of the canary analysis clears. " +
+			"Next: rollback --now, or resume to overrule it."
+	} else {
+		text = title + " is paused" + decide.By(run.PausedBy) + ". Next: resume, or cancel."
+	}
+	return noticeMessage(run, "upgrade.waiting", reasons.Paused, stamp(run.PausedAt), run.PausedAt, text)
+}
+
+// alarmMessages returns the notifications about the canary analysis: the last alarm of run that has ended, its current
+// alarm, and the alarms that it has taken over from earlier runs.
+func alarmMessages(run *tracking.Run) []message {
+	var all []message
+	for _, line := range slices.Backward(run.Log) {
+		if line.Type == decide.LineAlarmEnded {
+			all = append(all, noticeMessage(run, line.Type, "", stamp(line.At), line.At, line.Text))
 			break
 		}
 	}
-	if a := r.Analyzed(); a.Alarm != "" {
-		all = append(all, alarmMessage(r, a))
+
+	if current := run.Analyzed(); current.Alarm != "" {
+		all = append(all, alarmMessage(run, current))
 	}
-	for _, a := range r.Alarms { // with the ID that it had in its own run
-		of := tracking.Run{ID: a.Of, Archive: tracking.Archive{Product: r.Archive.Product, Version: decide.VersionOf(a)}}
-		all = append(all, alarmMessage(&of, a))
+
+	// An earlier alarm keeps the notification ID that it had in its own run.
+	for _, earlier := range run.Alarms {
+		itsRun := tracking.Run{
+			ID:      earlier.Of,
+			Archive: tracking.Archive{Product: run.Archive.Product, Version: decide.VersionOf(earlier)},
+		}
+		all = append(all, alarmMessage(&itsRun, earlier))
 	}
-	if r.Status != tracking.Working {
-		return all, 0
-	}
-	title := fmt.Sprintf("%s from %s to %s", cmp.Or(r.Kind, tracking.KindUpgrade), r.From, r.Archive.Version)
-	started := title + " started" + decide.By(r.By)
-	if why := r.Note().Reason; why != "" {
-		started += " (" + why + ")"
-	}
-	all = append(all, noticeMessage(r, "upgrade.started", "", "", r.Started, started))
-	switch w := r.WaitsFor(); {
-	case r.Wish == tracking.Pause && r.PausedBy == decide.ByAnalysis:
-		all = append(all, noticeMessage(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
-			title+" is held until the alarm of the canary analysis clears. Next: rollback --now, or resume to overrule it."))
-	case r.Wish == tracking.Pause:
-		all = append(all, noticeMessage(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
-			title+" is paused"+decide.By(r.PausedBy)+". Next: resume, or cancel."))
-	case w == nil || situation.ReasonOf(w.Reason).Wait != situation.Manual:
-	case now.Sub(w.Since) < stuckAfter:
-		due = stuckAfter - now.Sub(w.Since)
-	default:
-		all = append(all, stuckMessage(r, title, w))
-	}
-	return all, due
+	return all
 }
 
 // alarmMessage returns the notification that the canary analysis a, which compares the new binary with the old one, has
@@ -104,9 +144,18 @@ func noticeMessage(r *tracking.Run, kind, reason, since string, at time.Time, te
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"
 	}
+
 	id := NoticeID(r.ID, kind, reason, since)
-	return message{ID: id, Notice: &api.Notice{ID: id, Type: kind, Product: r.Archive.Product, Run: r.ID, Version: r.Archive.Version,
-		Reason: reason, Text: text, At: at}}
+	return message{ID: id, Notice: &api.Notice{
+		ID:      id,
+		Type:    kind,
+		Product: r.Archive.Product,
+		Run:     r.ID,
+		Version: r.Archive.Version,
+		Reason:  reason,
+		Text:    text,
+		At:      at,
+	}}
 }
 
 // stamp formats at for use in a notification ID, independently of the member's time zone.

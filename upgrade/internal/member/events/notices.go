@@ -44,46 +44,62 @@ func NoticeID(parts ...string) string {
 // reports whether n needs no further attempt, because it was delivered or abandoned.
 func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	s.mu.Lock()
-	last, again := s.pending[n.ID]
+	retry, triedBefore := s.pending[n.ID]
 	s.mu.Unlock()
-	if time.Now().Before(last.next) {
+	if time.Now().Before(retry.next) {
 		return false
 	}
-	if !again {
-		last.first = time.Now().UTC()
+
+	if !triedBefore {
+		retry.first = time.Now().UTC()
 		log := s.Log.Warn
 		if n.Reason == "" {
 			log = s.Log.Info
 		}
 		log(n.Type, "version", n.Version, "reason", n.Reason, "text", n.Text)
 	}
+
 	var err error
 	if s.Hook != nil {
 		n.Product = s.Product
-		n.At = last.first
+		n.At = retry.first
 		err = s.Calls.Call(ctx, cutoff.NotifyDirectly, func(ctx context.Context) error { return s.Hook(ctx, n) })
 	}
+	return s.recordAttempt(n, retry, err)
+}
+
+// recordAttempt updates the retry state of n after an attempt that returned err. It reports whether n needs no further
+// attempt.
+func (s *Notices) recordAttempt(n api.Notice, retry attempt, err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	givenUp := errors.Is(err, ErrGivenUp)
 	if err != nil {
-		s.Log.Warn("notification failed", "type", n.Type, "retrying", !errors.Is(err, ErrGivenUp), "error", err)
+		s.Log.Warn("notification failed", "type", n.Type, "retrying", !givenUp, "error", err)
 	}
-	if err == nil || errors.Is(err, ErrGivenUp) {
+	if err == nil || givenUp {
 		delete(s.pending, n.ID)
 		return true
 	}
+
+	// The receiver may ask for a longer delay than our own backoff.
+	delay := max(backoff.Delay(retry.failures, minBackoff, maxBackoff), retryAfter(err))
+	retry.next = time.Now().Add(delay)
+	retry.failures++
 	if s.pending == nil {
 		s.pending = map[string]attempt{}
 	}
-	last.next = time.Now().Add(max(backoff.Delay(last.failures, minBackoff, maxBackoff), retryAfter(err)))
-	last.failures++
-	s.pending[n.ID] = last
+	s.pending[n.ID] = retry
 	return false
 }
 
 // Deliver repeats Send until n is delivered or abandoned, or ctx is done.
 func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
-	for !s.Send(ctx, n) && wait.For(ctx, minBackoff) == nil {
+	for !s.Send(ctx, n) {
+		if wait.For(ctx, minBackoff) != nil {
+			return
+		}
 	}
 }
 
@@ -91,12 +107,19 @@ func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
 // and that the coordinator therefore cannot report. It polls current for that reason until ctx is done, and sends one
 // notification once the wait has lasted stuckAfter.
 func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
-	for sent := (time.Time{}); s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
-		r, w := current()
-		if w != nil && w.Since != sent && time.Since(w.Since) >= stuckAfter {
-			if s.Send(ctx, *stuckMessage(&r, w.Member, w).Notice) {
-				sent = w.Since
-			}
+	if s.Hook == nil {
+		return
+	}
+
+	var notifiedSince time.Time // identifies the last wait that was notified
+	for wait.For(ctx, stuckAfter/4) == nil {
+		run, waiting := current()
+		stuck := waiting != nil && time.Since(waiting.Since) >= stuckAfter
+		if !stuck || waiting.Since == notifiedSince {
+			continue
+		}
+		if s.Send(ctx, *stuckMessage(&run, waiting.Member, waiting).Notice) {
+			notifiedSince = waiting.Since
 		}
 	}
 }
@@ -104,14 +127,26 @@ func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, 
 // WatchDamage polls this member's alarms until ctx is done, and notifies the application once if its replica is
 // damaged. The other alarms are notified where they are stored.
 func (s *Notices) WatchDamage(ctx context.Context, alarms func() []api.Alarm) {
-	for sent := ""; s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
-		for _, a := range alarms() {
-			n := api.Notice{ID: NoticeID(a.Member, a.Text), Type: "replica.damaged", Version: a.Version,
-				Text: a.Member + " has a damaged replica: " + a.Text + ". Next: run status for the repair."}
-			if a.Source == situation.AlarmDamage && n.ID != sent {
-				if s.Send(ctx, n) {
-					sent = n.ID
-				}
+	if s.Hook == nil {
+		return
+	}
+
+	lastSent := ""
+	for wait.For(ctx, stuckAfter/4) == nil {
+		for _, alarm := range alarms() {
+			id := NoticeID(alarm.Member, alarm.Text)
+			if alarm.Source != situation.AlarmDamage || id == lastSent {
+				continue
+			}
+
+			notice := api.Notice{
+				ID:      id,
+				Type:    "replica.damaged",
+				Version: alarm.Version,
+				Text:    alarm.Member + " has a damaged replica: " + alarm.Text + ". Next: run status for the repair.",
+			}
+			if s.Send(ctx, notice) {
+				lastSent = id
 			}
 		}
 	}

@@ -76,20 +76,34 @@ func New(c Config) *Notifier {
 // Observe queues the notifications about v.Run in the outbox, if this member is the coordinator. It returns how soon
 // the loop has to observe again; 0 if it need not.
 func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Duration) {
-	now := observation{v.Run.ID, v.Run.Told, v.Run.Status, v.Leads(), pollPerMember * time.Duration(max(10, len(v.Members)))}
+	now := observation{
+		run:      v.Run.ID,
+		notified: v.Run.Told,
+		status:   v.Run.Status,
+		leads:    v.Leads(),
+		poll:     pollPerMember * time.Duration(max(10, len(v.Members))),
+	}
+	was := n.seen.Swap(&now)
+	changed := was == nil || *was != now
+
 	// A start that is refused adds a message on any member, and changes nothing in the run.
 	startable := now.status == tracking.Staged || now.status == tracking.Failed
-	if was := n.seen.Swap(&now); was == nil || *was != now || now.leads && startable {
+	mustLookForRefusals := now.leads && startable
+	if changed || mustLookForRefusals {
 		n.wake()
 	}
-	all, due := messagesOf(&v.Run, v.Now)
+
+	messages, due := messagesOf(&v.Run, v.Now)
 	if now.leads {
-		n.enqueue(ctx, all...)
+		n.enqueue(ctx, messages...)
 	}
 	if n.c.Notify == nil {
 		due = 0
 	}
-	if n.pending.Load() || n.c.Ended != nil && slices.ContainsFunc(all, func(m message) bool { return m.End != nil }) {
+
+	// While a message is undelivered, poll whether this member has become the coordinator.
+	resultUndelivered := n.c.Ended != nil && slices.ContainsFunc(messages, func(m message) bool { return m.End != nil })
+	if n.pending.Load() || resultUndelivered {
 		due = decide.Soonest(due, now.poll)
 	}
 	return due
@@ -116,7 +130,9 @@ func (n *Notifier) Refused(ctx context.Context, r *tracking.Run, err error) {
 func (n *Notifier) enqueue(ctx context.Context, all ...message) {
 	added := false
 	for _, m := range all {
-		added = n.hasHook(m) && n.outbox.add(m) || added
+		if n.hasHook(m) && n.outbox.add(m) {
+			added = true
+		}
 	}
 	if added {
 		_, _ = n.outbox.sync(ctx) // Run tries again, and logs the error
@@ -126,7 +142,10 @@ func (n *Notifier) enqueue(ctx context.Context, all ...message) {
 
 // hasHook reports whether the application has set the hook that receives m.
 func (n *Notifier) hasHook(m message) bool {
-	return m.End != nil && n.c.Ended != nil || m.Notice != nil && n.c.Notify != nil
+	if m.End != nil && n.c.Ended != nil {
+		return true
+	}
+	return m.Notice != nil && n.c.Notify != nil
 }
 
 // wake makes Run check for undelivered notifications.
@@ -134,10 +153,16 @@ func (n *Notifier) wake() { wait.Signal(n.wakeup) }
 
 // Run delivers the messages in the outbox whenever this member is the coordinator, until ctx is done.
 func (n *Notifier) Run(ctx context.Context) {
-	var retry <-chan time.Time
-	var failures int
-	var refused string // ID of the newest message of a round that has failed; only a newer one ends the backoff early
-	for n.c.Ended != nil || n.c.Notify != nil {
+	if n.c.Ended == nil && n.c.Notify == nil {
+		return
+	}
+
+	var (
+		retry    <-chan time.Time
+		failures int    // consecutive rounds that have failed
+		refused  string // ID of the newest message of the last round, if that has failed
+	)
+	for {
 		select {
 		case <-n.wakeup:
 		case <-retry:
@@ -145,35 +170,42 @@ func (n *Notifier) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		seen := n.seen.Load()
-		if seen == nil { // the first observation wakes it again
-			continue
+		if seen == nil {
+			continue // the first observation wakes this loop again
 		}
-		if seen.notified != "" && seen.leads { // already delivered, perhaps by an older library version
+		if seen.leads && seen.notified != "" {
+			// That result was already delivered, perhaps by an older library version.
 			n.outbox.remove(seen.notified)
 		}
+
+		// Every member reads the outbox, but only the coordinator delivers.
 		pending, err := n.sync(ctx)
 		newest := ""
 		if seen.leads && len(pending) > 0 {
-			if newest = pending[len(pending)-1].ID; newest == refused {
-				continue
+			newest = pending[len(pending)-1].ID
+			if newest == refused {
+				continue // only a newer message ends the backoff early
 			}
 			err = errors.Join(err, n.deliverAll(ctx, pending))
 		}
-		switch {
-		case err != nil:
+
+		if err != nil {
 			refused = newest
 			retry = time.After(backoff.Delay(failures, minBackoff, maxBackoff))
 			failures++
+			// Not even a newer message ends a delay that the receiver has asked for.
 			wait.For(ctx, retryAfter(err))
-		case n.pending.Load(): // another member delivers them
-			refused = ""
-			failures = 0
+			continue
+		}
+
+		refused = ""
+		failures = 0
+		retry = nil
+		if n.pending.Load() {
+			// Another member delivers the rest, unless this one becomes the coordinator.
 			retry = time.After(seen.poll)
-		default:
-			refused = ""
-			failures = 0
-			retry = nil
 		}
 	}
 }
@@ -185,15 +217,19 @@ func (n *Notifier) deliverAll(ctx context.Context, pending []message) (err error
 		if !n.seen.Load().leads || ctx.Err() != nil {
 			break
 		}
-		failed := n.deliver(ctx, m)
-		if retryAfter(failed) > 0 {
-			return failed
+
+		deliverErr := n.deliver(ctx, m)
+		if retryAfter(deliverErr) > 0 {
+			return deliverErr
 		}
-		if failed == nil {
-			n.outbox.remove(m.ID)
-			_, failed = n.sync(ctx)
+		if deliverErr != nil {
+			err = errors.Join(err, deliverErr)
+			continue
 		}
-		err = errors.Join(err, failed)
+
+		n.outbox.remove(m.ID)
+		_, syncErr := n.sync(ctx)
+		err = errors.Join(err, syncErr)
 	}
 	return err
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 
@@ -72,7 +71,8 @@ func (o *outbox) add(m message) bool {
 	if slices.Contains(o.known, m.ID) {
 		return false
 	}
-	o.known, o.added = lastN(append(o.known, m.ID), maxSeen), lastN(append(o.added, m), maxPending)
+	o.known = lastN(append(o.known, m.ID), maxSeen)
+	o.added = lastN(append(o.added, m), maxPending)
 	return true
 }
 
@@ -93,20 +93,26 @@ func (o *outbox) sync(ctx context.Context) ([]message, error) {
 		added := slices.Clone(o.added)
 		removed := slices.Clone(o.removed)
 		o.mu.Unlock()
+
 		pending, err := o.write(ctx, added, removed)
 		if errors.Is(err, tracking.ErrConflict) {
 			continue
 		}
 		if err == nil {
-			o.mu.Lock()
-			o.added = slices.DeleteFunc(o.added, func(m message) bool {
-				return slices.ContainsFunc(added, func(a message) bool { return a.ID == m.ID })
-			})
-			o.removed = slices.DeleteFunc(o.removed, func(id string) bool { return slices.Contains(removed, id) })
-			o.mu.Unlock()
+			o.forgetWritten(added, removed)
 		}
 		return pending, err
 	}
+}
+
+// forgetWritten drops the queued changes that are now in the record, and keeps those that were queued meanwhile.
+func (o *outbox) forgetWritten(added []message, removed []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.added = slices.DeleteFunc(o.added, func(m message) bool {
+		return slices.ContainsFunc(added, func(a message) bool { return a.ID == m.ID })
+	})
+	o.removed = slices.DeleteFunc(o.removed, func(id string) bool { return slices.Contains(removed, id) })
 }
 
 // write makes one compare-and-swap attempt to add and remove messages in the stored outbox, and returns the pending
@@ -116,32 +122,44 @@ func (o *outbox) write(ctx context.Context, added []message, removed []string) (
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: read the outbox: %w", err)
 	}
-	var s storedOutbox
-	var fields map[string]any // preserves unknown fields
-	if json.Unmarshal(data, &fields) != nil || fields == nil {
-		fields = map[string]any{}
-	}
-	if err := json.Unmarshal(data, &s); err != nil || s.Format > tracking.Format { // empty, damaged or newer
-		s = storedOutbox{Format: s.Format}
-	}
-	changed, dropped := s.apply(added, removed)
+	stored, fields := decodeOutbox(data)
+
+	changed, dropped := stored.apply(added, removed)
 	if !changed {
-		return s.Pending, nil
+		return stored.Pending, nil
 	}
-	if s.Format > tracking.Format {
-		return s.Pending, fmt.Errorf("upgrade: the outbox has the format %d: %w", s.Format, tracking.ErrFormat)
+	if stored.Format > tracking.Format {
+		return stored.Pending, fmt.Errorf("upgrade: the outbox has the format %d: %w", stored.Format, tracking.ErrFormat)
 	}
-	maps.Copy(fields, map[string]any{"format": tracking.Format, "pending": s.Pending, "seen": s.Seen})
-	if data, err = json.Marshal(fields); err == nil {
+
+	// Replace only the known fields, so that those of a newer library version survive.
+	fields["format"] = tracking.Format
+	fields["pending"] = stored.Pending
+	fields["seen"] = stored.Seen
+	data, err = json.Marshal(fields)
+	if err == nil {
 		_, err = o.store.Swap(ctx, recordKey, rev, data)
 	}
 	if err != nil {
-		return s.Pending, fmt.Errorf("upgrade: write the outbox: %w", err)
+		return stored.Pending, fmt.Errorf("upgrade: write the outbox: %w", err)
 	}
+
 	for _, id := range dropped {
 		o.log.Warn("too many notifications are not delivered, giving up the oldest", "id", id)
 	}
-	return s.Pending, nil
+	return stored.Pending, nil
+}
+
+// decodeOutbox decodes the stored outbox. If that is missing, damaged or in a newer format, it counts as empty. fields
+// holds all JSON fields, including unknown ones, and is never nil.
+func decodeOutbox(data []byte) (stored storedOutbox, fields map[string]any) {
+	if json.Unmarshal(data, &fields) != nil || fields == nil {
+		fields = map[string]any{}
+	}
+	if err := json.Unmarshal(data, &stored); err != nil || stored.Format > tracking.Format {
+		stored = storedOutbox{Format: stored.Format}
+	}
+	return stored, fields
 }
 
 // apply appends the messages in added that are new, and deletes those in removed. Beyond maxPending, it drops the
@@ -149,13 +167,20 @@ func (o *outbox) write(ctx context.Context, added []message, removed []string) (
 func (s *storedOutbox) apply(added []message, removed []string) (changed bool, dropped []string) {
 	for _, m := range added {
 		if !slices.Contains(s.Seen, m.ID) {
-			s.Pending, s.Seen, changed = append(s.Pending, m), lastN(append(s.Seen, m.ID), maxSeen), true
+			s.Pending = append(s.Pending, m)
+			s.Seen = lastN(append(s.Seen, m.ID), maxSeen)
+			changed = true
 		}
 	}
+
 	before := len(s.Pending)
 	s.Pending = slices.DeleteFunc(s.Pending, func(m message) bool { return slices.Contains(removed, m.ID) })
+
 	for len(s.Pending) > maxPending {
-		i := max(0, slices.IndexFunc(s.Pending, func(m message) bool { return m.End == nil }))
+		i := slices.IndexFunc(s.Pending, func(m message) bool { return m.End == nil })
+		if i < 0 {
+			i = 0 // only results are left
+		}
 		dropped = append(dropped, s.Pending[i].ID)
 		s.Pending = slices.Delete(s.Pending, i, i+1)
 	}

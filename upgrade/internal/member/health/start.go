@@ -20,12 +20,21 @@ func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
 		}
 	}
 	close(m.caughtUp)
-	for !begin.IsZero() && ctx.Err() == nil {
+
+	if begin.IsZero() {
+		return
+	}
+
+	for ctx.Err() == nil {
 		if m.healthy(ctx) {
-			m.startTook.Store(int64(max(time.Since(begin), time.Millisecond)))
+			took := max(time.Since(begin), time.Millisecond) // 0 would mean unknown
+			m.startTook.Store(int64(took))
 			return
 		}
-		wait.For(ctx, min(max(time.Since(begin)/10, 50*time.Millisecond), limits.ReadyTimeout))
+
+		// The longer the start takes, the less often it is polled.
+		interval := max(time.Since(begin)/10, 50*time.Millisecond)
+		wait.For(ctx, min(interval, limits.ReadyTimeout))
 	}
 }
 
@@ -34,8 +43,12 @@ func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
 func (m *Monitor) catchUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, limits.ReadyTimeout)
 	defer cancel()
+
 	err := m.c.Cluster.Sync(ctx)
-	return err == nil || errors.Is(err, errors.ErrUnsupported) && !replica.Advancing()
+	if errors.Is(err, errors.ErrUnsupported) {
+		return !replica.Advancing()
+	}
+	return err == nil
 }
 
 // CaughtUp reports whether this process has caught up with its cluster at least once. It waits for that at most limit.

@@ -44,16 +44,24 @@ func (s *State) Stalled() (no *api.Refusal, since time.Time) {
 	default:
 	}
 	if due == nil || time.Since(*due) < limit {
-		return nil, since
+		return nil, time.Time{}
 	}
-	if time.Sleep(time.Second); s.due.Load() != due {
-		return nil, since
+
+	// The whole process may have been suspended, so give the loop a moment to continue.
+	time.Sleep(time.Second)
+	if s.due.Load() != due {
+		return nil, time.Time{}
 	}
+
 	state := " hangs"
 	if s.Running() != nil {
 		state = " is not running"
 	}
-	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotRunning, Member: s.self,
+	return &api.Refusal{
+		Kind:    api.Unavailable,
+		Reason:  reasons.NotRunning,
+		Member:  s.self,
 		Message: "the upgrade engine of " + s.self + state,
-		Remedy:  "restart that server, or roll it back with the command put-back on its machine"}, due.UTC()
+		Remedy:  "restart that server, or roll it back with the command put-back on its machine",
+	}, due.UTC()
 }

@@ -48,7 +48,8 @@ func byUrgency(a, b Certificate) int {
 // mostUrgent returns the certificate that needs renewal first, among c and chain.
 func mostUrgent(c Certificate, chain ...*x509.Certificate) Certificate {
 	for _, cert := range chain {
-		if next := (Certificate{From: cert.NotBefore, Until: cert.NotAfter, subject: cert.Subject.String()}); byUrgency(next, c) < 0 {
+		next := Certificate{From: cert.NotBefore, Until: cert.NotAfter, subject: cert.Subject.String()}
+		if byUrgency(next, c) < 0 {
 			c = next
 		}
 	}
@@ -67,41 +68,55 @@ type cachedCertificate struct {
 	at  time.Time
 }
 
+func (c *certificateCache) get(addr string) (cachedCertificate, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	cached, found := c.seen[addr]
+	return cached, found
+}
+
+func (c *certificateCache) put(addr string, cached cachedCertificate) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen[addr] = cached
+}
+
 // Certificate returns the most urgent TLS certificate of m, or zero if m does not use TLS. It inspects the connection
 // that p.HTTP makes to m, and m.Addr if that is an https URL: with raft these are different ports. The result may be
 // cached for up to maxAge, and is not used to establish trust.
 func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.Duration) (Certificate, error) {
-	u, err := url.Parse(m.Addr)
-	https := err == nil && u.Scheme == "https" && u.Hostname() != ""
+	addr, err := url.Parse(m.Addr)
+	https := err == nil && addr.Scheme == "https" && addr.Hostname() != ""
 	if !https && p.HTTP == nil {
 		return Certificate{}, nil
 	}
-	p.certificates.mu.Lock()
-	last, known := p.certificates.seen[m.Addr]
-	p.certificates.mu.Unlock()
-	if known && time.Since(last.at) < maxAge {
-		return last.Certificate, last.err
+	if cached, found := p.certificates.get(m.Addr); found && time.Since(cached.at) < maxAge {
+		return cached.Certificate, cached.err
 	}
+
+	// Inspect both ports at the same time.
 	fresh := cachedCertificate{at: time.Now()}
 	var direct sync.WaitGroup
 	if https {
-		direct.Go(func() { fresh.Certificate, fresh.err = p.inspectCertificate(ctx, u) })
+		direct.Go(func() { fresh.Certificate, fresh.err = p.inspectCertificate(ctx, addr) })
 	}
-	used, resumed := p.certificateInUse(ctx, m)
+	inUse, resumed := p.certificateInUse(ctx, m)
 	direct.Wait()
+
 	// A resumed session shows the certificate of its first handshake, which may have been renewed since.
-	if !used.Until.IsZero() && (!resumed || fresh.Until.IsZero()) {
-		fresh.Certificate = slices.MinFunc([]Certificate{used, fresh.Certificate}, byUrgency)
+	// The direct handshake is then the better source.
+	superseded := resumed && !fresh.Until.IsZero()
+	if !inUse.Until.IsZero() && !superseded {
+		fresh.Certificate = slices.MinFunc([]Certificate{inUse, fresh.Certificate}, byUrgency)
+		fresh.rejected = inUse.rejected
 		fresh.err = nil
-		fresh.rejected = used.rejected
 	}
 	if fresh.err != nil {
 		fresh.err = fmt.Errorf("upgrade: inspect the certificate of %s: %w", nameAndAddr(m), fresh.err)
 	}
+
 	if ctx.Err() == nil {
-		p.certificates.mu.Lock()
-		p.certificates.seen[m.Addr] = fresh
-		p.certificates.mu.Unlock()
+		p.certificates.put(m.Addr, fresh)
 	}
 	return fresh.Certificate, fresh.err
 }
@@ -112,76 +127,108 @@ const maxPooled = 16
 // certificateInUse returns the most urgent certificate of a connection that p.HTTP makes to m, including the CA's, and
 // whether the TLS session was resumed. It returns zero if there is no connection, or none with a TLS state.
 func (p Client) certificateInUse(ctx context.Context, m cluster.Member) (c Certificate, resumed bool) {
+	// A pooled connection may be older than the certificate, so use them up until a new one is made.
 	var state tls.ConnectionState
-	for range maxPooled { // a pooled connection may be older than the certificate
-		var got atomic.Pointer[httptrace.GotConnInfo]
-		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { got.Store(&i) }})
-		// Every library version refuses this request without doing any work.
-		resp, err := p.do(traced, http.MethodGet, m, "check", nil, http.Header{"Connection": {"close"}})
+	for range maxPooled {
+		conn, err := p.useUpConnection(ctx, m)
 		var invalid *tls.CertificateVerificationError
-		if err == nil {
-			_ = resp.Body.Close()
-		} else if errors.As(err, &invalid) {
-			c = mostUrgent(c, invalid.UnverifiedCertificates...)
+		if errors.As(err, &invalid) {
+			c = mostUrgent(Certificate{}, invalid.UnverifiedCertificates...)
 			c.rejected = invalid.Err
 			return c, false
 		}
-		info := got.Load()
-		if info == nil {
-			return c, false
+		if conn == nil {
+			return Certificate{}, false
 		}
-		if conn, ok := info.Conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
-			state = conn.ConnectionState()
+
+		if tlsConn, ok := conn.Conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
+			state = tlsConn.ConnectionState()
 		}
-		if !info.Reused || !state.HandshakeComplete {
+		if !conn.Reused || !state.HandshakeComplete {
 			break
 		}
 	}
-	c = mostUrgent(c, state.PeerCertificates...)
-	for i, chain := range state.VerifiedChains { // one valid chain is enough, as during the rotation of a CA
-		if next := mostUrgent(Certificate{}, chain...); i == 0 || byUrgency(next, c) > 0 {
-			c = next
-		}
+	return mostUrgentInSession(&state), state.DidResume
+}
+
+// useUpConnection sends m a request that closes its connection, and returns that connection, or nil if there was none.
+func (p Client) useUpConnection(ctx context.Context, m cluster.Member) (*httptrace.GotConnInfo, error) {
+	var conn atomic.Pointer[httptrace.GotConnInfo]
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) { conn.Store(&info) },
+	})
+
+	// Every library version refuses this request without doing any work.
+	resp, err := p.do(ctx, http.MethodGet, m, "check", nil, http.Header{"Connection": {"close"}})
+	if err == nil {
+		_ = resp.Body.Close()
 	}
-	return c, state.DidResume
+	return conn.Load(), err
+}
+
+// mostUrgentInSession returns the certificate of a TLS session that needs renewal first.
+func mostUrgentInSession(state *tls.ConnectionState) Certificate {
+	if len(state.VerifiedChains) == 0 {
+		return mostUrgent(Certificate{}, state.PeerCertificates...)
+	}
+
+	// One valid chain is enough, as during the rotation of a CA, so the least urgent chain counts.
+	var byChain []Certificate
+	for _, chain := range state.VerifiedChains {
+		byChain = append(byChain, mostUrgent(Certificate{}, chain...))
+	}
+	return slices.MaxFunc(byChain, byUrgency)
 }
 
 // inspectCertificate makes a TLS handshake with the server at u, and returns the most urgent certificate in its chain.
-func (p Client) inspectCertificate(ctx context.Context, u *url.URL) (c Certificate, err error) {
-	port := cmp.Or(u.Port(), "443")
-	name := u.Hostname() // the server may select its certificate by name
-	if p.HTTP != nil {
-		if t, ok := p.HTTP.Transport.(*http.Transport); ok {
-			// Clone, because the transport sets this field at its first request.
-			if config := t.Clone().TLSClientConfig; config != nil && config.ServerName != "" {
-				name = config.ServerName
+func (p Client) inspectCertificate(ctx context.Context, u *url.URL) (Certificate, error) {
+	var urgent Certificate
+	inspect := func(chain [][]byte, _ [][]*x509.Certificate) error {
+		for _, der := range chain {
+			cert, err := x509.ParseCertificate(der)
+			if err != nil {
+				return err
 			}
+			urgent = mostUrgent(urgent, cert)
 		}
+		return nil
 	}
-	d := tls.Dialer{Config: &tls.Config{
-		ServerName: name, MinVersion: tls.VersionTLS12,
-		InsecureSkipVerify: true, // the certificate is only inspected, even if it has expired
-		// A server that requires a client certificate aborts the handshake after this callback.
-		VerifyPeerCertificate: func(chain [][]byte, _ [][]*x509.Certificate) error {
-			for _, der := range chain {
-				cert, err := x509.ParseCertificate(der)
-				if err != nil {
-					return err
-				}
-				c = mostUrgent(c, cert)
-			}
-			return nil
-		},
+
+	dialer := tls.Dialer{Config: &tls.Config{
+		ServerName:            p.serverName(u), // the server may select its certificate by name
+		MinVersion:            tls.VersionTLS12,
+		InsecureSkipVerify:    true, // the certificate is only inspected, even if it has expired
+		VerifyPeerCertificate: inspect,
 	}}
-	conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
 	if err == nil {
 		_ = conn.Close()
 	}
-	switch {
-	case !c.Until.IsZero():
-		return c, nil
-	case err == nil:
-		err = errors.New("it presents no certificate")
+
+	// A server that requires a client certificate aborts the handshake, but only after it has shown its own.
+	if !urgent.Until.IsZero() {
+		return urgent, nil
 	}
-	return c, err
+	if err != nil {
+		return urgent, err
+	}
+	return urgent, errors.New("it presents no certificate")
+}
+
+// serverName returns the name that p.HTTP asks for in a TLS handshake with the server at u.
+func (p Client) serverName(u *url.URL) string {
+	if p.HTTP == nil {
+		return u.Hostname()
+	}
+	transport, ok := p.HTTP.Transport.(*http.Transport)
+	if !ok {
+		return u.Hostname()
+	}
+
+	// Clone, because the transport sets this field at its first request.
+	config := transport.Clone().TLSClientConfig
+	if config == nil || config.ServerName == "" {
+		return u.Hostname()
+	}
+	return config.ServerName
 }

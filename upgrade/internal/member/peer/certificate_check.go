@@ -24,15 +24,18 @@ func (o *Others) DueCertificates(ctx context.Context, members []cluster.Member) 
 	due := make([]*time.Time, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {
-		if m.Healthy {
-			all.Go(func() {
-				c, err := o.client.Certificate(ctx, m, time.Minute)
-				if err == nil && !c.Until.IsZero() && time.Until(c.Until) < renewBefore(c) {
-					due[i] = &c.Until
-				}
-			})
+		if !m.Healthy {
+			continue
 		}
+		all.Go(func() {
+			cert, err := o.client.Certificate(ctx, m, time.Minute)
+			known := err == nil && !cert.Until.IsZero()
+			if known && time.Until(cert.Until) < renewBefore(cert) {
+				due[i] = &cert.Until
+			}
+		})
 	}
+
 	return sync.OnceValue(func() map[string]*time.Time {
 		defer cancel()
 		all.Wait()
@@ -65,39 +68,59 @@ func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member
 
 // certificateCheck checks the certificate c of member for a run that may take as long as run.
 func (o *Others) certificateCheck(member string, c Certificate, run time.Duration, now time.Time) api.Check {
-	end := c.Until.UTC().Format("2006-01-02 15:04 UTC")
+	end := c.Until.UTC().Format(minuteLayout)
+	check := api.Check{
+		ID:        api.CheckCertificate,
+		Member:    member,
+		Severity:  api.Warning,
+		Skippable: true,
+		Result:    api.Pass,
+		At:        now,
+		Title:     "Its certificate is valid until " + end + ".",
+		Why:       "clients and other members reject a server whose certificate has expired",
+	}
+
 	left := c.Until.Sub(now)
-	k := api.Check{ID: api.CheckCertificate, Member: member, Severity: api.Warning, Skippable: true, Result: api.Pass, At: now,
-		Title: "Its certificate is valid until " + end + ".",
-		Why:   "clients and other members reject a server whose certificate has expired"}
 	overdue := left < renewBefore(c)
-	if c.rejected != nil && (!overdue || left >= run) { // otherwise the expiry blocks the run
-		k.Result, k.Title, k.Seen = api.Fail, "The certificate of "+member+" is not trusted by "+o.self+".", c.rejected.Error()
-		k.Why = "members cannot open new connections to a server whose certificate they reject"
-		k.Fix = api.Fix{Text: "replace the certificate, or add its CA to the CA certificate file of every member", Where: member}
-		if member != o.self { // the others may trust a CA that this member does not
-			k.Severity = api.Blocker
+	expiryBlocksRun := overdue && left < run
+	if c.rejected != nil && !expiryBlocksRun {
+		check.Result = api.Fail
+		check.Title = "The certificate of " + member + " is not trusted by " + o.self + "."
+		check.Seen = c.rejected.Error()
+		check.Why = "members cannot open new connections to a server whose certificate they reject"
+		check.Fix = api.Fix{
+			Where: member,
+			Text:  "replace the certificate, or add its CA to the CA certificate file of every member",
 		}
-		return k
+		// Our own certificate only warns: the others may trust a CA that this member does not.
+		if member != o.self {
+			check.Severity = api.Blocker
+		}
+		return check
 	}
 	if !overdue {
-		return k
+		return check
 	}
-	k.Result = api.Fail
-	k.Title = "The certificate of " + member + " expires soon."
-	k.Seen = "valid until " + end
-	k.Fix = api.Fix{Where: member,
-		Text: "renew " + cmp.Or(c.subject, "it") + ", and run restart if the server reads its certificate only at its start"}
+
+	check.Result = api.Fail
+	check.Seen = "valid until " + end
+	check.Fix = api.Fix{
+		Where: member,
+		Text: "renew " + cmp.Or(c.subject, "it") +
+			", and run restart if the server reads its certificate only at its start",
+	}
 	switch {
 	case left <= 0:
-		k.Severity = api.Blocker
-		k.Title = "The certificate of " + member + " has expired."
+		check.Severity = api.Blocker
+		check.Title = "The certificate of " + member + " has expired."
 	case left < run:
-		k.Severity = api.Blocker
-		k.Title = "The certificate of " + member + " may expire before the upgrade is over."
-		k.Seen += "; the upgrade may take up to " + formatDuration(run)
+		check.Severity = api.Blocker
+		check.Title = "The certificate of " + member + " may expire before the upgrade is over."
+		check.Seen += "; the upgrade may take up to " + formatDuration(run)
+	default:
+		check.Title = "The certificate of " + member + " expires soon."
 	}
-	return k
+	return check
 }
 
 // formatDuration rounds d to seconds, and formats it without trailing zero units.

@@ -31,39 +31,49 @@ func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions
 	unseen []string) (checks []api.Check, unchecked map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	found := make([][]api.Check, len(v.Members))
-	why := make([]string, len(v.Members))
+
+	results := make([][]api.Check, len(v.Members))
+	whyUnchecked := make([]string, len(v.Members))
 	check := o.checker(ctx, v.Members, opt)
 	o.each(v.Members, func(i int, m cluster.Member) {
-		switch {
-		case !o.HasClient() && !o.Relayed():
-			why[i] = "cannot be asked: Config.PeerClient of " + o.self + " is not set"
-			return
-		case !m.Healthy && !slices.Contains(unseen, string(m.ID)):
-			why[i] = "does not answer"
+		if !o.HasClient() && !o.Relayed() {
+			whyUnchecked[i] = "cannot be asked: Config.PeerClient of " + o.self + " is not set"
 			return
 		}
+		if !m.Healthy && !slices.Contains(unseen, string(m.ID)) {
+			whyUnchecked[i] = "does not answer"
+			return
+		}
+
 		report, err := check(m)
-		found[i] = report.Checks
-		if err == nil {
+		if err != nil {
+			// Every library version reports at least its readiness.
+			results[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip)
+			whyUnchecked[i] = describeCheckFailure(err)
 			return
 		}
-		found[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip) // every library version reports readiness
-		why[i] = "has not reported its check results: " + err.Error()
-		switch {
-		case errors.Is(err, errOlderLibrary):
-			why[i] = err.Error()
-		case errors.Is(err, context.DeadlineExceeded):
-			why[i] = fmt.Sprintf("has not reported its check results within %v", checkTimeout)
-		}
+		results[i] = report.Checks
 	})
+
 	unchecked = map[string]string{}
 	for i, m := range v.Members {
-		if why[i] != "" {
-			unchecked[string(m.ID)] = why[i]
+		if whyUnchecked[i] != "" {
+			unchecked[string(m.ID)] = whyUnchecked[i]
 		}
 	}
-	return slices.Concat(found...), unchecked
+	return slices.Concat(results...), unchecked
+}
+
+// describeCheckFailure explains why a member has no check results. The text follows the ID of that member.
+func describeCheckFailure(err error) string {
+	switch {
+	case errors.Is(err, errOlderLibrary):
+		return err.Error()
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Sprintf("has not reported its check results within %v", checkTimeout)
+	default:
+		return "has not reported its check results: " + err.Error()
+	}
 }
 
 // checkOne asks m to check its machine, and retries while m is busy with other checks.
@@ -84,20 +94,29 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limits.ReadyTimeout+time.Second)
 	defer cancel()
-	checks := make([]api.Check, 2*len(members))
+
+	byMember := make([][]api.Check, len(members))
 	o.each(members, func(i int, m cluster.Member) {
 		machine := precheck.Machine{Member: string(m.ID), Skip: skip}
-		r, err := o.awaitReadiness(ctx, m)
+		report, err := o.awaitReadiness(ctx, m)
 		if err == nil {
-			machine.Ready = func(context.Context) error { return NotReady(r) }
+			machine.Ready = func(context.Context) error { return NotReady(report) }
 		}
-		checks[2*i] = machine.RunOne(ctx, precheck.ServerReady)
-		if r.Journal != "" {
-			machine.Journal = errors.New(r.Journal)
-			checks[2*i+1] = machine.RunOne(ctx, precheck.Journal)
+		byMember[i] = append(byMember[i], machine.RunOne(ctx, precheck.ServerReady))
+
+		if report.Journal != "" {
+			machine.Journal = errors.New(report.Journal)
+			byMember[i] = append(byMember[i], machine.RunOne(ctx, precheck.Journal))
 		}
 	})
-	return slices.DeleteFunc(checks, func(k api.Check) bool { return k.ID == "" })
+
+	checks := []api.Check{}
+	for _, check := range slices.Concat(byMember...) {
+		if check.ID != "" {
+			checks = append(checks, check)
+		}
+	}
+	return checks
 }
 
 // awaitReadiness returns the report of m. It repeats the request while the report shows that the member's Ready hook
@@ -105,10 +124,12 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
 	for {
 		ask, cancel := context.WithTimeout(ctx, time.Second)
-		r, err := o.client.Report(ask, m)
+		report, err := o.client.Report(ask, m)
 		cancel()
-		if err != nil || r.Ready || !readyTimedOut(&r) || wait.For(ctx, health.MaxAge/2) != nil {
-			return r, err
+
+		hookPending := err == nil && !report.Ready && readyTimedOut(&report)
+		if !hookPending || wait.For(ctx, health.MaxAge/2) != nil {
+			return report, err
 		}
 	}
 }

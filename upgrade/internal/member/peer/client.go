@@ -11,7 +11,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,8 +36,11 @@ type Client struct {
 
 // NewClient returns a Client that makes its requests with client, which may be nil.
 func NewClient(client *http.Client, path string) Client {
-	p := Client{Path: "/" + strings.Trim(cmp.Or(path, DefaultPath), "/"),
-		certificates: &certificateCache{seen: map[string]cachedCertificate{}}, failures: &lastErrors{last: map[cluster.MemberID]error{}}}
+	p := Client{
+		Path:         "/" + strings.Trim(cmp.Or(path, DefaultPath), "/"),
+		certificates: &certificateCache{seen: map[string]cachedCertificate{}},
+		failures:     &lastErrors{last: map[cluster.MemberID]error{}},
+	}
 	if client != nil {
 		c := *client
 		// Follow no redirects: the credentials are only for the member that was asked.
@@ -80,12 +82,50 @@ var errOlderLibrary = errors.New("runs an earlier version, which does not suppor
 
 // Check asks m to run the pre-upgrade checks on its machine.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
-	var r api.CheckReport
-	// Trials are not checks of a machine, and older library versions refuse an unknown ID.
-	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool {
-		return id == api.CheckCanary || id == api.CheckResponseContent || id == api.CheckLeaderTrial || id == api.CheckSnapshotTrial
-	})
-	query := url.Values{"skip": skip}
+	var report api.CheckReport
+
+	var body io.Reader
+	header := http.Header{}
+	if opt.Head != nil {
+		encoded, err := json.Marshal(opt.Head)
+		if err != nil {
+			return report, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
+		}
+		body = bytes.NewReader(encoded)
+		header.Set("Content-Type", "application/json")
+	}
+
+	resp, err := p.do(ctx, http.MethodPost, m, "check?"+checkQuery(opt).Encode(), body, header)
+	if refusedAs(err, api.NotFound) {
+		return report, errOlderLibrary
+	}
+	if err != nil {
+		return report, err
+	}
+	defer resp.Body.Close()
+
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&report); err != nil {
+		return report, fmt.Errorf("upgrade: %s: its checks: %w", nameAndAddr(m), err)
+	}
+	// Don't trust the member IDs in the response.
+	for i := range report.Checks {
+		report.Checks[i].Member = string(m.ID)
+	}
+	return report, nil
+}
+
+// checkQuery encodes opt as the query of a check request.
+func checkQuery(opt api.CheckOptions) url.Values {
+	query := url.Values{}
+	for _, id := range opt.Skip {
+		switch id {
+		case api.CheckCanary, api.CheckResponseContent, api.CheckLeaderTrial, api.CheckSnapshotTrial:
+			// Trials are not checks of a machine, and older library versions refuse an unknown ID.
+		default:
+			query.Add("skip", id)
+		}
+	}
+
 	if opt.Probe {
 		query.Set("probe", "1")
 	}
@@ -95,31 +135,7 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	if opt.RestoreData {
 		query.Set("restore-data", "1")
 	}
-	var body io.Reader
-	header := http.Header{}
-	if opt.Head != nil {
-		text, err := json.Marshal(opt.Head)
-		if err != nil {
-			return r, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
-		}
-		body = bytes.NewReader(text)
-		header = http.Header{"Content-Type": {"application/json"}}
-	}
-	resp, err := p.do(ctx, http.MethodPost, m, "check?"+query.Encode(), body, header)
-	if refusedAs(err, api.NotFound) {
-		return r, errOlderLibrary
-	}
-	if err != nil {
-		return r, err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&r); err != nil {
-		return r, fmt.Errorf("upgrade: %s: its checks: %w", nameAndAddr(m), err)
-	}
-	for i := range r.Checks { // don't trust the member IDs in the response
-		r.Checks[i].Member = string(m.ID)
-	}
-	return r, nil
+	return query
 }
 
 // hasCheckRoute reports whether m may serve the HTTP endpoint for pre-upgrade checks, which older library versions
@@ -145,8 +161,9 @@ func (p Client) Nudge(ctx context.Context, m cluster.Member) error {
 // blobMinBytes arrive within blobIdle, so that the caller can resume from a faster member.
 func (p Client) openArchive(ctx context.Context, m cluster.Member, d archive.Digest, offset, size int64) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	b := &stallReader{cancel: cancel, ctx: ctx}
-	b.timer = time.AfterFunc(blobIdle, func() { cancel(errStalled) })
+	reader := &stallReader{cancel: cancel, ctx: ctx}
+	reader.timer = time.AfterFunc(blobIdle, func() { cancel(errStalled) })
+
 	// Compression would invalidate the offsets.
 	header := http.Header{"Accept-Encoding": {"identity"}}
 	if offset > 0 {
@@ -154,27 +171,45 @@ func (p Client) openArchive(ctx context.Context, m cluster.Member, d archive.Dig
 	}
 	resp, err := p.do(ctx, http.MethodGet, m, "blob/"+string(d), nil, header)
 	if err != nil {
-		b.stop()
+		reader.stop()
 		if errors.Is(context.Cause(ctx), errStalled) {
-			err = fmt.Errorf("upgrade: %s: %w", nameAndAddr(m), errStalled)
+			return nil, fmt.Errorf("upgrade: %s: %w", nameAndAddr(m), errStalled)
 		}
 		return nil, err
 	}
-	b.body = resp.Body
-	want := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)
-	switch got := resp.Header.Get("Content-Range"); {
-	case resp.StatusCode == http.StatusPartialContent && got != want:
-		err = fmt.Errorf("upgrade: %s: returns %q of the archive, not %q", nameAndAddr(m), got, want)
-	case resp.StatusCode == http.StatusOK && resp.ContentLength >= 0 && resp.ContentLength != size:
-		err = fmt.Errorf("upgrade: %s: its archive has %d bytes, not %d", nameAndAddr(m), resp.ContentLength, size)
-	case resp.StatusCode == http.StatusOK && offset > 0: // a proxy has ignored the range
-		_, err = io.CopyN(io.Discard, b, offset)
-	}
-	if err != nil {
-		b.Close()
+	reader.body = resp.Body
+
+	if err := checkArchiveExtent(m, resp, offset, size); err != nil {
+		reader.Close()
 		return nil, err
 	}
-	return b, nil
+
+	// A proxy may have ignored the range, and sends the whole archive.
+	if resp.StatusCode == http.StatusOK && offset > 0 {
+		if _, err := io.CopyN(io.Discard, reader, offset); err != nil {
+			reader.Close()
+			return nil, err
+		}
+	}
+	return reader, nil
+}
+
+// checkArchiveExtent returns an error if the headers of resp, from m, announce neither the whole archive of size bytes
+// nor its rest from offset.
+func checkArchiveExtent(m cluster.Member, resp *http.Response, offset, size int64) error {
+	switch resp.StatusCode {
+	case http.StatusPartialContent:
+		got := resp.Header.Get("Content-Range")
+		want := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)
+		if got != want {
+			return fmt.Errorf("upgrade: %s: returns %q of the archive, not %q", nameAndAddr(m), got, want)
+		}
+	case http.StatusOK:
+		if resp.ContentLength >= 0 && resp.ContentLength != size {
+			return fmt.Errorf("upgrade: %s: its archive has %d bytes, not %d", nameAndAddr(m), resp.ContentLength, size)
+		}
+	}
+	return nil
 }
 
 const (
@@ -229,11 +264,13 @@ func (p Client) do(ctx context.Context, method string, m cluster.Member, route s
 	case m.Addr == "":
 		return nil, fmt.Errorf("upgrade: the address of %s is not known", m.ID)
 	}
+
 	r, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(m.Addr, "/")+p.Path+"/"+route, body)
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
 	}
 	maps.Copy(r.Header, header)
+
 	resp, err := p.HTTP.Do(r)
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
@@ -264,21 +301,29 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 	if err == nil && len(body.Messages) > 0 {
 		text = body.Messages[0]
 	}
-	no := &api.Refusal{Kind: api.Unavailable, Reason: cmp.Or(body.Reason, reasons.PeerFailed), Member: string(m.ID),
+
+	refusal := &api.Refusal{
+		Kind:    api.Unavailable,
+		Reason:  cmp.Or(body.Reason, reasons.PeerFailed),
+		Member:  string(m.ID),
 		Message: nameAndAddr(m) + ": " + text,
-		Remedy:  "look at the log of " + string(m.ID)}
+		Remedy:  "look at the log of " + string(m.ID),
+	}
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		if after, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && after >= 0 {
-			no.Kind, no.Until = api.Busy, time.Now().Add(time.Duration(min(after, 60))*time.Second)
+		seconds, err := strconv.Atoi(resp.Header.Get("Retry-After"))
+		if err == nil && seconds >= 0 {
+			refusal.Kind = api.Busy
+			refusal.Until = time.Now().Add(time.Duration(min(seconds, 60)) * time.Second)
 		}
 	case http.StatusNotFound:
-		no.Kind = api.NotFound
+		refusal.Kind = api.NotFound
 	case http.StatusUnauthorized, http.StatusForbidden:
-		no.Kind = api.Forbidden
-		no.Remedy = "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members"
+		refusal.Kind = api.Forbidden
+		refusal.Remedy = "make sure that the credentials of Config.PeerClient " +
+			"have the permission \"peer\" on all members"
 	}
-	return no
+	return refusal
 }
 
 // noClient returns the error for a request to another member when no HTTP client is configured.

@@ -57,6 +57,7 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolic
 		}
 		return err
 	}
+
 	feature := features.Feed
 	ignored := "the policy"
 	if p.RetryRolledBack {
@@ -64,10 +65,16 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolic
 		ignored = "--retry-rolled-back"
 	}
 	for _, a := range o.reports(ctx, v.Members) {
-		if id := string(a.member.ID); !slices.Contains(a.report.Features, feature) {
-			return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
-				Message: id + " has an earlier version of the library, which would ignore " + ignored + " as the leader",
-				Remedy:  "upgrade all members first, with latest or an archive"}
+		if slices.Contains(a.report.Features, feature) {
+			continue
+		}
+		id := string(a.member.ID)
+		return &api.Refusal{
+			Kind:    api.Unsupported,
+			Reason:  reasons.EarlierVersion,
+			Member:  id,
+			Message: id + " has an earlier version of the library, which would ignore " + ignored + " as the leader",
+			Remedy:  "upgrade all members first, with latest or an archive",
 		}
 	}
 	return nil
@@ -80,19 +87,25 @@ func (o *Others) EndBake(ctx context.Context, members []cluster.Member) (unconfi
 	if o.Relayed() {
 		relayed = o.relay.EndBake(ctx, members)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
 	defer cancel()
 	failed := make([]bool, len(members))
 	o.each(members, func(i int, m cluster.Member) {
-		if a, answered := relayed[string(m.ID)]; o.Relayed() {
-			failed[i] = !answered || a.Error != ""
+		if o.Relayed() {
+			answer, answered := relayed[string(m.ID)]
+			failed[i] = !answered || answer.Error != ""
 			return
 		}
+
 		resp, err := o.client.do(ctx, http.MethodDelete, m, "bake", nil, nil)
-		if failed[i] = err != nil; err == nil {
-			resp.Body.Close()
+		if err != nil {
+			failed[i] = true
+			return
 		}
+		resp.Body.Close()
 	})
+
 	for i, m := range members {
 		if failed[i] {
 			unconfirmed = append(unconfirmed, string(m.ID))

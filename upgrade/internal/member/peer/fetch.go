@@ -86,11 +86,13 @@ func (p *archiveReader) Read(b []byte) (int, error) {
 			p.closeBody()
 			return 0, io.EOF
 		}
+
 		if p.body == nil {
 			if err := p.open(); err != nil {
 				return 0, err
 			}
 		}
+
 		n, err := p.body.Read(b[:min(int64(len(b)), left)])
 		if n > 0 {
 			p.off += int64(n)
@@ -98,11 +100,14 @@ func (p *archiveReader) Read(b []byte) (int, error) {
 			p.lastProgress = time.Now()
 			p.source(p.from).fails = 0
 		}
+
+		// If the member has stopped early, drop the connection. The next round opens another.
 		if err != nil && p.off < p.run.Archive.Size {
 			if errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
-			p.Log.Info("download of the archive failed, resuming", "run", p.run.ID, "from", p.from, "offset", p.off, "error", err)
+			p.Log.Info("download of the archive failed, resuming",
+				"run", p.run.ID, "from", p.from, "offset", p.off, "error", err)
 			p.backOff(p.from, err)
 			p.closeBody()
 		}
@@ -119,15 +124,17 @@ func (p *archiveReader) closeBody() {
 	}
 }
 
-// rewind restarts the download at offset 0. If the data was corrupt, the members that sent it become less preferred.
-func (p *archiveReader) rewind(corrupt bool) {
-	p.closeBody()
+// suspectContributors makes the members that have sent part of a corrupt archive less preferred.
+func (p *archiveReader) suspectContributors() {
 	for id := range p.contributors {
-		if corrupt {
-			p.source(id).suspect++
-			p.backOff(id, archive.ErrDigest)
-		}
+		p.source(id).suspect++
+		p.backOff(id, archive.ErrDigest)
 	}
+}
+
+// rewind restarts the download at offset 0.
+func (p *archiveReader) rewind() {
+	p.closeBody()
 	p.off = 0
 	p.contributors = map[string]bool{}
 }
@@ -161,6 +168,7 @@ func (p *archiveReader) backOff(id string, err error) bool {
 func (p *archiveReader) open() error {
 	var lastErr error
 	for {
+		// Note the position first, so that pause misses no member that reports the archive from now on.
 		_, position, err := p.Record.Wait(p.ctx, "")
 		var holders []cluster.Member
 		if err == nil {
@@ -168,40 +176,55 @@ func (p *archiveReader) open() error {
 		}
 		if err != nil {
 			lastErr = err
+		} else if len(holders) == 0 {
+			lastErr = errors.New("no member reports having it")
 		}
-		next := time.Now().Add(maxRetryDelay)
-		for _, m := range holders {
-			h := p.source(string(m.ID))
-			if time.Now().Before(h.after) {
-				next = earlier(next, h.after)
+
+		// Try each holder that is not in its backoff, and note when the first backoff ends.
+		nextRound := time.Now().Add(maxRetryDelay)
+		for _, holder := range holders {
+			id := string(holder.ID)
+			retry := p.source(id)
+			if time.Now().Before(retry.after) {
+				nextRound = earlier(nextRound, retry.after)
 				continue
 			}
-			body, err := p.Peers.openArchive(p.ctx, m, archive.Digest(p.run.Archive.Digest), p.off, p.run.Archive.Size)
+
+			err := p.openFrom(holder)
 			if err == nil {
-				p.body = body
-				p.from = string(m.ID)
-				p.Log.Info("fetching the archive", "run", p.run.ID, "from", m.ID, "offset", p.off, "bytes", p.run.Archive.Size)
 				return nil
 			}
 			if p.ctx.Err() != nil {
 				return context.Cause(p.ctx)
 			}
-			if p.backOff(string(m.ID), err) {
+			if failed := p.backOff(id, err); failed {
 				lastErr = err
 			}
-			next = earlier(next, h.after)
+			nextRound = earlier(nextRound, retry.after)
 		}
 		if p.ctx.Err() != nil {
 			return context.Cause(p.ctx)
 		}
-		if len(holders) == 0 && err == nil {
-			lastErr = errors.New("no member reports having it")
-		}
-		if time.Since(p.lastProgress) >= reportAfter && lastErr != nil {
+
+		if lastErr != nil && time.Since(p.lastProgress) >= reportAfter {
 			p.reportError(lastErr)
 		}
-		p.pause(position, next)
+		p.pause(position, nextRound)
 	}
+}
+
+// openFrom asks holder for the archive from the current offset, and makes the response the body that Read uses.
+func (p *archiveReader) openFrom(holder cluster.Member) error {
+	size := p.run.Archive.Size
+	body, err := p.Peers.openArchive(p.ctx, holder, archive.Digest(p.run.Archive.Digest), p.off, size)
+	if err != nil {
+		return err
+	}
+
+	p.body = body
+	p.from = string(holder.ID)
+	p.Log.Info("fetching the archive", "run", p.run.ID, "from", holder.ID, "offset", p.off, "bytes", size)
+	return nil
 }
 
 // reportError publishes why the download is not progressing, through the note callback.
@@ -236,9 +259,10 @@ func (p *archiveReader) holders() ([]cluster.Member, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.members = len(members)
+
 	v := decide.View{Run: p.run}
 	uploader := v.Uploader() // it holds the archive before its report shows that
-	p.members = len(members)
 	var found []cluster.Member
 	for _, m := range members {
 		if string(m.ID) == p.Self {
@@ -248,14 +272,15 @@ func (p *archiveReader) holders() ([]cluster.Member, error) {
 		if err != nil {
 			return nil, err
 		}
-		r, err := tracking.DecodeReport(data)
+		report, err := tracking.DecodeReport(data)
 		if err != nil {
 			return nil, err
 		}
-		if v.Holds(r) || string(m.ID) == uploader {
+		if v.Holds(report) || string(m.ID) == uploader {
 			found = append(found, m)
 		}
 	}
+
 	p.rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 	stable.Sort(found, func(a, b cluster.Member) int {
 		return p.source(string(a.ID)).suspect - p.source(string(b.ID)).suspect
@@ -278,38 +303,56 @@ func (p *archiveReader) jitter(d time.Duration) time.Duration {
 // Fetch downloads the archive of run into the store, and retries until it succeeds. It calls note with the cause of
 // each delay. It returns an error only when ctx is done.
 func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason, text string)) error {
-	p := &archiveReader{Fetcher: f, ctx: ctx, run: *run, note: note, contributors: map[string]bool{}, sources: map[string]*source{}, lastProgress: time.Now()}
 	// The seed is deterministic, so that simulations can be repeated.
-	p.rand = rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano())))
-	defer p.closeBody()
-	for failures := 0; ; {
+	seed := rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano()))
+	reader := &archiveReader{
+		Fetcher:      f,
+		ctx:          ctx,
+		run:          *run,
+		note:         note,
+		contributors: map[string]bool{},
+		sources:      map[string]*source{},
+		lastProgress: time.Now(),
+		rand:         rand.New(seed),
+	}
+	defer reader.closeBody()
+
+	timesDiskFull := 0
+	for {
 		err := f.CheckSpace(run.Archive.Size)
-		fits := err == nil
-		if fits {
-			_, err = f.Store.Put(ctx, archive.Digest(run.Archive.Digest), p)
+		seemedToFit := err == nil
+		if seemedToFit {
+			_, err = f.Store.Put(ctx, archive.Digest(run.Archive.Digest), reader)
 		}
-		var no *api.Refusal
-		switch {
-		case err == nil:
+		if err == nil {
 			return nil
-		case ctx.Err() != nil:
+		}
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
-		case errors.Is(err, archive.ErrDigest):
-			senders := strings.Join(slices.Sorted(maps.Keys(p.contributors)), " ")
+		}
+
+		// The data was corrupt. Start over, and prefer other members.
+		if errors.Is(err, archive.ErrDigest) {
+			senders := strings.Join(slices.Sorted(maps.Keys(reader.contributors)), " ")
 			note(reasons.WrongBytes, fmt.Sprintf("the archive from %s does not match its digest; retrying", senders))
-			p.rewind(true)
+			reader.suspectContributors()
+			reader.rewind()
 			continue
-		case errors.As(err, &no):
-		default:
-			no = f.Explain(err)
 		}
-		note(no.Reason, "cannot store the archive: "+err.Error())
-		delay := maxRetryDelay/2 + p.jitter(maxRetryDelay/2)
-		if fits && no.Kind == api.NoSpace {
-			delay = DiskFullDelay(failures)
-			failures++
+
+		// The reader itself never gives up, so the local store has failed.
+		var refusal *api.Refusal
+		if !errors.As(err, &refusal) {
+			refusal = f.Explain(err)
 		}
-		p.rewind(false)
+		note(refusal.Reason, "cannot store the archive: "+err.Error())
+
+		delay := maxRetryDelay/2 + reader.jitter(maxRetryDelay/2)
+		if seemedToFit && refusal.Kind == api.NoSpace {
+			delay = DiskFullDelay(timesDiskFull)
+			timesDiskFull++
+		}
+		reader.rewind()
 		wait.For(ctx, delay)
 	}
 }

@@ -27,9 +27,13 @@ type Isolation struct {
 // member was removed. If they reject a new process, its credentials may be wrong instead.
 func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause error, admittedBefore func() bool) Isolation {
 	self, listed := (&decide.View{Members: members}).MemberOf(o.self)
-	if !listed || !o.HasClient() {
-		return Isolation{Removed: !listed}
+	if !listed {
+		return Isolation{Removed: true}
 	}
+	if !o.HasClient() {
+		return Isolation{}
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, time.Second+rereadTime)
 	defer cancel()
 	answers := make([]answer, len(members))
@@ -41,46 +45,72 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 		}
 		answers[i].report, answers[i].err = o.client.Report(ctx, m)
 	})
-	var answering, refusing []string
-	voters := 0
+
+	found := o.tallyAnswers(members, answers)
+	if found.unlisted {
+		return Isolation{Removed: true}
+	}
+
+	quorum := cluster.Quorum(found.voters)
 	ownVote := 0
-	answeringVoters := 0
-	leader := ""
-	removed := false
 	if self.Voter {
 		ownVote = 1
 	}
-	for i, m := range members {
-		r := answers[i].report
-		if m.Voter {
-			voters++
-			if isRejected(answers[i].err) {
-				refusing = append(refusing, string(m.ID))
-			}
+
+	// Enough voters are running to form a quorum, but they reject this process.
+	onlyRejections := len(found.answering) == 0 && len(found.rejecting) > 0
+	if onlyRejections && ownVote+len(found.rejecting) >= quorum {
+		if admittedBefore() {
+			return Isolation{Removed: true}
 		}
-		if r.Member == "" {
-			continue
-		}
-		answering = append(answering, r.Member)
-		if m.Voter {
-			answeringVoters++
-		}
-		if r.Leader != "" && r.Leader != o.self {
-			leader = r.Leader
-		}
-		removed = removed || len(r.Members) > 0 && !slices.Contains(r.Members, o.self)
+		return Isolation{ShutOut: fmt.Sprintf("is rejected by %s: %v", strings.Join(found.rejecting, " "), cause)}
 	}
-	slices.Sort(answering)
-	quorum := cluster.Quorum(voters)
-	refused := len(answering) == 0 && len(refusing) > 0 && ownVote+len(refusing) >= quorum
-	switch {
-	case removed, refused && admittedBefore():
-		return Isolation{Removed: true}
-	case refused:
-		return Isolation{ShutOut: fmt.Sprintf("is rejected by %s: %v", strings.Join(refusing, " "), cause)}
-	case leader == "" || ownVote+answeringVoters < quorum:
+
+	// Without a leader or a quorum, the whole cluster is down, and this member is not at fault.
+	if found.leader == "" || ownVote+found.answeringVoters < quorum {
 		return Isolation{}
 	}
 	return Isolation{ShutOut: fmt.Sprintf("cannot rejoin the cluster, although %s answer and %s is the leader: %v",
-		strings.Join(answering, " "), leader, cause)}
+		strings.Join(found.answering, " "), found.leader, cause)}
+}
+
+// A tally sums up the answers of the other members to Diagnose.
+type tally struct {
+	voters          int // including this member
+	answeringVoters int
+	answering       []string // the members that sent a report, sorted
+	rejecting       []string // the voters that reject this member's certificate or credentials
+	leader          string   // a reported leader other than this member; "" if there is none
+	unlisted        bool     // some member no longer lists this one
+}
+
+// tallyAnswers sums up answers, which has one entry for each of members.
+func (o *Others) tallyAnswers(members []cluster.Member, answers []answer) tally {
+	var found tally
+	for i, m := range members {
+		if m.Voter {
+			found.voters++
+			if isRejected(answers[i].err) {
+				found.rejecting = append(found.rejecting, string(m.ID))
+			}
+		}
+
+		report := answers[i].report
+		if report.Member == "" {
+			continue // no answer
+		}
+		found.answering = append(found.answering, report.Member)
+		if m.Voter {
+			found.answeringVoters++
+		}
+		if report.Leader != "" && report.Leader != o.self {
+			found.leader = report.Leader
+		}
+		if len(report.Members) > 0 && !slices.Contains(report.Members, o.self) {
+			found.unlisted = true
+		}
+	}
+
+	slices.Sort(found.answering)
+	return found
 }

@@ -34,11 +34,14 @@ func (o *Others) NudgeGranted(ctx context.Context, v *decide.View) (again time.D
 	if len(v.Members) <= decide.LargeCluster || !v.Leads() || !o.HasClient() {
 		return 0
 	}
-	for _, t := range v.Run.Turns {
-		m, found := v.MemberOf(t.Member)
-		if t.State != tracking.Granted || t.Member == o.self || !found {
+
+	for _, turn := range v.Run.Turns {
+		m, found := v.MemberOf(turn.Member)
+		if !found || turn.State != tracking.Granted || turn.Member == o.self {
 			continue
 		}
+
+		// A nudge may be lost, so repeat it until the member has begun its turn.
 		again = decide.NotifyTime
 		go func() {
 			ctx, cancel := context.WithTimeout(ctx, decide.NotifyTime)

@@ -20,19 +20,22 @@ func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Me
 			found[id] = crashlog.Bounded(lines)
 		}
 	}
+
 	var ask []cluster.Member
 	for _, m := range failed {
 		id := string(m.ID)
-		switch r, answered := known[id]; {
+		report, answered := known[id]
+		switch {
 		case o.Relayed():
-			p := v.Reports[id].Presence
-			take(id, p.OutputOf, strings.Split(p.Output, "\n"))
+			presence := v.Reports[id].Presence
+			take(id, presence.OutputOf, strings.Split(presence.Output, "\n"))
 		case answered:
-			take(id, r.OutputOf, r.Output)
+			take(id, report.OutputOf, report.Output)
 		case m.Healthy && o.HasClient():
 			ask = append(ask, m)
 		}
 	}
+
 	for id, r := range o.Ask(ctx, ask) {
 		take(id, r.OutputOf, r.Output)
 	}

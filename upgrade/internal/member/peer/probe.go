@@ -28,48 +28,65 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+	answers := o.askUnhealthy(ctx, v, own)
+
+	// Other views may share these.
+	v.Members = slices.Clone(v.Members)
+	v.Reports = maps.Clone(v.Reports)
+
+	for i, answer := range answers {
+		if answer.Member == "" || answer.Stopping {
+			continue
+		}
+
+		report := v.Reports[answer.Member]
+		if answer.OnTrial {
+			// A member that is cut off cannot write that to the record.
+			report.Boot = answer.Boot
+			report.OnTrial = answer.Boot
+			v.Reports[answer.Member] = report
+		}
+		if !counts(answer) {
+			unseen = append(unseen, answer.Member)
+			continue
+		}
+
+		v.Members[i].Healthy = true
+		report.Version = answer.Version
+		report.Program = answer.Program
+		report.Previous = answer.Previous
+		report.Revoked = answer.Revoked
+		v.Reports[answer.Member] = report
+	}
+	return unseen
+}
+
+// askUnhealthy fetches the reports of the unhealthy members of v concurrently. The result is in the order of v.Members,
+// with a zero report for each member that was not asked or has not answered. own returns this member's report.
+func (o *Others) askUnhealthy(ctx context.Context, v *decide.View,
+	own func(context.Context) (api.PeerReport, error)) []api.PeerReport {
 	reports := make([]api.PeerReport, len(v.Members))
 	var all sync.WaitGroup
 	for i, m := range v.Members {
-		ask := func(ctx context.Context) (api.PeerReport, error) { return o.client.Report(ctx, m) }
-		switch {
-		case m.Healthy, restarting(v.Run.Turn(string(m.ID))):
-			continue
-		case string(m.ID) == o.self:
-			ask = own
-		case !o.HasClient():
+		if m.Healthy || restarting(v.Run.Turn(string(m.ID))) {
 			continue
 		}
+
+		ask := own
+		if string(m.ID) != o.self {
+			if !o.HasClient() {
+				continue
+			}
+			ask = func(ctx context.Context) (api.PeerReport, error) { return o.client.Report(ctx, m) }
+		}
 		all.Go(func() {
-			if r, err := ask(ctx); err == nil {
-				reports[i] = r
+			if report, err := ask(ctx); err == nil {
+				reports[i] = report
 			}
 		})
 	}
 	all.Wait()
-	v.Members = slices.Clone(v.Members)
-	v.Reports = maps.Clone(v.Reports)
-	for i, a := range reports {
-		if a.Member == "" || a.Stopping {
-			continue
-		}
-		r := v.Reports[a.Member]
-		if a.OnTrial { // a member that is cut off cannot write that to the record
-			r.Boot, r.OnTrial = a.Boot, a.Boot
-			v.Reports[a.Member] = r
-		}
-		if !counts(a) {
-			unseen = append(unseen, a.Member)
-			continue
-		}
-		v.Members[i].Healthy = true
-		r.Version = a.Version
-		r.Program = a.Program
-		r.Previous = a.Previous
-		r.Revoked = a.Revoked
-		v.Reports[a.Member] = r
-	}
-	return unseen
+	return reports
 }
 
 // restarting reports whether the member with the turn t is restarting or about to. Such a member is not queried,
@@ -114,41 +131,53 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+
+	// Reports in the record are up to date only during a run.
+	duringRun := decide.UnderWay(&v.Run) && v.Run.Status != tracking.Staged
 	ask := slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
-		return !m.Healthy || decide.UnderWay(&v.Run) && v.Run.Status != tracking.Staged && v.Reports[string(m.ID)].Version != ""
+		versionKnown := duringRun && v.Reports[string(m.ID)].Version != ""
+		return !m.Healthy || versionKnown
 	})
+
 	answers := map[string]api.PeerReport{}
 	for _, got := range o.reports(ctx, ask) {
 		if got.err != nil {
 			o.log.Debug("cannot query the version of a member", "member", got.member.ID, "error", got.err)
 		}
-		a := got.report
-		if a.Member == "" {
+		id := got.report.Member
+		if id == "" {
 			continue
 		}
-		if a.Stopping {
-			*v = v.WithDown(a.Member)
+
+		if got.report.Stopping {
+			*v = v.WithDown(id)
 		}
-		r := v.Reports[a.Member]
-		if r.Boot != a.Boot {
-			r.Keeps = nil // an earlier process reported that, perhaps on a machine that was replaced
-		}
-		r.Boot = a.Boot
-		r.Version = a.Version
-		r.Program = a.Program
-		r.Platform = a.Platform
-		r.Zone = a.Zone
-		r.Previous = a.Previous
-		r.Revoked = a.Revoked
-		r.Features = a.Features
-		r.FeaturesOf = a.Boot
-		r.ProgramPath = a.ProgramPath
-		if a.NoWayBack {
-			r.NoWayBack = a.Boot
-		}
-		v.Reports[a.Member], answers[a.Member] = r, a
+		v.Reports[id] = updatedReport(v.Reports[id], &got.report)
+		answers[id] = got.report
 	}
 	return answers
+}
+
+// updatedReport returns report, which is from the record, with the facts that its member has just given in answer.
+func updatedReport(report tracking.Report, answer *api.PeerReport) tracking.Report {
+	if report.Boot != answer.Boot {
+		report.Keeps = nil // an earlier process reported that, perhaps on a machine that was replaced
+	}
+
+	report.Boot = answer.Boot
+	report.Version = answer.Version
+	report.Program = answer.Program
+	report.Platform = answer.Platform
+	report.Zone = answer.Zone
+	report.Previous = answer.Previous
+	report.Revoked = answer.Revoked
+	report.Features = answer.Features
+	report.FeaturesOf = answer.Boot
+	report.ProgramPath = answer.ProgramPath
+	if answer.NoWayBack {
+		report.NoWayBack = answer.Boot
+	}
+	return report
 }
 
 // Unready returns the IDs of the healthy members whose Ready hook fails. A hook that is merely slow does not count.
@@ -156,7 +185,8 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 // because the run tracks readiness.
 func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
 	own *health.Monitor) (ids []string) {
-	if v.Run.Status == tracking.Staged || decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0 {
+	pausedBetweenTurns := decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0
+	if v.Run.Status == tracking.Staged || pausedBetweenTurns {
 		// The run is idle. Hide it, so that Versions queries every healthy member.
 		v.Run.Status = tracking.None
 		v.Reports = maps.Clone(v.Reports)
@@ -164,6 +194,7 @@ func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]
 	} else if decide.UnderWay(&v.Run) {
 		return nil
 	}
+
 	if own.Failing(ctx) {
 		ids = append(ids, o.self)
 	}

@@ -37,6 +37,7 @@ func (o *Others) checker(ctx context.Context, members []cluster.Member,
 	if !o.Relayed() {
 		return func(m cluster.Member) (api.CheckReport, error) { return o.checkOne(ctx, m, opt) }
 	}
+
 	answers := o.relay.Check(ctx, members, opt)
 	return func(m cluster.Member) (api.CheckReport, error) {
 		a, answered := answers[string(m.ID)]

@@ -26,44 +26,55 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 	if !o.HasClient() {
 		return noClient()
 	}
+
 	answers := o.reports(ctx, v.Members)
 	var down, tooOld, forbidding []string
-	var why error
+	var cause error // of the last failed request
 	for _, a := range answers {
-		switch id := string(a.member.ID); {
+		id := string(a.member.ID)
+		switch {
 		case refusedAs(a.err, api.NotFound):
-			tooOld, why = append(tooOld, id), fmt.Errorf("%w below %s", a.err, o.client.Path)
+			// Its binary lacks this library.
+			tooOld = append(tooOld, id)
+			cause = fmt.Errorf("%w below %s", a.err, o.client.Path)
 		case refusedAs(a.err, api.Forbidden):
 			forbidding = append(forbidding, id)
-			why = a.err
+			cause = a.err
 		case a.err != nil:
 			down = append(down, id)
-			why = a.err
-			if plain := o.client.LastFailure(a.member); plain != "" {
-				why = errors.New(plain)
+			cause = a.err
+			if readable := o.client.LastFailure(a.member); readable != "" {
+				cause = errors.New(readable)
 			}
 		case !slices.Contains(a.report.Reads, tracking.Format):
 			tooOld = append(tooOld, id)
 		}
 	}
-	for _, ids := range [][]string{down, tooOld, forbidding} {
-		slices.Sort(ids)
-	}
+	slices.Sort(down)
+	slices.Sort(forbidding)
+	slices.Sort(tooOld)
+
 	switch {
 	case len(down) > 0:
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0], Err: why,
+		return &api.Refusal{
+			Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0], Err: cause,
 			Message: strings.Join(down, " ") + " does not answer; a run begins only when all members do",
-			Remedy:  "bring it back, or remove it from the cluster" + decide.OrWithout("try again with", down...)}
+			Remedy:  "bring it back, or remove it from the cluster" + decide.OrWithout("try again with", down...),
+		}
 	case len(forbidding) > 0:
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.PeerForbidden, Member: forbidding[0], Err: why,
+		return &api.Refusal{
+			Kind: api.NotReady, Reason: reasons.PeerForbidden, Member: forbidding[0], Err: cause,
 			Message: strings.Join(forbidding, " ") + " rejects the credentials of " + o.self,
-			Remedy:  "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members"}
+			Remedy:  "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members",
+		}
 	case len(tooOld) > 0:
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.RecordFormat, Member: tooOld[0], Err: why,
+		return &api.Refusal{
+			Kind: api.NotReady, Reason: reasons.RecordFormat, Member: tooOld[0], Err: cause,
 			Message: fmt.Sprintf("%s does not read records of format %d, which are written here",
 				strings.Join(tooOld, " "), tracking.Format),
 			Remedy: "upgrade it to this release manually first: the first release that " +
-				"supports upgrades, or a new record format, must be rolled out manually"}
+				"supports upgrades, or a new record format, must be rolled out manually",
+		}
 	}
 	return requireSpace(answers, need)
 }
@@ -74,6 +85,7 @@ func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []
 	if !v.Standalone() && !v.Fleet && !o.HasClient() {
 		return nil, noClient()
 	}
+
 	for _, a := range o.reports(ctx, v.Members) {
 		id := string(a.member.ID)
 		var invalid x509.CertificateInvalidError
@@ -83,6 +95,7 @@ func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []
 		case refusedAs(a.err, api.NotFound): // it lacks the library, and so every feature
 			reports = append(reports, api.PeerReport{Member: id, Version: "an earlier version"})
 		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
+			// A restart may load a renewed certificate.
 		default:
 			return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id, Err: a.err,
 				Message: id + " does not answer; a restart or drain begins only when all members do",

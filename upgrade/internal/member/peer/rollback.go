@@ -22,9 +22,11 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 	l decide.Launch) (cannot []*api.Refusal, stuck error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+
 	opt := api.CheckOptions{Here: true, Skip: l.Skip, Rollback: to, RestoreData: l.RestoreData}
-	cannot, onlyVoter := make([]*api.Refusal, len(v.Members)), v.OnlyVoter(l.Forget)
+	onlyVoter := v.OnlyVoter(l.Forget)
 	check := o.checker(ctx, v.Members, opt)
+	cannot = make([]*api.Refusal, len(v.Members))
 	o.each(v.Members, func(i int, m cluster.Member) {
 		if !m.Healthy {
 			return
@@ -35,16 +37,19 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 			cannot[i] = refusalIn(report, id)
 			return
 		}
-		// The member runs its checks once the run has begun. Until then, rely on its report.
-		moves := v.Reports[id].Version != to
+
+		// The member has given no verdict, and runs its checks once the run has begun. Until then, rely on its report.
+		changesVersion := v.Reports[id].Version != to
 		cannot[i] = v.KnownObstacle(id, to, slices.Contains(l.Forget, id))
-		if cannot[i] == nil && l.RestoreData && moves { // it would roll back without restoring its data
+		if cannot[i] == nil && l.RestoreData && changesVersion {
+			// It would roll back without restoring its data.
 			cannot[i] = datafiles.Restorable(id, nil, to)
 		}
-		if id == onlyVoter && moves && lacksRollbackCheck(report, err) {
+		if id == onlyVoter && changesVersion && lacksRollbackCheck(report, err) {
 			stuck = cannotTransferLeadership(id, to)
 		}
 	})
+
 	return slices.DeleteFunc(cannot, func(no *api.Refusal) bool { return no == nil }), stuck
 }
 
@@ -61,16 +66,26 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b trackin
 	if err := v.CheckRollbackExclusions(cannot, excluded); err != nil {
 		return err
 	}
-	only, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
-	id := string(only.ID)
-	if !found || id == o.self || len(cannot) == 0 || v.Reports[id].Version == b.To ||
-		v.Supports(id, features.RollbackCheck) {
+
+	// If only one voter rolls back, it must be able to transfer leadership to an excluded member.
+	voter, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
+	if !found || len(cannot) == 0 {
 		return nil
 	}
+	id := string(voter.ID)
+	running := v.Reports[id].Version
+	if running == b.To {
+		return nil // it need not restart
+	}
+	if id == o.self || v.Supports(id, features.RollbackCheck) {
+		return nil
+	}
+
+	// A check for the member's running version touches no file, and shows whether it supports the request.
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	// A check for the member's running version touches no file, and shows whether it supports the request.
-	if lacksRollbackCheck(o.checkOne(ctx, only, api.CheckOptions{Here: true, Rollback: v.Reports[id].Version})) {
+	report, err := o.checkOne(ctx, voter, api.CheckOptions{Here: true, Rollback: running})
+	if lacksRollbackCheck(report, err) {
 		return cannotTransferLeadership(id, b.To)
 	}
 	return nil
@@ -79,7 +94,10 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b trackin
 // lacksRollbackCheck reports whether the response to a rollback check shows that the member's library version is too
 // old to support that request.
 func lacksRollbackCheck(report api.CheckReport, err error) bool {
-	return err == nil && report.Rollback == nil || errors.Is(err, errOlderLibrary)
+	if err != nil {
+		return errors.Is(err, errOlderLibrary)
+	}
+	return report.Rollback == nil
 }
 
 // cannotTransferLeadership returns the refusal for a rollback in which id is the only voter, and has a library version

@@ -53,9 +53,10 @@ func (p Client) LastFailure(m cluster.Member) string {
 // short phrase.
 func describeFailure(m cluster.Member, err error) string {
 	where := m.Addr
-	if u, e := url.Parse(m.Addr); e == nil && u.Host != "" {
+	if u, parseErr := url.Parse(m.Addr); parseErr == nil && u.Host != "" {
 		where = u.Host
 	}
+
 	var (
 		invalid   x509.CertificateInvalidError
 		unknownCA x509.UnknownAuthorityError
@@ -66,17 +67,22 @@ func describeFailure(m cluster.Member, err error) string {
 	switch {
 	case errors.As(err, &other):
 		return fmt.Sprintf("%s answers at %s, which should be the address of %s", other.answers, where, m.ID)
+
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil:
+		// x509.Expired also covers a certificate that is not valid yet.
 		if time.Now().Before(invalid.Cert.NotBefore) {
-			return "its certificate is not valid before " + invalid.Cert.NotBefore.UTC().Format(minuteLayout) + ", by the clock of this member"
+			start := invalid.Cert.NotBefore.UTC().Format(minuteLayout)
+			return "its certificate is not valid before " + start + ", by the clock of this member"
 		}
 		return "its certificate expired on " + invalid.Cert.NotAfter.UTC().Format(minuteLayout)
 	case errors.As(err, &unknownCA):
 		return "its certificate is signed by a CA that this member does not trust"
 	case errors.As(err, &name):
 		return "its certificate does not name " + name.Host
+
 	case isAlert(err):
 		return "it refuses the certificate of this member: " + afterLast(err.Error(), "tls: ")
+
 	case errors.As(err, &dns) && dns.IsNotFound:
 		return "cannot resolve the host " + dns.Name
 	case errors.Is(err, syscall.ECONNREFUSED):

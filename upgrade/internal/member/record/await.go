@@ -45,6 +45,7 @@ func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 	c.record.c.Life.Idle()
 	defer c.record.c.Life.Expect(0)
+
 	if timeout < 0 {
 		c.InvalidateOwn()
 		return
@@ -53,10 +54,12 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 		c.idle(ctx)
 		return
 	}
+
 	// Otherwise each member of a wave would read every write of the others.
 	if turns := len(c.run.Turns); turns > 1 && !c.leads {
 		wait.For(ctx, time.Duration(turns)*readShare)
 	}
+
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if timeout > 0 {
@@ -64,38 +67,54 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 		waiting, stop = context.WithTimeout(waiting, timeout)
 		defer stop()
 	}
-	type change struct {
-		keys []string
-		now  tracking.Revision
-		err  error
-	}
+
 	for {
-		changes := make(chan change, 1)
-		go func() {
-			keys, now, err := c.record.c.Store.Wait(waiting, c.position)
-			changes <- change{keys, now, err}
-		}()
-		var got change
-		woken := false
-		select {
-		case got = <-changes:
-		case <-c.record.wakeup:
-			woken = true
-			c.InvalidateRun()
-			cancel()
-			got = <-changes
+		woken := c.awaitAnyChange(waiting, cancel)
+		if woken || waiting.Err() != nil {
+			return
 		}
-		switch {
-		case got.err == nil:
-			c.position = got.now
-			c.markStale(got.keys)
-		case waiting.Err() == nil: // the store has failed
-			c.Invalidate()
+		if c.hasRelevantChange() {
+			return
 		}
-		if woken || waiting.Err() != nil || c.hasRelevantChange() || !c.awaitDebounce(waiting) {
+		if completed := c.awaitDebounce(waiting); !completed {
 			return
 		}
 	}
+}
+
+// awaitAnyChange waits until the record changes, Wake is called or ctx is done, and marks what has changed as stale. It
+// reports whether Wake was called, in which case it has called cancel, which must end ctx.
+func (c *Reader) awaitAnyChange(ctx context.Context, cancel context.CancelFunc) (woken bool) {
+	type change struct {
+		keys     []string
+		position tracking.Revision
+		err      error
+	}
+	changes := make(chan change, 1)
+	go func() {
+		keys, position, err := c.record.c.Store.Wait(ctx, c.position)
+		changes <- change{keys, position, err}
+	}()
+
+	var got change
+	select {
+	case got = <-changes:
+	case <-c.record.wakeup:
+		woken = true
+		c.InvalidateRun()
+		// Interrupt the store, but keep any change that it has found.
+		cancel()
+		got = <-changes
+	}
+
+	if got.err == nil {
+		c.position = got.position
+		c.markStale(got.keys)
+	} else if ctx.Err() == nil {
+		// The store has failed, so changes may have been missed.
+		c.Invalidate()
+	}
+	return woken
 }
 
 // hasRelevantChange reports whether the record has changed, since the last read, in a way that should wake this member.

@@ -59,7 +59,11 @@ func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error)
 	if now.Rewound || !v.SameTurn(&now.Run) {
 		return v, fmt.Errorf("upgrade: the turn of %s has changed meanwhile: %w", v.Self, tracking.ErrConflict)
 	}
-	v.Run, v.Rev, v.Codec, v.Now = now.Run, now.Rev, now.Codec, time.Now().UTC()
+
+	v.Run = now.Run
+	v.Rev = now.Rev
+	v.Codec = now.Codec
+	v.Now = time.Now().UTC()
 	return v, nil
 }
 
@@ -78,6 +82,7 @@ func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.
 		if now.Rewound || now.Run.ID != v.Run.ID || now.Run.Status != tracking.Working {
 			break
 		}
+
 		v.Run = now.Run
 		v.Rev = now.Rev
 		v.Codec = now.Codec
@@ -85,7 +90,9 @@ func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.
 		if err != nil || next == nil {
 			break
 		}
-		if err = r.Swap(ctx, v, *next); !errors.Is(err, tracking.ErrConflict) {
+
+		err = r.Swap(ctx, v, *next)
+		if !errors.Is(err, tracking.ErrConflict) {
 			return err
 		}
 	}

@@ -48,9 +48,13 @@ func (m mark) isAncestorOf(r tracking.Run) bool {
 	if r.Rev < m.rev {
 		return false
 	}
+
 	trail := r.Fleet.Trail
 	since := r.Rev - m.rev
-	return m.random == "" || since >= uint64(len(trail)) || trail[uint64(len(trail))-1-since] == m.random
+	if m.random == "" || since >= uint64(len(trail)) {
+		return true // there is nothing to compare
+	}
+	return trail[uint64(len(trail))-1-since] == m.random
 }
 
 // lastSeen returns the latest write of the run that this process has seen, for detecting a database that has lost
@@ -80,10 +84,12 @@ func extendTrail(v *decide.View, next *tracking.Run) {
 			v.Halt(next)
 		}
 		// Skip far ahead, so that a member that was down meanwhile does not detect the same loss again.
-		next.Rev = next.Rev + haltLeap
+		next.Rev += haltLeap
 		trail = nil
 	}
-	next.Fleet.Trail = append(slices.Clone(trail[max(0, len(trail)-maxTrail+1):]), rand.Text()[:6])
+
+	kept := trail[max(0, len(trail)-maxTrail+1):] // leaves space for the new mark
+	next.Fleet.Trail = append(slices.Clone(kept), rand.Text()[:6])
 }
 
 // readShared implements ReadAll in a fleet, with one cache for all requests. Without it, each status request would read
@@ -96,6 +102,7 @@ func (r *Record) readShared(ctx context.Context) (decide.View, error) {
 	case <-ctx.Done():
 		return decide.View{}, context.Cause(ctx)
 	}
+
 	if err := c.refresh(ctx); err != nil {
 		return decide.View{}, err
 	}
@@ -103,7 +110,10 @@ func (r *Record) readShared(ctx context.Context) (decide.View, error) {
 	if err != nil {
 		c.Invalidate()
 	}
-	v.Reports, v.Codec = maps.Clone(v.Reports), nil // the caller may modify Reports, and Codec cannot be shared
+
+	// The caller may modify Reports, and Codec cannot be shared.
+	v.Reports = maps.Clone(v.Reports)
+	v.Codec = nil
 	return v, err
 }
 

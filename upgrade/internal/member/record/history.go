@@ -41,10 +41,12 @@ func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 	if !ended || done {
 		return
 	}
+
 	err := r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) { return merge(h, e) })
 	if err != nil && ctx.Err() == nil {
 		r.c.Log.Warn("cannot add a run to the history", "run", run.ID, "error", err)
 	}
+
 	// A history in a newer format, or a damaged one, is left alone.
 	if err == nil || errors.Is(err, tracking.ErrFormat) || errors.Is(err, tracking.ErrDamaged) {
 		r.mu.Lock()
@@ -88,27 +90,37 @@ func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run
 			return nil, errors.New("upgrade: the record has lost commits")
 		}
 		run := v.Draft()
-		run.Waiting = v.Run.Waiting
+		run.Waiting = v.Run.Waiting // an edit does not end a wait
 		found = run.ID == id
 		if !found || !edit(&run) {
 			return nil, nil
 		}
 		return &run, nil
 	})
+
 	if err == nil && !found {
-		err = r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) {
-			i := slices.IndexFunc(h.Runs, func(e tracking.Ending) bool { return e.ID == id })
-			if found = i >= 0; !found {
-				return h, false
-			}
-			past := tracking.Run{ID: id, Cut: h.Runs[i].Cut}
-			edit(&past)
-			return merge(h, tracking.Ending{ID: id, Cut: past.Cut})
-		})
+		found, err = r.editPastRun(ctx, id, edit)
 	}
+
 	if errors.Is(err, tracking.ErrDamaged) { // a retry would not help
 		return false, nil
 	}
+	return found, err
+}
+
+// editPastRun implements EditRun for a run that has been replaced. Its history entry keeps only the aborted work that
+// edit adds.
+func (r *Record) editPastRun(ctx context.Context, id string, edit func(*tracking.Run) bool) (found bool, err error) {
+	err = r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) {
+		i := slices.IndexFunc(h.Runs, func(e tracking.Ending) bool { return e.ID == id })
+		found = i >= 0
+		if !found {
+			return h, false
+		}
+		past := tracking.Run{ID: id, Cut: h.Runs[i].Cut}
+		edit(&past)
+		return merge(h, tracking.Ending{ID: id, Cut: past.Cut})
+	})
 	return found, err
 }
 
@@ -127,6 +139,7 @@ func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (t
 	if err != nil {
 		return err
 	}
+
 	h, changed := edit(h)
 	if !changed {
 		return nil
@@ -135,9 +148,12 @@ func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (t
 	if err != nil {
 		return err
 	}
-	if _, err := r.c.Store.Swap(ctx, tracking.KeyHistory, rev, data); errors.Is(err, tracking.ErrConflict) {
+
+	_, err = r.c.Store.Swap(ctx, tracking.KeyHistory, rev, data)
+	if errors.Is(err, tracking.ErrConflict) {
 		return r.editHistory(ctx, edit)
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("upgrade: write the history: %w", err)
 	}
 	return nil

@@ -18,17 +18,21 @@ const excludedInterval = 10 * time.Second
 // like any other.
 func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Member, error) {
 	excludes := run.Status == tracking.Working && len(run.Forgotten) > 0
-	ask := excludes && r.excludedDue()
-	for _, id := range run.Forgotten {
-		if excludes && !ask && id != r.c.Self {
-			ctx = cluster.Ignore(ctx, cluster.MemberID(id))
+	askExcluded := excludes && r.excludedDue()
+	if excludes && !askExcluded {
+		for _, id := range run.Forgotten {
+			if id != r.c.Self {
+				ctx = cluster.Ignore(ctx, cluster.MemberID(id))
+			}
 		}
 	}
+
 	members, err := r.c.Cluster.Members(ctx)
 	if err != nil {
 		return members, fmt.Errorf("upgrade: members: %w", err)
 	}
-	if ask {
+
+	if askExcluded {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.excludedHealthy = !slices.ContainsFunc(members, func(m cluster.Member) bool {

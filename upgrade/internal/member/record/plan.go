@@ -14,21 +14,35 @@ import (
 // FreezePlan writes the plan of v.Run, which fixes its rules and the current list of members. It does nothing if the
 // run already has a plan, or has been replaced.
 func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
-	p := tracking.Plan{Run: v.Run.ID, ID: v.Run.Plan, Rules: v.Run.Rules, Forgotten: v.Run.Forgotten, Members: v.PlanMembers()}
+	plan := tracking.Plan{
+		Run:       v.Run.ID,
+		ID:        v.Run.Plan,
+		Rules:     v.Run.Rules,
+		Forgotten: v.Run.Forgotten,
+		Members:   v.PlanMembers(),
+	}
+
 	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
 	if err != nil {
 		return fmt.Errorf("upgrade: read the plan: %w", err)
 	}
+
 	// Another leader may have begun another run since v. If the run is still ours after the
 	// plan was read, a swap from rev cannot overwrite a later plan.
 	now, err := r.Run(ctx)
 	if err != nil {
 		return err
 	}
-	if old, err := tracking.DecodePlan(data); err != nil || old.Run == v.Run.ID || now.ID != v.Run.ID {
+	stored, err := tracking.DecodePlan(data)
+	if err != nil {
 		return err
 	}
-	if data, err = p.Encode(); err != nil {
+	if stored.Run == v.Run.ID || now.ID != v.Run.ID {
+		return nil
+	}
+
+	data, err = plan.Encode()
+	if err != nil {
 		return err
 	}
 	if _, err := r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data); err != nil {
@@ -53,11 +67,15 @@ func (r *Record) ExcludeInPlan(ctx context.Context, run string, ids []string, al
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotPlanned,
 			Message: "run " + run + " has only just begun, and has no plan yet", Remedy: "try again in a moment"}
 	}
+
 	p.Forgotten = decide.Union(p.Forgotten, ids)
 	p.Rules.AllowOutage = p.Rules.AllowOutage || allowOutage
-	if data, err = p.Encode(); err == nil {
-		_, err = r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data)
+	data, err = p.Encode()
+	if err != nil {
+		return Unavailable(err)
 	}
+
+	_, err = r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data)
 	switch {
 	case errors.Is(err, tracking.ErrConflict):
 		return ErrRetry

@@ -14,7 +14,9 @@ import (
 // fleet member that is behind uses it to upgrade itself without a shared run.
 func (r *Record) Private() *Record {
 	c := r.c
-	c.Store, c.Cluster, c.Fleet = &memoryStore{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil
+	c.Store = &memoryStore{values: map[string]value{}}
+	c.Cluster = cluster.Single(cluster.MemberID(c.Self), "")
+	c.Fleet = nil
 	c.BeforeReplace = nil // catching up sends no notifications about its run
 	return New(c)
 }

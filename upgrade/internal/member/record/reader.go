@@ -82,7 +82,10 @@ func (c *Reader) InvalidateOwn() {
 }
 
 // Invalidate empties the cache.
-func (c *Reader) Invalidate() { c.allStale, c.position = true, "" }
+func (c *Reader) Invalidate() {
+	c.allStale = true
+	c.position = ""
+}
 
 // InvalidateRun makes the next Read ask the store for the run.
 func (c *Reader) InvalidateRun() { c.stale[tracking.KeyRun] = true }
@@ -121,7 +124,6 @@ func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error)
 // readRun returns a view with only the run, which it reloads if the cached one is stale. In a fleet, it also detects
 // whether the database has lost writes.
 func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
-	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot, Fleet: c.record.c.Fleet != nil}
 	if c.allStale {
 		clear(c.stale)
 		clear(c.reports)
@@ -130,29 +132,14 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 		c.stale[tracking.KeyPlan] = true
 		c.allStale = false
 	}
+
+	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot, Fleet: c.record.c.Fleet != nil}
 	if c.stale[tracking.KeyRun] {
-		seen := c.record.lastSeen()
-		data, rev, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
-		if err != nil {
-			return v, fmt.Errorf("upgrade: read the run: %w", err)
+		if err := c.reloadRun(ctx); err != nil {
+			return v, err
 		}
-		switch written, writtenRev := c.record.Written(); {
-		case rev != "" && rev == c.runRev:
-		case rev != "" && rev == writtenRev: // no need to decode our own write
-			c.run = written
-		default:
-			c.run, err = c.codec.Decode(data)
-			if err != nil {
-				c.runRev = ""
-				return v, err
-			}
-		}
-		c.runRev, c.rewound = rev, v.Fleet && !seen.isAncestorOf(c.run)
-		if v.Fleet && !c.rewound {
-			c.record.markSeen(c.run)
-		}
-		delete(c.stale, tracking.KeyRun)
 	}
+
 	v.Run = c.run
 	v.Rev = c.runRev
 	v.Codec = &c.codec
@@ -160,20 +147,50 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 	return v, nil
 }
 
-// readPlanAndReports adds the plan and all reports to v, reloading the stale ones. Without allReports, a follower gets
-// only its own report, and drops the rest from the cache, since they would be out of date by the time it leads again.
-func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allReports bool) error {
-	c.leads = v.Leads()
-	var changed []string
-	for id := range c.reports {
-		if c.stale[tracking.MemberKey(id)] {
-			changed = append(changed, id)
-			delete(c.reports, id)
+// reloadRun loads the run from the store into the cache.
+func (c *Reader) reloadRun(ctx context.Context) error {
+	seen := c.record.lastSeen()
+	data, rev, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
+	if err != nil {
+		return fmt.Errorf("upgrade: read the run: %w", err)
+	}
+
+	written, writtenRev := c.record.Written()
+	switch {
+	case rev != "" && rev == c.runRev:
+		// The cached run is still current.
+	case rev != "" && rev == writtenRev:
+		// There is no need to decode our own write.
+		c.run = written
+	default:
+		c.run, err = c.codec.Decode(data)
+		if err != nil {
+			c.runRev = ""
+			return err
 		}
 	}
-	maps.DeleteFunc(c.stale, func(key string, _ bool) bool { return strings.HasPrefix(key, tracking.KeyMember) })
+	c.runRev = rev
+
+	// The database of a fleet may have lost a write that this process has seen.
+	inFleet := c.record.c.Fleet != nil
+	c.rewound = inFleet && !seen.isAncestorOf(c.run)
+	if inFleet && !c.rewound {
+		c.record.markSeen(c.run)
+	}
+
+	delete(c.stale, tracking.KeyRun)
+	return nil
+}
+
+// readPlanAndReports adds the plan and all reports to v, reloading the stale ones. Without allReports, a follower gets
+// only its own report.
+func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allReports bool) error {
+	c.leads = v.Leads()
+	changed := c.evictStaleReports()
 	v.Reports = c.reports
+
 	if !c.leads && !allReports {
+		// Drop the rest from the cache: it would be out of date by the time this member leads again.
 		c.plan = tracking.Plan{}
 		c.members = nil
 		if len(c.reports) > 1 {
@@ -181,7 +198,48 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		}
 		return c.readReport(ctx, v.Self)
 	}
-	if c.stale[tracking.KeyPlan] || v.Run.Status == tracking.Working && c.plan.Run != v.Run.ID {
+
+	if err := c.readPlan(ctx, v); err != nil {
+		return err
+	}
+
+	slices.Sort(changed) // so that a simulation can be repeated
+	for _, id := range changed {
+		if err := c.readReport(ctx, id); err != nil {
+			return err
+		}
+	}
+
+	sameMembers := slices.EqualFunc(c.members, v.Members, func(a, b cluster.Member) bool { return a.ID == b.ID })
+	if !sameMembers {
+		return c.adoptMembers(ctx, v)
+	}
+
+	// Once a plan has matched these members, it need not be compared again.
+	if c.matchingPlan != v.Plan.ID && v.PlannedMembers() {
+		c.matchingPlan = v.Plan.ID
+	}
+	v.AsPlanned = v.Plan.ID != "" && c.matchingPlan == v.Plan.ID
+	return nil
+}
+
+// evictStaleReports removes the reports that have changed from the cache, and returns the IDs of their members.
+func (c *Reader) evictStaleReports() []string {
+	var evicted []string
+	for id := range c.reports {
+		if c.stale[tracking.MemberKey(id)] {
+			evicted = append(evicted, id)
+			delete(c.reports, id)
+		}
+	}
+	maps.DeleteFunc(c.stale, func(key string, _ bool) bool { return strings.HasPrefix(key, tracking.KeyMember) })
+	return evicted
+}
+
+// readPlan adds the plan of v.Run to v, if it has one. It reloads the plan if necessary.
+func (c *Reader) readPlan(ctx context.Context, v *decide.View) error {
+	planMissing := v.Run.Status == tracking.Working && c.plan.Run != v.Run.ID
+	if c.stale[tracking.KeyPlan] || planMissing {
 		data, _, err := c.record.c.Store.Load(ctx, tracking.KeyPlan)
 		if err != nil {
 			return fmt.Errorf("upgrade: read the plan: %w", err)
@@ -192,25 +250,24 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		}
 		delete(c.stale, tracking.KeyPlan)
 	}
-	if c.plan.Run == v.Run.ID && v.Run.Status != tracking.None { // otherwise the plan belongs to an earlier run
+
+	// The stored plan may belong to an earlier run.
+	if c.plan.Run == v.Run.ID && v.Run.Status != tracking.None {
 		v.Plan = c.plan
 	}
-	slices.Sort(changed) // so that a simulation can be repeated
-	for _, id := range changed {
-		if err := c.readReport(ctx, id); err != nil {
-			return err
-		}
+	return nil
+}
+
+// adoptMembers fills the cache with the reports of v.Members, after the membership has changed.
+func (c *Reader) adoptMembers(ctx context.Context, v *decide.View) error {
+	if v.Fleet {
+		// The reports of departed members are deleted, which Wait need not report.
+		maps.DeleteFunc(c.reports, func(id string, _ tracking.Report) bool {
+			_, isMember := v.MemberOf(id)
+			return !isMember
+		})
 	}
-	if slices.EqualFunc(c.members, v.Members, func(a, b cluster.Member) bool { return a.ID == b.ID }) {
-		if c.matchingPlan != v.Plan.ID && v.PlannedMembers() {
-			c.matchingPlan = v.Plan.ID
-		}
-		v.AsPlanned = v.Plan.ID != "" && c.matchingPlan == v.Plan.ID
-		return nil
-	}
-	if v.Fleet { // the reports of departed members are deleted, which Wait need not report
-		maps.DeleteFunc(c.reports, func(id string, _ tracking.Report) bool { _, member := v.MemberOf(id); return !member })
-	}
+
 	for _, m := range v.Members {
 		if err := c.readReport(ctx, string(m.ID)); err != nil {
 			return err
@@ -226,16 +283,20 @@ func (c *Reader) readReport(ctx context.Context, id string) error {
 	if _, cached := c.reports[id]; cached {
 		return nil
 	}
+
 	data, rev, err := c.record.c.Store.Load(ctx, tracking.MemberKey(id))
 	if err != nil {
 		return fmt.Errorf("upgrade: read the report of %s: %w", id, err)
 	}
+
+	// There is no need to decode our own write.
 	if id == c.record.c.Self && rev != "" {
 		if written, writtenRev := c.record.writtenReport(); rev == writtenRev {
 			c.reports[id] = written
 			return nil
 		}
 	}
+
 	report, err := tracking.DecodeReport(data)
 	if err == nil {
 		c.reports[id] = report

@@ -15,17 +15,22 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 	key := tracking.MemberKey(r.c.Self)
 	report, rev := r.writtenReport()
 	if rev == "" {
-		data, stored, err := r.c.Store.Load(ctx, key)
+		// This process does not know the stored report, which another process may have written.
+		data, storedRev, err := r.c.Store.Load(ctx, key)
 		if err != nil {
 			return fmt.Errorf("upgrade: read our report: %w", err)
 		}
-		if report, err = tracking.DecodeReport(data); err != nil {
+		report, err = tracking.DecodeReport(data)
+		if err != nil {
 			return err
 		}
-		if rev = stored; r.yieldsToRival(report.Boot, stored) {
-			return fmt.Errorf("upgrade: another process keeps writing the report of %s: two servers have that ID, so change it on one of them", r.c.Self)
+		if r.yieldsToRival(report.Boot, storedRev) {
+			return fmt.Errorf("upgrade: another process keeps writing the report of %s: "+
+				"two servers have that ID, so change it on one of them", r.c.Self)
 		}
+		rev = storedRev
 	}
+
 	if err := edit(&report); err != nil {
 		return err
 	}
@@ -34,6 +39,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 		return err
 	}
 	rev, err = r.c.Store.Swap(ctx, key, rev, data)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -75,17 +81,23 @@ const (
 func (r *Record) yieldsToRival(boot string, rev tracking.Revision) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if boot == "" || boot == r.c.Boot || r.report.Boot != r.c.Boot {
+
+	byOtherProcess := boot != "" && boot != r.c.Boot
+	hasWrittenBefore := r.report.Boot == r.c.Boot
+	if !byOtherProcess || !hasWrittenBefore {
 		return false
 	}
+
 	r.forgetRivals()
 	other := r.rivals[boot]
 	now := time.Now()
 	if rev != other.rev {
 		other.rev = rev
-		other.times = other.times + 1
+		other.times++
 		other.seen = now
 	}
+
+	// The write that starts a pause still goes ahead, so that the rival finds out too.
 	yields := now.Before(other.yieldUntil)
 	if !yields && other.times >= rivalTimes {
 		other.yieldUntil = now.Add(rivalPause)

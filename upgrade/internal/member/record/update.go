@@ -25,6 +25,7 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 		if err != nil {
 			return Unavailable(err)
 		}
+
 		next, err := edit(v)
 		if errors.Is(err, ErrRetry) {
 			continue
@@ -32,7 +33,9 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 		if err != nil || next == nil {
 			return err
 		}
-		if err = r.Swap(ctx, v, *next); errors.Is(err, tracking.ErrConflict) && v.InWaves() {
+
+		err = r.Swap(ctx, v, *next)
+		if errors.Is(err, tracking.ErrConflict) && v.InWaves() {
 			err = r.retryEdit(ctx, v, edit)
 		}
 		if err == nil {
@@ -82,18 +85,25 @@ func (r *Record) Apply(ctx context.Context, v *decide.View, s decide.Step) error
 // tracking.ErrConflict if the run has changed since v. During a wave, Swap backs off before returning that error.
 func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
 	old := v.Run
-	if next.ID != old.ID { // the last chance to keep its result
+
+	// This is the last chance to keep anything of a run that is replaced or removed.
+	replaced := next.ID != old.ID
+	removed := next.Status == tracking.None && old.Status != tracking.None
+	discarded := replaced || removed
+	if replaced {
 		r.AddToHistory(ctx, &old)
 	}
-	if r.c.BeforeReplace != nil && (next.ID != old.ID || next.Status == tracking.None && old.Status != tracking.None) {
+	if discarded && r.c.BeforeReplace != nil {
 		r.c.BeforeReplace(ctx, old)
 	}
+
 	v.CarryAlarm(&next)
 	next.Rev = old.Rev + 1
 	if r.c.Fleet != nil {
 		next.Fleet.Outcomes = decide.NextOutcomes(old, next)
 		extendTrail(&v, &next)
 	}
+
 	if v.Codec == nil {
 		v.Codec = &tracking.RunCodec{}
 	}
@@ -101,6 +111,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	if err != nil {
 		return err
 	}
+
 	began := time.Now()
 	rev, err := r.c.Store.Swap(ctx, tracking.KeyRun, v.Rev, data)
 	if errors.Is(err, tracking.ErrConflict) {
@@ -109,11 +120,13 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	if err != nil {
 		return fmt.Errorf("upgrade: write the run: %w", err)
 	}
+
 	next.Format = tracking.Format
 	r.mu.Lock()
 	r.run = next
 	r.runRev = rev
 	r.mu.Unlock()
+
 	r.logChange(old, next)
 	if r.c.Fleet != nil {
 		r.markSeen(next)
@@ -132,22 +145,32 @@ func (r *Record) Written() (tracking.Run, tracking.Revision) {
 // logChange logs the events that were added to the run between old and next, and any new reason why it waits. These
 // messages are stable: see docs/reference/monitoring.md.
 func (r *Record) logChange(old, next tracking.Run) {
-	if w, was := next.WaitsFor(), old.WaitsFor(); w != nil && w.Reason != reasons.Soaking &&
-		(was == nil || was.Reason != w.Reason || was.Message != w.Message) {
-		r.c.Log.Warn("gate.waiting",
-			"run", next.ID, "gate", w.Gate, "reason", w.Reason, "member", w.Member, "text", w.Message)
+	if waiting := next.WaitsFor(); isNewWait(old.WaitsFor(), waiting) {
+		r.c.Log.Warn("gate.waiting", "run", next.ID, "gate", waiting.Gate,
+			"reason", waiting.Reason, "member", waiting.Member, "text", waiting.Message)
 	}
-	for _, l := range next.Log {
-		if next.ID == old.ID && l.Seq <= old.Lines {
+
+	for _, line := range next.Log {
+		alreadyLogged := next.ID == old.ID && line.Seq <= old.Lines
+		if alreadyLogged {
 			continue
 		}
+
 		log := r.c.Log.Info
-		switch l.Type {
+		switch line.Type {
 		case "run.failed", "fleet.halted", "member.failed", "member.tolerated", decide.LineRolledBack:
 			log = r.c.Log.Error
 		case decide.LineWarning, decide.LineCut:
 			log = r.c.Log.Warn
 		}
-		log(l.Type, "run", next.ID, "seq", l.Seq, "member", l.Member, "text", l.Text)
+		log(line.Type, "run", next.ID, "seq", line.Seq, "member", line.Member, "text", line.Text)
 	}
+}
+
+// isNewWait reports whether now is a wait that deserves a warning, and differs from was. Both may be nil.
+func isNewWait(was, now *tracking.Waiting) bool {
+	if now == nil || now.Reason == reasons.Soaking {
+		return false
+	}
+	return was == nil || was.Reason != now.Reason || was.Message != now.Message
 }
