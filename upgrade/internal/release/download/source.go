@@ -52,8 +52,7 @@ func Open(location, product string, o Options) (*Source, error) {
 	}
 
 	location = plaintext.Value(location)
-	switch scheme, _, hasScheme := strings.Cut(location, "://"); {
-	case IsURL(location):
+	if IsURL(location) {
 		u, err := parseURL(location)
 		if err != nil {
 			return nil, err
@@ -62,11 +61,17 @@ func Open(location, product string, o Options) (*Source, error) {
 			u = u.JoinPath(product + feed.Suffix)
 		}
 		return &Source{url: u, web: newWebClient(u, o)}, nil
-	case hasScheme && scheme != "file":
+	}
+
+	// Anything else is a local path, unless it looks like a mistaken URL.
+	scheme, _, hasScheme := strings.Cut(location, "://")
+	if hasScheme && scheme != "file" {
 		return nil, fmt.Errorf("%.20q is not a supported feed scheme: give an https or http URL, or a directory", scheme)
-	case !hasScheme && credentialsAndHost().MatchString(location):
+	}
+	if !hasScheme && credentialsAndHost().MatchString(location) {
 		return nil, errors.New("the address of the feed has no scheme: begin it with https://")
 	}
+
 	file, err := filepath.Abs(strings.TrimPrefix(location, "file://"))
 	if !strings.HasSuffix(file, feed.Suffix) {
 		file = filepath.Join(file, product+feed.Suffix)
@@ -94,24 +99,32 @@ func (s *Source) String() string {
 // Feed fetches the feed file and returns it with its entity tag. If the tag still equals etag, file is nil. An
 // oversized feed is truncated to a length that feed.Open still rejects as too large. The error is an *api.Refusal.
 func (s *Source) Feed(ctx context.Context, etag string) (file []byte, tag string, err error) {
-	var r *response
-	if s.url == nil {
-		r, err = openFile(s.file, 0)
-	} else {
-		r, err = s.web.get(ctx, s.url, http.Header{"If-None-Match": {etag}, "Cache-Control": {"max-age=0"}})
+	unreachable := func(err error) error {
+		return fetchRefusal(reasons.FeedUnreachable, "the feed", s.String(), err)
 	}
-	if s.age.Store(0); err == nil {
-		defer r.Close()
-		s.age.Store(int64(r.age))
-		if r.unchanged {
-			return nil, etag, nil
-		}
-		file, err = io.ReadAll(io.LimitReader(r, 2*feed.MaxSize))
+
+	var resp *response
+	if s.url == nil {
+		resp, err = openFile(s.file, 0)
+	} else {
+		resp, err = s.web.get(ctx, s.url, http.Header{"If-None-Match": {etag}, "Cache-Control": {"max-age=0"}})
 	}
 	if err != nil {
-		return nil, "", fetchRefusal(reasons.FeedUnreachable, "the feed", s.String(), err)
+		s.age.Store(0)
+		return nil, "", unreachable(err)
 	}
-	return file, r.etag, nil
+	defer resp.Close()
+
+	s.age.Store(int64(resp.age))
+	if resp.unchanged {
+		return nil, etag, nil
+	}
+
+	file, err = io.ReadAll(io.LimitReader(resp, 2*feed.MaxSize))
+	if err != nil {
+		return nil, "", unreachable(err)
+	}
+	return file, resp.etag, nil
 }
 
 // CacheAge returns the Age header of the last response to Feed, which is the time that the response had spent in a
@@ -128,11 +141,15 @@ func (s *Source) Archive(ctx context.Context, a feed.Archive, path string, progr
 		t.open = func(_ context.Context, offset int64) (*response, error) { return openFile(t.from, offset) }
 		return t.saveTo(ctx, path)
 	}
-	beside := s.url.JoinPath("..", a.Path)
-	err := t.fromURL(s.web, beside).saveTo(ctx, path)
-	var no *api.Refusal
-	failed := errors.As(err, &no) && (no.Reason == reasons.WebPage || no.Reason == reasons.DownloadFailed)
-	if failed && a.URL != "" && ctx.Err() == nil {
+
+	besideFeed := s.url.JoinPath("..", a.Path)
+	err := t.fromURL(s.web, besideFeed).saveTo(ctx, path)
+
+	// If the archive is not available there, try the fallback location.
+	var refusal *api.Refusal
+	unavailable := errors.As(err, &refusal) &&
+		(refusal.Reason == reasons.WebPage || refusal.Reason == reasons.DownloadFailed)
+	if unavailable && a.URL != "" && ctx.Err() == nil {
 		u, _ := url.Parse(a.URL) // validated when the feed was parsed
 		return t.fromURL(s.web, u).saveTo(ctx, path)
 	}

@@ -50,7 +50,8 @@ func (t transfer) fromURL(w *webClient, u *url.URL) transfer {
 	t.open = func(ctx context.Context, offset int64) (*response, error) {
 		header := http.Header{"Accept-Encoding": {"identity"}} // compression would invalidate the offsets
 		if offset > 0 {
-			header["Range"], header["If-Range"] = []string{fmt.Sprintf("bytes=%d-", offset)}, []string{etag}
+			header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+			header.Set("If-Range", etag)
 		}
 		r, err := w.get(ctx, u, header)
 		if err == nil && t.digest == "" && !strings.HasPrefix(r.etag, "W/") {
@@ -72,54 +73,86 @@ func (t transfer) saveTo(ctx context.Context, path string) error {
 		return writeRefusal(err)
 	}
 	defer f.Close()
+
 	for {
 		info, err := f.Stat()
 		if err != nil {
 			return writeRefusal(err)
 		}
-		if err := t.fetchWithRetries(ctx, f, info.Size()); err != nil || t.digest == "" {
+		resumed := info.Size() > 0
+		if err := t.fetchWithRetries(ctx, f, info.Size()); err != nil {
 			return err
 		}
-		_, err = io.Copy(io.Discard, sched.Yielding(archive.Verify(io.NewSectionReader(f, 0, t.size+1), t.digest)))
-		if err == nil {
+		if t.digest == "" {
 			return nil
 		}
-		if truncErr := f.Truncate(0); truncErr != nil || !errors.Is(err, archive.ErrDigest) {
-			return writeRefusal(cmp.Or(truncErr, err))
+
+		verified := archive.Verify(io.NewSectionReader(f, 0, t.size+1), t.digest)
+		_, verifyErr := io.Copy(io.Discard, sched.Yielding(verified))
+		if verifyErr == nil {
+			return nil
 		}
-		if info.Size() == 0 { // otherwise start over: a power failure may have corrupted the earlier part
+
+		if err := startOver(f); err != nil {
+			return err
+		}
+		if !errors.Is(verifyErr, archive.ErrDigest) {
+			return writeRefusal(verifyErr)
+		}
+		if !resumed {
 			return t.mismatch("does not match the digest in the feed")
 		}
+		// A power failure may have corrupted the earlier part, so download the whole file once more.
 	}
 }
 
 // fetchWithRetries appends the rest of the file to f, whose current size is have. It retries temporary errors with
 // backoff, and fails after maxStalls consecutive attempts without progress.
-func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) (err error) {
-	for furthest, stalls := have, 0; t.size == 0 || have < t.size; {
-		if have, err = t.fetchOnce(ctx, f, have); err == nil {
-			break
+func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) error {
+	failed := func(err error) *api.Refusal {
+		return fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err)
+	}
+
+	furthest := have
+	stalls := 0
+	for t.size == 0 || have < t.size { // a size of 0 is unknown
+		var err error
+		have, err = t.fetchOnce(ctx, f, have)
+		if err == nil {
+			return nil
 		}
-		if stalls++; have > furthest {
+
+		// A refusal is final: the file is the wrong one, or cannot be written.
+		var refusal *api.Refusal
+		if errors.As(err, &refusal) {
+			return refusal
+		}
+
+		if have > furthest {
 			furthest = have
 			stalls = 0
+		} else {
+			stalls++
 		}
 		pause := backoff.Delay(stalls, firstPause, maxPause)
-		var no *api.Refusal
-		var last *sourceError
-		switch {
-		case errors.As(err, &no):
-			return no
-		case errors.As(err, &last) && last.missing:
-			return missingError{fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err)}
-		case last != nil && !last.retryAt.IsZero():
-			pause = max(pause, time.Until(last.retryAt))
-		case last != nil:
-			// The error is permanent, so do not retry.
-			stalls = maxStalls
+
+		// An error of the source is permanent, unless the source has named a time to retry.
+		var atSource *sourceError
+		if errors.As(err, &atSource) {
+			if atSource.missing {
+				return missingError{failed(err)}
+			}
+			if atSource.retryAt.IsZero() {
+				return failed(err)
+			}
+			pause = max(pause, time.Until(atSource.retryAt))
 		}
-		if stalls >= maxStalls || pause > maxPause || wait.For(ctx, pause) != nil {
-			return fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err)
+
+		if stalls >= maxStalls || pause > maxPause {
+			return failed(err)
+		}
+		if wait.For(ctx, pause) != nil {
+			return failed(err)
 		}
 	}
 	return nil
@@ -133,49 +166,64 @@ func (m missingError) Unwrap() []error { return []error{m.Refusal, os.ErrNotExis
 // fetchOnce makes one request for the bytes from offset have, appends them to f, and returns the new size of f. If the
 // source cannot resume at that offset, fetchOnce empties f.
 func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64, error) {
-	r, err := t.open(ctx, have)
-	if err == nil {
-		defer r.Close()
-		if r.offset != have && r.offset != 0 {
-			err = errRange
-		}
-	}
+	resp, err := t.open(ctx, have)
 	if errors.Is(err, errRange) {
 		return 0, cmp.Or(startOver(f), err)
 	}
 	if err != nil {
 		return have, err
 	}
-	body := bufio.NewReaderSize(r, bufferSize)
-	maxBytes := cmp.Or(t.size, t.limit)
-	if start, _ := body.Peek(512); r.offset == 0 && feed.IsWebPage(start) {
+	defer resp.Close()
+
+	// The source may resume, or send the whole file. Any other part is useless.
+	if resp.offset != have && resp.offset != 0 {
+		return 0, cmp.Or(startOver(f), errRange)
+	}
+
+	body := bufio.NewReaderSize(resp, bufferSize)
+	start, _ := body.Peek(512)
+	if resp.offset == 0 && feed.IsWebPage(start) {
 		return have, feed.WebPage("the file at " + t.from)
 	}
-	if err := t.checkSize(r.size); err != nil {
+	if err := t.checkSize(resp.size); err != nil {
 		return have, err
 	}
-	if r.offset != have {
-		if have, err = 0, startOver(f); err != nil {
+
+	if resp.offset != have {
+		if err := startOver(f); err != nil {
 			return 0, err
 		}
 	}
-	for buf := make([]byte, bufferSize); ; {
-		n, err := body.Read(buf)
-		if have+int64(n) > maxBytes {
-			return 0, cmp.Or(startOver(f), t.checkSize(have+int64(n)))
+	return t.appendBody(ctx, f, body, resp.offset, resp.size)
+}
+
+// appendBody appends body to f, whose current size is have, and returns the new size of f. announced is the size of the
+// whole file according to the source, or -1. If the file turns out to be too large, appendBody empties f.
+func (t transfer) appendBody(ctx context.Context, f *os.File, body io.Reader, have, announced int64) (int64, error) {
+	maxBytes := cmp.Or(t.size, t.limit)
+	buf := make([]byte, bufferSize)
+	for {
+		n, readErr := body.Read(buf)
+		if total := have + int64(n); total > maxBytes {
+			return 0, cmp.Or(startOver(f), t.checkSize(total))
 		}
+
 		if _, err := f.Write(buf[:n]); err != nil {
 			return have, writeRefusal(err)
 		}
 		have += int64(n)
 		t.progress(have)
+
 		switch {
-		case err == io.EOF && have < max(t.size, r.size): // a dropped connection looks like EOF
+		case readErr == io.EOF && have < max(t.size, announced):
+			// A dropped connection looks like EOF.
 			return have, io.ErrUnexpectedEOF
-		case err == io.EOF:
+		case readErr == io.EOF:
 			return have, nil
-		case err != nil || ctx.Err() != nil:
-			return have, cmp.Or(err, context.Cause(ctx))
+		case readErr != nil:
+			return have, readErr
+		case ctx.Err() != nil:
+			return have, context.Cause(ctx)
 		}
 	}
 }
@@ -198,6 +246,7 @@ func (t transfer) checkSize(size int64) error {
 	case t.admit != nil && size > 0:
 		return t.admit(size)
 	case t.size == 0 || size < 0:
+		// One of the two sizes is unknown.
 	case size > t.size:
 		return t.mismatch(fmt.Sprintf("has more than the %d bytes that the feed lists", t.size))
 	case size < t.size:

@@ -2,7 +2,6 @@ package download
 
 import (
 	"bufio"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/tls"
@@ -119,7 +118,16 @@ func (a authorizer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // originOf returns the scheme, host and port of u in a normalized form, for comparisons.
 func originOf(u *url.URL) string {
-	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	port := u.Port()
+	if port == "" {
+		switch u.Scheme {
+		case "http":
+			port = "80"
+		case "https":
+			port = "443"
+		}
+	}
+	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + port
 }
 
 // redactURL formats u without its user information, query and fragment, which may contain secrets.
@@ -130,40 +138,55 @@ func redactURL(u *url.URL) string {
 // get sends a GET request for u with the non-empty values of header. The request is cancelled if no data arrives for
 // idleTimeout. The caller must close the response.
 func (w *webClient) get(ctx context.Context, u *url.URL, header http.Header) (*response, error) {
-	bare := *u
-	bare.User = nil
 	body := &idleTimeoutBody{}
 	body.ctx, body.cancel = context.WithCancelCause(ctx)
 	body.timer = time.AfterFunc(idleTimeout, func() { body.cancel(errIdle) })
-	r, err := http.NewRequestWithContext(body.ctx, http.MethodGet, bare.String(), nil)
-	var resp *http.Response
-	if err == nil {
-		r.Header.Set("User-Agent", "leaderlast")
-		for name := range header {
-			if value := header.Get(name); value != "" {
-				r.Header.Set(name, value)
-			}
-		}
-		resp, err = w.client.Do(r)
-	}
-	if err != nil {
-		err = body.explain(err)
+	fail := func(err error) (*response, error) {
 		body.Close()
 		return nil, err
+	}
+
+	req, err := newGetRequest(body.ctx, u, header)
+	if err != nil {
+		return fail(body.explain(err))
+	}
+	resp, err := w.client.Do(req)
+	if err != nil {
+		return fail(body.explain(err))
 	}
 	body.body = resp.Body
-	got, err := w.parseResponse(r, resp)
-	if err == nil {
-		got.ReadCloser = body
-		if strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
-			err = got.decompress()
+
+	content, err := w.parseResponse(req, resp)
+	if err != nil {
+		return fail(err)
+	}
+	content.ReadCloser = body
+
+	if strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
+		if err := content.decompress(); err != nil {
+			return fail(err)
 		}
 	}
+	return content, nil
+}
+
+// newGetRequest returns a request for u with the non-empty values of header. It leaves out the credentials in u: only
+// the authorizer adds those.
+func newGetRequest(ctx context.Context, u *url.URL, header http.Header) (*http.Request, error) {
+	anonymous := *u
+	anonymous.User = nil
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, anonymous.String(), nil)
 	if err != nil {
-		body.Close()
 		return nil, err
 	}
-	return got, nil
+
+	req.Header.Set("User-Agent", "leaderlast")
+	for name := range header {
+		if value := header.Get(name); value != "" {
+			req.Header.Set(name, value)
+		}
+	}
+	return req, nil
 }
 
 // decompress undoes Content-Encoding: gzip. An object store sends that for a file that was uploaded with it, whatever
@@ -189,41 +212,61 @@ func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*respon
 	if age, err := strconv.ParseUint(resp.Header.Get("Age"), 10, 32); err == nil {
 		got.age = time.Duration(age) * time.Second
 	}
-	f := &sourceError{err: fmt.Errorf("the response is %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))}
-	switch code := resp.StatusCode; {
-	case code == http.StatusOK, code == http.StatusNonAuthoritativeInfo:
+
+	switch resp.StatusCode {
+	case http.StatusOK, http.StatusNonAuthoritativeInfo:
 		return got, nil
-	case code == http.StatusNotModified && r.Header.Get("If-None-Match") != "":
-		got.unchanged = true
-		return got, nil
-	case code == http.StatusPartialContent:
+
+	case http.StatusNotModified:
+		if r.Header.Get("If-None-Match") != "" {
+			got.unchanged = true
+			return got, nil
+		}
+
+	case http.StatusPartialContent:
 		var last int64
 		part := strings.Replace(resp.Header.Get("Content-Range"), "/*", "/-1", 1) // the size may be unknown
 		if _, err := fmt.Sscanf(part, "bytes %d-%d/%d", &got.offset, &last, &got.size); err != nil {
 			return nil, errRange
 		}
 		return got, nil
-	case code == http.StatusRequestedRangeNotSatisfiable:
+
+	case http.StatusRequestedRangeNotSatisfiable:
 		return nil, errRange
-	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		// A bucket returns 403 for a missing file.
-		f.remedy = "check that it exists and that the token is right"
-		f.missing = true
-	case code == http.StatusNotFound, code == http.StatusGone:
-		f.remedy = "make sure that the address is right, and that the file was uploaded"
-		f.missing = true
 	}
-	f.retryAt = retryAt(resp.Header.Get("Retry-After"))
-	if !f.retryAt.IsZero() {
-		f.remedy = "wait: the source has requested a delay"
-		f.missing = false
+	return nil, w.statusError(resp)
+}
+
+// statusError returns the error for a response without content. That is a *sourceError, unless an immediate retry may
+// succeed. If the response asks for a delay, statusError remembers that for its origin.
+func (w *webClient) statusError(resp *http.Response) error {
+	code := resp.StatusCode
+	err := fmt.Errorf("the response is %d %s", code, http.StatusText(code))
+
+	if at := retryAt(resp.Header.Get("Retry-After")); !at.IsZero() {
+		busy := &sourceError{err: err, retryAt: at, remedy: "wait: the source has requested a delay"}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.busy[originOf(resp.Request.URL)] = f
-	} else if resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusRequestTimeout {
-		return nil, f.err
+		w.busy[originOf(resp.Request.URL)] = busy
+		return busy
 	}
-	return nil, f
+
+	temporary := code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout
+	if temporary {
+		return err
+	}
+
+	failure := &sourceError{err: err}
+	switch code {
+	case http.StatusUnauthorized, http.StatusForbidden:
+		// A bucket returns 403 for a missing file.
+		failure.missing = true
+		failure.remedy = "check that it exists and that the token is right"
+	case http.StatusNotFound, http.StatusGone:
+		failure.missing = true
+		failure.remedy = "make sure that the address is right, and that the file was uploaded"
+	}
+	return failure
 }
 
 // errRange means that the source did not return the requested byte range.

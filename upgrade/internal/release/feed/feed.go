@@ -85,7 +85,11 @@ func (a Archive) supports(platform string) bool {
 // For returns the smallest archive that has binaries for all of platforms.
 func (r Release) For(platforms []string) (best Archive, ok bool) {
 	for _, a := range r.Archives {
-		if !slices.ContainsFunc(platforms, func(p string) bool { return !a.supports(p) }) && (!ok || a.Size < best.Size) {
+		lacksPlatform := slices.ContainsFunc(platforms, func(p string) bool { return !a.supports(p) })
+		if lacksPlatform {
+			continue
+		}
+		if !ok || a.Size < best.Size {
 			best = a
 			ok = true
 		}
@@ -131,9 +135,11 @@ func CheckChannel(name string) error {
 // normalize sorts the releases by descending counter and sanitizes their texts. It returns an error for the first
 // invalid or duplicate value.
 func (f *Feed) normalize() error {
-	if !word().MatchString(f.Product) || f.Serial == 0 || f.Serial > maxCounter || f.Expires.IsZero() {
+	validSerial := 0 < f.Serial && f.Serial <= maxCounter
+	if !word().MatchString(f.Product) || !validSerial || f.Expires.IsZero() {
 		return errors.New("its product, serial or expiry is missing or not valid")
 	}
+
 	stable.Sort(f.Releases, func(a, b Release) int { return cmp.Compare(b.Counter, a.Counter) })
 	versions := map[string]bool{}
 	for i := range f.Releases {
@@ -141,8 +147,10 @@ func (f *Feed) normalize() error {
 		if err := r.normalize(); err != nil {
 			return fmt.Errorf("release %.130q: %w", r.Version, err)
 		}
+
 		plain := strings.TrimPrefix(r.Version, "v")
-		if versions[plain] || i > 0 && f.Releases[i-1].Counter == r.Counter {
+		sameCounter := i > 0 && f.Releases[i-1].Counter == r.Counter
+		if versions[plain] || sameCounter {
 			return fmt.Errorf("release %s: another one has the same version or counter", r.Version)
 		}
 		versions[plain] = true
@@ -160,6 +168,7 @@ func (r *Release) normalize() error {
 	case r.RolloutHours < 0 || r.RolloutHours > MaxRollout.Hours():
 		return fmt.Errorf("its rollout takes %v hours", r.RolloutHours)
 	}
+
 	for _, name := range r.Channels {
 		if err := CheckChannel(name); err != nil {
 			return err
@@ -170,9 +179,12 @@ func (r *Release) normalize() error {
 			return err
 		}
 	}
+
 	r.Notes = PlainText(r.Notes)
 	if r.Withdrawn != "" {
-		r.Withdrawn = cmp.Or(strings.Join(strings.Fields(PlainText(r.Withdrawn)), " "), "no reason is given")
+		// The reason must stay non-empty, or the release would no longer be withdrawn.
+		oneLine := strings.Join(strings.Fields(PlainText(r.Withdrawn)), " ")
+		r.Withdrawn = cmp.Or(oneLine, "no reason is given")
 	}
 	return nil
 }
@@ -182,13 +194,22 @@ func (a Archive) check() error {
 	if !path().MatchString(a.Path) || !fs.ValidPath(a.Path) || a.Path == "." {
 		return fmt.Errorf("the path %.80q is not a file in or below the feed's directory", a.Path)
 	}
-	if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http") {
+	if a.URL != "" && !isWebURL(a.URL) {
 		return fmt.Errorf("%.80q is not an http or https URL", a.URL)
 	}
 	if a.Size <= 0 || a.Size > 4<<30 || !a.Digest().Valid() {
 		return fmt.Errorf("size or digest of %s is not valid", a.Path)
 	}
 	return nil
+}
+
+// isWebURL reports whether text is an http or https URL with a host.
+func isWebURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http"
 }
 
 // PlainText returns s without the non-printing characters that could control a terminal or reorder the text. Inner

@@ -34,32 +34,43 @@ type Signed struct {
 
 // Sign encodes f as a feed file, signed by all keys. The error is an *api.Refusal if servers would not accept the feed.
 func Sign(f Feed, keys []archive.PrivateKey) ([]byte, error) {
-	f.Format, f.Releases = Format, append([]Release{}, f.Releases...)
+	f.Format = Format
+	f.Releases = append([]Release{}, f.Releases...) // normalize must not change the caller's releases
 	if err := f.normalize(); err != nil {
 		return nil, invalid("cannot be written: " + err.Error())
 	}
+
 	payload, err := json.MarshalIndent(f, "", "\t")
 	if err != nil {
 		return nil, invalid("cannot be written: " + err.Error())
 	}
 	payload = append(payload, '\n')
+
 	file := slices.Clone(payload)
 	for _, key := range keys {
-		text, err := key.Text("")
-		var private minisign.PrivateKey
-		if err == nil {
-			err = private.UnmarshalText([]byte(strings.TrimSpace(text)))
-		}
+		private, err := minisignKey(key)
 		if err != nil {
 			return nil, fmt.Errorf("sign the feed: %w", err)
 		}
 		comment := fmt.Sprintf("feed of %s, serial %d", f.Product, f.Serial)
 		file = append(file, hashed(payload).SignWithComments(private, comment, "signature by the key "+key.ID())...)
 	}
+
 	if len(file) > MaxSize {
 		return nil, tooLarge()
 	}
 	return file, nil
+}
+
+// minisignKey converts key to the type with which package minisign signs.
+func minisignKey(key archive.PrivateKey) (minisign.PrivateKey, error) {
+	var private minisign.PrivateKey
+	text, err := key.Text("")
+	if err != nil {
+		return private, err
+	}
+	err = private.UnmarshalText([]byte(strings.TrimSpace(text)))
+	return private, err
 }
 
 // hashed returns a minisign.Reader that has hashed b, and is ready to sign it or verify its signature.
@@ -75,76 +86,84 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 	if IsWebPage(file) {
 		return nil, WebPage("the feed")
 	}
+
+	// An editor or an upload may have changed the encoding and the line ends. Undo that before checking signatures.
 	if len(file) > MaxSize+MaxSize/8 { // allow for conversion to CRLF
 		return nil, tooLarge()
 	}
-	s := &Signed{File: append(bytes.TrimRight(bytes.Clone(plaintext.Unix(file)), " \t\n"), '\n')}
-	if len(s.File) > MaxSize {
+	text := bytes.TrimRight(bytes.Clone(plaintext.Unix(file)), " \t\n")
+	signed := &Signed{File: append(text, '\n')}
+	if len(signed.File) > MaxSize {
 		return nil, tooLarge()
 	}
-	if err := s.verify(keys); err != nil {
+
+	if err := signed.verify(keys); err != nil {
 		return nil, err
 	}
+	if err := signed.decode(); err != nil {
+		return nil, err
+	}
+	if product != "" && signed.Product != product {
+		return nil, invalid(fmt.Sprintf("is for %s, not for %s", signed.Product, product))
+	}
+	return signed, nil
+}
+
+// decode parses s.Payload into s.Feed, and validates that.
+func (s *Signed) decode() error {
+	unreadable := func(err error) error { return invalid("cannot be read: " + PlainText(err.Error())) }
+
+	// Read the format first, because the fields of another format may not decode.
 	var head struct {
 		Format int `json:"feed"`
 	}
-	err := json.Unmarshal(s.Payload, &head)
-	if err == nil && head.Format != Format {
-		no := invalid(fmt.Sprintf("has format %d, and this binary reads format %d", head.Format, Format))
-		no.Remedy = "install a newer release manually"
-		return nil, no
+	if err := json.Unmarshal(s.Payload, &head); err != nil {
+		return unreadable(err)
 	}
-	if err == nil {
-		err = json.Unmarshal(s.Payload, &s.Feed)
+	if head.Format != Format {
+		refusal := invalid(fmt.Sprintf("has format %d, and this binary reads format %d", head.Format, Format))
+		refusal.Remedy = "install a newer release manually"
+		return refusal
 	}
-	if err == nil {
-		err = s.normalize()
+
+	if err := json.Unmarshal(s.Payload, &s.Feed); err != nil {
+		return unreadable(err)
 	}
-	switch {
-	case err != nil:
-		return nil, invalid("cannot be read: " + PlainText(err.Error()))
-	case product != "" && s.Product != product:
-		return nil, invalid(fmt.Sprintf("is for %s, not for %s", s.Product, product))
+	if err := s.normalize(); err != nil {
+		return unreadable(err)
 	}
-	return s, nil
+	return nil
 }
 
 // verify splits s.File into payload and signatures, and returns nil if one of keys has signed it. An invalid signature
 // with the ID of a trusted key is an error, even if other signatures are valid.
 func (s *Signed) verify(keys []archive.PublicKey) error {
-	if len(s.File) > 1 && s.File[0] != '{' {
-		return invalid(fmt.Sprintf("is not a feed: it begins with %.20q", s.File))
+	payload, signatures, err := splitSignatures(s.File)
+	if err != nil {
+		return err
 	}
-	end := bytes.Index(s.File, []byte("\n"+signatureStart)) + 1
-	lines := slices.Collect(bytes.Lines(s.File[end:]))
-	if end == 0 || len(lines)%signatureLines != 0 {
-		return cutOff()
-	}
-	if len(lines) > maxSignatures*signatureLines {
-		return invalid(fmt.Sprintf("has more than %d signatures", maxSignatures))
-	}
-	s.Payload = s.File[:end]
+	s.Payload = payload
+
 	trusted := false
-	for block := range slices.Chunk(lines, signatureLines) {
-		text := bytes.Join(block, nil)
+	for _, text := range signatures {
 		var signature minisign.Signature
 		if signature.UnmarshalText(text) != nil {
 			return cutOff()
 		}
 		id := fmt.Sprintf("%016X", signature.KeyID)
 		s.Signers = append(s.Signers, id)
+
 		i := slices.IndexFunc(keys, func(k archive.PublicKey) bool { return k.ID() == id })
 		if i < 0 {
-			continue
+			continue // not a trusted key
 		}
-		var key minisign.PublicKey
-		if key.UnmarshalText([]byte(keys[i].String())) != nil || signature.Algorithm != minisign.HashEdDSA ||
-			!hashed(s.Payload).Verify(key, text) {
+		if signature.Algorithm != minisign.HashEdDSA || !isSignedBy(keys[i], payload, text) {
 			return untrusted("was changed after the key "+id+" signed it",
 				"publish the file as it was written, and change it only with the feed commands")
 		}
 		trusted = true
 	}
+
 	if !trusted {
 		return untrusted("is signed by "+strings.Join(s.Signers, ", ")+", which is not trusted here",
 			"sign it with a trusted key too: feed renew")
@@ -152,11 +171,46 @@ func (s *Signed) verify(keys []archive.PublicKey) error {
 	return nil
 }
 
+// splitSignatures splits a feed file into its JSON payload and the texts of the signatures that follow it.
+func splitSignatures(file []byte) (payload []byte, signatures [][]byte, err error) {
+	if len(file) > 1 && file[0] != '{' {
+		return nil, nil, invalid(fmt.Sprintf("is not a feed: it begins with %.20q", file))
+	}
+
+	lastNewline := bytes.Index(file, []byte("\n"+signatureStart)) // of the payload
+	if lastNewline < 0 {
+		return nil, nil, cutOff()
+	}
+	payload = file[:lastNewline+1]
+
+	lines := slices.Collect(bytes.Lines(file[len(payload):]))
+	if len(lines)%signatureLines != 0 {
+		return nil, nil, cutOff()
+	}
+	if len(lines) > maxSignatures*signatureLines {
+		return nil, nil, invalid(fmt.Sprintf("has more than %d signatures", maxSignatures))
+	}
+	for block := range slices.Chunk(lines, signatureLines) {
+		signatures = append(signatures, bytes.Join(block, nil))
+	}
+	return payload, signatures, nil
+}
+
+// isSignedBy reports whether signature, in the text form of minisign, is a valid signature of payload by key.
+func isSignedBy(key archive.PublicKey, payload, signature []byte) bool {
+	var public minisign.PublicKey
+	if public.UnmarshalText([]byte(key.String())) != nil {
+		return false
+	}
+	return hashed(payload).Verify(public, signature)
+}
+
 // IsWebPage reports whether start, the first bytes of a file, looks like HTML.
 func IsWebPage(start []byte) bool {
 	text := plaintext.Decode(start[:min(len(start), 512)])
 	kind := http.DetectContentType(text)
-	return strings.HasPrefix(kind, "text/html") || strings.HasPrefix(kind, "text/xml") && bytes.Contains(text, []byte("html"))
+	isXHTML := strings.HasPrefix(kind, "text/xml") && bytes.Contains(text, []byte("html"))
+	return strings.HasPrefix(kind, "text/html") || isXHTML
 }
 
 // WebPage returns the error for receiving an HTML page instead of the expected file, which is described by what.

@@ -19,38 +19,64 @@ type Layout struct {
 // Of determines from the file names in an archive which platforms it supports, which files may be the server binary,
 // and which files no server installs. servers are the usual names of the server binary. The plain build of a platform
 // is in bin/OS/ARCH, and its variants, such as fips, are in subdirectories.
-func Of(names, servers []string) (l Layout) {
+func Of(names, servers []string) Layout {
 	names = slices.Sorted(slices.Values(names))
+
+	var layout Layout
 	for _, name := range names {
 		parts := strings.Split(name, "/")
-		if parts[0] != "bin" || len(parts) < 4 {
+		ofPlatform := parts[0] == "bin" && len(parts) >= 4 // bin/OS/ARCH/...
+		if !ofPlatform {
 			if name != archive.ManifestName {
-				l.Unused = append(l.Unused, name)
+				layout.Unused = append(layout.Unused, name)
 			}
 			continue
 		}
-		plain := path.Join(parts[:3]...)
-		isServer := func(name string) bool {
-			return strings.HasPrefix(name, plain+"/") && slices.Contains(servers, strings.TrimSuffix(path.Base(name), ".exe"))
+
+		plainDir := path.Join(parts[:3]...)
+		isServer := mayBeServer(name, plainDir, names, servers)
+		if isServer {
+			layout.Servers = append(layout.Servers, name)
+		} else if !hasNamesake(name, plainDir, names) {
+			// A file named like one of the plain build is not unused: it replaces that one for its variant.
+			layout.Unused = append(layout.Unused, name)
 		}
-		inPlain := slices.Contains(names, plain+"/"+path.Base(name))
-		hasPlain := slices.ContainsFunc(names, func(name string) bool { return path.Dir(name) == plain })
-		// Servers also look for their own file name. If no file has a usual name, any file of the plain build may
-		// therefore be the server binary.
-		if isServer(name) || !slices.ContainsFunc(names, isServer) && (inPlain || !hasPlain) {
-			l.Servers = append(l.Servers, name)
-		} else if !inPlain { // a file named like one of the plain build replaces it for that variant
-			l.Unused = append(l.Unused, name)
-		}
-		if len(parts) == 4 || slices.Contains(l.Servers, name) {
-			l.Platforms = append(l.Platforms, strings.TrimPrefix(path.Dir(name), "bin/"))
+
+		// A subdirectory is a variant only if it has the server binary.
+		inPlainBuild := len(parts) == 4
+		if inPlainBuild || isServer {
+			layout.Platforms = append(layout.Platforms, strings.TrimPrefix(path.Dir(name), "bin/"))
 		}
 	}
-	slices.Sort(l.Platforms)
-	l.Platforms = slices.Compact(l.Platforms)
-	l.Unused = slices.DeleteFunc(l.Unused, func(name string) bool { // a variant's companion files are used
+	slices.Sort(layout.Platforms)
+	layout.Platforms = slices.Compact(layout.Platforms)
+
+	// The variants are known only now. Their companion files are used too.
+	layout.Unused = slices.DeleteFunc(layout.Unused, func(name string) bool {
 		dir, inBin := strings.CutPrefix(path.Dir(name), "bin/")
-		return inBin && slices.Contains(l.Platforms, dir)
+		return inBin && slices.Contains(layout.Platforms, dir)
 	})
-	return l
+	return layout
+}
+
+// mayBeServer reports whether the file name may be the server binary. plainDir is the directory of the plain build of
+// its platform, names are all files of the archive, and servers are the usual names of the server binary.
+func mayBeServer(name, plainDir string, names, servers []string) bool {
+	hasUsualName := func(file string) bool {
+		base := strings.TrimSuffix(path.Base(file), ".exe")
+		return strings.HasPrefix(file, plainDir+"/") && slices.Contains(servers, base)
+	}
+	if slices.ContainsFunc(names, hasUsualName) {
+		return hasUsualName(name)
+	}
+
+	// Servers also look for their own file name. If no file has a usual name, any file of the plain build may
+	// therefore be the server binary.
+	hasPlainBuild := slices.ContainsFunc(names, func(file string) bool { return path.Dir(file) == plainDir })
+	return !hasPlainBuild || hasNamesake(name, plainDir, names)
+}
+
+// hasNamesake reports whether names has a file in plainDir with the same base name as name, which may be name itself.
+func hasNamesake(name, plainDir string, names []string) bool {
+	return slices.Contains(names, plainDir+"/"+path.Base(name))
 }

@@ -49,8 +49,13 @@ func (a artifact) rank() string {
 
 // isIn reports whether the archive or uploaded binary other contains the binary a.
 func (a artifact) isIn(other artifact) bool {
-	return a.Path == other.Path || slices.Contains(other.Extra.Binaries, a.Name) && a.Goos == other.Goos &&
-		a.Goarch == other.Goarch && a.variant() == cmp.Or(other.variant(), a.variant())
+	if a.Path == other.Path {
+		return true
+	}
+
+	samePlatform := a.Goos == other.Goos && a.Goarch == other.Goarch
+	coversVariant := other.variant() == "" || other.variant() == a.variant()
+	return samePlatform && coversVariant && slices.Contains(other.Extra.Binaries, a.Name)
 }
 
 // architectures returns the GOARCH values on which the binary a runs. For a universal binary, it inspects file.
@@ -59,8 +64,9 @@ func (a artifact) architectures(file string) []string {
 		return []string{a.Goarch}
 	}
 	return slices.DeleteFunc([]string{"amd64", "arm64"}, func(arch string) bool {
-		return nil != withFile(file, func(f *os.File, _ int64) error {
+		err := withFile(file, func(f *os.File, _ int64) error {
 			return archive.CheckProgram(f, a.Name, archive.Platform{OS: a.Goos, Arch: arch})
 		})
+		return err != nil
 	})
 }

@@ -12,18 +12,21 @@ import (
 // servers cannot install r. It only warns, since each finding can be intended. It needs only the feed, not the older
 // archives. d is the draft of r, or zero if r is only being promoted.
 func (f *Folder) Compare(r feed.Release, d Draft) {
-	named := platforms(r)
+	// accounted holds the platforms that need no warning, or have had one.
+	accounted := platforms(r)
 	for _, name := range d.Unused { // older publishers listed a directory of assets as a variant
-		named = append(named, strings.TrimPrefix(path.Dir(name), "bin/"))
+		accounted = append(accounted, strings.TrimPrefix(path.Dir(name), "bin/"))
 	}
 	for _, old := range predecessors(f.Feed.Releases, r) {
-		lost := slices.DeleteFunc(platforms(old), func(p string) bool { return slices.Contains(named, p) })
-		if named = append(named, lost...); len(lost) > 0 {
+		lost := slices.DeleteFunc(platforms(old), func(p string) bool { return slices.Contains(accounted, p) })
+		accounted = append(accounted, lost...)
+		if len(lost) > 0 {
 			f.warn("%s has no build for %s, which %s has: those servers stay behind, or get the plain build in place "+
 				"of their variant. If that is not intended, do not upload this feed",
 				r.Version, strings.Join(lost, ", "), old.Version)
 		}
 	}
+
 	if r.Keys != nil {
 		f.compareKeys(r, d)
 	}
@@ -35,39 +38,61 @@ func (f *Folder) Compare(r feed.Release, d Draft) {
 // embedded keys are known. d is the draft of r.
 func (f *Folder) compareKeys(r feed.Release, d Draft) {
 	examined := slices.DeleteFunc(slices.Clone(f.Feed.Releases), func(old feed.Release) bool { return old.Keys == nil })
-	var known []string // the signing keys of the oldest predecessor
+	var knownKeys []string // the signing keys of the oldest predecessor
 	for _, old := range predecessors(examined, r) {
-		lost := func(ids []string) bool { return overlap(old.Keys, ids) && !overlap(r.Keys, ids) }
-		if len(old.Keys) > 0 && (len(r.Keys) == 0 || lost(d.Signers) || d.Embedded != nil && lost(f.keyIDs())) {
+		if f.losesKey(old, r, d) {
 			f.warn("the binary of %s does not have the key that signs it, although %s has the key %s built in: unless "+
 				"servers now get the key from elsewhere, they will refuse every later release and withdrawal. If that is "+
 				"not intended, do not upload this feed", r.Version, old.Version, strings.Join(old.Keys, ", "))
 			return
 		}
-		if known = old.SigningKeys; known == nil { // an older publisher wrote the feed
-			known = slices.Concat(old.Keys, f.signers)
+
+		knownKeys = old.SigningKeys
+		if knownKeys == nil { // an older publisher wrote the feed
+			knownKeys = slices.Concat(old.Keys, f.signers)
 		}
 	}
+
+	// Report each new signing key that the binary does not embed.
+	embedsKeys := len(r.Keys) > 0 || d.HasKey
 	for _, id := range r.SigningKeys {
-		switch {
-		case slices.Contains(r.Keys, id), slices.Contains(known, id):
-		case len(r.Keys) > 0, d.HasKey:
+		if slices.Contains(r.Keys, id) || slices.Contains(knownKeys, id) {
+			continue
+		}
+		if embedsKeys {
 			f.warn("the binary does not have the key %s, which signs this release: servers trust that key only if "+
 				"they get it from elsewhere. If that is not intended, do not upload this feed", id)
-		case d.Embedded != nil:
+		} else if d.Embedded != nil {
 			f.note("the binary has no public key built in: servers must get the key %s from their configuration", id)
 		}
 	}
+}
+
+// losesKey reports whether the binary of old embeds a signing key, and that of r does not. d is the draft of r.
+func (f *Folder) losesKey(old, r feed.Release, d Draft) bool {
+	if len(old.Keys) == 0 {
+		return false
+	}
+	if len(r.Keys) == 0 {
+		return true
+	}
+
+	loses := func(signers []string) bool { return overlap(old.Keys, signers) && !overlap(r.Keys, signers) }
+	losesArchiveKey := loses(d.Signers)
+	losesFeedKey := d.Embedded != nil && loses(f.keyIDs())
+	return losesArchiveKey || losesFeedKey
 }
 
 // predecessors returns the releases that servers run when they are offered r: the last one that is still offered in its
 // channel, and any withdrawn or paused ones since.
 func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) {
 	for _, old := range releases {
-		if old.Counter < r.Counter && old.In(widestChannel(r)) {
-			if all = append(all, old); offered(old) {
-				break
-			}
+		if old.Counter >= r.Counter || !old.In(widestChannel(r)) {
+			continue
+		}
+		all = append(all, old)
+		if offered(old) {
+			break
 		}
 	}
 	return all
@@ -76,27 +101,39 @@ func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) 
 // compareNewer adds a warning or note if the feed has releases with a higher counter than r, because servers that have
 // installed one of them never install r.
 func (f *Folder) compareNewer(r feed.Release) {
-	all, report := f.Feed.Releases, f.note // a newer pre-release is normal
-	var next *feed.Release
-	for i, newer := range slices.Backward(all) {
-		fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widestChannel(newer)) }
-		switch {
-		case newer.Counter <= r.Counter:
-		case newer.Withdrawn != "" && !slices.ContainsFunc(all[:i], fixes):
-			f.warn("servers that have installed the withdrawn %s never install %s, even after a rollback: publish "+
-				"their fix with a version and counter above %[1]s", newer.Version, r.Version)
-		case newer.Withdrawn != "", next != nil && next.In(widestChannel(r)):
-		case newer.In(widestChannel(r)):
-			next = &all[i]
-			report = f.warn
-		case next == nil:
-			next = &all[i]
+	releases := f.Feed.Releases // the highest counter first
+
+	// Find the oldest release after r, and the oldest in the channel of r.
+	var next, nextInChannel *feed.Release
+	for i, newer := range slices.Backward(releases) {
+		if newer.Counter <= r.Counter {
+			continue
+		}
+
+		if newer.Withdrawn != "" {
+			fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widestChannel(newer)) }
+			if !slices.ContainsFunc(releases[:i], fixes) {
+				f.warn("servers that have installed the withdrawn %s never install %s, even after a rollback: publish "+
+					"their fix with a version and counter above %[1]s", newer.Version, r.Version)
+			}
+			continue
+		}
+
+		if next == nil {
+			next = &releases[i]
+		}
+		if nextInChannel == nil && newer.In(widestChannel(r)) {
+			nextInChannel = &releases[i]
 		}
 	}
-	if next != nil {
-		report("%s is a backport. Servers that have installed %s or later never install it. Servers that install it "+
-			"still accept %[2]s, which may lack its fix: publish the fix for the later versions too, and withdraw the "+
-			"affected ones", r.Version, next.Version)
+
+	const backport = "%s is a backport. Servers that have installed %s or later never install it. " +
+		"Servers that install it still accept %[2]s, which may lack its fix: " +
+		"publish the fix for the later versions too, and withdraw the affected ones"
+	if nextInChannel != nil {
+		f.warn(backport, r.Version, nextInChannel.Version)
+	} else if next != nil {
+		f.note(backport, r.Version, next.Version) // a newer pre-release is normal
 	}
 }
 

@@ -51,40 +51,62 @@ type Folder struct {
 
 // Open locks c.Dir, and reads and verifies its feed. With c.New, it starts an empty feed. Errors about the feed are of
 // type *api.Refusal.
-func Open(ctx context.Context, c Config) (_ *Folder, err error) {
+func Open(ctx context.Context, c Config) (*Folder, error) {
 	f := &Folder{c: c}
-	if _, err := os.Stat(f.Path()); errors.Is(err, fs.ErrNotExist) && !c.New {
-		return nil, &api.Refusal{Kind: api.NotFound, Reason: reasons.FeedMissing, Message: "there is no " + f.Path(),
+	_, err := os.Stat(f.Path())
+	if errors.Is(err, fs.ErrNotExist) && !c.New {
+		return nil, &api.Refusal{
+			Kind:    api.NotFound,
+			Reason:  reasons.FeedMissing,
+			Message: "there is no " + f.Path(),
 			Remedy: "if the feed is published, fetch it into that folder first. For the first release, publish with --new; " +
-				"that would replace a published feed, and lose its releases, withdrawals and required releases"}
+				"that would replace a published feed, and lose its releases, withdrawals and required releases",
+		}
 	}
+
 	f.lock, err = lock(c.Dir)
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			f.Close()
-		}
-	}()
-	if _, err := os.Lstat(f.Path()); err != nil && c.New {
-		f.Feed = feed.Feed{Product: c.Product, CounterBase: c.CounterBase}
-		return f, nil
-	}
-	signed, err := readFeed(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
-	if c.New && (err != nil || signed.Find(c.First) == nil || !reflect.DeepEqual(signed.CounterBase, c.CounterBase)) {
-		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.FeedExists, Message: f.Path() + " already exists",
-			Remedy: "omit --new"}
-	}
-	if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedUntrusted {
-		no.Remedy = "if another key of yours has signed it, pass that key with --pub; otherwise restore the file as it was published"
-	}
-	if err != nil {
+	if err := f.load(ctx); err != nil {
+		f.Close()
 		return nil, err
 	}
+	return f, nil
+}
+
+// load reads and verifies the feed of the locked folder. With Config.New, it starts an empty feed if there is none.
+func (f *Folder) load(ctx context.Context) error {
+	c := &f.c
+	if _, err := os.Lstat(f.Path()); err != nil && c.New {
+		f.Feed = feed.Feed{Product: c.Product, CounterBase: c.CounterBase}
+		return nil
+	}
+
+	signed, err := readFeed(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
+	if c.New {
+		// A feed exists already. Accept it only if this repeats the job that has created it.
+		repeated := err == nil && signed.Find(c.First) != nil && reflect.DeepEqual(signed.CounterBase, c.CounterBase)
+		if !repeated {
+			return &api.Refusal{
+				Kind: api.Conflict, Reason: reasons.FeedExists,
+				Message: f.Path() + " already exists",
+				Remedy:  "omit --new",
+			}
+		}
+	}
+	if err != nil {
+		var refusal *api.Refusal
+		if errors.As(err, &refusal) && refusal.Reason == reasons.FeedUntrusted {
+			refusal.Remedy = "if another key of yours has signed it, pass that key with --pub; " +
+				"otherwise restore the file as it was published"
+		}
+		return err
+	}
+
 	f.Feed = signed.Feed
 	f.signers = signed.Signers
-	return f, nil
+	return nil
 }
 
 // readFeed reads the feed at path, and verifies it with keys.
@@ -171,13 +193,16 @@ func (f *Folder) Save() error {
 		}
 	}
 	f.Feed.Serial = max(f.Feed.Serial+1, uint64(now.Unix()))
+
 	file, err := f.signPruned()
-	if err == nil {
-		_, err = feed.Open(file, f.c.Product, f.publicKeys())
-	}
 	if err != nil {
 		return err
 	}
+	// Never write a feed that servers could not open.
+	if _, err := feed.Open(file, f.c.Product, f.publicKeys()); err != nil {
+		return err
+	}
+
 	for _, id := range f.signers {
 		if !slices.Contains(f.keyIDs(), id) {
 			f.warn("the key %s does not sign the feed any more: servers that trust no other key stop following it", id)

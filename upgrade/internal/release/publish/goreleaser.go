@@ -33,63 +33,99 @@ const artifactsName = "artifacts.json"
 // IsDist reports whether dir is an output directory of GoReleaser. artifacts.json is missing if GoReleaser has failed
 // or is still running.
 func IsDist(dir string) bool {
-	has := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
-	return !has("bin") && (has(artifactsName) || has("metadata.json") && has("config.yaml"))
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil
+	}
+
+	if has("bin") {
+		return false
+	}
+	if has(artifactsName) {
+		return true
+	}
+	return has("metadata.json") && has("config.yaml")
 }
 
 // ReadDist finds the binaries that GoReleaser releases in dir, which may have been moved since it was written. servers
 // are the names that the server binary may have, besides that of the project.
-func ReadDist(dir string, servers ...string) (d Dist, err error) {
+func ReadDist(dir string, servers ...string) (Dist, error) {
+	var dist Dist
+
 	var artifacts []artifact
-	if err := readJSON(filepath.Join(dir, artifactsName), &artifacts); errors.Is(err, fs.ErrNotExist) {
-		return d, fmt.Errorf("%w; GoReleaser writes it last, so let that finish first", err)
-	} else if err != nil {
-		return d, err
+	err := readJSON(filepath.Join(dir, artifactsName), &artifacts)
+	if errors.Is(err, fs.ErrNotExist) {
+		return dist, fmt.Errorf("%w; GoReleaser writes it last, so let that finish first", err)
 	}
+	if err != nil {
+		return dist, err
+	}
+
+	// The metadata and the changelog are optional.
 	var metadata struct {
 		Project string `json:"project_name"`
 		Version string
 	}
-	if err := readJSON(filepath.Join(dir, "metadata.json"), &metadata); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return d, err
-	}
-	d.Notes, err = ReadText(filepath.Join(dir, "CHANGELOG.md"))
+	err = readJSON(filepath.Join(dir, "metadata.json"), &metadata)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return d, err
+		return dist, err
 	}
-	d.Project = metadata.Project
-	d.Version = metadata.Version
-	binaries := d.releasedBinaries(artifacts, append(servers, d.Project))
+	dist.Notes, err = ReadText(filepath.Join(dir, "CHANGELOG.md"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return dist, err
+	}
+	dist.Project = metadata.Project
+	dist.Version = metadata.Version
+
+	binaries := dist.releasedBinaries(artifacts, append(servers, dist.Project))
+	if err := dist.addBinaries(dir, binaries); err != nil {
+		return dist, err
+	}
+	if len(dist.Files) == 0 {
+		return dist, fmt.Errorf("%s lists no binary: check that .goreleaser.yaml has a build",
+			filepath.Join(dir, artifactsName))
+	}
+	return dist, nil
+}
+
+// addBinaries locates binaries in dir, and adds them to d.Files under their names in the archive. The most portable
+// build of each platform becomes its plain build, and the others become variants in subdirectories.
+func (d *Dist) addBinaries(dir string, binaries []artifact) error {
 	stable.Sort(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
-	plain, taken := map[string]string{}, map[string]string{} // variants by platform; paths by name in the archive
-	for _, a := range binaries {
-		file, err := locate(dir, a.Path)
+
+	plainVariant := map[string]string{} // by the folder of a platform
+	packedFile := map[string]string{}   // by name in the archive
+	for _, binary := range binaries {
+		file, err := locate(dir, binary.Path)
 		if err != nil {
-			return d, err
+			return err
 		}
-		for _, arch := range a.architectures(file) {
-			folder := path.Join("bin", a.Goos, arch)
-			if _, ok := plain[folder]; !ok {
-				plain[folder] = a.variant()
-			} else if plain[folder] != a.variant() && a.Goarch != universal {
-				folder += "/" + a.variant()
+		isUniversal := binary.Goarch == universal // it only fills in for missing builds
+
+		for _, arch := range binary.architectures(file) {
+			folder := path.Join("bin", binary.Goos, arch)
+			if plain, chosen := plainVariant[folder]; !chosen {
+				plainVariant[folder] = binary.variant()
+			} else if plain != binary.variant() && !isUniversal {
+				folder += "/" + binary.variant()
 			}
-			switch name := folder + "/" + a.binary() + a.Extra.Ext; {
-			case taken[name] == "":
-				taken[name], d.Files = file, append(d.Files, archive.PackFile{Name: name, Path: file})
-			case taken[name] != file && a.Goarch != universal: // with the format binary, a file is listed twice
-				return d, fmt.Errorf("%s and %s would both be %s: give the builds different names, or name the files as NAME=FILE",
-					taken[name], file, name)
+
+			name := folder + "/" + binary.binary() + binary.Extra.Ext
+			other := packedFile[name]
+			if other == "" {
+				packedFile[name] = file
+				d.Files = append(d.Files, archive.PackFile{Name: name, Path: file})
+			} else if other != file && !isUniversal { // with the format binary, a file is listed twice
+				return fmt.Errorf("%s and %s would both be %s: "+
+					"give the builds different names, or name the files as NAME=FILE", other, file, name)
 			}
 		}
+
 		if !slices.ContainsFunc(d.Files, func(f archive.PackFile) bool { return f.Path == file }) {
-			d.leaveOut(a, "not needed for any single platform")
+			d.leaveOut(binary, "not needed for any single platform")
 		}
 	}
-	if len(d.Files) == 0 {
-		return d, fmt.Errorf("%s lists no binary: check that .goreleaser.yaml has a build", filepath.Join(dir, artifactsName))
-	}
-	return d, nil
+	return nil
 }
 
 // releasedBinaries returns the binaries that GoReleaser puts into an archive or uploads as they are. If it has made no
@@ -98,16 +134,21 @@ func (d *Dist) releasedBinaries(all []artifact, servers []string) (binaries []ar
 	archives := slices.DeleteFunc(slices.Clone(all), func(a artifact) bool {
 		return len(a.Extra.Binaries) == 0 && a.Extra.Format != "binary"
 	})
-	serverShips := slices.ContainsFunc(all, func(a artifact) bool {
-		return slices.Contains(servers, a.binary()) && slices.ContainsFunc(archives, a.isIn)
-	})
+	isServer := func(a artifact) bool { return slices.Contains(servers, a.binary()) }
+	isArchived := func(a artifact) bool { return slices.ContainsFunc(archives, a.isIn) }
+	serverIsArchived := slices.ContainsFunc(all, func(a artifact) bool { return isServer(a) && isArchived(a) })
+
 	for _, a := range all {
+		if a.Type != "Binary" {
+			continue
+		}
 		switch {
-		case a.Type != "Binary":
 		case a.Goos == "" || a.Goarch == "" || a.Goarch == "wasm":
 			d.leaveOut(a, "not built for a single platform")
-		case len(archives) == 0, slices.ContainsFunc(archives, a.isIn),
-			!serverShips && slices.Contains(servers, a.binary()):
+		case len(archives) == 0 || isArchived(a):
+			binaries = append(binaries, a)
+		case isServer(a) && !serverIsArchived:
+			// The server is shipped only in packages or images.
 			binaries = append(binaries, a)
 		default:
 			d.leaveOut(a, "in none of GoReleaser's archives")

@@ -28,48 +28,74 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 		return nil, err
 	}
 	signed, err := feed.Open(file, c.Product, c.Trusted)
-	if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedUntrusted {
-		no.Remedy = "pass the maintainer's published key with --pub"
-	}
 	if err != nil {
+		var refusal *api.Refusal
+		if errors.As(err, &refusal) && refusal.Reason == reasons.FeedUntrusted {
+			refusal.Remedy = "pass the maintainer's published key with --pub"
+		}
 		return nil, err
 	}
+
 	f := &Folder{Feed: signed.Feed, c: c}
 	f.lock, err = lock(c.Dir)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
+	// Never replace the mirrored feed with an older one.
 	if existing, err := readFeed(ctx, f.Path(), c.Product, c.Trusted); err == nil {
 		if err := signed.Follows(existing, f.Path()); err != nil {
 			return nil, err
 		}
 	}
-	for i, r := range signed.Releases {
-		stable := func(r feed.Release) bool { return r.In(feed.Stable) && offered(r) }
-		old := i > 0 && i != slices.IndexFunc(signed.Releases, stable)
-		for _, a := range r.Archives {
-			if r.Withdrawn != "" || f.hasArchive(a) {
+
+	// The archives come first, so that the new feed never lists one that is still to be copied.
+	if err := f.mirrorArchives(ctx, source, fetching); err != nil {
+		return nil, err
+	}
+	if refusal := signed.Expired(time.Now()); refusal != nil {
+		f.warn("%s", refusal.Message)
+	}
+	return f, durable.WriteFile(f.Path(), signed.File, 0o644)
+}
+
+// mirrorArchives fetches the archives of f.Feed that the folder lacks, except withdrawn ones. It calls fetching with
+// the path of each.
+func (f *Folder) mirrorArchives(ctx context.Context, source *download.Source, fetching func(path string)) error {
+	offeredAsStable := func(r feed.Release) bool { return r.In(feed.Stable) && offered(r) }
+	newestStable := slices.IndexFunc(f.Feed.Releases, offeredAsStable)
+
+	for i, release := range f.Feed.Releases {
+		if release.Withdrawn != "" {
+			continue
+		}
+		isNewest := i == 0 || i == newestStable
+
+		for _, a := range release.Archives {
+			if f.hasArchive(a) {
 				continue
 			}
 			fetching(a.Path)
-			switch err := f.fetch(ctx, source, a); {
-			case err == nil:
+			err := f.fetch(ctx, source, a)
+			if err == nil {
 				f.Fetched = append(f.Fetched, a.Path)
-			case !old || !missingAtSource(source, a, err):
-				return nil, err
-			case r.Required:
+				continue
+			}
+
+			// Only the archives of older releases may be missing.
+			if isNewest || !missingAtSource(source, a, err) {
+				return err
+			}
+			if release.Required {
 				f.warn("%s is missing at the source, and %s is required: older servers cannot update from this "+
-					"mirror until the maintainer restores it", a.Path, r.Version)
-			default:
+					"mirror until the maintainer restores it", a.Path, release.Version)
+			} else {
 				f.warn("%s is missing at the source, so it cannot be installed from this mirror", a.Path)
 			}
 		}
 	}
-	if no := signed.Expired(time.Now()); no != nil {
-		f.warn("%s", no.Message)
-	}
-	return f, durable.WriteFile(f.Path(), signed.File, 0o644)
+	return nil
 }
 
 // missingAtSource reports whether err, from fetching a, means that source does not have it.
@@ -77,16 +103,20 @@ func missingAtSource(source *download.Source, a feed.Archive, err error) bool {
 	if where := source.String(); !download.IsURL(where) {
 		_, err = os.Stat(filepath.Join(filepath.Dir(where), filepath.FromSlash(a.Path)))
 	}
-	var no *api.Refusal
-	return errors.Is(err, os.ErrNotExist) || errors.As(err, &no) && no.Reason == reasons.WebPage
+	if errors.Is(err, os.ErrNotExist) {
+		return true
+	}
+	var refusal *api.Refusal
+	return errors.As(err, &refusal) && refusal.Reason == reasons.WebPage
 }
 
 // hasArchive reports whether the folder contains a with the right digest.
 func (f *Folder) hasArchive(a feed.Archive) bool {
-	return nil == withFile(filepath.Join(f.c.Dir, filepath.FromSlash(a.Path)), func(file *os.File, _ int64) error {
+	err := withFile(filepath.Join(f.c.Dir, filepath.FromSlash(a.Path)), func(file *os.File, _ int64) error {
 		_, err := io.Copy(io.Discard, archive.Verify(file, a.Digest()))
 		return err
 	})
+	return err == nil
 }
 
 // fetch downloads a from source into the folder. After an error it keeps the partial file, so that the next call

@@ -35,32 +35,64 @@ func (f *Folder) signPruned() ([]byte, error) {
 	}
 }
 
-// prune shrinks an oversized feed by one item, and describes that item. Old release notes go first, then pre-releases
-// and the archives of withdrawn releases, then releases with a newer patch, then other old releases. It returns "" if
-// nothing may be removed.
+// A prunePass is one search for something that a full feed can do without. The passes are tried in this order.
+type prunePass int
+
+const (
+	pruneOldNotes     prunePass = iota // the notes of releases that are not current
+	prunePrereleases                   // pre-releases, and the archives of withdrawn releases
+	prunePatched                       // releases with a newer patch
+	pruneOldReleases                   // all other releases that are not current
+	pruneCurrentNotes                  // the remaining notes
+)
+
+// prune shrinks an oversized feed by one item, and describes that item. It returns "" if nothing may be removed.
 func (f *Folder) prune() string {
-	const notes, prereleases, patched, others, remainingNotes = 0, 1, 2, 3, 4 // the passes
-	all := f.Feed.Releases
-	for pass := notes; pass <= remainingNotes; pass++ {
-		for i := len(all) - 1; i >= keptReleases; i-- {
-			r := &all[i]
-			newer := all[:i]
-			current := r.Version == f.added || r.Withdrawn == "" && newestInChannel(*r, newer)
-			switch {
-			case r.Notes != "" && (!current || pass == remainingNotes):
-				r.Notes = ""
-				return "the notes of " + r.Version
-			case pass == notes, current:
-			case r.Withdrawn != "" && len(r.Archives) > 0: // its entry stays, to alert servers that run it
-				r.Archives = nil
-				return "the archives of the withdrawn " + r.Version
-			case r.Withdrawn != "", r.Required:
-			case !r.In(feed.Stable), pass == patched && superseded(*r, newer), pass == others:
-				dropped := "the release " + r.Version
-				f.Feed.Releases = slices.Delete(all, i, i+1)
-				return dropped
+	for pass := pruneOldNotes; pass <= pruneCurrentNotes; pass++ {
+		for i := len(f.Feed.Releases) - 1; i >= keptReleases; i-- { // the oldest first
+			if removed := f.pruneRelease(i, pass); removed != "" {
+				return removed
 			}
 		}
+	}
+	return ""
+}
+
+// pruneRelease removes what pass allows from the release with index i, or that whole release. It describes what it has
+// removed, or returns "".
+func (f *Folder) pruneRelease(i int, pass prunePass) string {
+	release := &f.Feed.Releases[i]
+	newer := f.Feed.Releases[:i]
+	stillNeeded := release.Withdrawn == "" && newestInChannel(*release, newer)
+	current := stillNeeded || release.Version == f.added
+
+	mayDropNotes := !current || pass == pruneCurrentNotes
+	if release.Notes != "" && mayDropNotes {
+		release.Notes = ""
+		return "the notes of " + release.Version
+	}
+	if current || pass == pruneOldNotes {
+		return ""
+	}
+
+	// The entry of a withdrawn release stays, to alert servers that run it.
+	if release.Withdrawn != "" {
+		if len(release.Archives) == 0 {
+			return ""
+		}
+		release.Archives = nil
+		return "the archives of the withdrawn " + release.Version
+	}
+	if release.Required {
+		return ""
+	}
+
+	isPrerelease := !release.In(feed.Stable)
+	isPatched := pass == prunePatched && superseded(*release, newer)
+	if isPrerelease || isPatched || pass == pruneOldReleases {
+		removed := "the release " + release.Version
+		f.Feed.Releases = slices.Delete(f.Feed.Releases, i, i+1)
+		return removed
 	}
 	return ""
 }

@@ -50,22 +50,25 @@ type Draft struct {
 // Add writes the archives of d, and adds the release to the feed, which Save then writes. If the feed already has the
 // release with identical archives, Add only updates its notes and URLs.
 func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool, err error) {
-	m := &d.Manifest
-	old := f.Feed.Find(m.Version)
-	if old != nil {
-		m.Version = old.Version // which may differ by a leading v
+	manifest := &d.Manifest
+	published := f.Feed.Find(manifest.Version)
+	if published != nil {
+		manifest.Version = published.Version // which may differ by a leading v
 	}
-	m.Counter, err = f.Counter(m.Version, m.Counter)
+	manifest.Counter, err = f.Counter(manifest.Version, manifest.Counter)
 	if err != nil {
 		return r, false, err
 	}
 	r = feed.Release{
-		Version: m.Version, Counter: m.Counter, Published: time.Now().UTC().Truncate(time.Second), Notes: f.cleanNotes(d.Notes),
-		Channels: []string{cmp.Or(d.Channel, feed.Stable)}, RolloutHours: d.Rollout.Hours(),
+		Version:      manifest.Version,
+		Counter:      manifest.Counter,
+		Published:    time.Now().UTC().Truncate(time.Second),
+		Notes:        f.cleanNotes(d.Notes),
+		Channels:     []string{d.channel()},
+		RolloutHours: d.Rollout.Hours(),
 	}
-	if d.Channel == "" && version.Prerelease(m.Version) {
-		r.Channels = []string{"beta"}
-	}
+
+	// Build in a temporary directory, so that a different build never overwrites a published archive.
 	work, err := os.MkdirTemp(f.c.Dir, ".publish-")
 	if err != nil {
 		return r, false, err
@@ -75,36 +78,71 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	if err != nil {
 		return r, false, err
 	}
-	same := func(a, b feed.Archive) bool { return a.Path == b.Path && a.SHA256 == b.SHA256 }
-	if old != nil && !slices.EqualFunc(old.Archives, r.Archives, same) {
-		return r, false, &api.Refusal{Kind: api.Conflict, Reason: reasons.ReleaseExists,
-			Message: old.Version + " is already published, with different binaries or signatures",
-			Remedy: "publish this build as a new version, and if the published one is bad: " +
-				"feed withdraw. A rebuild is identical only if its ldflags contain no date"}
+	if published != nil {
+		if err := requireSameArchives(published, r.Archives); err != nil {
+			return r, false, err
+		}
 	}
 	for _, a := range r.Archives {
 		if err := f.place(filepath.Join(work, path.Base(a.Path)), a); err != nil {
 			return r, false, err
 		}
 	}
-	if old != nil {
-		if d.Channel != "" && !slices.Contains(old.Channels, d.Channel) ||
-			r.RolloutHours != 0 && r.RolloutHours != old.RolloutHours {
-			f.warn("channel and rollout of a published release stay as they are: feed promote changes them")
-		}
-		changed = updateNotesAndURLs(old, r)
-		return *old, changed, nil
+
+	if published == nil {
+		f.insert(&r, d)
+		return r, true, nil
 	}
-	known := func(other feed.Release) bool { return slices.Contains(other.Channels, d.Channel) }
-	if !slices.Contains([]string{"", feed.Stable, "beta"}, d.Channel) && !slices.ContainsFunc(f.Feed.Releases, known) {
+
+	otherChannel := d.Channel != "" && !slices.Contains(published.Channels, d.Channel)
+	otherRollout := r.RolloutHours != 0 && r.RolloutHours != published.RolloutHours
+	if otherChannel || otherRollout {
+		f.warn("channel and rollout of a published release stay as they are: feed promote changes them")
+	}
+	changed = updateNotesAndURLs(published, r)
+	return *published, changed, nil
+}
+
+// channel returns the channel in which d is published.
+func (d *Draft) channel() string {
+	switch {
+	case d.Channel != "":
+		return d.Channel
+	case version.Prerelease(d.Manifest.Version):
+		return "beta"
+	default:
+		return feed.Stable
+	}
+}
+
+// requireSameArchives returns a refusal unless rebuilt are the archives that were published before.
+func requireSameArchives(published *feed.Release, rebuilt []feed.Archive) error {
+	same := func(a, b feed.Archive) bool { return a.Path == b.Path && a.SHA256 == b.SHA256 }
+	if slices.EqualFunc(published.Archives, rebuilt, same) {
+		return nil
+	}
+	return &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.ReleaseExists,
+		Message: published.Version + " is already published, with different binaries or signatures",
+		Remedy: "publish this build as a new version, and if the published one is bad: " +
+			"feed withdraw. A rebuild is identical only if its ldflags contain no date",
+	}
+}
+
+// insert adds the new release r, whose draft is d, to the feed, and warns about likely mistakes.
+func (f *Folder) insert(r *feed.Release, d Draft) {
+	usualChannel := d.Channel == "" || d.Channel == feed.Stable || d.Channel == "beta"
+	usesChannel := func(other feed.Release) bool { return slices.Contains(other.Channels, d.Channel) }
+	if !usualChannel && !slices.ContainsFunc(f.Feed.Releases, usesChannel) {
 		f.warn("the channel %s is new: only servers that name it in their policy see this release", d.Channel)
 	}
-	f.recordKeys(&r, d)
-	f.Compare(r, d)
-	f.Feed.Releases = append(f.Feed.Releases, r)
+	f.recordKeys(r, d)
+	f.Compare(*r, d)
+
+	f.Feed.Releases = append(f.Feed.Releases, *r)
 	f.added = r.Version
 	stable.Sort(f.Feed.Releases, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
-	return r, true, nil
 }
 
 // updateNotesAndURLs copies the non-empty notes and archive URLs of r to old, and reports whether old changed.
@@ -124,7 +162,8 @@ func updateNotesAndURLs(old *feed.Release, r feed.Release) (changed bool) {
 
 // cleanNotes removes control characters from release notes, and truncates them to maxNotes with a warning.
 func (f *Folder) cleanNotes(text string) string {
-	if text = feed.PlainText(plaintext.StripEscapes(text)); len(text) <= maxNotes {
+	text = feed.PlainText(plaintext.StripEscapes(text))
+	if len(text) <= maxNotes {
 		return text
 	}
 	f.warn("the notes are truncated to %d KiB", maxNotes>>10)
@@ -138,30 +177,36 @@ func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Ar
 	// Static hosts disagree about other characters in a path, such as the plus sign.
 	safe := strings.NewReplacer("+", "_", "/", "_", "~", "_", ":", "_")
 	dir := safe.Replace(d.Manifest.Version)
-	add := func(suffix string, write func(path string) error) error {
-		name := safe.Replace(d.Manifest.Product) + "-" + dir + "-" + suffix
-		if err := cmp.Or(context.Cause(ctx), write(filepath.Join(work, name))); err != nil {
+	prefix := safe.Replace(d.Manifest.Product) + "-" + dir + "-"
+
+	// add has write create the archive name, and appends its feed entry to all.
+	add := func(name string, write func(path string) error) error {
+		file := filepath.Join(work, name)
+		if err := cmp.Or(context.Cause(ctx), write(file)); err != nil {
 			return err
 		}
-		a, err := f.describe(filepath.Join(work, name), d.Servers)
-		a.Path = dir + "/" + name
+
+		entry, err := f.describe(file, d.Servers)
+		entry.Path = dir + "/" + name
 		if d.ArchiveURL != "" {
-			a.URL = strings.TrimRight(d.ArchiveURL, "/") + "/" + name
+			entry.URL = strings.TrimRight(d.ArchiveURL, "/") + "/" + name
 		}
-		all = append(all, a)
+		all = append(all, entry)
 		return err
 	}
+
 	if d.Archive != "" {
-		err := add("all"+extension(d.Archive), func(to string) error { return f.copySigned(to, d.Archive) })
+		err := add(prefix+"all"+extension(d.Archive), func(to string) error { return f.copySigned(to, d.Archive) })
 		return all, err
 	}
+
 	builds := byPlatform(d.Files)
 	if len(builds) != 1 {
 		builds = append(builds, build{"all", d.Files})
 	}
 	for _, b := range builds {
 		config := archive.PackConfig{Manifest: d.Manifest, Files: b.files}
-		if err := add(b.name+".zip", func(to string) error { return f.pack(to, config) }); err != nil {
+		if err := add(prefix+b.name+".zip", func(to string) error { return f.pack(to, config) }); err != nil {
 			return nil, err
 		}
 	}
@@ -191,11 +236,14 @@ func byPlatform(files []archive.PackFile) (builds []build) {
 		}
 		return ""
 	}
-	for _, f := range files {
-		if name := platform(f); name != "" && !slices.ContainsFunc(builds, func(b build) bool { return b.name == name }) {
-			own := slices.DeleteFunc(slices.Clone(files), func(f archive.PackFile) bool { return platform(f) != "" && platform(f) != name })
-			builds = append(builds, build{name, own})
+
+	for _, file := range files {
+		name := platform(file)
+		if name == "" || slices.ContainsFunc(builds, func(b build) bool { return b.name == name }) {
+			continue
 		}
+		ofOtherPlatform := func(f archive.PackFile) bool { return platform(f) != "" && platform(f) != name }
+		builds = append(builds, build{name, slices.DeleteFunc(slices.Clone(files), ofOtherPlatform)})
 	}
 	stable.Sort(builds, func(a, b build) int { return strings.Compare(a.name, b.name) })
 	return builds
@@ -203,18 +251,28 @@ func byPlatform(files []archive.PackFile) (builds []build) {
 
 // pack writes the archive of c, signed by every key.
 func (f *Folder) pack(to string, c archive.PackConfig) error {
-	err := create(to, func(w io.Writer) error { _, err := archive.Pack(w, c); return err })
+	err := create(to, func(w io.Writer) error {
+		_, err := archive.Pack(w, c)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	// Each key signs a copy, which then replaces the archive.
+	signed := to + ".signed"
 	for _, key := range f.c.Keys {
-		if err == nil {
-			err = withFile(to, func(src *os.File, size int64) error {
-				return create(to+".signed", func(w io.Writer) error { return archive.Sign(w, src, size, key, "") })
-			})
+		err := withFile(to, func(src *os.File, size int64) error {
+			return create(signed, func(w io.Writer) error { return archive.Sign(w, src, size, key, "") })
+		})
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			err = os.Rename(to+".signed", to)
+		if err := os.Rename(signed, to); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // copySigned copies a signed archive, after verifying that its files match its checksums.
@@ -240,11 +298,14 @@ func (f *Folder) describe(path string, servers []string) (a feed.Archive, err er
 				Remedy: "sign it first: a feed has signed archives only"}
 		}
 		a.Platforms = filekind.Of(slices.Collect(maps.Keys(head.Sizes)), servers).Platforms
-		h := sha256.New()
-		_, err = io.Copy(h, io.NewSectionReader(src, 0, size))
-		a.Size, a.SHA256 = size, hex.EncodeToString(h.Sum(nil))
+
+		hash := sha256.New()
+		_, err = io.Copy(hash, io.NewSectionReader(src, 0, size))
+		a.Size = size
+		a.SHA256 = hex.EncodeToString(hash.Sum(nil))
 		return err
 	})
+
 	if a.Size > archive.DefaultMaxSize {
 		f.warn("%s has %s: servers accept it only if their MaxArchive is raised", filepath.Base(path), humanize.Bytes(a.Size))
 	}

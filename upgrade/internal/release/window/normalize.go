@@ -22,28 +22,45 @@ var (
 func Normalize(text string) string {
 	words := strings.Fields(gap().ReplaceAllString(plaintext.Value(text), "$1$2$3$4"))
 	for i, word := range words {
-		from, to, isRange := strings.Cut(strings.ReplaceAll(word, "..", "-"), "-")
-		start, isTime := parseClock(from)
-		end, hasEnd := parseClock(strings.Replace(to, "24:00", "00:00", 1))
-		length, isLength := humanize.ParseSpan(word)
-		switch zone := offset().FindStringSubmatch(word); {
-		case isTime && !isRange:
-			words[i] = start.Format("15:04")
-		case isTime && hasEnd && !ambiguous(from, to) && !ambiguous(to, from):
-			// A range becomes a start and a length. It may cross midnight, and equal times mean 24 hours.
-			words[i] = start.Format("15:04 ") + lengthText((end.Sub(start)+day-1)%day+1)
-		case isLength && strings.ContainsAny(word, "dw"):
-			words[i] = lengthText(length)
-		case zone != nil:
-			words[i] = "UTC"
-			if hours, _ := strconv.Atoi(zone[1]); hours != 0 {
-				words[i] = fmt.Sprintf("Etc/GMT%+d", -hours) // these zones have the opposite sign
-			}
-		default:
-			words[i] = strings.ReplaceAll(word, "..", "-")
-		}
+		words[i] = normalizeWord(word)
 	}
 	return strings.Join(words, " ")
+}
+
+// normalizeWord rewrites one word of a window. A range of times becomes two words.
+func normalizeWord(word string) string {
+	dashed := strings.ReplaceAll(word, "..", "-")
+
+	// A time of day, or a range of times.
+	from, to, isRange := strings.Cut(dashed, "-")
+	if start, isTime := parseClock(from); isTime {
+		if !isRange {
+			return start.Format("15:04")
+		}
+		end, hasEnd := parseClock(strings.Replace(to, "24:00", "00:00", 1))
+		if hasEnd && !ambiguous(from, to) && !ambiguous(to, from) {
+			length := end.Sub(start)
+			if length <= 0 {
+				length += day // the range crosses midnight, and equal times mean 24 hours
+			}
+			return start.Format("15:04") + " " + lengthText(length)
+		}
+	}
+
+	// A length in days or weeks.
+	if length, isLength := humanize.ParseSpan(word); isLength && strings.ContainsAny(word, "dw") {
+		return lengthText(length)
+	}
+
+	// UTC, perhaps with an offset.
+	if zone := offset().FindStringSubmatch(word); zone != nil {
+		hours, _ := strconv.Atoi(zone[1])
+		if hours == 0 {
+			return "UTC"
+		}
+		return fmt.Sprintf("Etc/GMT%+d", -hours) // these zones have the opposite sign
+	}
+	return dashed
 }
 
 // ambiguous reports whether clock could be am or pm, because only the other end of its range has that suffix, as in

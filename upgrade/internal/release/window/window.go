@@ -51,33 +51,44 @@ func parse(words []string) (w Window, err error) {
 	if len(words) < 2 || len(words) > 3 {
 		return w, errors.New(example)
 	}
+
 	w.days, err = parseDays(days)
 	if err != nil {
 		return w, err
 	}
+
 	clock, err := time.Parse("15:04", words[0])
 	if err != nil {
 		return w, fmt.Errorf("%q is not a time from 00:00 to 23:59; %s", words[0], example)
 	}
 	w.start = time.Duration(clock.Hour())*time.Hour + time.Duration(clock.Minute())*time.Minute
+
 	w.length, err = time.ParseDuration(words[1])
 	if err != nil || w.length < time.Minute || w.length > maxLength {
 		return w, fmt.Errorf("%q is not a duration from 1m to 168h; %s", words[1], example)
 	}
-	if len(words) == 2 {
-		w.zone = time.UTC
-		return w, nil
+
+	w.zone = time.UTC
+	if len(words) == 3 {
+		w.zone, err = parseZone(words[2])
 	}
+	return w, err
+}
+
+// parseZone returns the time zone with the given name, which must mean the same on every member.
+func parseZone(name string) (*time.Location, error) {
 	// Members may be in different zones, so Local would mean another window with each leader.
-	if name := path.Base(words[2]); strings.EqualFold(name, "Local") || strings.EqualFold(name, "localtime") {
-		return w, fmt.Errorf("the time zone %q can differ between members: use one such as Europe/Berlin", words[2])
+	base := path.Base(name)
+	if strings.EqualFold(base, "Local") || strings.EqualFold(base, "localtime") {
+		return nil, fmt.Errorf("the time zone %q can differ between members: use one such as Europe/Berlin", name)
 	}
-	w.zone, err = time.LoadLocation(words[2])
+
+	zone, err := time.LoadLocation(name)
 	if err != nil {
-		return w, fmt.Errorf("the time zone %q is not known here: use one such as Europe/Berlin; "+
-			"a binary on a machine without zone files has to import time/tzdata", words[2])
+		return nil, fmt.Errorf("the time zone %q is not known here: use one such as Europe/Berlin; "+
+			"a binary on a machine without zone files has to import time/tzdata", name)
 	}
-	return w, nil
+	return zone, nil
 }
 
 // parseDays parses "daily" or a list such as Mon-Thu,Sat into a set indexed by time.Weekday. A range may wrap around
@@ -96,9 +107,11 @@ func parseDays(list string) (days [7]bool, err error) {
 		if from < 0 || to < 0 {
 			return days, fmt.Errorf("%q is not a day such as Sat, or a range such as Mon-Fri", part)
 		}
-		for days[to] = true; from != to; from = (from + 1) % 7 {
-			days[from] = true
+
+		for d := from; d != to; d = (d + 1) % 7 {
+			days[d] = true
 		}
+		days[to] = true
 	}
 	return days, nil
 }
@@ -116,14 +129,18 @@ func weekday(name string) int {
 // Next returns now if the window is open, and otherwise the time at which it next opens.
 func (w Window) Next(now time.Time) time.Time {
 	y, m, d := now.In(w.zone).Date()
-	for date := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(-maxLength - day); ; date = date.Add(day) {
+	today := time.Date(y, m, d, 0, 0, 0, 0, time.UTC)
+
+	// Begin in the past, because a window that opened days ago may still be open.
+	for date := today.Add(-maxLength - day); ; date = date.Add(day) {
 		if !w.days[date.Weekday()] {
 			continue
 		}
-		switch opens := w.instant(date.Add(w.start)); {
-		case opens.After(now):
+		opens := w.instant(date.Add(w.start))
+		if opens.After(now) {
 			return opens
-		case now.Before(opens.Add(w.length)):
+		}
+		if now.Before(opens.Add(w.length)) {
 			return now
 		}
 	}
@@ -132,15 +149,20 @@ func (w Window) Next(now time.Time) time.Time {
 // instant returns the first instant at which local time in the window's zone is at least clock, a wall-clock reading
 // expressed as UTC. It does not use time.Date, whose result is unspecified for a time that is skipped or repeated.
 func (w Window) instant(clock time.Time) time.Time {
-	for t := clock.Add(-2 * day).In(w.zone); ; {
-		_, offset := t.Zone()
-		_, end := t.ZoneBounds()
-		switch at := clock.Add(-time.Duration(offset) * time.Second); {
-		case at.Before(t): // a clock change at t skipped that time
-			return t.UTC()
-		case end.IsZero() || at.Before(end) || !end.After(t):
+	// Walk through the periods in which the zone's offset is constant, from well before clock.
+	from := clock.Add(-2 * day).In(w.zone)
+	for {
+		_, offset := from.Zone()
+		_, until := from.ZoneBounds()
+
+		at := clock.Add(-time.Duration(offset) * time.Second)
+		if at.Before(from) {
+			return from.UTC() // the clock change that began this period has skipped that time
+		}
+		isLastPeriod := until.IsZero() || !until.After(from)
+		if isLastPeriod || at.Before(until) {
 			return at
 		}
-		t = end
+		from = until
 	}
 }

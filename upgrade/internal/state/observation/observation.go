@@ -28,18 +28,27 @@ type State struct {
 	CrashesRollBack bool // StartLimit crashes cause a rollback
 }
 
-// Of returns the state of the observation period that follows a binary's acceptance. An alarm prolongs the period,
-// since only an observed binary can be seen to recover. After the run and the bake time, the application may have
-// changed its data, so a rollback needs its word that this is safe.
+// Of returns the state of the observation period that follows a binary's acceptance.
 func Of(a Facts) State {
 	length := a.BakeTime
 	if a.Analyzed {
 		length = max(length, limits.ObservationTime)
 	}
-	o := State{Left: max(0, length-a.SinceRun), Late: a.BakeTime == 0 && a.SinceRun > 0}
-	o.Observed = !o.Late || o.Left > 0 || a.Crashing || a.Alarmed
-	o.CrashesRollBack = !o.Late || a.Crashing && a.Vouched
-	return o
+	left := max(0, length-a.SinceRun)
+	late := a.BakeTime == 0 && a.SinceRun > 0
+	if !late {
+		return State{Observed: true, Left: left, CrashesRollBack: true}
+	}
+
+	// An alarm prolongs the period, since only an observed binary can be seen to recover.
+	alarmed := a.Crashing || a.Alarmed
+	return State{
+		Observed: left > 0 || alarmed,
+		Left:     left,
+		Late:     true,
+		// The application may have changed its data by now, so a rollback needs its word that this is safe.
+		CrashesRollBack: a.Crashing && a.Vouched,
+	}
 }
 
 // IntendedExitHint returns the end of a message about exits that were counted as crashes. doubt says why they may have

@@ -80,54 +80,115 @@ func (o *Options) Table() []Option {
 		runs     = Start | Retry | Rollback
 		paced    = Plan | upgrades | Rollback
 	)
-	limit := func(l Option) Option {
-		l.Param = l.Flag
-		l.Key = "rollout"
-		l.Commands = paced | Auto
-		l.Echo = paced
-		l.Query = Check | Plan
-		l.Body = Start | Rollback
-		return l
+
+	// inRollout completes the declaration of a field of tracking.Rollout.
+	inRollout := func(option Option) Option {
+		option.Commands = paced | Auto
+		option.Echo = paced
+		option.Param = option.Flag
+		option.Query = Check | Plan
+		option.Key = "rollout"
+		option.Body = Start | Rollback
+		return option
 	}
-	byWave := limit(Option{Flag: "fetch-by-wave", Bool: &o.Rollout.FetchByWave,
-		Usage: "in a fleet, download the release wave by wave instead of before the start"})
-	byWave.Commands = byWave.Commands | Stage
-	byWave.Query = byWave.Query | Stage
-	byWave.Body = byWave.Body | Latest
+
+	// This one also matters where the release is staged.
+	fetchByWave := inRollout(Option{
+		Flag: "fetch-by-wave", Bool: &o.Rollout.FetchByWave,
+		Usage: "in a fleet, download the release wave by wave instead of before the start",
+	})
+	fetchByWave.Commands |= Stage
+	fetchByWave.Query |= Stage
+	fetchByWave.Body |= Latest
+
+	// The lines of an entry are: flag and field, help text, commands, query parameter, JSON key.
 	return []Option{
-		{Flag: "bake-time", Span: &o.BakeTime, Restricts: Floor, Commands: Plan | upgrades | Auto, Echo: Plan | upgrades,
-			Param: "bake-time", Query: Check | Plan, Key: "bake_time_ns", Body: Start,
-			Usage: "monitor the new version for this long; roll back if it keeps crashing or stays unhealthy"},
-		{Flag: "skip-check", List: &o.Skip, Commands: Stage | checked | Rollback | Restart, Echo: checked,
-			Param: "skip", Query: Stage | Check | Plan | runs, Key: "skip", Body: runs | Latest,
-			Usage: "skip the check with this `ID` (repeatable, recorded)"},
-		{Flag: "allow-outage", Bool: &o.AllowOutage, Commands: checked | Rollback | Restart, Echo: checked,
-			Param: "allow-outage", Query: Check | Plan | runs, Key: "allow_outage", Body: runs,
-			Usage: "accept a write outage while a member restarts, as with two voters (recorded)"},
-		{Flag: "forget", List: &o.Forget, Commands: Stage | checked | Rollback, Echo: checked,
-			Param: "forget", Query: Stage | Check | Plan | runs, Key: "forget", Body: runs | Latest,
-			Usage: "exclude a `MEMBER` that is down or cannot roll back (repeatable, recorded)"},
-		{Flag: "pause-after", Count: &o.PauseAfter, Min: 1, Commands: upgrades, Echo: upgrades,
-			Key: "pause_after", Body: Start, Usage: "pause after `N` members are upgraded; continue with \"resume\""},
-		{Flag: "plan", Text: &o.Plan, Commands: Start, Param: "plan", Query: Start,
-			Key: "plan", Body: Start, Usage: "start only if the plan with this `ID` is still current"},
-		{Flag: "reason", Text: &o.Note.Reason, Commands: Stage | Latest | runs | Cancel | Restart,
-			Usage: "reason to record with the result (one line, at most 200 bytes)"},
-		limit(Option{Flag: "waves", Text: &o.Rollout.Waves, Restricts: Ceiling,
-			Usage: "wave sizes, such as 1,5%,25%; the first wave is the canary, the last size repeats"}),
-		limit(Option{Flag: "by-zone", Bool: &o.Rollout.ByZone, Restricts: Floor,
-			Usage: "finish each zone before starting the next"}),
-		limit(Option{Flag: "max-down", Text: &o.Rollout.MaxDown, Restricts: Ceiling,
-			Usage: "maximum number of members unavailable at once, for any reason: N or N%"}),
-		limit(Option{Flag: "max-failures", Count: &o.Rollout.MaxFailures, Restricts: Ceiling,
-			Usage: "tolerate `N` failed members; a failed canary always aborts"}),
-		byWave,
-		{Flag: "to", Text: &o.To, Commands: Rollback, Param: "to", Query: Rollback,
-			Key: "to", Body: Rollback, Usage: "roll back only if the target is this `VERSION`"},
-		{Flag: "now", Bool: &o.Now, Commands: Rollback, Param: "now", Query: Rollback, Key: "now", Body: Rollback,
-			Usage: "cancel the upgrade in progress, then roll back"},
-		{Flag: "restore-data", Bool: &o.RestoreData, Commands: Rollback, Param: "restore-data", Query: Rollback,
-			Key: "restore_data", Body: Rollback, Usage: "restore the pre-upgrade data and set the current data aside"},
+		{
+			Flag: "bake-time", Span: &o.BakeTime, Restricts: Floor,
+			Usage:    "monitor the new version for this long; roll back if it keeps crashing or stays unhealthy",
+			Commands: Plan | upgrades | Auto, Echo: Plan | upgrades,
+			Param: "bake-time", Query: Check | Plan,
+			Key: "bake_time_ns", Body: Start,
+		},
+		{
+			Flag: "skip-check", List: &o.Skip,
+			Usage:    "skip the check with this `ID` (repeatable, recorded)",
+			Commands: Stage | checked | Rollback | Restart, Echo: checked,
+			Param: "skip", Query: Stage | Check | Plan | runs,
+			Key: "skip", Body: runs | Latest,
+		},
+		{
+			Flag: "allow-outage", Bool: &o.AllowOutage,
+			Usage:    "accept a write outage while a member restarts, as with two voters (recorded)",
+			Commands: checked | Rollback | Restart, Echo: checked,
+			Param: "allow-outage", Query: Check | Plan | runs,
+			Key: "allow_outage", Body: runs,
+		},
+		{
+			Flag: "forget", List: &o.Forget,
+			Usage:    "exclude a `MEMBER` that is down or cannot roll back (repeatable, recorded)",
+			Commands: Stage | checked | Rollback, Echo: checked,
+			Param: "forget", Query: Stage | Check | Plan | runs,
+			Key: "forget", Body: runs | Latest,
+		},
+		{
+			Flag: "pause-after", Count: &o.PauseAfter, Min: 1,
+			Usage:    "pause after `N` members are upgraded; continue with \"resume\"",
+			Commands: upgrades, Echo: upgrades,
+			Key: "pause_after", Body: Start,
+		},
+		{
+			Flag: "plan", Text: &o.Plan,
+			Usage:    "start only if the plan with this `ID` is still current",
+			Commands: Start,
+			Param:    "plan", Query: Start,
+			Key: "plan", Body: Start,
+		},
+		{
+			Flag: "reason", Text: &o.Note.Reason,
+			Usage:    "reason to record with the result (one line, at most 200 bytes)",
+			Commands: Stage | Latest | runs | Cancel | Restart,
+		},
+
+		inRollout(Option{
+			Flag: "waves", Text: &o.Rollout.Waves, Restricts: Ceiling,
+			Usage: "wave sizes, such as 1,5%,25%; the first wave is the canary, the last size repeats",
+		}),
+		inRollout(Option{
+			Flag: "by-zone", Bool: &o.Rollout.ByZone, Restricts: Floor,
+			Usage: "finish each zone before starting the next",
+		}),
+		inRollout(Option{
+			Flag: "max-down", Text: &o.Rollout.MaxDown, Restricts: Ceiling,
+			Usage: "maximum number of members unavailable at once, for any reason: N or N%",
+		}),
+		inRollout(Option{
+			Flag: "max-failures", Count: &o.Rollout.MaxFailures, Restricts: Ceiling,
+			Usage: "tolerate `N` failed members; a failed canary always aborts",
+		}),
+		fetchByWave,
+
+		{
+			Flag: "to", Text: &o.To,
+			Usage:    "roll back only if the target is this `VERSION`",
+			Commands: Rollback,
+			Param:    "to", Query: Rollback,
+			Key: "to", Body: Rollback,
+		},
+		{
+			Flag: "now", Bool: &o.Now,
+			Usage:    "cancel the upgrade in progress, then roll back",
+			Commands: Rollback,
+			Param:    "now", Query: Rollback,
+			Key: "now", Body: Rollback,
+		},
+		{
+			Flag: "restore-data", Bool: &o.RestoreData,
+			Usage:    "restore the pre-upgrade data and set the current data aside",
+			Commands: Rollback,
+			Param:    "restore-data", Query: Rollback,
+			Key: "restore_data", Body: Rollback,
+		},
 	}
 }
 

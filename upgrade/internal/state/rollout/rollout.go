@@ -34,7 +34,8 @@ type quantity struct {
 func parseQuantity(text string) (q quantity, ok bool) {
 	digits, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
 	n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 31)
-	return quantity{int(n), percent}, err == nil && n > 0 && (!percent || n <= 100)
+	inRange := n > 0 && (!percent || n <= 100)
+	return quantity{int(n), percent}, err == nil && inRange
 }
 
 func (q quantity) String() string {
@@ -50,6 +51,7 @@ func Validate(r tracking.Rollout) error {
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: fmt.Sprintf(format, args...), Remedy: remedy}
 	}
 	const neither = "%s: %.40q is neither a number of members from 1 nor a whole share from 1%% to 100%%"
+
 	if n := strings.Count(r.Waves, ",") + 1; n > maxSizes {
 		return refuse("leave out the last ones: the last size repeats", "waves: %d sizes are more than %d", n, maxSizes)
 	}
@@ -58,9 +60,11 @@ func Validate(r tracking.Rollout) error {
 			return refuse("write them as in --waves 1,5%,25%", neither, "waves", size)
 		}
 	}
+
 	if _, ok := parseQuantity(r.MaxDown); !ok && r.MaxDown != "" {
 		return refuse("write it as in --max-down 3 or --max-down 10%", neither, "max-down", r.MaxDown)
 	}
+
 	if r.MaxFailures > MaxFailures {
 		return refuse("give a smaller number", "max-failures: %d is more than %d", r.MaxFailures, MaxFailures)
 	}
@@ -95,7 +99,9 @@ func canonical(list string) string {
 // last size repeats, percentages round up, and a size that cannot be parsed counts as 1.
 func Size(r tracking.Rollout, number, members int) int {
 	sizes := strings.Split(r.Waves, ",")
-	switch q, ok := parseQuantity(sizes[min(max(number, 1), len(sizes))-1]); {
+	index := min(max(number, 1), len(sizes)) - 1
+	q, ok := parseQuantity(sizes[index])
+	switch {
 	case !ok:
 		return 1
 	case q.percent:
@@ -108,9 +114,12 @@ func Size(r tracking.Rollout, number, members int) int {
 // MaxDown returns how many members may be out of service at once, or math.MaxInt if r sets no limit. Percentages round
 // down to at least 1, and a limit that cannot be parsed counts as 1.
 func MaxDown(r tracking.Rollout, members int) int {
-	switch q, ok := parseQuantity(r.MaxDown); {
-	case r.MaxDown == "":
+	if r.MaxDown == "" {
 		return math.MaxInt
+	}
+
+	q, ok := parseQuantity(r.MaxDown)
+	switch {
 	case !ok:
 		return 1
 	case q.percent:
@@ -124,8 +133,11 @@ func MaxDown(r tracking.Rollout, members int) int {
 func Flags(r tracking.Rollout, omit ...string) string {
 	var words []string
 	for _, o := range (&Options{Rollout: r}).Table() {
-		switch flag := "--" + o.Flag; {
-		case o.Values() == nil || slices.Contains(omit, flag):
+		flag := "--" + o.Flag
+		if o.Values() == nil || slices.Contains(omit, flag) {
+			continue
+		}
+		switch {
 		case o.Bool != nil:
 			words = append(words, flag)
 		case o.Count != nil:
