@@ -33,7 +33,9 @@ func callWithBody(r *http.Request) (*call, *http.Request) {
 		b body
 	})
 	b := &both.b
-	b.ReadCloser, b.original, b.request = r.Body, r, *r
+	b.ReadCloser = r.Body
+	b.original = r
+	b.request = *r
 	both.c.body = b
 	b.request.Body = b
 	return &both.c, &b.request
@@ -46,17 +48,23 @@ func (b *body) Read(p []byte) (int, error) {
 	if n > 0 && b.observer != nil {
 		b.observer.Moved(n, 0)
 	}
+
+	// Remember who has filled a shortened buffer, and forget it at any other read.
 	var caller [1]uintptr
-	if n > 0 && n == len(p) && n < cap(p) {
+	filledShortened := n > 0 && n == len(p) && n < cap(p)
+	if filledShortened {
 		runtime.Callers(2, caller[:])
 		b.ended.Store(err != nil)
 	}
-	if caller[0] != b.filledFor.Load() {
+	if caller[0] != b.filledFor.Load() { // cheaper than the store
 		b.filledFor.Store(caller[0])
 	}
-	if err != nil && err != io.EOF && !errors.Is(err, http.ErrBodyReadAfterClose) && !causedByServer(err) {
+
+	readFailed := err != nil && err != io.EOF
+	if readFailed && !errors.Is(err, http.ErrBodyReadAfterClose) && !causedByServer(err) {
 		b.brokenOff.Store(true)
 	}
+
 	if err == io.EOF && b.request.Trailer == nil && b.original.Trailer != nil {
 		b.request.Trailer = b.original.Trailer // a trailer that the client had not announced
 	}
@@ -64,18 +72,24 @@ func (b *body) Read(p []byte) (int, error) {
 }
 
 // enforceLimit notifies the underlying ResponseWriter if the handler's http.MaxBytesReader has exceeded its limit, so
-// that net/http closes the connection. If the handler has read the whole body and reports no error, it shortened the
-// buffer itself, as io.CopyN does, and no limit was exceeded.
+// that net/http closes the connection.
 func (b *body) enforceLimit(real http.ResponseWriter, status int) {
 	if b == nil {
 		return
 	}
 	caller := b.filledFor.Load()
-	if caller == 0 || status < 400 && b.ended.Load() {
+	if caller == 0 {
 		return
 	}
+	if status < 400 && b.ended.Load() {
+		// The handler has read the whole body and reports no error. It has shortened the buffer itself, as io.CopyN
+		// does, and no limit was exceeded.
+		return
+	}
+
 	if runtime.FuncForPC(caller-1).Name() == "net/http.(*maxBytesReader).Read" {
 		b.filledFor.Store(0)
+		// Exceed a limit on the real writer, which is the only way to reach its unexported method.
 		http.MaxBytesReader(real, io.NopCloser(strings.NewReader("x")), 0).Read(make([]byte, 1))
 	}
 }

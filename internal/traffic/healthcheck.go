@@ -13,19 +13,24 @@ func isHealthCheck(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return strings.HasPrefix(r.URL.Path, grpcHealth)
 	}
+
 	path := strings.TrimSuffix(r.URL.Path, "/")
-	switch strings.TrimPrefix(path[strings.LastIndexByte(path, '/')+1:], "_") {
+	lastSegment := path[strings.LastIndexByte(path, '/')+1:]
+	switch strings.TrimPrefix(lastSegment, "_") {
 	case "health", "healthz", "healthy", "healthcheck", "health-check", "health_check", "ready", "readyz", "readiness",
 		"live", "livez", "liveness", "startupz", "ping", "metrics":
 		return true
 	}
-	if agent := r.Header["User-Agent"]; len(agent) > 0 {
-		switch product, _, _ := strings.Cut(agent[0], "/"); product {
-		case "kube-probe", "ELB-HealthChecker", "GoogleHC", "Consul Health Check", "Edge Health Probe", "Prometheus",
-			"Blackbox Exporter", "Blackbox-Exporter", "vm_promscrape":
-			return true
-		}
-		return agent[0] == "Envoy/HC" || strings.HasPrefix(agent[0], "Amazon-Route53-Health-Check-Service")
+
+	agent := firstValue(r.Header, "User-Agent")
+	if agent == "" {
+		return false
 	}
-	return false
+	product, _, _ := strings.Cut(agent, "/")
+	switch product {
+	case "kube-probe", "ELB-HealthChecker", "GoogleHC", "Consul Health Check", "Edge Health Probe", "Prometheus",
+		"Blackbox Exporter", "Blackbox-Exporter", "vm_promscrape":
+		return true
+	}
+	return agent == "Envoy/HC" || strings.HasPrefix(agent, "Amazon-Route53-Health-Check-Service")
 }

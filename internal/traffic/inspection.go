@@ -63,19 +63,24 @@ func (c *call) beginInspection() *inspection {
 	if !c.mayInspect() {
 		return nil
 	}
-	limit, claimed := baselineBytes, c.inspection != nil // a response begins again after an empty ReadFrom
+
+	claimed := c.inspection != nil // a response begins again after an empty ReadFrom
+	limit := baselineBytes
 	for table, r := range c.routes {
 		if r == nil {
 			continue
 		}
-		claimed = r.claimInspection() || claimed
-		if table > 0 {
+		if r.claimInspection() {
+			claimed = true
+		}
+		if table > 0 { // the route belongs to a view, which compares it with a baseline
 			limit = comparedBytes
 		}
 	}
 	if !claimed {
 		return nil
 	}
+
 	i := &inspection{
 		mediaType: withoutParameters(firstValue(c.header, "Content-Type")),
 		encoding:  withoutParameters(firstValue(c.header, "Content-Encoding")),
@@ -92,9 +97,15 @@ func (c *call) beginInspection() *inspection {
 // flushInspection ends the inspection of a stream, which may never end, unless more of a JSON body is likely to follow.
 func (c *call) flushInspection() {
 	i := c.inspection
-	if i != nil && c.written > 0 && (!i.mayBeJSON() || i.wanted() == 0 || c.age() >= streamTime) {
-		c.endInspection(i.wanted() > 0)
+	if i == nil || c.written == 0 {
+		return
 	}
+
+	unfinished := i.wanted() > 0
+	if unfinished && i.mayBeJSON() && c.age() < streamTime {
+		return
+	}
+	c.endInspection(unfinished)
 }
 
 // endInspection passes the inspection, if there is one, to the routes. unfinished means that it wanted more.
@@ -178,7 +189,9 @@ func (i *inspection) reduce() *Outline {
 	if mediaType == "" {
 		mediaType = withoutParameters(http.DetectContentType(body))
 		o.Untyped = mediaType == "text/plain" || mediaType == "application/octet-stream"
-		o.HidesType = o.Untyped && i.unfinished && len(body) < sniffBytes && len(keys) == 0
+		// More of the body might have shown its type.
+		sniffedTooLittle := i.unfinished && len(body) < sniffBytes
+		o.HidesType = o.Untyped && sniffedTooLittle && len(keys) == 0
 	}
 	o.Traits = append([]Trait{HasBody, typeTrait(mediaType)}, keys...)
 	return o

@@ -39,11 +39,13 @@ type scanner struct {
 func scanJSON(text []byte) jsonScan {
 	s := scanner{open: []container{{}}}
 	text = bytes.TrimPrefix(text, []byte("\uFEFF"))
+
 	for len(text) > 0 {
 		c := text[0]
 		text = text[1:]
 		switch c {
-		case ' ', '\t', '\r', '\n', ':', 'n', 'u', 'l': // the letters of null
+		case ' ', '\t', '\r', '\n', ':':
+		case 'n', 'u', 'l': // the letters of null, which is no value
 		case '{':
 			s.enter(true)
 		case '[':
@@ -52,11 +54,13 @@ func scanJSON(text []byte) jsonScan {
 		case '}', ']':
 			s.leave()
 		case ',':
+			// The next element belongs to the container's key, until an object names another.
 			s.key = s.inner().key
 			s.keyNext = s.inner().object
 		case '"':
 			text = s.readString(text)
 		default:
+			// Only the bytes of a number, true or false are left.
 			if strings.IndexByte("0123456789+-.Etruefals", c) < 0 {
 				return s.jsonScan
 			}

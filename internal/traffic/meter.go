@@ -57,10 +57,13 @@ func (m *Meter) Take() Sample {
 	}
 	m.reader.Lock()
 	defer m.reader.Unlock()
+
+	// Clear the signal first, so that a request during the rest of this call sets it again.
 	select {
 	case <-m.active:
 	default:
 	}
+
 	own := m.tables[0].Load()
 	s := Sample{
 		Routes:      own.take(),
@@ -76,6 +79,7 @@ func (m *Meter) Take() Sample {
 		}
 	}
 	s.Reached = m.unjudged.take().Begun > 0 || len(s.Routes) > 0
+
 	if own.withholds() {
 		wait.Signal(m.active)
 	}
@@ -132,6 +136,7 @@ func (m *Meter) Merge(into map[string]string) {
 	}
 	m.reader.Lock()
 	defer m.reader.Unlock()
+
 	before := m.tables[0].Load()
 	m.edit(func(routes map[string]*route) {
 		for name := range into {
@@ -141,10 +146,15 @@ func (m *Meter) Merge(into map[string]string) {
 			addRoute(routes, name)
 		}
 	})
+
+	// Move the open streams.
 	after := m.tables[0].Load()
 	for from, to := range into {
-		if old, next := before.routes[from], after.routes[to]; old != nil && next != nil {
-			next.cohorts = append(append(next.cohorts, old.cohorts...), old.newest.Load())
+		old := before.routes[from]
+		next := after.routes[to]
+		if old != nil && next != nil {
+			next.cohorts = append(next.cohorts, old.cohorts...)
+			next.cohorts = append(next.cohorts, old.newest.Load())
 		}
 	}
 }
@@ -162,21 +172,27 @@ func (m *Meter) Watch(v View, watched Routes) {
 		m.tables[1+v].Store(nil)
 		return
 	}
+
 	routes := map[string]*route{}
-	other := newRoute()
-	old := m.tables[1+v].Load()
 	for _, name := range watched.Names {
 		addRoute(routes, name)
 	}
+
+	old := m.tables[1+v].Load()
+	sameNaming := old != nil && old.prefixes == watched.Prefixes
 	for name, r := range routes {
-		r.byStatus, r.mayExpire = watched.Prefixes, slices.Contains(watched.MayExpire, name)
-		if old != nil && old.prefixes == watched.Prefixes && old.routes[name] != nil {
-			routes[name] = old.routes[name] // with its open streams
+		r.byStatus = watched.Prefixes
+		r.mayExpire = slices.Contains(watched.MayExpire, name)
+		if sameNaming && old.routes[name] != nil {
+			routes[name] = old.routes[name] // keep the route, with its open streams
 		}
 		routes[name].ignoreDelivery.Store(watched.IgnoreDelivery)
 	}
+
+	other := newRoute()
 	other.byStatus = watched.Prefixes
 	other.ignoreDelivery.Store(watched.IgnoreDelivery)
+
 	t := newTable(routes, other)
 	t.prefixes = watched.Prefixes
 	m.tables[1+v].Store(t)
@@ -247,8 +263,10 @@ func (m *Meter) Request(name string) (done func(error)) {
 		m.Reach()
 		return func(error) {}
 	}
+
 	begun := m.begin("", cleanName(name))
 	m.jobs.Add(1)
+
 	// A flag for "done was called" would be a second allocation. The ticket is reused under its next number.
 	ticket := m.tickets.Get().(*atomic.Uint64)
 	number := ticket.Load()
@@ -258,14 +276,15 @@ func (m *Meter) Request(name string) (done func(error)) {
 		}
 		m.tickets.Put(ticket)
 		m.jobs.Add(-1)
-		r := failed
-		p := begun
+
+		res := failed
 		if err == nil {
-			r = good
+			res = good
 		} else if errors.Is(err, fs.ErrInvalid) {
-			r = rejected
+			res = rejected
 		}
-		p.end(r, r, "", p.age())
+		request := begun // changing begun itself would move it to the heap
+		request.end(res, res, "", request.age())
 	}
 }
 

@@ -63,7 +63,8 @@ func knownMethod(method string) string {
 func cutSegment(path string) (segment, rest string) {
 	segment = strings.TrimPrefix(path, "/")
 	if i := strings.IndexByte(segment, '/'); i >= 0 {
-		segment, rest = segment[:i], segment[i:]
+		rest = segment[i:]
+		segment = segment[:i]
 	}
 	if rest == "/" {
 		rest = ""
@@ -76,25 +77,43 @@ func cutSegment(path string) (segment, rest string) {
 // with a slash or an asterisk, or matches the rest of the path for every method.
 func endpointOf(pattern, path string) string {
 	start := strings.IndexByte(pattern, '/')
-	if start < 0 || strings.HasSuffix(pattern, "/") || len(pattern)-start+strings.Count(pattern, "/:") > maxName-len("OPTIONS ") {
+	if start < 0 || strings.HasSuffix(pattern, "/") {
 		return ""
 	}
+	// In the name of the route, each ":id" grows by one byte to "{id}".
+	nameLength := len("OPTIONS ") + len(pattern[start:]) + strings.Count(pattern, "/:")
+	if nameLength > maxName {
+		return ""
+	}
+
 	endpoint := strings.TrimSuffix(pattern[start:], "{$}")
 	for rest := endpoint; rest != "" || path != ""; {
+		isFirst := rest == endpoint
 		var want, got string
-		first := rest == endpoint
 		want, rest = cutSegment(rest)
 		got, path = cutSegment(path)
-		switch {
-		case matchesRest(want) && !first && strings.Contains(pattern[:start], " "):
+
+		if matchesRest(want) {
+			hasMethod := strings.Contains(pattern[:start], " ")
+			if isFirst || !hasMethod {
+				return "" // a catch-all, or the way to another router
+			}
 			return endpoint
-		case matchesRest(want), strings.HasPrefix(want, "*"):
-			return ""
-		case want != got && (got == "" || !matchesAny(want) && !strings.HasPrefix(want, ":")):
+		}
+		if strings.HasPrefix(want, "*") || !segmentMatches(want, got) {
 			return ""
 		}
 	}
 	return endpoint
+}
+
+// segmentMatches reports whether the segment want of a router's pattern matches the segment got of a path.
+func segmentMatches(want, got string) bool {
+	if want == got {
+		return true
+	}
+	isVariable := matchesAny(want) || strings.HasPrefix(want, ":")
+	return isVariable && got != ""
 }
 
 // appendEndpoint appends the path of a router's pattern to name. The variable ":id" of gin and echo becomes "{id}".
@@ -117,16 +136,20 @@ func appendShape(name []byte, known *node, path string, rpc bool) []byte {
 	if path == "" || path == "/" {
 		return append(name, '/')
 	}
+
 	for i := 0; path != ""; i++ {
 		var segment string
 		segment, path = cutSegment(path)
+		isLast := path == ""
 		switch {
 		case rpc && strings.Count(path, "/") < 2 && isIdentifier(segment):
+			// The last two segments are the service and the method.
 		case known.child(segment) == nil && known.child(Variable) != nil:
 			segment = Variable
-		case isID(segment, path == "") && !isLongName(segment):
+		case isID(segment, isLast) && !isLongName(segment):
 			segment = idSegment
 		}
+
 		if i == maxSegments || len(name)+len(segment) > maxName-len("/:id/...") {
 			return append(name, "/"+restSegment...)
 		}
@@ -142,23 +165,32 @@ func isID(segment string, last bool) bool {
 	if !isWord(segment) {
 		return true
 	}
+	return last && mayBeHashedFile(segment)
+}
+
+// mayBeHashedFile reports whether segment has a lower-case file extension, and a digit or capital before that.
+func mayBeHashedFile(segment string) bool {
 	dot := strings.LastIndexByte(segment, '.')
-	return last && dot > 0 && dot+1 < len(segment) && 'a' <= segment[dot+1] && segment[dot+1] <= 'z' &&
-		strings.ContainsAny(segment[:dot], "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ")
+	if dot <= 0 || dot == len(segment)-1 {
+		return false
+	}
+	return isLower(rune(segment[dot+1])) && strings.ContainsAny(segment[:dot], "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 }
 
 // isWord reports whether a path segment looks like a fixed name rather than an ID: it is short, and has letters and few
 // digits.
 func isWord(segment string) bool {
-	var letters, digits, word int
+	var letters, digits int
+	word := 0 // letters and digits since the last separator
 	for i := range len(segment) {
-		switch c := rune(segment[i]); {
+		c := rune(segment[i])
+		switch {
 		case isLetter(c):
-			letters = letters + 1
-			word = word + 1
+			letters++
+			word++
 		case isDigit(c):
-			digits = digits + 1
-			word = word + 1
+			digits++
+			word++
 		case c == '-', c == '_', c == '.', c == ':':
 			word = 0
 		default:
@@ -175,10 +207,13 @@ func isWord(segment string) bool {
 // random token has more capitals or digits, or nothing between its words. ":id" must still match such a name, as it
 // does in the baselines of older library versions.
 func isLongName(segment string) bool {
+	if isWord(segment) || !isIdentifier(segment) || count(segment, isDigit) > maxDigits {
+		return false
+	}
+
 	// The words must have 4 to 12 bytes on average.
 	words := count(segment, func(c rune) bool { return isUpper(c) || c == '_' || c == '.' })
-	return !isWord(segment) && isIdentifier(segment) && count(segment, isDigit) <= maxDigits &&
-		len(segment)/12 < words && words <= len(segment)/4
+	return len(segment)/12 < words && words <= len(segment)/4
 }
 
 // isIdentifier reports whether s begins with a letter, and has only letters, digits, underscores and dots.
@@ -188,7 +223,8 @@ func isIdentifier(s string) bool {
 }
 
 func isUpper(c rune) bool  { return 'A' <= c && c <= 'Z' }
-func isLetter(c rune) bool { return isUpper(c) || 'a' <= c && c <= 'z' }
+func isLower(c rune) bool  { return 'a' <= c && c <= 'z' }
+func isLetter(c rune) bool { return isUpper(c) || isLower(c) }
 func isDigit(c rune) bool  { return '0' <= c && c <= '9' }
 
 // count returns how many bytes of s match.

@@ -62,44 +62,62 @@ func (p *pending) withdraw() {
 // necessary. This is how the Meter discovers the application's endpoints. pattern is the router's pattern, or "".
 // framed means that the response has the media type of an RPC.
 func (p *pending) learn(r result, pattern string, framed bool) {
-	m := p.meter
 	from := p.routes[0]
 	if known := from.pattern.Load(); known != nil && *known == pattern {
-		return
+		return // the request is already on the route of its pattern
 	}
-	t := m.tables[0].Load()
+
+	own := p.meter.tables[0].Load()
+	unrouted := from == own.other
 	endpoint := ""
 	if pattern != "" {
 		endpoint = endpointOf(pattern, p.path)
 	}
-	unknown := from == t.other
-	rpc := false
-	switch {
-	case framed && (unknown || endpoint != ""):
-		rpc = true
-	case unknown && endpoint == "", p.method == http.MethodPost && (from.variable || endpoint != ""):
-		rpc = IsRPC(p.path)
+
+	rpc := p.isRPC(framed, unrouted, endpoint != "")
+	if rpc {
+		if _, method := cutLast(endpoint, '/'); !isIdentifier(method) {
+			endpoint = "" // the pattern covers several methods
+		}
 	}
-	if _, last := cutLast(endpoint, '/'); rpc && !isIdentifier(last) { // the pattern covers several methods
-		endpoint = ""
-	}
-	if unknown || (endpoint != "" || rpc) && r.succeeded() {
-		p.move(r, t, pattern, endpoint, rpc)
+
+	hasBetterName := endpoint != "" || rpc
+	refines := hasBetterName && r.succeeded()
+	if unrouted || refines {
+		p.move(r, own, pattern, endpoint, rpc)
 	}
 }
 
+// isRPC reports whether the request should be named after its service and method. framed means that its response has
+// the media type of an RPC, unrouted that no route matches it, and hasEndpoint that the router has named its endpoint.
+func (p *pending) isRPC(framed, unrouted, hasEndpoint bool) bool {
+	getsNewName := unrouted || hasEndpoint
+	if framed && getsNewName {
+		return true
+	}
+
+	// Otherwise only the path can tell.
+	if unrouted && !hasEndpoint {
+		return IsRPC(p.path)
+	}
+	routeMayBeShared := p.routes[0].variable || hasEndpoint
+	return p.method == http.MethodPost && routeMayBeShared && IsRPC(p.path)
+}
+
 // move recounts a request under a route of its own, which it names after the router's endpoint or the path, and creates
-// if the table is not full. An unsuccessful request creates no route, since any client can invent paths. Only its name
-// is remembered, to show later that the route failed before its first success.
+// if the table is not full.
 func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	m := p.meter
-	from := p.routes[0]
 	var buf [maxName]byte
 	name := p.appendName(buf[:0], t, endpoint, rpc)
+
+	// An unsuccessful request creates no route, since any client can invent paths. Only its name is remembered, to show
+	// later that the route failed before its first success.
 	if !r.succeeded() {
 		m.misses.add(name)
 		return
 	}
+
 	to := t.routes[string(name)]
 	if to == nil && len(t.routes) < MaxRoutes && len(name) > 0 {
 		created := cleanName(string(name))
@@ -109,15 +127,22 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 			to.missed.Store(m.misses.has(name))
 		}
 	}
-	// Patterns such as /{id:[0-9]+} and /{name} share a route, because the next binary cannot tell them apart.
-	if to == nil || endpoint != "" && m.tables[0].Load().find(p.method, p.path) != to {
-		return
+	if to == nil {
+		return // the table is full, or the request has no name
 	}
-	if endpoint != "" && to.pattern.Load() == nil {
-		known := pattern
-		to.pattern.Store(&known)
+
+	if endpoint != "" {
+		// Patterns such as /{id:[0-9]+} and /{name} share a route, because the next binary cannot tell them apart.
+		if m.tables[0].Load().find(p.method, p.path) != to {
+			return
+		}
+		if to.pattern.Load() == nil {
+			known := pattern // a copy, so that only this branch allocates
+			to.pattern.Store(&known)
+		}
 	}
-	from.begun.Add(-1)
+
+	p.routes[0].begun.Add(-1)
 	to.begun.Add(1)
 	p.routes[0] = to
 }

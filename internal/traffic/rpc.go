@@ -17,10 +17,15 @@ func IsRPC(path string) bool {
 	path, method := cutLast(path, '/')
 	_, qualified := cutLast(path, '/')
 	pkg, service := cutLast(qualified, '.')
-	if !isIdentifier(method) || !isIdentifier(qualified) || service == "" || !isUpper(rune(service[0])) {
+	if !isIdentifier(method) || !isIdentifier(qualified) {
 		return false
 	}
-	return pkg != "" && !strings.ContainsFunc(pkg, isUpper) || strings.HasSuffix(service[1:], "Service")
+	if service == "" || !isUpper(rune(service[0])) {
+		return false
+	}
+
+	hasPackage := pkg != "" && !strings.ContainsFunc(pkg, isUpper)
+	return hasPackage || strings.HasSuffix(service[1:], "Service")
 }
 
 // cutLast splits s at the last separator. Without one, before is "".
@@ -76,17 +81,39 @@ func timeoutOf(r *http.Request) time.Duration {
 	if r.Method != http.MethodPost {
 		return 0
 	}
+
 	number := firstValue(r.Header, "Connect-Timeout-Ms")
 	unit := time.Millisecond
-	if t := firstValue(r.Header, "Grpc-Timeout"); t != "" {
-		units := [...]time.Duration{0, time.Hour, time.Minute, time.Second, time.Millisecond, time.Microsecond, time.Nanosecond}
-		number, unit = t[:len(t)-1], units[1+strings.IndexByte("HMSmun", t[len(t)-1])]
+	if timeout := firstValue(r.Header, "Grpc-Timeout"); timeout != "" {
+		last := len(timeout) - 1
+		number = timeout[:last]
+		unit = grpcTimeoutUnit(timeout[last])
 	}
 	if number == "" || unit == 0 {
 		return 0
 	}
+
 	n, _ := strconv.ParseUint(number, 10, 63) // 0 if malformed
 	return min(time.Duration(n), math.MaxInt64/unit) * unit
+}
+
+// grpcTimeoutUnit returns the unit for the last letter of a Grpc-Timeout header, or 0 if there is no such unit.
+func grpcTimeoutUnit(letter byte) time.Duration {
+	switch letter {
+	case 'H':
+		return time.Hour
+	case 'M':
+		return time.Minute
+	case 'S':
+		return time.Second
+	case 'm':
+		return time.Millisecond
+	case 'u':
+		return time.Microsecond
+	case 'n':
+		return time.Nanosecond
+	}
+	return 0
 }
 
 // pastDeadline reports whether an RPC of that age has reached its client's timeout.

@@ -28,7 +28,8 @@ type node struct {
 func newTable(routes map[string]*route, other *route) *table {
 	t := &table{routes: routes, other: other}
 	for _, name := range slices.Sorted(maps.Keys(routes)) { // a pattern replaces a learned name of the same shape
-		if method, path, _ := strings.Cut(name, " "); IsHTTP(name) {
+		if IsHTTP(name) {
+			method, path, _ := strings.Cut(name, " ")
 			t.methods.add(method).insert(path, routes[name])
 		}
 	}
@@ -56,7 +57,8 @@ func (n *node) add(segment string) *node {
 func (n *node) insert(path string, r *route) {
 	for path != "" && path != "/" {
 		var segment string
-		switch segment, path = cutSegment(path); {
+		segment, path = cutSegment(path)
+		switch {
 		case matchesRest(segment):
 			n.rest = r
 			return
@@ -99,6 +101,8 @@ func (n *node) match(path string) (r *route) {
 	if path == "" || path == "/" {
 		return cmp.Or(n.exact, n.rest)
 	}
+
+	// Try the children from the most specific to the least.
 	segment, rest := cutSegment(path)
 	if len(n.words) > 0 {
 		r = n.word(segment).match(rest)

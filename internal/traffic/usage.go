@@ -9,10 +9,13 @@ import (
 // ReadUsage returns the present usage of this process. It does not stop the world.
 func ReadUsage() Usage {
 	u := Usage{Goroutines: runtime.NumGoroutine(), CPU: cpuTime()}
+
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	if metrics.Read(heap); heap[0].Value.Kind() == metrics.KindUint64 {
+	metrics.Read(heap)
+	if heap[0].Value.Kind() == metrics.KindUint64 {
 		u.Heap = int64(heap[0].Value.Uint64())
 	}
+
 	if runtime.GOOS == "linux" {
 		const dir = "/proc/self/fd"
 		if info, err := os.Stat(dir); err == nil && info.Size() > 0 { // since Linux 6.2
