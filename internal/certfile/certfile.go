@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/internal/secret"
@@ -58,6 +59,8 @@ func readCertificates(file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Convert DER to PEM.
 	if list, err := x509.ParseCertificates(b); err == nil && len(list) > 0 {
 		var text bytes.Buffer
 		for _, c := range list {
@@ -65,15 +68,26 @@ func readCertificates(file string) ([]byte, error) {
 		}
 		return text.Bytes(), nil
 	}
-	b = normalizePEM(b)
-	for rest := b; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return nil, fmt.Errorf("there is no certificate in %s%s: %w", file, describeContent(b), fs.ErrInvalid)
-		}
+
+	text := normalizePEM(b)
+	for _, block := range pemBlocks(text) {
 		if block.Type == "CERTIFICATE" {
-			return b, nil
+			return text, nil
 		}
+	}
+	return nil, fmt.Errorf("there is no certificate in %s%s: %w", file, describeContent(text), fs.ErrInvalid)
+}
+
+// pemBlocks returns all PEM blocks in text.
+func pemBlocks(text []byte) []*pem.Block {
+	var blocks []*pem.Block
+	for {
+		block, rest := pem.Decode(text)
+		if block == nil {
+			return blocks
+		}
+		blocks = append(blocks, block)
+		text = rest
 	}
 }
 
@@ -99,20 +113,19 @@ func readPrivateKey(file string) ([]byte, error) {
 	if isDERKey(b) {
 		return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: b}), nil
 	}
-	b = normalizePEM(b)
-	for rest := b; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return nil, fmt.Errorf("there is no private key in %s%s: %w", file, describeContent(b), fs.ErrInvalid)
+
+	text := normalizePEM(b)
+	for _, block := range pemBlocks(text) {
+		encrypted := block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != ""
+		if encrypted {
+			return nil, fmt.Errorf("the private key in %s has a password, which a server cannot prompt for; "+
+				"to remove it:  openssl pkey -in %[1]s -out plain.pem: %w", file, errors.ErrUnsupported)
 		}
-		if block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "" {
-			return nil, fmt.Errorf("the private key in %s has a password, which a server cannot prompt for; to remove it:  openssl pkey -in %[1]s -out plain.pem: %w",
-				file, errors.ErrUnsupported)
-		}
-		if bytes.HasSuffix([]byte(block.Type), []byte("PRIVATE KEY")) {
-			return b, nil
+		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
+			return text, nil
 		}
 	}
+	return nil, fmt.Errorf("there is no private key in %s%s: %w", file, describeContent(text), fs.ErrInvalid)
 }
 
 // isDERKey reports whether b is a private key in DER.

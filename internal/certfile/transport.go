@@ -55,39 +55,55 @@ func (t *Transport) CloseIdleConnections() {
 func (t *Transport) reload() (*http.Transport, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	text, err := os.ReadFile(t.File)
-	missing := t.Optional && errors.Is(err, fs.ErrNotExist)
-	if t.current != nil && (err != nil || bytes.Equal(text, t.loadedPEM)) {
+	keepCurrent := err != nil || bytes.Equal(text, t.loadedPEM)
+	if t.current != nil && keepCurrent {
 		return t.current, nil
 	}
-	var pool *x509.CertPool
-	if !missing {
-		certs, err := readCertificates(t.File)
-		if pool = x509.NewCertPool(); t.ExtraCAs != nil {
-			pool = t.ExtraCAs.Clone()
-		}
-		if err == nil && !pool.AppendCertsFromPEM(certs) {
-			err = fmt.Errorf("the certificate in %s is damaged: %w", t.File, fs.ErrInvalid)
+
+	var pool *x509.CertPool // nil means the system's CAs
+	notYetThere := t.Optional && errors.Is(err, fs.ErrNotExist)
+	if !notYetThere {
+		pool, err = t.loadPool()
+		if err != nil && t.current != nil {
+			return t.current, nil // the file is probably being rewritten
 		}
 		if err != nil {
-			if t.current != nil { // the file is probably being rewritten
-				return t.current, nil
-			}
 			return nil, err
 		}
 	}
+
 	next := t.Base.Clone()
 	if next.TLSClientConfig == nil {
 		next.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
 	next.TLSClientConfig.RootCAs = pool
 	next.TLSClientConfig.NextProtos = nil // Clone lists HTTP/2 here even if the clone will not use it
+
 	if t.current != nil {
 		t.current.CloseIdleConnections()
 	}
 	t.current = next
 	t.loadedPEM = text
 	return next, nil
+}
+
+// loadPool returns a pool with the CAs in File and ExtraCAs.
+func (t *Transport) loadPool() (*x509.CertPool, error) {
+	certs, err := readCertificates(t.File)
+	if err != nil {
+		return nil, err
+	}
+
+	pool := x509.NewCertPool()
+	if t.ExtraCAs != nil {
+		pool = t.ExtraCAs.Clone()
+	}
+	if !pool.AppendCertsFromPEM(certs) {
+		return nil, fmt.Errorf("the certificate in %s is damaged: %w", t.File, fs.ErrInvalid)
+	}
+	return pool, nil
 }
 
 // Underlying returns the http.Transport that underlies t, or nil if t has an unknown type. A nil t means

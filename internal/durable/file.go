@@ -28,23 +28,34 @@ func WriteFile(path string, data []byte, perm fs.FileMode) error {
 	if err != nil {
 		return fmt.Errorf("durable: write %s: %w", path, err)
 	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
+
+	err = writeAndClose(f, data)
 	if err == nil {
 		err = renameSynced(os.Rename, f.Name(), path)
 	}
 	if err == nil {
 		return nil
 	}
+
+	// With ErrUnsynced, the rename has happened, and no temporary file is left.
 	if !errors.Is(err, ErrUnsynced) {
 		err = errors.Join(err, os.Remove(f.Name()))
 	}
 	return fmt.Errorf("durable: write %s: %w", path, err)
+}
+
+// writeAndClose writes data to f and syncs it. It always closes f, and returns the first error.
+func writeAndClose(f *os.File, data []byte) error {
+	_, err := f.Write(data)
+	if err == nil {
+		err = f.Sync()
+	}
+
+	closeErr := f.Close()
+	if err != nil {
+		return err
+	}
+	return closeErr
 }
 
 // renameSynced renames within a directory, durably. It opens the directory first, so that a
@@ -92,6 +103,7 @@ func SweepTemps(path string) error {
 	if err != nil {
 		return fmt.Errorf("durable: sweep next to %s: %w", path, err)
 	}
+
 	var errs []error
 	for _, e := range entries {
 		// Match exactly the names from createTemp, since a user's file may have the same prefix.

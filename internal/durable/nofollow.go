@@ -25,7 +25,11 @@ func IsSymlink(path string) bool {
 // RemoveLink removes path if writing to it could change another file, as with a symbolic link or a hard link. It leaves
 // a regular file that has only one name.
 func RemoveLink(path string) error {
-	if info, err := os.Lstat(path); err != nil || info.Mode().IsRegular() && !hasHardLinks(info) {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return nil
+	}
+	if info.Mode().IsRegular() && !hasHardLinks(info) {
 		return nil
 	}
 	return os.Remove(path)

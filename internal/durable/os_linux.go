@@ -21,7 +21,8 @@ func (f *osFile) control(op string, do func(fd int) error) error {
 	}
 	var failed error
 	err = raw.Control(func(fd uintptr) {
-		for failed = do(int(fd)); failed == unix.EINTR; {
+		failed = do(int(fd))
+		for failed == unix.EINTR {
 			failed = do(int(fd))
 		}
 	})
@@ -69,6 +70,7 @@ func (f *osFile) Xattrs() (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	attrs := make(map[string][]byte)
 	for name := range strings.SplitSeq(strings.TrimSuffix(string(list), "\x00"), "\x00") {
 		if name == "" {
@@ -99,9 +101,11 @@ func readSized(dst *[]byte, get func([]byte) (int, error)) error {
 		}
 		p := make([]byte, n)
 		if n > 0 {
-			if n, err = get(p); err == unix.ERANGE {
+			n, err = get(p)
+			if err == unix.ERANGE {
 				continue
-			} else if err != nil {
+			}
+			if err != nil {
 				return err
 			}
 		}

@@ -45,19 +45,25 @@ func fillSpare(path, spare string, data []byte) (err error) {
 	if !info.Mode().IsRegular() || padding < 0 {
 		return fmt.Errorf("%s has too little free space for %d bytes: %w", spare, len(data), fs.ErrInvalid)
 	}
+
 	f, err := os.OpenFile(spare, os.O_WRONLY|noFollow, 0)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if e := f.Close(); err == nil {
-			err = e
+		closeErr := f.Close()
+		if err == nil {
+			err = closeErr
 		}
 	}()
-	if now, err := f.Stat(); err != nil || !os.SameFile(info, now) {
+
+	// The file may have been replaced since it was checked.
+	if opened, err := f.Stat(); err != nil || !os.SameFile(info, opened) {
 		return errors.Join(fs.ErrInvalid, err)
 	}
-	if _, err := io.Copy(f, io.MultiReader(bytes.NewReader(data), bytes.NewReader(bytes.Repeat([]byte{' '}, int(padding))))); err != nil {
+
+	spaces := bytes.Repeat([]byte{' '}, int(padding))
+	if _, err := io.Copy(f, io.MultiReader(bytes.NewReader(data), bytes.NewReader(spaces))); err != nil {
 		return err
 	}
 	return f.Sync()

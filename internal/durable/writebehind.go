@@ -92,7 +92,8 @@ func (b *WriteBehind) Wait() error {
 // Sync makes all of the file durable.
 func (b *WriteBehind) Sync() error {
 	if b.Wait() == nil {
-		b.pending, b.err = 0, b.f.Sync()
+		b.err = b.f.Sync()
+		b.pending = 0
 	}
 	return b.err
 }

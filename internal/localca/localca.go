@@ -62,6 +62,7 @@ func (a *Authority) Issue(name string, uris []*url.URL, addresses []net.IP) (cer
 	t.IPAddresses = append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, addresses...)
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -70,6 +71,7 @@ func (a *Authority) Issue(name string, uris []*url.URL, addresses []net.IP) (cer
 	if err != nil {
 		return nil, nil, err
 	}
+
 	private, err := x509.MarshalPKCS8PrivateKey(k)
 	if err != nil {
 		return nil, nil, err

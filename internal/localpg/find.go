@@ -16,6 +16,7 @@ func find() (string, error) {
 			candidates = append(candidates, filepath.Dir(path))
 		}
 	}
+
 	for _, pattern := range []string{
 		"/usr/lib/postgresql/[1-9][0-9]/bin", // Debian, Ubuntu
 		"/usr/pgsql-[1-9][0-9]/bin",          // Red Hat
@@ -28,6 +29,7 @@ func find() (string, error) {
 		slices.Reverse(dirs) // the newest first
 		candidates = append(candidates, dirs...)
 	}
+
 	for _, dir := range candidates {
 		// A client-only package creates the directory too.
 		if _, err := exec.LookPath(filepath.Join(dir, "postgres")); err == nil {

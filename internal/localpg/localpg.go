@@ -62,10 +62,12 @@ func create(ctx context.Context, bin, parent, tool string, args ...string) (*Ser
 	if err != nil {
 		return nil, fmt.Errorf("localpg: make a directory for the database: %w", err)
 	}
+
 	s := &Server{bin: bin, dir: dir, owner: owner}
 	if err := s.run(ctx, tool, args...); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+
 	for range 5 { // another process may take the port before the server does
 		s.port = freePort()
 		if err = s.Resume(ctx); err == nil {
@@ -121,39 +123,32 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 	if s.exited != nil {
 		return nil
 	}
+
 	logName := filepath.Join(s.dir, "log")
 	log, err := os.Create(logName)
 	if err != nil {
 		return fmt.Errorf("localpg: %w", err)
 	}
 	defer log.Close()
+
+	settings = append(settings,
+		"listen_addresses=127.0.0.1", "port="+strconv.Itoa(s.port), "unix_socket_directories=",
+		"fsync=off", "full_page_writes=off", "shared_buffers=32MB", "max_connections=400")
 	cmd := s.command(context.WithoutCancel(ctx), "postgres", "-D", s.data())
-	for _, setting := range append(settings, "listen_addresses=127.0.0.1", "port="+strconv.Itoa(s.port), "unix_socket_directories=",
-		"fsync=off", "full_page_writes=off", "shared_buffers=32MB", "max_connections=400") {
+	for _, setting := range settings {
 		cmd.Args = append(cmd.Args, "-c", setting)
 	}
 	cmd.Stdout = log
 	cmd.Stderr = log
-	started := make(chan error)
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		// Linux sends the parent-death signal when the starting thread exits, so keep that thread alive.
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		err := cmd.Start()
-		if started <- err; err == nil {
-			_ = cmd.Wait() // the log is more informative than the exit status
-		}
-	}()
-	if err := <-started; err != nil {
+
+	exited, err := startOnOwnThread(cmd)
+	if err != nil {
 		return fmt.Errorf("localpg: start PostgreSQL: %w", err)
 	}
-	s.exited = exited
+
 	for !s.ready(cmd.Process.Pid) {
 		select {
 		case <-exited:
-			s.exited = nil
 			text, _ := os.ReadFile(logName)
 			return fmt.Errorf("localpg: PostgreSQL ended while it started: %s", strings.TrimSpace(string(text)))
 		default:
@@ -161,11 +156,30 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 		if err := wait.For(ctx, 10*time.Millisecond); err != nil {
 			_ = cmd.Process.Kill() // it may already have exited
 			<-exited
-			s.exited = nil
 			return fmt.Errorf("localpg: wait for PostgreSQL to start: %w", err)
 		}
 	}
+	s.exited = exited
 	return nil
+}
+
+// startOnOwnThread starts cmd, and returns a channel that is closed when its process has exited. Linux sends the
+// parent-death signal when the starting thread exits, so that thread is kept alive until then.
+func startOnOwnThread(cmd *exec.Cmd) (chan struct{}, error) {
+	started := make(chan error)
+	exited := make(chan struct{})
+	go func() {
+		defer close(exited)
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+
+		err := cmd.Start()
+		started <- err
+		if err == nil {
+			_ = cmd.Wait() // the log is more informative than the exit status
+		}
+	}()
+	return exited, <-started
 }
 
 // ready reports whether the server process pid accepts connections. Like pg_ctl, it reads the lock file.

@@ -44,11 +44,14 @@ func (o owner) makeDir(parent string) (string, error) {
 	if o.other == nil {
 		return os.MkdirTemp(parent, "postgres")
 	}
-	for _, parent = range []string{parent, os.TempDir(), "/tmp"} {
-		if reachable(parent) {
-			break
-		}
+
+	if !reachable(parent) {
+		parent = os.TempDir()
 	}
+	if !reachable(parent) {
+		parent = "/tmp"
+	}
+
 	dir, err := os.MkdirTemp(parent, "postgres")
 	if err != nil {
 		return "", err

@@ -20,15 +20,19 @@ func Config(c *tls.Config) (*tls.Config, error) {
 		return nil, fmt.Errorf("set Certificates to this member's certificate, "+
 			"or both GetCertificate and GetClientCertificate: %w", fs.ErrInvalid)
 	}
+
 	members := cmp.Or(c.ClientCAs, c.RootCAs)
-	enforce := func(c *tls.Config) *tls.Config {
-		c = c.Clone()
-		if c != nil {
-			c.ClientAuth = tls.RequireAndVerifyClientCert
-			c.ClientCAs = cmp.Or(c.ClientCAs, members)
+	// enforce returns a copy of config that requires a member's certificate. nil stays nil.
+	enforce := func(config *tls.Config) *tls.Config {
+		if config == nil {
+			return nil
 		}
-		return c
+		config = config.Clone()
+		config.ClientAuth = tls.RequireAndVerifyClientCert
+		config.ClientCAs = cmp.Or(config.ClientCAs, members)
+		return config
 	}
+
 	c = enforce(c)
 	// A resumed session would hide a renewed certificate from the check of its expiry.
 	c.ClientSessionCache = nil

@@ -29,7 +29,9 @@ func Available() bool {
 func Await(fd int) {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	for {
-		if n, err := unix.Poll(fds, -1); n > 0 || err != nil && !errors.Is(err, unix.EINTR) {
+		n, err := unix.Poll(fds, -1)
+		failed := err != nil && !errors.Is(err, unix.EINTR)
+		if n > 0 || failed {
 			return
 		}
 	}
@@ -52,10 +54,16 @@ func Debugged(pid int) (stopped, seen bool) {
 // status is only available until the parent has reaped the process. If /proc denies access to the process, it is only
 // available afterwards, for which ExitStatus waits up to a second.
 func ExitStatus(pid, fd int) unix.WaitStatus {
-	_, err := os.Readlink("/proc/" + strconv.Itoa(pid) + "/exe") // needs the same permission as the exit code
-	if s := procstat.Of(pid); s.State == "Z" && (s.ExitCode > 0 || s.ExitCode == 0 && !os.IsPermission(err)) {
-		return unix.WaitStatus(s.ExitCode)
+	// /proc shows the exit code 0 to a reader without permission. This link needs the same permission.
+	_, err := os.Readlink("/proc/" + strconv.Itoa(pid) + "/exe")
+	stat := procstat.Of(pid)
+	trueZero := stat.ExitCode == 0 && !os.IsPermission(err)
+	codeKnown := stat.ExitCode > 0 || trueZero
+	if stat.State == "Z" && codeKnown {
+		return unix.WaitStatus(stat.ExitCode)
 	}
+
+	// The signal 0 can be sent until the parent has reaped the process.
 	for try := 0; try < 200 && unix.PidfdSendSignal(fd, 0, nil, 0) == nil; try++ {
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -75,7 +83,8 @@ func reapedStatus(fd int) unix.WaitStatus {
 		exitCode     int32
 	}
 	info.mask = exit
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), getInfo, uintptr(unsafe.Pointer(&info))); errno != 0 || info.mask&exit == 0 {
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), getInfo, uintptr(unsafe.Pointer(&info)))
+	if errno != 0 || info.mask&exit == 0 {
 		return Unknown
 	}
 	return unix.WaitStatus(info.exitCode)

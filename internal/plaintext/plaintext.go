@@ -48,19 +48,22 @@ func decodeBareUTF16(b []byte) ([]byte, bool) {
 	if len(b)%2 != 0 || bytes.IndexByte(bytes.TrimRight(b, "\x00"), 0) < 0 {
 		return nil, false
 	}
-	var high [2]int // number of zero bytes at even and at odd offsets
+
+	// The high byte of a Latin character is zero, so the offsets of the zeros show the byte order.
+	var zeros [2]int // at even and at odd offsets
 	for i, c := range b {
 		if c == 0 {
-			high[i%2]++
+			zeros[i%2]++
 		}
 	}
-	order := utf.LittleEndian
-	if high[0] > high[1] {
-		order = utf.BigEndian
-	}
-	if max(high[0], high[1]) < len(b)/4 {
+	if max(zeros[0], zeros[1]) < len(b)/4 {
 		return nil, false
 	}
+	order := utf.LittleEndian
+	if zeros[0] > zeros[1] {
+		order = utf.BigEndian
+	}
+
 	text, err := utf.UTF16(order, utf.IgnoreBOM).NewDecoder().Bytes(b)
 	inside := bytes.TrimRight(text, "\x00")
 	return text, err == nil && bytes.IndexByte(inside, 0) < 0 && !bytes.ContainsRune(inside, utf8.RuneError)
@@ -83,7 +86,10 @@ func Lines(b []byte) iter.Seq2[int, string] {
 		n := 0
 		for line := range strings.SplitSeq(string(Trimmed(b)), "\n") {
 			n++
-			if line != "" && line[0] != '#' && !strings.HasPrefix(line, "```") && !yield(n, line) {
+			if line == "" || line[0] == '#' || strings.HasPrefix(line, "```") {
+				continue
+			}
+			if !yield(n, line) {
 				return
 			}
 		}
@@ -95,7 +101,9 @@ func Trim(s string) string {
 	for {
 		s = strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || describeInvisible(r) != "" })
 		// Also remove a trailing Windows-1252 non-breaking space, which is invalid UTF-8.
-		if r, n := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || n != 1 || s[len(s)-1] != 0xa0 {
+		last, size := utf8.DecodeLastRuneInString(s)
+		endsInInvalidByte := last == utf8.RuneError && size == 1
+		if !endsInInvalidByte || s[len(s)-1] != 0xa0 {
 			return s
 		}
 		s = s[:len(s)-1]

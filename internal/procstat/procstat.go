@@ -47,9 +47,11 @@ func Read(dir string) Stat {
 
 	// The indexes are the field numbers of the manual page, in which the state is the third.
 	fields := make([]string, 53)
-	if copy(fields[3:], strings.Fields(text[end+1:])) == 0 || end < 0 {
+	found := copy(fields[3:], strings.Fields(text[end+1:]))
+	if found == 0 || end < 0 {
 		return Stat{}
 	}
+
 	number := func(field int) int {
 		if n, err := strconv.ParseInt(fields[field], 10, 64); err == nil {
 			return int(n)
@@ -58,9 +60,20 @@ func Read(dir string) Stat {
 	}
 	envStart, _ := strconv.ParseUint(fields[50], 10, 64)
 	envEnd, _ := strconv.ParseUint(fields[51], 10, 64)
-	return Stat{Name: text[:end], State: fields[3], Parent: number(4), Group: number(5), Session: number(6),
-		Terminal: number(7), Flags: number(9), StartTime: fields[22], ExitCode: number(52), ChildFaults: number(11),
-		EnvStart: envStart, EnvEnd: envEnd}
+	return Stat{
+		Name:        text[:end],
+		State:       fields[3],
+		Parent:      number(4),
+		Group:       number(5),
+		Session:     number(6),
+		Terminal:    number(7),
+		Flags:       number(9),
+		ChildFaults: number(11),
+		StartTime:   fields[22],
+		EnvStart:    envStart,
+		EnvEnd:      envEnd,
+		ExitCode:    number(52),
+	}
 }
 
 // Exited reports whether the process has exited, or is not visible.

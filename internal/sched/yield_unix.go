@@ -23,10 +23,13 @@ func Yield() {
 	}
 	defer r.Close()
 	defer w.Close()
+
 	raw, err := r.SyscallConn()
 	if err != nil || r.SetReadDeadline(time.Now().Add(yieldBound)) != nil {
 		return
 	}
+
+	// The callback runs twice. The first call makes the pipe readable, and has Read wait in the poller.
 	written := false
 	_ = raw.Read(func(uintptr) (done bool) {
 		if written {

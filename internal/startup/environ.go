@@ -48,20 +48,27 @@ func Environ() []string {
 // overrides.
 func merge(initial, present []string, clean bool) []string {
 	env := []string{}
-	at := map[string]int{}
-	add := func(entries []string, override bool) {
-		for _, entry := range entries {
-			name, value, _ := strings.Cut(entry, "=")
-			if i, known := at[name]; !known {
-				at[name], env = len(env), append(env, entry)
-			} else if override && value != "" {
-				env[i] = entry
-			}
+	position := map[string]int{} // in env, by name
+
+	for _, entry := range initial {
+		name, _, _ := strings.Cut(entry, "=")
+		if _, known := position[name]; !known { // the first of two duplicates wins, as in os.Getenv
+			position[name] = len(env)
+			env = append(env, entry)
 		}
 	}
-	add(initial, false) // the first of two duplicates wins, as in os.Getenv
-	if !clean {
-		add(present, true)
+	if clean {
+		return env
+	}
+
+	for _, entry := range present {
+		name, value, _ := strings.Cut(entry, "=")
+		if i, known := position[name]; !known {
+			position[name] = len(env)
+			env = append(env, entry)
+		} else if value != "" {
+			env[i] = entry
+		}
 	}
 	return env
 }

@@ -26,13 +26,18 @@ func (s Start) Exec(path, dir string, env []string) (err error) {
 			}
 		}()
 	}
-	defer s.setUmask()()
+
+	restoreUmask := s.setUmask()
+	defer restoreUmask()
+
 	// syscall.Exec resets the open-file limit to its initial value, and does not restore it on failure.
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
 		defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files)
 	}
-	defer stopTimers()()
+
+	restartTimers := stopTimers()
+	defer restartTimers()
 	return os.NewSyscallError("execve", syscall.Exec(path, s.Args, env))
 }
 

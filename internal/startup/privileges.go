@@ -22,13 +22,16 @@ func CurrentPrivileges() *Privileges {
 	r := &Privileges{UID: os.Geteuid(), GID: os.Getegid()}
 	r.Groups, _ = os.Getgroups() // Windows has none
 	slices.Sort(r.Groups)
+
 	status, _ := os.ReadFile("/proc/self/status")
 	field := func(name string) string {
 		_, rest, _ := strings.Cut(string(status), "\n"+name+":")
 		value, _, _ := strings.Cut(rest, "\n")
 		return strings.TrimSpace(value)
 	}
-	r.Bounding, r.Ambient, r.Seccomp = field("CapBnd"), field("CapAmb"), field("Seccomp")
+	r.Bounding = field("CapBnd")
+	r.Ambient = field("CapAmb")
+	r.Seccomp = field("Seccomp")
 	r.Inheritable = field("CapInh")
 	return r
 }

@@ -39,9 +39,12 @@ func Record() {
 	if process.start != nil {
 		return
 	}
-	s := currentState()
-	s.Umask, s.Privileges = readUmask(), CurrentPrivileges()
-	process.start, process.env = &s, initialEnviron()
+
+	start := currentState()
+	start.Umask = readUmask()
+	start.Privileges = CurrentPrivileges()
+	process.start = &start
+	process.env = initialEnviron()
 	for _, c := range children.List() {
 		process.foreign = append(process.foreign, c.PID)
 	}

@@ -54,15 +54,24 @@ func (c *Clock) Correct(stamp time.Time) time.Time {
 	if c == nil || stamp.IsZero() {
 		return stamp
 	}
-	stamp, now := stamp.UTC(), time.Now()
+	stamp = stamp.UTC()
+	now := time.Now()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	origin, known := c.origins[stamp]
 	if !known {
-		origin = now.Add(-max(0, c.wall(now).Add(-max(0, c.stepped(now))).Sub(stamp)))
-		c.origins[stamp], c.ahead[stamp] = origin, stamp.Sub(c.wall(now))
+		// Estimate the age once. Forward steps do not add to it, and a timestamp in the future has none.
+		unsteppedNow := c.wall(now).Add(-max(0, c.stepped(now)))
+		age := max(0, unsteppedNow.Sub(stamp))
+		origin = now.Add(-age)
+		c.origins[stamp] = origin
+		c.ahead[stamp] = stamp.Sub(c.wall(now))
 	}
-	corrected := stamp.Add((c.wall(now).Sub(stamp) - now.Sub(origin)).Truncate(time.Second))
+
+	apparentAge := c.wall(now).Sub(stamp)
+	realAge := now.Sub(origin)
+	corrected := stamp.Add((apparentAge - realAge).Truncate(time.Second))
 	if _, known := c.origins[corrected]; !known { // the caller may store it in place of stamp
 		c.origins[corrected] = origin
 	}

@@ -78,27 +78,47 @@ func (t table) of(pid int, label string) (name string, waits int, first bool) {
 		return "", 0, true
 	}
 	self := t(pid)
-	name = t(self.parent).name
-	waits = self.parent
-	for child := pid; ; {
-		up := t(child).parent
-		above := t(up).name
-		adopted := t.orphan(child) // its original parent has exited, so this one would not restart it
-		if above == Launchd {      // each job leads a process group
-			adopted = adopted || !isJob(label) || t(child).group != child
+	parentName := t(self.parent).name
+
+	child := pid
+	for {
+		ancestor := t(child).parent
+		ancestorName := t(ancestor).name
+
+		// An ancestor that has only adopted child would not restart it.
+		if t.adopted(child, ancestorName, label) {
+			if child == pid && ancestorName != "systemd" { // systemd can track an adopted process
+				return "", ancestor, false
+			}
+			return parentName, self.parent, false
 		}
-		switch {
-		case !adopted && Restarts(above):
-			return above, up, false
-		case adopted && child == pid && above != "systemd": // systemd can track an adopted process
-			return "", up, false
-		case adopted, !IsInit(above) && (!isScript(above) || self.terminal):
-			return name, waits, false
-		case up == 1:
-			return name, waits, true
+		if Restarts(ancestorName) {
+			return ancestorName, ancestor, false
 		}
-		child = up
+
+		// Look further only behind a wrapper. With a terminal, a shell may be an interactive one.
+		isWrapperScript := isScript(ancestorName) && !self.terminal
+		if !IsInit(ancestorName) && !isWrapperScript {
+			return parentName, self.parent, false
+		}
+		if ancestor == 1 {
+			return parentName, self.parent, true
+		}
+		child = ancestor
 	}
+}
+
+// adopted reports whether the parent of process pid, which is called parentName, has not started it. label is the value
+// of launchd's XPC_SERVICE_NAME.
+func (t table) adopted(pid int, parentName, label string) bool {
+	if t.orphan(pid) {
+		return true
+	}
+	if parentName != Launchd {
+		return false
+	}
+	// Each job of launchd has a label, and leads a process group.
+	return !isJob(label) || t(pid).group != pid
 }
 
 // isJob reports whether label belongs to a launchd job. Shells get "0". Desktop applications get

@@ -34,7 +34,9 @@ func UnitOf(cgroup string) Unit {
 		for part := range strings.SplitSeq(f[2], "/") {
 			switch {
 			case !strings.HasSuffix(part, ".service"):
+				// A slice, a scope, or a group within a service.
 			case strings.HasPrefix(part, "user@"):
+				// A user's service manager. Only a service below it counts.
 				inUser = true
 				unit = Unit{}
 			default:

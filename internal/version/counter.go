@@ -37,16 +37,26 @@ func Final(v string) bool {
 // for a release, or less for alpha, beta and rc with a number up to 2999. ok is false for any other version, and if
 // major is above 8999, or minor or patch above 9999.
 func Counter(v string) (counter uint64, ok bool) {
-	x, _ := parse(v)
-	n, ok := Numbers(v)
-	if !ok || x.commits > 0 || x.rest != "" && x.rest[0] != '+' || n[0] > 8999 || n[1] > 9999 || n[2] > 9999 {
+	numbers, ok := Numbers(v)
+	major, minor, patch := numbers[0], numbers[1], numbers[2]
+	if !ok || major > 8999 || max(minor, patch) > 9999 {
 		return 0, false
 	}
-	counter = n[0]*1e12 + n[1]*1e8 + n[2]*1e4
-	if x.pre == "" {
+
+	// A build after a tag, or with local changes, has no place in the order. Build metadata is ignored.
+	parsed, _ := parse(v)
+	modified := parsed.rest != "" && parsed.rest[0] != '+'
+	if parsed.commits > 0 || modified {
+		return 0, false
+	}
+
+	counter = major*1e12 + minor*1e8 + patch*1e4
+	if parsed.pre == "" {
 		return counter + 9999, true
 	}
-	words := tokens(x.pre)
+
+	// Each stage has 3001 values: one without a number, and one for each number from 0 to 2999.
+	words := tokens(parsed.pre)
 	if len(words) == 0 || len(words) > 2 || stageRank(words[0]) == 0 {
 		return 0, false
 	}

@@ -48,19 +48,26 @@ func comparePre(a, b string) (order int, ok bool) {
 	case a == "":
 		return 1, isPrereleaseSuffix(b)
 	}
+
+	// The first token that differs decides.
 	x := tokens(a)
 	y := tokens(b)
-	for i := range min(len(x), len(y)) {
-		m, notM := strconv.ParseUint(x[i], 10, 64)
-		n, notN := strconv.ParseUint(y[i], 10, 64)
-		switch {
-		case notM == nil && notN == nil && m != n:
-			return cmp.Compare(m, n), true
-		case notM == nil && notN == nil, x[i] == y[i]:
-		default:
-			return cmp.Compare(stageRank(x[i]), stageRank(y[i])), stageRank(x[i]) > 0 && stageRank(y[i]) > 0
+	common := min(len(x), len(y))
+	for i := range common {
+		numberX, errX := strconv.ParseUint(x[i], 10, 64)
+		numberY, errY := strconv.ParseUint(y[i], 10, 64)
+		if errX == nil && errY == nil {
+			if numberX != numberY {
+				return cmp.Compare(numberX, numberY), true
+			}
+		} else if x[i] != y[i] {
+			// Among words, only alpha, beta and rc have an agreed order.
+			rankX, rankY := stageRank(x[i]), stageRank(y[i])
+			return cmp.Compare(rankX, rankY), rankX > 0 && rankY > 0
 		}
 	}
-	rest := slices.Concat(x[min(len(x), len(y)):], y[min(len(x), len(y)):])
-	return cmp.Compare(len(x), len(y)), len(rest) > 0 && isNumber(strings.Join(rest, ""))
+
+	// The longer suffix is newer if it adds only numbers, as rc.1 does to rc.
+	extra := slices.Concat(x[common:], y[common:])
+	return cmp.Compare(len(x), len(y)), len(extra) > 0 && isNumber(strings.Join(extra, ""))
 }

@@ -74,7 +74,8 @@ func IsDate(v string) bool {
 // parse splits a version string into its parts. ok is false if s is not in a recognized format.
 func parse(s string) (v version, ok bool) {
 	s = strings.TrimPrefix(strings.TrimPrefix(s, "v"), "V")
-	s = day().ReplaceAllString(s, "$1.$2.$3")
+	s = day().ReplaceAllString(s, "$1.$2.$3") // a date counts as three numbers
+
 	digits := numbers().FindString(s)
 	if digits == "" {
 		return v, false
@@ -86,27 +87,36 @@ func parse(s string) (v version, ok bool) {
 		}
 		v.numbers = append(v.numbers, n)
 	}
-	s, dirty := strings.CutSuffix(s[len(digits):], "-dirty")
+
+	// Take the suffix apart from its end: -dirty, the part from git describe, and build metadata.
+	suffix, dirty := strings.CutSuffix(s[len(digits):], "-dirty")
 	if dirty {
 		v.rest = "-dirty"
 	}
-	if m := describe().FindStringSubmatch(s); m != nil {
-		v.commits, _ = strconv.ParseUint(m[1], 10, 64) // digits
-		v.rest += m[0][len(m[1])+1:]
-		s = s[:len(s)-len(m[0])]
+	if match := describe().FindStringSubmatch(suffix); match != nil {
+		described, commits := match[0], match[1] // such as "-5-g1a2b3c4" and "5"
+		v.commits, _ = strconv.ParseUint(commits, 10, 64)
+		v.rest += strings.TrimPrefix(described, "-"+commits)
+		suffix = strings.TrimSuffix(suffix, described)
 	}
-	s, build, _ := strings.Cut(s, "+")
+	pre, build, _ := strings.Cut(suffix, "+")
 	if build != "" {
 		v.rest += "+" + build
 	}
-	v.pre = s
-	return v, s == "" || s[0] == '-' && semantic().MatchString(s[1:])
+
+	v.pre = pre
+	if pre == "" {
+		return v, true
+	}
+	return v, pre[0] == '-' && semantic().MatchString(pre[1:])
 }
 
 // isDate reports whether the first number of v looks like a year (YYYY) or a date (YYYYMMDD).
 func (v version) isDate() bool {
 	first := v.numbers[0]
-	return first >= 1990 && first < 2200 || first >= 19900101 && first < 22000101
+	isYear := first >= 1990 && first < 2200
+	isDay := first >= 19900101 && first < 22000101
+	return isYear || isDay
 }
 
 // compareNumbers orders two lists of numbers. Trailing zeros make no difference.
