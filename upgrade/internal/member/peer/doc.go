@@ -1,14 +1,17 @@
 // Package peer sends requests to other members. [Client] makes one request to one member, [Others] queries all members
 // and evaluates their answers, and [Fetcher] downloads an archive. Package httpapi serves these requests.
 //
-//	probe.go               whether an unhealthy member has recovered; which versions the members run
+//	probe.go               whether an unhealthy member has recovered
+//	versions.go            which versions the members run, and which are not ready
 //	require.go             requiring that all respond, read the record, have free space, or have a feature
 //	check.go, rollback.go  their checks before an upgrade or a rollback
 //	certificate*.go        when their TLS certificates expire
 //	nudge.go               making them reread the record
 //	isolation.go           why this member cannot read the record
 //	fetch.go               downloading an archive: choice of source, resuming, backoff
-//	feed.go                requests for automatic updates and the bake time
+//	archive_stream.go      one request for an archive, and detecting that it has stalled
+//	feed.go                requests for automatic updates
+//	bake.go                ending the bake time
 //	question.go            requests about replicas and leadership
 //	relay.go               sending requests through the record, in a fleet
 //	unreachable.go         explaining why a member is unreachable

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
@@ -16,19 +15,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
-
-// Ask returns the reports of those other members that answer within a second, by ID.
-func (o *Others) Ask(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	answers := map[string]api.PeerReport{}
-	for _, a := range o.reports(ctx, members) {
-		if a.err == nil {
-			answers[a.report.Member] = a.report
-		}
-	}
-	return answers
-}
 
 // Feed fetches the member m's copy of the signed list of releases, without verifying it. With fresh, m first polls the
 // feed's source.
@@ -78,38 +64,4 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolic
 		}
 	}
 	return nil
-}
-
-// EndBake asks the other members to end their bake time, the period after an upgrade in which failures still trigger a
-// rollback. It returns the IDs of those that have not confirmed.
-func (o *Others) EndBake(ctx context.Context, members []cluster.Member) (unconfirmed []string) {
-	var relayed map[string]Answer
-	if o.Relayed() {
-		relayed = o.relay.EndBake(ctx, members)
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
-	defer cancel()
-	failed := make([]bool, len(members))
-	o.each(members, func(i int, m cluster.Member) {
-		if o.Relayed() {
-			answer, answered := relayed[string(m.ID)]
-			failed[i] = !answered || answer.Error != ""
-			return
-		}
-
-		resp, err := o.client.do(ctx, http.MethodDelete, m, "bake", nil, nil)
-		if err != nil {
-			failed[i] = true
-			return
-		}
-		resp.Body.Close()
-	})
-
-	for i, m := range members {
-		if failed[i] {
-			unconfirmed = append(unconfirmed, string(m.ID))
-		}
-	}
-	return unconfirmed
 }

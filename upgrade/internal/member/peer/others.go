@@ -93,3 +93,16 @@ func (o *Others) VoterAddrs(members []cluster.Member) (addrs []string) {
 	}
 	return addrs
 }
+
+// Ask returns the reports of those other members that answer within a second, by ID.
+func (o *Others) Ask(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	answers := map[string]api.PeerReport{}
+	for _, a := range o.reports(ctx, members) {
+		if a.err == nil {
+			answers[a.report.Member] = a.report
+		}
+	}
+	return answers
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -119,89 +118,4 @@ func DescribeUnseen(v *decide.View, unseen []string) (text, remedy string) {
 		text = ids + " answer, but cannot reach each other yet"
 	}
 	return text, "try again shortly; if this persists, check the log of " + ids + ", and that the members reach each other"
-}
-
-// Versions asks the healthy members which binaries they run, updates v.Reports, and returns their answers by ID. It
-// returns nil if members cannot be queried. During a run it asks only members without a report in the record. Between
-// runs it asks all, because no reports are written then, and a binary may have been replaced manually. A member that
-// does not respond within a second keeps its old report. One that is shutting down is marked as down in v.
-func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.PeerReport {
-	if !o.HasClient() && !o.Relayed() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-
-	// Reports in the record are up to date only during a run.
-	duringRun := decide.UnderWay(&v.Run) && v.Run.Status != tracking.Staged
-	ask := slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
-		versionKnown := duringRun && v.Reports[string(m.ID)].Version != ""
-		return !m.Healthy || versionKnown
-	})
-
-	answers := map[string]api.PeerReport{}
-	for _, got := range o.reports(ctx, ask) {
-		if got.err != nil {
-			o.log.Debug("cannot query the version of a member", "member", got.member.ID, "error", got.err)
-		}
-		id := got.report.Member
-		if id == "" {
-			continue
-		}
-
-		if got.report.Stopping {
-			*v = v.WithDown(id)
-		}
-		v.Reports[id] = updatedReport(v.Reports[id], &got.report)
-		answers[id] = got.report
-	}
-	return answers
-}
-
-// updatedReport returns report, which is from the record, with the facts that its member has just given in answer.
-func updatedReport(report tracking.Report, answer *api.PeerReport) tracking.Report {
-	if report.Boot != answer.Boot {
-		report.Keeps = nil // an earlier process reported that, perhaps on a machine that was replaced
-	}
-
-	report.Boot = answer.Boot
-	report.Version = answer.Version
-	report.Program = answer.Program
-	report.Platform = answer.Platform
-	report.Zone = answer.Zone
-	report.Previous = answer.Previous
-	report.Revoked = answer.Revoked
-	report.Features = answer.Features
-	report.FeaturesOf = answer.Boot
-	report.ProgramPath = answer.ProgramPath
-	if answer.NoWayBack {
-		report.NoWayBack = answer.Boot
-	}
-	return report
-}
-
-// Unready returns the IDs of the healthy members whose Ready hook fails. A hook that is merely slow does not count.
-// answers is the result of Versions, and own checks this member. Unready returns nil while a run is making progress,
-// because the run tracks readiness.
-func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
-	own *health.Monitor) (ids []string) {
-	pausedBetweenTurns := decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0
-	if v.Run.Status == tracking.Staged || pausedBetweenTurns {
-		// The run is idle. Hide it, so that Versions queries every healthy member.
-		v.Run.Status = tracking.None
-		v.Reports = maps.Clone(v.Reports)
-		answers = o.Versions(ctx, &v)
-	} else if decide.UnderWay(&v.Run) {
-		return nil
-	}
-
-	if own.Failing(ctx) {
-		ids = append(ids, o.self)
-	}
-	for id, a := range answers {
-		if a.Trouble != "" && !readyTimedOut(&a) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
 }
