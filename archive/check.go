@@ -43,19 +43,20 @@ func ReadHead(r io.ReaderAt, size int64) (Head, error) {
 func headOf(c container, size int64) (Head, error) {
 	h := Head{Signatures: make(map[string][]byte), Sizes: make(map[string]int64), Size: size}
 	for _, e := range c.files() {
-		b := c.head()[e.name]
+		content := c.head()[e.name]
 		switch {
 		case e.name == SumsName:
-			h.Sums = b
+			h.Sums = content
 			continue
 		case isSignatureName(e.name):
-			h.Signatures[e.name] = b
+			h.Signatures[e.name] = content
 			continue
 		case e.name == ManifestName:
-			h.Manifest = b
+			h.Manifest = content
 		}
 		h.Sizes[e.name] = e.size
 	}
+
 	if h.Sums == nil {
 		return Head{}, refuse(NoSums, "", "there is no "+SumsName+" at the top of the archive, nor in a folder that holds all of it")
 	}
@@ -76,7 +77,8 @@ func Check(ctx context.Context, s Store, d Digest, p Policy) (Verified, error) {
 	if err == nil {
 		return Verified{release: release, store: s}, nil
 	}
-	if e, ok := asError(err); ok && err == error(e) {
+	// A refusal is returned as it is, unless the cleanup has added errors to it.
+	if refusal, ok := asError(err); ok && err == error(refusal) {
 		return Verified{}, err
 	}
 	return Verified{}, fmt.Errorf("archive: check %s: %w", d, err)
@@ -89,6 +91,7 @@ func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 	if err != nil {
 		return Release{}, err
 	}
+
 	src, size, err := openAt(ctx, s, d)
 	if err != nil {
 		return Release{}, err
@@ -97,27 +100,33 @@ func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 	if err := p.checkSize(size); err != nil {
 		return Release{}, err
 	}
-	c, err := scan(src, size, p.MaxUnpacked)
+
+	scanned, err := scan(src, size, p.MaxUnpacked)
 	if err != nil {
 		return Release{}, err
 	}
-	h, err := headOf(c, size)
+	head, err := headOf(scanned, size)
 	if err != nil {
 		return Release{}, err
 	}
-	release, err := p.CheckHead(h)
+
+	// Nothing is written to the store before the policy has accepted the metadata.
+	release, err := p.CheckHead(head)
 	if err != nil {
 		return Release{}, err
 	}
 	release.Archive = d
-	u := unpacker{store: s, archive: d, container: c, release: release}
-	err = u.unpack(ctx, h.Sums, p.Room)
-	for i := 0; err == nil && i < len(p.Platforms); i++ {
-		file, _ := release.Program(p.Platforms[i], p.names()...) // CheckHead has found it
-		err = checkStoredBinary(ctx, s, p.Platforms[i], file)
+
+	files := unpacker{store: s, archive: d, container: scanned, release: release}
+	if err := files.unpack(ctx, head.Sums, p.Room); err != nil {
+		return Release{}, files.undo(ctx, err)
 	}
-	if err != nil {
-		return Release{}, u.undo(ctx, err)
+
+	for _, platform := range p.Platforms {
+		binary, _ := release.Program(platform, p.names()...) // CheckHead has found it
+		if err := checkStoredBinary(ctx, s, platform, binary); err != nil {
+			return Release{}, files.undo(ctx, err)
+		}
 	}
 	return release, nil
 }

@@ -55,24 +55,34 @@ func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
 	if err := readFull(r, start, 0); err != nil {
 		return nil, err
 	}
-	format := scanTar
+
+	var scanFormat func(r io.ReaderAt, size, unpacked int64, in folder) (container, error)
 	switch {
 	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("PK\x05\x06")):
-		format = scanZip
-	case !bytes.HasPrefix(start, []byte{0x1f, 0x8b}):
+		scanFormat = scanZip
+	case bytes.HasPrefix(start, []byte{0x1f, 0x8b}): // gzip
+		scanFormat = scanTar
+	default:
 		return nil, refuse(NotAnArchive, "", "this is "+sniff(start)+", not a zip or gzip-compressed tar archive")
 	}
-	c, err := format(r, size, unpacked, folder{})
-	found := c
-	if e, ok := asError(err); ok && e.Reason == BadName { // the bad name may be only the enclosing folder's
-		found, _ = format(r, size, unpacked, folder{loose: true})
+
+	// The first scan takes the names as they are.
+	scanned, err := scanFormat(r, size, unpacked, folder{})
+	listing := scanned
+	if refusal, ok := asError(err); ok && refusal.Reason == BadName {
+		// The bad name may be only the enclosing folder's, so list the files without checking their names.
+		listing, _ = scanFormat(r, size, unpacked, folder{loose: true})
 	}
-	if found != nil {
-		if in := folderOf(found.files()); in.top != "" {
-			return format(r, size, unpacked, in)
-		}
+	if listing == nil {
+		return scanned, err
 	}
-	return c, err
+
+	// If a folder encloses all files, scan again with names relative to it.
+	enclosing := folderOf(listing.files())
+	if enclosing.top != "" {
+		return scanFormat(r, size, unpacked, enclosing)
+	}
+	return scanned, err
 }
 
 // readFull reads exactly len(p) bytes at off. If r ends earlier, the error wraps io.ErrUnexpectedEOF.
@@ -108,20 +118,22 @@ func readHead(head map[string][]byte, e entry, r io.Reader) error {
 	if !ok {
 		return nil
 	}
+
 	if e.size > limit {
 		return refuse(TooLarge, e.name, fmt.Sprintf("has %d bytes, more than the %d allowed", e.size, limit))
 	}
 	if isSignatureName(e.name) {
-		n := 0
+		signatures := 0
 		for name := range head {
 			if isSignatureName(name) {
-				n++
+				signatures++
 			}
 		}
-		if n == maxSignatures {
+		if signatures == maxSignatures {
 			return refuse(TooManyFiles, e.name, fmt.Sprintf("there are more than %d signatures", maxSignatures))
 		}
 	}
+
 	b, err := io.ReadAll(r) // bounded: r yields e.size bytes or fails
 	if err != nil {
 		return err

@@ -41,15 +41,17 @@ func OpenDir(path string) (*Dir, error) { return NewDir(afero.NewOsFs(), path) }
 // A world-writable directory without the sticky bit is refused. NewDir also removes the temporary files of interrupted
 // writers, and ignores errors in doing so.
 func NewDir(fsys afero.Fs, path string) (*Dir, error) {
-	d := &Dir{fsys: fsys, path: path}
 	if path == "" {
 		return nil, fmt.Errorf("archive: store: empty path: %w", fs.ErrInvalid)
 	}
+
+	d := &Dir{fsys: fsys, path: path}
 	for _, dir := range []string{path, d.blobs(), d.tmp()} {
 		if err := fsys.MkdirAll(dir, 0o700); err != nil {
 			return nil, fmt.Errorf("archive: make store: %w", err)
 		}
 	}
+
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("archive: make store: %w", err)
@@ -57,9 +59,12 @@ func NewDir(fsys afero.Fs, path string) (*Dir, error) {
 	if !info.IsDir() {
 		return nil, fmt.Errorf("archive: make store: %s is not a directory: %w", path, fs.ErrInvalid)
 	}
-	if m := info.Mode(); runtime.GOOS != "windows" && m.Perm()&0o002 != 0 && m&fs.ModeSticky == 0 {
+	worldWritable := info.Mode().Perm()&0o002 != 0
+	sticky := info.Mode()&fs.ModeSticky != 0
+	if runtime.GOOS != "windows" && worldWritable && !sticky {
 		return nil, fmt.Errorf("archive: make store: %s is world-writable; run chmod o-w on it: %w", path, fs.ErrPermission)
 	}
+
 	_ = d.Sweep(context.Background()) // the next NewDir tries again
 	return d, nil
 }
@@ -98,11 +103,13 @@ func (d *Dir) Open(ctx context.Context, digest Digest) (r io.ReadSeekCloser, siz
 	if !digest.Valid() {
 		return nil, 0, fmt.Errorf("archive: open %.80q: not a digest: %w", string(digest), fs.ErrNotExist)
 	}
+
 	_, name := d.blobPath(digest)
 	f, err := d.fsys.Open(name)
 	if err != nil {
 		return nil, 0, fmt.Errorf("archive: open %s: %w", digest, err)
 	}
+
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = fs.ErrInvalid
@@ -134,40 +141,52 @@ func (d *Dir) Delete(ctx context.Context, digest Digest) error {
 // List yields the digest and size of every blob. It may miss a blob that is added or removed concurrently.
 func (d *Dir) List(ctx context.Context) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
-		shards, err := d.names(d.blobs())
-		if err != nil {
+		if err := d.eachBlob(ctx, yield); err != nil {
 			yield(Info{}, fmt.Errorf("archive: list: %w", err))
-			return
 		}
-		for _, shard := range shards {
-			names, err := d.names(filepath.Join(d.blobs(), shard))
-			if err != nil {
-				yield(Info{}, fmt.Errorf("archive: list: %w", err))
-				return
+	}
+}
+
+// eachBlob calls yield for every blob, until yield returns false or an error occurs.
+func (d *Dir) eachBlob(ctx context.Context, yield func(Info, error) bool) error {
+	shards, err := d.names(d.blobs())
+	if err != nil {
+		return err
+	}
+	for _, shard := range shards {
+		names, err := d.names(filepath.Join(d.blobs(), shard))
+		if err != nil {
+			return err
+		}
+
+		for _, name := range names {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
 			}
-			for _, name := range names {
-				if ctx.Err() != nil {
-					yield(Info{}, fmt.Errorf("archive: list: %w", context.Cause(ctx)))
-					return
-				}
-				digest := Digest(digestPrefix + name)
-				if !digest.Valid() || !strings.HasPrefix(name, shard) || len(shard) != 2 {
-					continue // not a blob
-				}
-				info, err := d.fsys.Stat(filepath.Join(d.blobs(), shard, name))
-				if errors.Is(err, fs.ErrNotExist) {
-					continue
-				}
-				if err != nil {
-					yield(Info{}, fmt.Errorf("archive: list: %w", err))
-					return
-				}
-				if info.Mode().IsRegular() && !yield(Info{Digest: digest, Size: info.Size()}, nil) {
-					return
-				}
+
+			// A blob is named by its digest, and its directory by the first two digits.
+			digest := Digest(digestPrefix + name)
+			inOwnShard := len(shard) == 2 && strings.HasPrefix(name, shard)
+			if !digest.Valid() || !inOwnShard {
+				continue
+			}
+
+			info, err := d.fsys.Stat(filepath.Join(d.blobs(), shard, name))
+			if errors.Is(err, fs.ErrNotExist) {
+				continue // deleted since the directory was read
+			}
+			if err != nil {
+				return err
+			}
+			if !info.Mode().IsRegular() {
+				continue
+			}
+			if !yield(Info{Digest: digest, Size: info.Size()}, nil) {
+				return nil
 			}
 		}
 	}
+	return nil
 }
 
 // names returns the names of the entries in dir, or nil if dir is missing or not a directory.

@@ -44,6 +44,7 @@ func (d *Dir) Put(ctx context.Context, want Digest, r io.Reader) (Digest, error)
 	if err == nil {
 		return got, nil
 	}
+
 	what := cmp.Or(string(want), "blob")
 	if noSpace(err) {
 		if !errors.Is(err, syscall.ENOSPC) {
@@ -59,10 +60,12 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
+
 	f, temp, locked, err := d.create()
 	if err != nil {
 		return "", err
 	}
+
 	published := false
 	defer func() { // also if r panics
 		if !published {
@@ -70,6 +73,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 			d.remove(temp)
 		}
 	}()
+
 	var w durable.SyncWriter = f
 	if onDisk, ok := f.(*os.File); ok { // other files may not support Sync during a Write
 		behind := durable.NewWriteBehind(onDisk)
@@ -86,6 +90,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 			return "", err
 		}
 	}
+
 	// The kernel reports a write-back error only once, so discard the file instead of retrying Sync.
 	if err := w.Sync(); err != nil {
 		return "", err
@@ -96,6 +101,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 			return "", err
 		}
 	}
+
 	if err := d.publish(temp, got); err != nil {
 		return "", err
 	}
@@ -106,13 +112,14 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 	return got, nil
 }
 
-// create creates a temporary file and locks it, which shows Sweep that its writer is alive. It retries if a Sweep
-// removes the file before it is locked. locked is false if the file system has no locks.
+// create creates a temporary file and locks it, which shows Sweep that its writer is alive. locked is false if the file
+// system has no locks.
 func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 	for try := 0; ; try++ {
 		var random [16]byte
 		rand.Read(random[:])
 		temp = filepath.Join(d.tmp(), tempPrefix+hex.EncodeToString(random[:]))
+
 		f, err = d.fsys.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if try == 0 && errors.Is(err, fs.ErrNotExist) {
 			_ = d.fsys.Mkdir(d.tmp(), 0o700) // a cleaner of old files may have removed the empty directory
@@ -121,12 +128,16 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 		if err != nil {
 			return nil, "", false, err
 		}
-		locked, held := lock(f)
-		if !held {
-			if _, err = d.fsys.Stat(temp); err == nil {
-				return f, temp, locked, nil
+
+		// Until the file is locked, a Sweep may take it for abandoned: it may hold the lock, or have removed the file.
+		gotLock, heldBySweep := lock(f)
+		if !heldBySweep {
+			if _, err := d.fsys.Stat(temp); err == nil {
+				return f, temp, gotLock, nil
 			}
 		}
+
+		// The Sweep came first, so start again with another name.
 		f.Close()
 		d.remove(temp)
 		if try == createTries {
@@ -141,6 +152,7 @@ func (d *Dir) publish(temp string, digest Digest) error {
 	dir, name := d.blobPath(digest)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	err := d.fsys.Mkdir(dir, 0o700)
 	if errors.Is(err, fs.ErrNotExist) { // as in create
 		err = d.fsys.MkdirAll(dir, 0o700)
@@ -148,16 +160,19 @@ func (d *Dir) publish(temp string, digest Digest) error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	_, missing := d.fsys.Stat(name)
+
+	_, statErr := d.fsys.Stat(name)
+	existed := statErr == nil
 	if err := d.fsys.Rename(temp, name); err != nil {
 		return err
 	}
+
 	err = d.syncDir(dir)
 	if err == nil {
 		// Another process may have just created dir without syncing its parent.
 		err = d.syncDir(d.blobs())
 	}
-	if err != nil && missing != nil {
+	if err != nil && !existed {
 		d.fsys.Remove(name)
 	}
 	return err
@@ -195,10 +210,10 @@ func (d *Dir) Sweep(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("archive: sweep: %w", context.Cause(ctx))
 		}
-		random, ok := strings.CutPrefix(name, tempPrefix)
-		if b, err := hex.DecodeString(random); !ok || err != nil || len(b) != 16 {
+		if !isTempName(name) {
 			continue
 		}
+
 		path := filepath.Join(d.tmp(), name)
 		info, err := d.fsys.Stat(path)
 		if err != nil || !info.Mode().IsRegular() {
@@ -212,6 +227,13 @@ func (d *Dir) Sweep(ctx context.Context) error {
 	return nil
 }
 
+// isTempName reports whether name has the form that create gives to temporary files.
+func isTempName(name string) bool {
+	digits, ok := strings.CutPrefix(name, tempPrefix)
+	random, err := hex.DecodeString(digits)
+	return ok && err == nil && len(random) == 16
+}
+
 // removeStale removes a temporary file that an interrupted Put has left behind. It spares a file that its writer still
 // locks or, where locking is unavailable, that was modified within staleAfter.
 func (d *Dir) removeStale(path string, info fs.FileInfo) error {
@@ -220,10 +242,16 @@ func (d *Dir) removeStale(path string, info fs.FileInfo) error {
 		return err
 	}
 	defer f.Close() // hold the lock until the file is removed
-	ok, held := lock(f)
-	if held || !ok && time.Since(info.ModTime()) < staleAfter {
+
+	locked, heldByWriter := lock(f)
+	if heldByWriter {
 		return nil
 	}
+	if !locked && time.Since(info.ModTime()) < staleAfter {
+		// Without locks, only the age shows whether the writer is alive.
+		return nil
+	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.fsys.Remove(path)
@@ -238,68 +266,83 @@ const (
 // because hashing takes about as long as the I/O.
 func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) {
 	type chunk struct {
-		b    []byte
-		free chan struct{} // has a value when the hash is done with b
+		data   []byte
+		hashed chan struct{} // has a value when the hash is done with data
 	}
-	h := sha256.New()
-	full := make(chan chunk, copyBuffers)
+
+	// One goroutine hashes the chunks in the order in which they were read.
+	hash := sha256.New()
+	toHash := make(chan chunk, copyBuffers)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for c := range full {
-			h.Write(c.b)
-			c.free <- struct{}{}
+		for c := range toHash {
+			hash.Write(c.data)
+			c.hashed <- struct{}{}
 		}
 	}()
-	stop := sync.OnceFunc(func() {
-		close(full)
+	finishHashing := sync.OnceFunc(func() {
+		close(toHash)
 		<-done
 	})
-	defer stop()
+	defer finishHashing()
+
 	var ring [copyBuffers]chunk
 	for i := 0; ; i = (i + 1) % copyBuffers {
-		c := &ring[i]
-		if c.free == nil {
-			c.b = make([]byte, copyBuffer)
-			c.free = make(chan struct{}, 1)
+		// Allocate each buffer on its first use. Before reusing it, wait until it has been hashed.
+		current := &ring[i]
+		if current.hashed == nil {
+			current.data = make([]byte, copyBuffer)
+			current.hashed = make(chan struct{}, 1)
 		} else {
-			<-c.free
+			<-current.hashed
 		}
-		n, end := fill(ctx, r, c.b[:copyBuffer])
-		if end != nil && end != io.EOF {
-			return nil, end
+
+		n, readErr := fill(ctx, r, current.data[:copyBuffer])
+		if readErr != nil && readErr != io.EOF {
+			return nil, readErr
 		}
-		c.b = c.b[:n]
-		full <- *c
-		if m, err := w.Write(c.b); err != nil {
+		current.data = current.data[:n]
+		toHash <- *current
+
+		written, err := w.Write(current.data)
+		if err != nil {
 			return nil, err
-		} else if m < n {
+		}
+		if written < n {
 			return nil, io.ErrShortWrite
 		}
-		if end == io.EOF {
+		if readErr == io.EOF {
 			break
 		}
 	}
-	stop()
-	return h.Sum(nil), nil
+
+	finishHashing()
+	return hash.Sum(nil), nil
 }
 
 // fill reads until p is full, r ends, or ctx is done.
-func fill(ctx context.Context, r io.Reader, p []byte) (n int, err error) {
-	for empty := 0; n < len(p); {
+func fill(ctx context.Context, r io.Reader, p []byte) (filled int, err error) {
+	const maxEmptyReads = 100 // in a row
+	emptyReads := 0
+	for filled < len(p) {
 		if ctx.Err() != nil {
-			return n, context.Cause(ctx)
+			return filled, context.Cause(ctx)
 		}
-		m, err := r.Read(p[n:])
-		n += m
+		n, err := r.Read(p[filled:])
+		filled += n
 		if err != nil {
-			return n, err
+			return filled, err
 		}
-		if m > 0 {
-			empty = 0
-		} else if empty++; empty == 100 {
-			return n, io.ErrNoProgress
+
+		if n > 0 {
+			emptyReads = 0
+			continue
+		}
+		emptyReads++
+		if emptyReads == maxEmptyReads {
+			return filled, io.ErrNoProgress
 		}
 	}
-	return n, nil
+	return filled, nil
 }

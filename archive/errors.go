@@ -101,6 +101,7 @@ func (e *Error) Unwrap() error { return e.Err }
 // Remedy returns one clause of advice on how to fix the problem, or "" for an unknown Reason.
 func (e *Error) Remedy() string {
 	switch e.Reason {
+	// The file, its structure or its checksums.
 	case NotAnArchive:
 		return "send the release archive itself, a .zip or .tar.gz"
 	case Truncated, Corrupt, DigestMismatch:
@@ -117,6 +118,8 @@ func (e *Error) Remedy() string {
 			name = "MaxArchive" // the setting from which a server fills Policy.MaxSize
 		}
 		return "remove unneeded files from the archive, or raise " + name + " on the server"
+
+	// Signatures and validity.
 	case NoKeys:
 		return "configure the public key that signs releases"
 	case Unsigned:
@@ -138,10 +141,14 @@ func (e *Error) Remedy() string {
 		return "set the clock of this machine"
 	case WrongProduct:
 		return "use an archive of this product"
+
+	// The binaries.
 	case NoPlatform, NoProgram:
 		return "use an archive that has the binary for every member"
 	case WrongMachine:
 		return "build the binary for that platform and pack again"
+
+	// Mistakes of the caller.
 	case BadPolicy:
 		return "fix the settings that define which archives are accepted"
 	case BadInput:
@@ -167,18 +174,21 @@ func tooLarge(limit, name, detail string) *Error {
 // quoteName shortens and quotes a file name as needed for printing. A name from an archive could otherwise forge log
 // lines or control a terminal.
 func quoteName(name string) string {
-	const most = 120
 	plain := name != ""
 	for i := range len(name) {
-		plain = plain && nameByte(name[i])
+		if !nameByte(name[i]) {
+			plain = false
+		}
 	}
-	switch {
-	case !plain && len(name) > most:
-		return strconv.QuoteToASCII(name[:most]) + "…"
-	case !plain:
-		return strconv.QuoteToASCII(name)
-	case len(name) > most:
-		return name[:most] + "…"
+
+	const maxShown = 120
+	ellipsis := ""
+	if len(name) > maxShown {
+		name = name[:maxShown]
+		ellipsis = "…"
 	}
-	return name
+	if plain {
+		return name + ellipsis
+	}
+	return strconv.QuoteToASCII(name) + ellipsis
 }

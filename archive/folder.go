@@ -21,16 +21,22 @@ type folder struct {
 // folderOf returns the folder that encloses all files of an archive. It returns the zero folder if sha256sums is at the
 // top level or missing, or if there are files outside its folder.
 func folderOf(files []entry) folder {
+	// The candidate is the folder with the shortest name that holds a sha256sums.
 	top := ""
 	for _, e := range files {
 		if e.name == SumsName {
 			return folder{}
 		}
-		dir, ok := strings.CutSuffix(e.name, "/"+SumsName)
-		if ok && !litter.Archived(e.name) && (top == "" || len(dir) < len(top)) {
+		dir, isSums := strings.CutSuffix(e.name, "/"+SumsName)
+		if !isSums || litter.Archived(e.name) {
+			continue
+		}
+		if top == "" || len(dir) < len(top) {
 			top = dir + "/"
 		}
 	}
+
+	// Only the files that desktops and archivers add may be outside it.
 	for _, e := range files {
 		if !strings.HasPrefix(e.name, top) && !litter.Archived(e.name) {
 			return folder{}
@@ -45,9 +51,12 @@ func folderOf(files []entry) folder {
 // isSafePath reports whether name is a printable relative path that cannot escape the archive on any system. It is
 // laxer than checkName, for names that are only stripped or ignored, such as "kvd 1.2.0 (2)".
 func isSafePath(name string) bool {
+	forbidden := func(r rune) bool { return r == '\\' || r == ':' || !unicode.IsPrint(r) }
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "/"), "/") {
-		if part == "" || part == "." || part == ".." ||
-			strings.ContainsFunc(part, func(r rune) bool { return r == '\\' || r == ':' || !unicode.IsPrint(r) }) {
+		if part == "" || part == "." || part == ".." {
+			return false
+		}
+		if strings.ContainsFunc(part, forbidden) {
 			return false
 		}
 	}
@@ -88,8 +97,10 @@ func (f folder) add(names *nameSet, name string, dir bool) error {
 // ignored, although their names are invalid in a release.
 func isDesktopArtifact(name string) bool {
 	dir, base := path.Split(name)
-	return slices.Contains([]string{"._.", "Icon\r", "._Icon\r"}, base) &&
-		(dir == "" || checkName(strings.TrimSuffix(dir, "/")) == nil)
+	if !slices.Contains([]string{"._.", "Icon\r", "._Icon\r"}, base) {
+		return false
+	}
+	return dir == "" || checkName(strings.TrimSuffix(dir, "/")) == nil
 }
 
 // dropLitter removes from h.Sizes the files that file managers and archivers add, such as .DS_Store, so that the

@@ -42,11 +42,11 @@ func (k PublicKey) key() (minisign.PublicKey, error) {
 // ParsePublicKey parses a minisign public key. text is either the content of a key file, in any common encoding and
 // with any line endings, or only its base64 line.
 func ParsePublicKey(text string) (PublicKey, error) {
-	line := keyLine(text)
-	k := PublicKey{line: line}
 	if strings.TrimSpace(text) == "" {
 		return PublicKey{}, refuse(BadKey, "", "it is empty")
 	}
+
+	line := keyLine(text)
 	if countKeys(line) == 0 && secret.IsKey(text) {
 		return PublicKey{}, refuse(BadKey, "", "this is a secret key; give its public key, which is in the .pub file")
 	}
@@ -56,7 +56,8 @@ func ParsePublicKey(text string) (PublicKey, error) {
 	if strings.ContainsAny(line, "\r\n") || line == "" {
 		return PublicKey{}, refuse(BadKey, "", withTextFault("a public key is one line of base64, optionally preceded by a comment line", text))
 	}
-	key, err := k.key()
+
+	key, err := PublicKey{line: line}.key()
 	if err != nil {
 		return PublicKey{}, &Error{Reason: BadKey, Detail: withTextFault("this is not a minisign public key", text), Err: err}
 	}
@@ -182,6 +183,7 @@ func ParsePrivateKey(text, password string) (PrivateKey, error) {
 		}
 		return checkPrivate(key)
 	}
+
 	if password == "" {
 		return PrivateKey{}, &Error{Reason: BadKey, Detail: "the private key is encrypted", Err: ErrPassword}
 	}

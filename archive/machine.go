@@ -43,6 +43,7 @@ func platformMismatch(b []byte, p Platform) string {
 	if len(b) == 0 {
 		return "is empty"
 	}
+
 	var inspect func(b []byte, arch string) (isExecutable, archMatches bool)
 	switch p.OS {
 	case "linux", "android", "freebsd", "netbsd", "openbsd", "dragonfly", "solaris", "illumos":
@@ -52,11 +53,12 @@ func platformMismatch(b []byte, p Platform) string {
 	case "windows":
 		inspect = inspectPE
 	default:
-		return ""
+		return "" // the format of this system's executables is unknown
 	}
 	if p.OS != "windows" && bytes.HasPrefix(b, []byte("#!")) {
-		return ""
+		return "" // a script has no architecture
 	}
+
 	isExecutable, archMatches := inspect(b, p.Arch)
 	switch {
 	case !isExecutable:
@@ -69,23 +71,29 @@ func platformMismatch(b []byte, p Platform) string {
 
 // inspectELF reports whether b starts an ELF executable, and whether that was built for arch (System V ABI, chapter 4).
 func inspectELF(b []byte, arch string) (isExecutable, archMatches bool) {
-	const class32, class64, little, big = 1, 2, 1, 2
+	const class32, class64 = 1, 2
+	const little, big = 1, 2
+	const executable, positionIndependent = 2, 3
 	if len(b) < 20 || string(b[:4]) != "\x7fELF" {
 		return false, false
 	}
+
 	class := b[4]
-	data := b[5]
+	endian := b[5]
 	var order binary.ByteOrder = binary.LittleEndian
-	if data == big {
+	if endian == big {
 		order = binary.BigEndian
 	}
-	if kind := order.Uint16(b[16:]); kind != 2 && kind != 3 { // executable, position independent
+	fileType := order.Uint16(b[16:])
+	machine := order.Uint16(b[18:])
+	if fileType != executable && fileType != positionIndependent {
 		return false, false
 	}
-	for _, m := range []struct {
-		arch        string
-		class, data byte
-		machine     uint16
+
+	targets := []struct {
+		arch          string
+		class, endian byte
+		machine       uint16
 	}{
 		{"386", class32, little, 3},
 		{"amd64", class64, little, 62},
@@ -100,38 +108,48 @@ func inspectELF(b []byte, arch string) (isExecutable, archMatches bool) {
 		{"ppc64le", class64, little, 21},
 		{"riscv64", class64, little, 243},
 		{"s390x", class64, big, 22},
-	} {
-		if m.arch == arch {
-			return true, class == m.class && data == m.data && order.Uint16(b[18:]) == m.machine
+	}
+	for _, want := range targets {
+		if want.arch == arch {
+			return true, class == want.class && endian == want.endian && machine == want.machine
 		}
 	}
-	return true, true
+	return true, true // an unknown architecture cannot be checked
 }
 
 // inspectMachO reports whether b starts a Mach-O or universal executable, and whether that supports arch
 // (mach-o/loader.h, mach-o/fat.h).
 func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
-	const executable = 2
-	want, known := map[string]uint32{"amd64": 0x01000007, "arm64": 0x0100000c, "386": 7, "arm": 12}[arch]
-	le := binary.LittleEndian
-	be := binary.BigEndian
-	switch {
-	case len(b) < 16:
+	if len(b) < 16 {
 		return false, false
-	case le.Uint32(b) == 0xfeedfacf || le.Uint32(b) == 0xfeedface:
-		return le.Uint32(b[12:]) == executable, !known || le.Uint32(b[4:]) == want
-	case be.Uint32(b) == 0xcafebabe: // Java class files share this magic, but have a larger number next
-		n := int(be.Uint32(b[4:]))
-		if n == 0 || n > 30 || len(b) < 8+20*n {
-			return false, false
-		}
-		var types []uint32
-		for i := range n {
-			types = append(types, be.Uint32(b[8+20*i:]))
-		}
-		return true, !known || slices.Contains(types, want)
 	}
-	return false, false
+	cpuTypes := map[string]uint32{"amd64": 0x01000007, "arm64": 0x0100000c, "386": 7, "arm": 12}
+	wantCPU, known := cpuTypes[arch] // an unknown architecture cannot be checked
+
+	// A plain Mach-O file is for one CPU type.
+	const magic32, magic64, executable = 0xfeedface, 0xfeedfacf, 2
+	le := binary.LittleEndian
+	if magic := le.Uint32(b); magic == magic64 || magic == magic32 {
+		cpu := le.Uint32(b[4:])
+		fileType := le.Uint32(b[12:])
+		return fileType == executable, !known || cpu == wantCPU
+	}
+
+	// A universal file has a record for each CPU type. Java class files share its magic, but have a larger number next.
+	const magicUniversal, headerLen, recordLen = 0xcafebabe, 8, 20
+	be := binary.BigEndian
+	if be.Uint32(b) != magicUniversal {
+		return false, false
+	}
+	count := int(be.Uint32(b[4:]))
+	if count == 0 || count > 30 || len(b) < headerLen+recordLen*count {
+		return false, false
+	}
+	var cpus []uint32
+	for i := range count {
+		cpus = append(cpus, be.Uint32(b[headerLen+recordLen*i:]))
+	}
+	return true, !known || slices.Contains(cpus, wantCPU)
 }
 
 // inspectPE reports whether b starts a Windows executable, and whether that was built for arch (Microsoft PE format).
@@ -140,15 +158,20 @@ func inspectPE(b []byte, arch string) (isExecutable, archMatches bool) {
 	if len(b) < 0x40 || string(b[:2]) != "MZ" {
 		return false, false
 	}
+
+	// The DOS header ends with the offset of the PE header.
 	le := binary.LittleEndian
-	at := int64(le.Uint32(b[0x3c:]))
-	if at+24 > int64(len(b)) || string(b[at:at+4]) != "PE\x00\x00" {
+	offset := int64(le.Uint32(b[0x3c:]))
+	if offset+24 > int64(len(b)) || string(b[offset:offset+4]) != "PE\x00\x00" {
 		return false, false
 	}
-	flags := le.Uint16(b[at+22:])
+	machine := le.Uint16(b[offset+4:])
+	flags := le.Uint16(b[offset+22:])
 	if flags&executable == 0 || flags&library != 0 {
 		return false, false
 	}
-	want, known := map[string]uint16{"386": 0x14c, "amd64": 0x8664, "arm": 0x1c4, "arm64": 0xaa64}[arch]
-	return true, !known || le.Uint16(b[at+4:]) == want
+
+	machines := map[string]uint16{"386": 0x14c, "amd64": 0x8664, "arm": 0x1c4, "arm64": 0xaa64}
+	want, known := machines[arch]
+	return true, !known || machine == want
 }

@@ -19,14 +19,15 @@ const maxCounter = 1 << 53
 // parseManifest parses and validates manifest.json, in any common text encoding. It must be a single object with only
 // the keys of Manifest, each spelled exactly and used at most once.
 func parseManifest(b []byte) (Manifest, error) {
-	var m Manifest
 	bad := func(err error) (Manifest, error) {
 		return Manifest{}, &Error{Reason: BadManifest, Name: ManifestName, Detail: "is not acceptable", Err: err}
 	}
 	if len(b) > maxManifest {
 		return Manifest{}, refuse(TooLarge, ManifestName, fmt.Sprintf("has more than %d bytes", maxManifest))
 	}
-	if b = plaintext.Trimmed(b); !utf8.Valid(b) {
+
+	b = plaintext.Trimmed(b)
+	if !utf8.Valid(b) {
 		return bad(errors.New("it is not UTF-8"))
 	}
 	if err := checkSyntax(b); err != nil {
@@ -35,34 +36,40 @@ func parseManifest(b []byte) (Manifest, error) {
 	if err := checkKeys(b); err != nil {
 		return bad(err)
 	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&m); err != nil {
+
+	var manifest Manifest
+	decoder := json.NewDecoder(bytes.NewReader(b))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&manifest); err != nil {
 		return bad(err)
 	}
-	m.Created, m.Expires = m.Created.UTC(), m.Expires.UTC()
-	if err := m.check(); err != nil {
+	manifest.Created = manifest.Created.UTC()
+	manifest.Expires = manifest.Expires.UTC()
+	if err := manifest.check(); err != nil {
 		return bad(err)
 	}
-	return m, nil
+	return manifest, nil
 }
 
 // checkKeys refuses unknown or repeated keys in a manifest, and values of the wrong type. encoding/json would take the
 // last of two equal keys, and accept "Product" for "product".
 func checkKeys(b []byte) error {
-	d := json.NewDecoder(bytes.NewReader(b))
-	if t, err := d.Token(); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(b))
+	opening, err := decoder.Token()
+	if err != nil {
 		return err
-	} else if t != json.Delim('{') {
+	}
+	if opening != json.Delim('{') {
 		return errors.New("it is not an object")
 	}
+
 	seen := make(map[string]bool)
-	for d.More() {
-		t, err := d.Token()
+	for decoder.More() {
+		token, err := decoder.Token()
 		if err != nil {
 			return err
 		}
-		key, _ := t.(string)
+		key, _ := token.(string)
 		switch key {
 		case "product", "version", "counter", "created", "expires":
 		default:
@@ -72,18 +79,21 @@ func checkKeys(b []byte) error {
 			return fmt.Errorf("the key %q appears twice", key)
 		}
 		seen[key] = true
+
 		var value json.RawMessage
-		if err := d.Decode(&value); err != nil {
+		if err := decoder.Decode(&value); err != nil {
 			return err
 		}
 		if err := checkValue(key, string(value)); err != nil {
 			return err
 		}
 	}
-	if _, err := d.Token(); err != nil {
+
+	// The closing brace must be the last token.
+	if _, err := decoder.Token(); err != nil {
 		return err
 	}
-	if _, err := d.Token(); err != io.EOF {
+	if _, err := decoder.Token(); err != io.EOF {
 		return errors.New("there is extra data after the object")
 	}
 	return nil
@@ -97,36 +107,42 @@ func checkSyntax(b []byte) error {
 	if !errors.As(err, &syntax) {
 		return err
 	}
-	before := b[:syntax.Offset]
-	at := byte(0)
-	if len(before) > 0 {
-		at = before[len(before)-1]
-		before = bytes.TrimSpace(before[:len(before)-1])
-	}
-	why := syntax.Error()
-	switch {
-	case len(bytes.TrimSpace(b)) == 0:
+	if len(bytes.TrimSpace(b)) == 0 {
 		return errors.New("it is empty")
-	case at == '/' || at == '#':
+	}
+
+	// The parser stops after the offending byte.
+	parsed := b[:syntax.Offset]
+	var offending byte
+	var before []byte
+	if len(parsed) > 0 {
+		offending = parsed[len(parsed)-1]
+		before = bytes.TrimSpace(parsed[:len(parsed)-1])
+	}
+	// The offset follows the first byte of the offending character up to Go 1.26, and its last byte since 1.27.
+	oddChar := plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1))))
+
+	var why string
+	switch {
+	case offending == '/' || offending == '#':
 		why = "there is a comment, which JSON does not have"
-	case at == '}' && bytes.HasSuffix(before, []byte(",")):
+	case offending == '}' && bytes.HasSuffix(before, []byte(",")):
 		why = "there is a comma after the last value"
-	case at == '`':
+	case offending == '`':
 		why = "there is a Markdown code fence"
 	case plaintext.Quoted(b):
 		why = "there are quotes around every line, as a spreadsheet writes them"
+	case oddChar == plaintext.TypographicQuote:
+		why = `there is a typographic character; use plain quotes: "`
+	case oddChar != "":
+		why = "there is " + oddChar
+	case plaintext.Fault(b) != "":
+		return errors.New("the file " + plaintext.Fault(b))
 	default:
-		// The offset follows the first byte of the offending character up to Go 1.26, and its last byte since 1.27.
-		switch what := plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1)))); {
-		case what == plaintext.TypographicQuote:
-			why = `there is a typographic character; use plain quotes: "`
-		case what != "":
-			why = "there is " + what
-		case plaintext.Fault(b) != "":
-			return errors.New("the file " + plaintext.Fault(b))
-		}
+		why = syntax.Error()
 	}
-	return fmt.Errorf("line %d: %s", 1+bytes.Count(b[:syntax.Offset], []byte("\n")), why)
+	line := 1 + bytes.Count(parsed, []byte("\n"))
+	return fmt.Errorf("line %d: %s", line, why)
 }
 
 // runeAt returns the character that the byte b[i] is part of.
@@ -197,7 +213,9 @@ func formatManifest(m Manifest) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, &Error{Reason: BadInput, Name: ManifestName, Detail: "cannot be made", Err: err}
 	}
-	m.Created, m.Expires = m.Created.UTC().Truncate(time.Second), m.Expires.UTC().Truncate(time.Second)
+
+	m.Created = m.Created.UTC().Truncate(time.Second)
+	m.Expires = m.Expires.UTC().Truncate(time.Second)
 	b, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return nil, &Error{Reason: BadInput, Name: ManifestName, Detail: "cannot be made", Err: err}

@@ -18,8 +18,11 @@ const (
 
 // nameByte reports whether c is allowed in the name of an entry.
 func nameByte(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
-		c == '.' || c == '_' || c == '+' || c == '-' || c == '/'
+	switch {
+	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
+		return true
+	}
+	return strings.IndexByte("._+-/", c) >= 0
 }
 
 // checkName returns an error unless name is safe on every system that may read the archive. name is slash-separated,
@@ -28,6 +31,7 @@ func checkName(name string) *Error {
 	bad := func(format string, args ...any) *Error {
 		return refuse(BadName, name, "the name "+fmt.Sprintf(format, args...))
 	}
+
 	switch {
 	case name == "":
 		return bad("is empty")
@@ -42,6 +46,7 @@ func checkName(name string) *Error {
 	if name[0] == '/' {
 		return bad("is absolute")
 	}
+
 	parts := strings.Split(name, "/")
 	if len(parts) > MaxNameDepth {
 		return bad("has %d levels, more than %d", len(parts), MaxNameDepth)
@@ -79,42 +84,63 @@ func reservedOnWindows(part string) bool {
 	case "con", "prn", "aux", "nul":
 		return true
 	}
-	return len(stem) == 4 && (stem[:3] == "com" || stem[:3] == "lpt") && '0' <= stem[3] && stem[3] <= '9'
+	if len(stem) != 4 {
+		return false
+	}
+	isPort := stem[:3] == "com" || stem[:3] == "lpt"
+	return isPort && '0' <= stem[3] && stem[3] <= '9'
 }
 
 // A nameSet detects names that would collide on some file system.
 type nameSet struct {
-	kind map[string]byte // by lower-case name: 'f' file, 'd' directory entry, 'p' implied by a longer name
+	uses map[string]nameUse // by lower-case name
 }
+
+// A nameUse is what a path stands for in an archive.
+type nameUse byte
+
+const (
+	notUsed      nameUse = iota
+	usedAsFile           // the name of a file entry
+	usedAsDir            // the name of a directory entry
+	usedAsParent         // a directory that a longer name implies
+)
 
 // add records a name that checkName has accepted. It refuses the name if, ignoring case, it repeats another or makes a
 // path both a file and a directory.
 func (s *nameSet) add(name string, dir bool) *Error {
-	if s.kind == nil {
-		s.kind = make(map[string]byte)
+	if s.uses == nil {
+		s.uses = make(map[string]nameUse)
 	}
+
 	key := strings.ToLower(name)
-	// The kinds are 'f' for a file, 'd' for a directory, and 'p' for a parent that another name implies.
-	switch was := s.kind[key]; {
-	case was == 'f' || was == 'd':
+	switch s.uses[key] {
+	case usedAsFile, usedAsDir:
 		return refuse(DuplicateName, name, "another entry has the same name, ignoring case")
-	case was == 'p' && !dir:
-		return refuse(DuplicateName, name, "another entry has this name as its directory")
+	case usedAsParent:
+		if !dir {
+			return refuse(DuplicateName, name, "another entry has this name as its directory")
+		}
 	}
+
+	// The part before each slash is a directory.
 	for i := range len(key) {
 		if key[i] != '/' {
 			continue
 		}
-		if s.kind[key[:i]] == 'f' {
+		parent := key[:i]
+		switch s.uses[parent] {
+		case usedAsFile:
 			return refuse(DuplicateName, name, "its directory is a file elsewhere in the archive")
-		}
-		if s.kind[key[:i]] == 0 {
-			s.kind[key[:i]] = 'p'
+		case notUsed:
+			s.uses[parent] = usedAsParent
 		}
 	}
-	s.kind[key] = 'f'
+
 	if dir {
-		s.kind[key] = 'd'
+		s.uses[key] = usedAsDir
+	} else {
+		s.uses[key] = usedAsFile
 	}
 	return nil
 }

@@ -63,35 +63,21 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 	if err := checkPackFiles(files); err != nil {
 		return Release{}, err
 	}
-	members := []packMember{contentMember(SumsName, nil), contentMember(ManifestName, manifest)}
-	for _, f := range files {
-		m, err := f.member()
+
+	// sha256sums is the archive's first file, but can be made only after all others have been read.
+	listed := []packMember{contentMember(ManifestName, manifest)}
+	for _, file := range files {
+		member, err := file.member()
 		if err != nil {
 			return Release{}, err
 		}
-		members = append(members, m)
+		listed = append(listed, member)
 	}
-	r := Release{Manifest: c.Manifest, Unsigned: true}
-	r.Manifest, err = parseManifest(manifest)
+	release, sums, err := describePacked(manifest, listed)
 	if err != nil {
 		return Release{}, err
 	}
-	var sums []sum
-	for _, m := range members[1:] {
-		sums = append(sums, sum{m.name, m.digest})
-		platform, _ := platformOf(m.name)
-		r.Files = append(r.Files, File{Name: m.name, Digest: m.digest, Size: m.size, Platform: platform})
-		r.Unpacked += m.size
-		if r.Unpacked > maxPacked {
-			return Release{}, refuse(TooLarge, m.name, fmt.Sprintf("this file takes the archive over the limit of %d bytes", int64(maxPacked)))
-		}
-	}
-	byName := func(a, b File) int { return strings.Compare(a.Name, b.Name) }
-	stable.Sort(r.Files, byName)
-	stable.Sort(sums, func(a, b sum) int { return strings.Compare(a.name, b.name) })
-	text := formatSums(sums)
-	members[0] = contentMember(SumsName, text)
-	r.Sums = DigestOf(text)
+	members := append([]packMember{contentMember(SumsName, sums)}, listed...)
 
 	out := &countingHash{w: w, hash: sha256.New()}
 	if c.Format == TarGzip {
@@ -99,15 +85,44 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 	} else {
 		err = packZip(out, members, c.Stored)
 	}
+	if _, refused := asError(err); refused {
+		return Release{}, err
+	}
 	if err != nil {
-		if _, ok := asError(err); ok {
-			return Release{}, err
-		}
 		return Release{}, fmt.Errorf("archive: pack: %w", err)
 	}
-	r.Archive = digestOfSum(out.hash.Sum(nil))
-	r.Size = out.n
-	return r, nil
+
+	release.Archive = digestOfSum(out.hash.Sum(nil))
+	release.Size = out.n
+	return release, nil
+}
+
+// describePacked returns the description of a release with the given manifest.json and files, and the content of its
+// sha256sums. The fields that depend on the finished archive are left empty.
+func describePacked(manifest []byte, members []packMember) (Release, []byte, error) {
+	parsed, err := parseManifest(manifest)
+	if err != nil {
+		return Release{}, nil, err
+	}
+
+	release := Release{Manifest: parsed, Unsigned: true}
+	var sums []sum
+	for _, m := range members {
+		sums = append(sums, sum{name: m.name, digest: m.digest})
+		platform, _ := platformOf(m.name) // checkPackFiles has accepted the name
+		release.Files = append(release.Files, File{Name: m.name, Digest: m.digest, Size: m.size, Platform: platform})
+		release.Unpacked += m.size
+		if release.Unpacked > maxPacked {
+			detail := fmt.Sprintf("this file takes the archive over the limit of %d bytes", int64(maxPacked))
+			return Release{}, nil, refuse(TooLarge, m.name, detail)
+		}
+	}
+
+	stable.Sort(release.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+	stable.Sort(sums, func(a, b sum) int { return strings.Compare(a.name, b.name) })
+	text := formatSums(sums)
+	release.Sums = DigestOf(text)
+	return release, text, nil
 }
 
 // checkPackFiles validates the number and names of the files to pack, and requires at least one binary.
@@ -115,9 +130,12 @@ func checkPackFiles(files []PackFile) error {
 	if len(files)+2 > MaxEntries { // with sha256sums and manifest.json
 		return refuse(TooManyFiles, "", fmt.Sprintf("there are more than %d files to pack", MaxEntries-2))
 	}
+
+	// No file may collide with the two that Pack generates.
 	names := nameSet{}
 	names.add(SumsName, false)
 	names.add(ManifestName, false)
+
 	hasBinary := false
 	for _, f := range files {
 		if err := checkName(f.Name); err != nil {
@@ -133,8 +151,11 @@ func checkPackFiles(files []PackFile) error {
 		if err != nil {
 			return err
 		}
-		hasBinary = hasBinary || platform != Platform{}
+		if platform != (Platform{}) {
+			hasBinary = true
+		}
 	}
+
 	if !hasBinary {
 		return refuse(BadInput, "", "there is no binary, no file named bin/<os>/<arch>/<name>")
 	}
@@ -156,6 +177,7 @@ func FilesIn(fsys fs.FS) ([]PackFile, error) {
 		case !d.Type().IsRegular():
 			return refuse(SpecialFile, name, "is not a regular file")
 		}
+
 		info, err := d.Info()
 		if err != nil {
 			return fmt.Errorf("archive: read the files to pack: %w", err)
@@ -190,26 +212,32 @@ func (f PackFile) member() (packMember, error) {
 	if m.open == nil {
 		m.open = func() (io.ReadCloser, error) { return os.Open(f.Path) }
 	}
+
 	r, err := m.open()
 	if err != nil {
 		return m, fmt.Errorf("archive: pack %s: %w", f.Name, err)
 	}
 	defer r.Close()
+
 	sum := sha256.New()
 	crc := crc32.NewIEEE()
 	m.size, err = io.CopyBuffer(io.MultiWriter(sum, crc), onlyReader{r}, make([]byte, copyBuffer))
 	if err != nil {
 		return m, fmt.Errorf("archive: pack %s: %w", f.Name, err)
 	}
-	m.digest, m.crc = digestOfSum(sum.Sum(nil)), crc.Sum32()
+	m.digest = digestOfSum(sum.Sum(nil))
+	m.crc = crc.Sum32()
 	return m, nil
 }
 
 // contentMember returns a packMember for a generated file with the content b.
 func contentMember(name string, b []byte) packMember {
 	return packMember{
-		name: name, digest: DigestOf(b), crc: crc32.ChecksumIEEE(b), size: int64(len(b)),
-		open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil },
+		name:   name,
+		digest: DigestOf(b),
+		crc:    crc32.ChecksumIEEE(b),
+		size:   int64(len(b)),
+		open:   func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil },
 	}
 }
 
@@ -221,12 +249,16 @@ func (m packMember) copyTo(w io.Writer) error {
 		return fmt.Errorf("%s: %w", m.name, err)
 	}
 	defer r.Close()
-	_, err = io.CopyBuffer(onlyWriter{w}, Verify(io.LimitReader(r, m.size), m.digest), make([]byte, copyBuffer))
+
+	content := Verify(io.LimitReader(r, m.size), m.digest)
+	_, err = io.CopyBuffer(onlyWriter{w}, content, make([]byte, copyBuffer))
 	if err == nil {
-		if n, _ := io.ReadFull(r, make([]byte, 1)); n > 0 {
+		// The digest covers only m.size bytes, so check that the file has not grown.
+		if extra, _ := io.ReadFull(r, make([]byte, 1)); extra > 0 {
 			err = ErrDigest
 		}
 	}
+
 	if errors.Is(err, ErrDigest) {
 		return &Error{Reason: BadInput, Name: m.name, Detail: "changed while it was packed", Err: ErrDigest}
 	}

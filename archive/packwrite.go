@@ -18,36 +18,40 @@ const writeBuffer = 128 << 10
 // packZip writes members to w as a zip archive, in order. stored disables compression.
 func packZip(w io.Writer, members []packMember, stored bool) error {
 	buf := bufio.NewWriterSize(w, writeBuffer)
-	z := zip.NewWriter(buf)
-	for _, m := range members {
-		//lint:ignore SA1019 Modified would add a field with the time to some entries and not to others
-		h := &zip.FileHeader{Name: m.name, Method: zip.Deflate, ModifiedDate: dosEpoch}
-		h.SetMode(m.mode())
-		var content io.Writer
-		var err error
-		if stored || m.size == 0 {
-			// Sizes are known, so no data descriptor follows.
-			h.Method = zip.Store
-			h.ReaderVersion = 10
-			h.CRC32 = m.crc
-			h.CreatorVersion |= 20
-			h.CompressedSize64 = uint64(m.size)
-			h.UncompressedSize64 = uint64(m.size)
-			content, err = z.CreateRaw(h)
-		} else {
-			content, err = z.CreateHeader(h)
-		}
+	archive := zip.NewWriter(buf)
+	for _, member := range members {
+		content, err := createZipEntry(archive, member, stored)
 		if err != nil {
 			return err
 		}
-		if err := m.copyTo(content); err != nil {
+		if err := member.copyTo(content); err != nil {
 			return err
 		}
 	}
-	if err := z.Close(); err != nil {
+
+	if err := archive.Close(); err != nil {
 		return err
 	}
 	return buf.Flush()
+}
+
+// createZipEntry writes the header of member, and returns the writer for its content. stored disables compression.
+func createZipEntry(archive *zip.Writer, member packMember, stored bool) (io.Writer, error) {
+	//lint:ignore SA1019 Modified would add a field with the time to some entries and not to others
+	header := &zip.FileHeader{Name: member.name, Method: zip.Deflate, ModifiedDate: dosEpoch}
+	header.SetMode(member.mode())
+	if !stored && member.size != 0 {
+		return archive.CreateHeader(header)
+	}
+
+	// Without compression the sizes are known, so no data descriptor follows.
+	header.Method = zip.Store
+	header.ReaderVersion = 10
+	header.CRC32 = member.crc
+	header.CreatorVersion |= 20
+	header.CompressedSize64 = uint64(member.size)
+	header.UncompressedSize64 = uint64(member.size)
+	return archive.CreateRaw(header)
 }
 
 // packTar writes members to w as a gzip-compressed tar archive, in order. stored disables compression.
@@ -90,8 +94,12 @@ func newTarWriter(w io.Writer, stored bool) (*tarWriter, error) {
 // header starts the next file, with a fixed time and owner.
 func (t *tarWriter) header(name string, size int64, exec bool) error {
 	h := &tar.Header{
-		Typeflag: tar.TypeReg, Name: name, Size: size,
-		Mode: int64(packMember{exec: exec}.mode()), ModTime: time.Unix(0, 0), Format: tar.FormatUSTAR,
+		Typeflag: tar.TypeReg,
+		Name:     name,
+		Size:     size,
+		Mode:     int64(packMember{exec: exec}.mode()),
+		ModTime:  time.Unix(0, 0),
+		Format:   tar.FormatUSTAR,
 	}
 	err := t.tar.WriteHeader(h)
 	if err != nil { // the name does not fit a ustar header

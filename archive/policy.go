@@ -87,17 +87,22 @@ func (p Policy) complete() (Policy, error) {
 	case len(p.Keys) == 0 && !p.AllowUnsigned:
 		return Policy{}, refuse(NoKeys, "", "no key is configured that could have signed it")
 	}
-	seen := make(map[string]PublicKey)
-	for _, k := range p.Keys {
-		if other, ok := seen[k.id]; k.IsZero() || ok && other != k {
+
+	// A key that is listed twice counts once.
+	keysByID := make(map[string]PublicKey)
+	for _, key := range p.Keys {
+		other, seen := keysByID[key.id]
+		conflicts := seen && other != key
+		if key.IsZero() || conflicts {
 			return bad("has an empty key, or two keys with one id")
 		}
-		seen[k.id] = k
+		keysByID[key.id] = key
 	}
 	p.Threshold = max(p.Threshold, 1)
-	if p.Threshold > len(seen) && !p.AllowUnsigned {
-		return bad(fmt.Sprintf("requires %d keys, but has %d", p.Threshold, len(seen)))
+	if p.Threshold > len(keysByID) && !p.AllowUnsigned {
+		return bad(fmt.Sprintf("requires %d keys, but has %d", p.Threshold, len(keysByID)))
 	}
+
 	p.MaxSize = cmp.Or(p.MaxSize, DefaultMaxSize)
 	p.MaxUnpacked = cmp.Or(p.MaxUnpacked, DefaultMaxUnpacked)
 	if p.Now.IsZero() {
@@ -123,6 +128,7 @@ func (p Policy) CheckHead(h Head) (Release, error) {
 	if err != nil {
 		return Release{}, err
 	}
+
 	if err := p.checkSize(h.Size); err != nil {
 		return Release{}, err
 	}
@@ -132,29 +138,33 @@ func (p Policy) CheckHead(h Head) (Release, error) {
 	if len(h.Sums) > maxSums {
 		return Release{}, refuse(TooLarge, SumsName, fmt.Sprintf("has more than %d bytes", maxSums))
 	}
-	r := Release{Sums: DigestOf(h.Sums), Size: h.Size}
-	r.SignedBy, r.Unsigned, err = p.checkSigned(h)
+
+	// The signatures come first, because everything else relies on sha256sums.
+	release := Release{Sums: DigestOf(h.Sums), Size: h.Size}
+	release.SignedBy, release.Unsigned, err = p.checkSigned(h)
 	if err != nil {
 		return Release{}, err
 	}
+
 	sums, err := parseSums(h.Sums)
 	if err != nil {
 		return Release{}, err
 	}
-	r.Files, r.Unpacked, err = p.files(sums, h.Sizes)
+	release.Files, release.Unpacked, err = p.files(sums, h.Sizes)
 	if err != nil {
 		return Release{}, err
 	}
-	r.Manifest, err = p.manifest(sums, h)
+	release.Manifest, err = p.manifest(sums, h)
 	if err != nil {
 		return Release{}, err
 	}
+
 	for _, platform := range p.Platforms {
-		if err := r.checkHasBinary(platform, p.names()); err != nil {
+		if err := release.checkHasBinary(platform, p.names()); err != nil {
 			return Release{}, err
 		}
 	}
-	return r, nil
+	return release, nil
 }
 
 // checkSigned verifies the signatures in h, and returns the IDs of the trusted keys that have signed. unsigned is true
@@ -163,10 +173,13 @@ func (p Policy) checkSigned(h Head) (signed []string, unsigned bool, err error) 
 	if len(h.Signatures) > maxSignatures {
 		return nil, false, refuse(TooManyFiles, "", fmt.Sprintf("there are more than %d signatures", maxSignatures))
 	}
+
 	signed, unknown, err := verifySignatures(h.Sums, h.Signatures, p.Keys)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, false, err
+	}
+
+	switch {
 	case len(signed) >= p.Threshold:
 		return signed, false, nil
 	case p.AllowUnsigned:
@@ -175,9 +188,13 @@ func (p Policy) checkSigned(h Head) (signed []string, unsigned bool, err error) 
 	case len(h.Signatures) == 0:
 		return nil, false, refuse(Unsigned, "", "it is not signed")
 	case len(signed) == 0:
-		return nil, false, refuse(UnknownKey, "", "it is signed by "+strings.Join(unknown, ", ")+", which is not trusted here; trusted: "+p.keyIDs())
+		detail := "it is signed by " + strings.Join(unknown, ", ") +
+			", which is not trusted here; trusted: " + p.keyIDs()
+		return nil, false, refuse(UnknownKey, "", detail)
 	}
-	return nil, false, refuse(ThresholdUnmet, "", fmt.Sprintf("%d trusted keys have signed it (%s), %d are required", len(signed), strings.Join(signed, ", "), p.Threshold))
+	detail := fmt.Sprintf("%d trusted keys have signed it (%s), %d are required",
+		len(signed), strings.Join(signed, ", "), p.Threshold)
+	return nil, false, refuse(ThresholdUnmet, "", detail)
 }
 
 func (p Policy) keyIDs() string {
@@ -197,9 +214,12 @@ func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacke
 			return nil, 0, refuse(FileMissing, s.name, "is listed in "+SumsName+", but not in the archive")
 		}
 		if size < 0 || size > p.MaxUnpacked-unpacked {
-			return nil, 0, tooLarge(LimitUnpacked, s.name, fmt.Sprintf("this file of %d bytes takes the unpacked size over the limit of %d", size, p.MaxUnpacked))
+			detail := fmt.Sprintf("this file of %d bytes takes the unpacked size over the limit of %d",
+				size, p.MaxUnpacked)
+			return nil, 0, tooLarge(LimitUnpacked, s.name, detail)
 		}
 		unpacked += size
+
 		platform, err := platformOf(s.name)
 		if err != nil {
 			return nil, 0, err
@@ -210,13 +230,15 @@ func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacke
 	if len(sizes) == len(files) {
 		return files, unpacked, nil
 	}
-	var missing []string
+
+	// The archive has more files than sha256sums lists. Report the first by name, since a map has no order.
+	var unlisted []string
 	for name := range sizes {
 		if !slices.ContainsFunc(files, func(f File) bool { return f.Name == name }) {
-			missing = append(missing, name)
+			unlisted = append(unlisted, name)
 		}
 	}
-	return nil, 0, refuse(FileNotListed, slices.Min(missing), "is in the archive, but not listed in "+SumsName)
+	return nil, 0, refuse(FileNotListed, slices.Min(unlisted), "is in the archive, but not listed in "+SumsName)
 }
 
 // manifest verifies and parses the manifest in h, and checks it against p. An archive without one gets a Manifest that

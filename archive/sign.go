@@ -25,41 +25,46 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 	if len(trustedComment) > 1024 || !plainText(trustedComment) {
 		return refuse(BadInput, "", "the trusted comment is too long, or has control characters")
 	}
-	c, err := scan(src, size, readHeadLimit)
+
+	// Never sign an archive whose files do not match sha256sums.
+	scanned, err := scan(src, size, readHeadLimit)
 	if err != nil {
 		return err
 	}
-	h, err := headOf(c, size)
+	head, err := headOf(scanned, size)
 	if err != nil {
 		return err
 	}
-	m, err := verifyContent(c, src, h)
+	manifest, err := verifyContent(scanned, src, head)
 	if err != nil {
 		return err
 	}
+
 	if trustedComment == "" {
-		trustedComment = defaultComment(m, h)
+		trustedComment = defaultComment(manifest, head)
 	}
-	name, replaces := placeSignature(h, key.ID())
-	files := c.files()
+	name, replaces := placeSignature(head, key.ID())
+	files := scanned.files()
 	if !replaces && len(files) == MaxEntries {
 		return refuse(TooManyFiles, "", fmt.Sprintf("no signature can be added: the archive has %d entries", MaxEntries))
 	}
-	signature := entryContent{name, key.sign(h.Sums, trustedComment)}
+	signature := entryContent{name, key.sign(head.Sums, trustedComment)}
+
 	// Insert a new signature after the existing ones, or after sha256sums.
 	after := SumsName
-	for _, e := range files {
-		if isSignatureName(e.name) {
-			after = e.name
+	for _, file := range files {
+		if isSignatureName(file.name) {
+			after = file.name
 		}
 	}
-	switch c := c.(type) {
+
+	switch scanned := scanned.(type) {
 	case *zipContainer:
-		err = c.copyWith(dst, src, signature, after)
+		err = scanned.copyWith(dst, src, signature, after)
 	case *tarContainer:
-		err = c.copyWith(dst, src, signature, after)
+		err = scanned.copyWith(dst, src, signature, after)
 	}
-	if _, ok := asError(err); err != nil && !ok {
+	if _, refused := asError(err); err != nil && !refused {
 		return fmt.Errorf("archive: sign: %w", err)
 	}
 	return err
@@ -91,10 +96,13 @@ func plainText(s string) bool {
 // that file. The name is sha256sums.minisig, unless another key's signature occupies it; then it includes id.
 func placeSignature(h Head, id string) (name string, replaces bool) {
 	const first = SumsName + signatureSuffix
-	b, taken := h.Signatures[first]
-	if s, err := parseSignature(first, b); !taken || err != nil || formatKeyID(s.KeyID) == id {
+	content, taken := h.Signatures[first]
+	existing, err := parseSignature(first, content)
+	takenByOtherKey := taken && err == nil && formatKeyID(existing.KeyID) != id
+	if !takenByOtherKey {
 		return first, taken
 	}
+
 	name = signatureName(id)
 	_, replaces = h.Signatures[name]
 	return name, replaces
@@ -115,8 +123,10 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 	for _, f := range files {
 		digests[f.Name] = f.Digest
 	}
+
 	buf := make([]byte, copyBuffer)
-	err = c.walk(src, func(e entry) bool { return digests[e.name] != "" }, func(e entry, r io.Reader) error {
+	isListed := func(e entry) bool { return digests[e.name] != "" }
+	err = c.walk(src, isListed, func(e entry, r io.Reader) error {
 		_, err := io.CopyBuffer(onlyWriter{io.Discard}, Verify(r, digests[e.name]), buf)
 		if errors.Is(err, ErrDigest) {
 			return &Error{Reason: DigestMismatch, Name: e.name, Detail: "is not what " + SumsName + " says", Err: ErrDigest}
@@ -126,6 +136,7 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 	if err != nil {
 		return Manifest{}, err
 	}
+
 	if _, ok := h.Sizes[ManifestName]; !ok {
 		return Manifest{}, nil
 	}
@@ -135,98 +146,130 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 // copyWith copies the archive to dst without recompressing it, and includes the file add. That file replaces the entry
 // of the same name, or else follows the entry named after.
 func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
-	le := binary.LittleEndian
-	buf := bufio.NewWriterSize(dst, writeBuffer)
-	var at int64
-	var directory []byte
-	count := 0
-	write := func(record []byte, local io.Reader) error {
-		if at > maxPacked {
-			return refuse(TooLarge, "", "a signature would exceed the archive's limits")
-		}
-		directory = append(directory, record...)
-		le.PutUint32(directory[len(directory)-len(record)+42:], uint32(at))
-		n, err := io.CopyBuffer(onlyWriter{buf}, local, make([]byte, copyBuffer))
-		at += n
-		count++
-		return err
+	out := &zipCopier{buf: bufio.NewWriterSize(dst, writeBuffer)}
+	if slices.ContainsFunc(z.entries, func(e zipEntry) bool { return e.name == add.name }) {
+		after = add.name // the new file takes the place of the old one
 	}
-	replaced := slices.ContainsFunc(z.entries, func(e zipEntry) bool { return e.name == add.name })
+
 	for _, e := range z.entries {
 		if e.name != add.name {
-			if err := write(e.central, onlyReader{io.NewSectionReader(src, e.local, e.end-e.local)}); err != nil {
+			local := io.NewSectionReader(src, e.local, e.end-e.local)
+			if err := out.writeEntry(e.central, local); err != nil {
 				return err
 			}
 		}
-		if e.name == add.name || !replaced && e.name == after {
-			record, local := zipRecords(entryContent{z.in.top + add.name, add.b})
-			if err := write(record, onlyReader{bytes.NewReader(local)}); err != nil {
+		if e.name == after {
+			central, local := zipRecords(entryContent{z.in.top + add.name, add.b})
+			if err := out.writeEntry(central, bytes.NewReader(local)); err != nil {
 				return err
 			}
 		}
 	}
+	return out.finish()
+}
+
+// A zipCopier writes a zip archive from entries that are already encoded.
+type zipCopier struct {
+	buf       *bufio.Writer
+	written   int64  // bytes so far, which is the offset of the next entry
+	directory []byte // the central directory's records so far
+	entries   int
+}
+
+// writeEntry writes a local entry, including its content, and keeps its central directory record for finish.
+func (c *zipCopier) writeEntry(central []byte, local io.Reader) error {
+	if c.written > maxPacked {
+		return refuse(TooLarge, "", "a signature would exceed the archive's limits")
+	}
+
+	// The entry may have moved, so update the offset of the local header in its record.
+	start := len(c.directory)
+	c.directory = append(c.directory, central...)
+	binary.LittleEndian.PutUint32(c.directory[start+42:], uint32(c.written))
+
+	n, err := io.CopyBuffer(onlyWriter{c.buf}, onlyReader{local}, make([]byte, copyBuffer))
+	c.written += n
+	c.entries++
+	return err
+}
+
+// finish writes the central directory and the end record.
+func (c *zipCopier) finish() error {
+	le := binary.LittleEndian
 	end := make([]byte, zipEndLen)
 	le.PutUint32(end, zipEndSig)
-	le.PutUint16(end[8:], uint16(count))
-	le.PutUint16(end[10:], uint16(count))
-	le.PutUint32(end[12:], uint32(len(directory)))
-	le.PutUint32(end[16:], uint32(at))
-	if _, err := buf.Write(append(directory, end...)); err != nil {
+	le.PutUint16(end[8:], uint16(c.entries))         // entries on this disk
+	le.PutUint16(end[10:], uint16(c.entries))        // entries in all
+	le.PutUint32(end[12:], uint32(len(c.directory))) // size of the directory
+	le.PutUint32(end[16:], uint32(c.written))        // offset of the directory
+
+	if _, err := c.buf.Write(append(c.directory, end...)); err != nil {
 		return err
 	}
-	return buf.Flush()
+	return c.buf.Flush()
 }
 
 // zipRecords returns the central directory record and the local entry, including content, of an uncompressed file.
 func zipRecords(c entryContent) (central, local []byte) {
 	le := binary.LittleEndian
-	common := make([]byte, 26) // the fields that both share, from "version needed" to "extra field length"
-	le.PutUint16(common, 10)
+
+	// Both headers share the fields from "version needed" to "extra field length".
+	common := make([]byte, 26)
+	le.PutUint16(common, 10) // version needed: 1.0
 	le.PutUint16(common[8:], dosEpoch)
 	le.PutUint32(common[10:], crc32.ChecksumIEEE(c.b))
-	le.PutUint32(common[14:], uint32(len(c.b)))
-	le.PutUint32(common[18:], uint32(len(c.b)))
+	le.PutUint32(common[14:], uint32(len(c.b))) // compressed size
+	le.PutUint32(common[18:], uint32(len(c.b))) // uncompressed size
 	le.PutUint16(common[22:], uint16(len(c.name)))
 
 	local = le.AppendUint32(nil, zipLocalSig)
-	local = append(append(append(local, common...), c.name...), c.b...)
+	local = append(local, common...)
+	local = append(local, c.name...)
+	local = append(local, c.b...)
 
 	central = le.AppendUint32(nil, zipCentralSig)
 	central = le.AppendUint16(central, 3<<8|20) // made on Unix
 	central = append(central, common...)
-	central = append(central, make([]byte, 6)...)
+	central = append(central, make([]byte, 6)...) // comment length, disk number and internal attributes
 	central = le.AppendUint32(central, (modeFile|0o644)<<16)
-	central = append(le.AppendUint32(central, 0), c.name...)
+	central = le.AppendUint32(central, 0) // offset of the local header, which writeEntry sets
+	central = append(central, c.name...)
 	return central, local
 }
 
 // copyWith rewrites the archive to dst, with the modes, times and owners that Pack uses, and includes the file add.
 // That file replaces the entry of the same name, or else follows the entry named after.
 func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
-	var content int64
+	// Only an archive that was not compressed is larger than its content. Keep it uncompressed.
+	var contentSize int64
 	for _, e := range t.entries {
-		content += e.size
+		contentSize += e.size
 	}
-	w, err := newTarWriter(dst, t.size > content) // larger than its content: it was not compressed
+	stored := t.size > contentSize
+	w, err := newTarWriter(dst, stored)
 	if err != nil {
 		return err
 	}
-	write := func(name string, size int64, exec bool, r io.Reader) error {
-		if err := w.header(name, size, exec); err != nil {
+
+	write := func(e entry, content io.Reader) error {
+		if err := w.header(e.name, e.size, e.exec); err != nil {
 			return err
 		}
-		_, err := io.CopyBuffer(onlyWriter{w.tar}, r, make([]byte, copyBuffer))
+		_, err := io.CopyBuffer(onlyWriter{w.tar}, content, make([]byte, copyBuffer))
 		return err
 	}
-	replaced := slices.ContainsFunc(t.entries, func(e entry) bool { return e.name == add.name })
-	err = t.each(src, func(e entry, r io.Reader) error {
+	if slices.ContainsFunc(t.entries, func(e entry) bool { return e.name == add.name }) {
+		after = add.name // the new file takes the place of the old one
+	}
+
+	err = t.each(src, func(e entry, content io.Reader) error {
 		if e.name != add.name {
-			if err := write(e.name, e.size, e.exec, r); err != nil {
+			if err := write(e, content); err != nil {
 				return err
 			}
 		}
-		if e.name == add.name || !replaced && e.name == after {
-			return write(add.name, int64(len(add.b)), false, onlyReader{bytes.NewReader(add.b)})
+		if e.name == after {
+			return write(entry{name: add.name, size: int64(len(add.b))}, onlyReader{bytes.NewReader(add.b)})
 		}
 		return nil
 	})

@@ -22,17 +22,19 @@ func isSignatureName(name string) bool {
 // signatureNameID returns the key ID in the file name of a signature, or "" for sha256sums.minisig. ok is false if name
 // is not that of a signature.
 func signatureNameID(name string) (id string, ok bool) {
-	s, ok := strings.CutPrefix(name, SumsName)
+	rest, ok := strings.CutPrefix(name, SumsName)
 	if !ok {
 		return "", false
 	}
-	if s, ok = strings.CutSuffix(s, signatureSuffix); !ok {
+	middle, ok := strings.CutSuffix(rest, signatureSuffix)
+	if !ok {
 		return "", false
 	}
-	if s == "" {
+	if middle == "" {
 		return "", true
 	}
-	id, ok = strings.CutPrefix(s, ".")
+
+	id, ok = strings.CutPrefix(middle, ".")
 	if !ok || len(id) != 16 || strings.Trim(id, "0123456789ABCDEF") != "" {
 		return "", false
 	}
@@ -52,6 +54,7 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	if len(b) > maxSignature {
 		return bad(fmt.Sprintf("has more than %d bytes", maxSignature), nil)
 	}
+
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte{'\n'})
 	switch {
 	case plaintext.DescribeEncoding(b) != "":
@@ -59,6 +62,7 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	case bytes.Count(b, []byte{'\n'}) != 4 || b[len(b)-1] != '\n':
 		return bad("is not the four lines of a minisign signature", nil)
 	}
+
 	if err := s.UnmarshalText(b); err != nil {
 		return bad("is not a minisign signature", err)
 	}
@@ -71,46 +75,57 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 // verifySignatures returns the sorted IDs of the keys in keys that have signed sums, and of the other keys that the
 // signatures name. An invalid signature for a trusted key is an error, however many others are valid.
 func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKey) (signed, unknown []string, err error) {
-	by := make(map[string]bool)
+	trusted := make(map[string]bool)
 	untrusted := make(map[string]bool)
 	for _, name := range slices.Sorted(maps.Keys(signatures)) {
 		if !isSignatureName(name) {
 			return nil, nil, refuse(BadSignature, name, "is not the name of a signature")
 		}
-		b := signatures[name]
-		s, err := parseSignature(name, b)
+		content := signatures[name]
+		signature, err := parseSignature(name, content)
 		if err != nil {
 			return nil, nil, err
 		}
-		id := formatKeyID(s.KeyID)
+
+		id := formatKeyID(signature.KeyID)
 		i := slices.IndexFunc(keys, func(k PublicKey) bool { return k.id == id })
 		if i < 0 {
 			untrusted[id] = true
 			continue
 		}
+
 		// The legacy algorithm signs the message itself rather than its hash. A careless verifier could take the
 		// signature of a 64-byte message for that of a hash, so only the hashed algorithm is accepted.
-		if s.Algorithm != minisign.HashEdDSA {
-			return nil, nil, refuse(BadSignature, name, "uses the legacy algorithm; sign with minisign 0.10 or newer, or with the sign command")
+		if signature.Algorithm != minisign.HashEdDSA {
+			return nil, nil, refuse(BadSignature, name,
+				"uses the legacy algorithm; sign with minisign 0.10 or newer, or with the sign command")
 		}
+
 		key, err := keys[i].key()
 		if err != nil {
 			return nil, nil, &Error{Reason: BadPolicy, Detail: "a configured key is damaged", Err: err}
 		}
-		if !prehashed(sums).Verify(key, b) {
-			detail := "was not made by the key " + id + " over this " + SumsName
-			if trace := plaintext.DescribeEncoding(sums); trace != "" {
-				detail += ", which " + trace + " now: it was saved again after it was signed"
-			} else if _, err := parseSums(sums); err != nil {
-				if bad, ok := asError(err); ok && bad.Reason == BadSums {
-					detail += ", which was changed since it was signed: it " + bad.Detail
-				}
-			}
-			return nil, nil, refuse(BadSignature, name, detail)
+		if !prehashed(sums).Verify(key, content) {
+			return nil, nil, refuse(BadSignature, name, describeFailedSignature(id, sums))
 		}
-		by[id] = true
+		trusted[id] = true
 	}
-	return slices.Sorted(maps.Keys(by)), slices.Sorted(maps.Keys(untrusted)), nil
+	return slices.Sorted(maps.Keys(trusted)), slices.Sorted(maps.Keys(untrusted)), nil
+}
+
+// describeFailedSignature explains that a signature by the key id does not verify, and names any sign that sums was
+// edited afterwards.
+func describeFailedSignature(id string, sums []byte) string {
+	detail := "was not made by the key " + id + " over this " + SumsName
+	if encoding := plaintext.DescribeEncoding(sums); encoding != "" {
+		return detail + ", which " + encoding + " now: it was saved again after it was signed"
+	}
+
+	_, err := parseSums(sums)
+	if refusal, ok := asError(err); ok && refusal.Reason == BadSums {
+		return detail + ", which was changed since it was signed: it " + refusal.Detail
+	}
+	return detail
 }
 
 // prehashed returns a minisign.Reader that has hashed b, and is ready to sign or verify.

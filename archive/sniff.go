@@ -13,6 +13,8 @@ func sniff(b []byte) string {
 	if len(b) == 0 {
 		return "an empty file"
 	}
+
+	// Most formats start with a magic number.
 	for _, m := range []struct{ magic, what string }{
 		{"\x7fELF", "an ELF executable"},
 		{"MZ", "a Windows executable"},
@@ -39,7 +41,10 @@ func sniff(b []byte) string {
 	if len(b) >= 262 && string(b[257:262]) == "ustar" {
 		return "a tar archive that is not compressed"
 	}
-	text := strings.ToLower(strings.TrimSpace(string(bytes.TrimPrefix(b, []byte("\xef\xbb\xbf")))))
+
+	// Text formats may start with a byte order mark and white space.
+	const byteOrderMark = "\xef\xbb\xbf"
+	text := strings.ToLower(strings.TrimSpace(strings.TrimPrefix(string(b), byteOrderMark)))
 	switch {
 	case strings.HasPrefix(text, "<!doctype html"), strings.HasPrefix(text, "<html"), strings.HasPrefix(text, "<head"):
 		return "an HTML page, perhaps the error page of a proxy or a login form"
@@ -50,11 +55,14 @@ func sniff(b []byte) string {
 	case strings.HasPrefix(text, "--") && strings.Contains(text, "content-disposition:"):
 		return "a multipart form (send the archive as the body itself)"
 	}
+
 	if len(bytes.Trim(b, "\x00")) == 0 {
 		return "a run of zero bytes"
 	}
 	for _, c := range b {
-		if c < 0x20 && c != '\n' && c != '\r' && c != '\t' || c == 0x7f {
+		isControl := c < 0x20 || c == 0x7f
+		isSpace := c == '\n' || c == '\r' || c == '\t'
+		if isControl && !isSpace {
 			return "a file of unknown kind"
 		}
 	}

@@ -18,9 +18,6 @@ type sum struct {
 // name, and a line feed. One leading "./", as `find . -type f` prints it, is removed from each name. No other variation
 // is accepted: these bytes are signed, and a manual check with sha256sum and minisign must give the same result.
 func parseSums(b []byte) ([]sum, error) {
-	bad := func(line int, what string) error {
-		return refuse(BadSums, SumsName, fmt.Sprintf("line %d %s", line, what))
-	}
 	switch {
 	case len(b) > maxSums:
 		return nil, refuse(TooLarge, SumsName, fmt.Sprintf("has more than %d bytes", maxSums))
@@ -31,35 +28,56 @@ func parseSums(b []byte) ([]sum, error) {
 	case b[len(b)-1] != '\n':
 		return nil, refuse(BadSums, SumsName, "has no line end after its last line: it was cut off, or an editor has saved it")
 	}
+
 	var sums []sum
 	var names nameSet
-	for i, text := range bytes.Split(b[:len(b)-1], []byte{'\n'}) {
-		line := string(text)
-		if len(line) < 67 || line[64] != ' ' || line[65] != ' ' && line[65] != '*' {
-			return nil, bad(i+1, describeBadLine(line))
+	for i, line := range bytes.Split(b[:len(b)-1], []byte{'\n'}) {
+		parsed, problem := parseSumLine(string(line))
+		if problem != "" {
+			return nil, badSumLine(i+1, problem)
 		}
-		if !isHex64(line[:64]) {
-			return nil, bad(i+1, describeBadDigest(line[:64]))
-		}
-		name := strings.TrimPrefix(line[66:], "./")
-		if name != plaintext.Trim(name) {
-			return nil, bad(i+1, "has spaces after its name")
-		}
-		if err := checkName(name); err != nil {
-			return nil, bad(i+1, "has an unacceptable name: "+err.Detail)
-		}
-		if name == SumsName || isSignatureName(name) {
-			return nil, bad(i+1, "lists "+name+", which cannot be listed")
-		}
-		if err := names.add(name, false); err != nil {
-			return nil, bad(i+1, "repeats a name: "+quoteName(name)+": "+err.Detail)
+		if err := names.add(parsed.name, false); err != nil {
+			return nil, badSumLine(i+1, "repeats a name: "+quoteName(parsed.name)+": "+err.Detail)
 		}
 		if len(sums) == MaxEntries {
 			return nil, refuse(TooManyFiles, SumsName, fmt.Sprintf("lists more than %d files", MaxEntries))
 		}
-		sums = append(sums, sum{name, Digest(digestPrefix + line[:64])})
+		sums = append(sums, parsed)
 	}
 	return sums, nil
+}
+
+// parseSumLine parses one line of sha256sums. If the line is not acceptable, problem describes why.
+func parseSumLine(line string) (parsed sum, problem string) {
+	const digestLen, nameStart = 64, 66
+	if len(line) <= nameStart {
+		return sum{}, describeBadLine(line)
+	}
+	digest := line[:digestLen]
+	separator := line[digestLen:nameStart]
+	if separator != "  " && separator != " *" {
+		return sum{}, describeBadLine(line)
+	}
+	if !isHex64(digest) {
+		return sum{}, describeBadDigest(digest)
+	}
+
+	name := strings.TrimPrefix(line[nameStart:], "./")
+	if name != plaintext.Trim(name) {
+		return sum{}, "has spaces after its name"
+	}
+	if err := checkName(name); err != nil {
+		return sum{}, "has an unacceptable name: " + err.Detail
+	}
+	if name == SumsName || isSignatureName(name) {
+		return sum{}, "lists " + name + ", which cannot be listed"
+	}
+	return sum{name: name, digest: Digest(digestPrefix + digest)}, ""
+}
+
+// badSumLine refuses sha256sums for a problem in the line with the given number.
+func badSumLine(number int, problem string) error {
+	return refuse(BadSums, SumsName, fmt.Sprintf("line %d %s", number, problem))
 }
 
 // describeBadLine explains how a line differs from the output of sha256sum, for an error message.

@@ -35,41 +35,52 @@ func (s *tarStream) header() (*tarHeader, error) {
 	return parseTarHeader(b)
 }
 
+// parseTarHeader parses and validates the header block b.
 func parseTarHeader(b []byte) (*tarHeader, error) {
-	posix := string(b[257:265]) == "ustar\x0000"
-	if !posix && string(b[257:265]) != "ustar  \x00" {
+	var (
+		nameField     = b[0:100]
+		modeField     = b[100:108]
+		sizeField     = b[124:136]
+		checksumField = b[148:156]
+		kind          = b[156]
+		linkField     = b[157:257]
+		magic         = string(b[257:265])
+		prefixField   = b[345:500] // only in the POSIX form
+	)
+
+	const posixMagic, gnuMagic = "ustar\x0000", "ustar  \x00"
+	if magic != posixMagic && magic != gnuMagic {
 		return nil, refuse(NotAnArchive, "", "the gzip data contains "+sniff(b)+", not a tar archive")
 	}
-	sum, err := tarNumber(b[148:156])
-	if err != nil || sum != tarChecksum(b) {
+	checksum, err := tarNumber(checksumField)
+	if err != nil || checksum != tarChecksum(b) {
 		return nil, refuse(Corrupt, "", "a tar header does not match its checksum")
 	}
-	h := &tarHeader{kind: b[156]}
-	h.name, err = tarString(b[0:100])
+
+	name, err := tarString(nameField)
 	if err != nil {
 		return nil, err
 	}
-	if posix {
-		prefix, err := tarString(b[345:500])
+	if magic == posixMagic {
+		prefix, err := tarString(prefixField)
 		if err != nil {
 			return nil, err
 		}
 		if prefix != "" {
-			h.name = prefix + "/" + h.name
+			name = prefix + "/" + name
 		}
 	}
-	link, err := tarString(b[157:257])
+
+	link, err := tarString(linkField)
 	if err != nil {
 		return nil, err
 	}
-	h.link = link != ""
-	mode, err := tarNumber(b[100:108])
+	mode, err := tarNumber(modeField)
 	if err != nil {
 		return nil, err
 	}
-	h.mode = uint32(mode)
-	h.size, err = tarNumber(b[124:136])
-	return h, err
+	size, err := tarNumber(sizeField)
+	return &tarHeader{kind: kind, name: name, size: size, mode: uint32(mode), link: link != ""}, err
 }
 
 // tarChecksum adds up all bytes, those of the checksum itself taken as spaces.
@@ -112,19 +123,16 @@ func tarNumber(b []byte) (int64, error) {
 func paxPath(b []byte) (path string, err error) {
 	seen := make(map[string]bool)
 	for len(b) > 0 {
-		digits, _, ok := bytes.Cut(b, []byte{' '})
-		n, err := strconv.ParseUint(string(digits), 10, 16)
-		if !ok || err != nil || int(n) > len(b) || int(n) < len(digits)+2 || b[n-1] != '\n' {
-			return "", refuse(Malformed, "", "a pax header is damaged")
-		}
-		key, value, ok := strings.Cut(string(b[len(digits)+1:n-1]), "=")
+		key, value, rest, ok := cutPaxRecord(b)
 		if !ok || seen[key] {
 			return "", refuse(Malformed, "", "a pax header is damaged")
 		}
 		seen[key] = true
-		b = b[n:]
+		b = rest
+
 		switch {
 		case isHarmlessPaxKey(key):
+			// Ignore it.
 		case key == "path":
 			if value == "" {
 				return "", refuse(Malformed, "", "a pax header has an empty path")
@@ -137,6 +145,24 @@ func paxPath(b []byte) (path string, err error) {
 	return path, nil
 }
 
+// cutPaxRecord parses the first record in b, and returns the remaining bytes. A record is "<length> <key>=<value>\n",
+// and its length counts all of that.
+func cutPaxRecord(b []byte) (key, value string, rest []byte, ok bool) {
+	digits, _, found := bytes.Cut(b, []byte{' '})
+	length, err := strconv.ParseUint(string(digits), 10, 16)
+	if !found || err != nil {
+		return "", "", nil, false
+	}
+
+	start := len(digits) + 1
+	end := int(length)
+	if end > len(b) || end <= start || b[end-1] != '\n' {
+		return "", "", nil, false
+	}
+	key, value, ok = strings.Cut(string(b[start:end-1]), "=")
+	return key, value, b[end:], ok
+}
+
 // isHarmlessPaxKey reports whether a pax record affects neither the name nor the content of a file. That covers times,
 // owners, and libarchive's metadata for macOS, Windows and SELinux. File capabilities are not harmless, since a tool
 // that unpacks the archive may apply them.
@@ -146,11 +172,18 @@ func isHarmlessPaxKey(key string) bool {
 		"LIBARCHIVE.creationtime", "SCHILY.dev", "SCHILY.ino", "SCHILY.nlink", "SCHILY.fflags", "RHT.security.selinux":
 		return true
 	}
-	attribute, ok := strings.CutPrefix(key, "SCHILY.xattr.")
-	if !ok {
-		attribute, ok = strings.CutPrefix(key, "LIBARCHIVE.xattr.")
+	if strings.HasPrefix(key, "SCHILY.acl.") {
+		return true
 	}
-	return ok && (strings.HasPrefix(attribute, "com.apple.") || strings.HasPrefix(attribute, "user.") ||
-		attribute == "security.selinux") ||
-		strings.HasPrefix(key, "SCHILY.acl.")
+
+	attribute, isAttribute := strings.CutPrefix(key, "SCHILY.xattr.")
+	if !isAttribute {
+		attribute, isAttribute = strings.CutPrefix(key, "LIBARCHIVE.xattr.")
+	}
+	if !isAttribute {
+		return false
+	}
+	return strings.HasPrefix(attribute, "com.apple.") ||
+		strings.HasPrefix(attribute, "user.") ||
+		attribute == "security.selinux"
 }

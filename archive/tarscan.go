@@ -23,6 +23,16 @@ const (
 	tarMaxPax     = 64 << 10
 )
 
+// The kinds of tar headers.
+const (
+	tarKindFile      = '0'
+	tarKindOldFile   = 0
+	tarKindDir       = '5'
+	tarKindPax       = 'x' // pax records for the next entry
+	tarKindGlobalPax = 'g' // pax records for the whole archive
+	tarKindLongName  = 'L' // GNU tar's name for the next entry
+)
+
 // A tarContainer is a scanned tar archive. It has no index, so each walk reads it from the start.
 type tarContainer struct {
 	in             folder // the enclosing folder
@@ -59,14 +69,15 @@ func (t *tarContainer) walk(r io.ReaderAt, want func(entry) bool, do visit) erro
 // each reads the whole archive, checking all of it, and visits each file.
 func (t *tarContainer) each(r io.ReaderAt, do visit) error {
 	buf := bufio.NewReaderSize(io.NewSectionReader(r, 0, t.size), inflateBuffer)
-	z, err := gzip.NewReader(buf)
+	unzipped, err := gzip.NewReader(buf)
 	if err != nil {
 		return gzipError(err)
 	}
-	z.Multistream(false)
-	s := &tarStream{r: sched.Yielding(&gunzip{z}), in: t.in, sum: total{limit: t.unpacked}}
+	unzipped.Multistream(false) // a second gzip member is refused below
+
+	stream := &tarStream{r: sched.Yielding(&gunzip{unzipped}), in: t.in, sum: total{limit: t.unpacked}}
 	for {
-		e, dir, err := s.next()
+		e, dir, err := stream.next()
 		if err == io.EOF {
 			break
 		}
@@ -76,25 +87,20 @@ func (t *tarContainer) each(r io.ReaderAt, do visit) error {
 		if dir {
 			continue
 		}
-		content := &io.LimitedReader{R: s.r, N: e.size}
-		if !e.ignored {
-			if err := do(e, &tarContent{content}); err != nil {
-				return err
-			}
-		}
-		if _, err := io.Copy(io.Discard, &tarContent{content}); err != nil {
-			return err
-		}
-		if err := s.readPadding(e.name, -e.size&(tarBlock-1)); err != nil {
+		if err := stream.readFile(e, do); err != nil {
 			return err
 		}
 	}
-	if err := s.readTrailer(); err != nil {
+
+	// Nothing may follow the tar archive, either inside the gzip data or after it.
+	if err := stream.readTrailer(); err != nil {
 		return err
 	}
-	if _, err := buf.ReadByte(); err == nil {
+	_, err = buf.ReadByte()
+	if err == nil {
 		return refuse(HiddenData, "", "there are bytes after the end of the gzip data")
-	} else if err != io.EOF {
+	}
+	if err != io.EOF {
 		return fmt.Errorf("archive: read: %w", err)
 	}
 	return nil
@@ -131,12 +137,13 @@ func (c *tarContent) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := c.l.Read(p)
-	if err == io.EOF && c.l.N > 0 {
-		err = refuse(Truncated, "", "the tar archive ends inside a file")
-	} else if err == io.EOF {
-		err = nil // the next call returns io.EOF
+	if err != io.EOF {
+		return n, err
 	}
-	return n, err
+	if c.l.N > 0 {
+		return n, refuse(Truncated, "", "the tar archive ends inside a file")
+	}
+	return n, nil // the next call returns io.EOF
 }
 
 // A tarStream reads headers one after the other.
@@ -149,71 +156,113 @@ type tarStream struct {
 
 // next returns the next file or directory, or io.EOF at the end marker.
 func (s *tarStream) next() (e entry, dir bool, err error) {
-	extended, long := false, "" // whether an extension header preceded this one, and the name that it gave
+	extended := false // whether an extension header precedes the current header
+	longName := ""    // the name that the extension header gave, if any
 	for {
-		h, err := s.header()
+		header, err := s.header()
 		if err != nil {
-			return e, false, err
+			return entry{}, false, err
 		}
-		if h == nil && extended {
-			return e, false, refuse(Malformed, "", "the tar archive ends after an extension header")
-		}
-		if h == nil {
-			return e, false, io.EOF
+		if header == nil { // the end marker
+			if extended {
+				return entry{}, false, refuse(Malformed, "", "the tar archive ends after an extension header")
+			}
+			return entry{}, false, io.EOF
 		}
 		if err := s.sum.addEntry(); err != nil {
-			return e, false, err
+			return entry{}, false, err
 		}
-		switch h.kind {
-		case 'x', 'L':
+
+		switch header.kind {
+		case tarKindPax, tarKindLongName:
 			if extended {
-				return e, false, refuse(Malformed, "", "two extension headers follow each other")
+				return entry{}, false, refuse(Malformed, "", "two extension headers follow each other")
 			}
-			if long, err = s.extension(h); err != nil {
-				return e, false, err
+			longName, err = s.extension(header)
+			if err != nil {
+				return entry{}, false, err
 			}
 			s.sum.entries-- // an extension header is part of the next entry
 			extended = true
-		case 'g':
+
+		case tarKindGlobalPax:
 			// `git archive` stores the commit in a global header. Such a header must not set a name.
-			name, err := s.extension(h)
+			name, err := s.extension(header)
 			if err != nil {
-				return e, false, err
+				return entry{}, false, err
 			}
 			if extended || name != "" {
-				return e, false, refuse(Malformed, "", "a global pax header names a file, or precedes a name")
+				return entry{}, false, refuse(Malformed, "", "a global pax header names a file, or precedes a name")
 			}
 			s.sum.entries--
-		case '0', 0, '5':
-			name := h.name
-			if long != "" {
-				name = long
+
+		case tarKindFile, tarKindOldFile, tarKindDir:
+			e, dir = s.entryOf(header, longName)
+			isTop := e.name == "" || e.name == "."
+			if !dir || !isTop {
+				return e, dir, s.checkEntry(e, dir, header)
 			}
-			dir := h.kind == '5'
-			if dir {
-				name = strings.TrimSuffix(name, "/") + "/"
+
+			// Skip the directory that was packed.
+			if header.size != 0 {
+				return entry{}, false, refuse(SpecialFile, ".", "is a directory with content")
 			}
-			name, elsewhere := s.in.relativeName(name)
-			if dir {
-				name = strings.TrimSuffix(name, "/")
-			}
-			if dir && (name == "" || name == ".") { // the directory that was packed
-				if h.size != 0 {
-					return e, false, refuse(SpecialFile, ".", "is a directory with content")
-				}
-				extended = false
-				long = ""
-				continue
-			}
-			e = entry{name: name, size: h.size, exec: h.mode&modeExec != 0, ignored: elsewhere || isDesktopArtifact(name)}
-			return e, dir, s.checkEntry(e, dir, h)
+			extended = false
+			longName = ""
+
 		case '1', '2', '3', '4', '6', '7', 'K':
-			return e, false, refuse(SpecialFile, h.name, "is a link, device or pipe")
+			return entry{}, false, refuse(SpecialFile, header.name, "is a link, device or pipe")
 		default:
-			return e, false, refuse(Unsupported, h.name, fmt.Sprintf("has the tar type %q", rune(h.kind)))
+			return entry{}, false, refuse(Unsupported, header.name,
+				fmt.Sprintf("has the tar type %q", rune(header.kind)))
 		}
 	}
 }
+
+// entryOf returns the file or directory that h describes, named relative to the enclosing folder. longName, if not
+// empty, replaces the name in h.
+func (s *tarStream) entryOf(h *tarHeader, longName string) (e entry, dir bool) {
+	fullName := h.name
+	if longName != "" {
+		fullName = longName
+	}
+
+	// The enclosing folder's own entry matches that folder only with a trailing slash.
+	dir = h.kind == tarKindDir
+	if dir {
+		fullName = strings.TrimSuffix(fullName, "/") + "/"
+	}
+	name, elsewhere := s.in.relativeName(fullName)
+	if dir {
+		name = strings.TrimSuffix(name, "/")
+	}
+
+	return entry{
+		name:    name,
+		size:    h.size,
+		exec:    h.mode&modeExec != 0,
+		ignored: elsewhere || isDesktopArtifact(name),
+	}, dir
+}
+
+// readFile passes the content of the file e to do, unless e is ignored, and advances to the next header.
+func (s *tarStream) readFile(e entry, do visit) error {
+	content := &tarContent{&io.LimitedReader{R: s.r, N: e.size}}
+	if !e.ignored {
+		if err := do(e, content); err != nil {
+			return err
+		}
+	}
+
+	// Skip whatever do has not read.
+	if _, err := io.Copy(io.Discard, content); err != nil {
+		return err
+	}
+	return s.readPadding(e.name, tarPadding(e.size))
+}
+
+// tarPadding returns the number of bytes that fill the last block of content with the given size.
+func tarPadding(size int64) int64 { return -size & (tarBlock - 1) }
 
 // checkEntry validates the name, mode and type of an entry, and adds its size to the total.
 func (s *tarStream) checkEntry(e entry, dir bool, h *tarHeader) error {
@@ -229,6 +278,7 @@ func (s *tarStream) checkEntry(e entry, dir bool, h *tarHeader) error {
 	case h.link:
 		return refuse(Malformed, e.name, "is a file with a link target")
 	}
+
 	if !e.ignored {
 		if err := s.in.add(&s.names, e.name, dir); err != nil {
 			return err
@@ -243,24 +293,31 @@ func (s *tarStream) checkEntry(e entry, dir bool, h *tarHeader) error {
 // extension reads the content of a pax or GNU long name header. It returns the name for the next entry, or "" if the
 // header sets none.
 func (s *tarStream) extension(h *tarHeader) (string, error) {
-	if h.size == 0 || h.size > tarMaxPax || h.kind == 'L' && h.size > tarMaxLong {
+	maxSize := int64(tarMaxPax)
+	if h.kind == tarKindLongName {
+		maxSize = tarMaxLong
+	}
+	if h.size == 0 || h.size > maxSize {
 		return "", refuse(Malformed, "", fmt.Sprintf("an extension header has %d bytes", h.size))
 	}
-	b := make([]byte, h.size)
-	if err := s.readFull(b); err != nil {
+
+	content := make([]byte, h.size)
+	if err := s.readFull(content); err != nil {
 		return "", err
 	}
-	if err := s.readPadding("", -h.size&(tarBlock-1)); err != nil {
+	if err := s.readPadding("", tarPadding(h.size)); err != nil {
 		return "", err
 	}
-	if h.kind == 'L' {
-		name, ok := bytes.CutSuffix(b, []byte{0})
-		if !ok || len(name) == 0 || bytes.IndexByte(name, 0) >= 0 {
-			return "", refuse(Malformed, "", "a long name is not terminated")
-		}
-		return string(name), nil
+	if h.kind != tarKindLongName {
+		return paxPath(content)
 	}
-	return paxPath(b)
+
+	// A long name has exactly one zero byte, at its end.
+	name, terminated := bytes.CutSuffix(content, []byte{0})
+	if !terminated || len(name) == 0 || bytes.IndexByte(name, 0) >= 0 {
+		return "", refuse(Malformed, "", "a long name is not terminated")
+	}
+	return string(name), nil
 }
 
 // readFull fills b, or returns a Truncated error if the archive ends first.
@@ -287,11 +344,12 @@ func (s *tarStream) readPadding(name string, n int64) error {
 // readTrailer requires that only zeros follow the end marker. Reading to the end also verifies the gzip checksum.
 func (s *tarStream) readTrailer() error {
 	b := make([]byte, 32<<10)
-	for n := 0; ; {
-		m, err := s.r.Read(b)
-		n += m
+	padding := 0
+	for {
+		n, err := s.r.Read(b)
+		padding += n
 		switch {
-		case !allZero(b[:m]) || n > tarMaxPadding:
+		case !allZero(b[:n]) || padding > tarMaxPadding:
 			return refuse(HiddenData, "", "there is data after the end of the tar archive")
 		case err == io.EOF:
 			return nil

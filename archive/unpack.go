@@ -36,11 +36,12 @@ type unpacker struct {
 // unpack copies the files of a release from its archive into the store, skipping those that are already there. sums is
 // the content of sha256sums, which is stored too. checkSpace, if not nil, can first refuse for lack of free space.
 func (u *unpacker) unpack(ctx context.Context, sums []byte, checkSpace func(context.Context, Unpacking) error) error {
+	sumsFile := File{Name: SumsName, Digest: u.release.Sums, Size: int64(len(sums))}
 	need := Unpacking{Release: u.release}
 	missing := make(map[Digest]File)
-	for _, f := range append([]File{{Name: SumsName, Digest: u.release.Sums, Size: int64(len(sums))}}, u.release.Files...) {
-		if _, dup := missing[f.Digest]; dup {
-			continue
+	for _, f := range append([]File{sumsFile}, u.release.Files...) {
+		if _, counted := missing[f.Digest]; counted {
+			continue // files with the same content share a blob
 		}
 		stored, err := u.has(ctx, f.Digest, f.Size)
 		if err != nil {
@@ -52,11 +53,14 @@ func (u *unpacker) unpack(ctx context.Context, sums []byte, checkSpace func(cont
 			need.Files++
 		}
 	}
+
 	if checkSpace != nil && need.Files > 0 {
 		if err := checkSpace(ctx, need); err != nil {
 			return err
 		}
 	}
+
+	// sha256sums is already in memory, so it need not be read from the archive.
 	if _, lacking := missing[u.release.Sums]; lacking {
 		if err := u.putOne(ctx, u.release.Sums, bytes.NewReader(sums), SumsName); err != nil {
 			return err
@@ -73,6 +77,7 @@ func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 	if len(files) == 0 {
 		return nil
 	}
+
 	if _, indexed := u.container.(*zipContainer); !indexed {
 		all := make(map[string]File)
 		for _, f := range files {
@@ -80,6 +85,7 @@ func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 		}
 		return []map[string]File{all}
 	}
+
 	stable.Sort(files, func(a, b File) int {
 		return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Name, b.Name))
 	})
@@ -95,11 +101,13 @@ func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 func (u *unpacker) run(ctx context.Context, batches []map[string]File) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	queue := make(chan map[string]File, len(batches))
 	for _, b := range batches {
 		queue <- b
 	}
 	close(queue)
+
 	workers := min(len(batches), unpackWorkers, runtime.GOMAXPROCS(0))
 	errs := make(chan error, workers)
 	for range workers {
@@ -111,11 +119,12 @@ func (u *unpacker) run(ctx context.Context, batches []map[string]File) error {
 			errs <- err
 		}()
 	}
+
 	var first error
 	for range workers {
 		err := <-errs
-		if e, ok := asError(err); ok {
-			first = e // prefer the refusal to the cancellations that it caused
+		if refusal, ok := asError(err); ok {
+			first = refusal // prefer the refusal to the cancellations that it caused
 		} else if first == nil {
 			first = err
 		}
@@ -131,9 +140,14 @@ func (u *unpacker) work(ctx context.Context, queue <-chan map[string]File) error
 	}
 	defer src.Close()
 	for batch := range queue {
-		err := u.container.walk(src, func(e entry) bool { _, ok := batch[e.name]; return ok },
-			func(e entry, r io.Reader) error { return u.putOne(ctx, batch[e.name].Digest, r, e.name) })
-		if err != nil {
+		inBatch := func(e entry) bool {
+			_, ok := batch[e.name]
+			return ok
+		}
+		store := func(e entry, r io.Reader) error {
+			return u.putOne(ctx, batch[e.name].Digest, r, e.name)
+		}
+		if err := u.container.walk(src, inBatch, store); err != nil {
 			return err
 		}
 	}

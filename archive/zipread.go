@@ -13,27 +13,31 @@ import (
 // checkContiguous checks that the zip entries fill the archive up to the central directory, whose offset is directory.
 // Gaps could hide data, and overlapping entries could make a zip bomb.
 func (z *zipContainer) checkContiguous(r io.ReaderAt, directory int64) error {
-	var at int64
+	var next int64 // the offset at which the next entry must begin
 	for i := range z.entries {
 		e := &z.entries[i]
 		switch {
-		case e.local < at:
+		case e.local < next:
 			return refuse(Overlap, e.name, fmt.Sprintf("begins at byte %d, inside the entry before it", e.local))
-		case e.local > at:
-			return refuse(HiddenData, e.name, fmt.Sprintf("has %d bytes before it that belong to no entry", e.local-at))
+		case e.local > next:
+			return refuse(HiddenData, e.name,
+				fmt.Sprintf("has %d bytes before it that belong to no entry", e.local-next))
 		}
+
 		if err := e.readLocal(r, directory); err != nil {
 			return err
 		}
 		if e.dir && e.packed > 0 {
+			// No walk reads a directory, so verify here that its data decompresses to nothing.
 			if _, err := io.Copy(io.Discard, e.open(r)); err != nil {
 				return err
 			}
 		}
-		at = e.end
+		next = e.end
 	}
-	if at != directory {
-		return refuse(HiddenData, "", fmt.Sprintf("%d bytes before the directory belong to no entry", directory-at))
+
+	if next != directory {
+		return refuse(HiddenData, "", fmt.Sprintf("%d bytes before the directory belong to no entry", directory-next))
 	}
 	return nil
 }
@@ -41,58 +45,85 @@ func (z *zipContainer) checkContiguous(r io.ReaderAt, directory int64) error {
 // readLocal compares the local header and data descriptor with the central directory's record, and sets e.data and
 // e.end. The entry must end by the offset limit.
 func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
-	le := binary.LittleEndian
-	var h [zipLocalLen]byte
 	if e.local+zipLocalLen > limit {
 		return refuse(Truncated, e.name, "its header lies outside the archive")
 	}
-	if err := readFull(r, h[:], e.local); err != nil {
+	var header [zipLocalLen]byte
+	if err := readFull(r, header[:], e.local); err != nil {
 		return err
 	}
-	nameLen := int64(le.Uint16(h[26:]))
-	extraLen := int64(le.Uint16(h[28:]))
+	var (
+		le        = binary.LittleEndian
+		signature = le.Uint32(header[:])
+		version   = le.Uint16(header[4:]) & 0xff
+		flags     = le.Uint16(header[6:])
+		method    = le.Uint16(header[8:])
+		crc       = le.Uint32(header[14:])
+		packed    = int64(le.Uint32(header[18:]))
+		size      = int64(le.Uint32(header[22:]))
+		nameLen   = int64(le.Uint16(header[26:]))
+		extraLen  = int64(le.Uint16(header[28:]))
+	)
+
+	hasDescriptor := e.flags&zipFlagDescriptor != 0
 	e.data = e.local + zipLocalLen + nameLen + extraLen
 	e.end = e.data + e.packed
-	if e.flags&zipFlagDescriptor != 0 {
+	if hasDescriptor {
 		e.end += zipDescLen
 	}
+
 	switch {
-	case le.Uint32(h[:]) != zipLocalSig:
+	case signature != zipLocalSig:
 		return refuse(Malformed, e.name, "its header is not where the directory says")
 	case e.end > limit:
 		return refuse(Overlap, e.name, "reaches into the directory of the archive")
-	case le.Uint16(h[4:])&0xff > 20:
+	case version > zipMaxVersion:
 		return refuse(Unsupported, e.name, "uses zip64 or another unsupported feature")
-	case le.Uint16(h[6:]) != e.flags || le.Uint16(h[8:]) != e.method:
+	case flags != e.flags || method != e.method:
 		return refuse(Malformed, e.name, "its header and the directory give different flags or methods")
 	}
-	b := make([]byte, nameLen+extraLen)
-	if err := readFull(r, b, e.local+zipLocalLen); err != nil {
+
+	nameAndExtra := make([]byte, nameLen+extraLen)
+	if err := readFull(r, nameAndExtra, e.local+zipLocalLen); err != nil {
 		return err
 	}
-	if string(b[:nameLen]) != e.raw {
-		return refuse(Malformed, e.name, "its header gives it the name "+quoteName(string(b[:nameLen])))
+	if name := string(nameAndExtra[:nameLen]); name != e.raw {
+		return refuse(Malformed, e.name, "its header gives it the name "+quoteName(name))
 	}
-	if err := checkZipExtra(e.name, b[nameLen:]); err != nil {
+	if err := checkZipExtra(e.name, nameAndExtra[nameLen:]); err != nil {
 		return err
 	}
-	crc := le.Uint32(h[14:])
-	packed := int64(le.Uint32(h[18:]))
-	size := int64(le.Uint32(h[22:]))
-	follows := e.flags&zipFlagDescriptor != 0
+
 	// If a descriptor follows, 0 means unknown. Info-ZIP and libarchive still write the size, even to a pipe.
-	same := func(local, central int64) bool { return local == central || follows && local == 0 }
-	if !same(int64(crc), int64(e.crc)) || !same(packed, e.packed) || !same(size, e.size) {
+	agrees := func(local, central int64) bool {
+		unknown := hasDescriptor && local == 0
+		return unknown || local == central
+	}
+	if !agrees(int64(crc), int64(e.crc)) || !agrees(packed, e.packed) || !agrees(size, e.size) {
 		return refuse(Malformed, e.name, "its header and the directory give different sizes or checksums")
 	}
-	if !follows {
-		return nil
+	if hasDescriptor {
+		return e.checkDescriptor(r)
 	}
-	var d [zipDescLen]byte
-	if err := readFull(r, d[:], e.end-zipDescLen); err != nil {
+	return nil
+}
+
+// checkDescriptor compares the data descriptor at the end of the entry with the central directory's record.
+func (e *zipEntry) checkDescriptor(r io.ReaderAt) error {
+	var descriptor [zipDescLen]byte
+	if err := readFull(r, descriptor[:], e.end-zipDescLen); err != nil {
 		return err
 	}
-	if le.Uint32(d[:]) != zipDescSig || le.Uint32(d[4:]) != e.crc || int64(le.Uint32(d[8:])) != e.packed || int64(le.Uint32(d[12:])) != e.size {
+	var (
+		le        = binary.LittleEndian
+		signature = le.Uint32(descriptor[:])
+		crc       = le.Uint32(descriptor[4:])
+		packed    = int64(le.Uint32(descriptor[8:]))
+		size      = int64(le.Uint32(descriptor[12:]))
+	)
+
+	agrees := crc == e.crc && packed == e.packed && size == e.size
+	if signature != zipDescSig || !agrees {
 		return refuse(Malformed, e.name, "its data descriptor is missing or differs from the directory")
 	}
 	return nil
@@ -169,11 +200,13 @@ func (c *zipContent) finish(err error) error {
 		}
 		return err
 	}
+
 	if c.buf != nil {
 		if _, err := c.buf.ReadByte(); err != io.EOF {
 			return refuse(Corrupt, name, "has bytes after the end of its compressed data")
 		}
 	}
+
 	switch {
 	case c.n != c.e.size:
 		return refuse(Corrupt, name, fmt.Sprintf("yields %d bytes, but declares %d", c.n, c.e.size))

@@ -34,6 +34,9 @@ const (
 	zipFlagDescriptor = 0x8
 	zipFlagsAllowed   = 0x2 | 0x4 | zipFlagDescriptor | 0x800 // compression hints, UTF-8 names
 
+	zipMaxVersion = 20         // 2.0; an entry that needs a later version uses zip64 or another unsupported feature
+	zip64Marker   = 0xffffffff // a size or offset whose real value is in a zip64 record
+
 	// zipMaxDirectory fits the maximum number of entries with the longest names, plus their extra fields.
 	zipMaxDirectory = MaxEntries * (zipCentralLen + MaxNameBytes + 256)
 	// Deflate cannot expand further than this.
@@ -80,6 +83,7 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	z := &zipContainer{in: in, heads: make(map[string][]byte)}
 	names := nameSet{}
 	sum := total{limit: unpacked}
@@ -102,12 +106,18 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 	if len(directory) != 0 {
 		return nil, refuse(Malformed, "", "its directory has more entries than it declares")
 	}
+
+	// The directory may list the entries in any order.
 	stable.Sort(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
 	if err := z.checkContiguous(r, dirAt); err != nil {
 		return nil, err
 	}
-	err = z.walk(r, func(e entry) bool { _, ok := headLimit(e.name); return ok },
-		func(e entry, r io.Reader) error { return readHead(z.heads, e, r) })
+
+	isMetadata := func(e entry) bool {
+		_, ok := headLimit(e.name)
+		return ok
+	}
+	err = z.walk(r, isMetadata, func(e entry, r io.Reader) error { return readHead(z.heads, e, r) })
 	if err != nil {
 		return nil, err
 	}
@@ -123,51 +133,64 @@ func zipDirectory(r io.ReaderAt, size int64) (at int64, directory []byte, count 
 	if err != nil {
 		return 0, nil, 0, err
 	}
-	le := binary.LittleEndian
-	size -= int64(le.Uint16(end[20:])) // exclude the comment
-	if le.Uint16(end[4:]) != 0 || le.Uint16(end[6:]) != 0 {
-		return 0, nil, 0, refuse(Unsupported, "", "the zip archive is split over several files")
-	}
-	here := int(le.Uint16(end[8:]))
-	all := int(le.Uint16(end[10:]))
-	length := int64(le.Uint32(end[12:]))
-	offset := int64(le.Uint32(end[16:]))
+	var (
+		le            = binary.LittleEndian
+		thisDisk      = le.Uint16(end[4:])
+		directoryDisk = le.Uint16(end[6:])
+		entriesOnDisk = int(le.Uint16(end[8:]))
+		entries       = int(le.Uint16(end[10:]))
+		length        = int64(le.Uint32(end[12:]))
+		offset        = int64(le.Uint32(end[16:]))
+		commentLen    = int64(le.Uint16(end[20:]))
+	)
+
+	// The directory must end exactly where the end record begins.
+	endRecordAt := size - commentLen - zipEndLen
 	switch {
-	case all == 0xffff || length == 0xffffffff || offset == 0xffffffff:
+	case thisDisk != 0 || directoryDisk != 0:
+		return 0, nil, 0, refuse(Unsupported, "", "the zip archive is split over several files")
+	case entries == 0xffff || length == zip64Marker || offset == zip64Marker:
 		return 0, nil, 0, refuse(Unsupported, "", "the zip archive uses zip64")
-	case here != all:
+	case entriesOnDisk != entries:
 		return 0, nil, 0, refuse(Malformed, "", "the end record gives two numbers of entries")
-	case all > MaxEntries:
-		return 0, nil, 0, refuse(TooManyFiles, "", fmt.Sprintf("it has %d entries, more than %d", all, MaxEntries))
-	case offset+length > size-zipEndLen:
+	case entries > MaxEntries:
+		return 0, nil, 0, refuse(TooManyFiles, "", fmt.Sprintf("it has %d entries, more than %d", entries, MaxEntries))
+	case offset+length > endRecordAt:
 		return 0, nil, 0, refuse(Truncated, "", "the directory or the start of the zip archive is cut off")
-	case offset+length < size-zipEndLen:
-		return 0, nil, 0, refuse(HiddenData, "", "there are bytes that belong to no entry before the zip archive or its end record")
-	case all == 0:
+	case offset+length < endRecordAt:
+		return 0, nil, 0, refuse(HiddenData, "",
+			"there are bytes that belong to no entry before the zip archive or its end record")
+	case entries == 0:
 		return 0, nil, 0, refuse(NoSums, "", "the zip archive is empty")
 	case length > zipMaxDirectory:
-		return 0, nil, 0, refuse(TooLarge, "", fmt.Sprintf("its directory has %d bytes, more than %d", length, zipMaxDirectory))
+		return 0, nil, 0, refuse(TooLarge, "",
+			fmt.Sprintf("its directory has %d bytes, more than %d", length, zipMaxDirectory))
 	}
+
 	directory = make([]byte, length)
 	if err := readFull(r, directory, offset); err != nil {
 		return 0, nil, 0, err
 	}
-	return offset, directory, all, nil
+	return offset, directory, entries, nil
 }
 
 // zipEndRecord returns the end of central directory record. Only the commit ID that `git archive` writes may follow it.
 // Any other comment could hide a second end record, which would lead some readers to another directory.
 func zipEndRecord(r io.ReaderAt, size int64) ([]byte, error) {
-	for _, comment := range []int{0, 40, 64} {
-		end := make([]byte, zipEndLen+comment)
+	// A commit ID has 40 digits with SHA-1, and 64 with SHA-256.
+	for _, commentLen := range []int{0, 40, 64} {
+		end := make([]byte, zipEndLen+commentLen)
 		if size < int64(len(end)) {
 			break
 		}
 		if err := readFull(r, end, size-int64(len(end))); err != nil {
 			return nil, err
 		}
-		if binary.LittleEndian.Uint32(end) == zipEndSig && int(binary.LittleEndian.Uint16(end[20:])) == comment &&
-			strings.Trim(string(end[zipEndLen:]), "0123456789abcdef") == "" {
+
+		signature := binary.LittleEndian.Uint32(end)
+		declaredCommentLen := int(binary.LittleEndian.Uint16(end[20:]))
+		commentIsHex := strings.Trim(string(end[zipEndLen:]), "0123456789abcdef") == ""
+		if signature == zipEndSig && declaredCommentLen == commentLen && commentIsHex {
 			return end[:zipEndLen], nil
 		}
 	}
@@ -196,75 +219,120 @@ func parseZipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	if len(b) < zipCentralLen || le.Uint32(b) != zipCentralSig {
 		return e, nil, refuse(Malformed, "", "its directory has fewer entries than it declares, or is damaged")
 	}
-	nameLen := int(le.Uint16(b[28:]))
-	extraLen := int(le.Uint16(b[30:]))
-	commentLen := int(le.Uint16(b[32:]))
-	length := zipCentralLen + nameLen + extraLen + commentLen
+	var (
+		madeOnWindows = le.Uint16(b[4:])>>8 == 0
+		version       = le.Uint16(b[6:]) & 0xff
+		nameLen       = int(le.Uint16(b[28:]))
+		extraLen      = int(le.Uint16(b[30:]))
+		commentLen    = int(le.Uint16(b[32:]))
+		disk          = le.Uint16(b[34:])
+		attributes    = le.Uint32(b[38:])
+	)
+	nameEnd := zipCentralLen + nameLen
+	length := nameEnd + extraLen + commentLen
 	if len(b) < length {
 		return e, nil, refuse(Malformed, "", "an entry of its directory is cut off")
 	}
-	name := string(b[zipCentralLen : zipCentralLen+nameLen])
-	extra := b[zipCentralLen+nameLen : zipCentralLen+nameLen+extraLen]
-	attributes := le.Uint32(b[38:])
+
+	mode := attributes >> 16 // checked even if the creator is not Unix, since some readers apply it
 	e = zipEntry{
+		entry:   entry{size: int64(le.Uint32(b[24:])), exec: mode&modeExec != 0},
+		raw:     string(b[zipCentralLen:nameEnd]),
 		central: b[:length:length],
-		flags:   le.Uint16(b[8:]), method: le.Uint16(b[10:]), crc: le.Uint32(b[16:]),
-		packed: int64(le.Uint32(b[20:])), local: int64(le.Uint32(b[42:])),
+		flags:   le.Uint16(b[8:]),
+		method:  le.Uint16(b[10:]),
+		crc:     le.Uint32(b[16:]),
+		packed:  int64(le.Uint32(b[20:])),
+		local:   int64(le.Uint32(b[42:])),
 	}
-	e.raw, e.size = name, int64(le.Uint32(b[24:]))
-	if le.Uint16(b[4:])>>8 == 0 && !strings.Contains(name, "/") {
-		// Windows PowerShell 5 separates names with backslashes. Like Info-ZIP, convert them only if the entry was
-		// created on Windows and its name has no slash.
-		name = strings.ReplaceAll(name, `\`, "/")
-	}
-	e.name, e.ignored = in.relativeName(name)
-	// An empty relative name is the enclosing folder itself.
-	e.ignored = e.ignored || e.name == "" && name != "" || isDesktopArtifact(e.name)
-	e.name, e.dir = strings.CutSuffix(e.name, "/")
-	e.dir = e.dir || e.name == "" && e.ignored
+	e.setName(in, madeOnWindows)
+
 	if err := in.check(e.name); err != nil && !e.ignored {
 		return e, nil, err
 	}
-	mode := attributes >> 16 // checked even if the creator is not Unix, since some readers apply it
-	e.exec = mode&modeExec != 0
-	if err := e.check(le.Uint16(b[6:]), le.Uint16(b[34:]), mode, attributes&0x10 != 0, commentLen); err != nil {
+	if err := e.checkFeatures(version, disk, commentLen); err != nil {
 		return e, nil, err
 	}
-	if err := checkZipExtra(e.name, extra); err != nil {
+	const dosDirectory = 0x10
+	if err := e.checkTypeAndSize(mode, attributes&dosDirectory != 0); err != nil {
+		return e, nil, err
+	}
+	if err := checkModeBits(e.name, mode); err != nil {
+		return e, nil, err
+	}
+	if err := checkZipExtra(e.name, b[nameEnd:nameEnd+extraLen]); err != nil {
 		return e, nil, err
 	}
 	return e, b[length:], nil
 }
 
-// check refuses an entry that uses unsupported zip features, is a special file, or has inconsistent sizes. need is the
-// zip version needed to extract it.
-func (e *zipEntry) check(need, disk uint16, mode uint32, dosDir bool, commentLen int) error {
-	kind := mode & modeType
+// setName derives e.name, e.dir and e.ignored from the raw name. in is the folder that encloses the archive's files.
+func (e *zipEntry) setName(in folder, madeOnWindows bool) {
+	fullName := e.raw
+	if madeOnWindows && !strings.Contains(fullName, "/") {
+		// Windows PowerShell 5 separates names with backslashes. Like Info-ZIP, convert them only if the entry was
+		// created on Windows and its name has no slash.
+		fullName = strings.ReplaceAll(fullName, `\`, "/")
+	}
+
+	relative, elsewhere := in.relativeName(fullName)
+	isEnclosingFolder := relative == "" && fullName != ""
+	e.ignored = elsewhere || isEnclosingFolder || isDesktopArtifact(relative)
+
+	e.name, e.dir = strings.CutSuffix(relative, "/")
+	if e.name == "" && e.ignored {
+		e.dir = true // its trailing slash was stripped with the folder's name
+	}
+}
+
+// checkFeatures refuses an entry that uses unsupported zip features. version is the zip version needed to extract it.
+func (e *zipEntry) checkFeatures(version, disk uint16, commentLen int) error {
+	usesZip64 := e.packed == zip64Marker || e.size == zip64Marker || e.local == zip64Marker
 	switch {
 	case e.flags&zipFlagEncrypted != 0:
 		return refuse(Encrypted, e.name, "is encrypted")
 	case e.flags&^zipFlagsAllowed != 0:
 		return refuse(Unsupported, e.name, fmt.Sprintf("has the flags %#x", e.flags))
 	case e.method != zipStored && e.method != zipDeflated:
-		return refuse(Unsupported, e.name, fmt.Sprintf("is compressed by method %d; stored and deflated are accepted", e.method))
-	case e.packed == 0xffffffff || e.size == 0xffffffff || e.local == 0xffffffff || need&0xff > 20:
+		return refuse(Unsupported, e.name,
+			fmt.Sprintf("is compressed by method %d; stored and deflated are accepted", e.method))
+	case usesZip64 || version > zipMaxVersion:
 		return refuse(Unsupported, e.name, "uses zip64 or another unsupported feature")
 	case disk != 0:
 		return refuse(Unsupported, e.name, "is stored in another part of a split archive")
 	case commentLen != 0:
 		return refuse(Unsupported, e.name, "has a comment")
-	case kind != 0 && kind != modeFile && kind != modeDir,
-		kind == modeDir && !e.dir, kind == modeFile && e.dir, dosDir && !e.dir:
+	}
+	return nil
+}
+
+// checkTypeAndSize refuses an entry that is a special file, or whose type or sizes are inconsistent. dosDir is the
+// entry's DOS directory attribute.
+func (e *zipEntry) checkTypeAndSize(mode uint32, dosDir bool) error {
+	// The name decides whether the entry is a directory. The mode and the DOS attribute must agree, if they are set.
+	wantType := uint32(modeFile)
+	if e.dir {
+		wantType = modeDir
+	}
+	fileType := mode & modeType
+	modeDisagrees := fileType != 0 && fileType != wantType
+	attributeDisagrees := dosDir && !e.dir
+	if modeDisagrees || attributeDisagrees {
 		return refuse(SpecialFile, e.name, "is not a regular file or directory, or is both by its name and its mode")
-	case e.dir && (e.size != 0 || e.crc != 0 || e.packed != 0 && (e.method != zipDeflated || e.packed > zipEmptyDeflateLen)):
+	}
+
+	// The only data that a directory may have is an empty deflate stream.
+	emptyDeflate := e.method == zipDeflated && e.packed <= zipEmptyDeflateLen
+	hasData := e.packed != 0 && !emptyDeflate
+	hasContent := e.size != 0 || e.crc != 0 || hasData
+	switch {
+	case e.dir && hasContent:
 		return refuse(SpecialFile, e.name, "is a directory with content")
 	case e.method == zipStored && e.packed != e.size:
 		return refuse(Malformed, e.name, "is stored, but has two sizes")
 	case e.size > zipMaxRatio*e.packed+64:
-		return refuse(Malformed, e.name, fmt.Sprintf("declares %d bytes out of %d, more than deflate can hold", e.size, e.packed))
-	}
-	if err := checkModeBits(e.name, mode); err != nil {
-		return err
+		return refuse(Malformed, e.name,
+			fmt.Sprintf("declares %d bytes out of %d, more than deflate can hold", e.size, e.packed))
 	}
 	return nil
 }
@@ -273,26 +341,29 @@ func (e *zipEntry) check(need, disk uint16, mode uint32, dosDir bool, commentLen
 // marker of jar. Any other could give the entry another name, size or key.
 func checkZipExtra(name string, extra []byte) error {
 	for len(extra) > 0 {
-		if len(extra) < 4 {
+		// Each field starts with its ID and the length of its data.
+		const headerLen = 4
+		if len(extra) < headerLen {
 			return refuse(Malformed, name, "has an extra field that is cut off")
 		}
 		id := binary.LittleEndian.Uint16(extra)
-		n := int(binary.LittleEndian.Uint16(extra[2:]))
-		if len(extra)-4 < n {
+		dataLen := int(binary.LittleEndian.Uint16(extra[2:]))
+		if len(extra)-headerLen < dataLen {
 			return refuse(Malformed, name, "has an extra field that is cut off")
 		}
+
 		switch id {
 		case 0x5455, 0x7875, 0x000a: // Unix times, Unix owner, NTFS times
 		case 0x5855, 0x7855: // older forms of the same; the Finder writes the first
 		case 0x4453: // Windows security descriptor
-		case 0xcafe:
-			if n != 0 {
+		case 0xcafe: // the marker of jar
+			if dataLen != 0 {
 				return refuse(Malformed, name, "has data in the extra field of jar")
 			}
 		default:
 			return refuse(Unsupported, name, fmt.Sprintf("has the extra field %#04x", id))
 		}
-		extra = extra[4+n:]
+		extra = extra[headerLen+dataLen:]
 	}
 	return nil
 }
