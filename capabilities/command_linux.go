@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,13 +21,14 @@ import (
 
 // run executes the configured command to give dst the capabilities want, which were read from src.
 func (f File) run(ctx context.Context, dst, src string, want set) error {
-	text, err := text(src, want)
+	capsArg, err := text(src, want)
 	if errors.Is(err, ErrNamespaced) {
 		return fmt.Errorf("%w; run the server as root of that namespace, or give %s plain capabilities", err, src)
 	}
 	if err != nil {
 		return err
 	}
+
 	words, err := shellquote.Split(f.command())
 	if err != nil {
 		return fmt.Errorf("command %q: %w", f.command(), err)
@@ -36,12 +38,13 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	}
 	tool := filepath.Base(words[0])
 	if elevatesPrivileges(tool) {
-		if set, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); set == 1 {
+		if noNewPrivs, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); noNewPrivs == 1 {
 			return fmt.Errorf("%s cannot work: %w; let the service manager grant the capabilities instead "+
 				"(AmbientCapabilities= of systemd) and remove them from %s (setcap -r), or unset NoNewPrivileges=",
 				tool, ErrNoNewPrivileges, src)
 		}
 	}
+
 	path, err := exec.LookPath(words[0])
 	if err != nil {
 		return fmt.Errorf("%w; install it, or configure another command", err)
@@ -51,7 +54,7 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	defer cancel()
 
 	output := subprocess.Tail{Max: 2 << 10}
-	cmd := exec.CommandContext(ctx, path, append(words[1:], text, dst)...)
+	cmd := exec.CommandContext(ctx, path, append(words[1:], capsArg, dst)...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C") // the output is matched against English messages below
 	cmd.Stdout = &output
 	cmd.Stderr = &output
@@ -59,18 +62,23 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	subprocess.OwnSession(cmd)
 	cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }
 	cmd.WaitDelay = time.Second // sudo runs as root, so killing it may be denied
-	if err = cmd.Run(); !subprocess.Failed(err) {
+	err = cmd.Run()
+	if !subprocess.Failed(err) {
 		return nil
 	}
 	if ctx.Err() != nil {
 		return fmt.Errorf("%s: %w", words[0], context.Cause(ctx))
 	}
-	if s := output.Line(); wantsPassword(s) {
+
+	// Explain the failure with the command's output, and show how to permit the command.
+	message := output.Line()
+	switch {
+	case wantsPassword(message):
 		err = ErrPassword
-	} else if s != "" {
-		err = fmt.Errorf("%w: %s", err, s)
+	case message != "":
+		err = fmt.Errorf("%w: %s", err, message)
 	}
-	if rule, rerr := f.Rule(dst, src); rerr == nil && tool == "sudo" {
+	if rule, ruleErr := f.Rule(dst, src); ruleErr == nil && tool == "sudo" {
 		err = fmt.Errorf("%w; allow it with this line of sudoers: %s", err, rule)
 	}
 	return fmt.Errorf("%s: %w", words[0], err)
@@ -97,14 +105,15 @@ func elevatesPrivileges(tool string) bool {
 // Rule returns the sudoers line that permits the current user to run exactly the command that Copy(ctx, dst, src) runs.
 // It returns "" if src has no capabilities, or if Command does not begin with sudo.
 func (f File) Rule(dst, src string) (string, error) {
-	s, err := read(src)
-	if err != nil || s.raw == nil {
+	caps, err := read(src)
+	if err != nil || caps.raw == nil {
 		return "", err
 	}
-	text, err := text(src, s)
+	capsArg, err := text(src, caps)
 	if err != nil {
 		return "", err
 	}
+
 	words, err := shellquote.Split(f.command())
 	if err != nil {
 		return "", fmt.Errorf("capabilities: command %q: %w", f.command(), err)
@@ -112,24 +121,33 @@ func (f File) Rule(dst, src string) (string, error) {
 	if len(words) == 0 || filepath.Base(words[0]) != "sudo" {
 		return "", nil
 	}
-	words = words[1:]
-	for len(words) > 0 && words[0] == "-n" {
-		words = words[1:]
+
+	// The rule names only the command that sudo runs.
+	command := words[1:]
+	for len(command) > 0 && command[0] == "-n" {
+		command = command[1:]
 	}
-	if len(words) == 0 || strings.HasPrefix(words[0], "-") {
+	if len(command) == 0 || strings.HasPrefix(command[0], "-") {
 		return "", nil // other sudo options may change the user or host, so the operator must write the rule
 	}
-	words[0] = sudoPath(words[0])
-	who := fmt.Sprintf("#%d", os.Geteuid())
-	if u, err := user.LookupId(who[1:]); err == nil {
-		who = u.Username
-	}
+	command[0] = sudoPath(command[0])
+	command = append(command, capsArg, dst)
+
 	escape := strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`, "=", `\=`, " ", `\ `, "*", `\*`, "?", `\?`, "[", `\[`)
-	words = append(words, text, dst)
-	for i, w := range words {
-		words[i] = escape.Replace(w)
+	for i, word := range command {
+		command[i] = escape.Replace(word)
 	}
-	return who + " ALL=(root) NOPASSWD: " + strings.Join(words, " "), nil
+	return sudoersUser() + " ALL=(root) NOPASSWD: " + strings.Join(command, " "), nil
+}
+
+// sudoersUser returns the current user as sudoers names it: by name, or as #uid if the name is unknown.
+func sudoersUser() string {
+	uid := strconv.Itoa(os.Geteuid())
+	account, err := user.LookupId(uid)
+	if err != nil {
+		return "#" + uid
+	}
+	return account.Username
 }
 
 // sudoPath returns the absolute path at which sudo would find tool. Sudo searches the sbin directories, which a user's

@@ -28,10 +28,13 @@ func (f File) copy(ctx context.Context, dst, src string) error {
 	if err != nil {
 		return err
 	}
+
 	// A symbolic link can have attributes too, so setting them on one would look like success.
-	if info, err := os.Lstat(dst); err != nil {
+	info, err := os.Lstat(dst)
+	if err != nil {
 		return err
-	} else if !info.Mode().IsRegular() {
+	}
+	if !info.Mode().IsRegular() {
 		return fmt.Errorf("it is not a regular file but %v: %w", info.Mode().Type(), fs.ErrInvalid)
 	}
 	have, err := read(dst)
@@ -41,7 +44,23 @@ func (f File) copy(ctx context.Context, dst, src string) error {
 	if have.same(want) {
 		return nil
 	}
-	_, err = retryOnEINTR(func() (int, error) {
+
+	if err := f.write(ctx, dst, src, want); err != nil {
+		return err
+	}
+	written, err := read(dst)
+	if err != nil {
+		return err
+	}
+	if !written.same(want) {
+		return fmt.Errorf("read back after writing: %w", ErrDiffer)
+	}
+	return nil
+}
+
+// write gives dst the capabilities want, which were read from src. If want is empty, it removes those of dst.
+func (f File) write(ctx context.Context, dst, src string, want set) error {
+	_, err := retryOnEINTR(func() (int, error) {
 		if want.raw == nil {
 			return 0, unix.Lremovexattr(dst, attribute)
 		}
@@ -49,20 +68,12 @@ func (f File) copy(ctx context.Context, dst, src string) error {
 	})
 	switch {
 	case errors.Is(err, unix.EPERM) && want.raw != nil:
-		err = f.run(ctx, dst, src, want)
+		// This process may not set capabilities, but the configured command may.
+		return f.run(ctx, dst, src, want)
 	case errors.Is(err, unix.EOPNOTSUPP):
-		err = fmt.Errorf("the file system cannot hold the capabilities of %s: %w", src, errors.ErrUnsupported)
+		return fmt.Errorf("the file system cannot hold the capabilities of %s: %w", src, errors.ErrUnsupported)
 	case err != nil:
-		err = &fs.PathError{Op: "write capabilities", Path: dst, Err: err}
-	}
-	if err != nil {
-		return err
-	}
-	if have, err = read(dst); err != nil {
-		return err
-	}
-	if !have.same(want) {
-		return fmt.Errorf("read back after writing: %w", ErrDiffer)
+		return &fs.PathError{Op: "write capabilities", Path: dst, Err: err}
 	}
 	return nil
 }
@@ -85,41 +96,56 @@ func (f File) check(ctx context.Context, dst, src string) error {
 	if err != nil {
 		return err
 	}
-	if _, lerr := os.Lstat(dst); want.raw == nil && errors.Is(lerr, fs.ErrNotExist) {
+	if _, statErr := os.Lstat(dst); want.raw == nil && errors.Is(statErr, fs.ErrNotExist) {
 		return nil // there are no capabilities to set or remove
 	}
-	t, err := os.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL|unix.O_NOFOLLOW, 0o600)
+
+	temp, err := os.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL|unix.O_NOFOLLOW, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		if info, lerr := os.Lstat(dst); lerr == nil && info.Mode().IsRegular() {
-			if have, rerr := read(dst); rerr == nil && have.same(want) {
-				return nil
-			}
+		if isRegularWith(dst, want) {
+			return nil
 		}
 		return fmt.Errorf("the name is taken; discard what is prepared, then check again: %w", err)
 	}
 	if err != nil {
 		return err
 	}
-	defer t.Close()
-	err = f.copy(ctx, dst, src)
-	if rerr := removeIfSame(t, dst); err == nil {
-		err = rerr
+	defer temp.Close()
+
+	copyErr := f.copy(ctx, dst, src)
+	removeErr := removeIfSame(temp, dst)
+	if copyErr != nil {
+		return copyErr
 	}
-	return err
+	return removeErr
 }
 
-// removeIfSame removes path if it still refers to the open file t.
-func removeIfSame(t *os.File, path string) error {
-	own, err := t.Stat()
+// isRegularWith reports whether path is a regular file that has the capabilities want.
+func isRegularWith(path string, want set) bool {
+	info, err := os.Lstat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	have, err := read(path)
+	return err == nil && have.same(want)
+}
+
+// removeIfSame removes path if it still refers to the open file.
+func removeIfSame(file *os.File, path string) error {
+	own, err := file.Stat()
 	if err != nil {
 		return err
 	}
-	now, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(own, now) {
+
+	current, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
+	}
+	if !os.SameFile(own, current) {
+		return nil
 	}
 	return os.Remove(path)
 }

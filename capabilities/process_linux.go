@@ -54,6 +54,7 @@ func parseStatus(text string) (Process, error) {
 		name, value, _ := strings.Cut(line, ":")
 		lines[name] = strings.TrimSpace(value)
 	}
+
 	var p Process
 	for name, set := range map[string]*Set{"CapPrm": &p.Permitted, "CapBnd": &p.Bounding} {
 		n, err := strconv.ParseUint(lines[name], 16, 64)
@@ -62,8 +63,8 @@ func parseStatus(text string) (Process, error) {
 		}
 		*set = Set(n)
 	}
-	for _, name := range []string{"NoNewPrivs", "TracerPid"} {
-		p.NoGain = p.NoGain || lines[name] != "0" && lines[name] != ""
-	}
+
+	isSet := func(name string) bool { return lines[name] != "0" && lines[name] != "" }
+	p.NoGain = isSet("NoNewPrivs") || isSet("TracerPid")
 	return p, nil
 }

@@ -37,8 +37,11 @@ type set struct {
 
 // same reports whether s and o grant the same capabilities, even if their attribute revisions differ.
 func (s set) same(o set) bool {
-	return (s.raw == nil) == (o.raw == nil) && s.permitted == o.permitted &&
-		s.inheritable == o.inheritable && s.effective == o.effective && s.root == o.root
+	if (s.raw == nil) != (o.raw == nil) {
+		return false // only one of the files has the attribute
+	}
+	sameMasks := s.permitted == o.permitted && s.inheritable == o.inheritable
+	return sameMasks && s.effective == o.effective && s.root == o.root
 }
 
 // read returns the capabilities of path. It returns the zero set if the file has none or its file system does not
@@ -67,13 +70,18 @@ func decode(p []byte) (set, error) {
 		return set{}, fmt.Errorf("attribute of %d bytes", len(p))
 	}
 	word := func(i int) uint64 { return uint64(binary.LittleEndian.Uint32(p[4*i:])) }
-	s := set{raw: append([]byte{}, p...), effective: word(0)&effectiveBit != 0}
 	revision := word(0) & revisionMask
-	want := map[uint64]int{revision1: 12, revision2: 20, revision3: 24}[revision]
-	if want == 0 || len(p) != want {
+	sizes := map[uint64]int{revision1: 12, revision2: 20, revision3: 24}
+	if size, known := sizes[revision]; !known || len(p) != size {
 		return set{}, fmt.Errorf("attribute of revision %d and %d bytes is unknown", revision>>24, len(p))
 	}
-	s.permitted, s.inheritable = word(1), word(2)
+
+	s := set{
+		raw:         append([]byte{}, p...),
+		effective:   word(0)&effectiveBit != 0,
+		permitted:   word(1),
+		inheritable: word(2),
+	}
 	if revision != revision1 {
 		s.permitted |= word(3) << 32
 		s.inheritable |= word(4) << 32
@@ -92,40 +100,52 @@ func text(path string, s set) (string, error) {
 	if s.root != 0 {
 		return "", fmt.Errorf("%s, of root id %d: %w", path, s.root, ErrNamespaced)
 	}
-	c, err := capability.NewFile2(path)
+
+	caps, err := capability.NewFile2(path)
 	if err == nil {
-		err = c.Load()
+		err = caps.Load()
 	}
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", path, err)
 	}
-	var clauses []string
-	names := make(map[string][]string) // by flags
-	for i := capability.Cap(0); i < 64; i++ {
-		flags := ""
-		for _, k := range []struct {
-			kind capability.CapType
-			flag string
-		}{{capability.EFFECTIVE, "e"}, {capability.INHERITABLE, "i"}, {capability.PERMITTED, "p"}} {
-			if c.Get(k.kind, i) {
-				flags += k.flag
-			}
-		}
+
+	// Capabilities with the same flags share a clause, as in "cap_net_admin,cap_net_raw=ep".
+	var flagsInOrder []string
+	namesByFlags := make(map[string][]string)
+	for c := range capability.Cap(64) {
+		flags := flagsOf(caps, c)
 		if flags == "" {
 			continue
 		}
-		if names[flags] == nil {
-			clauses = append(clauses, flags)
+		if namesByFlags[flags] == nil {
+			flagsInOrder = append(flagsInOrder, flags)
 		}
-		names[flags] = append(names[flags], nameOf(i))
+		namesByFlags[flags] = append(namesByFlags[flags], nameOf(c))
 	}
-	if len(clauses) == 0 {
-		return "=", nil
+	if len(flagsInOrder) == 0 {
+		return "=", nil // the file has the attribute, but it grants nothing
 	}
-	for i, flags := range clauses {
-		clauses[i] = strings.Join(names[flags], ",") + "=" + flags
+
+	var clauses []string
+	for _, flags := range flagsInOrder {
+		clauses = append(clauses, strings.Join(namesByFlags[flags], ",")+"="+flags)
 	}
 	return strings.Join(clauses, " "), nil
+}
+
+// flagsOf returns setcap's letters for the sets of caps that contain c, such as "ep".
+func flagsOf(caps capability.Capabilities, c capability.Cap) string {
+	flags := ""
+	if caps.Get(capability.EFFECTIVE, c) {
+		flags += "e"
+	}
+	if caps.Get(capability.INHERITABLE, c) {
+		flags += "i"
+	}
+	if caps.Get(capability.PERMITTED, c) {
+		flags += "p"
+	}
+	return flags
 }
 
 // nameOf returns the name of c for setcap. If the name is unknown, it returns the number, which setcap also accepts.
@@ -136,8 +156,11 @@ func nameOf(c capability.Cap) string {
 	return strconv.Itoa(int(c))
 }
 
-func retryOnEINTR(call func() (int, error)) (n int, err error) {
-	for n, err = call(); err == unix.EINTR; n, err = call() {
+func retryOnEINTR(call func() (int, error)) (int, error) {
+	for {
+		n, err := call()
+		if err != unix.EINTR {
+			return n, err
+		}
 	}
-	return n, err
 }
