@@ -25,12 +25,14 @@ func checkFormat(data []byte) (int, error) {
 	if bytes.HasPrefix(data, formatPrefix) && bytes.Count(data, []byte(`"format":`)) == 1 {
 		return Format, nil // the common case; decoding validates the JSON later
 	}
+
 	var head struct {
 		Format json.RawMessage `json:"format"`
 	}
 	if err := json.Unmarshal(data, &head); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
+
 	var format int
 	exact := bytes.Contains(data, []byte(`"format"`)) // encoding/json would also accept "Format"
 	if err := json.Unmarshal(head.Format, &format); err != nil || format < 1 || !exact {

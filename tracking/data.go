@@ -34,11 +34,17 @@ type DataOutcome struct {
 // NoteData stores d, the effect of a rollback on one member's data, in r.Data. It keeps another member's outcome
 // instead if that needs more attention: [DataUnchecked] ranks highest, then [DataReplaced].
 func (r *Run) NoteData(d DataOutcome) {
-	order := []string{DataKept, DataReplaced, DataUnchecked}
-	if was := r.ownData(); was.Member == d.Member || slices.Index(order, d.Outcome) >= slices.Index(order, was.Outcome) {
-		d.Run, d.Text, d.Rest = r.ID, shorten(oneLine(d.Text)), shorten(oneLine(d.Rest))
-		r.Data = d
+	byAttention := []string{DataKept, DataReplaced, DataUnchecked}
+	stored := r.ownData()
+	storedRanksHigher := slices.Index(byAttention, stored.Outcome) > slices.Index(byAttention, d.Outcome)
+	if stored.Member != d.Member && storedRanksHigher {
+		return
 	}
+
+	d.Run = r.ID
+	d.Text = shorten(oneLine(d.Text))
+	d.Rest = shorten(oneLine(d.Rest))
+	r.Data = d
 }
 
 // ownData returns what a rollback in this run did to a member's application data. It returns the zero value if r.Data

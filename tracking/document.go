@@ -80,27 +80,31 @@ func decodeDocument(data []byte) (document, error) {
 		return document{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if file.Format > fileFormat {
-		return document{}, fmt.Errorf("file format %d, this binary knows up to %d: %w; start the newer binary", file.Format, fileFormat, ErrFormat)
+		return document{}, fmt.Errorf("file format %d, this binary knows up to %d: %w; start the newer binary",
+			file.Format, fileFormat, ErrFormat)
 	}
 	if file.Format < 1 || file.Sum != sum(file.Store) {
 		return document{}, fmt.Errorf("%w: its content does not match its checksum", ErrDamaged)
 	}
+
 	var store storeJSON
 	if err := json.Unmarshal(file.Store, &store); err != nil {
 		return document{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
-	d := document{Counter: store.Counter, Keys: make(map[string]entry, len(store.Keys))}
-	for key, j := range store.Keys {
-		e := entry{rev: j.Rev, value: j.Data}
-		if j.Text != nil {
-			e.value = []byte(*j.Text)
+	doc := document{Counter: store.Counter, Keys: make(map[string]entry, len(store.Keys))}
+	for key, stored := range store.Keys {
+		value := stored.Data
+		if stored.Text != nil {
+			value = []byte(*stored.Text)
 		}
-		if e.rev < 1 || e.rev > d.Counter || e.value == nil || Check(key, e.value) != nil {
+
+		revisionIssued := 1 <= stored.Rev && stored.Rev <= doc.Counter
+		if !revisionIssued || value == nil || Check(key, value) != nil {
 			return document{}, fmt.Errorf("%w: key %q is invalid", ErrDamaged, key)
 		}
-		d.Keys[key] = e
+		doc.Keys[key] = entry{rev: stored.Rev, value: value}
 	}
-	return d, nil
+	return doc, nil
 }
 
 // readDocument reads the file at path. A missing file yields an empty document, whereas an empty file counts as

@@ -71,11 +71,15 @@ func (f *File) Swap(ctx context.Context, key string, old Revision, value []byte)
 	if err := Check(key, value); err != nil {
 		return "", err
 	}
+
 	select {
 	case f.writing <- struct{}{}:
 	case <-ctx.Done():
 		return "", fmt.Errorf("tracking: swap %s: %w", key, context.Cause(ctx))
 	}
+
+	// A write to disk cannot be interrupted, so it runs in a goroutine that may outlive this call. That goroutine has
+	// its own copy of value, and releases f.writing.
 	type result struct {
 		rev Revision
 		err error
@@ -90,6 +94,7 @@ func (f *File) Swap(ctx context.Context, key string, old Revision, value []byte)
 		}
 		done <- result{rev, err}
 	}()
+
 	select {
 	case r := <-done:
 		return r.rev, r.err
@@ -107,6 +112,7 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var current Revision
 	if e, found := doc.Keys[key]; found {
 		current = revision(e.rev)
@@ -114,6 +120,7 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	if current != old {
 		return "", fmt.Errorf("revision %q, not %q: %w", current, old, ErrConflict)
 	}
+
 	next := document{Counter: doc.Counter + 1, Keys: maps.Clone(doc.Keys)}
 	if next.Keys == nil {
 		next.Keys = map[string]entry{}
@@ -126,6 +133,7 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	if err := f.write(f.path, data, 0o600); err != nil {
 		return "", f.handleWriteError(doc, err)
 	}
+
 	f.mu.Lock()
 	f.doc = next
 	f.wake()
@@ -137,13 +145,15 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 // on disk and would survive a crash, it also makes later calls on f fail, because memory and disk may disagree.
 func (f *File) handleWriteError(doc document, cause error) error {
 	if !errors.Is(cause, durable.ErrUnsynced) {
-		now, err := readDocument(f.path)
+		onDisk, err := readDocument(f.path)
+		unchanged := err == nil && onDisk.equal(doc)
 		// A write that lacks a descriptor fails before its rename. The read may lack one too.
-		if err == nil && now.equal(doc) || durable.NoDescriptor(cause) {
+		if unchanged || durable.NoDescriptor(cause) {
 			return fmt.Errorf("nothing has changed: %w", cause)
 		}
 		cause = errors.Join(cause, err)
 	}
+
 	err := fmt.Errorf("it is not known which value would survive a crash; check the disk, then restart the server: %w", cause)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -159,6 +169,7 @@ func (f *File) Wait(ctx context.Context, since Revision) ([]string, Revision, er
 		if ctx.Err() != nil {
 			return nil, "", fmt.Errorf("tracking: wait: %w", context.Cause(ctx))
 		}
+
 		f.mu.Lock()
 		doc := f.doc
 		changed := f.changed
@@ -167,14 +178,17 @@ func (f *File) Wait(ctx context.Context, since Revision) ([]string, Revision, er
 		if broken != nil {
 			return nil, "", fmt.Errorf("tracking: wait for %s: %w", f.path, broken)
 		}
+
 		now := revision(doc.Counter)
 		seen, err := strconv.ParseUint(string(since), 10, 64)
 		switch {
 		case err != nil || seen > doc.Counter:
+			// The position is empty or unknown, so any key may have changed.
 			return nil, now, nil
 		case seen < doc.Counter:
 			return doc.changedAfter(seen), now, nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

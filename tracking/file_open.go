@@ -22,12 +22,16 @@ import (
 func NewFile(path string) (*File, error) {
 	linked := durable.IsSymlink(path)
 	path, err := resolve(path)
-	if err == nil && linked { // a malicious link must not cause a lock file next to an arbitrary target
-		_, err = readDocument(path)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("tracking: open %s: %w", path, err)
 	}
+	if linked {
+		// Check the target first: a malicious link must not cause a lock file next to an arbitrary file.
+		if _, err := readDocument(path); err != nil {
+			return nil, fmt.Errorf("tracking: open %s: %w", path, err)
+		}
+	}
+
 	lock, doc, err := open(path)
 	if err != nil {
 		return nil, fmt.Errorf("tracking: open %s: %w", path, err)
@@ -51,7 +55,9 @@ func open(path string) (lock *os.File, doc document, err error) {
 		}
 		return nil, doc, err
 	}
-	if doc, err = readDocument(path); err == nil {
+
+	doc, err = readDocument(path)
+	if err == nil {
 		err = durable.SweepTemps(path)
 	}
 	if err != nil {
@@ -66,15 +72,19 @@ func resolve(path string) (string, error) {
 	if err != nil {
 		return path, err
 	}
-	real, err := filepath.EvalSymlinks(abs)
-	if !errors.Is(err, fs.ErrNotExist) {
-		if err != nil {
-			return abs, err
-		}
-		return real, nil
+
+	resolved, err := filepath.EvalSymlinks(abs)
+	if err == nil {
+		return resolved, nil
 	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return abs, err
+	}
+
+	// The file does not exist, so only its directory can be resolved.
 	if _, err := os.Lstat(abs); err == nil {
-		return abs, errors.New("a symbolic link to a file that does not exist; remove it, or create the file's directory and name the file itself")
+		return abs, errors.New("a symbolic link to a file that does not exist; " +
+			"remove it, or create the file's directory and name the file itself")
 	}
 	dir, err := filepath.EvalSymlinks(filepath.Dir(abs))
 	if err != nil {
@@ -111,6 +121,7 @@ func (f *File) Close() error {
 func (f *File) Reopen() error {
 	f.writing <- struct{}{}
 	defer func() { <-f.writing }()
+
 	f.mu.Lock()
 	broken := f.broken
 	f.mu.Unlock()
@@ -120,10 +131,12 @@ func (f *File) Reopen() error {
 	if !errors.Is(broken, fs.ErrClosed) {
 		return fmt.Errorf("tracking: open %s again: %w", f.path, broken)
 	}
+
 	lock, doc, err := open(f.path)
 	if err != nil {
 		return fmt.Errorf("tracking: open %s again: %w", f.path, err)
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lock = lock

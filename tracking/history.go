@@ -116,21 +116,37 @@ func (r Run) Ending() (Ending, bool) {
 	if r.ID == "" || r.Ended.IsZero() {
 		return Ending{}, false
 	}
-	e := Ending{
-		ID: r.ID, Product: r.Archive.Product, Kind: cmp.Or(r.Kind, KindUpgrade), By: shorten(oneLine(r.By)), From: r.From, To: r.Archive.Version,
-		Started: r.Started, Ended: r.Ended, Result: EndFailed, Reason: r.Reason, FailedMember: r.FailedMember,
-		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(), Note: r.Note(), Analysis: r.Analyzed().Evidence,
-		Cut: r.CutWork(),
+
+	ending := Ending{
+		ID:           r.ID,
+		Product:      r.Archive.Product,
+		Kind:         cmp.Or(r.Kind, KindUpgrade),
+		By:           shorten(oneLine(r.By)),
+		From:         r.From,
+		To:           r.Archive.Version,
+		Started:      r.Started,
+		Ended:        r.Ended,
+		Reason:       r.Reason,
+		FailedMember: r.FailedMember,
+		Text:         shorten(oneLine(r.FinalState)),
+		Data:         r.ownData(),
+		Note:         r.Note(),
+		Analysis:     r.Analyzed().Evidence,
+		Cut:          r.CutWork(),
 	}
+
 	switch {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():
-		e.Result = EndCancelled
-		e.CancelledBy, e.CancelNote = shorten(oneLine(r.CancelledBy)), r.noteOf(r.CancelledBy, true)
-		e.Text = strings.TrimPrefix(e.Text, "failed: ") // older library versions write this prefix
+		ending.Result = EndCancelled
+		ending.CancelledBy = shorten(oneLine(r.CancelledBy))
+		ending.CancelNote = r.noteOf(r.CancelledBy, true)
+		ending.Text = strings.TrimPrefix(ending.Text, "failed: ") // older library versions write this prefix
 	case r.Reason == "":
-		e.Result = EndFinished
+		ending.Result = EndFinished
+	default:
+		ending.Result = EndFailed
 	}
-	return e, true
+	return ending, true
 }
 
 // wasCancelled reports whether an operator cancelled r, even if r then failed for another reason.

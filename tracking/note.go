@@ -39,12 +39,17 @@ type RunNote struct {
 // other runs, except for the queued rollback in r.Back. Earlier copies of r are not changed.
 func (r *Run) SetNote(n RunNote) {
 	r.Notes = slices.DeleteFunc(slices.Clone(r.Notes), func(old RunNote) bool {
-		return old.Of == n.Of && old.Cancel == n.Cancel || old.Of != r.ID && old.Of != r.Back.Run
+		replaced := old.Of == n.Of && old.Cancel == n.Cancel
+		ofOtherRun := old.Of != r.ID && old.Of != r.Back.Run
+		return replaced || ofOtherRun
 	})
-	if n.Note != (Note{}) {
-		n.Note.Reason, n.Note.LocalUser = shorten(oneLine(n.Note.Reason)), shorten(oneLine(n.Note.LocalUser))
-		r.Notes = append(r.Notes, n)
+	if n.Note == (Note{}) {
+		return
 	}
+
+	n.Note.Reason = shorten(oneLine(n.Note.Reason))
+	n.Note.LocalUser = shorten(oneLine(n.Note.LocalUser))
+	r.Notes = append(r.Notes, n)
 }
 
 // Note returns the comment of the caller that staged or started r, or the zero Note if there is none.

@@ -41,36 +41,41 @@ func extraOf(s reflect.Value) reflect.Value { return s.FieldByName("Extra") }
 // returns the fields that the struct does not have. Names are compared exactly;
 // package json alone would take "Status" for "status" too.
 func decode(data []byte, v any) (Extra, error) {
-	s := reflect.ValueOf(v).Elem()
-	if knownEnd(data, s.Type()) == len(data) { // the usual case needs only one pass of package json
+	object := reflect.ValueOf(v).Elem()
+	if knownEnd(data, object.Type()) == len(data) {
+		// All fields are known. This usual case needs only one pass of package json.
 		err := json.Unmarshal(data, v)
-		nilEmptySlices(s)
+		nilEmptySlices(object)
 		return "", err
 	}
-	var all map[string]json.RawMessage
-	if err := json.Unmarshal(data, &all); err != nil {
+
+	var remaining map[string]json.RawMessage
+	if err := json.Unmarshal(data, &remaining); err != nil {
 		return "", err
 	}
-	if all == nil {
+	if remaining == nil {
 		return "", errors.New("null in place of an object")
 	}
-	for i := range s.NumField() {
-		name := jsonName(s.Type().Field(i))
-		raw, found := all[name]
+
+	// Take out each field that the struct has, which leaves the unknown ones.
+	for i := range object.NumField() {
+		name := jsonName(object.Type().Field(i))
+		raw, found := remaining[name]
 		if name == "-" || !found {
 			continue
 		}
-		delete(all, name)
-		if err := decodeField(raw, s.Field(i)); err != nil {
+		delete(remaining, name)
+		if err := decodeField(raw, object.Field(i)); err != nil {
 			return "", fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	nilEmptySlices(s)
-	if len(all) == 0 {
+	nilEmptySlices(object)
+
+	if len(remaining) == 0 {
 		return "", nil
 	}
-	data, err := json.Marshal(all)
-	return Extra(data), err
+	unknown, err := json.Marshal(remaining)
+	return Extra(unknown), err
 }
 
 // decodeField decodes the JSON in data into the zero value f. Each struct within f keeps its unknown JSON fields in its
@@ -86,36 +91,48 @@ func decodeField(data []byte, f reflect.Value) error {
 		var list []json.RawMessage
 		err := json.Unmarshal(data, &list)
 		f.Set(reflect.MakeSlice(f.Type(), len(list), len(list)))
-		for i := 0; i < len(list) && err == nil; i++ {
-			err = decodeField(list[i], f.Index(i))
+		if err != nil {
+			return err
 		}
-		return err
+		for i, element := range list {
+			if err := decodeField(element, f.Index(i)); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
-	x, err := decode(data, f.Addr().Interface())
-	extraOf(f).SetString(string(x))
+
+	extra, err := decode(data, f.Addr().Interface())
+	extraOf(f).SetString(string(extra))
 	return err
 }
 
 // encode returns v, a struct without JSON methods, as a JSON object that includes the unknown fields which decode saved
 // in v.Extra. The fields of v win a conflict. They come first and keep their order, which cutLog relies on.
 func encode(v any) ([]byte, error) {
-	s := reflect.ValueOf(v)
+	object := reflect.ValueOf(v)
 	data, err := json.Marshal(v)
-	if err != nil || !hasExtra(s) {
+	if err != nil {
 		return data, err
 	}
+	if !hasExtra(object) {
+		return data, nil // the usual case: there are no unknown fields at any depth
+	}
+
 	var known, unknown map[string]json.RawMessage
 	if err := json.Unmarshal(data, &known); err != nil {
 		return nil, err
 	}
-	if x := extraOf(s).String(); x != "" {
-		if err := json.Unmarshal([]byte(x), &unknown); err != nil {
+	if extra := extraOf(object).String(); extra != "" {
+		if err := json.Unmarshal([]byte(extra), &unknown); err != nil {
 			return nil, fmt.Errorf("extra fields: %w", err)
 		}
 	}
+
+	// Rebuild the object, starting with the known fields in the order of the struct.
 	var fields []string
-	for i := range s.NumField() {
-		name := jsonName(s.Type().Field(i))
+	for i := range object.NumField() {
+		name := jsonName(object.Type().Field(i))
 		if name != "-" {
 			delete(unknown, name) // also if the field is empty and omitted
 		}
@@ -123,33 +140,43 @@ func encode(v any) ([]byte, error) {
 		if !found {
 			continue
 		}
-		if f := s.Field(i); isBare(f.Type()) && hasExtra(f) {
-			if raw, err = encodeField(f); err != nil {
+
+		// Package json has left out the unknown fields of a nested struct, so encode that again.
+		if field := object.Field(i); isBare(field.Type()) && hasExtra(field) {
+			raw, err = encodeField(field)
+			if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 		}
 		fields = append(fields, `"`+name+`":`+string(raw))
 	}
+
 	if len(unknown) > 0 {
-		if data, err = json.Marshal(unknown); err != nil {
+		encoded, err := json.Marshal(unknown)
+		if err != nil {
 			return nil, err
 		}
-		fields = append(fields, string(data[1:len(data)-1]))
+		withoutBraces := encoded[1 : len(encoded)-1]
+		fields = append(fields, string(withoutBraces))
 	}
 	return []byte("{" + strings.Join(fields, ",") + "}"), nil
 }
 
 // encodeField returns the JSON of f, including the unknown fields that were saved when it was decoded. f must be a
 // struct without JSON methods, or a non-nil pointer to or slice of such structs.
-func encodeField(f reflect.Value) (_ []byte, err error) {
-	if f = reflect.Indirect(f); f.Kind() == reflect.Struct {
+func encodeField(f reflect.Value) ([]byte, error) {
+	f = reflect.Indirect(f)
+	if f.Kind() == reflect.Struct {
 		return encode(f.Interface())
 	}
+
 	list := make([]json.RawMessage, f.Len())
 	for i := range list {
-		if list[i], err = encodeField(f.Index(i)); err != nil {
+		element, err := encodeField(f.Index(i))
+		if err != nil {
 			return nil, err
 		}
+		list[i] = element
 	}
 	return json.Marshal(list)
 }
@@ -157,7 +184,8 @@ func encodeField(f reflect.Value) (_ []byte, err error) {
 // hasExtra reports whether v or an object nested in it holds unknown JSON fields (a non-empty Extra), which
 // json.Marshal would lose. v must be a struct without JSON methods, or a pointer to or slice of such structs.
 func hasExtra(v reflect.Value) bool {
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
 			if hasExtra(v.Index(i)) {
@@ -166,8 +194,14 @@ func hasExtra(v reflect.Value) bool {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			f := v.Field(i)
-			if !f.IsZero() && (f.Type() == reflect.TypeFor[Extra]() || isBare(f.Type()) && hasExtra(f)) {
+			field := v.Field(i)
+			if field.IsZero() {
+				continue
+			}
+			if field.Type() == reflect.TypeFor[Extra]() {
+				return true
+			}
+			if isBare(field.Type()) && hasExtra(field) {
 				return true
 			}
 		}

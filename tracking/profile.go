@@ -97,42 +97,6 @@ func (r Run) Profile() (Profile, bool) {
 	if r.Status == None {
 		return Profile{}, false
 	}
-	transcript := make([]string, len(r.Log))
-	for i, l := range r.Log {
-		transcript[i] = l.String()
-	}
-	signed := make([]string, len(r.Archive.SignedBy))
-	copy(signed, r.Archive.SignedBy)
-	params := map[string]any{
-		ParamStatus:          string(r.Status),
-		ParamTranscript:      transcript,
-		ParamTranscriptTotal: r.Lines,
-		ParamSignedBy:        signed,
-		ParamUnsigned:        r.Archive.Unsigned,
-	}
-	text := func(name, value string) {
-		if value != "" {
-			params[name] = oneLine(value)
-		}
-	}
-	if r.Status == Finished || r.Status == Failed {
-		text(ParamFinalState, r.finalState())
-	}
-	node, state := r.working()
-	text(ParamWorkingNode, node)
-	text(ParamWorkingState, state)
-	text(ParamRun, r.ID)
-	text(ParamVersion, r.Archive.Version)
-	text(ParamFromVersion, r.From)
-	text(ParamArchive, r.Archive.Digest)
-	text(ParamPhase, r.Phase)
-	text(ParamReason, r.Reason)
-	text(ParamFailedMember, r.FailedMember)
-	if w := r.WaitsFor(); w != nil {
-		text(ParamWaiting, w.Message)
-	}
-	text(ParamStartedAt, stamp(r.Started))
-	text(ParamEndedAt, stamp(r.Ended))
 	return Profile{
 		Available:     true,
 		Description:   "Progress of the upgrade of this system",
@@ -140,11 +104,55 @@ func (r Run) Profile() (Profile, bool) {
 		Errors:        []string{},
 		Meta:          map[string]string{"title": "System upgrade"},
 		Name:          ProfileName,
-		Params:        params,
+		Params:        r.profileParams(),
 		Profiles:      []string{},
 		ReadOnly:      true,
 		Validated:     true,
 	}, true
+}
+
+// profileParams returns the [Profile.Params] that describe r.
+func (r Run) profileParams() map[string]any {
+	// These parameters are always present, and their lists are never nil.
+	transcript := make([]string, len(r.Log))
+	for i, line := range r.Log {
+		transcript[i] = line.String()
+	}
+	signedBy := make([]string, len(r.Archive.SignedBy))
+	copy(signedBy, r.Archive.SignedBy)
+	params := map[string]any{
+		ParamStatus:          string(r.Status),
+		ParamTranscript:      transcript,
+		ParamTranscriptTotal: r.Lines,
+		ParamSignedBy:        signedBy,
+		ParamUnsigned:        r.Archive.Unsigned,
+	}
+
+	// The others are omitted if they are empty.
+	setText := func(name, value string) {
+		if value != "" {
+			params[name] = oneLine(value)
+		}
+	}
+	if r.Status == Finished || r.Status == Failed {
+		setText(ParamFinalState, r.finalState())
+	}
+	node, state := r.working()
+	setText(ParamWorkingNode, node)
+	setText(ParamWorkingState, state)
+	setText(ParamRun, r.ID)
+	setText(ParamVersion, r.Archive.Version)
+	setText(ParamFromVersion, r.From)
+	setText(ParamArchive, r.Archive.Digest)
+	setText(ParamPhase, r.Phase)
+	setText(ParamReason, r.Reason)
+	setText(ParamFailedMember, r.FailedMember)
+	if waiting := r.WaitsFor(); waiting != nil {
+		setText(ParamWaiting, waiting.Message)
+	}
+	setText(ParamStartedAt, stamp(r.Started))
+	setText(ParamEndedAt, stamp(r.Ended))
+	return params
 }
 
 // finalState returns the text that describes how the run ended, for the status in Digital Rebar Provision's format. If
@@ -170,16 +178,18 @@ func (r Run) working() (node, state string) {
 	if len(r.Turns) == 0 {
 		return cmp.Or(r.LastAddr, r.LastMember), r.LastState
 	}
-	t := r.Turns[0]
-	for _, other := range r.Turns[1:] {
-		if other.Began.Before(t.Began) {
-			t = other
+
+	oldest := r.Turns[0]
+	for _, turn := range r.Turns[1:] {
+		if turn.Began.Before(oldest.Began) {
+			oldest = turn
 		}
 	}
-	node = cmp.Or(t.Addr, t.Member)
-	state = t.Member + " " + string(t.State)
-	if t.Text != "" {
-		state += ": " + t.Text
+
+	node = cmp.Or(oldest.Addr, oldest.Member)
+	state = oldest.Member + " " + string(oldest.State)
+	if oldest.Text != "" {
+		state += ": " + oldest.Text
 	}
 	if others := len(r.Turns) - 1; others > 0 && r.Wave.Of == r.ID {
 		state += fmt.Sprintf(" (wave %d, with %d more in flight)", r.Wave.Number, others)

@@ -50,52 +50,67 @@ func (c *RunCodec) Decode(data []byte) (Run, error) {
 // whether it could parse them. A log loses lines at the front and gains them at the end. So read looks for a tail of
 // the cache with which raw begins, and decodes only the rest.
 func (c *RunCodec) read(raw []byte) bool {
+	// A log drops lines at its start and gains lines at its end. Find the first cached line at which raw begins.
 	for dropped := range c.ends {
-		from := 0
-		if dropped > 0 {
-			from = c.ends[dropped-1] + 1
-		}
-		kept := c.raw[from:]
-		if !bytes.HasPrefix(raw, kept) || len(raw) > len(kept) && raw[len(kept)] != ',' {
+		start := c.startOf(dropped)
+		kept := c.raw[start:]
+		added, startsWithKept := bytes.CutPrefix(raw, kept)
+		if !startsWithKept {
 			continue
 		}
-		next := RunCodec{lines: slices.Clone(c.lines[dropped:])}
-		for _, e := range c.ends[dropped:] {
-			next.ends = append(next.ends, e-from)
+		if len(added) > 0 && added[0] != ',' {
+			continue // the match does not end between two lines
 		}
-		if len(raw) > len(kept) && !next.add(raw[len(kept)+1:], len(kept)+1) {
+
+		// Reuse the lines that were kept, and parse only those after the comma.
+		next := RunCodec{lines: slices.Clone(c.lines[dropped:])}
+		for _, end := range c.ends[dropped:] {
+			next.ends = append(next.ends, end-start)
+		}
+		if len(added) > 0 && !next.add(added[1:], len(kept)+1) {
 			return false
 		}
 		next.raw = bytes.Clone(raw)
 		*c = next
 		return true
 	}
+
+	// No cached line can be reused.
 	next := RunCodec{raw: bytes.Clone(raw)}
 	ok := next.add(raw, 0)
 	*c = next
 	return ok
 }
 
+// startOf returns the offset in c.raw at which the cached line i begins.
+func (c *RunCodec) startOf(i int) int {
+	if i == 0 {
+		return 0
+	}
+	return c.ends[i-1] + 1 // after the comma
+}
+
 // add decodes raw, a comma-separated list of event log lines in JSON, and caches each line with its end offset. at is
 // the offset of raw in c.raw. add reports whether it could parse them.
 func (c *RunCodec) add(raw []byte, at int) bool {
-	for more := true; more; {
-		n := objectEnd(raw)
-		var l Line
-		if n < 0 || l.UnmarshalJSON(raw[:n]) != nil {
+	for {
+		length := objectEnd(raw)
+		var line Line
+		if length < 0 || line.UnmarshalJSON(raw[:length]) != nil {
 			return false
 		}
-		c.lines = append(c.lines, l)
-		c.ends = append(c.ends, at+n)
-		if more = n < len(raw); more {
-			if raw[n] != ',' { // perhaps white space, which the encoder never writes
-				return false
-			}
-			raw = raw[n+1:]
-			at = at + n + 1
+		c.lines = append(c.lines, line)
+		c.ends = append(c.ends, at+length)
+
+		if length == len(raw) {
+			return true
 		}
+		if raw[length] != ',' { // perhaps white space, which the encoder never writes
+			return false
+		}
+		raw = raw[length+1:]
+		at += length + 1
 	}
-	return true
 }
 
 // Encode is like [Run.Encode], but reuses the JSON of the log lines that r shares with the last decoded value.
@@ -103,20 +118,27 @@ func (c *RunCodec) Encode(r Run) ([]byte, error) {
 	if r.Extra != "" || len(r.Log) == 0 {
 		return r.Encode()
 	}
+
+	// Encode the run without its log.
 	log := r.Log
 	r.Log = nil
 	data, err := r.Encode()
 	if err != nil {
 		return nil, err
 	}
-	data = append(slices.Grow(data[:len(data)-1], len(c.raw)+2*maxText), logField...)
-	for i, l := range log {
+
+	// Reopen the object, and append the log as its last field.
+	data = data[:len(data)-1]
+	data = slices.Grow(data, len(c.raw)+2*maxText)
+	data = append(data, logField...)
+	for i, line := range log {
 		if i > 0 {
 			data = append(data, ',')
 		}
-		text := c.cachedJSON(l)
+		text := c.cachedJSON(line)
 		if text == nil {
-			if text, err = json.Marshal(l); err != nil {
+			text, err = json.Marshal(line)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -132,9 +154,5 @@ func (c *RunCodec) cachedJSON(l Line) []byte {
 	if !found || c.lines[i] != l {
 		return nil
 	}
-	from := 0
-	if i > 0 {
-		from = c.ends[i-1] + 1
-	}
-	return c.raw[from:c.ends[i]]
+	return c.raw[c.startOf(i):c.ends[i]]
 }

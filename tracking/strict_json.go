@@ -14,26 +14,46 @@ func knownEnd(data []byte, t reflect.Type) int {
 	case t.Kind() == reflect.Pointer:
 		return knownEnd(data, t.Elem())
 	case t.Kind() == reflect.Slice:
-		end := 0
-		for end < len(data) && (data[end] == '[' || data[end] == ',') {
-			n := knownEnd(data[end+1:], t.Elem())
-			if n < 0 {
-				return -1
-			}
-			if end += 1 + n; bytes.HasPrefix(data[end:], []byte("]")) {
-				return end + 1
-			}
-		}
-		return -1
+		return knownArrayEnd(data, t.Elem())
 	case !bytes.HasPrefix(data, []byte("{")):
 		return -1
 	}
+
 	next := 0
-	return walk(data, func(name, rest []byte) bool {
-		i, field := fieldNamed(t, name, next)
+	return walk(data, func(key, rest []byte) bool {
+		i, fieldType := fieldNamed(t, key, next)
+		if i < 0 {
+			return false
+		}
 		next = i + 1 // this release writes the fields in order
-		return i >= 0 && (!isBare(field) || knownEnd(bytes.TrimPrefix(rest, []byte(":")), field) >= 0)
+
+		if !isBare(fieldType) {
+			return true // the field is no object, or its own methods keep its unknown fields
+		}
+		value := bytes.TrimPrefix(rest, []byte(":"))
+		return knownEnd(value, fieldType) >= 0
 	})
+}
+
+// knownArrayEnd is knownEnd for an array whose elements have the given type.
+func knownArrayEnd(data []byte, element reflect.Type) int {
+	end := 0
+	for end < len(data) {
+		// Each element follows the opening bracket or a comma.
+		if data[end] != '[' && data[end] != ',' {
+			return -1
+		}
+		length := knownEnd(data[end+1:], element)
+		if length < 0 {
+			return -1
+		}
+
+		end += 1 + length
+		if bytes.HasPrefix(data[end:], []byte("]")) {
+			return end + 1
+		}
+	}
+	return -1
 }
 
 // objectEnd returns the length of the JSON object at the start of data, or -1 if it finds no end. It does not validate
@@ -45,42 +65,56 @@ func objectEnd(data []byte) int {
 	return walk(data, func(_, _ []byte) bool { return true })
 }
 
-// walk scans the JSON object or array at the start of data, and returns its length. It calls name with each top-level
-// key and the text after that key. It returns -1 if the value is incomplete, a key contains an escape, or name returns
-// false.
-func walk(data []byte, name func(name, rest []byte) bool) int {
+// walk scans the JSON object or array at the start of data, and returns its length. It calls accept with each top-level
+// key and the text after that key. It returns -1 if the value is incomplete, a key contains an escape, or accept
+// returns false.
+func walk(data []byte, accept func(key, rest []byte) bool) int {
 	depth := 0
-	key := false
+	expectKey := false // whether the next string is a top-level key
 	for i := 0; i < len(data); i++ {
 		switch data[i] {
 		case '{', '[':
 			depth++
-			key = depth == 1
+			expectKey = depth == 1
 		case '}', ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		case ',':
-			key = depth == 1
+			expectKey = depth == 1
+
 		case '"':
-			end := i + 1
-			for end < len(data) && data[end] != '"' {
-				if data[end] == '\\' {
-					if key {
-						return -1
-					}
-					end++
-				}
-				end++
-			}
-			if end >= len(data) || key && !name(data[i+1:end], data[end+1:]) {
+			end, escaped := closingQuote(data, i)
+			if end < 0 {
 				return -1
 			}
+			if expectKey {
+				// Keys are compared as they are written, which is not possible with an escape.
+				if escaped || !accept(data[i+1:end], data[end+1:]) {
+					return -1
+				}
+			}
 			i = end
-			key = false
+			expectKey = false
 		}
 	}
 	return -1
+}
+
+// closingQuote returns the index of the quote that ends the JSON string at data[start], or -1 if there is none. escaped
+// reports whether the string contains an escape.
+func closingQuote(data []byte, start int) (end int, escaped bool) {
+	for i := start + 1; i < len(data); i++ {
+		switch data[i] {
+		case '"':
+			return i, escaped
+		case '\\':
+			escaped = true
+			i++ // the next byte cannot end the string
+		}
+	}
+	return -1, escaped
 }
 
 // fieldNamed returns the index and type of the field of t with the given JSON name, or -1 if there is none. The search

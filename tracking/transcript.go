@@ -47,13 +47,18 @@ func (r Run) Turn(member string) *Turn {
 // WaitsFor returns the reason why r is not progressing, or nil if there is none. If several members are waiting, it
 // prefers the first that waits for something other than the routine [Rules.MinHealthy] period.
 func (r Run) WaitsFor() *Waiting {
-	w := r.Waiting
-	for _, t := range r.Turns {
-		if t.Waiting != nil && (w == nil || w.Reason == reasons.Soaking && t.Waiting.Reason != reasons.Soaking) {
-			w = t.Waiting
+	chosen := r.Waiting
+	for _, turn := range r.Turns {
+		switch {
+		case turn.Waiting == nil:
+			continue
+		case chosen == nil:
+			chosen = turn.Waiting
+		case chosen.Reason == reasons.Soaking && turn.Waiting.Reason != reasons.Soaking:
+			chosen = turn.Waiting
 		}
 	}
-	return w
+	return chosen
 }
 
 // oneLine returns s with all unprintable characters and invalid UTF-8 escaped.
@@ -63,6 +68,7 @@ func oneLine(s string) string {
 		c, n := utf8.DecodeRuneInString(s)
 		switch {
 		case c == utf8.RuneError && n == 1:
+			// An invalid byte. Adding 0x100 and dropping its digit pads the number to two digits.
 			b.WriteString(`\x` + strconv.FormatUint(0x100|uint64(s[0]), 16)[1:])
 		case unicode.IsPrint(c):
 			b.WriteString(s[:n])
