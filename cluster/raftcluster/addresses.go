@@ -40,44 +40,58 @@ type address struct {
 func (a *addresses) urlOf(s raft.Server) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	k := a.known[s.ID]
-	if k == nil || k.raftAddr != s.Address {
-		k = &address{raftAddr: s.Address}
-		a.known[s.ID] = k
+
+	cached := a.known[s.ID]
+	if cached == nil || cached.raftAddr != s.Address {
+		cached = &address{raftAddr: s.Address}
+		a.known[s.ID] = cached
 	}
-	if a.lookup != nil && !k.inFlight && !time.Now().Before(k.next) {
-		k.inFlight = true
-		go a.refresh(s, k)
+	if a.lookup != nil && !cached.inFlight && !time.Now().Before(cached.next) {
+		cached.inFlight = true
+		go a.refresh(s, cached)
 	}
-	if k.url == "" {
+
+	if cached.url == "" {
 		return (&url.URL{Scheme: "raft", Host: string(s.Address)}).String()
 	}
-	return k.url
+	return cached.url
 }
 
-// refresh looks up the URL of s and stores it in k. A failed lookup keeps the previous URL.
-func (a *addresses) refresh(s raft.Server, k *address) {
+// refresh looks up the URL of s and stores it in cached. A failed lookup keeps the previous URL.
+func (a *addresses) refresh(s raft.Server, cached *address) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	found, err := a.lookup(ctx, s)
 	if err == nil {
 		err = checkBaseURL(found)
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err != nil && !k.failed {
-		a.log.Warn("the operator URL of a member is unknown", "member", s.ID, "error", err, "do", "check JoinConfig.URL; it is called again until it returns a URL")
+	cached.inFlight = false
+	if err != nil {
+		if !cached.failed { // warn only once for consecutive failures
+			a.log.Warn("the operator URL of a member is unknown", "member", s.ID, "error", err,
+				"do", "check JoinConfig.URL; it is called again until it returns a URL")
+		}
+		cached.failed = true
+		cached.next = time.Now().Add(lookupRetry)
+		return
 	}
-	k.inFlight, k.failed, k.next = false, err != nil, time.Now().Add(lookupRetry)
-	if err == nil {
-		k.url, k.next = found, time.Now().Add(lookupRefresh)
-	}
+
+	cached.url = found
+	cached.failed = false
+	cached.next = time.Now().Add(lookupRefresh)
 }
 
 func checkBaseURL(base string) error {
 	u, err := url.Parse(base)
-	if err == nil && (u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		err = fmt.Errorf("%q is not a URL such as https://m2.example.org:8080", base)
+	if err != nil {
+		return err
 	}
-	return err
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	if !isHTTP || u.Host == "" {
+		return fmt.Errorf("%q is not a URL such as https://m2.example.org:8080", base)
+	}
+	return nil
 }

@@ -22,7 +22,8 @@ const attemptTimeout = 5 * time.Second
 // A follower does not forward requests that are meant for the leader. Its reply makes the sender look for the leader
 // again.
 func (m *Member) Answer(ctx context.Context, request []byte) ([]byte, error) {
-	limit, cancel := context.WithTimeoutCause(ctx, attemptTimeout, fmt.Errorf("%s takes longer than %v: %w", m.c.Local, attemptTimeout, errAgain))
+	timedOut := fmt.Errorf("%s takes longer than %v: %w", m.c.Local, attemptTimeout, errAgain)
+	limit, cancel := context.WithTimeoutCause(ctx, attemptTimeout, timedOut)
 	defer cancel()
 	result, err := m.execute(limit, request)
 	if ctx.Err() != nil {
@@ -38,30 +39,34 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) < 2 || request[0] != wireVersion {
 		return nil, fmt.Errorf("%s does not know this request: %w", m.c.Local, tracking.ErrFormat)
 	}
-	what := request[1]
-	rest := request[2:]
-	switch what {
+	kind := request[1]
+	argument := request[2:]
+
+	switch kind {
 	case askPing:
-		if index, n := binary.Uvarint(rest); n > 0 { // older library versions send no index
+		if index, n := binary.Uvarint(argument); n > 0 { // older library versions send no index
 			if err := m.awaitStored(ctx, index); err != nil {
-				return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w", m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
+				return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w",
+					m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
 			}
 		}
 		return []byte(m.c.Local), nil
+
 	case askIndex:
 		index, err := m.syncAsLeader(ctx)
 		return binary.AppendUvarint(nil, index), err
+
 	case askLoad, askSwap:
-		s := m.store.Load()
-		if s == nil {
+		store := m.store.Load()
+		if store == nil {
 			return nil, fmt.Errorf("%s leads and has no Store: %w", m.c.Local, errRefused)
 		}
-		if what == askLoad {
-			return s.load(ctx, string(rest))
+		if kind == askLoad {
+			return store.load(ctx, string(argument))
 		}
-		return s.propose(ctx, rest)
+		return store.propose(ctx, argument)
 	}
-	return nil, fmt.Errorf("%s does not know requests of kind %d: %w", m.c.Local, what, tracking.ErrFormat)
+	return nil, fmt.Errorf("%s does not know requests of kind %d: %w", m.c.Local, kind, tracking.ErrFormat)
 }
 
 // errHungUp is returned by a Call if the member accepts the connection and closes it without a reply. A raft server
@@ -72,28 +77,34 @@ var errHungUp = errors.New("it closed the connection, as a version without leade
 // leader that is shutting down may hang up too.
 const maxHungUp = 3
 
-// onLeader runs an idempotent request on the current leader, and retries temporary failures until ctx is done. A leader
-// that keeps closing connections without a reply probably runs a binary without this library. The request of Sync
-// (askIndex) then fails early, because a starting server would otherwise wait in vain.
+// onLeader runs an idempotent request on the current leader, and retries temporary failures until ctx is done. The
+// request of Sync (askIndex) fails early if the leader seems to lack this library.
 func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
-	var last error // the last error, which is more informative than that of ctx
-	hungUp := 0
+	var lastErr error
+	hangUps := 0 // in a row
 	for attempt := 0; ; attempt++ {
-		changed := m.LeaderChanged()
+		leaderChanged := m.LeaderChanged()
 		result, err := m.attempt(ctx, request)
-		hungUp++
-		if !errors.Is(err, errHungUp) {
-			hungUp = 0
-		}
-		if ctx.Err() == nil || last == nil {
-			last = err
-		}
-		switch {
-		case err == nil:
+		if err == nil {
 			return result, nil
+		}
+
+		// Keep the last error from before ctx ended, which is more informative than that of ctx.
+		if ctx.Err() == nil || lastErr == nil {
+			lastErr = err
+		}
+		if errors.Is(err, errHungUp) {
+			hangUps++
+		} else {
+			hangUps = 0
+		}
+
+		switch {
 		case ctx.Err() != nil:
-			return nil, fmt.Errorf("%w, after: %v", context.Cause(ctx), last)
-		case hungUp == maxHungUp && request[1] == askIndex:
+			return nil, fmt.Errorf("%w, after: %v", context.Cause(ctx), lastErr)
+		case hangUps == maxHungUp && request[1] == askIndex:
+			// A leader that keeps closing connections without a reply probably runs a binary without this library.
+			// A starting server would wait for its Sync in vain.
 			return nil, fmt.Errorf("the leader %s does not seem to include leaderlast yet: %w: %w",
 				m.leader(), errHungUp, errors.ErrUnsupported)
 		case m.c.Raft.State() == raft.Shutdown:
@@ -101,14 +112,16 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 		case !errors.Is(err, errAgain):
 			return nil, err
 		}
+
+		// Retry after a delay, or as soon as the leader changes.
 		m.c.Logger.Debug("the leader has not answered yet", "error", err)
-		t := time.NewTimer(backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond))
+		delay := time.NewTimer(backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond))
 		select {
-		case <-changed:
-		case <-t.C:
+		case <-leaderChanged:
+		case <-delay.C:
 		case <-ctx.Done():
 		}
-		t.Stop()
+		delay.Stop()
 	}
 }
 
@@ -118,8 +131,10 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, fmt.Errorf("no answer for %v: %w", attemptTimeout, errAgain))
+	timedOut := fmt.Errorf("no answer for %v: %w", attemptTimeout, errAgain)
+	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, timedOut)
 	defer cancel()
+
 	addr, leader := m.c.Raft.LeaderWithID()
 	switch {
 	case leader == m.c.Local:
@@ -127,12 +142,16 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	case leader == "":
 		return nil, fmt.Errorf("no leader is known: %w", errAgain)
 	}
+
+	// Prefer the leader's entry in the configuration, if the local configuration has one.
 	to := raft.Server{Suffrage: raft.Voter, ID: leader, Address: addr}
 	for _, s := range m.c.Raft.GetConfiguration().Configuration().Servers {
 		if s.ID == leader {
 			to = s
 		}
 	}
+
+	// Call in the background, because a leader that was replaced may never answer.
 	type reply struct {
 		data []byte
 		err  error
@@ -142,6 +161,7 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 		data, err := m.call(ctx, to, request)
 		done <- reply{data, err}
 	}()
+
 	for {
 		changed := m.LeaderChanged()
 		if _, now := m.c.Raft.LeaderWithID(); now != leader {

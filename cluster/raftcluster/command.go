@@ -53,20 +53,27 @@ func decodeCommand(data []byte) (command, error) {
 	if rest[0] != commandVersion || rest[1] != commandSwap {
 		return c, fmt.Errorf("command %d in format %d: %w", rest[1], rest[0], tracking.ErrFormat)
 	}
-	n := copy(c.id[:], rest[2:])
-	rest = rest[2+n:]
-	var size uint64
-	for _, field := range []*uint64{&c.old, &size} {
-		v, n := binary.Uvarint(rest)
-		if n <= 0 {
-			return c, fmt.Errorf("%d bytes, cut short: %w", len(data), errNotCommand)
-		}
-		*field, rest = v, rest[n:]
+
+	// If the ID is cut short, nothing remains for the revision, which is then reported.
+	idLen := copy(c.id[:], rest[2:])
+	rest = rest[2+idLen:]
+
+	old, n := binary.Uvarint(rest)
+	if n <= 0 {
+		return c, fmt.Errorf("%d bytes, cut short: %w", len(data), errNotCommand)
 	}
-	if size > uint64(len(rest)) {
-		return c, fmt.Errorf("a key of %d bytes in %d: %w", size, len(data), errNotCommand)
+	c.old = old
+	rest = rest[n:]
+
+	keyLen, n := binary.Uvarint(rest)
+	if n <= 0 {
+		return c, fmt.Errorf("%d bytes, cut short: %w", len(data), errNotCommand)
 	}
-	c.key = string(rest[:size])
-	c.value = rest[size:]
+	rest = rest[n:]
+	if keyLen > uint64(len(rest)) {
+		return c, fmt.Errorf("a key of %d bytes in %d: %w", keyLen, len(data), errNotCommand)
+	}
+	c.key = string(rest[:keyLen])
+	c.value = rest[keyLen:]
 	return c, nil
 }

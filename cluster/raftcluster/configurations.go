@@ -63,18 +63,23 @@ func byID(servers []raft.Server) {
 
 // observe tracks whether latest, raft's newest list of members, is committed, which raft does not expose. It notes
 // last, the last log index, as an upper bound for the entry of that list, and marks the list as committed once commit
-// reaches that bound. On a follower, last may lag, so it is used only after storeDelay. The caller holds c.mu.
+// reaches that bound. The caller holds c.mu.
 func (c *configurations) observe(latest []raft.Server, leads bool, last, commit uint64, now time.Time) {
-	n := len(c.unconfirmed)
-	if n == 0 && slices.Equal(latest, c.committed) {
+	pending := len(c.unconfirmed)
+	if pending == 0 && slices.Equal(latest, c.committed) {
 		return
 	}
-	if n == 0 || !slices.Equal(latest, c.unconfirmed[n-1]) {
+
+	isNew := pending == 0 || !slices.Equal(latest, c.unconfirmed[pending-1])
+	if isNew {
 		// A return to the committed configuration is unconfirmed too, since the one in between may have been committed.
-		c.unconfirmed = append(c.unconfirmed[max(0, n-maxUnconfirmed+1):], latest)
+		forgotten := max(0, pending-maxUnconfirmed+1)
+		c.unconfirmed = append(c.unconfirmed[forgotten:], latest)
 		c.since = now
 		c.last = unknown
 	}
+
+	// On a follower, last may lag behind the configuration, so it is used only after storeDelay.
 	if leads || now.Sub(c.since) >= storeDelay {
 		// If the log was truncated and this configuration survived, its entry is at or before the new end.
 		c.last = min(last, c.last)
@@ -95,18 +100,28 @@ func (c *configurations) list(latest []raft.Server) []listedServer {
 		}
 		return all
 	}
+
 	// Start with the newest configuration, whose entry for an ID wins.
 	possible := append([][]raft.Server{c.committed}, c.unconfirmed...)
 	slices.Reverse(possible)
 	for _, servers := range possible {
-		for _, s := range servers {
-			if slices.ContainsFunc(all, func(o listedServer) bool { return o.ID == s.ID }) {
+		for _, server := range servers {
+			if slices.ContainsFunc(all, func(listed listedServer) bool { return listed.ID == server.ID }) {
 				continue
 			}
-			confirmed := !slices.ContainsFunc(possible, func(other []raft.Server) bool { return !slices.Contains(other, s) })
-			all = append(all, listedServer{s, confirmed})
+			all = append(all, listedServer{Server: server, confirmed: inAll(possible, server)})
 		}
 	}
 	stable.Sort(all, func(a, b listedServer) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return all
+}
+
+// inAll reports whether server appears unchanged in each of the configurations.
+func inAll(configs [][]raft.Server, server raft.Server) bool {
+	for _, servers := range configs {
+		if !slices.Contains(servers, server) {
+			return false
+		}
+	}
+	return true
 }

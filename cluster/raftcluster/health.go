@@ -31,50 +31,64 @@ type probeResult struct {
 }
 
 // healthy reports for each of servers whether it answered a health probe. A server that an uncommitted membership
-// change affects counts as unhealthy. Results younger than maxAge are reused. If any is too old, all members are probed
-// again, concurrently, so that the results have a similar age. Concurrent callers share the probes.
+// change affects counts as unhealthy. Results younger than maxAge may be reused.
 func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge time.Duration) ([]bool, error) {
-	needsProbe := func(s listedServer) bool { return m.needsProbe(s) && !cluster.Ignored(ctx, cluster.MemberID(s.ID)) }
-	answers := make([]*probeResult, len(servers))
-	m.health.mu.Lock()
-	kept := map[raft.ServerID]*probeResult{}
-	for _, s := range servers {
-		if needsProbe(s) && !m.health.answers[s.ID].recent(s.Server, maxAge) {
-			maxAge = 0
-		}
-	}
-	for i, s := range servers {
-		if !needsProbe(s) {
-			continue
-		}
-		a := m.health.answers[s.ID]
-		if !a.recent(s.Server, maxAge) {
-			a = &probeResult{from: s.Server, done: make(chan struct{})}
-			go m.runProbe(a)
-		}
-		answers[i] = a
-		kept[s.ID] = a
-	}
-	m.health.answers = kept
-	m.health.mu.Unlock()
+	probes := m.startProbes(ctx, servers, maxAge)
 
 	healthy := make([]bool, len(servers))
-	for i, a := range answers {
-		if a == nil {
-			healthy[i] = servers[i].ID == m.c.Local && servers[i].confirmed && m.c.Raft.State() != raft.Shutdown
+	for i, probe := range probes {
+		if probe == nil {
+			// Only the local member can be healthy without a probe.
+			isLocal := servers[i].ID == m.c.Local
+			healthy[i] = isLocal && servers[i].confirmed && m.c.Raft.State() != raft.Shutdown
 			continue
 		}
 		select {
-		case <-a.done:
-			healthy[i] = a.healthy
+		case <-probe.done:
+			healthy[i] = probe.healthy
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
 	}
+
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	return healthy, nil
+}
+
+// startProbes returns a running or recent health probe for each of servers, or nil for a server that is not probed.
+// The probes run concurrently, and concurrent callers share them.
+func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge time.Duration) []*probeResult {
+	needsProbe := func(s listedServer) bool {
+		return m.needsProbe(s) && !cluster.Ignored(ctx, cluster.MemberID(s.ID))
+	}
+	m.health.mu.Lock()
+	defer m.health.mu.Unlock()
+
+	// If any result is too old, probe all members again, so that the results have a similar age.
+	for _, server := range servers {
+		if needsProbe(server) && !m.health.answers[server.ID].recent(server.Server, maxAge) {
+			maxAge = 0
+		}
+	}
+
+	probes := make([]*probeResult, len(servers))
+	kept := map[raft.ServerID]*probeResult{}
+	for i, server := range servers {
+		if !needsProbe(server) {
+			continue
+		}
+		probe := m.health.answers[server.ID]
+		if !probe.recent(server.Server, maxAge) {
+			probe = &probeResult{from: server.Server, done: make(chan struct{})}
+			go m.runProbe(probe)
+		}
+		probes[i] = probe
+		kept[server.ID] = probe
+	}
+	m.health.answers = kept
+	return probes
 }
 
 // needsProbe reports whether s must be contacted to learn its health. That is unnecessary for the local member, and for

@@ -65,38 +65,43 @@ type Node struct {
 // Join creates the upgrade backends for an existing raft server, and starts serving the requests of other members. It
 // does not change the raft configuration. The error wraps [fs.ErrInvalid] if a field of c is missing or invalid.
 func Join(c JoinConfig) (*Node, error) {
-	for _, field := range []struct {
-		name    string
-		missing bool
-	}{
-		{"Raft", c.Raft == nil}, {"Local", c.Local == ""}, {"FSM", c.FSM == nil}, {"Logs", c.Logs == nil},
-		{"Members", c.Members == nil}, {"Upgrades", c.Upgrades == nil},
-	} {
-		if field.missing {
-			return nil, fmt.Errorf("raftcluster: JoinConfig.%s is required: %w", field.name, fs.ErrInvalid)
-		}
+	if field := c.missingField(); field != "" {
+		return nil, fmt.Errorf("raftcluster: JoinConfig.%s is required: %w", field, fs.ErrInvalid)
 	}
-	f, ok := c.FSM.(interface{ layer() *wrapped })
+	wrapper, ok := c.FSM.(interface{ layer() *wrapped })
 	if !ok {
-		return nil, fmt.Errorf("raftcluster: JoinConfig.FSM is a %T: give raft.NewRaft what Wrap returns, and the same here: %w", c.FSM, fs.ErrInvalid)
+		return nil, fmt.Errorf("raftcluster: JoinConfig.FSM is a %T: "+
+			"give raft.NewRaft what Wrap returns, and the same here: %w", c.FSM, fs.ErrInvalid)
 	}
 	if c.Logger == nil {
 		c.Logger = nopLogger{}
 	}
-	fsm := f.layer()
-	if index := lastSnapshot(c.Raft); index > 0 && fsm.snapshots && !fsm.record.originKnown() {
-		return nil, fmt.Errorf("raftcluster: raft did not restore its snapshot of entry %d, and with it the record of upgrades: "+
-			"leave NoSnapshotRestoreOnStart out of the raft.Config, or use WrapEntries, and keep the record where your state is: %w", index, fs.ErrInvalid)
+
+	// Wrap keeps the record in raft's snapshots, so the record is lost if raft has one but did not restore it.
+	fsm := wrapper.layer()
+	snapshotIndex := lastSnapshot(c.Raft)
+	if snapshotIndex > 0 && fsm.snapshots && !fsm.record.originKnown() {
+		return nil, fmt.Errorf("raftcluster: raft did not restore its snapshot of entry %d, "+
+			"and with it the record of upgrades: leave NoSnapshotRestoreOnStart out of the raft.Config, "+
+			"or use WrapEntries, and keep the record where your state is: %w", snapshotIndex, fs.ErrInvalid)
 	}
-	p := newPeers(c)
-	at := progress{c.Raft, fsm, c.Logs}
-	port := new(exposure)
-	if m, ok := c.Members.(members); ok {
-		port = &m.s.exposure
+
+	peers := newPeers(c)
+	progress := progress{raft: c.Raft, fsm: fsm, logs: c.Logs}
+	portExposure := new(exposure)
+	if layer, ok := c.Members.(members); ok {
+		portExposure = &layer.s.exposure // the port is shared with raft
 	}
 	member, err := New(Config{
-		Raft: c.Raft, Local: c.Local, Applied: at.applied, appliedThrough: at.appliedThrough, exposure: port,
-		Call: p.call, URL: p.addresses.urlOf, Logger: c.Logger, Replica: fsm.replica,
+		Raft:           c.Raft,
+		Local:          c.Local,
+		Applied:        progress.applied,
+		Call:           peers.call,
+		URL:            peers.addresses.urlOf,
+		Logger:         c.Logger,
+		Replica:        fsm.replica,
+		appliedThrough: progress.appliedThrough,
+		exposure:       portExposure,
 	})
 	if err != nil {
 		return nil, err
@@ -105,8 +110,28 @@ func Join(c JoinConfig) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	go p.serve(member)
-	return &Node{Cluster: member, Tracking: store, PeerClient: &http.Client{Transport: p}}, nil
+
+	go peers.serve(member)
+	return &Node{Cluster: member, Tracking: store, PeerClient: &http.Client{Transport: peers}}, nil
+}
+
+// missingField returns the name of the first required field that is not set, or "" if there is none.
+func (c *JoinConfig) missingField() string {
+	switch {
+	case c.Raft == nil:
+		return "Raft"
+	case c.Local == "":
+		return "Local"
+	case c.FSM == nil:
+		return "FSM"
+	case c.Logs == nil:
+		return "Logs"
+	case c.Members == nil:
+		return "Members"
+	case c.Upgrades == nil:
+		return "Upgrades"
+	}
+	return ""
 }
 
 // errNoMember is the error for an address that no member has.

@@ -56,13 +56,16 @@ func (l *leadership) setObserved(leader raft.ServerID) {
 // note updates the leader and the change count, and wakes all waiters. The caller holds l.mu.
 func (l *leadership) note(leader raft.ServerID) {
 	leads := leader == l.local
-	if leads != l.leads || leader != "" && leader != l.leader {
+	newLeader := leader != "" && leader != l.leader
+	if leads != l.leads || newLeader {
 		l.changes++
 	}
+
 	l.leads = leads
 	if leader != "" {
 		l.leader = leader
 	}
+
 	close(l.changed)
 	l.changed = make(chan struct{})
 }

@@ -83,18 +83,25 @@ func (m *Machine) swap(c command) outcome {
 	if i := slices.IndexFunc(m.recent, func(d appliedSwap) bool { return d.id == c.id }); i >= 0 {
 		return outcome{rev: m.recent[i].rev}
 	}
-	v, found := m.values[c.key]
-	// If the writer saw a later revision than m has, then m lacks writes, perhaps of a snapshot it never restored.
-	m.origin.missesWrites = m.origin.missesWrites || c.old > v.rev // revisions of a key grow
-	if v.rev != c.old {
-		return outcome{err: conflict(v.rev, c.old)}
+
+	current := m.values[c.key]
+	if c.old > current.rev {
+		// The revisions of a key grow, and the writer saw a later one than m has. So m lacks writes, perhaps of a
+		// snapshot it never restored.
+		m.origin.missesWrites = true
 	}
+	if current.rev != c.old {
+		return outcome{err: conflict(current.rev, c.old)}
+	}
+
 	m.counter++
-	if !found && m.values == nil {
+	if m.values == nil {
 		m.values = map[string]value{}
 	}
 	m.values[c.key] = value{rev: m.counter, data: bytes.Clone(c.value)}
-	m.recent = append(m.recent[max(0, len(m.recent)-maxRecent+1):], appliedSwap{c.id, m.counter})
+
+	forgotten := max(0, len(m.recent)-maxRecent+1) // makes room for this swap
+	m.recent = append(m.recent[forgotten:], appliedSwap{id: c.id, rev: m.counter})
 	m.wake()
 	return outcome{rev: m.counter}
 }

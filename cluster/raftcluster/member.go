@@ -88,11 +88,15 @@ type Member struct {
 // New returns the [cluster.Membership] of the raft server that c describes. Most applications use [Join] instead. The
 // error wraps [fs.ErrInvalid] if a required field is missing.
 func New(c Config) (*Member, error) {
-	for field, missing := range map[string]bool{"Raft": c.Raft == nil, "Local": c.Local == "", "Applied": c.Applied == nil} {
-		if missing {
-			return nil, fmt.Errorf("raftcluster: Config.%s is required: %w", field, fs.ErrInvalid)
-		}
+	switch {
+	case c.Raft == nil:
+		return nil, fmt.Errorf("raftcluster: Config.Raft is required: %w", fs.ErrInvalid)
+	case c.Local == "":
+		return nil, fmt.Errorf("raftcluster: Config.Local is required: %w", fs.ErrInvalid)
+	case c.Applied == nil:
+		return nil, fmt.Errorf("raftcluster: Config.Applied is required: %w", fs.ErrInvalid)
 	}
+
 	if c.Logger == nil {
 		c.Logger = nopLogger{}
 	}
@@ -101,6 +105,7 @@ func New(c Config) (*Member, error) {
 		c.Replica.Take = func() error { return c.Raft.Snapshot().Error() }
 		c.Replica.HasSnapshot = func() bool { return c.Raft.Stats()["last_snapshot_index"] != "0" }
 	}
+
 	m := &Member{c: c}
 	m.leadership.observe(c.Raft, c.Local)
 	m.servers() // the first configuration starts out unconfirmed, so observe it early
@@ -127,6 +132,7 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("raftcluster: members: %w", context.Cause(ctx))
 	}
+
 	servers := m.servers()
 	if len(servers) == 0 {
 		return nil, fmt.Errorf("raftcluster: members: %s has no raft configuration; bootstrap the cluster, or add this member to it", m.c.Local)
@@ -135,6 +141,7 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftcluster: members: %w", err)
 	}
+
 	leader := m.leader()
 	members := make([]cluster.Member, 0, len(servers))
 	for i, s := range servers {

@@ -40,10 +40,19 @@ func (m *Machine) originKnown() bool {
 // An application may skip Restore for a snapshot that predates its use of this package. That is accepted if the log has
 // commands and their revisions are consistent.
 func (m *Machine) checkUsable() error {
-	if o := m.origin; m.formatErr == nil && o.snapshot > 0 && (o.missesWrites || m.counter == 0) {
-		return fmt.Errorf("the record was not restored, and raft began from a snapshot of entry %d: the server has to call Machine.Restore at each start, with empty data if it has none, before it creates the raft instance, even with raft's NoSnapshotRestoreOnStart: %w", o.snapshot, errRefused)
+	if m.formatErr != nil {
+		return m.formatErr
 	}
-	return m.formatErr
+
+	skippedRestore := m.origin.snapshot > 0
+	incomplete := m.origin.missesWrites || m.counter == 0
+	if skippedRestore && incomplete {
+		return fmt.Errorf("the record was not restored, and raft began from a snapshot of entry %d: "+
+			"the server has to call Machine.Restore at each start, with empty data if it has none, "+
+			"before it creates the raft instance, even with raft's NoSnapshotRestoreOnStart: %w",
+			m.origin.snapshot, errRefused)
+	}
+	return nil
 }
 
 // lastSnapshot returns the index of the last snapshot that r has taken or received, or 0 if there is none.

@@ -133,25 +133,31 @@ func (c *dialedConn) noteHangUp(err error) {
 // call posts request to the member to over HTTP, and returns the reply. It returns errHungUp if that member closes the
 // connection without sending anything, as a binary without this library does.
 func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byte, error) {
-	var conn atomic.Pointer[dialedConn]
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
-		if c, ok := got.Conn.(*dialedConn); ok {
-			conn.Store(c)
+	// Note which connection carries the request, because only that connection can tell a hang-up from other errors.
+	var used atomic.Pointer[dialedConn]
+	gotConn := func(info httptrace.GotConnInfo) {
+		if conn, ok := info.Conn.(*dialedConn); ok {
+			used.Store(conn)
 		}
-	}})
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+hostOf(to.Address)+askPath, bytes.NewReader(request))
+	}
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: gotConn})
+
+	target := "http://" + hostOf(to.Address) + askPath
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(request))
 	if err != nil {
 		return nil, err
 	}
-	r.Header["Idempotency-Key"] = nil // lets net/http retry the request; the header is not sent
-	res, err := p.transport.RoundTrip(r)
-	if c := conn.Load(); err != nil && c != nil && c.hungUp.Load() {
-		return nil, errHungUp
-	}
+	req.Header["Idempotency-Key"] = nil // lets net/http retry the request; the header is not sent
+
+	res, err := p.transport.RoundTrip(req)
 	if err != nil {
+		if conn := used.Load(); conn != nil && conn.hungUp.Load() {
+			return nil, errHungUp
+		}
 		return nil, err
 	}
 	defer res.Body.Close()
+
 	reply, err := io.ReadAll(io.LimitReader(res.Body, maxCallSize))
 	if err == nil && res.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %.200s", res.Status, reply)
@@ -169,9 +175,15 @@ func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
+
+	// Address the request to the member's raft address, and keep the original host in the header.
 	inner := r.Clone(r.Context())
 	inner.Host = cmp.Or(r.Host, r.URL.Host)
-	inner.URL.Scheme, inner.URL.Host, inner.URL.Path, inner.URL.RawPath = "http", hostOf(to.Address), below, ""
+	inner.URL.Scheme = "http"
+	inner.URL.Host = hostOf(to.Address)
+	inner.URL.Path = below
+	inner.URL.RawPath = ""
+
 	res, err := p.transport.RoundTrip(inner)
 	if err != nil {
 		return nil, fmt.Errorf("%s at %s: %w", to.ID, to.Address, err)
@@ -184,21 +196,27 @@ func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
 // exactly one member matches.
 func (p *peers) resolve(u *url.URL) (to raft.Server, below string, err error) {
 	var found []string
-	for _, s := range p.servers() {
-		base, err := url.Parse(p.addresses.urlOf(s))
+	for _, server := range p.servers() {
+		base, err := url.Parse(p.addresses.urlOf(server))
 		if err != nil {
 			continue
 		}
-		rest, ok := strings.CutPrefix(u.Path, strings.TrimRight(base.Path, "/"))
-		looked := base.Scheme == u.Scheme && base.Host == u.Host && ok && strings.HasPrefix(rest, "/")
-		if !looked && u.Host != string(s.Address) { // URLs from before the first lookup have the raft address
+
+		sameOrigin := base.Scheme == u.Scheme && base.Host == u.Host
+		rest, hasBasePath := strings.CutPrefix(u.Path, strings.TrimRight(base.Path, "/"))
+		switch {
+		case sameOrigin && hasBasePath && strings.HasPrefix(rest, "/"):
+			below = rest
+		case u.Host == string(server.Address):
+			// URLs from before the first lookup have the raft address.
+			below = u.Path
+		default:
 			continue
 		}
-		if !looked {
-			rest = u.Path
-		}
-		to, below, found = s, rest, append(found, string(s.ID))
+		to = server
+		found = append(found, string(server.ID))
 	}
+
 	switch len(found) {
 	case 1:
 		return to, below, nil
@@ -226,6 +244,7 @@ func (p *peers) serve(m *Member) {
 		}
 		w.Write(reply)
 	})
+
 	srv := &http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, IdleTimeout: 2 * idleTimeout}
 	err := srv.Serve(greeter{p.c.Members, m.c.exposure})
 	p.c.Logger.Debug("stopped answering requests from other members", "because", err)

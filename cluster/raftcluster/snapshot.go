@@ -57,37 +57,42 @@ func (m *Machine) Snapshot() ([]byte, error) {
 // predates your use of this package. The error wraps [tracking.ErrFormat] if the format is too new, and
 // [tracking.ErrDamaged] if the data are corrupt. After an error, m is unchanged.
 func (m *Machine) Restore(data []byte) error {
-	s := snapshot{Format: snapshotFormat}
-	if len(data) > 0 {
-		s.Format = 0
-		if err := json.Unmarshal(data, &s); err != nil {
-			return fmt.Errorf("raftcluster: restore the record: %w: %w", tracking.ErrDamaged, err)
-		}
+	var saved snapshot
+	if len(data) == 0 {
+		saved.Format = snapshotFormat // an empty record
+	} else if err := json.Unmarshal(data, &saved); err != nil {
+		return fmt.Errorf("raftcluster: restore the record: %w: %w", tracking.ErrDamaged, err)
 	}
 	switch {
-	case s.Format > snapshotFormat:
-		return fmt.Errorf("raftcluster: restore the record: a snapshot in format %d: %w", s.Format, tracking.ErrFormat)
-	case s.Format < 1:
-		return fmt.Errorf("raftcluster: restore the record: a snapshot in format %d: %w", s.Format, tracking.ErrDamaged)
+	case saved.Format > snapshotFormat:
+		return fmt.Errorf("raftcluster: restore the record: a snapshot in format %d: %w",
+			saved.Format, tracking.ErrFormat)
+	case saved.Format < 1:
+		return fmt.Errorf("raftcluster: restore the record: a snapshot in format %d: %w",
+			saved.Format, tracking.ErrDamaged)
 	}
+
+	// Validate the whole snapshot before changing m.
 	values := map[string]value{}
-	for key, k := range s.Keys {
-		if k.Rev == 0 || k.Rev > s.Counter {
-			return fmt.Errorf("raftcluster: restore the record: revision %d of %s, of %d: %w", k.Rev, key, s.Counter, tracking.ErrDamaged)
+	for key, entry := range saved.Keys {
+		if entry.Rev == 0 || entry.Rev > saved.Counter {
+			return fmt.Errorf("raftcluster: restore the record: revision %d of %s, of %d: %w",
+				entry.Rev, key, saved.Counter, tracking.ErrDamaged)
 		}
-		values[key] = value{rev: k.Rev, data: append([]byte{}, k.Value...)}
+		values[key] = value{rev: entry.Rev, data: append([]byte{}, entry.Value...)}
 	}
 	var recent []appliedSwap
-	for _, d := range s.Recent {
-		id, err := hex.DecodeString(d.ID)
+	for _, swap := range saved.Recent {
+		id, err := hex.DecodeString(swap.ID)
 		if err != nil || len(id) != len(commandID{}) {
-			return fmt.Errorf("raftcluster: restore the record: a swap called %q: %w", d.ID, tracking.ErrDamaged)
+			return fmt.Errorf("raftcluster: restore the record: a swap called %q: %w", swap.ID, tracking.ErrDamaged)
 		}
-		recent = append(recent, appliedSwap{commandID(id), d.Rev})
+		recent = append(recent, appliedSwap{id: commandID(id), rev: swap.Rev})
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.counter = s.Counter
+	m.counter = saved.Counter
 	m.values = values
 	m.recent = recent
 	m.formatErr = nil

@@ -113,17 +113,22 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 	if err := tracking.Check(key, value); err != nil {
 		return "", err
 	}
-	c := command{key: key, value: value}
+
+	swap := command{key: key, value: value}
 	if old != "" {
-		n, err := strconv.ParseUint(string(old), 10, 64)
-		if err != nil || n == 0 || revision(n) != old {
-			return "", fmt.Errorf("raftcluster: swap %s: %q is not a revision of this store: %w", key, old, tracking.ErrConflict)
+		expected, err := strconv.ParseUint(string(old), 10, 64)
+		if err != nil || expected == 0 || revision(expected) != old {
+			return "", fmt.Errorf("raftcluster: swap %s: %q is not a revision of this store: %w",
+				key, old, tracking.ErrConflict)
 		}
-		c.old = n
+		swap.old = expected
 	}
-	copy(c.id[:], s.id[:])
-	binary.BigEndian.PutUint64(c.id[len(s.id):], s.swaps.Add(1))
-	reply, err := s.c.Member.onLeader(ctx, append([]byte{wireVersion, askSwap}, c.encode()...))
+
+	// The ID lets the Machine apply the swap only once, however often it is proposed.
+	copy(swap.id[:], s.id[:])
+	binary.BigEndian.PutUint64(swap.id[len(s.id):], s.swaps.Add(1))
+
+	reply, err := s.c.Member.onLeader(ctx, append([]byte{wireVersion, askSwap}, swap.encode()...))
 	if err != nil {
 		return "", fmt.Errorf("raftcluster: swap %s: %w", key, err)
 	}
@@ -145,6 +150,7 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the leader %s: %w; %w", m.c.Local, err, errRefused)
 	}
+
 	// This read only checks that the local state is complete.
 	if _, _, err := s.c.Machine.load(c.key); err != nil {
 		return nil, fmt.Errorf("the leader %s: %w", m.c.Local, err)
@@ -152,19 +158,26 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	if !m.leads() {
 		return nil, fmt.Errorf("%s does not lead: %w", m.c.Local, errAgain)
 	}
+
 	entry := raft.Log{Data: s.c.Wrap(bytes.Clone(data)), Extensions: s.c.extensions}
 	var future raft.ApplyFuture
-	if err := m.wait(ctx, func() raft.Future { future = m.c.Raft.ApplyLog(entry, enqueueTime); return future }); err != nil {
+	apply := func() raft.Future {
+		future = m.c.Raft.ApplyLog(entry, enqueueTime)
+		return future
+	}
+	if err := m.wait(ctx, apply); err != nil {
 		return nil, err
 	}
-	o, ok := future.Response().(outcome)
-	switch {
-	case !ok:
-		return nil, fmt.Errorf("the state machine of %s returned %T, not what Machine.Apply returned: %w", m.c.Local, future.Response(), errRefused)
-	case o.err != nil:
-		return nil, o.err
+
+	result, ok := future.Response().(outcome)
+	if !ok {
+		return nil, fmt.Errorf("the state machine of %s returned %T, not what Machine.Apply returned: %w",
+			m.c.Local, future.Response(), errRefused)
 	}
-	return binary.AppendUvarint(nil, o.rev), nil
+	if result.err != nil {
+		return nil, result.err
+	}
+	return binary.AppendUvarint(nil, result.rev), nil
 }
 
 // Wait blocks until a value has changed after the position since. It returns the changed keys and the next position.
@@ -175,28 +188,36 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 // second.
 func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
 	from, known := s.parsePosition(since)
-	for begin := time.Now(); ; {
+	began := time.Now()
+	for {
 		if ctx.Err() != nil {
 			return nil, "", fmt.Errorf("raftcluster: wait: %w", context.Cause(ctx))
 		}
+
 		leaderChanges, leaderChanged := s.c.Member.leadership.watch()
-		keys, counter, changed, err := s.c.Machine.changedSince(from.counter)
+		keys, counter, changed, machineErr := s.c.Machine.changedSince(from.counter)
 		now := position{counter, leaderChanges}.String(s.boot)
-		var again <-chan time.Time
+
+		// A result without keys means that any key may have changed.
+		var poll <-chan time.Time
 		switch {
-		case !known || leaderChanges != from.leaderChanges || from.counter > counter:
+		case !known || from.counter > counter: // since is not a position of this Store
 			return nil, now, nil
-		case err != nil && time.Since(begin) >= blindPollInterval:
+		case leaderChanges != from.leaderChanges:
 			return nil, now, nil
-		case err != nil:
-			again = time.After(blindPollInterval)
+		case machineErr != nil: // the Machine cannot detect changes
+			if time.Since(began) >= blindPollInterval {
+				return nil, now, nil
+			}
+			poll = time.After(blindPollInterval)
 		case len(keys) > 0:
 			return keys, now, nil
 		}
+
 		select {
 		case <-changed:
 		case <-leaderChanged:
-		case <-again:
+		case <-poll:
 		case <-ctx.Done():
 		}
 	}

@@ -48,7 +48,12 @@ func (m *Member) Sync(ctx context.Context) error {
 // awaitApplied returns nil once the local state machine has applied the entry at
 // index.
 func (m *Member) awaitApplied(ctx context.Context, index uint64) error {
-	return m.until(ctx, func() bool { return m.c.Applied() >= index || m.c.appliedThrough != nil && m.c.appliedThrough(index) })
+	return m.until(ctx, func() bool {
+		if m.c.Applied() >= index {
+			return true
+		}
+		return m.c.appliedThrough != nil && m.c.appliedThrough(index)
+	})
 }
 
 // awaitStored returns nil once the local log has the entry at index.
@@ -84,15 +89,16 @@ var errAgain = errors.New("try again")
 //
 // The commit index and the applied index cannot simply be compared. A new leader's commit index may lag until an entry
 // of its own term is committed, and raft's internal entries never reach the state machine. A Barrier solves both
-// problems. The first call in a term writes one, and later calls only if the state machine does not reach the commit
-// index promptly, as when the log ends with internal entries.
+// problems.
 func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 	term := m.c.Raft.CurrentTerm()
 	if !m.leads() {
 		return 0, fmt.Errorf("%s does not lead: %w", m.c.Local, errAgain)
 	}
-	passed, known := m.barrier.indexIn(term)
-	if known {
+
+	// After the first Barrier of a term the commit index is current, so try to avoid writing another.
+	barrierIndex, hasBarrier := m.barrier.indexIn(term)
+	if hasBarrier {
 		if err := m.wait(ctx, m.c.Raft.VerifyLeader); err != nil {
 			return 0, err
 		}
@@ -101,12 +107,19 @@ func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 			return 0, fmt.Errorf("leadership of %s has changed: %w", m.c.Local, errAgain)
 		}
 		commit := m.c.Raft.CommitIndex()
-		if passed >= commit || m.appliedSoon(ctx, commit) {
+		if barrierIndex >= commit || m.appliedSoon(ctx, commit) {
 			return m.c.Applied(), nil
 		}
 	}
+
+	// This is the first call in the term, or the state machine has not reached the commit index promptly, as when the
+	// log ends with internal entries.
 	var future raft.Future
-	if err := m.wait(ctx, func() raft.Future { future = m.c.Raft.Barrier(enqueueTime); return future }); err != nil {
+	writeBarrier := func() raft.Future {
+		future = m.c.Raft.Barrier(enqueueTime)
+		return future
+	}
+	if err := m.wait(ctx, writeBarrier); err != nil {
 		return 0, err
 	}
 	if f, ok := future.(raft.IndexFuture); ok && m.c.Raft.CurrentTerm() == term {
@@ -136,7 +149,8 @@ func (b *barrier) indexIn(term uint64) (index uint64, known bool) {
 func (b *barrier) advance(term, index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if term > b.term || term == b.term && index > b.index {
+	laterInSameTerm := term == b.term && index > b.index
+	if term > b.term || laterInSameTerm {
 		b.term = term
 		b.index = index
 	}

@@ -31,13 +31,16 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 	if !m.leads() {
 		return nil
 	}
+
 	servers := m.servers()
 	if !slices.ContainsFunc(servers, m.isOtherVoter) {
-		return fmt.Errorf("raftcluster: transfer leadership of %s: there is no other voter: %w", m.c.Local, errors.ErrUnsupported)
+		return fmt.Errorf("raftcluster: transfer leadership of %s: there is no other voter: %w",
+			m.c.Local, errors.ErrUnsupported)
 	}
 	if to == m.Self() {
-		return nil
+		return nil // the caller only tests for support
 	}
+
 	if slices.ContainsFunc(servers, func(s listedServer) bool { return !s.confirmed }) {
 		// After an election, the configuration is unconfirmed until the leader commits an entry. If that fails, no
 		// member is healthy below.
@@ -48,27 +51,35 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 	if err != nil {
 		return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, err)
 	}
-	var best []raft.Server
-	for i, s := range servers {
-		switch {
-		case !healthy[i] || !m.isOtherVoter(s):
-		case s.ID == raft.ServerID(to):
-			best = slices.Insert(best, 0, s.Server)
-		default:
-			best = append(best, s.Server)
-		}
-	}
-	err = errors.New("no other voter is healthy")
-	for _, s := range best {
-		if err = m.transfer(ctx, s); err == nil {
+
+	failure := errors.New("no other voter is healthy")
+	for _, candidate := range m.successors(servers, healthy, raft.ServerID(to)) {
+		failure = m.transfer(ctx, candidate)
+		if failure == nil {
 			return nil
 		}
-		m.c.Logger.Warn("no member took over leadership", "by", s.ID, "error", err)
+		m.c.Logger.Warn("no member took over leadership", "by", candidate.ID, "error", failure)
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, err)
+	return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, failure)
+}
+
+// successors returns the other voters among servers that are healthy, with preferred first.
+func (m *Member) successors(servers []listedServer, healthy []bool, preferred raft.ServerID) []raft.Server {
+	var candidates []raft.Server
+	for i, server := range servers {
+		if !healthy[i] || !m.isOtherVoter(server) {
+			continue
+		}
+		if server.ID == preferred {
+			candidates = slices.Insert(candidates, 0, server.Server)
+		} else {
+			candidates = append(candidates, server.Server)
+		}
+	}
+	return candidates
 }
 
 func (m *Member) isOtherVoter(s listedServer) bool {
@@ -94,6 +105,7 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 		default:
 			return fmt.Errorf("to %s: %w", s.ID, err)
 		}
+
 		if !m.leads() {
 			return m.awaitSuccessor(ctx)
 		}

@@ -99,38 +99,47 @@ type batching struct{ *wrapped }
 // their data.
 func (f batching) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
-	var own []*raft.Log
-	var at []int // index in logs of each entry of own
-	flush := func() {
-		if len(own) == 0 {
-			return
-		}
-		f.replica.Applying(true)
-		answers := f.app.(raft.BatchingFSM).ApplyBatch(own)
-		f.replica.Applying(false)
-		for i, result := range answers {
-			results[at[i]] = result
-			if own[i].Type == raft.LogCommand {
-				f.replica.Applied(own[i].Index, result)
-			}
-		}
-		own = nil
-		at = nil
-	}
-	for i, l := range logs {
-		if !isRecord(l) {
-			own, at = append(own, l), append(at, i)
+	var pending []int // the indexes in logs of the application's entries that are not applied yet
+	for i, entry := range logs {
+		if !isRecord(entry) {
+			pending = append(pending, i)
 			continue
 		}
-		if f.replica.IsMarker(l.Data) { // members batch differently, so apply all earlier entries before the checksum
-			flush()
-			f.replica.Marked(l.Data)
+		if f.replica.IsMarker(entry.Data) {
+			// Members batch differently, so apply all earlier entries before the checksum.
+			f.applyToApp(logs, pending, results)
+			pending = nil
+			f.replica.Marked(entry.Data)
 		}
-		results[i] = f.record.Apply(l.Index, l.Data)
+		results[i] = f.record.Apply(entry.Index, entry.Data)
 	}
-	flush()
+	f.applyToApp(logs, pending, results)
+
 	f.applied.Store(logs[len(logs)-1].Index)
 	return results
+}
+
+// applyToApp passes the entries of logs with the given indexes to the application as one batch. It stores their results
+// at the same indexes of results.
+func (f batching) applyToApp(logs []*raft.Log, indexes []int, results []any) {
+	if len(indexes) == 0 {
+		return
+	}
+	batch := make([]*raft.Log, len(indexes))
+	for i, index := range indexes {
+		batch[i] = logs[index]
+	}
+
+	f.replica.Applying(true)
+	answers := f.app.(raft.BatchingFSM).ApplyBatch(batch)
+	f.replica.Applying(false)
+
+	for i, result := range answers {
+		results[indexes[i]] = result
+		if batch[i].Type == raft.LogCommand {
+			f.replica.Applied(batch[i].Index, result)
+		}
+	}
 }
 
 type batchingConfigured struct{ batching }
@@ -150,6 +159,7 @@ func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.replica.Snapshotting(); err != nil {
 		return nil, err
 	}
+
 	var head []byte
 	if f.snapshots {
 		record, err := f.record.Snapshot()
@@ -157,9 +167,11 @@ func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
 			return nil, err
 		}
 		if !f.record.blank() {
-			head = append(binary.BigEndian.AppendUint64([]byte(recordHead), uint64(len(record))), record...)
+			head = binary.BigEndian.AppendUint64([]byte(recordHead), uint64(len(record)))
+			head = append(head, record...)
 		}
 	}
+
 	app, err := f.app.Snapshot()
 	if err != nil {
 		return nil, err
@@ -191,22 +203,29 @@ func (f *wrapped) Restore(r io.ReadCloser) error {
 	if !f.snapshots {
 		return f.replica.Restore(r, f.app.Restore)
 	}
+
 	head := make([]byte, len(recordHead)+8)
 	n, err := io.ReadFull(r, head)
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+	tooShort := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if err != nil && !tooShort {
 		return fmt.Errorf("raftcluster: restore a snapshot: %w", err)
 	}
-	size, ours := bytes.CutPrefix(head, []byte(recordHead))
-	if !ours || err != nil {
+
+	lengthField, hasRecord := bytes.CutPrefix(head, []byte(recordHead))
+	if tooShort || !hasRecord {
+		// The whole snapshot is the application's, including the bytes that were just read.
 		if err := f.record.Restore(nil); err != nil {
 			return err
 		}
-		return f.replica.Restore(reread{io.MultiReader(bytes.NewReader(head[:n]), r), r}, f.app.Restore)
+		whole := reread{Reader: io.MultiReader(bytes.NewReader(head[:n]), r), Closer: r}
+		return f.replica.Restore(whole, f.app.Restore)
 	}
-	length := binary.BigEndian.Uint64(size)
+
+	length := binary.BigEndian.Uint64(lengthField)
 	record, err := io.ReadAll(io.LimitReader(r, int64(min(length, 1<<40))))
 	if err != nil || uint64(len(record)) < length {
-		return fmt.Errorf("raftcluster: restore a snapshot: %d bytes of the record, of %d: %w", len(record), length, errors.Join(err, io.ErrUnexpectedEOF))
+		return fmt.Errorf("raftcluster: restore a snapshot: %d bytes of the record, of %d: %w",
+			len(record), length, errors.Join(err, io.ErrUnexpectedEOF))
 	}
 	if err := f.record.Restore(record); err != nil {
 		return err

@@ -12,43 +12,53 @@ import (
 // current call is cancelled.
 func (n *Node) answerCalls(c *conn) {
 	defer c.Close()
-	r := bufio.NewReader(c)
-	// A goroutine peeks at the next byte, also while a call is served, to detect a disconnect. Nothing else reads from
-	// r until it has sent to next.
-	next := make(chan error, 1)
-	peek := func(gone func()) bool {
+	reader := bufio.NewReader(c)
+
+	// A goroutine peeks at the next byte, also while a call is served, to detect a disconnect. Nothing else uses reader
+	// until that goroutine has sent to peeked. startPeek returns false if the node is closing.
+	peeked := make(chan error, 1)
+	startPeek := func(onDisconnect func()) bool {
 		return n.port.tasks.run(func() {
-			_, err := r.Peek(1)
+			_, err := reader.Peek(1)
 			if err != nil {
-				gone()
+				onDisconnect()
 			}
-			next <- err
+			peeked <- err
 		})
 	}
+
 	c.SetReadDeadline(time.Now().Add(2 * idleTime))
-	if !peek(func() {}) {
+	if !startPeek(func() {}) {
 		return
 	}
-	for <-next == nil {
+	for {
+		// Wait for the next call, and read it.
+		if err := <-peeked; err != nil {
+			return
+		}
 		c.SetReadDeadline(time.Now().Add(frameTime))
-		kind, body, err := readFrame(r)
+		kind, body, err := readFrame(reader)
 		if err != nil {
 			n.log.Warn("call was interrupted", "member", c.id, "error", err)
 			return
 		}
 		c.SetReadDeadline(time.Time{})
+
 		// A member may have been removed since it connected.
 		if err := n.authorise(c.id); err != nil {
 			n.port.logRefusal(c, err)
 			return
 		}
+
+		// Serve the call, and cancel it if the caller disconnects.
 		ctx, cancel := context.WithCancel(n.port.ctx)
-		if !peek(cancel) {
+		if !startPeek(cancel) {
 			cancel()
 			return
 		}
 		answer := n.answer(ctx, kind, body)
 		cancel()
+
 		if len(answer.body) > maxFrame {
 			answer = failed(fmt.Errorf("raftnode: the reply of %s: %d bytes: %w", n.c.ID, len(answer.body), errFrame))
 		}

@@ -48,30 +48,42 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 		return nil, fmt.Errorf("raftnode: apply: Config.FSM is nil: %w", errors.ErrUnsupported)
 	}
 	if len(command) > MaxCommand {
-		return nil, fmt.Errorf("raftnode: apply: a command of %d bytes, more than %d: %w", len(command), MaxCommand, fs.ErrInvalid)
+		return nil, fmt.Errorf("raftnode: apply: a command of %d bytes, more than %d: %w",
+			len(command), MaxCommand, fs.ErrInvalid)
 	}
+
+	// Every attempt carries the same ID, by which the state machine recognizes a duplicate.
 	var id commandID
 	rand.Read(id[:])
 	appliedBefore := n.fsm.applied.Load()
-	tried := false
+	maybeApplied := false // by an attempt whose reply was lost
 	for {
-		o, unsure, err := n.applyOnce(ctx, wrapApp(id, appliedBefore, command))
-		tried = tried || unsure
-		switch {
-		case err != nil:
+		result, unsure, err := n.applyOnce(ctx, wrapApp(id, appliedBefore, command))
+		if err != nil {
 			return nil, fmt.Errorf("raftnode: apply: %w", err)
-		case o.status == outcomeReply:
-			return o.reply, nil
-		case o.status == outcomeError:
-			return nil, &FSMError{string(o.reply)}
-		case o.status != outcomeStale || len(o.reply) != 8:
-			return nil, fmt.Errorf("raftnode: apply: an answer of a kind that this binary does not know (%d)", o.status)
-		case tried:
-			return nil, fmt.Errorf("raftnode: apply: more than %d other commands came between two attempts: it is not known whether this one was applied", rememberCommands)
+		}
+		if unsure {
+			maybeApplied = true
+		}
+
+		switch {
+		case result.status == outcomeReply:
+			return result.reply, nil
+		case result.status == outcomeError:
+			return nil, &FSMError{string(result.reply)}
+		case result.status != outcomeStale || len(result.reply) != 8:
+			return nil, fmt.Errorf("raftnode: apply: an answer of a kind that this binary does not know (%d)",
+				result.status)
+		}
+
+		// The command was refused as stale: the state machine can no longer rule out that it is a duplicate.
+		if maybeApplied {
+			return nil, fmt.Errorf("raftnode: apply: more than %d other commands came between two attempts: "+
+				"it is not known whether this one was applied", rememberCommands)
 		}
 		// No earlier attempt can have been applied, so this member is merely far behind. Retry with the index of the
 		// refusal, which precedes any later entry.
-		appliedBefore = binary.BigEndian.Uint64(o.reply)
+		appliedBefore = binary.BigEndian.Uint64(result.reply)
 	}
 }
 
@@ -91,32 +103,38 @@ func (n *Node) applyOnce(ctx context.Context, entry []byte) (o outcome, unsure b
 // callLeader sends an idempotent call to the leader, and retries until it gets replyDone or replyFailed, or ctx is
 // done. unsure reports that an earlier attempt may have taken effect.
 func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer reply, unsure bool, err error) {
-	last := errors.New("there is no leader")
+	lastErr := errors.New("there is no leader")
 	for attempt := 0; ; attempt++ {
-		pause := backoff.Delay(attempt, minRetryDelay, maxRetryDelay)
 		if ctx.Err() != nil {
-			return reply{}, unsure, fmt.Errorf("%w; last attempt: %w", context.Cause(ctx), last)
+			return reply{}, unsure, fmt.Errorf("%w; last attempt: %w", context.Cause(ctx), lastErr)
 		}
 		if n.port.accepting.Err() != nil {
 			return reply{}, unsure, fmt.Errorf("node %s: %w", n.c.ID, fs.ErrClosed)
 		}
-		changed := n.member.LeaderChanged()
-		r, err := n.attempt(ctx, kind, body)
+
+		leaderChanged := n.member.LeaderChanged()
+		got, err := n.attempt(ctx, kind, body)
 		switch {
 		case err != nil:
-			var never *dialError
-			unsure = unsure || !errors.As(err, &never)
-			last = err
-		case r.status == replyDone, r.status == replyFailed:
-			return r, unsure, nil
-		case r.status == replyUnknown:
+			// Only a failure to dial proves that the call was not sent.
+			var notSent *dialError
+			if !errors.As(err, &notSent) {
+				unsure = true
+			}
+			lastErr = err
+		case got.status == replyDone, got.status == replyFailed:
+			return got, unsure, nil
+		case got.status == replyUnknown:
 			unsure = true
-			last = errors.New(string(r.body))
+			lastErr = errors.New(string(got.body))
 		default:
-			last = errors.New("there is no leader")
+			lastErr = errors.New("there is no leader")
 		}
+
+		// Retry after a delay with jitter, or as soon as the leader changes.
+		pause := backoff.Delay(attempt, minRetryDelay, maxRetryDelay)
 		select {
-		case <-changed:
+		case <-leaderChanged:
 		case <-n.after(pause + mathrand.N(pause)):
 		case <-ctx.Done():
 		case <-n.port.ctx.Done():
@@ -134,36 +152,46 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 	case raft.ServerID(n.c.ID):
 		return n.answer(ctx, kind, body), nil
 	}
+
 	to, ok := n.server(id)
 	if !ok {
 		return reply{status: replyNotLeader}, nil
 	}
-	timedOut := fmt.Errorf("no answer from the leader %s within %v", id, n.attemptTimeout)
+	return n.callWhileLeader(ctx, to, kind, body)
+}
+
+// callWhileLeader sends a call to leader, another member. It cancels the call after a timeout, or once that member is
+// no longer the leader.
+func (n *Node) callWhileLeader(ctx context.Context, leader raft.Server, kind byte, body []byte) (reply, error) {
+	timedOut := fmt.Errorf("no answer from the leader %s within %v", leader.ID, n.attemptTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, n.attemptTimeout, timedOut)
 	defer cancel()
-	ctx, deposed := context.WithCancelCause(ctx)
-	defer deposed(nil)
-	// A frozen leader does not answer, but it is not the leader for long.
-	look := time.NewTicker(leaderPollInterval)
-	defer look.Stop()
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	poll := time.NewTicker(leaderPollInterval)
+	defer poll.Stop()
+
 	type result struct {
-		r   reply
-		err error
+		answer reply
+		err    error
 	}
 	done := make(chan result, 1)
-	if !n.port.tasks.run(func() {
-		r, err := n.caller.call(ctx, to, kind, body)
-		done <- result{r, err}
-	}) {
+	started := n.port.tasks.run(func() {
+		answer, err := n.caller.call(ctx, leader, kind, body)
+		done <- result{answer, err}
+	})
+	if !started { // the node is closing
 		return reply{status: replyNotLeader}, nil
 	}
+
 	for {
 		select {
-		case d := <-done:
-			return d.r, d.err
-		case <-look.C:
-			if _, now := n.raft.LeaderWithID(); now != id {
-				deposed(fmt.Errorf("%s is no longer the leader", id))
+		case got := <-done:
+			return got.answer, got.err
+		case <-poll.C:
+			// A frozen leader does not answer, but it is not the leader for long.
+			if _, current := n.raft.LeaderWithID(); current != leader.ID {
+				abort(fmt.Errorf("%s is no longer the leader", leader.ID))
 			}
 		}
 	}
@@ -198,10 +226,13 @@ func (n *Node) awaitFuture(ctx context.Context, f raft.Future) reply {
 	case <-n.port.ctx.Done():
 		err = fs.ErrClosed
 	}
+
 	switch {
 	case err == nil:
 		return reply{status: replyDone}
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
+	case errors.Is(err, raft.ErrNotLeader),
+		errors.Is(err, raft.ErrLeadershipTransferInProgress),
+		errors.Is(err, raft.ErrEnqueueTimeout):
 		return reply{status: replyNotLeader, body: []byte(err.Error())}
 	default:
 		return reply{replyUnknown, []byte(err.Error())}

@@ -70,25 +70,29 @@ func newCaller(p *port) *caller { return &caller{port: p, idle: map[raft.ServerI
 // call sends one request to the member to, on a connection that it uses exclusively, and returns the reply. After a
 // *dialError the request was not sent. After any other error it may have taken effect.
 func (c *caller) call(ctx context.Context, to raft.Server, kind byte, body []byte) (reply, error) {
-	l, err := c.getConn(ctx, to)
+	conn, err := c.getConn(ctx, to)
 	if err != nil {
 		return reply{}, &dialError{err}
 	}
-	interrupted := context.AfterFunc(ctx, func() { l.SetDeadline(time.Unix(1, 0)) })
-	r, err := l.ask(kind, body)
-	// interrupted is AfterFunc's stop function: false means that ctx has ended, so l cannot be reused.
-	if !interrupted() || err != nil {
-		l.Close()
-		if err == nil {
-			return r, nil
-		}
+
+	// When ctx ends, an expired deadline interrupts the request.
+	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
+	answer, err := conn.ask(kind, body)
+	interrupted := !stop()
+	if err != nil {
+		conn.Close()
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
 		return reply{}, fmt.Errorf("raftnode: call %s at %s: %w", to.ID, to.Address, err)
 	}
-	c.keep(l)
-	return r, nil
+
+	if interrupted {
+		conn.Close() // the reply is complete, but the connection cannot be reused with that deadline
+	} else {
+		c.keep(conn)
+	}
+	return answer, nil
 }
 
 // A dialError reports that a call failed before its request was sent.
@@ -108,23 +112,20 @@ func (l *callConn) ask(kind byte, body []byte) (reply, error) {
 // getConn returns a pooled connection to the member if one is still open, and otherwise dials a new one.
 func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error) {
 	for {
-		c.mu.Lock()
-		idle := c.idle[to.ID]
-		if len(idle) == 0 {
-			c.mu.Unlock()
+		pooled := c.takeIdle(to.ID)
+		if pooled == nil {
 			break
 		}
-		l := idle[len(idle)-1]
-		c.idle[to.ID] = idle[:len(idle)-1]
-		l.taken = true
-		c.mu.Unlock()
-		l.SetReadDeadline(time.Unix(1, 0)) // ends the watch
-		<-l.watchDone
-		if l.alive && !hasPendingInput(l.raw) && l.addr == to.Address && l.SetReadDeadline(time.Time{}) == nil {
-			return l, nil
+		pooled.SetReadDeadline(time.Unix(1, 0)) // ends the watch
+		<-pooled.watchDone
+
+		usable := pooled.alive && !hasPendingInput(pooled.raw) && pooled.addr == to.Address
+		if usable && pooled.SetReadDeadline(time.Time{}) == nil {
+			return pooled, nil
 		}
-		l.Close()
+		pooled.Close()
 	}
+
 	conn, err := c.port.dial(ctx, to.Address, []raft.ServerID{to.ID}, protoCall)
 	if err != nil {
 		return nil, err
@@ -132,25 +133,44 @@ func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error)
 	return &callConn{conn: conn, r: bufio.NewReader(conn), addr: to.Address}, nil
 }
 
-// keep returns l to the pool, and watches for the peer closing it. Otherwise a member's restart would fail the next
-// call, with an unknown outcome.
-func (c *caller) keep(l *callConn) {
-	l.watchDone = make(chan struct{})
-	l.taken = false
-	l.alive = false
-	l.SetReadDeadline(time.Now().Add(idleTime))
+// takeIdle removes the newest idle connection to the member id from the pool. It returns nil if there is none.
+func (c *caller) takeIdle(id raft.ServerID) *callConn {
 	c.mu.Lock()
-	keep := !c.closed && len(c.idle[l.id]) < idleCalls
-	if keep {
-		c.idle[l.id] = append(c.idle[l.id], l)
+	defer c.mu.Unlock()
+	idle := c.idle[id]
+	if len(idle) == 0 {
+		return nil
+	}
+
+	newest := idle[len(idle)-1]
+	c.idle[id] = idle[:len(idle)-1]
+	newest.taken = true
+	return newest
+}
+
+// keep returns conn to the pool, and watches for the peer closing it. Otherwise a member's restart would fail the next
+// call, with an unknown outcome.
+func (c *caller) keep(conn *callConn) {
+	conn.watchDone = make(chan struct{})
+	conn.taken = false
+	conn.alive = false
+	conn.SetReadDeadline(time.Now().Add(idleTime))
+
+	c.mu.Lock()
+	pooled := !c.closed && len(c.idle[conn.id]) < idleCalls
+	if pooled {
+		c.idle[conn.id] = append(c.idle[conn.id], conn)
 	}
 	c.mu.Unlock()
-	if !keep || !c.port.tasks.run(func() { c.watch(l) }) {
-		c.drop(l)
-		l.Close()
-		if keep {
-			close(l.watchDone)
-		}
+	if pooled && c.port.tasks.run(func() { c.watch(conn) }) {
+		return
+	}
+
+	// The pool is full, or the node is closing.
+	c.drop(conn)
+	conn.Close()
+	if pooled {
+		close(conn.watchDone) // getConn may already have taken conn, and be waiting for its watch to end
 	}
 }
 

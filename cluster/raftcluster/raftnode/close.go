@@ -17,8 +17,10 @@ import (
 // the error names the parts that are still running, and the store stays open if raft is among them. The process can
 // safely restart even then, because no acknowledged write is lost. A second Close waits for the first.
 func (n *Node) Close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, closeTimeout, fmt.Errorf("timed out after %v: %w", closeTimeout, context.DeadlineExceeded))
+	timedOut := fmt.Errorf("timed out after %v: %w", closeTimeout, context.DeadlineExceeded)
+	ctx, cancel := context.WithTimeoutCause(ctx, closeTimeout, timedOut)
 	defer cancel()
+
 	if n.closing.CompareAndSwap(false, true) {
 		if err := n.shutdown(ctx); err != nil {
 			n.err = fmt.Errorf("raftnode: close %s: %w", n.c.ID, err)
@@ -26,6 +28,8 @@ func (n *Node) Close(ctx context.Context) error {
 		close(n.closed)
 		return n.err
 	}
+
+	// Another call is closing the node.
 	select {
 	case <-n.closed:
 		return n.err
@@ -37,9 +41,10 @@ func (n *Node) Close(ctx context.Context) error {
 // shutdown closes whatever Open has opened so far.
 func (n *Node) shutdown(ctx context.Context) error {
 	var errs []error
-	bounded := func(what string, f func() error) bool {
+	// await runs stop, and reports whether it returned before ctx was done. It adds any failure to errs.
+	await := func(what string, stop func() error) bool {
 		done := make(chan error, 1)
-		go func() { done <- f() }()
+		go func() { done <- stop() }()
 		select {
 		case err := <-done:
 			if err != nil {
@@ -51,15 +56,17 @@ func (n *Node) shutdown(ctx context.Context) error {
 			return false
 		}
 	}
+
 	if err := n.port.stop(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("stop accepting: %w", err))
 	}
+
 	// Begin raft's shutdown before closing its connections, so that it neither dials again nor waits for an
 	// unresponsive member.
-	var ended func() error
+	var raftStopped func() error
 	if n.raft != nil {
 		n.flushPending(ctx)
-		ended = n.raft.Shutdown().Error
+		raftStopped = n.raft.Shutdown().Error
 	}
 	n.port.closeConns()
 	n.caller.close()
@@ -69,19 +76,21 @@ func (n *Node) shutdown(ctx context.Context) error {
 		}
 		n.client.CloseIdleConnections()
 	}
-	// The store may be closed only if raft has stopped using it.
-	safe := true
-	if ended != nil {
-		safe = bounded("raft", ended)
+
+	raftRunning := false
+	if raftStopped != nil {
+		raftRunning = !await("raft", raftStopped)
 	}
 	if n.transport != nil {
 		n.transport.CloseStreams()
 		n.transport.Close()
 	}
 	n.port.tasks.close()
-	bounded("connections", func() error { return n.port.tasks.wait(ctx) })
-	if n.store != nil && safe {
-		bounded("store", n.store.Close)
+	await("connections", func() error { return n.port.tasks.wait(ctx) })
+
+	// The store may be closed only if raft has stopped using it.
+	if n.store != nil && !raftRunning {
+		await("store", n.store.Close)
 	}
 	return errors.Join(errs...)
 }

@@ -97,6 +97,54 @@ type Config struct {
 
 // withDefaults validates c, and returns a copy with the defaults filled in.
 func (c Config) withDefaults() (Config, error) {
+	if err := c.checkRequired(); err != nil {
+		return c, err
+	}
+
+	if c.Advertise == "" {
+		c.Advertise = c.Listener.Addr().String()
+	}
+	host, _, err := net.SplitHostPort(c.Advertise)
+	if err != nil {
+		return c, fmt.Errorf("Config.Advertise: %w", err)
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		return c, fmt.Errorf("Config.Advertise: other members cannot dial %s: name an address of this host: %w",
+			c.Advertise, fs.ErrInvalid)
+	}
+
+	isLocal := func(s raft.Server) bool { return string(s.ID) == c.ID }
+	if len(c.Bootstrap) > 0 && !slices.ContainsFunc(c.Bootstrap, isLocal) {
+		return c, fmt.Errorf("Config.Bootstrap: %s is not among the members of the new cluster: %w", c.ID, fs.ErrInvalid)
+	}
+
+	if c.URL == nil {
+		c.URL = func(s raft.Server) string { return "https://" + string(s.Address) }
+	}
+	if c.Logger == nil {
+		c.Logger = hclog.Default().Named("raftnode")
+	}
+
+	// Change only a copy of the application's raft configuration.
+	raftConfig := raft.DefaultConfig()
+	if c.Raft != nil {
+		*raftConfig = *c.Raft
+	}
+	if raftConfig.NoSnapshotRestoreOnStart {
+		return c, fmt.Errorf("Config.Raft.NoSnapshotRestoreOnStart: "+
+			"the upgrade record and the list of applied commands would be lost at each restart: "+
+			"leave it unset, and have FSM.Restore skip what it already has: %w", fs.ErrInvalid)
+	}
+	raftConfig.LocalID = raft.ServerID(c.ID)
+	if raftConfig.Logger == nil {
+		raftConfig.Logger = c.Logger.Named("raft")
+	}
+	c.Raft = raftConfig
+	return c, nil
+}
+
+// checkRequired returns an error that names every required field that is not set.
+func (c *Config) checkRequired() error {
 	var missing []error
 	need := func(ok bool, field string) {
 		if !ok {
@@ -107,40 +155,5 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Dir != "", "Config.Dir")
 	need(c.Listener != nil, "Config.Listener")
 	need(c.TLS != nil, "Config.TLS")
-	if err := errors.Join(missing...); err != nil {
-		return c, err
-	}
-	if c.Advertise == "" {
-		c.Advertise = c.Listener.Addr().String()
-	}
-	host, _, err := net.SplitHostPort(c.Advertise)
-	if err != nil {
-		return c, fmt.Errorf("Config.Advertise: %w", err)
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return c, fmt.Errorf("Config.Advertise: other members cannot dial %s: name an address of this host: %w", c.Advertise, fs.ErrInvalid)
-	}
-	if len(c.Bootstrap) > 0 && !slices.ContainsFunc(c.Bootstrap, func(s raft.Server) bool { return string(s.ID) == c.ID }) {
-		return c, fmt.Errorf("Config.Bootstrap: %s is not among the members of the new cluster: %w", c.ID, fs.ErrInvalid)
-	}
-	if c.URL == nil {
-		c.URL = func(s raft.Server) string { return "https://" + string(s.Address) }
-	}
-	if c.Logger == nil {
-		c.Logger = hclog.Default().Named("raftnode")
-	}
-	conf := raft.DefaultConfig()
-	if c.Raft != nil {
-		own := *c.Raft
-		conf = &own
-	}
-	if conf.NoSnapshotRestoreOnStart {
-		return c, fmt.Errorf("Config.Raft.NoSnapshotRestoreOnStart: the upgrade record and the list of applied commands would be lost at each restart: leave it unset, and have FSM.Restore skip what it already has: %w", fs.ErrInvalid)
-	}
-	conf.LocalID = raft.ServerID(c.ID)
-	if conf.Logger == nil {
-		conf.Logger = c.Logger.Named("raft")
-	}
-	c.Raft = conf
-	return c, nil
+	return errors.Join(missing...)
 }

@@ -49,7 +49,9 @@ func (m *outcomeCache) put(id commandID, index uint64, o outcome) {
 	m.order = append(m.order, remembered{id, index})
 	m.by[id] = o
 	m.bytes += len(o.reply)
-	for len(m.order) > 1 && (len(m.order) > rememberCommands || m.bytes > rememberBytes) {
+
+	overLimit := func() bool { return len(m.order) > rememberCommands || m.bytes > rememberBytes }
+	for len(m.order) > 1 && overLimit() { // the newest is always kept
 		oldest := m.order[0]
 		m.bytes -= len(m.by[oldest.id].reply)
 		delete(m.by, oldest.id)
@@ -76,27 +78,34 @@ func (m *outcomeCache) encode() []byte {
 // decodeOutcomeCache reads from a snapshot the outcomes of recent commands, which keep retries from being applied
 // twice. They follow floor, the log index up to which outcomes were evicted.
 func decodeOutcomeCache(b []byte) (*outcomeCache, error) {
-	const fixed = len(commandID{}) + 8 + 1 + 4
-	damaged := errors.New("the list of applied commands is truncated")
+	truncated := errors.New("the list of applied commands is truncated")
 	if len(b) < 8 {
-		return nil, damaged
+		return nil, truncated
 	}
 	floor := binary.BigEndian.Uint64(b)
-	m := &outcomeCache{}
-	for b = b[8:]; len(b) > 0; {
-		if len(b) < fixed {
-			return nil, damaged
+	b = b[8:]
+
+	// Each outcome has a header (ID, log index, status and length of the reply), followed by the reply.
+	const idLen = len(commandID{})
+	const headerLen = idLen + 8 + 1 + 4
+	cache := &outcomeCache{}
+	for len(b) > 0 {
+		if len(b) < headerLen {
+			return nil, truncated
 		}
 		id := commandID(b)
-		rest := b[len(commandID{}):]
-		index, status, size := binary.BigEndian.Uint64(rest), rest[8], int(binary.BigEndian.Uint32(rest[9:]))
-		b = b[fixed:]
-		if size > len(b) {
-			return nil, damaged
+		index := binary.BigEndian.Uint64(b[idLen:])
+		status := b[idLen+8]
+		replyLen := int(binary.BigEndian.Uint32(b[idLen+9:]))
+		b = b[headerLen:]
+
+		if replyLen > len(b) {
+			return nil, truncated
 		}
-		m.put(id, index, outcome{status, append([]byte(nil), b[:size]...)})
-		b = b[size:]
+		cache.put(id, index, outcome{status: status, reply: append([]byte(nil), b[:replyLen]...)})
+		b = b[replyLen:]
 	}
-	m.floor = max(m.floor, floor)
-	return m, nil
+
+	cache.floor = max(cache.floor, floor)
+	return cache, nil
 }

@@ -44,7 +44,11 @@ type fsm struct {
 // which may be nil.
 func newFSM(app raft.FSM, log hclog.Logger) *fsm {
 	return &fsm{
-		app: app, machine: &raftcluster.Machine{}, replica: replica.New(app, true), log: log, seen: &outcomeCache{},
+		app:     app,
+		machine: &raftcluster.Machine{},
+		replica: replica.New(app, true),
+		log:     log,
+		seen:    &outcomeCache{},
 		foreign: map[byte]bool{},
 	}
 }
@@ -74,6 +78,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	case len(l.Data) >= appHeader && l.Data[0] == tagApp:
 		return f.applyApp(l)
 	}
+
 	var tag byte
 	if len(l.Data) > 0 {
 		tag = l.Data[0]
@@ -106,12 +111,14 @@ func (f *fsm) callApp(l *raft.Log) outcome {
 	if f.app == nil {
 		return outcome{outcomeError, []byte("this program has no state machine")}
 	}
+
 	own := *l
 	own.Data = l.Data[appHeader:]
 	f.replica.Applying(true)
 	result := f.app.Apply(&own)
 	f.replica.Applying(false)
 	f.replica.Applied(l.Index, result)
+
 	switch r := result.(type) {
 	case nil:
 		return outcome{outcomeReply, nil}
@@ -141,6 +148,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: snapshot of the record: %w", err)
 	}
+
 	s := &snapshot{replica: f.replica}
 	s.head = append(s.head, snapshotMagic...)
 	s.head = binary.BigEndian.AppendUint64(s.head, f.applied.Load())
@@ -148,6 +156,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		s.head = binary.BigEndian.AppendUint64(s.head, uint64(len(part)))
 		s.head = append(s.head, part...)
 	}
+
 	if f.app != nil {
 		s.app, err = f.app.Snapshot()
 		if err != nil {
@@ -186,6 +195,7 @@ func (s *snapshot) Release() {
 // passes the rest of the snapshot to the application.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
+
 	head := make([]byte, len(snapshotMagic)+8)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)
@@ -193,19 +203,22 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
 		return fmt.Errorf("raftnode: restore: not a snapshot that this binary reads: it begins with %q", head)
 	}
-	var parts [2][]byte
-	for i := range parts {
-		part, err := readPart(r)
-		if err != nil {
-			return fmt.Errorf("raftnode: restore: %w", err)
-		}
-		parts[i] = part
-	}
-	seen, err := decodeOutcomeCache(parts[0])
+	appliedIndex := binary.BigEndian.Uint64(head[len(snapshotMagic):])
+
+	outcomes, err := readPart(r)
 	if err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)
 	}
-	if err := f.machine.Restore(parts[1]); err != nil {
+	record, err := readPart(r)
+	if err != nil {
+		return fmt.Errorf("raftnode: restore: %w", err)
+	}
+	seen, err := decodeOutcomeCache(outcomes)
+	if err != nil {
+		return fmt.Errorf("raftnode: restore: %w", err)
+	}
+
+	if err := f.machine.Restore(record); err != nil {
 		return fmt.Errorf("raftnode: restore the record: %w", err)
 	}
 	if f.app != nil {
@@ -213,8 +226,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 			return err
 		}
 	}
+
 	f.seen = seen
-	f.applied.Store(binary.BigEndian.Uint64(head[len(snapshotMagic):]))
+	f.applied.Store(appliedIndex)
 	return nil
 }
 

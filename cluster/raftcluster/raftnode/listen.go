@@ -14,10 +14,11 @@ import (
 // A listener from (*restart.Sockets).Listen also works, but stops accepting while clients are drained. Members that
 // connect then have to wait, and the drain waits for them. The listener from this function accepts until Close.
 func Listen(ctx context.Context, file func(name string, open func() (*os.File, error)) (*os.File, error), name, addr string) (net.Listener, error) {
-	for moved := false; ; moved = true {
-		fresh := false
+	for replaced := false; ; replaced = true {
+		// file calls its function only if no socket was inherited.
+		inherited := true
 		f, err := file(name, func() (*os.File, error) {
-			fresh = true
+			inherited = false
 			var lc net.ListenConfig
 			l, err := lc.Listen(ctx, "tcp", addr)
 			if err != nil {
@@ -29,15 +30,18 @@ func Listen(ctx context.Context, file func(name string, open func() (*os.File, e
 		if err != nil {
 			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
 		}
+
 		// The listener duplicates the descriptor. The next process inherits that of f.
 		l, err := net.FileListener(f)
 		if err != nil {
 			f.Close()
 			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
 		}
-		if fresh || moved || !differs(l.Addr(), addr) {
+		if !inherited || replaced || !differs(l.Addr(), addr) {
 			return l, nil
 		}
+
+		// The inherited socket is bound to another address. Close it, and ask once more.
 		l.Close()
 		f.Close()
 	}
@@ -51,12 +55,19 @@ func differs(bound net.Addr, addr string) bool {
 	if !ok || err != nil {
 		return false
 	}
-	if port, err := net.LookupPort("tcp", service); err == nil && port != 0 && port != have.Port {
+
+	// Port 0 matches any port.
+	port, err := net.LookupPort("tcp", service)
+	if err == nil && port != 0 && port != have.Port {
 		return true
 	}
-	ip := net.ParseIP(host)
-	if wildcard := host == "" || ip.IsUnspecified(); wildcard || have.IP.IsUnspecified() {
-		return wildcard != have.IP.IsUnspecified()
+
+	// A wildcard matches only a wildcard.
+	ip := net.ParseIP(host) // nil for a host name
+	wantWildcard := host == "" || ip.IsUnspecified()
+	haveWildcard := have.IP.IsUnspecified()
+	if wantWildcard || haveWildcard {
+		return wantWildcard != haveWildcard
 	}
 	return ip != nil && !ip.Equal(have.IP)
 }

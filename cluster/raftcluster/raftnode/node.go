@@ -57,17 +57,30 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: open: %w", err)
 	}
-	n := &Node{c: c, log: c.Logger, after: time.After, attemptTimeout: attemptTime, opened: make(chan struct{}), closed: make(chan struct{})}
-	i, err := newIdentity(raft.ServerID(c.ID), c.TLS, n.authorise)
+
+	n := &Node{
+		c:              c,
+		log:            c.Logger,
+		after:          time.After,
+		attemptTimeout: attemptTime,
+		opened:         make(chan struct{}),
+		closed:         make(chan struct{}),
+	}
+	identity, err := newIdentity(raft.ServerID(c.ID), c.TLS, n.authorise)
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: open %s: %w", c.ID, err)
 	}
-	if c.TLS.GetConfigForClient != nil || c.TLS.RootCAs != nil && c.TLS.ClientCAs != nil && !c.TLS.ClientCAs.Equal(c.TLS.RootCAs) {
-		n.log.Warn("Config.TLS has settings that are not used between members: GetConfigForClient, or ClientCAs other than RootCAs", "do", "put checks of certificates into VerifyConnection")
+	ignoresClientCAs := c.TLS.RootCAs != nil && c.TLS.ClientCAs != nil && !c.TLS.ClientCAs.Equal(c.TLS.RootCAs)
+	if c.TLS.GetConfigForClient != nil || ignoresClientCAs {
+		n.log.Warn("Config.TLS has settings that are not used between members: "+
+			"GetConfigForClient, or ClientCAs other than RootCAs",
+			"do", "put checks of certificates into VerifyConnection")
 	}
-	n.port = newPort(c.Listener, i, n.log)
+
+	n.port = newPort(c.Listener, identity, n.log)
 	n.caller = newCaller(n.port)
 	if err := n.open(ctx); err != nil {
+		// Clean up even if ctx has ended.
 		limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
 		return nil, fmt.Errorf("raftnode: open %s: %w", c.ID, errors.Join(err, n.shutdown(limit)))
@@ -82,6 +95,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := raft.ValidateConfig(n.c.Raft); err != nil {
 		return fmt.Errorf("Config.Raft: %w", err)
 	}
+
 	if err := n.recoverDamage(func() error { return n.openStore(ctx) }); err != nil {
 		return err
 	}
@@ -89,36 +103,47 @@ func (n *Node) open(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("snapshots in %s: %w", n.c.Dir, err)
 	}
-	s := &stream{queue: newQueue(address(n.c.Advertise)), node: n}
+
+	raftStream := &stream{queue: newQueue(address(n.c.Advertise)), node: n}
 	n.transport = &transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: s, MaxPool: 3, Timeout: transportTimeout, Logger: n.c.Raft.Logger,
+		Stream:  raftStream,
+		MaxPool: 3,
+		Timeout: transportTimeout,
+		Logger:  n.c.Raft.Logger,
 	})}
 	n.fsm = newFSM(n.c.FSM, n.log)
 	if err := n.bootstrap(snapshots); err != nil {
 		return err
 	}
-	err = n.recoverDamage(func() error {
-		n.raft, err = raft.NewRaft(n.c.Raft, n.fsm, n.logs, n.store, snapshots, n.transport)
-		if err != nil {
-			return n.damaged(fmt.Errorf("start raft: %w", err)) // the configuration was validated above
-		}
-		return nil
-	})
-	if err != nil {
+	if err := n.recoverDamage(func() error { return n.startRaft(snapshots) }); err != nil {
 		return err
 	}
 	close(n.opened)
+
 	if own, ok := n.server(raft.ServerID(n.c.ID)); ok && string(own.Address) != n.c.Advertise {
-		n.log.Warn("other members dial this member at a different address: correct Advertise, or Join it again", "advertise", n.c.Advertise, "configured", own.Address)
+		n.log.Warn("other members dial this member at a different address: correct Advertise, or Join it again",
+			"advertise", n.c.Advertise, "configured", own.Address)
 	}
 	if err := n.openBackends(); err != nil {
 		return err
 	}
-	n.port.protocols[protoRaft] = s.take
+
+	n.port.protocols[protoRaft] = raftStream.take
 	n.port.protocols[protoCall] = n.answerCalls
 	n.client = n.newPeerClient()
 	if n.c.Peers != nil {
 		n.servePeers()
+	}
+	return nil
+}
+
+// startRaft creates the raft instance. Its configuration must have been validated, because any error is attributed to
+// the stored data.
+func (n *Node) startRaft(snapshots raft.SnapshotStore) error {
+	var err error
+	n.raft, err = raft.NewRaft(n.c.Raft, n.fsm, n.logs, n.store, snapshots, n.transport)
+	if err != nil {
+		return n.damaged(fmt.Errorf("start raft: %w", err))
 	}
 	return nil
 }
@@ -128,16 +153,20 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err := os.MkdirAll(n.c.Dir, 0o700); err != nil {
 		return err
 	}
+
+	// Bolt takes no context, so turn the deadline into its lock timeout. A timeout of zero would mean no limit.
 	wait := lockTimeout
 	if end, ok := ctx.Deadline(); ok {
 		wait = max(time.Millisecond, min(wait, time.Until(end)))
 	}
+
 	path := filepath.Join(n.c.Dir, "raft.db")
 	options := *bbolt.DefaultOptions
 	options.Timeout = wait
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &options})
 	if errors.Is(err, bbolt.ErrTimeout) {
-		return fmt.Errorf("%s has been locked by another process for %v: the previous process is still running, stop it first: %w", path, wait, os.ErrDeadlineExceeded)
+		return fmt.Errorf("%s has been locked by another process for %v: "+
+			"the previous process is still running, stop it first: %w", path, wait, os.ErrDeadlineExceeded)
 	}
 	if errors.Is(err, bbolt.ErrInvalid) || errors.Is(err, bbolt.ErrChecksum) || errors.Is(err, bbolt.ErrVersionMismatch) {
 		return n.damaged(fmt.Errorf("%s: %w", path, err))
@@ -145,6 +174,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
+
 	n.store = store
 	n.logs, err = raft.NewLogCache(512, store)
 	return err

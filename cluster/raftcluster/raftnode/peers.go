@@ -72,27 +72,30 @@ func (n *Node) PeerClient() *http.Client { return n.client }
 // newPeerClient returns an HTTP client for the upgrade APIs of other members. It finds the member that a URL belongs
 // to, and connects to its raft port with mutual TLS.
 func (n *Node) newPeerClient() *http.Client {
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
-		s, err := n.byURL(addr)
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := context.WithTimeout(ctx, handshakeTime)
-		defer cancel()
-		c, err := n.port.dial(ctx, s.Address, []raft.ServerID{s.ID}, protoPeer)
-		if err != nil {
-			return nil, err
-		}
-		return c, nil
-	}
 	return &http.Client{Transport: &http.Transport{
-		DialContext:            dial,
-		DialTLSContext:         dial,
+		DialContext:            n.dialPeer,
+		DialTLSContext:         n.dialPeer,
 		TLSNextProto:           map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/1.1
 		MaxIdleConnsPerHost:    idleCalls,
 		IdleConnTimeout:        idleTime,
 		MaxResponseHeaderBytes: 64 << 10,
 	}}
+}
+
+// dialPeer connects to the raft port of the member whose upgrade API is at addr.
+func (n *Node) dialPeer(ctx context.Context, _, addr string) (net.Conn, error) {
+	member, err := n.byURL(addr)
+	if err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, handshakeTime)
+	defer cancel()
+	c, err := n.port.dial(ctx, member.Address, []raft.ServerID{member.ID}, protoPeer)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // byURL returns the one member whose upgrade API is at addr.

@@ -103,7 +103,7 @@ func (p *port) start() {
 // accept starts a TLS handshake for each incoming connection, until stop is called or the listener is closed. It
 // retries other errors with backoff.
 func (p *port) accept(config *tls.Config) {
-	const most = time.Second
+	const maxDelay = time.Second
 	failures := 0
 	for p.accepting.Err() == nil {
 		c, err := p.listener.Accept()
@@ -112,6 +112,7 @@ func (p *port) accept(config *tls.Config) {
 			p.startHandshake(c, config)
 			continue
 		}
+
 		if p.accepting.Err() != nil {
 			return
 		}
@@ -119,9 +120,10 @@ func (p *port) accept(config *tls.Config) {
 			p.log.Error("the listener was closed: other members cannot reach this one any more", "address", p.listener.Addr())
 			return
 		}
+
 		p.log.Error("cannot accept a connection; trying again", "address", p.listener.Addr(), "error", err)
 		select {
-		case <-time.After(backoff.Delay(failures, 5*time.Millisecond, most)):
+		case <-time.After(backoff.Delay(failures, 5*time.Millisecond, maxDelay)):
 		case <-p.accepting.Done():
 		}
 		failures++
@@ -144,6 +146,7 @@ func (p *port) startHandshake(c net.Conn, config *tls.Config) {
 	}
 	p.handshaking = append(p.handshaking, c)
 	p.mu.Unlock()
+
 	if !p.tasks.run(func() { p.handshake(c, config) }) {
 		p.endHandshake(c)
 		p.forget(c)
@@ -178,9 +181,12 @@ func (p *port) newConn(t *tls.Conn, raw net.Conn, id raft.ServerID) *conn {
 
 // dial opens a TLS connection to addr for the given protocol. The peer must authenticate as one of the members in want.
 func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.ServerID, protocol string) (*conn, error) {
+	// Closing the port aborts the dial.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(p.ctx, cancel)()
+	stop := context.AfterFunc(p.ctx, cancel)
+	defer stop()
+
 	fail := func(err error) (*conn, error) {
 		if p.ctx.Err() != nil {
 			err = net.ErrClosed
@@ -190,22 +196,20 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 	if len(want) == 0 {
 		return fail(fmt.Errorf("no cluster member has this address: %w", errNotMember))
 	}
-	var d net.Dialer
-	raw, err := d.DialContext(ctx, "tcp", string(addr))
+
+	var dialer net.Dialer
+	raw, err := dialer.DialContext(ctx, "tcp", string(addr))
 	if err != nil {
 		return fail(err)
 	}
-	p.mu.Lock()
-	if p.conns == nil {
-		p.mu.Unlock()
+	if !p.track(raw) {
 		raw.Close()
 		return fail(net.ErrClosed)
 	}
-	p.conns[raw] = struct{}{}
-	p.mu.Unlock()
+
 	var chains [][]*x509.Certificate
-	t := tls.Client(raw, p.identity.client(protocol, want, &chains))
-	if err := t.HandshakeContext(ctx); err != nil {
+	tlsConn := tls.Client(raw, p.identity.client(protocol, want, &chains))
+	if err := tlsConn.HandshakeContext(ctx); err != nil {
 		p.forget(raw)
 		raw.Close()
 		if errors.Is(err, errNotMember) {
@@ -213,10 +217,22 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 		}
 		return fail(err)
 	}
-	id, _ := CertificateID(t.ConnectionState().PeerCertificates[0])
-	c := p.newConn(t, raw, id)
+
+	id, _ := CertificateID(tlsConn.ConnectionState().PeerCertificates[0]) // the handshake has validated the certificate
+	c := p.newConn(tlsConn, raw, id)
 	c.chains = chains
 	return c, nil
+}
+
+// track adds c to the connections that closeConns will close. It returns false if closeConns has already run.
+func (p *port) track(c net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.conns == nil {
+		return false
+	}
+	p.conns[c] = struct{}{}
+	return true
 }
 
 // endHandshake removes c from the list of handshakes in progress.
@@ -238,8 +254,10 @@ func (p *port) forget(c net.Conn) {
 func (p *port) stop(ctx context.Context) error {
 	p.stopAccepting()
 	if p.accepted == nil {
-		return nil
+		return nil // never started
 	}
+
+	// Interrupt the pending Accept.
 	l, hasDeadline := p.listener.(interface{ SetDeadline(time.Time) error })
 	var err error
 	if hasDeadline {
@@ -250,6 +268,7 @@ func (p *port) stop(ctx context.Context) error {
 	if err != nil && !errors.Is(err, net.ErrClosed) {
 		return err
 	}
+
 	select {
 	case <-p.accepted:
 	case <-ctx.Done():
@@ -307,7 +326,9 @@ func (r *refusals) allow(t time.Time) (log bool, suppressed int) {
 		r.suppressed++
 		return false, 0
 	}
+
 	r.used++
-	suppressed, r.suppressed = r.suppressed, 0
+	suppressed = r.suppressed
+	r.suppressed = 0
 	return true, suppressed
 }

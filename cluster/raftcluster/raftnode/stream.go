@@ -70,7 +70,10 @@ func (s *stream) take(c *conn) {
 		return
 	}
 	forget := c.onDone
-	c.onDone = func() { forget(); s.node.port.tasks.end() }
+	c.onDone = func() {
+		forget()
+		s.node.port.tasks.end()
+	}
 	s.push(raftConn{c, s.node.membershipCheck(c.id), s.node.port})
 }
 
@@ -114,8 +117,8 @@ func (q raftConn) Read(p []byte) (int, error) {
 		err = io.EOF
 	}
 	if n > 0 {
-		if no := q.checkMember(); no != nil {
-			q.port.logRefusal(q.conn, no)
+		if refusal := q.checkMember(); refusal != nil {
+			q.port.logRefusal(q.conn, refusal)
 			return 0, io.EOF
 		}
 	}

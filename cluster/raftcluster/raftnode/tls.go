@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -30,21 +31,22 @@ type identity struct {
 // newIdentity validates that c has a CA and that its certificates identify the member own, and derives the base TLS
 // configuration from it.
 func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) error) (*identity, error) {
-	i := &identity{base: c.Clone(), app: c.Clone(), member: member}
-	i.roots = c.RootCAs
-	if i.roots == nil {
-		i.roots = c.ClientCAs
+	roots := c.RootCAs
+	if roots == nil {
+		roots = c.ClientCAs
 	}
-	if i.roots == nil {
+	if roots == nil {
 		return nil, errors.New("Config.TLS has no RootCAs: the CA of the members' certificates is required")
 	}
+
 	for _, pair := range c.Certificates {
 		leaf := pair.Leaf
 		if leaf == nil {
-			var err error
-			if leaf, err = x509.ParseCertificate(pair.Certificate[0]); err != nil {
+			parsed, err := x509.ParseCertificate(pair.Certificate[0])
+			if err != nil {
 				return nil, fmt.Errorf("Config.TLS: %w", err)
 			}
+			leaf = parsed
 		}
 		id, err := CertificateID(leaf)
 		if err != nil {
@@ -54,14 +56,16 @@ func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) er
 			return nil, fmt.Errorf("Config.TLS: the certificate is that of member %q, not of %q", id, own)
 		}
 	}
-	i.base.MinVersion = tls.VersionTLS13
-	i.base.MaxVersion = 0
-	i.base.GetConfigForClient = nil
-	i.base.VerifyPeerCertificate = nil // runAppChecks calls it with the verified chains, on both sides
+
+	base := c.Clone()
+	base.MinVersion = tls.VersionTLS13
+	base.MaxVersion = 0
+	base.GetConfigForClient = nil
+	base.VerifyPeerCertificate = nil // runAppChecks calls it with the verified chains, on both sides
 	// Connections are long-lived, so session resumption saves little, and it would skip the exchange of certificates.
-	i.base.SessionTicketsDisabled = true
-	i.base.ClientSessionCache = nil
-	return i, nil
+	base.SessionTicketsDisabled = true
+	base.ClientSessionCache = nil
+	return &identity{base: base, roots: roots, app: c.Clone(), member: member}, nil
 }
 
 // server returns the TLS configuration for incoming connections, which admits only members.
@@ -109,34 +113,46 @@ func (i *identity) runAppChecks(s tls.ConnectionState) error {
 // client returns the TLS configuration for dialling. The peer must be one of the members in want. The handshake
 // stores the peer's verified chains in chains.
 func (i *identity) client(protocol string, want []raft.ServerID, chains *[][]*x509.Certificate) *tls.Config {
-	c := i.base.Clone()
-	c.NextProtos = []string{protocol}
-	c.InsecureSkipVerify = true // skips the host name check; the chain is verified below
-	c.VerifyConnection = func(s tls.ConnectionState) error {
-		opts := x509.VerifyOptions{Roots: i.roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
-		if c.Time != nil {
-			opts.CurrentTime = c.Time()
-		}
-		for _, cert := range s.PeerCertificates[1:] {
-			opts.Intermediates.AddCert(cert)
-		}
-		var err error
-		s.VerifiedChains, err = s.PeerCertificates[0].Verify(opts)
+	config := i.base.Clone()
+	config.NextProtos = []string{protocol}
+	config.InsecureSkipVerify = true // skips the host name check; the chain is verified below
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		verified, err := i.verifyServerChain(state.PeerCertificates, config.Time)
 		if err != nil {
-			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 		}
-		id, err := CertificateID(s.PeerCertificates[0])
+
+		// The member ID takes the place of the host name.
+		id, err := CertificateID(state.PeerCertificates[0])
 		if err != nil {
 			return fmt.Errorf("%w: %w", errNotMember, err)
 		}
 		if !slices.Contains(want, id) {
 			return fmt.Errorf("certificate names %q, which is %w that was dialled: want one of %q", id, errNotMember, want)
 		}
-		if s.NegotiatedProtocol != protocol {
+		if state.NegotiatedProtocol != protocol {
 			return fmt.Errorf("member %q does not speak %s", id, protocol)
 		}
-		*chains = s.VerifiedChains
-		return i.runAppChecks(s)
+
+		*chains = verified
+		state.VerifiedChains = verified
+		return i.runAppChecks(state)
 	}
-	return c
+	return config
+}
+
+// verifyServerChain verifies the certificates that a server has sent against the members' CA. now may be nil.
+func (i *identity) verifyServerChain(certs []*x509.Certificate, now func() time.Time) ([][]*x509.Certificate, error) {
+	opts := x509.VerifyOptions{
+		Roots:         i.roots,
+		Intermediates: x509.NewCertPool(),
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	if now != nil {
+		opts.CurrentTime = now()
+	}
+	for _, cert := range certs[1:] {
+		opts.Intermediates.AddCert(cert)
+	}
+	return certs[0].Verify(opts)
 }
