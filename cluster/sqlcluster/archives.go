@@ -49,61 +49,89 @@ func (a archives) Put(ctx context.Context, want archive.Digest, r io.Reader) (ar
 // upload stores the content of r in chunks under id, and then makes the archive visible under its digest. If want is
 // set, the digest must match it.
 func (a archives) upload(ctx context.Context, id string, want archive.Digest, r io.Reader) (archive.Digest, error) {
-	step := func(text string, args ...any) error {
-		var ok bool
-		err := a.db.run(ctx, a.db.work, &statement{text: text, args: append([]any{id}, args...), into: []any{&ok}})
-		if err == nil && !ok {
-			return errAbandoned
-		}
-		return err
-	}
-	if err := step(`,
-		begun AS (INSERT INTO @archives (id, fleet, size, expires) SELECT $2::text, $1, 0, ` + uploadExpires + ` FROM here
+	err := a.uploadStep(ctx, id, `,
+		begun AS (INSERT INTO @archives (id, fleet, size, expires) SELECT $2::text, $1, 0, `+uploadExpires+` FROM here
 			ON CONFLICT DO NOTHING)
-		SELECT true FROM here`); err != nil {
+		SELECT true FROM here`)
+	if err != nil {
 		return "", err
 	}
-	hash := sha256.New()
-	buffer := make([]byte, maxBatch*chunkSize)
-	size := int64(0)
-	for batch, more := int64(1), true; more; {
-		data, err := fill(ctx, r, buffer[:batch*chunkSize])
-		if err != nil {
-			return "", err
-		}
-		hash.Write(data)
-		for more = int64(len(data)) == batch*chunkSize; len(data) > 0; {
-			part := data[:min(int64(len(data)), batch*chunkSize)]
-			began := time.Now()
-			err := step(`,
-				upload AS (UPDATE @archives SET expires = `+uploadExpires+` WHERE id = $2 RETURNING id),
-				added AS (INSERT INTO @chunks (archive, n, data)
-					SELECT id, $3::bigint + at / $5::integer, substring($4::bytea FROM at + 1 FOR $5)
-					FROM upload, generate_series(0, length($4::bytea) - 1, $5::integer) at ON CONFLICT DO NOTHING)
-				SELECT EXISTS (TABLE upload) FROM here`, size/chunkSize, part, int64(chunkSize))
-			switch {
-			case err == nil:
-				data = data[len(part):]
-				size = size + int64(len(part))
-				batch = nextBatch(batch, time.Since(began))
-			case len(part) > chunkSize: // the link may have become too slow for a batch
-				batch = 1
-			default:
-				return "", err
-			}
-		}
+
+	got, size, err := a.uploadContent(ctx, id, r)
+	if err != nil {
+		return "", err
 	}
-	got := archive.Digest(fmt.Sprintf("sha256:%x", hash.Sum(nil)))
 	if want != "" && want != got {
 		return "", fmt.Errorf("have %s, want %s: %w", got, want, archive.ErrDigest)
 	}
+
 	// Verify the total size, since a failover may have lost chunks. The new copy replaces earlier ones, which may be
 	// corrupt.
-	return got, step(`,
+	return got, a.uploadStep(ctx, id, `,
 		complete AS (UPDATE @archives SET digest = $3, size = $4::bigint, expires = now()
 			WHERE id = $2 AND $4 = (SELECT coalesce(sum(length(data)), 0) FROM @chunks WHERE archive = $2) RETURNING id),
 		replaced AS (UPDATE @archives SET digest = NULL WHERE fleet = $1 AND digest = $3 AND id <> $2 AND EXISTS (TABLE complete))
 		SELECT EXISTS (TABLE complete) FROM here`, string(got), size)
+}
+
+// uploadContent copies r to the chunks of the upload id, and returns the digest and size of the content. Each statement
+// carries a batch of chunks, whose size adapts to the speed of the database.
+func (a archives) uploadContent(ctx context.Context, id string, r io.Reader) (archive.Digest, int64, error) {
+	hash := sha256.New()
+	buffer := make([]byte, maxBatch*chunkSize)
+	var size int64
+	batch := int64(1) // in chunks
+	for {
+		data, err := fill(ctx, r, buffer[:batch*chunkSize])
+		if err != nil {
+			return "", 0, err
+		}
+		hash.Write(data)
+		ended := int64(len(data)) < batch*chunkSize
+
+		// This takes one statement, unless that fails and the data are sent again in smaller parts.
+		for len(data) > 0 {
+			part := data[:min(int64(len(data)), batch*chunkSize)]
+			began := time.Now()
+			err := a.addChunks(ctx, id, size/chunkSize, part)
+			if err != nil && len(part) > chunkSize {
+				batch = 1 // the link may have become too slow for a batch
+				continue
+			}
+			if err != nil {
+				return "", 0, err
+			}
+
+			data = data[len(part):]
+			size += int64(len(part))
+			batch = nextBatch(batch, time.Since(began))
+		}
+
+		if ended {
+			return archive.Digest(fmt.Sprintf("sha256:%x", hash.Sum(nil))), size, nil
+		}
+	}
+}
+
+// addChunks stores data as chunks of the upload id, numbered from first, and postpones the upload's expiry.
+func (a archives) addChunks(ctx context.Context, id string, first int64, data []byte) error {
+	return a.uploadStep(ctx, id, `,
+				upload AS (UPDATE @archives SET expires = `+uploadExpires+` WHERE id = $2 RETURNING id),
+				added AS (INSERT INTO @chunks (archive, n, data)
+					SELECT id, $3::bigint + at / $5::integer, substring($4::bytea FROM at + 1 FOR $5)
+					FROM upload, generate_series(0, length($4::bytea) - 1, $5::integer) at ON CONFLICT DO NOTHING)
+				SELECT EXISTS (TABLE upload) FROM here`, first, data, int64(chunkSize))
+}
+
+// uploadStep runs one statement of the upload id, which is passed as $2. The statement must yield false if the
+// database no longer has the whole upload.
+func (a archives) uploadStep(ctx context.Context, id, text string, args ...any) error {
+	var ok bool
+	err := a.db.run(ctx, a.db.work, &statement{text: text, args: append([]any{id}, args...), into: []any{&ok}})
+	if err == nil && !ok {
+		return errAbandoned
+	}
+	return err
 }
 
 // fill reads until buffer is full or r has ended. Unlike io.ReadFull, it distinguishes the end of r from an
@@ -112,9 +140,11 @@ func fill(ctx context.Context, r io.Reader, buffer []byte) ([]byte, error) {
 	filled := 0
 	for filled < len(buffer) && ctx.Err() == nil {
 		n, err := r.Read(buffer[filled:])
-		if filled += n; err == io.EOF {
+		filled += n
+		if err == io.EOF {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -169,6 +199,7 @@ func (a archives) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 			yield(archive.Info{}, fmt.Errorf("sqlcluster: list the archives: %w", err))
 			return
 		}
+
 		for d, size := range sizes {
 			if !yield(archive.Info{Digest: d, Size: size}, nil) {
 				return

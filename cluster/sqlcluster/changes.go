@@ -82,14 +82,20 @@ func (h *history) advance(at point, keys []string) {
 func (h *history) position() string { return h.epoch + "." + strconv.FormatInt(h.at.Rev, 10) }
 
 // after returns the keys that have changed after position, a token from an earlier Wait. known is false if the cached
-// changes cannot answer that: the token is from another process or from before a gap (another epoch), or is too old
-// (below h.floor).
+// changes cannot answer that.
 func (h *history) after(position string) (keys []string, known bool) {
 	epoch, number, _ := strings.Cut(position, ".")
 	rev, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || h.epoch == "" || epoch != h.epoch || rev < h.floor || rev > h.at.Rev {
+	if err != nil {
 		return nil, false
 	}
+	if h.epoch == "" || epoch != h.epoch {
+		return nil, false // the token is from another process, or from before a gap
+	}
+	if rev < h.floor || rev > h.at.Rev {
+		return nil, false // the cached changes do not cover that revision
+	}
+
 	for _, c := range slices.Backward(h.changes) {
 		if c.rev <= rev {
 			break

@@ -39,9 +39,12 @@ type lane struct {
 // at a time, so that other work cannot delay heartbeats. Invalid arguments are reported by every statement.
 func newDatabase(db *sql.DB, c Config) *database {
 	d := &database{
-		pool: newPool(db), fleet: c.Name, schema: c.Schema, invalid: c.check(),
-		beats: lane{make(chan struct{}, 1), 5 * time.Second},
-		work:  lane{make(chan struct{}, 1), 15 * time.Second},
+		pool:    newPool(db),
+		fleet:   c.Name,
+		schema:  c.Schema,
+		invalid: c.check(),
+		beats:   lane{taken: make(chan struct{}, 1), limit: 5 * time.Second},
+		work:    lane{taken: make(chan struct{}, 1), limit: 15 * time.Second},
 	}
 	if db == nil {
 		d.invalid = fmt.Errorf("New was given a nil *sql.DB: %w", fs.ErrInvalid)
@@ -75,107 +78,150 @@ const withHere = `WITH here AS (
 // run executes the SQL statement s, within the time limit of l. A lane such as l is a queue that runs one statement at
 // a time, and so uses at most one connection.
 //
-// If ctx is done, run returns but s continues, because drivers cancel a statement by discarding its connection. run
-// also returns on time if the driver misses the deadline, as lib/pq does when packets are dropped. The lane stays
-// occupied until the driver returns.
+// run returns as soon as ctx is done or the limit expires, but s may continue. The lane stays occupied until the driver
+// returns.
 func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	if err := errors.Join(d.invalid, context.Cause(ctx)); err != nil {
 		return err
 	}
+
+	// Drivers cancel a statement by discarding its connection, so ctx does not cancel s.
 	limit, cancel := wait.Within(context.WithoutCancel(ctx), l.limit)
-	late := func() error {
-		return cmp.Or(d.pool.exhausted(context.Cause(limit)), fmt.Errorf("PostgreSQL: %w", context.Cause(limit)))
-	}
-	abandoned := func() error {
-		if errors.Is(ctx.Err(), context.Canceled) {
-			return context.Cause(ctx)
-		}
-		return cmp.Or(d.pool.exhausted(context.Cause(ctx)), context.Cause(ctx))
-	}
+
+	// Wait for the lane.
 	select {
 	case l.taken <- struct{}{}:
 	case <-limit.Done():
 		cancel()
-		return late()
+		return d.limitError(limit)
 	case <-ctx.Done():
 		cancel()
-		return abandoned()
+		return d.callerError(ctx)
 	}
+
+	// Run s in the background, to return on time even if the driver misses the deadline, as lib/pq does when packets
+	// are dropped.
 	done := make(chan error, 1)
 	go func() {
 		defer cancel()
 		err := d.runWithRetries(limit, s)
 		if err != nil && limit.Err() != nil {
-			err = late()
+			err = d.limitError(limit)
 		}
 		<-l.taken
 		done <- err
 	}()
+
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return abandoned()
+		return d.callerError(ctx)
 	case <-limit.Done():
 		if errors.Is(limit.Err(), context.Canceled) {
-			return <-done
+			return <-done // not a timeout: the goroutine has finished
 		}
-		return late()
+		return d.limitError(limit)
 	}
+}
+
+// limitError returns the error for a statement that has exceeded limit, the time limit of its lane.
+func (d *database) limitError(limit context.Context) error {
+	if err := d.pool.exhausted(context.Cause(limit)); err != nil {
+		return err
+	}
+	return fmt.Errorf("PostgreSQL: %w", context.Cause(limit))
+}
+
+// callerError returns the error for a statement whose caller's ctx is done. Only a timeout is blamed on the pool.
+func (d *database) callerError(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return context.Cause(ctx)
+	}
+	if err := d.pool.exhausted(context.Cause(ctx)); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
 }
 
 // runWithRetries executes s, and retries after transient failures. It checks or creates the tables only after a failure
 // that they could explain, so startup costs nothing extra if they exist.
 func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	// Each connection that was idle or kept while the server restarted or failed over fails once.
-	spare := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
-	// suspect is set once an error suggests that tables or rows are missing.
-	suspect := false
+	reconnectsLeft := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
+	const maxSchemaChecks = 5
 	schemaChecks := 0
 	for try := 0; ; try++ {
 		conn, err := d.pool.get(ctx)
 		if err != nil {
 			return err
 		}
-		running, cancel := d.pool.extend(ctx)
-		if suspect {
-			err = d.prepare(running, conn)
-		}
-		if err == nil {
-			err = d.query(running, conn, s)
-		}
-		code := sqlState(err)
-		notPrimary := errors.Is(err, errStandby) || code == readOnly
-		if notPrimary { // after a failover the pool may hold connections to the former primary
-			endSession(running, conn)
-		} else if err == nil {
-			// The fleet exists, so from now on missing tables mean data loss, and must not be recreated.
-			d.expected.Store(true)
-		}
-		answered := err == nil || code != "" || errors.Is(err, sql.ErrNoRows)
-		d.pool.put(conn, answered && !notPrimary && !isBroken(err) && running.Err() == nil)
-		cancel()
-		switch {
-		case err == nil || ctx.Err() != nil:
+		checkSchema := schemaChecks > 0
+		err = d.attempt(ctx, conn, s, checkSchema)
+		if err == nil || ctx.Err() != nil {
 			return err
+		}
+
+		code := sqlState(err)
+		// An access error, such as a missing privilege, is final once the tables have been checked.
+		uncheckedAccessError := !checkSchema && strings.HasPrefix(code, accessClass)
+		switch {
 		case code == serializationFailure || code == deadlock:
-			if wait.For(ctx, jitter(backoff.Delay(try, time.Millisecond, 64*time.Millisecond))) != nil {
+			delay := jitter(backoff.Delay(try, time.Millisecond, 64*time.Millisecond))
+			if wait.For(ctx, delay) != nil {
 				return err
 			}
-		case errors.Is(err, sql.ErrNoRows) || errors.Is(err, errRaced) || code == noTable || code == noSchema,
-			!suspect && strings.HasPrefix(code, accessClass):
-			if suspect, schemaChecks = true, schemaChecks+1; schemaChecks > 5 {
-				return fmt.Errorf("the tables in schema %s keep changing, or hide their rows from the role: %w", quote(d.schema), err)
+
+		case suggestsMissingTables(err) || uncheckedAccessError:
+			schemaChecks++
+			if schemaChecks > maxSchemaChecks {
+				return fmt.Errorf("the tables in schema %s keep changing, or hide their rows from the role: %w",
+					quote(d.schema), err)
 			}
-		case notPrimary || isBroken(err):
-			s.repeated = s.repeated || !notPrimary
-			if spare--; spare < 0 {
+
+		case isNotPrimary(err) || isBroken(err):
+			if !isNotPrimary(err) {
+				s.repeated = true // the statement may have taken effect before the connection broke
+			}
+			reconnectsLeft--
+			if reconnectsLeft < 0 {
 				return d.explain(err)
 			}
+
 		default:
 			return d.explain(err)
 		}
 	}
+}
+
+// attempt runs s once on conn, and releases conn. If checkSchema is set, it first checks or creates the tables.
+func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement, checkSchema bool) error {
+	running, cancel := d.pool.extend(ctx)
+	defer cancel()
+
+	var err error
+	if checkSchema {
+		err = d.prepare(running, conn)
+	}
+	if err == nil {
+		err = d.query(running, conn, s)
+	}
+
+	var usable bool // whether the pool may keep conn
+	switch {
+	case err == nil:
+		// The fleet exists, so from now on missing tables mean data loss, and must not be recreated.
+		d.expected.Store(true)
+		usable = true
+	case isNotPrimary(err):
+		// After a failover the pool may hold connections to the former primary.
+		endSession(running, conn)
+	default:
+		serverAnswered := sqlState(err) != "" || errors.Is(err, sql.ErrNoRows)
+		usable = serverAnswered && !isBroken(err)
+	}
+	d.pool.put(conn, usable && running.Err() == nil)
+	return err
 }
 
 // query runs s once on conn, and scans its result. It prepends the WITH clause that all statements share, and passes

@@ -1,6 +1,7 @@
 package sqlcluster
 
 import (
+	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"fmt"
@@ -62,9 +63,28 @@ func sqlState(err error) string {
 
 // isBroken reports whether err means that the connection was lost.
 func isBroken(err error) bool {
+	if errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return true
+	}
 	var network *net.OpError
-	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.As(err, &network) || strings.HasPrefix(sqlState(err), shutdownClass)
+	if errors.As(err, &network) {
+		return true
+	}
+	return strings.HasPrefix(sqlState(err), shutdownClass)
+}
+
+// isNotPrimary reports whether err means that the session is read-only or leads to a standby.
+func isNotPrimary(err error) bool {
+	return errors.Is(err, errStandby) || sqlState(err) == readOnly
+}
+
+// suggestsMissingTables reports whether err may mean that the tables or the fleet's rows do not exist yet.
+func suggestsMissingTables(err error) bool {
+	if errors.Is(err, sql.ErrNoRows) || errors.Is(err, errRaced) {
+		return true
+	}
+	code := sqlState(err)
+	return code == noTable || code == noSchema
 }
 
 // explain adds advice for the operator to known errors, and returns others unchanged.

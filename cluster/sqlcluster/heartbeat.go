@@ -28,37 +28,44 @@ type pollResult struct {
 }
 
 // round polls the database once, and then does what the result requires of the local member m: joining the fleet,
-// handling missed heartbeats of others (n.Duty) or, as the leader, deleting obsolete archives. m may be nil. In an idle
+// handling missed heartbeats of others or, as the leader, deleting obsolete archives. m may be nil. In an idle
 // fleet, a round is one statement.
 func (p *poller) round(m *membership) error {
 	ctx := context.Background() // a round serves many callers, and each statement has its own deadline
-	for range 10 {
+	const maxJoinAttempts = 10
+	for range maxJoinAttempts {
 		if !m.isLive() {
-			_, err := p.poll(ctx, nil)
+			_, err := p.poll(ctx, nil) // without a heartbeat
 			return err
 		}
-		n, err := p.poll(ctx, m)
-		switch {
-		case err != nil:
+		result, err := p.poll(ctx, m)
+		if err != nil {
 			return err
-		case !m.entered || n.Healthy == nil || !*n.Healthy:
-			// Use m.ctx, so that a stopped member does not join. n.Leaves guards against a Leave since the poll.
-			if err := m.enter(m.ctx, n.Leaves, p.promised); err != nil && m.isLive() {
+		}
+
+		// Join if m is new, was evicted or was marked as unhealthy. The next poll shows whether that has worked.
+		listedHealthy := result.Healthy != nil && *result.Healthy
+		if !m.entered || !listedHealthy {
+			// Use m.ctx, so that a stopped member does not join. result.Leaves guards against a Leave since the poll.
+			if err := m.enter(m.ctx, result.Leaves, p.promised); err != nil && m.isLive() {
 				return err
 			}
-		case n.Duty:
-			// The heartbeat itself has succeeded. If reaping fails, the next poll sets Duty again.
-			if m.reapMembers(m.ctx) == nil {
-				_, err = p.poll(ctx, m)
-			}
-			return err
-		default:
-			if n.Leader == m.id && time.Since(m.swept) > sweepEvery*p.promised {
-				m.swept = time.Now()
-				go archives{m.Fleet}.sweep(m.ctx)
-			}
-			return nil
+			continue
 		}
+
+		if result.Duty {
+			if m.reapMembers(m.ctx) != nil {
+				return nil // the heartbeat itself has succeeded, and the next poll sets Duty again
+			}
+			_, err := p.poll(ctx, m)
+			return err
+		}
+
+		if result.Leader == m.id && time.Since(m.swept) > sweepEvery*p.promised {
+			m.swept = time.Now()
+			go archives{m.Fleet}.sweep(m.ctx)
+		}
+		return nil
 	}
 	return errors.New("could not join yet, since other members keep leaving")
 }
@@ -70,10 +77,12 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	if m != nil {
 		id = m.id
 	}
+
 	// Only this goroutine writes these fields, so it reads them without the lock.
 	record := p.history.at
 	members := p.view.at
 	promise := interval(p.config.Heartbeat, len(p.view.healthy))
+
 	var answer []byte
 	err := p.db.run(ctx, p.db.beats, &statement{
 		// The column since marks the start of uninterrupted heartbeats. A gap of more than two intervals resets it, and
@@ -106,28 +115,38 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	if err != nil {
 		return pollResult{}, err
 	}
-	var n pollResult
-	if err := json.Unmarshal(answer, &n); err != nil {
+
+	var result pollResult
+	if err := json.Unmarshal(answer, &result); err != nil {
 		return pollResult{}, fmt.Errorf("read the answer to a heartbeat: %w", err)
 	}
-	evicted := m != nil && m.entered && n.Healthy == nil
+	p.cache(result, m, promise)
+	return result, nil
+}
 
+// cache stores the result of a poll for Wait and Members. m is the member whose heartbeat the poll has sent, or nil,
+// and promise is the interval that it has announced.
+func (p *poller) cache(result pollResult, m *membership, promise time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.promised = promise
-	// Eviction deletes a member's keys without logging them. After a failover, the server may lack a commit that only a
-	// Load has seen.
-	if n.Keys == nil || evicted || n.Started != p.started {
-		p.history.restart(n.Record)
+
+	// Eviction deletes a member's keys without logging them.
+	evicted := m != nil && m.entered && result.Healthy == nil
+	// After a failover, the server may lack a commit that only a Load has seen.
+	serverChanged := result.Started != p.started
+	if result.Keys == nil || evicted || serverChanged {
+		p.history.restart(result.Record)
 	} else {
-		p.history.advance(n.Record, n.Keys)
+		p.history.advance(result.Record, result.Keys)
 	}
-	p.started = n.Started
-	if m != nil && n.Leader == id && p.view.leader != id {
-		p.active = time.Now()
+	p.started = result.Started
+
+	becameLeader := m != nil && result.Leader == m.id && p.view.leader != m.id
+	if becameLeader {
+		p.active = time.Now() // speeds up the next polls
 	}
-	p.view.update(n)
-	return n, nil
+	p.view.update(result)
 }
 
 // update applies the membership changes from a poll to v.

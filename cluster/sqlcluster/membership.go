@@ -82,6 +82,7 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 	p := m.poller
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for round := m.firstRound; ; round = p.ended + 1 {
 		if err := m.check(ctx); err != nil {
 			return nil, err
@@ -94,6 +95,7 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 			break
 		}
 	}
+
 	members := make([]cluster.Member, 0, len(p.view.healthy))
 	for id, healthy := range p.view.healthy {
 		members = append(members, cluster.Member{ID: id, Voter: true, Leader: id == p.view.leader, Healthy: healthy})

@@ -88,7 +88,9 @@ func (p *poller) loop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.waiters > 0 || p.member.isLive() {
-		due := time.Until(p.last.Add(pollDelay(p.last.Sub(p.active), p.promised)))
+		// Sleep until the next poll is due. The state may change meanwhile, so check it again afterwards.
+		idle := p.last.Sub(p.active)
+		due := time.Until(p.last.Add(pollDelay(idle, p.promised)))
 		if due > 0 && !p.urgent {
 			p.mu.Unlock()
 			select {
@@ -98,13 +100,17 @@ func (p *poller) loop() {
 			p.mu.Lock()
 			continue
 		}
+
+		// Run a round without holding the lock.
 		p.begun++
 		p.urgent = false
 		p.last = time.Now()
-		m := p.member
+		member := p.member
 		p.mu.Unlock()
-		err := p.round(m)
+		err := p.round(member)
 		p.mu.Lock()
+
+		// Wake the callers that wait for it.
 		p.ended = p.begun
 		p.err = err
 		close(p.roundEnd)
@@ -151,7 +157,9 @@ func (p *poller) await(ctx context.Context, round int) error {
 	if err := errors.Join(p.db.invalid, context.Cause(ctx)); err != nil {
 		return err
 	}
+
 	for p.ended < round {
+		// The goroutine keeps polling as long as there are waiters.
 		p.waiters++
 		p.startOrWake()
 		end := p.roundEnd
@@ -162,6 +170,7 @@ func (p *poller) await(ctx context.Context, round int) error {
 		}
 		p.mu.Lock()
 		p.waiters--
+
 		if ctx.Err() != nil {
 			p.startOrWake() // lets the goroutine exit if this was the last waiter
 			return context.Cause(ctx)
@@ -173,7 +182,9 @@ func (p *poller) await(ctx context.Context, round int) error {
 // awaitFresh requests an immediate poll of the database, and waits for it. A poll that is already running does not
 // count, since its result may predate the call. The caller holds p.mu.
 func (p *poller) awaitFresh(ctx context.Context) error {
-	p.urgent = p.urgent || ctx.Err() == nil
+	if ctx.Err() == nil {
+		p.urgent = true
+	}
 	return p.await(ctx, p.begun+1)
 }
 

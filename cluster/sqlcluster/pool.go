@@ -64,12 +64,18 @@ func (p *pool) setMember(member bool) {
 	}
 }
 
-// keeps reports whether to reserve a connection between statements, so that heartbeats need not wait for one. A fleet
-// member does so if the application's pool is limited but can spare one, or is unlimited but connecting has been slow.
-// The caller holds p.mu.
+// keeps reports whether to reserve a connection between statements, so that heartbeats need not wait for one. The
+// caller holds p.mu.
 func (p *pool) keeps() bool {
-	most := p.db.Stats().MaxOpenConnections
-	return p.member && (most >= minPoolToKeep || most == 0 && p.slow)
+	if !p.member {
+		return false
+	}
+	maxOpen := p.db.Stats().MaxOpenConnections
+	if maxOpen == 0 {
+		// An unlimited pool always provides a connection, but opening it may be slow.
+		return p.slow
+	}
+	return maxOpen >= minPoolToKeep // a smaller pool cannot spare one
 }
 
 // full reports whether a request for a connection would have to wait.
@@ -98,6 +104,7 @@ func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 		conn.Close()
 	default:
 	}
+
 	// If the *sql.DB has capacity, give it dialTime before competing for the reserved connection.
 	var delay time.Duration
 	if !p.full() {
@@ -105,7 +112,8 @@ func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 		p.busy.Add(1)
 		defer p.busy.Add(-1)
 	}
-	if conn, err = p.await(ctx, delay); err == nil {
+	conn, err = p.await(ctx, delay)
+	if err == nil {
 		p.busy.Add(1)
 	}
 	return conn, err
@@ -124,6 +132,7 @@ func (p *pool) renew(ctx context.Context, kept *sql.Conn) *sql.Conn {
 	if !due {
 		return kept
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	conn, err := p.db.Conn(ctx)
@@ -138,24 +147,29 @@ func (p *pool) renew(ctx context.Context, kept *sql.Conn) *sql.Conn {
 // when another statement releases it.
 func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
+
+	// Whichever side gets a connection first cancels the other.
 	var kept *sql.Conn
-	var other sync.WaitGroup
-	other.Go(func() {
-		if wait.For(ctx, delay) == nil {
-			select {
-			case kept = <-p.kept:
-				cancel()
-			case <-ctx.Done():
-			}
+	var waitingForKept sync.WaitGroup
+	waitingForKept.Go(func() {
+		if wait.For(ctx, delay) != nil {
+			return
+		}
+		select {
+		case kept = <-p.kept:
+			cancel()
+		case <-ctx.Done():
 		}
 	})
 	conn, err := p.dial(ctx)
 	cancel()
-	if other.Wait(); kept == nil {
+	waitingForKept.Wait()
+
+	if kept == nil {
 		return conn, err
 	}
 	if err == nil {
-		conn.Close()
+		conn.Close() // both sides got one
 	}
 	return kept, nil
 }
@@ -163,44 +177,57 @@ func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error
 // dial is db.Conn, except that an attempt to open a connection continues after ctx is done. A later statement gets the
 // result. Each statement still makes its own attempt, which may succeed while an earlier one hangs.
 func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
-	if p.db.Stats().Idle > 0 || p.full() { // a driver that pings an idle connection to a dead host has to be stopped
+	if p.db.Stats().Idle > 0 || p.full() {
+		// No new connection is opened now. A driver that pings an idle connection to a dead host has to be stopped.
 		return p.db.Conn(ctx)
 	}
-	var conn *sql.Conn
+
 	attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxDialTime)
-	done := make(chan error, 1)
+	done := make(chan dialResult, 1)
 	go func() {
 		defer cancel()
-		var err error
-		conn, err = p.db.Conn(attempt)
-		done <- err
+		conn, err := p.db.Conn(attempt)
+		done <- dialResult{conn: conn, err: err}
 	}()
 	select {
-	case err := <-done:
-		return conn, err
+	case result := <-done:
+		return result.conn, result.err
 	case <-ctx.Done():
 	}
+
+	// The statement has given up. Let the attempt continue, unless too many already do.
 	select {
-	// p.late limits how many attempts may continue in the background.
 	case p.late <- struct{}{}:
+		p.busy.Add(1)
+		go p.finishLateDial(done)
+		return nil, ctx.Err()
 	default:
 		cancel()
-		err := <-done
-		return conn, err
+		result := <-done
+		return result.conn, result.err
 	}
-	p.busy.Add(1)
-	go func() {
-		defer func() { <-p.late }()
-		if <-done != nil {
-			p.busy.Add(-1)
-			return
-		}
-		p.mu.Lock()
-		p.slow = true
-		p.mu.Unlock()
-		p.put(conn, true)
-	}()
-	return nil, ctx.Err()
+}
+
+// A dialResult is the outcome of an attempt to open a connection.
+type dialResult struct {
+	conn *sql.Conn
+	err  error
+}
+
+// finishLateDial waits for an attempt that has outlived its statement, and leaves the connection to a later one. The
+// caller has counted the attempt in p.late and p.busy.
+func (p *pool) finishLateDial(done <-chan dialResult) {
+	defer func() { <-p.late }()
+	result := <-done
+	if result.err != nil {
+		p.busy.Add(-1)
+		return
+	}
+
+	p.mu.Lock()
+	p.slow = true
+	p.mu.Unlock()
+	p.put(result.conn, true)
 }
 
 // endSession closes a read-only session. Closing conn is not enough: a pool behind the *sql.DB, such as pgxpool or
@@ -239,15 +266,20 @@ func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc)
 		defer p.mu.Unlock()
 		return p.keeps() && len(p.kept) == 0 && p.full()
 	}
+
 	stop := context.AfterFunc(ctx, func() {
 		defer cancel()
-		for end := time.Now().Add(maxOverrun); irreplaceable() && time.Now().Before(end); {
+		deadline := time.Now().Add(maxOverrun)
+		for irreplaceable() && time.Now().Before(deadline) {
 			if wait.For(extended, 100*time.Millisecond) != nil {
 				return
 			}
 		}
 	})
-	return extended, func() { stop(); cancel() }
+	return extended, func() {
+		stop()
+		cancel()
+	}
 }
 
 // exhausted diagnoses the timeout cause. If the application holds every database connection and this package has none,

@@ -56,11 +56,13 @@ func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 // acquire waits for one of the slots that limit concurrent archive downloads from the database, and leases it. The
 // first call also selects the stored copy of the archive.
 func (r *reader) acquire() error {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
+		// Find the stored copy, and try to take a slot that is free, has expired, or already belongs to r.
 		var (
-			id   string
-			size int64
-			got  bool
+			id      string
+			size    int64
+			gotSlot bool
 		)
 		err := r.db.run(r.ctx, r.db.work, &statement{
 			text: `,
@@ -72,20 +74,23 @@ func (r *reader) acquire() error {
 				ON CONFLICT (fleet, slot) DO UPDATE SET holder = excluded.holder, archive = excluded.archive, expires = excluded.expires
 				WHERE r.expires <= now() OR r.holder = $4 RETURNING slot)
 			SELECT coalesce(id, ''), coalesce(size, 0), EXISTS (TABLE taken) FROM here LEFT JOIN copy ON true`,
-			args: []any{string(r.digest), r.id, r.holder, int64(r.config.Readers)}, into: []any{&id, &size, &got},
+			args: []any{string(r.digest), r.id, r.holder, int64(r.config.Readers)},
+			into: []any{&id, &size, &gotSlot},
 		})
 		switch {
 		case err != nil:
 			return err
 		case id == "":
 			return fs.ErrNotExist
-		case got:
+		case gotSlot:
 			r.id = id
 			r.size = size
 			return nil
 		}
-		// Back off to about the heartbeat interval.
-		if err := wait.For(r.ctx, jitter(2*pollDelay(time.Since(began), r.poller.interval()))); err != nil {
+
+		// All slots are taken. Back off to about the heartbeat interval.
+		delay := jitter(2 * pollDelay(time.Since(began), r.poller.interval()))
+		if err := wait.For(r.ctx, delay); err != nil {
 			return fmt.Errorf("wait for one of %d other readers to finish: %w", r.config.Readers, err)
 		}
 	}
@@ -94,50 +99,72 @@ func (r *reader) acquire() error {
 // fetch loads the next chunks of the archive into r.data, beginning with the one that holds r.offset. It also renews
 // the lease on r's download slot when that is due, and waits for a new slot if the lease was lost.
 func (r *reader) fetch() error {
-	n := r.offset / chunkSize
+	first := r.offset / chunkSize
+	start := first * chunkSize
 	for {
 		began := time.Now()
-		batch := r.batch
-		held := false
-		data := r.data
-		r.data = nil // the statement reuses that buffer, and may outlive an error
-		// One row for each chunk: to concatenate them would cost the database more than to read and send them.
-		err := r.db.run(r.ctx, r.db.work, &statement{
-			text: `,
-			lease AS (SELECT archive FROM @readers WHERE fleet = $1 AND holder = $2),
-			renewed AS (UPDATE @readers SET expires = ` + leaseExpires + `
-				WHERE fleet = $1 AND holder = $2 AND ` + leaseDue + `)
-			SELECT EXISTS (TABLE lease), data FROM here LEFT JOIN @chunks
-				ON archive = (TABLE lease LIMIT 1) AND n >= $3::bigint AND n < $4::bigint ORDER BY n`,
-			args: []any{r.holder, n, n + batch},
-			rows: func(rows *sql.Rows) (err error) {
-				data = slices.Grow(data[:0], int(batch*chunkSize))
-				for more := true; more && err == nil; more = rows.Next() {
-					var chunk sql.RawBytes
-					err = rows.Scan(&held, &chunk)
-					data = append(data, chunk...)
-				}
-				return err
-			},
-		})
-		if err != nil && batch > 1 { // the link may have become too slow for a batch
-			r.batch = 1
+		data, holdsSlot, err := r.queryChunks(first, r.batch)
+		if err != nil && r.batch > 1 {
+			r.batch = 1 // the link may have become too slow for a batch
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		if want := min(batch*chunkSize, r.size-n*chunkSize); held && int64(len(data)) != want {
-			return fmt.Errorf("the chunks from %d on have %d bytes, want %d: %w", n, len(data), want, archive.ErrDigest)
+		if !holdsSlot {
+			if err := r.acquire(); err != nil {
+				return err
+			}
+			continue
 		}
-		if held {
-			r.data, r.dataAt, r.batch = data, n*chunkSize, nextBatch(batch, time.Since(began))
-			return nil
+
+		want := min(r.batch*chunkSize, r.size-start)
+		if int64(len(data)) != want {
+			return fmt.Errorf("the chunks from %d on have %d bytes, want %d: %w",
+				first, len(data), want, archive.ErrDigest)
 		}
-		if err := r.acquire(); err != nil {
-			return err
+		r.data = data
+		r.dataAt = start
+		r.batch = nextBatch(r.batch, time.Since(began))
+		return nil
+	}
+}
+
+// queryChunks reads up to count chunks, beginning with the one numbered first, and reports whether r still holds its
+// download slot. It renews the lease if that is due, and discards r.data.
+func (r *reader) queryChunks(first, count int64) ([]byte, bool, error) {
+	data := r.data
+	r.data = nil // the statement reuses that buffer, and may outlive an error
+	holdsSlot := false
+	scanChunks := func(rows *sql.Rows) error {
+		data = slices.Grow(data[:0], int(count*chunkSize))
+		for { // rows is already at its first row
+			var chunk sql.RawBytes
+			if err := rows.Scan(&holdsSlot, &chunk); err != nil {
+				return err
+			}
+			data = append(data, chunk...)
+			if !rows.Next() {
+				return nil
+			}
 		}
 	}
+
+	// One row for each chunk: to concatenate them would cost the database more than to read and send them.
+	err := r.db.run(r.ctx, r.db.work, &statement{
+		text: `,
+			lease AS (SELECT archive FROM @readers WHERE fleet = $1 AND holder = $2),
+			renewed AS (UPDATE @readers SET expires = ` + leaseExpires + `
+				WHERE fleet = $1 AND holder = $2 AND ` + leaseDue + `)
+			SELECT EXISTS (TABLE lease), data FROM here LEFT JOIN @chunks
+				ON archive = (TABLE lease LIMIT 1) AND n >= $3::bigint AND n < $4::bigint ORDER BY n`,
+		args: []any{r.holder, first, first + count},
+		rows: scanChunks,
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	return data, holdsSlot, nil
 }
 
 type readerFunc func([]byte) (int, error)

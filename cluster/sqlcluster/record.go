@@ -39,11 +39,12 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, val
 	if old != "" && tracking.Check(string(old), nil) != nil {
 		old = "foreign" // this store never issued it, and PostgreSQL may reject it as text
 	}
-	var rev string
+
+	var rev string // the key's revision after the statement, whichever swap wrote it
 	tag := newTag()
 	// The lock on the counter is held until the commit, so revisions become visible in order. The first comparison lets
 	// most conflicts fail without taking that lock. The decisive comparison is on the row itself.
-	s := &statement{
+	swap := &statement{
 		text: `,
 		found AS (SELECT coalesce((SELECT revision FROM @record WHERE fleet = $1 AND key = $2), '') AS revision FROM here),
 		head AS (UPDATE @heads SET rev = rev + 1, tag = $4 WHERE fleet = $1 AND $3::text = (TABLE found) RETURNING rev, tag),
@@ -52,20 +53,23 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, val
 		added AS (INSERT INTO @record (fleet, key, revision, value) SELECT $1, $2, rev || '-' || tag, $5 FROM head WHERE $3 = ''
 			ON CONFLICT DO NOTHING RETURNING revision)` + logChange("record", "ARRAY[$2]") + `
 		SELECT coalesce((TABLE replaced), (TABLE added), (TABLE found)) FROM here`,
-		args: []any{key, string(old), tag, append([]byte{}, value...)}, into: []any{&rev},
+		args: []any{key, string(old), tag, append([]byte{}, value...)},
+		into: []any{&rev},
 	}
-	err := r.db.run(ctx, r.db.work, s)
-	switch {
-	case err != nil:
-	case strings.HasSuffix(rev, "-"+tag):
+	if err := r.db.run(ctx, r.db.work, swap); err != nil {
+		return "", fmt.Errorf("sqlcluster: swap %s: %w", key, err)
+	}
+
+	if strings.HasSuffix(rev, "-"+tag) {
 		r.poller.swapped()
 		return tracking.Revision(rev), nil
-	case s.repeated: // the value that is there now may have replaced this one
-		err = errors.New("the connection to the database broke, and it is not known whether the value was written")
-	default:
-		err = tracking.ErrConflict
 	}
-	return "", fmt.Errorf("sqlcluster: swap %s: %w", key, err)
+	if swap.repeated {
+		// The value that is there now may have replaced this one.
+		err := errors.New("the connection to the database broke, and it is not known whether the value was written")
+		return "", fmt.Errorf("sqlcluster: swap %s: %w", key, err)
+	}
+	return "", fmt.Errorf("sqlcluster: swap %s: %w", key, tracking.ErrConflict)
 }
 
 func (r record) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {

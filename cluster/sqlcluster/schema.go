@@ -49,7 +49,7 @@ const hasKeys = `(SELECT count(*) FROM pg_catalog.pg_constraint WHERE contype IN
 func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	var (
 		standby, hasSchema bool
-		present            string
+		present            string // the names of the existing tables, separated by spaces
 	)
 	err := conn.QueryRowContext(ctx, `SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = $1::text),
 		array_to_string(ARRAY(SELECT c.relname::text FROM pg_catalog.pg_class c, pg_catalog.pg_namespace n
@@ -61,13 +61,16 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	if standby {
 		return errStandby
 	}
-	has := func(t table) bool { return slices.Contains(strings.Fields(present), tablePrefix+t.name) }
-	if has(table{name: "version"}) {
+
+	// Change nothing in tables that are too new for this binary.
+	exists := func(t table) bool { return slices.Contains(strings.Fields(present), tablePrefix+t.name) }
+	if exists(table{name: "version"}) {
 		if err := d.checkVersion(ctx, conn); err != nil {
 			return err
 		}
 	}
-	if missing := slices.DeleteFunc(tables(), has); len(missing) > 0 {
+
+	if missing := slices.DeleteFunc(tables(), exists); len(missing) > 0 {
 		// Recreating the tables of a fleet that has existed would hide the loss of its data.
 		if d.expected.Load() {
 			return d.missingError("the table " + tablePrefix + missing[0].name + " is")
@@ -76,11 +79,18 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 			return err
 		}
 	}
-	if complete, err := d.checkContents(ctx, conn); complete || err != nil {
+
+	complete, err := d.checkContents(ctx, conn)
+	if err != nil || complete {
 		return err
 	}
+	return d.createRows(ctx, conn)
+}
+
+// createRows inserts the row with the schema version and the initial rows of the fleet, unless they exist.
+func (d *database) createRows(ctx context.Context, conn *sql.Conn) error {
 	// Without NOT EXISTS, ON CONFLICT would wait for a transaction that is changing the row.
-	_, err = conn.ExecContext(ctx, d.expand(`WITH
+	_, err := conn.ExecContext(ctx, d.expand(`WITH
 		v AS (INSERT INTO @version SELECT `+schemaVersion+`, `+schemaVersion+`
 			WHERE NOT EXISTS (SELECT FROM @version) ON CONFLICT DO NOTHING),
 		f AS (INSERT INTO @fleets (fleet, rev, tag, leader, leaves) SELECT $1::text, 0, $2::text, '', 0
@@ -103,15 +113,18 @@ func (d *database) checkContents(ctx context.Context, conn *sql.Conn) (complete 
 			AND EXISTS (SELECT FROM @fleets WHERE fleet = $1) AND EXISTS (SELECT FROM @heads WHERE fleet = $1)
 		FROM (SELECT typrelid AS tableoid FROM pg_catalog.pg_type WHERE oid = pg_typeof(NULL::@fleets)) f`),
 		d.fleet).Scan(&keys, &complete)
-	switch {
-	case err != nil:
-	case !keys:
-		err = fmt.Errorf("the tables in schema %s lack primary or foreign keys: wait until the restore of the "+
-			"database has finished, or repeat it", quote(d.schema))
-	case !complete && d.expected.Load():
-		err = d.missingError(fmt.Sprintf("the rows of the fleet %q are", d.fleet))
+	if err != nil {
+		return complete, err
 	}
-	return complete, err
+
+	if !keys {
+		return complete, fmt.Errorf("the tables in schema %s lack primary or foreign keys: "+
+			"wait until the restore of the database has finished, or repeat it", quote(d.schema))
+	}
+	if !complete && d.expected.Load() {
+		return false, d.missingError(fmt.Sprintf("the rows of the fleet %q are", d.fleet))
+	}
+	return complete, nil
 }
 
 // missingError returns the error for a table or rows that the database has lost. what begins the message, as in "the
@@ -140,17 +153,19 @@ func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
 // create creates the missing tables, and the schema if necessary. A script without arguments runs as one transaction.
 // If two processes race, one gets errRaced and checks the tables again.
 func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, missing []table) error {
+	schema := quote(d.schema)
 	script := ""
-	grant := "GRANT USAGE, CREATE ON SCHEMA " + quote(d.schema) + " TO <role>"
+	grant := "GRANT USAGE, CREATE ON SCHEMA " + schema + " TO <role>" // the advice if a privilege is missing
 	if !hasSchema {
-		script, grant = "CREATE SCHEMA "+quote(d.schema)+";\n", "GRANT CREATE ON DATABASE <database> TO <role>, or CREATE SCHEMA "+
-			quote(d.schema)+" AUTHORIZATION <role>"
+		script = "CREATE SCHEMA " + schema + ";\n"
+		grant = "GRANT CREATE ON DATABASE <database> TO <role>, or CREATE SCHEMA " + schema + " AUTHORIZATION <role>"
 	}
 	for _, t := range missing {
 		script += d.expand("CREATE TABLE @" + t.name + " " + t.definition + ";\n")
 	}
 	// If only some tables were dropped, invalidate the change log, so that all members reread the state.
 	script += d.expand(`DELETE FROM @changes; UPDATE @fleets SET tag = tag || '+'; UPDATE @heads SET tag = tag || '+'`)
+
 	_, err := conn.ExecContext(ctx, script)
 	switch sqlState(err) {
 	case duplicateKey, duplicateObject, duplicateSchema, duplicateTable:
