@@ -64,22 +64,25 @@ func SafeToStop(members []Member, id MemberID) error {
 	if !slices.ContainsFunc(members, func(m Member) bool { return m.ID == id }) {
 		return fmt.Errorf("cluster: stop %s: no such member: %w", id, fs.ErrNotExist)
 	}
-	e := &QuorumError{ID: id}
-	for _, m := range members {
-		switch {
-		case !m.Voter:
+
+	after := &QuorumError{ID: id, Quorum: Needed(members)}
+	for _, member := range members {
+		if !member.Voter {
 			continue
-		case m.ID == id:
-		case m.Healthy:
-			e.Left++
-		default:
-			e.Down = append(e.Down, m.ID)
 		}
-		e.Voters++
+		after.Voters++
+		if member.ID == id {
+			continue
+		}
+		if member.Healthy {
+			after.Left++
+		} else {
+			after.Down = append(after.Down, member.ID)
+		}
 	}
-	e.Quorum = Needed(members)
-	if e.Left < e.Quorum {
-		return e
+
+	if after.Left < after.Quorum {
+		return after
 	}
 	return nil
 }

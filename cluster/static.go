@@ -65,12 +65,14 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
 	}
+
 	if s.Probe == nil {
 		for i := range members {
 			members[i].Healthy = true
 		}
 		return members, nil
 	}
+
 	answered, err := s.probe(ctx, members)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
@@ -84,33 +86,39 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 func (s *Static) configured() ([]Member, error) {
 	members := append([]Member{s.Local}, s.Peers...)
 	stable.Sort(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	lead := -1
-	first := -1
+
+	var leader, firstVoter *Member
 	voters := 0
-	for i, m := range members {
-		members[i].Healthy, members[i].MinAvailable = false, s.MinAvailable
-		if m.Voter {
-			voters++
-		}
+	for i := range members {
+		member := &members[i]
 		switch {
-		case m.ID == "":
+		case member.ID == "":
 			return nil, fmt.Errorf("a member without an ID: %w", fs.ErrInvalid)
-		case i > 0 && m.ID == members[i-1].ID:
-			return nil, fmt.Errorf("two members called %s: %w", m.ID, fs.ErrInvalid)
-		case m.Leader && lead >= 0:
-			return nil, fmt.Errorf("both %s and %s are marked as leader: %w", members[lead].ID, m.ID, fs.ErrInvalid)
-		case m.Leader:
-			lead = i
+		case i > 0 && member.ID == members[i-1].ID:
+			return nil, fmt.Errorf("two members called %s: %w", member.ID, fs.ErrInvalid)
+		case member.Leader && leader != nil:
+			return nil, fmt.Errorf("both %s and %s are marked as leader: %w", leader.ID, member.ID, fs.ErrInvalid)
 		}
-		if first < 0 && m.Voter {
-			first = i
+
+		member.Healthy = false // until a probe shows otherwise
+		member.MinAvailable = s.MinAvailable
+		if member.Leader {
+			leader = member
+		}
+		if member.Voter {
+			voters++
+			if firstVoter == nil {
+				firstVoter = member
+			}
 		}
 	}
+
 	if s.MinAvailable < 0 || s.MinAvailable > Quorum(voters) {
-		return nil, fmt.Errorf("Static.MinAvailable is %d: of %d voters it is between 1 and %d, or 0 for a quorum: %w", s.MinAvailable, voters, Quorum(voters), fs.ErrInvalid)
+		return nil, fmt.Errorf("Static.MinAvailable is %d: of %d voters it is between 1 and %d, or 0 for a quorum: %w",
+			s.MinAvailable, voters, Quorum(voters), fs.ErrInvalid)
 	}
-	if lead < 0 && first >= 0 {
-		members[first].Leader = true
+	if leader == nil && firstVoter != nil {
+		firstVoter.Leader = true
 	}
 	return members, nil
 }
@@ -118,34 +126,37 @@ func (s *Static) configured() ([]Member, error) {
 // probe calls s.Probe concurrently for all members, and stores the results in members. It reports for each member
 // whether it responded.
 func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
-	limit, cancel := context.WithTimeout(ctx, probeTimeout)
+	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	type answer struct {
-		i   int
-		m   Member
-		err error
+		index  int
+		member Member
+		err    error
 	}
-	answers := make(chan answer, len(members))
+	answers := make(chan answer, len(members)) // buffered, so that a late probe does not block
 	asked := 0
-	for i, m := range members {
-		if Ignored(ctx, m.ID) {
+	for i, member := range members {
+		if Ignored(ctx, member.ID) {
 			continue
 		}
 		asked++
 		go func() {
-			m, err := s.Probe(limit, m)
-			answers <- answer{i, m, err}
+			probed, err := s.Probe(probeCtx, member)
+			answers <- answer{index: i, member: probed, err: err}
 		}()
 	}
+
 	answered := make([]bool, len(members))
 	for range asked {
 		select {
-		case a := <-answers:
-			if a.err == nil {
-				answered[a.i] = true
-				members[a.i].Healthy, members[a.i].Leader = a.m.Healthy, a.m.Leader
+		case got := <-answers:
+			if got.err == nil {
+				answered[got.index] = true
+				members[got.index].Healthy = got.member.Healthy
+				members[got.index].Leader = got.member.Leader
 			}
-		case <-limit.Done():
+		case <-probeCtx.Done():
 			// Members that have not responded by now stay unhealthy.
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
@@ -167,8 +178,11 @@ func resolveLeader(members []Member, answered []bool) {
 			claims++
 		}
 	}
+
+	conflict := claims > 1
 	for i := range members {
-		if claims > 1 || claims == 1 && !answered[i] {
+		overridden := claims == 1 && !answered[i]
+		if conflict || overridden {
 			members[i].Leader = false
 		}
 	}
@@ -189,14 +203,19 @@ func (s *Static) TransferLeadership(ctx context.Context, to MemberID) error {
 	if err != nil {
 		return err
 	}
-	led := false
-	for _, m := range members {
-		led = led || m.Leader
-		if m.Leader && m.ID == s.Local.ID {
-			return fmt.Errorf("cluster: transfer leadership of %s: its members are fixed by configuration: %w", m.ID, errors.ErrUnsupported)
+
+	hasLeader := false
+	for _, member := range members {
+		if !member.Leader {
+			continue
 		}
+		if member.ID == s.Local.ID {
+			return fmt.Errorf("cluster: transfer leadership of %s: its members are fixed by configuration: %w",
+				member.ID, errors.ErrUnsupported)
+		}
+		hasLeader = true
 	}
-	if !led {
+	if !hasLeader {
 		return fmt.Errorf("cluster: transfer leadership of %s: it is not known who leads now", s.Local.ID)
 	}
 	return nil
