@@ -109,21 +109,21 @@
 // DESIGN.md describes the architecture, and the module's root doc.go lists the packages. This package contains the
 // public types, the control loop of one member, and a file for each operator request:
 //
-//	started.go        Probe and Boot
-//	config.go         the settings; config_defaults.go validates them and applies the defaults
-//	orchestrator.go   the Orchestrator, and New
-//	wiring.go         how New creates the components of the engine
-//	loop.go           Run: observe, decide, and take one step
+//	boot.go            Probe and Boot
+//	config.go          the settings; config_defaults.go validates them and applies the defaults
+//	orchestrator.go    the Orchestrator, and New
+//	wiring.go          how New creates the components of the engine
+//	loop.go            Run: observe, decide, and take one step
 //	stage.go, start.go, pause.go, rollback.go, commit.go, unstage.go, check.go, plan.go, status.go
-//	                  the requests; Retry is in start.go, Resume in pause.go, History in record.go
-//	status_*.go       the status of each member, and the status during an outage (see outage.go)
-//	launch.go         code shared by Start, Retry and Rollback
-//	exclude.go        excluding a member from a run in progress
-//	feed.go           the settings of automatic updates
-//	installation.go   the name of the sender in notifications
-//	catchup.go        keeping an outdated binary off the data of its fleet
-//	fleet*.go         the Fleet interface, and its connection to the engine
-//	fetch_by_wave.go  staging and checks when members fetch the release wave by wave
-//	waves.go          the settings of waves, and their part of a plan
-//	peer.go           responses to other members
+//	                   the requests; Retry is in start.go, Resume in pause.go, History in record.go
+//	status_*.go        the status of each member, and the status during an outage (see quorum_loss.go)
+//	start_run.go       code shared by Start, Retry and Rollback
+//	forget_members.go  excluding a member from a run in progress
+//	feed.go            the settings of automatic updates
+//	installation.go    the name of the sender in notifications
+//	catchup.go         keeping an outdated binary off the data of its fleet
+//	fleet*.go          the Fleet interface, and its connection to the engine
+//	fetch_by_wave.go   staging and checks when members fetch the release wave by wave
+//	waves.go           the settings of waves, and their part of a plan
+//	peer.go            responses to other members
 package upgrade

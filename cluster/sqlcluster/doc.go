@@ -110,20 +110,20 @@
 //
 // # Files
 //
-//	fleet.go       Config and Fleet
-//	database.go    running a statement: the two connections, deadlines, retries
-//	pool.go        getting a connection, keeping one, and ending a read-only one
-//	errors.go      what the errors of the database mean, and what to do about them
-//	schema.go      creating and checking the tables
-//	changes.go     the log of changes, in the database and in memory
-//	record.go      Load and Swap
-//	poller.go      scheduling polls, and waiting for them
-//	heartbeat.go   the poll itself, and acting on its result
-//	membership.go  Join, Leave and the view of a member
-//	roster.go      the statements that change the membership
-//	archives.go    storing, listing and removing archives
-//	reader.go      reading them, and the limit on readers
-//	batch.go       how many chunks one statement carries
+//	fleet.go                Config and Fleet
+//	database.go             running a statement: the two connections, deadlines, retries
+//	reserved_connection.go  getting a connection, keeping one, and ending a read-only one
+//	errors.go               what the errors of the database mean, and what to do about them
+//	schema.go               creating and checking the tables
+//	changed_keys.go         the log of changes, in the database and in memory
+//	record.go               Load and Swap
+//	poller.go               scheduling polls, and waiting for them
+//	heartbeat.go            the poll itself, and acting on its result
+//	membership.go           Join, Leave and the view of a member
+//	join_evict_transfer.go  the statements that change the membership
+//	archives.go             storing, listing and removing archives
+//	archive_reader.go       reading them, and the limit on readers
+//	archive_batch.go        how many chunks one statement carries
 //
 // The tests that need a driver and a server are in pgtest, a module of its own.
 package sqlcluster

@@ -86,19 +86,19 @@
 //
 // # Files
 //
-//	meter.go        the Meter; start here
-//	pending.go      a request from its beginning to its result, and how it creates a route
-//	route.go        the counters of one route
-//	table.go        finding the route of a path
-//	names.go        the names of routes
-//	http.go         an HTTP request, with the wrappers of writer.go and body.go
-//	response.go     the result of an HTTP request
-//	unsent.go       bodies that stay in the buffers of net/http
-//	coding.go       bodies that do not decode
-//	rpc.go          the names, deadlines and statuses of RPCs
-//	inspection.go   sampling one response per route and second
-//	outline.go      what is kept of that response
-//	json.go         the scanner for JSON
-//	healthcheck.go  requests that are not traffic
-//	usage.go        resource usage
+//	meter.go                 the Meter; start here
+//	pending_requests.go      a request from its beginning to its result, and how it creates a route
+//	route_counts.go          the counters of one route
+//	route_table.go           finding the route of a path
+//	path_shapes.go           the names of routes
+//	http.go                  an HTTP request, with the wrappers of response_writer.go and request_body.go
+//	response_outcome.go      the result of an HTTP request
+//	unsent_bytes.go          bodies that stay in the buffers of net/http
+//	content_encoding.go      bodies that do not decode
+//	rpc.go                   the names, deadlines and statuses of RPCs
+//	content_inspection.go    sampling one response per route and second
+//	content_hashes.go        what is kept of that response
+//	json.go                  the scanner for JSON
+//	ignore_health_checks.go  requests that are not traffic
+//	resource_usage.go        resource usage
 package traffic

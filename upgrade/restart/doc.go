@@ -126,19 +126,20 @@
 //
 // # Source files
 //
-//   - Draining: sockets.go has Config and its defaults, and drain.go lets clients finish. longlived.go has the policy
-//     for clients that never do, and streams.go distinguishes streams from downloads. stop.go runs a server's own stop
-//     functions, and keep.go preserves the sockets that they close. transfers.go selects the long requests for which
-//     the upgrade engine waits before it drains, and progress.go measures them.
-//   - Passing sockets: pass_unix.go lists the files for the next binary. exec_unix.go, child_unix.go (for a hand-over)
-//     and lend_unix.go (for the watchdog) transfer them. inherit.go receives them, and match.go finds the one that the
-//     application requests.
-//   - Supervisors: policy.go checks whether systemd restarts the server; supervisor.go, openrc.go and supervisord.go
-//     check the others. Package internal/supervisor recognizes their processes.
+//   - Draining: sockets.go has Config and its defaults, and drain.go lets clients finish. longlived_connections.go has
+//     the policy for clients that never do, and event_streams.go distinguishes streams from downloads.
+//     attached_stops.go runs a server's own stop functions, and keep_during_stop.go preserves the sockets that they
+//     close. wait_for_transfers.go selects the long requests for which the upgrade engine waits before it drains, and
+//     transfer_progress.go measures them.
+//   - Passing sockets: pass_sockets_unix.go lists the files for the next binary. exec_unix.go, successor_unix.go (for a
+//     hand-over) and lend_to_watchdog_unix.go (for the watchdog) transfer them. inherit.go receives them, and
+//     match_address.go finds the one that the application requests.
+//   - Supervisors: systemd_restart_policy.go checks whether systemd restarts the server; supervisor_detection.go,
+//     openrc.go and supervisord.go check the others. Package internal/supervisor recognizes their processes.
 //   - Hand-overs: retire_unix.go lets the old process finish its work, oom.go protects it from the OOM killer, and
-//     exclusive_linux.go finds the sockets and locks that its successor would lack. warmup.go keeps the clients with
-//     the old process while the new one warms up.
+//     lock_warnings_linux.go finds the sockets and locks that its successor would lack. warmup.go keeps the clients
+//     with the old process while the new one warms up.
 //   - Child processes: children.go finds those that a restart cuts off.
 //   - The engine's access to all this: control.go.
-//   - Counting: attach.go and dropped.go feed the request counts, which package internal/traffic keeps.
+//   - Counting: attach_http.go and dropped_datagrams.go feed the request counts, which package internal/traffic keeps.
 package restart

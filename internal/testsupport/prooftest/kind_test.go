@@ -29,7 +29,7 @@ func TestEachReasonHasOneKind(t *testing.T) {
 		return ""
 	}
 	// These files add the remedy later, or must respond with only "Not Found", as the reference product does.
-	later := []string{"transport_error.go", "cmd_check.go", "refusal.go", "views.go"}
+	later := []string{"client_transport_error.go", "cmd_check.go", "refusal.go", "read_routes.go"}
 	look := func(n ast.Node) bool {
 		c, ok := n.(*ast.CompositeLit)
 		if !ok || c.Type == nil || name(c.Type) != "Refusal" {

@@ -24,10 +24,10 @@
 // The watch is the part of the observation that is no bake time. It is stored as a bake time of length zero
 // (journal.Bake.IsWatch), and does not count a clean exit or a reboot as a crash. During the run, crashes roll back only
 // their member. Afterwards they roll back only if a hook vouches for the data; that is stored as a failed bake time, so
-// the other members follow. readable.go polls the Readable hook from the start of a trial.
+// the other members follow. readable_poll.go polls the Readable hook from the start of a trial.
 //
-// watch.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm. It also
-// requests the rollback of a binary that was accepted unjudged and fails totally, until the run or bake time ends.
+// observation.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm. It
+// also requests the rollback of a binary that was accepted unjudged and fails totally, until the run or bake time ends.
 //
 // # Alarms without a rollback
 //
@@ -45,8 +45,8 @@
 // member return to the newer binary, and the run then fails.
 //
 // The journal records each automatic rollback, including one in a trial (journal.Setback). If the previous binary then
-// fails in the same way, it excuses the release: excuse.go compares readiness, and package guard counts crashes.
-// Package autoupdate decides on retries.
+// fails in the same way, it excuses the release: excuse_same_failure.go compares readiness, and package guard counts
+// crashes. Package autoupdate decides on retries.
 //
 // # Commit
 //

@@ -27,8 +27,9 @@
 // leader. A snapshot that is taken anyway, after the time limit or in the snapshot trial, makes the replica suspect. The
 // same file records that, so that a previous binary of any library version reports it after a rollback.
 //
-// monitor.go connects the checks to the control loop and the other members. rejections.go has the check of rejected
-// entries that runs each second, checksum.go the comparison, and hook.go the call of the hook. damage.go has the file,
-// recovery.go the next binary's check of it, and snapshots.go the refusal and the trial of snapshots. rollback.go has
-// the comparison after a rollback, and replay.go its part for applications without a checksum.
+// monitor.go connects the checks to the control loop and the other members. rejected_entries.go has the check of
+// rejected entries that runs each second, compare_checksums.go the comparison, and checksum_hook.go the call of the
+// hook. damaged_replica.go has the file, damage_recovery.go the next binary's check of it, and snapshots.go the refusal
+// and the trial of snapshots. rollback.go has the comparison after a rollback, and replay.go its part for applications
+// without a checksum.
 package integrity

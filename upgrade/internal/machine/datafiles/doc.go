@@ -16,12 +16,12 @@
 //   - File names are the only index. While a version runs, no undated copy for it exists. A copy that a trial finds
 //     therefore belongs to that trial, and a second start does not copy data that the first has damaged.
 //   - The old process copies a single file of up to 64 MiB without SQLite logs, before the binary is renamed; see
-//     leave.go. The new process copies anything else at startup.
+//     copy_at_stop.go. The new process copies anything else at startup.
 //   - Hooks are called on closed data. None is called when a binary is accepted, so its predecessor's copy stays even
 //     if the format is the same. Only a rollback calls Format on open data. If that call blocks on a lock, it is
 //     repeated after Stop, and can still cancel the restart.
-//   - A copy lacks the paths in Skip, and the targets of links that point outside the data; see uncopied.go. With such
-//     a link, equal files or an equal Format prove nothing, so Check is always called.
+//   - A copy lacks the paths in Skip, and the targets of links that point outside the data; see outward_links.go. With
+//     such a link, equal files or an equal Format prove nothing, so Check is always called.
 //   - A missing copy does not prove that the data is unchanged, since the other version may not make copies.
 //
 // # Restoring the copy

@@ -48,29 +48,29 @@
 //
 // Begin with the scripts in testdata, which show whole runs step by step. Then read:
 //
-//	decide.go                          Next
-//	view.go, local.go, step.go         its input and output
-//	member.go, member_turn.go          the steps of a member, outside its turn and within it
-//	coordinate*.go                     the steps of the coordinator: for the run, for a turn, for staging
-//	schedule.go                        which member goes next; the leader goes last
-//	gates.go, availability.go          when a member may restart
-//	leader_*.go                        the leader's turn
+//	decide.go                   Next
+//	view.go, local.go, step.go  its input and output
+//	member.go, member_turn.go   the steps of a member, outside its turn and within it
+//	coordinate*.go              the steps of the coordinator: for the run, for a turn, for staging
+//	who_goes_next.go            which member goes next; the leader goes last
+//	gates.go, how_many_down.go  when a member may restart
+//	leader_*.go                 the leader's turn
 //
 // Each remaining file adds one topic, and documents its own rules:
 //
-//	start.go, run_finish.go            starting and finishing a run
-//	participants.go                    members that join, leave or are excluded
-//	timers.go, polling.go              timeouts, how often members read the record
-//	waves.go, failures.go              concurrent turns, tolerated failures
-//	witnesses.go                       members that must confirm that they apply the log
-//	analysis.go, alarm.go, watch.go    canary analysis, failures after acceptance
-//	alarm_list.go                      the one list of alarms, which every output reads
-//	alarm_accepted.go, last_good.go    findings that an operator has accepted; the release before an alarm
-//	trial_detached.go                  trials that outlive their run
-//	snapshot_trial.go                  the test of a release's snapshot code
-//	rollback_*.go, history.go          rollback targets, queued and observed rollbacks
-//	commit*.go                         deleting the previous binaries; waiting for the Committed hook
-//	fleet*.go, restart*.go, drain*.go  fleets, rolling restarts, drains
-//	features.go, legacy.go             compatibility with older library versions
-//	status*.go, plan.go, forecast.go   the information shown to operators
+//	start.go, run_finish.go                         starting and finishing a run
+//	participants.go                                 members that join, leave or are excluded
+//	timers.go, polling.go                           timeouts, how often members read the record
+//	waves.go, tolerated_failures.go                 concurrent turns, tolerated failures
+//	confirm_progress.go                             members that must confirm that they apply the log
+//	canary_verdicts.go, alarm.go, late_failures.go  canary analysis, failures after acceptance
+//	alarm_list.go                                   the one list of alarms, which every output reads
+//	alarm_accepted.go, last_good.go                 findings that an operator has accepted; the release before an alarm
+//	trial_detached.go                               trials that outlive their run
+//	snapshot_trial.go                               the test of a release's snapshot code
+//	rollback_*.go, version_history.go               rollback targets, queued and observed rollbacks
+//	commit*.go                                      deleting the previous binaries; waiting for the Committed hook
+//	fleet*.go, restart*.go, drain*.go               fleets, rolling restarts, drains
+//	features.go, legacy.go                          compatibility with older library versions
+//	status*.go, plan.go, waves_forecast.go          the information shown to operators
 package decide

@@ -13,11 +13,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
-// A rollback takes all members to one version (see history.go), and skips those that already run it.
+// A rollback takes all members to one version (see version_history.go), and skips those that already run it.
 //
 //   - A fleet follows its record, which names the target even if no member keeps it: see fleet_rollback.go.
-//   - A version that was rolled back (see rejected.go), or is newer than the running one, is a target only if an
-//     operator names it.
+//   - A version that was rolled back (see rejected_releases.go), or is newer than the running one, is a target only if
+//     an operator names it.
 //   - A member that cannot roll back may be excluded, and still counts toward the quorum while it is reachable. If only
 //     one voter rolls back, it must transfer leadership to an excluded member. Older library versions cannot do that,
 //     so the rollback is then refused.

@@ -33,22 +33,22 @@
 //
 // # Files
 //
-//	history.go         collecting a baseline
-//	path_variables.go  finding the variable segments in the paths of routes
-//	baseline.go        the stored baseline
-//	profile.go         the baseline of one route
-//	judge.go           the comparison, and when a trial has enough evidence
-//	failing_routes.go  routes that only fail
-//	added_routes.go    routes that the target of a rollback may lack
-//	long_outages.go    routes that have failed for long, and that a rollback must restore
-//	known_faults.go    faults that the previous binary is known to have had
-//	accept.go          findings that an operator has accepted
-//	changed_routes.go  routes that only reject, have lost a habit or are slower
-//	habits.go          what the responses of a route nearly always have
-//	empty_lists.go     the exception for one empty list
-//	streak.go          the statistical test for a streak of failed seconds
-//	windows.go         error rate and latency
-//	error_level.go     how high a raised error rate is
-//	resources.go       heap, goroutines, descriptors and CPU
-//	log_entries.go     results of applying the replicated log
+//	baseline_recording.go  collecting a baseline
+//	path_variables.go      finding the variable segments in the paths of routes
+//	baseline.go            the stored baseline
+//	route_profile.go       the baseline of one route
+//	compare.go             the comparison, and when a trial has enough evidence
+//	judge_routes.go        routes that only fail
+//	added_routes.go        routes that the target of a rollback may lack
+//	long_outages.go        routes that have failed for long, and that a rollback must restore
+//	known_faults.go        faults that the previous binary is known to have had
+//	accepted_findings.go   findings that an operator has accepted
+//	changed_routes.go      routes that only reject, have lost a habit or are slower
+//	lost_content.go        what the responses of a route nearly always have
+//	empty_lists.go         the exception for one empty list
+//	route_only_fails.go    the statistical test for a streak of failed seconds
+//	error_rate_latency.go  error rate and latency
+//	error_level.go         how high a raised error rate is
+//	resource_leaks.go      heap, goroutines, descriptors and CPU
+//	log_entries.go         results of applying the replicated log
 package rule

@@ -13,7 +13,7 @@ import (
 // A drain is a rolling restart of one member, in which someone else stops the process. Its turn differs in three ways:
 //
 //   - A Prepared member only fails its health route, and keeps serving.
-//   - The caller's request passes the pre-restart gate, rather than the leader: see drain_request.go. A caller that has
+//   - The caller's request passes the pre-restart gate, rather than the leader: see drain_permit.go. A caller that has
 //     gone away therefore leaves no reservation, and its drain is withdrawn after drainPatience.
 //   - The permission is a reservation, and never lapses, because its holder may stop at any time.
 

@@ -37,7 +37,7 @@ type commandSocket struct {
 	dir      string
 	quiet    bool // upgrades are disabled, and the reason is already logged
 
-	early   bool          // it accepts before the server serves: see starting.go
+	early   bool          // it accepts before the server serves: see status_while_starting.go
 	serving chan struct{} // requests are held until it is closed
 
 	listener net.Listener // nil while there is none
