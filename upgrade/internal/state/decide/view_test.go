@@ -10,8 +10,6 @@ import (
 	"testing"
 )
 
-func pointerTo(v View) *View { return &v }
-
 // A pointer receiver lets a method change the view of its caller, which would make decisions depend on earlier calls.
 func TestMethodsDoNotAssignToTheirView(t *testing.T) {
 	files := token.NewFileSet()
