@@ -83,6 +83,7 @@ func decode(data []byte, v any) (Extra, error) {
 func decodeField(data []byte, f reflect.Value) error {
 	switch {
 	case !isBare(f.Type()) || string(data) == "null":
+		// f holds no struct, or one whose own JSON methods keep its unknown fields.
 		return json.Unmarshal(data, f.Addr().Interface())
 	case f.Kind() == reflect.Pointer:
 		f.Set(reflect.New(f.Type().Elem()))
@@ -102,6 +103,7 @@ func decodeField(data []byte, f reflect.Value) error {
 		return nil
 	}
 
+	// f is a struct without JSON methods.
 	extra, err := decode(data, f.Addr().Interface())
 	extraOf(f).SetString(string(extra))
 	return err

@@ -139,7 +139,8 @@ func (r Run) Ending() (Ending, bool) {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():
 		ending.Result = EndCancelled
 		ending.CancelledBy = shorten(oneLine(r.CancelledBy))
-		ending.CancelNote = r.noteOf(r.CancelledBy, true)
+		const ofCancellation = true
+		ending.CancelNote = r.noteOf(r.CancelledBy, ofCancellation)
 		ending.Text = strings.TrimPrefix(ending.Text, "failed: ") // older library versions write this prefix
 	case r.Reason == "":
 		ending.Result = EndFinished

@@ -5,10 +5,11 @@ import (
 	"reflect"
 )
 
-// knownEnd checks whether JSON has no unknown fields to preserve, so that a plain json.Unmarshal into t suffices. It
-// returns the length of the value that data begins with, if its objects have only the exact field names of t. Otherwise
-// it returns -1, as it may for white space or null. t is a struct without JSON methods, or a pointer to or slice of
-// such structs. The syntax is not validated.
+// knownEnd returns the length of the JSON value that data begins with, if its objects have only the exact field names
+// of t. There are then no unknown fields to preserve, and a plain json.Unmarshal suffices. Otherwise knownEnd returns
+// -1, as it also may for white space or null. It does not validate the syntax.
+//
+// t is a struct without JSON methods, or a pointer to or slice of such structs.
 func knownEnd(data []byte, t reflect.Type) int {
 	switch {
 	case t.Kind() == reflect.Pointer:
@@ -19,13 +20,14 @@ func knownEnd(data []byte, t reflect.Type) int {
 		return -1
 	}
 
-	next := 0
+	// This release writes the fields in order, so each search starts after the field that was found last.
+	searchFrom := 0
 	return walk(data, func(key, rest []byte) bool {
-		i, fieldType := fieldNamed(t, key, next)
+		i, fieldType := fieldNamed(t, key, searchFrom)
 		if i < 0 {
 			return false
 		}
-		next = i + 1 // this release writes the fields in order
+		searchFrom = i + 1
 
 		if !isBare(fieldType) {
 			return true // the field is no object, or its own methods keep its unknown fields

@@ -47,10 +47,10 @@ func (c *RunCodec) Decode(data []byte) (Run, error) {
 }
 
 // read updates the cache of decoded event log lines to match raw, the elements of the log's JSON array, and reports
-// whether it could parse them. A log loses lines at the front and gains them at the end. So read looks for a tail of
-// the cache with which raw begins, and decodes only the rest.
+// whether it could parse them. It decodes only the lines that are not cached yet.
 func (c *RunCodec) read(raw []byte) bool {
-	// A log drops lines at its start and gains lines at its end. Find the first cached line at which raw begins.
+	// A log drops lines at its start and gains lines at its end. So try each number of dropped lines, until raw begins
+	// with all the cached lines that remain.
 	for dropped := range c.ends {
 		start := c.startOf(dropped)
 		kept := c.raw[start:]
@@ -62,7 +62,7 @@ func (c *RunCodec) read(raw []byte) bool {
 			continue // the match does not end between two lines
 		}
 
-		// Reuse the lines that were kept, and parse only those after the comma.
+		// Reuse the kept lines, whose offsets move to the front. Parse only the added lines, which follow the comma.
 		next := RunCodec{lines: slices.Clone(c.lines[dropped:])}
 		for _, end := range c.ends[dropped:] {
 			next.ends = append(next.ends, end-start)

@@ -39,11 +39,12 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 		return err
 	}
 
+	// The engine runs, and joins the fleet, only if this server has to catch up.
 	joined, err := o.fleet.BeforeStart(ctx, func(ctx context.Context) error {
 		return o.runAndServe(ctx, serve)
 	})
 	if joined && err == nil {
-		// A process joins its fleet only once, so the application needs a new one.
+		// A process joins its fleet only once, so the application needs a new process.
 		err = c.restartUnchanged(context.WithoutCancel(ctx))
 	}
 	if err != nil {

@@ -57,6 +57,7 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 
 // checkAll runs the checks of this machine, the other members and the cluster, and merges them into one report.
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
+	// The members in unseen respond, although the membership still reports them as unhealthy.
 	view, unseen, err := o.observeSettled(ctx)
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
@@ -72,7 +73,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	}
 	opt.Skip = o.checker.Skipped(&view, opt)
 
-	// Excluded members count as down for the quorum, and take no part in any other check.
+	// Excluded members count as down for the quorum, so check the quorum first. Then remove them from the view, because
+	// they take no part in any other check.
 	if err := view.CheckExcludable(opt.Forget); err != nil {
 		return CheckReport{}, err
 	}
@@ -81,12 +83,12 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 
 	// Check the machines and their certificates concurrently.
 	machineOpt := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
-	var others, certificates []Check
-	var unchecked map[string]string
+	var otherMachines, certificates []Check
+	var unchecked map[string]string // why a member has no results, by its ID
 	var checking sync.WaitGroup
 	byWave := fetchesByWave(&view, opt)
-	if !byWave { // otherwise the canary must not wait for the other members' checks
-		checking.Go(func() { others, unchecked = o.peers.Check(ctx, &view, machineOpt, unseen) })
+	if !byWave { // if members fetch by wave, the canary must not wait for the other members' checks
+		checking.Go(func() { otherMachines, unchecked = o.peers.Check(ctx, &view, machineOpt, unseen) })
 	}
 	checking.Go(func() { certificates = o.peers.CheckCertificates(ctx, view.Members, o.longestRun(&view)) })
 	report, err := o.Check(ctx, machineOpt)
@@ -102,7 +104,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	}
 
 	// Add the checks of the cluster as a whole.
-	checks := slices.Concat(report.Checks, others, certificates, o.checkCluster(ctx, &view, quorum, unseen, unchecked))
+	clusterChecks := o.checkCluster(ctx, &view, quorum, unseen, unchecked)
+	checks := slices.Concat(report.Checks, otherMachines, certificates, clusterChecks)
 	if view.Fleet {
 		checks = append(checks, view.MembersServing())
 	}

@@ -117,6 +117,7 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
 func checkQuorum(v *decide.View, opt CheckOptions) []Check {
+	// QuorumChecks returns a single check, which assumes that all members are up. If it passes, it is amended below.
 	checks := v.QuorumChecks(opt.AllowOutage)
 	quorum := &checks[0]
 	if quorum.Result != Pass {

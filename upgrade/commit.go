@@ -34,8 +34,8 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 	})
 }
 
-// committedRun returns the run of v as committed by the given operator, or nil if it already is. It ends the
-// observation of the new binary on every member first.
+// committedRun returns the run of v, marked as committed by the operator by, or nil if the run is already committed.
+// Before that, it ends the observation of the new binary on every member.
 func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by string) (*tracking.Run, error) {
 	reports := o.askVersions(ctx, v)
 	if v.Committed() {
@@ -61,7 +61,7 @@ func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by stri
 		return nil, record.Unavailable(err)
 	}
 	if endedObservation {
-		// A member may have rolled back just before, so look again.
+		// A member may have rolled back just before its observation ended, so repeat the checks.
 		return nil, record.ErrRetry
 	}
 

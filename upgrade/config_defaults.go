@@ -41,7 +41,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.Logger = cutoff.Log(c.Logger)
 
-	// These two depend on which limits the application has left unset, so they precede the defaults.
+	// Stop and adaptiveConfirm depend on which limits the application has left unset, so set them before the defaults.
 	if c.StopTimeout == 0 && c.Stop != nil {
 		c.Stop = cutoff.ShortAfterHang(c.Stop)
 	}
@@ -115,7 +115,7 @@ func (c *Config) setDefaultTimeouts() {
 	c.BusyTimeout = min(c.BusyTimeout, forever)
 	defaultMemberTimeout := max(limits.DefaultMemberTimeout, limits.MemberHealthyFactor*min(c.MinHealthy, forever))
 
-	// No other default may cut a long Stop short.
+	// If Stop may take long, the defaults of RestartLease and MemberTimeout grow, so that they do not cut it short.
 	if c.StopTimeout > defaultStopTimeout {
 		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
 		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(defaultMemberTimeout, 3*c.StopTimeout))
@@ -136,7 +136,7 @@ func (c *Config) setDefaultTimeouts() {
 	c.StartTime = cmp.Or(c.StartTime, limits.DefaultStartTime)
 	c.BusyTimeout = cmp.Or(c.BusyTimeout, time.Hour)
 
-	// These two follow from MemberTimeout.
+	// MemberTimeout caps RestartLease, and determines the default of ConfirmTimeout.
 	c.RestartLease = min(c.RestartLease, c.MemberTimeout)
 	if c.ConfirmTimeout == 0 {
 		c.ConfirmTimeout = max(c.MemberTimeout/limits.ConfirmDivisor, limits.ConfirmHealthyFactor*c.MinHealthy)

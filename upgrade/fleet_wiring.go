@@ -55,10 +55,12 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 			"member", id, "error", err)
 	}
 
-	// A server that has been a member before takes missing tables for an outage, unless the operator says otherwise.
+	// If this server has been a member before, the backend must treat missing tables as an outage instead of creating
+	// them. The operator can override that with an environment variable.
 	saved := started.Journal.Now().Fleet
+	wasMember := saved.Seen != ""
 	creator, createsStorage := backend.(interface{ ExpectRecord() })
-	if createsStorage && saved.Seen != "" {
+	if createsStorage && wasMember {
 		product := started.Identity.Product
 		if binfile.IsSet(product, "NEW_DATABASE") {
 			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",

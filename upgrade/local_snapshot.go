@@ -70,8 +70,8 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	s.Feed = o.feed.Snapshot()
 	s.Analysis = o.canary.Result()
 
-	own := o.ownAlarms()
-	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&own)...)
+	localReport := o.ownAlarms()
+	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&localReport)...)
 
 	if o.fleet != nil {
 		s.NotServing, s.MinAvailable = o.fleet.NotServing()
@@ -80,7 +80,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 		}
 	}
 
-	// The cached deadline may have passed since the loop stored it.
+	// PutBack, the deadline of the trial, may have passed since the loop cached it.
 	if !s.PutBack.After(time.Now()) {
 		s.PutBack = time.Time{}
 	}
@@ -126,12 +126,12 @@ func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 	}
 
 	// Keep what the last successful read has shown, and the time of the first failure since.
-	was := o.snapshot.Load()
+	previous := o.snapshot.Load()
 	s := o.localSnapshot()
-	s.Run = was.Run
-	s.Last = was.Last
-	s.Expected = was.Expected
-	s.Failing = was.Failing
+	s.Run = previous.Run
+	s.Last = previous.Last
+	s.Expected = previous.Expected
+	s.Failing = previous.Failing
 	if s.Failing.IsZero() {
 		s.Failing = time.Now()
 	}

@@ -96,6 +96,7 @@ func (o *Orchestrator) finishRun(ctx context.Context, loopErr error) error {
 		return fmt.Errorf("upgrade: %w", fatal)
 	}
 
+	// This is an orderly shutdown.
 	o.started.RunEnds()
 	o.turn.LogInterrupted()
 	o.turn.Undrain()
@@ -279,6 +280,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	next := o.decide(ctx, &view)
 	reader.SetPolling(view.Polling(next))
 	if next.Do == decide.ActNothing {
+		// Wait no longer than until the step, another nudge of the members, or a notification is due.
 		timeout := decide.Soonest(next.Wait, o.peers.NudgeGranted(ctx, &view))
 		return decide.Soonest(timeout, eventsDue), nil
 	}
@@ -330,8 +332,10 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 	eventsDue = o.events.Observe(ctx, v)
 	o.staging.CancelObsolete(&v.Run)
 
-	// RecordRead releases the old process of a hand-over, so a rolling restart must have proved itself first.
-	if !restartUnproven || v.Local.OnTrial {
+	// Unless the binary is on trial, RecordRead releases the old process of a hand-over. That must wait until a rolling
+	// restart has proved itself.
+	keepOldProcess := restartUnproven && !v.Local.OnTrial
+	if !keepOldProcess {
 		o.trial.RecordRead()
 	}
 
@@ -370,9 +374,10 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	if endsRun {
 		probed := *v
 		o.probeUnhealthy(ctx, &probed, peer.IsReady)
-		again := decide.Next(probed)
-		if again.Do == step.Do && again.Run.Status == step.Run.Status {
-			return again
+		// Take the revised step only if it ends the run with the same status.
+		revised := decide.Next(probed)
+		if revised.Do == step.Do && revised.Run.Status == step.Run.Status {
+			return revised
 		}
 	}
 	return step
@@ -387,10 +392,10 @@ func changesServer(v *decide.View, step decide.Step) bool {
 // askApplication calls the Ready and Busy hooks if step depends on them, and adds their results to v. It returns the
 // step to take in view of those results.
 func (o *Orchestrator) askApplication(ctx context.Context, v *decide.View, step decide.Step) decide.Step {
-	changes := changesServer(v, step)
+	preparesOrDrains := changesServer(v, step)
 
-	// A server that is not ready gets no new binary.
-	mustBeReady := changes && !health.Waives(v.Run) && v.Outdated() == ""
+	// A server that is not ready gets no new binary, unless the run waives readiness or the binary is outdated.
+	mustBeReady := preparesOrDrains && !health.Waives(v.Run) && v.Outdated() == ""
 	if mustBeReady {
 		if err := o.health.Ready(ctx); err != nil {
 			v.Local.NotReadyReason = err.Error()
@@ -399,8 +404,8 @@ func (o *Orchestrator) askApplication(ctx context.Context, v *decide.View, step 
 	}
 
 	// A busy server postpones both its turn and a catch-up with its fleet.
-	proceeds := changes && v.Local.NotReadyReason == ""
-	if proceeds || step.Do == decide.ActCatchUp {
+	turnProceeds := preparesOrDrains && v.Local.NotReadyReason == ""
+	if turnProceeds || step.Do == decide.ActCatchUp {
 		if o.turn.AskBusy(ctx, v) {
 			step = decide.Next(*v)
 		}

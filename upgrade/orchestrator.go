@@ -106,7 +106,7 @@ func New(c Config) (*Orchestrator, error) {
 		c.excludeOwnFiles(files)
 	}
 
-	// Wrap the restart method and the backend.
+	// Wrap the restart method and the backend. asOld tracks this process in its role as the old process of a hand-over.
 	c.Restart = withProbes(c.Restart, &started.Probes)
 	asOld := c.prepareHandOver(started)
 	fleetMember, fleetRecord := c.wireFleet(asOld)
@@ -132,7 +132,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.shutdown.Register(started, o.binaries.ForGuard())
 	o.snapshot.Store(o.localSnapshot())
 
-	// These two were created before the components that they use.
+	// asOld and fleetMember were created before the components that they use, so connect them now.
 	asOld.Unfit = o.unfitToServe
 	if fleetMember != nil {
 		fleetMember.Parts = o.fleetParts(o.notices)

@@ -19,13 +19,14 @@ import (
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	return o.setDesired(ctx, func(v decide.View, run *tracking.Run) bool {
 		if run.Wish == tracking.Pause {
-			// The operator's pause replaces only those that can end automatically.
+			// The run is already paused. The operator's pause replaces only a pause that can end automatically.
 			automatic := run.PausedBy == decide.ByAnalysis || run.PausedBy == decide.ByPolicy
 			if !automatic {
 				return false
 			}
 			if run.PausedBy == decide.ByAnalysis {
-				run.Analysis.Held = false // this pause outlasts the alarm, and resuming does not override it
+				// Without Held, the pause outlasts the alarm, and a resume does not override the alarm.
+				run.Analysis.Held = false
 			}
 		}
 

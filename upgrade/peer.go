@@ -143,7 +143,8 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 	}
 
 	if o.fleet != nil {
-		o.started.Gate.Used.Store(true) // the application would notice that its binary is outdated
+		// An application that calls Healthy would notice that its binary is outdated, so no check needs to warn of that.
+		o.started.Gate.Used.Store(true)
 		if err := o.fleet.InService(); err != nil {
 			return err
 		}

@@ -173,12 +173,13 @@ func (p *planner) describeRestarts(ctx context.Context) {
 		}
 	}
 
+	// In a fleet, warn of binaries whose older library version limits a rollback. The new release may be one of them.
 	if p.view.Fleet {
-		withOlderLibrary := ""
+		limitedRelease := ""
 		if p.releaseLacks(ctx, features.FleetRollback) {
-			withOlderLibrary = report.To
+			limitedRelease = report.To
 		}
-		report.WayBack += p.view.OlderLibraryWarning(withOlderLibrary)
+		report.WayBack += p.view.OlderLibraryWarning(limitedRelease)
 	}
 }
 

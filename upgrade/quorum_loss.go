@@ -75,6 +75,7 @@ func (o *Orchestrator) survey(ctx context.Context) *outage {
 		return nil
 	}
 
+	// Probe the store while the members are asked. If a quorum answers, the store's result is not needed.
 	storeResult := make(chan error, 1)
 	go func() { storeResult <- o.probeStore(ctx) }()
 
@@ -83,11 +84,12 @@ func (o *Orchestrator) survey(ctx context.Context) *outage {
 		return nil
 	}
 
+	// Here the quorum is missing, the cluster needs none, or the members are unknown.
 	storeErr := <-storeResult
 	switch {
 	case storeErr == nil && roll.listErr == nil: // the store does not depend on the missing members
 		return nil
-	case len(roll.members) == 0:
+	case len(roll.members) == 0: // the members are unknown
 		return &outage{cause: roll.listErr, roll: roll}
 	case !roll.needsQuorum():
 		return &outage{cause: errors.Join(storeErr, roll.listErr), roll: roll}
@@ -124,7 +126,8 @@ type rollCall struct {
 	undecided bool
 }
 
-// callRoll asks the membership and the members themselves, until a quorum has answered or ctx is done.
+// callRoll finds out which members are up. It asks the membership and the members themselves, until a quorum has
+// answered or ctx is done.
 //
 // The membership alone is not enough: it may fail on a member that is cut off, and may report all members as unhealthy
 // during an election.
@@ -154,7 +157,7 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 			roll.setMembers(members)
 			roll.undecided = o.cannotJudge(members)
 		} else if !listed && roll.listErr == nil {
-			roll.listErr = err
+			roll.listErr = err // keep the first error, until the membership responds
 		}
 
 		if roll.hasQuorum() {

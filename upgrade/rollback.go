@@ -104,7 +104,8 @@ func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt Ro
 	target := v.RollbackPlan()
 	inProgress := run.Status == tracking.Working
 
-	// The request is a repetition if a rollback is in progress, or has finished with the requested version.
+	// The request is a repetition if a rollback is in progress, or has finished with the requested version. A repetition
+	// cannot change the options of that rollback.
 	sameTarget := opt.To == "" || opt.To == run.Archive.Version
 	finishedAlready := run.Status == tracking.Finished && sameTarget
 	repeated := run.Kind == tracking.KindRollback && (inProgress || finishedAlready)
@@ -122,7 +123,7 @@ func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt Ro
 		return true, requireSameRollout(run, opt.Rollout)
 	}
 
-	if inProgress {
+	if inProgress { // the run is an upgrade
 		return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 			Message: fmt.Sprintf("run %s is installing %s", run.ID, decide.Title(run.Archive)),
 			Remedy:  "use rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
@@ -133,7 +134,8 @@ func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt Ro
 				decide.By(run.CommittedBy), run.Committed.Format(time.RFC3339)),
 			Remedy: "build the older code as a newer release, and install that"}
 	}
-	// A finished rollback is repeated only for members that run another version by now.
+
+	// A finished rollback runs again only if some member runs another version by now.
 	if repeated && v.AllOnTarget(opt.Forget) {
 		return true, nil
 	}
@@ -158,7 +160,8 @@ func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt Ro
 	return false, v.Unreadable(target.To)
 }
 
-// endHeldRollback cancels a rollback that an alarm holds, if opt names the version that it was leaving.
+// endHeldRollback cancels a rollback that an alarm has paused, if opt.To names the version that this rollback was
+// leaving.
 func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions) error {
 	if opt.To == "" {
 		return nil
@@ -213,7 +216,8 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 		Archive: tracking.Archive{Product: o.started.Identity.Product, Version: to},
 	}
 
-	// Normally the rollback undoes the recorded run.
+	// Normally the rollback undoes the recorded run, because that run has installed the version from. A failed attempt
+	// to install the same version again does not count.
 	last := &v.Run
 	failedReinstall := from == to && last.Reason != ""
 	if !last.Started.IsZero() && v.RunVersion() == from && !failedReinstall {

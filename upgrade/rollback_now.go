@@ -21,7 +21,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 	}
 
 	newID := runID()
-	var resultID string
+	var resultID string // stays "" if the caller has to start an ordinary rollback
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		resultID = ""
 		run := &v.Run
@@ -35,6 +35,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 			return nil, requireTarget(opt.To, run.Back.To)
 		}
 
+		// There is nothing to cancel if the run is itself a rollback, or has not started.
 		notStarted := run.Status == tracking.Staging || run.Status == tracking.Staged
 		if run.Kind == tracking.KindRollback || notStarted {
 			return nil, nil
@@ -42,8 +43,8 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 
 		inProgress := run.Status == tracking.Working || run.Wish == tracking.Cancel
 		if !inProgress {
-			// The upgrade may have been cancelled or rolled back while this request was on its way. An ordinary
-			// rollback would then undo the upgrade before it.
+			// The upgrade may have been cancelled or rolled back while this request was on its way. An ordinary rollback
+			// would then undo an earlier upgrade, so return the ID of the ended run instead.
 			if alreadyUndone(&v, opt.To) {
 				resultID = run.ID
 			}
@@ -57,7 +58,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 		resultID = newID
 		return next, nil
 	})
-	if err != nil && resultID == newID { // it was not written
+	if err != nil && resultID == newID { // the queued rollback was not written
 		return "", err
 	}
 	return resultID, err

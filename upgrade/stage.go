@@ -89,7 +89,8 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	if err := o.peers.RequireAnswer(ctx, view, neededBytes); err != nil {
 		return Staged{}, err
 	}
-	if err := o.checker.ForUpload(ctx, archive.Verified{}, opt.Skip); err != nil {
+	var noReleaseYet archive.Verified
+	if err := o.checker.ForUpload(ctx, noReleaseYet, opt.Skip); err != nil {
 		return Staged{}, suggestOtherMember(&view, err)
 	}
 
@@ -107,7 +108,7 @@ func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *s
 	// A supply is an older archive that fleet members need to catch up or roll back. It starts no upgrade.
 	supply, err := upload.VerifySupply(ctx, &v)
 	if already := o.installed(ctx, &v, digest); already != nil {
-		return *already, nil
+		return *already, nil // every member runs this archive, so an error from VerifySupply does not matter
 	}
 
 	var staged Staged
@@ -115,10 +116,11 @@ func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *s
 	case supply != nil:
 		staged = Staged{Release: *supply, Stored: true}
 		err = o.fleet.Supply(ctx, staging.Describe(digest, *supply), opt.By)
-	case err == nil:
+	case err == nil: // an ordinary upload
 		staged, err = o.publish(ctx, v, upload, digest, opt)
 	}
 
+	// No run needs the archive after a failure, or if it was only a supply.
 	if err != nil || staged.Stored {
 		if sweepErr := upload.Sweep(context.WithoutCancel(ctx)); sweepErr != nil { // a later sweep tries again
 			o.c.Logger.Warn("cannot delete an archive that is not staged", "error", sweepErr)
@@ -145,8 +147,8 @@ func suggestOtherMember(v *decide.View, err error) error {
 	return err
 }
 
-// admitUpload decides whether an upload may proceed in the state v. It returns nil, nil if so, and a refusal if another
-// run blocks it. If the same archive is already staged, it waits until the members have it and returns its description.
+// admitUpload decides whether an upload may proceed in the state v. It returns nil, nil if so, and a refusal if the
+// recorded run blocks the upload. If the members already have the archive, it returns the archive's description.
 func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *staging.Upload,
 	opt StageOptions) (*Staged, error) {
 	run := &v.Run
@@ -156,11 +158,13 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	if err := v.Restarting(); err != nil {
 		return nil, err
 	}
+	// Any upload may replace a run that has ended, unless the uploaded archive is already installed.
 	if !holdsArchive(run) {
 		return o.installed(ctx, &v, opt.Digest), nil
 	}
 
-	// A fixed release may replace an upgrade that has left no member in service.
+	// From here on, the run is staging, staged or in progress. A fixed release may replace an upgrade that has left no
+	// member in service.
 	sameDigest := string(opt.Digest) == run.Archive.Digest
 	if v.Replaceable() && !sameDigest {
 		return nil, nil
@@ -179,11 +183,13 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 		}
 	}
 
-	differs := opt.Digest != "" && !sameDigest
-	if differs && replaces(opt.Replace, run) {
+	// The operator may replace a staged archive with another, by naming its run.
+	knownToDiffer := opt.Digest != "" && !sameDigest
+	if knownToDiffer && replaces(opt.Replace, run) {
 		return nil, nil
 	}
 
+	// Only a repeated upload of the run's archive is still acceptable.
 	digest := opt.Digest
 	if digest == "" { // hash the body to find out whether it is the same archive
 		digest = upload.Hash(run.Archive.Size)
@@ -318,8 +324,8 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	return Staged{Run: id, Release: release, FetchByWave: byWave}, nil
 }
 
-// makeWayForUpload returns nil if a run for the archive with digest d may replace the run in v, and otherwise a
-// refusal. If that run has to end first, it ends it and returns record.ErrRetry.
+// makeWayForUpload returns nil if a run for the archive with digest d may replace the recorded run in v, and otherwise
+// a refusal. If the recorded run has to end first, makeWayForUpload ends it and returns record.ErrRetry.
 func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d archive.Digest, opt StageOptions) error {
 	run := &v.Run
 	if run.Restart.InProgress() {
@@ -379,6 +385,7 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
 		return err
 	}
 
+	// Remove the run only if it is still staging. If it has been staged meanwhile, the upload has succeeded after all.
 	stagedMeanwhile := false
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status != tracking.Staging {

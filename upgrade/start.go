@@ -65,7 +65,7 @@ func (o *Orchestrator) admitStart(ctx context.Context, v decide.View, opt StartO
 			Message: fmt.Sprintf("run %s has %s", run.ID, run.FinalState),
 			Remedy:  "fix the cause, then retry; or unstage and stage again"}
 	}
-	return false, nil
+	return false, nil // the archive is staged, so the upgrade may start
 }
 
 // Retry repeats a failed upgrade or rollback as a new run, and returns its ID. Members that already run the target
@@ -84,7 +84,7 @@ func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, err
 	return o.launch(ctx, request, func(v decide.View) (done bool, err error) {
 		workingOrFinished := v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished
 		switch {
-		case v.Run.Status == tracking.Working && len(opt.Forget) > 0:
+		case v.Run.Status == tracking.Working && len(opt.Forget) > 0: // the run continues, so no new one starts
 			return true, o.exclude(ctx, v, opt)
 		case v.Run.RetryOf != "" && workingOrFinished: // a repeated request
 			return true, nil
@@ -95,6 +95,6 @@ func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, err
 				Message: fmt.Sprintf("run %s is %s; only a failed run can be retried", v.Run.ID, v.Run.Status),
 				Remedy:  "look at its status"}
 		}
-		return false, nil
+		return false, nil // the run has failed, so launch starts the retry
 	})
 }

@@ -89,6 +89,7 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 	l.result = launchResult{}
 	v.NamedTarget = request.To
 
+	// Nothing starts while the recorded run is being cancelled, or has a rollback queued.
 	if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
 		refusal := refuseCancelling(&v.Run)
 		if !request.Rollback && !v.Run.GoesBack() {
@@ -97,7 +98,8 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 		return nil, refusal
 	}
 
-	// The target of a rollback depends on the binaries that the members run and keep.
+	// The target of a rollback depends on the binaries that the members run and keep, so ask them before admit.
+	// versionErr is returned only further down, so that a repeated request still succeeds.
 	retriesRollback := request.Retry && v.Run.Kind == tracking.KindRollback
 	isRollback := request.Rollback || retriesRollback
 	var reports map[string]PeerReport
@@ -112,7 +114,8 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 		return nil, err
 	}
 
-	// A rollback cancels a rolling restart, and then tries again. An upgrade is refused during one.
+	// A rollback cancels a rolling restart, and then tries again. A drain that has reserved the absence of a member, its
+	// holder, is handled below. An upgrade is refused during either.
 	if isRollback && v.Run.Restart.InProgress() && v.Holder() == "" {
 		err := o.rolling.Preempt(ctx, request.By)
 		l.unseenDeadline = time.Now().Add(peer.UnseenFor)
@@ -130,6 +133,9 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 	if isRollback && len(unseen) > 0 {
 		o.progress.CountStalled(ctx, &v, unseen)
 	}
+
+	// A rollback leaves out the holder of a drain. If it cannot do without that member, it is refused, but keeps the
+	// next drain from going first.
 	v, request, blockedByDrain := v.LeaveOutHolder(request)
 	if blockedByDrain != nil {
 		if err := o.rolling.MakeWay(ctx, request.By); err != nil {
@@ -158,7 +164,9 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 		v.NoteTrouble(&run, o.alarms(&v, reports))
 	}
 
-	if v.Run.Status == tracking.None || !v.Fleet { // a member that has stalled notices no change
+	// Members may miss the new run unless they are nudged: without a run they may not be watching the record, and a
+	// stalled replica notices no change.
+	if v.Run.Status == tracking.None || !v.Fleet {
 		l.result.nudge = v.Without(withoutHealthy(&v, request.Forget)).Members
 	}
 	l.result.newID = run.ID
@@ -205,6 +213,7 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decid
 	if run.RetryOf != "" {
 		defaults = v.Run.Rules.Rollout
 	}
+	// An upgrade fetches its archive by wave if it was staged that way.
 	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
 	if defaults.FetchByWave {
 		run.Fetch = tracking.Fetch{Of: run.ID, Takeover: v.Run.Fetch.Takeover}
@@ -220,6 +229,7 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decid
 		return run, err
 	}
 
+	// Add the request's other options, with their defaults, to the plan.
 	o.completeRequest(request, &v.Run.Rules, run.Kind)
 	request.ApplyTo(&plan)
 	run.Rules = plan.Rules
@@ -335,7 +345,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 		run = v.Draft() // the staged run, with its ID
 	}
 
-	// A new run takes over the fields that outlive any one run.
+	// A retry or rollback has no ID yet. As a new run, it takes over the fields that outlive any one run.
 	if run.ID == "" {
 		run.ID = runID()
 		run.Takeover = old.Takeover
@@ -351,7 +361,9 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 	if run.Kind == tracking.KindRollback {
 		var err error
 		if old.Status == tracking.None {
-			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), 0) // as for an upload: see package record
+			// While nothing is staged, a member may still lack this library. So ask them all, as an upload does.
+			const noSpaceNeeded = 0
+			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), noSpaceNeeded)
 		}
 		return run, archive.Verified{}, err
 	}
@@ -377,8 +389,8 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 	}
 	result, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
 
-	// If the run tolerates this member's failure, leave it for the run to find again. A binary that does not start is
-	// always refused now.
+	// A fleet's run may be able to skip this member if its checks fail. Then return only the version, so that the run
+	// finds the failure again and handles it. A binary that does not start is always refused now.
 	doesNotStart := slices.ContainsFunc(checks, func(check Check) bool {
 		return check.ID == precheck.Starts && check.Result == Fail
 	})

@@ -59,7 +59,7 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	status.Feed = o.feed.Status(ctx, &view, poll.reports)
 	status.Fleet = view.StatusFleet()
 	status.Waves = view.StatusWaves()
-	if status.Waves != nil {
+	if status.Waves != nil { // members whose failure the run has tolerated count as skipped
 		status.Progress.Skipped += len(status.Waves.Failed)
 	}
 	status.Left = view.TimeLeft(status.Waves)

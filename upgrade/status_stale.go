@@ -43,6 +43,7 @@ func (o *Orchestrator) statusOrStale(ctx context.Context, read func(context.Cont
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
+	// Look for an outage while read runs. The end of that search cancels read.
 	readFailed := make(chan struct{})
 	result := make(chan *outage, 1)
 	go func() {
@@ -55,6 +56,7 @@ func (o *Orchestrator) statusOrStale(ctx context.Context, read func(context.Cont
 		return status, nil
 	}
 
+	// read has failed or was cancelled. Let the search finish, to learn whether an outage is the cause.
 	close(readFailed)
 	found := <-result
 	if found == nil {
@@ -122,8 +124,9 @@ func (o *Orchestrator) staleStatus(found *outage, refusal *Refusal, since time.T
 		member.Silent = o.peers.WhyUnreachable(m)
 		member.Expected = ""
 
-		inRecord := run.Turn(member.ID) != nil || member.State == string(tracking.TurnFailed)
-		if run.ID != "" && member.ID != o.self && !inRecord {
+		// The state of another member is known only if the run itself shows its turn or its failure.
+		shownByRun := run.Turn(member.ID) != nil || member.State == string(tracking.TurnFailed)
+		if run.ID != "" && member.ID != o.self && !shownByRun {
 			member.State = stateUnknown
 			member.Reason = nil
 			member.Message = nil

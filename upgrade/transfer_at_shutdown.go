@@ -60,6 +60,7 @@ func (o *Orchestrator) leave(ctx context.Context) {
 		_, v.MinAvailable = o.fleet.NotServing()
 	}
 
+	// Find out which voters are up. A leader also asks for their progress, to choose its successor.
 	replies := o.peers.Question(asking, peer.Voters(members), peer.Question{Progress: v.Leads()})
 	for _, r := range replies {
 		if r.Stopping() || errors.Is(r.Err, syscall.ECONNREFUSED) { // the membership may not have noticed an exit yet

@@ -80,8 +80,8 @@ func cancelledRun(v *decide.View, opt UnstageOptions) *tracking.Run {
 	return &run
 }
 
-// removedRun returns what is left of the staged or ended run in v once it is removed, together with the result of an
-// ended rolling restart. It returns nil, nil for the repetition of a recent removal.
+// removedRun returns the value to store, which removes the staged or ended run in v and the result of any ended
+// rolling restart. It returns nil, nil if the request repeats a recent removal.
 func removedRun(v *decide.View, by string) (*tracking.Run, error) {
 	if v.Run.Restart.InProgress() { // the restart began after Unstage looked for one
 		return nil, v.Restarting()
@@ -92,7 +92,7 @@ func removedRun(v *decide.View, by string) (*tracking.Run, error) {
 		run.Restart = nil
 		return &run, nil
 	}
-	if v.Run.Restart != nil {
+	if v.Run.Restart != nil { // there is no run, only the result of a rolling restart
 		run := v.Draft()
 		run.Restart = nil
 		return &run, nil

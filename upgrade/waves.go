@@ -60,7 +60,8 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	v = v.Without(opt.Forget)
 	rules.AllowOutage = opt.AllowOutage
 
-	// Waves need support from the members and from the release. That of the release is known only once it is staged.
+	// The members restart one at a time unless both they and the release support waves. Whether the release does is
+	// known only once it is staged.
 	wantsWaves := rules.Rollout.Waves != "" && !v.Standalone()
 	isStaged := opt.Head == nil
 	whySerial := ""
@@ -70,7 +71,7 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 			whySerial = plan.To + " does not support waves"
 		}
 	}
-	waves := v.PlanWaves(rules, due, whySerial)
+	waves := v.PlanWaves(rules, due, whySerial) // nil only if rules.Rollout is empty
 
 	supportUnknown := wantsWaves && !isStaged
 	if supportUnknown && waves != nil && waves.AtOnce > 1 {

@@ -432,28 +432,28 @@ func gainedCapabilities(s *guard.Started) capabilities.Set {
 	return s.Privileges.Expected(s.Program.Path) & s.Privileges.Attainable
 }
 
-// withMeasurements returns a with the sources of traffic and resource data for canary analysis. If the application
-// skips that analysis, it disables the traffic meter and returns a unchanged.
-func (c Config) withMeasurements(a canary.Config) canary.Config {
+// withMeasurements adds the sources of traffic and resource data to analysis, the settings for canary analysis. If the
+// application skips canary analysis, it disables the traffic meter and adds nothing.
+func (c Config) withMeasurements(analysis canary.Config) canary.Config {
 	if slices.Contains(c.SkipChecks, api.CheckCanary) {
 		if meter := c.Restart.Traffic; meter != nil {
 			meter.Disable()
 		}
-		return a
+		return analysis
 	}
 
 	if c.Fleet == nil {
-		a.Cluster = c.Cluster
+		analysis.Cluster = c.Cluster
 	}
-	a.Meter = c.Restart.Traffic
+	analysis.Meter = c.Restart.Traffic
 	if slices.Contains(c.SkipChecks, api.CheckResponseContent) {
-		a.Meter.DisableInspection()
+		analysis.Meter.DisableInspection()
 	}
 
-	if a.Started.Booted { // otherwise the server shares its process, as in a test
-		a.Usage = traffic.ReadUsage
+	if analysis.Started.Booted { // otherwise the server shares its process, as in a test
+		analysis.Usage = traffic.ReadUsage
 	}
-	return a
+	return analysis
 }
 
 // limits returns the crash and time limits for the trial of the next binary.

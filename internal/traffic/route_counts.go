@@ -213,6 +213,7 @@ func (r *route) takeStreams(n *Counts) {
 	finished := r.finished.Swap(0)
 	begun, logLatency := r.streams.take()
 
+	// r.distrust counts down the seconds until the last abort is forgotten.
 	r.distrust = max(0, r.distrust-1)
 	if aborted > 0 {
 		r.distrust = limits.LastingSeconds
@@ -224,6 +225,7 @@ func (r *route) takeStreams(n *Counts) {
 		r.withheldLog = (r.withheldLog + logLatency) * float64(r.withheld) / float64(total)
 	}
 
+	// Count the withheld streams as successes, unless an abort is recent and no response has shown that the route works.
 	open, lasting := r.ageCohorts()
 	completed := finished+n.Good > 0
 	if r.distrust == 0 || lasting || completed {
@@ -235,23 +237,26 @@ func (r *route) takeStreams(n *Counts) {
 	}
 }
 
-// ageCohorts makes the route's open streams a second older, and drops the cohorts that have none left. It returns how
-// many streams are open and working, and whether one of those has lasted.
+// ageCohorts makes the route's open streams a second older. They are counted in cohorts, one for each second in which
+// streams began. It returns how many streams are open and working, and whether one of those is older than
+// limits.LastingSeconds.
 func (r *route) ageCohorts() (open int64, lasting bool) {
+	// Complete the cohort of the last second, so that later streams join a new one.
 	if r.newest.Load().open.Load() > 0 {
 		r.cohorts = append(r.cohorts, r.newest.Swap(new(cohort)))
 	}
 
+	// Age and count each cohort, and drop it if all its streams have ended.
 	r.cohorts = slices.DeleteFunc(r.cohorts, func(c *cohort) bool {
-		left := c.open.Load()
+		stillOpen := c.open.Load()
 		c.age++
 
-		// A stream that sends nothing of what it has written is not counted as open. It has the effect of an abort,
-		// since its client may never leave.
-		working := left
+		// A stalled stream, which sends nothing of what it has written, is not working. Its client may never leave, so
+		// the stall causes the same distrust as an abort.
+		working := stillOpen
 		stalled := c.takeStalled()
 		if stalled > 0 && !r.excuses(undelivered) {
-			working = max(0, left-stalled)
+			working = max(0, stillOpen-stalled)
 			r.distrust = limits.LastingSeconds
 		}
 
@@ -259,7 +264,7 @@ func (r *route) ageCohorts() (open int64, lasting bool) {
 		if working > 0 && c.age > limits.LastingSeconds {
 			lasting = true
 		}
-		return left == 0
+		return stillOpen == 0
 	})
 	return open, lasting
 }

@@ -45,8 +45,8 @@ func Counter(v string) (counter uint64, ok bool) {
 
 	// A build after a tag, or with local changes, has no place in the order. Build metadata is ignored.
 	parsed, _ := parse(v)
-	modified := parsed.rest != "" && parsed.rest[0] != '+'
-	if parsed.commits > 0 || modified {
+	onlyBuildMetadata := parsed.rest == "" || parsed.rest[0] == '+'
+	if parsed.commits > 0 || !onlyBuildMetadata {
 		return 0, false
 	}
 
@@ -55,7 +55,8 @@ func Counter(v string) (counter uint64, ok bool) {
 		return counter + 9999, true
 	}
 
-	// Each stage has 3001 values: one without a number, and one for each number from 0 to 2999.
+	// A pre-release is a stage (alpha, beta or rc) and an optional number. Each stage has 3001 values: one without a
+	// number, and one for each number from 0 to 2999.
 	words := tokens(parsed.pre)
 	if len(words) == 0 || len(words) > 2 || stageRank(words[0]) == 0 {
 		return 0, false

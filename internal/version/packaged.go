@@ -26,7 +26,7 @@ var (
 )
 
 // comparePackaged orders two versions of packages by their epochs, their leading numbers and "~", if dpkg and rpm agree.
-// The results are as for [compareReleases].
+// order is negative if a is older, and means nothing unless ok.
 func comparePackaged(a, b string) (order int, ok bool) {
 	x, xok := parsePackaged(a)
 	y, yok := parsePackaged(b)
@@ -45,7 +45,8 @@ func comparePackaged(a, b string) (order int, ok bool) {
 		return 0, false
 	}
 
-	// The tools order any two texts. Accept only an order that the versions' makers must have meant.
+	// dpkg and rpm order any two texts, even unrelated ones. Accept their order only if it matches the leading numbers
+	// or, if those are equal, puts a pre-release first. Otherwise the suffixes must be comparable.
 	if byNumbers := compareNumbers(x.leading.numbers, y.leading.numbers); byNumbers != 0 {
 		return order, order == byNumbers
 	}

@@ -39,9 +39,10 @@ func tokens(pre string) (all []string) {
 	return slices.DeleteFunc(all, func(token string) bool { return token == "" })
 }
 
-// comparePre orders two versions that have the same numbers by their different suffixes a and b. The results are as for
-// [compareReleases].
+// comparePre orders two versions that have the same numbers by their different suffixes a and b. order is negative if
+// the version with a is older, and means nothing unless ok.
 func comparePre(a, b string) (order int, ok bool) {
+	// A version with a suffix is older than one without, but only if that suffix clearly marks a pre-release.
 	switch {
 	case b == "":
 		return -1, isPrereleaseSuffix(a)

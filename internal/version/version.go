@@ -88,7 +88,8 @@ func parse(s string) (v version, ok bool) {
 		v.numbers = append(v.numbers, n)
 	}
 
-	// Take the suffix apart from its end: -dirty, the part from git describe, and build metadata.
+	// Take the suffix apart from its end: -dirty, the part from git describe, and build metadata. v.rest collects the
+	// parts that do not order versions.
 	suffix, dirty := strings.CutSuffix(s[len(digits):], "-dirty")
 	if dirty {
 		v.rest = "-dirty"
@@ -104,6 +105,7 @@ func parse(s string) (v version, ok bool) {
 		v.rest += "+" + build
 	}
 
+	// What remains must be empty, or the pre-release suffix of a semantic version.
 	v.pre = pre
 	if pre == "" {
 		return v, true

@@ -86,14 +86,15 @@ func (a *addedServer) stop(ctx context.Context) error {
 	return a.stopErr
 }
 
-// stopAndWait calls the application's stop function if the server was started, and waits for it to return.
+// stopAndWait calls the application's stop function, and waits until its serve function has returned. If the server has
+// not started yet, stopAndWait only prevents that start.
 func (a *addedServer) stopAndWait(ctx context.Context) error {
 	if started := a.claimed.Swap(true); !started {
 		return nil
 	}
 	a.stopped.Store(true)
 
-	// A graceful stop would wait for the requests that hang. A limit that the application has set still applies.
+	// If requests hang, a graceful stop would wait for them, so limit it unless the application has set its own limit.
 	if cutoff.AfterHang(ctx) && a.owner.Upgrade.StopTimeout == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, stopServerAfterHang)
@@ -203,18 +204,20 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 func (s *Server) connectStops(runCtx context.Context, config *service.Config, app *service.App) {
 	stopAll := s.Sockets.AttachStop(s.stops...)
 
-	// Before a restart, they precede the application's Stop hook.
+	// Before a restart, the stop functions precede the application's Stop hook.
 	config.Upgrade.Stop = beforeRestart(stopAll, config.Upgrade.Stop)
 	if config.Upgrade.StopTimeout == 0 {
 		config.Upgrade.Stop = cutoff.ShortAfterHang(config.Upgrade.Stop)
 	}
 	fitIntoLease(&config.Upgrade)
 
-	// At shutdown, a timeout is only logged.
+	// At shutdown, the stop functions run too, but a timeout is only logged.
 	app.Shutdown = func(ctx context.Context) error {
+		// If a binary on trial shuts down without being asked to, a rollback needs the watchdog's copies of the sockets.
+		// The watchdog would close them otherwise.
 		requested := runCtx.Err() != nil
 		if !requested && s.service.OnTrial(config) {
-			s.Sockets.Exec().KeepSockets() // or the watchdog would close its copies, which a rollback needs
+			s.Sockets.Exec().KeepSockets()
 		}
 
 		err := stopAll(ctx)
@@ -259,13 +262,13 @@ func fitIntoLease(c *upgrade.Config) {
 	c.RestartLease = cmp.Or(c.RestartLease, max(c.StopTimeout, stopTimeout)+margin)
 }
 
-// beforeRestart returns a Stop hook that calls stop and then last, which may be nil. stop keeps the context's deadline
-// but not its cancellation, so that a SIGTERM during the restart does not cut short its only call.
+// beforeRestart returns a Stop hook that calls stop and then last, which may be nil. stop gets the deadline of the
+// hook's context but not its cancellation: stop runs only once, so a SIGTERM during the restart must not cut it short.
 func beforeRestart(stop, last func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		graceful := context.WithoutCancel(ctx)
 		if deadline, ok := ctx.Deadline(); ok {
-			// The engine may report this cause or its own, so both name the limit.
+			// At the deadline, the engine reports either its own error or this cause, so the cause names the limit too.
 			limit := time.Until(deadline)
 			rounded := limit.Round(min(limit, time.Second))
 			cause := fmt.Errorf("no answer within %v: %w", rounded, context.DeadlineExceeded)

@@ -130,7 +130,8 @@ func (d *Data) Attach(c *upgrade.Config) {
 		files.Confirmed()
 	}
 
-	// A rollback needs the consent of both the copies and the application.
+	// A rollback needs the consent of both the copies and the application. Two flags tell the engine that the Readable
+	// hook is this one, and whether it includes a hook of the application.
 	readable := c.Readable
 	files.Attached.Store(true)
 	files.OwnHook.Store(readable != nil)

@@ -69,13 +69,13 @@ func outcomeUnknown(err error) error {
 
 // A failover holds the state of one request while it is tried on several servers.
 type failover struct {
-	c       *Client
-	ctx     context.Context
-	q       request
-	replies chan outcome
-	pending map[string]bool // servers that have the request and have not responded
-	last    error           // the most informative error of this round
-	before  error           // the same for the previous round
+	c          *Client
+	ctx        context.Context
+	q          request
+	replies    chan outcome
+	pending    map[string]bool // servers that have the request and have not responded
+	roundErr   error           // the most informative error of this round
+	earlierErr error           // the same for the latest earlier round that had an error
 }
 
 // An outcome is the response or error from one server.
@@ -108,9 +108,10 @@ func (a *failover) run() outcome {
 		// After the last round, only the pending requests can still succeed.
 		if round >= a.c.retries {
 			allAnswered := func() bool { return len(a.pending) == 0 }
-			result, final := a.await(allAnswered, 0)
+			const noLimit = 0
+			result, final := a.await(allAnswered, noLimit)
 			if !final {
-				result.err = a.last
+				result.err = a.roundErr
 			}
 			return result
 		}
@@ -120,8 +121,8 @@ func (a *failover) run() outcome {
 		if result, final := a.await(never, retryDelay(round)); final {
 			return result
 		}
-		a.before = cmp.Or(a.last, a.before)
-		a.last = nil
+		a.earlierErr = cmp.Or(a.roundErr, a.earlierErr)
+		a.roundErr = nil
 	}
 }
 
@@ -134,8 +135,9 @@ func (a *failover) send(server string) {
 	}()
 }
 
-// await waits until any pending server returns a final outcome, and records temporary errors meanwhile. It returns
-// false once enough reports true or limit has passed. A limit of 0 means no limit.
+// await collects the responses of the pending servers, and records their temporary errors. It returns the first outcome
+// that ends the failover, with final set. It returns without one once enough reports true or limit has passed. A limit
+// of 0 means no limit.
 func (a *failover) await(enough func() bool, limit time.Duration) (_ outcome, final bool) {
 	var timeout <-chan time.Time
 	if limit > 0 {
@@ -157,24 +159,25 @@ func (a *failover) await(enough func() bool, limit time.Duration) (_ outcome, fi
 
 		// If the caller has given up, an earlier error explains what it was waiting for.
 		if a.ctx.Err() != nil {
-			earlier := cmp.Or(a.last, a.before)
+			earlier := cmp.Or(a.roundErr, a.earlierErr)
 			if result.err != nil && earlier != nil {
 				result.err = fmt.Errorf("%w; given up: %w", earlier, result.err)
 			}
 			return result, true
 		}
 		if errors.Is(result.err, errNoAnswer) {
-			return result, true
+			return result, true // a request that has timed out is not repeated
 		}
 		if a.isFinalResponse(result) {
 			a.c.markLive(result.server)
 			return result, true
 		}
 
+		// The error is temporary. Keep the first error of the round, but replace a connection failure, because an
+		// error response is more informative.
 		a.c.moveOnFrom(result.server)
-		// An error response is more informative than a connection failure.
-		if a.last == nil || unreachable(a.last) {
-			a.last = result.err
+		if a.roundErr == nil || unreachable(a.roundErr) {
+			a.roundErr = result.err
 		}
 	}
 	return outcome{}, false

@@ -101,15 +101,15 @@ type watch struct {
 	patience time.Duration
 	wait     time.Duration
 
-	run     string
-	restart *tracking.Restart // if not nil, followed instead of run
-	next    int               // sequence number of the next transcript line
-	status  *api.Status
-	etag    string    // ETag of status
-	tag     string    // ETag of the response being processed
-	since   time.Time // start of the outage; zero if there is none
-	attempt int       // failed requests in this outage
-	quick   int       // consecutive responses that came immediately and had no change
+	run         string
+	restart     *tracking.Restart // if not nil, followed instead of run
+	next        int               // sequence number of the next transcript line
+	status      *api.Status
+	etag        string    // ETag of status
+	pendingETag string    // ETag of the response being processed
+	outageStart time.Time // start of the outage; zero if there is none
+	attempt     int       // failed requests in this outage
+	quick       int       // consecutive responses that came immediately and had no change
 
 	noQuorum error // the refusal of a server that has reported no quorum in this round of an outage
 }
@@ -183,7 +183,7 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 
 	// After an outage, request the full status without waiting: EventBack should come promptly, and the last status
 	// came from the member that was lost.
-	inOutage := !w.since.IsZero()
+	inOutage := !w.outageStart.IsZero()
 	if w.etag != "" && !inOutage {
 		req.header = map[string]string{
 			"If-None-Match": w.etag,
@@ -205,7 +205,7 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 	if err := answer.decode(status); err != nil {
 		return nil, err
 	}
-	w.tag = answer.header.Get("ETag")
+	w.pendingETag = answer.header.Get("ETag") // becomes w.etag only if the watch accepts this status
 	return status, nil
 }
 
@@ -216,10 +216,10 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 		return err
 	}
 
-	outageBegins := w.since.IsZero()
+	outageBegins := w.outageStart.IsZero()
 	w.servers.lost(outageBegins)
 	if outageBegins {
-		w.since = time.Now()
+		w.outageStart = time.Now()
 		if w.status != nil {
 			lost := Event{Type: EventLost, Server: server, Err: err, Planned: restarting(w.status)}
 			if stop := w.emit(lost); stop != nil {
@@ -229,6 +229,8 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 	}
 
 	w.attempt++
+
+	// Remember a lost quorum until the end of the round.
 	var refusal *api.Refusal
 	if errors.As(err, &refusal) && refusal.Reason == reasons.NoQuorum {
 		w.noQuorum = err
@@ -270,7 +272,7 @@ func (w *watch) mayRetry(server string, err error) bool {
 // the watch must end instead. err is the failure to report.
 func (w *watch) backOff(ctx context.Context, server string, err error) error {
 	round := w.servers.round
-	outage := time.Since(w.since)
+	outage := time.Since(w.outageStart)
 	neverAnswered := w.status == nil
 	if neverAnswered && round >= w.c.retries {
 		return err
@@ -292,19 +294,20 @@ func (w *watch) backOff(ctx context.Context, server string, err error) error {
 	return nil
 }
 
-// handleResponse yields the events for a successful poll that lasted took, and pauses if polls return too quickly.
-// status is nil if nothing has changed.
+// handleResponse yields the events for a successful poll, and pauses if polls return too quickly. status is nil if
+// nothing has changed, and took is the duration of the poll.
 func (w *watch) handleResponse(ctx context.Context, server string, status *api.Status, took time.Duration) error {
+	// Compare with the previous state of the watch, and then update that state.
 	newer := w.isNewer(status)
 	hadStatus := w.status != nil
-	outageEnds := !w.since.IsZero()
+	outageEnds := !w.outageStart.IsZero()
 
 	if status != nil {
 		if w.run == "" && status.Run != nil {
 			w.run = status.Run.ID
 		}
 		w.status = status
-		w.etag = w.tag
+		w.etag = w.pendingETag
 	}
 	w.servers.answered(status)
 	w.noQuorum = nil
@@ -323,6 +326,7 @@ func (w *watch) handleResponse(ctx context.Context, server string, status *api.S
 		}
 	}
 
+	// After a poll that had news or has waited, only the watch of a large cluster pauses, to limit the load.
 	if newer || outageEnds || took > 500*time.Millisecond {
 		w.quick = 0
 		if pause := pace(status); pause > 0 {
@@ -355,18 +359,18 @@ func (w *watch) isNewer(status *api.Status) bool {
 
 // endOutage records that server has answered with status after an outage, and returns the event that reports it.
 func (w *watch) endOutage(server string, status *api.Status) Event {
-	back := Event{Type: EventBack, Server: server, Away: time.Since(w.since)}
+	back := Event{Type: EventBack, Server: server, Away: time.Since(w.outageStart)}
 	if status != nil && status.Transcript.Total >= w.next {
 		back.Missed = status.Transcript.Total - w.next + 1
 	}
 
-	w.since = time.Time{}
+	w.outageStart = time.Time{}
 	w.attempt = 0
 	return back
 }
 
 // emitChanges yields the lines of the event log in s that the caller has not seen, and a status event if newer is set.
-// It returns errStop if the watched run has ended, and a refusal if another has replaced it.
+// It returns errStop if the watched run has ended, and a refusal if another run has replaced it.
 func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	if w.restart != nil {
 		return w.emitRestart(s.RollingRestart)
@@ -380,6 +384,7 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 			Remedy: "Check the status: it shows the run that is on record."}
 	}
 
+	// The server may have dropped lines before any line that it sent, or after the last. Each such gap is an event too.
 	for _, line := range s.Transcript.Lines {
 		if line.Seq < w.next {
 			continue // already yielded

@@ -98,6 +98,7 @@ func (s *servers) nextRound() {
 }
 
 // order returns the servers to try in this round: the configured ones, followed by member addresses from the status.
+// For each such address, it records in s.member which member is expected to respond there.
 func (s *servers) order() []string {
 	all := s.c.serverOrder()
 	if s.known == nil || s.c.onlyServers {

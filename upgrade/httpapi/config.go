@@ -210,13 +210,14 @@ func New(c Config) (*Handler, error) {
 		return nil, fmt.Errorf("httpapi: new handler: prefix %q does not begin with a slash", c.Prefix)
 	}
 
+	const mayRun, readOnly = true, false
 	h := &Handler{
 		c:         c,
 		prefix:    strings.TrimRight(prefix, "/") + "/",
 		log:       c.Logger,
 		uploading: make(chan struct{}, 1),
-		operators: newReaders(true),
-		viewers:   newReaders(false),
+		operators: newReaders(mayRun),
+		viewers:   newReaders(readOnly),
 		checks:    make(slots, maxChecks),
 		checking:  make(slots, runningChecks),
 	}

@@ -57,7 +57,8 @@ type queryRules struct {
 	bodyKeys   map[string]string // the JSON key for each name of an option that belongs in the body instead
 }
 
-// queryRules combines the parameters that in lists with those of the run options in its scope.
+// queryRules returns the rules for a route's query. The known parameters are those in in.query, and the run options
+// that the route, in.scope, accepts in its query.
 func (in inputs) queryRules() queryRules {
 	rules := queryRules{
 		known:      slices.Clip(in.query), // shared between requests, so append must copy
@@ -74,6 +75,7 @@ func (in inputs) queryRules() queryRules {
 			rules.known = append(rules.known, option.Param)
 			rules.repeatable[option.Param] = option.List != nil
 		case option.Body&in.scope != 0:
+			// This option belongs in the body. If a query has it under either name, the error suggests its key.
 			rules.bodyKeys[cmp.Or(option.Param, option.Flag)] = option.Key
 			rules.bodyKeys[option.Key] = option.Key
 		}
@@ -108,12 +110,12 @@ func (h *Handler) runOptions(c *call, route rollout.Scope) (rollout.Options, err
 
 	query := c.r.URL.Query()
 	for _, option := range all.Table() { // each option points into all
-		// Validate what the body has set.
+		// The body was decoded with the keys of all routes, so check that this route accepts what the body has set.
 		forbiddenInBody := option.Key != "" && option.Body&route == 0
 		if forbiddenInBody && option.Values() != nil {
 			return all, badRequest("this request does not accept %q in its body", option.Key)
 		}
-		if option.Min > 0 && *option.Count < 0 {
+		if option.Min > 0 && *option.Count < 0 { // only a count has a minimum
 			return all, badRequest("%s is %d; expected a number of members", option.Key, *option.Count)
 		}
 
@@ -126,11 +128,12 @@ func (h *Handler) runOptions(c *call, route rollout.Scope) (rollout.Options, err
 	return all, nil
 }
 
-// setFromQuery merges the query's value for option with the value that the body may have set.
+// setFromQuery merges the query's value for option into the field that option points to, which the body may have set.
 func setFromQuery(option rollout.Option, query url.Values) error {
 	text := query.Get(option.Param)
 	var err error
 
+	// Exactly one of the option's pointers is set, according to the type of the field.
 	switch {
 	case option.List != nil:
 		*option.List = append(query[option.Param], *option.List...)
@@ -152,6 +155,7 @@ func setFromQuery(option rollout.Option, query url.Values) error {
 			return badRequest("%s is %q; expected a duration such as 1h", option.Param, text)
 		}
 
+		// The remaining cases are for a text, on which the query and the body must agree.
 	case *option.Text == "":
 		*option.Text = text
 

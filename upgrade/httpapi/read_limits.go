@@ -158,22 +158,21 @@ func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, e
 	return none, ctx.Err()
 }
 
-// run performs the read r for all callers that share it, and stores the result in r. last is the previous read.
+// run performs the read r for all callers that share it, and stores the result in r. last is the previous read, or nil.
 func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(context.Context) (T, error)) (T, error) {
 	defer close(r.done)
 
-	// To limit the load, wait until readGap has passed since the previous read began. Unless reads are paced, its end
-	// also ends the wait.
+	// To limit the load, wait until readGap has passed since the previous read began, or until that read has ended.
 	if last != nil {
-		ended := last.done
+		lastEnded := last.done
 		if s.paced {
-			ended = nil
+			lastEnded = nil // paced reads always wait for the whole gap
 		}
 		gap := time.NewTimer(readGap - time.Since(last.began))
 		defer gap.Stop()
 		select {
 		case <-gap.C:
-		case <-ended:
+		case <-lastEnded:
 		case <-ctx.Done():
 		}
 	}
@@ -190,7 +189,7 @@ func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(
 
 	if r.err == nil {
 		r.value, r.err = read(ctx)
-		r.valid = ctx.Err() == nil
+		r.valid = ctx.Err() == nil // if this caller was cancelled, the others must read again
 	}
 	return r.value, r.err
 }

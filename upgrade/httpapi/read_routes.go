@@ -256,8 +256,8 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 	return withWait(notModifiedReply(etag), wait), nil
 }
 
-// longPoll returns the response from show as soon as its ETag matches none in have. It gives up after wait, or when the
-// server drains.
+// longPoll returns the response from show as soon as its ETag matches none of the client's ETags in have. It gives up
+// after wait, or when the server drains or stops.
 func (h *Handler) longPoll(c *call, show view, group *readers, have []string, wait time.Duration) (reply, error) {
 	// Get the revision before reading, so that a change in between ends the wait immediately.
 	revision, err := h.pollPosition(c.r.Context(), c)
@@ -295,6 +295,8 @@ func (h *Handler) longPoll(c *call, show view, group *readers, have []string, wa
 			return reply{}, err
 		}
 
+		// Respond with 304. If the server is going away, redirect instead: most clients take a 304 for a timeout.
+		// Client, which requests the status view, needs no redirect: it polls again after a 304.
 		draining := errors.Is(context.Cause(waitCtx), errDraining)
 		goingAway := stopping || draining
 		if goingAway && !c.statusView {
