@@ -114,8 +114,8 @@ func refuseCommit(members []string, until time.Time) error {
 	}
 }
 
-// EndAlarms ends the bake time on the members of v that have one of the alarms from it, for an operator who overrules
-// them. It reports whether there were any.
+// EndAlarms ends the bake time on each member of v whose bake time has raised one of alarms. It serves an operator who
+// overrules those alarms. ended reports whether any of them came from a bake time.
 func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Alarm) (ended bool, err error) {
 	var others []cluster.Member
 	for _, alarm := range alarms {

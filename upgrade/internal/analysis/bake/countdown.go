@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// countDown subtracts elapsed from the remaining time, and occasionally saves the result in the journal. While the
-// upgrade is still in progress, it keeps the observation at its full length.
+// countDown subtracts elapsed from the remaining time of the observation, and occasionally saves the result in the
+// journal. While the upgrade is still in progress, the remaining time does not decrease.
 func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 	inRun := m.runInProgress(bake)
 	saveAfter := min(bake.Time/10, time.Minute)
@@ -38,7 +38,8 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 			b.Running = true
 		}
 
-		// Only the countdown of a bake time has a fixed expiry. Otherwise it moves along, once a minute.
+		// Lapses, the latest end of the observation, is fixed while a bake time counts down. During the run and in a
+		// watch, it is postponed once a minute.
 		expiryMoves := inRun || b.IsWatch()
 		if expiryMoves && expires.Sub(b.Lapses) > time.Minute {
 			b.Lapses = expires
@@ -100,10 +101,12 @@ func (m *Monitor) finish(bake journal.Bake) {
 	m.edit(bake, func(b *journal.Bake) {
 		switch {
 		case b.Failed == "" && !b.IsWatch():
-			// The watch continues. Its Left is the negative of the time since the run.
+			// The bake time has passed, and a watch follows. In a watch, Time is zero, and Left is the negative of the
+			// time since the run.
 			b.Left = min(b.Left, 0) - b.Time
 			b.Time = 0
 		case b.Failed == "" && b.Crashes == 0:
+			// The watch has ended with nothing to report.
 			*b = journal.Bake{}
 		default:
 			// A failure, and the number of crashes, stay in the journal until the next upgrade.

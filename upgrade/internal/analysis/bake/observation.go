@@ -108,15 +108,16 @@ func (m *Monitor) hasStayedHealthy() bool {
 	return startup > 0 && uptime >= startup+m.c.MinHealthy
 }
 
-// noteHealth records the health of this process in the journal. proven means that it has been healthy for MinHealthy,
-// or that a rolling restart has confirmed it.
+// noteHealth records the health of this process in the journal. proven means that the process has been healthy for
+// MinHealthy, or that a rolling restart has confirmed it.
 func (m *Monitor) noteHealth(bake journal.Bake, proven bool) {
 	started := m.c.Started
 	recovered := time.Since(started.At) >= limits.ObservationTime
 	healthy := proven && !m.leaving()
 
 	m.edit(bake, func(b *journal.Bake) {
-		// From now on the exit of this process counts, since its settings evidently work.
+		// A healthy process shows that the settings work, so from now on its exit counts as a crash. The exception is
+		// the process that is itself leaving for a rolling restart.
 		leftForRestart := b.Restarted == started.BootID
 		if healthy && !leftForRestart {
 			b.Running = true

@@ -39,7 +39,7 @@ func (m *Monitor) handleSymptoms(ctx context.Context, found symptoms) {
 		if ctx.Err() != nil {
 			return
 		}
-		// During the run, a hook that hangs changes nothing; see pollReadable.
+		// known is false if a hook hangs. During the run the old answer then stays, since the release may be the cause.
 		if known || !decide.Continues(m.c.LastRun(), bake.Run) {
 			m.edit(bake, func(b *journal.Bake) { b.NoRollback = obstacle })
 		}
@@ -198,7 +198,8 @@ func (m *Monitor) rollBack(ctx context.Context, bake journal.Bake, fault string)
 		return ""
 	}
 
-	// An automatic rollback is attempted only once. A run enters the history when it ends.
+	// An automatic rollback is attempted only once. The history can show an earlier attempt only after the run that
+	// installed the release has ended, since a run enters the history at its end.
 	ownRunEnded := !ownRun || !working
 	if ownRunEnded && rolledBack(history, bake) {
 		return "its rollback did not complete on all members, and is not retried"
@@ -220,8 +221,8 @@ func (m *Monitor) rollBack(ctx context.Context, bake journal.Bake, fault string)
 	return "it is being rolled back"
 }
 
-// whyNotTarget returns a phrase for the alarm if the members cannot roll back from the version failed to target, and
-// otherwise "". answers are the other members' reports.
+// whyNotTarget returns a phrase for the alarm if the members cannot roll back to target, and otherwise "". failed is
+// the version that has failed, and answers are the other members' reports.
 func (m *Monitor) whyNotTarget(view *decide.View, answers map[string]api.PeerReport, failed, target string) string {
 	if target == "" || target == failed {
 		// Just after a start no member answers, so a target may still be found.

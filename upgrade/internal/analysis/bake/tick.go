@@ -128,7 +128,8 @@ func (m *Monitor) tickBakeTime(ctx context.Context, bake journal.Bake, state *ti
 	}
 	m.notify(ctx)
 
-	// A streak that began within the bake time extends it until the outcome is known.
+	// A period of unreadiness that began within the bake time extends it until the outcome is known, but for no more
+	// than twice the limit.
 	undecided := state.streak.total != 0 && state.streak.total <= 2*state.unreadyLimit
 	latest := m.bake()
 	if m.upToDate(latest).Left <= 0 && !undecided {
@@ -190,7 +191,7 @@ func (m *Monitor) checkReady(ctx context.Context, bake journal.Bake, streak *unr
 	}
 
 	if streak.cause == nil {
-		elapsed = time.Nanosecond // the streak may have begun just now
+		elapsed = time.Nanosecond // this is the first failure, so the time since the last tick does not count
 	}
 	streak.cause = readyErr
 	streak.total += elapsed

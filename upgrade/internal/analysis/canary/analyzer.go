@@ -119,10 +119,10 @@ func (a *Analyzer) Run(ctx context.Context) {
 	}
 }
 
-// sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. If s, the sample that was
-// taken at last, is empty, it sleeps until traffic arrives, the control loop runs, or the resource usage has to be
-// read. It returns the number of seconds that it has skipped, all of which were as empty as s.
-func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, last time.Time) (skipped int) {
+// sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. s is the latest sample, and
+// sampledAt is its time. If s is empty, sleepWhileIdle sleeps until traffic arrives, the control loop runs, or the
+// resource usage has to be read. It returns the number of seconds that it has skipped, all of which were as empty as s.
+func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, sampledAt time.Time) (skipped int) {
 	a.mu.Lock()
 	comparing := a.current != nil && a.current.judge != nil
 	inRun := a.facts.Run.Status == tracking.Working
@@ -140,14 +140,14 @@ func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, last ti
 
 	secondsUntilUsage := rule.ResourceInterval - a.usage.seconds
 	select {
-	case <-time.After(time.Duration(secondsUntilUsage)*time.Second - time.Since(last)):
+	case <-time.After(time.Duration(secondsUntilUsage)*time.Second - time.Since(sampledAt)):
 	case <-a.c.Meter.Active():
 	case <-a.observed:
 	case <-ctx.Done():
 	}
 
 	// The second in which the usage is read is never skipped.
-	slept := int(time.Since(last) / time.Second)
+	slept := int(time.Since(sampledAt) / time.Second)
 	return min(slept, secondsUntilUsage-1)
 }
 
@@ -267,7 +267,7 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 
 	next.Baseline, _ = json.Marshal(base) // on error, the next binary is not judged
 	next.Before = a.recentTraffic()
-	next.LastGood = a.inheritLastGood() // also for that version itself, whose trial may fail
+	next.LastGood = a.inheritLastGood() // even if the next binary is the last good version, since its trial may fail
 	return next
 }
 

@@ -71,8 +71,8 @@ func (a *Analyzer) inheritLastGood() journal.LastGood {
 	return good
 }
 
-// chooseLastGood returns the last good version for the next binary, if that needs one. It is either the one that the
-// running binary has inherited, or the predecessor of the running binary. The caller holds a.mu.
+// chooseLastGood returns the last good version, with which the next binary is compared in case the running one is
+// faulty. found is false if the next binary needs none. The caller holds a.mu.
 func (a *Analyzer) chooseLastGood() (_ journal.LastGood, found bool) {
 	c := a.current
 	run := &a.facts.Run
@@ -82,7 +82,8 @@ func (a *Analyzer) chooseLastGood() (_ journal.LastGood, found bool) {
 	replacedUnderAlarm := run.Unhealthy == running && recorded != ""
 	alarmed := decide.Alarmed(run, running) || replacedUnderAlarm
 
-	// Pass on the inherited version, unless a fix has worked since, and its successor is bad again.
+	// The running binary may have inherited a last good version, in c.LastGood. Pass that on, unless the record names
+	// the running binary's own predecessor as the last good version: a fix has then worked in between.
 	superseded := alarmed && recorded != "" && recorded == c.OldVersion
 	needed := alarmed || recorded != ""
 	if c.LastGood.Version != "" && needed && !superseded {
@@ -94,7 +95,7 @@ func (a *Analyzer) chooseLastGood() (_ journal.LastGood, found bool) {
 		return inherited, true
 	}
 
-	// Otherwise only a new binary under an alarm passes on its own baseline.
+	// Otherwise the predecessor becomes the last good version, but only if a new binary runs, and is under an alarm.
 	if !alarmed || c.restored {
 		return journal.LastGood{}, false
 	}
@@ -116,8 +117,8 @@ func (a *Analyzer) chooseLastGood() (_ journal.LastGood, found bool) {
 	}, true
 }
 
-// compareWithLastGood compares one second with the last good version, if there is one. resources may be nil. The caller
-// holds a.mu.
+// compareWithLastGood compares one second of traffic with the last good version, if there is one. This is the second
+// comparison, besides that with the previous binary. resources may be nil. The caller holds a.mu.
 func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resources, starting bool) {
 	c := a.current
 	good := &c.LastGood
@@ -125,12 +126,14 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 	if good.Version == "" {
 		return
 	}
+
+	// A leader and a follower have different baselines, so a change of role restarts the comparison.
 	if second.judge == nil || second.asLeader != a.primary() {
-		a.beginSecondComparison() // s is not counted by its routes yet
+		a.beginSecondComparison() // s is skipped, since it was not counted by the routes of the new baseline
 		return
 	}
 
-	// The record forgets what was accepted about an earlier release once its alarm has ended.
+	// Keep the accepted findings here, since the record forgets those of an earlier release once its alarm has ended.
 	acceptedNow := decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version)
 	accepted := decide.Union(good.Accepted, acceptedNow)
 	if len(accepted) > len(good.Accepted) {
@@ -154,7 +157,7 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 		return // there is no result to withdraw, or the fault may persist
 	}
 
-	// A restart alone clears nothing: a result of an earlier process stands until the fault has had time to return.
+	// Withdraw the degraded result. If an earlier process found the fault, wait until it has had time to return.
 	recovered := second.confirmed || time.Since(c.began) >= limits.RelapseTime
 	if recovered || found.Accepted {
 		good.Result = nil
@@ -180,13 +183,14 @@ func (a *Analyzer) beginSecondComparison() {
 	a.c.Meter.Watch(traffic.LastGood, base.Watched())
 }
 
-// reportWorseThanLastGood makes found the result of the second comparison, unless the present result says the same.
+// reportWorseThanLastGood makes found the result of the comparison with the last good version, unless a recent result
+// has the same finding.
 func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 	c := a.current
 	c.second.confirmed = true
 
 	run := c.Run
-	if c.restored { // that run has installed another binary, and must not get this one's alarm
+	if c.restored { // c.Run has installed the binary that was rolled back, and must not get the restored one's alarm
 		run = c.LastGood.Run
 	}
 

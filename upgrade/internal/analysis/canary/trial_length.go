@@ -45,7 +45,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 		}
 	}
 
-	// The last call before the trial ends leaves these as they were at its end.
+	// Every call overwrites these fields, so those of the trial's last call describe how the trial has ended.
 	c.holding = length > 0 && now.Before(until)
 	c.endedUnserved = !c.judge.Served()
 	c.endedInDoubt = !c.holding && c.finding.Verdict == rule.Doubt
@@ -58,7 +58,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 }
 
 // trialLength returns how long after began the analysis needs the trial to last, or 0 if it needs no extension. canary
-// and awaits are as in Hold. The caller holds a.mu.
+// means that other members wait for this one. awaits is a phrase for the cause, or "". The caller holds a.mu.
 func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.Duration, awaits string) {
 	c := a.current
 	if c.verdict() == tracking.VerdictDegraded {

@@ -128,7 +128,7 @@ func (a *Analyzer) findRegression() (_ assessment, found bool) {
 		}, true
 	}
 
-	// So does a rollback that has not ended an outage.
+	// A rollback that has not ended an outage raises the alarm too.
 	if a.outageContinues() && c.all.Failed >= limits.MinFailures && !c.mayWarmUp() {
 		failed := strconv.Itoa(int(c.all.Failed))
 		return assessment{
@@ -181,8 +181,8 @@ func (a *Analyzer) whyPending(after *tracking.Traffic, onTrial bool) string {
 	return ""
 }
 
-// failedRequests returns how many requests the new binary has failed, if it has served none, and that is worth an alarm
-// although it may be too few for a verdict. Otherwise it returns 0.
+// failedRequests returns the number of failed requests of a new binary that has served none successfully, if that
+// number warrants an alarm. Otherwise it returns 0. It covers failures that may be too few for a finding of the judge.
 func (a *Analyzer) failedRequests() int {
 	c := a.current
 	started := a.c.Started
@@ -202,6 +202,7 @@ func (a *Analyzer) failedRequests() int {
 	failed := c.judged.Failed
 	needed := int64(limits.MinFailures)
 	if a.facts.Standalone && !c.rollback {
+		// Here every route counts. A single failure suffices during the trial, or to keep an alarm.
 		failed = c.all.Failed
 		if started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
 			needed = 1

@@ -70,7 +70,8 @@ func (m *Monitor) Verify(ctx context.Context, canary bool) (until time.Time, war
 	return m.poll(limit, func() string { return m.verify(ctx, canary) })
 }
 
-// poll starts check at its first call, and returns the results that Verify describes. check returns a warning.
+// poll starts check in the background at its first call. While check runs, poll returns its deadline, which is limit
+// after that call. Afterwards until is zero, and warning is the result of check.
 func (m *Monitor) poll(limit time.Duration, check func() string) (until time.Time, warning string) {
 	m.mu.Lock()
 	firstCall := m.verifying == nil
@@ -83,7 +84,7 @@ func (m *Monitor) poll(limit time.Duration, check func() string) (until time.Tim
 	if firstCall {
 		go func() {
 			current.warning = check()
-			m.report(rule.Finding{})
+			m.report(rule.Finding{}) // pass on the findings that check has recorded
 			close(current.done)
 			m.c.Wake()
 		}()
@@ -135,7 +136,8 @@ func (m *Monitor) runsOtherVersion(reply peer.Reply) bool {
 // anyVoter includes every voter in a comparison.
 func anyVoter(peer.Reply) bool { return true }
 
-// compareLastVoter compares this replica's checksum with those of the upgraded members.
+// compareLastVoter compares this replica's checksum with those of the other voters, which were all upgraded before it.
+// If this replica agrees with none of them, it is marked as damaged.
 func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
 	result, err := m.compareWithRetries(ctx, anyVoter)
 	if err != nil {
@@ -149,8 +151,8 @@ func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
 		return ""
 	}
 
-	// The old binary may have mishandled what the upgraded leader wrote, and a rollback would not undo that. So the
-	// difference is damage, and no finding.
+	// This member's old binary may have mishandled what the upgraded leader wrote, and a rollback would not undo that.
+	// So the difference is damage to this replica, rather than a finding against the release.
 	text := "has another state than " + strings.Join(result.different, " and ") + " after its upgrade"
 	m.mu.Lock()
 	defer m.mu.Unlock()

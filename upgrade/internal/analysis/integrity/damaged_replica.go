@@ -110,13 +110,14 @@ func (m *Monitor) causedDamage() bool {
 }
 
 // recordDamage durably marks the replica as damaged by the running binary, unless it is already marked. from is the
-// number of the first suspect log entry among those that this process has rejected, or unknownEntry. It determines
-// whether a snapshot may already contain the damage.
+// number of the first suspect log entry among those that this process has rejected, or unknownEntry. The mark notes
+// whether a snapshot was taken since that entry, and so may contain the damage.
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	// Only an accepted difference is replaced, and not by the rollback that has caused it.
+	// An existing mark stays, unless an operator has accepted it. Even an accepted mark stays during the rollback that
+	// has caused it.
 	if m.damage != nil {
 		sameRollback := m.causedDamage() && m.restored
 		if !m.damage.Accepted || sameRollback {
@@ -143,8 +144,8 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	m.c.Wake()
 }
 
-// notePersisted is called with the result of each Persist. Replaying the log cannot repair what a snapshot contains, so
-// it records one that follows damage, and one of an unproven binary.
+// notePersisted is called with the result of each Persist, which writes a snapshot. If the snapshot may contain a wrong
+// state, notePersisted records that in the damage file, because replaying the log can then no longer repair the state.
 func (m *Monitor) notePersisted(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,7 +162,8 @@ func (m *Monitor) notePersisted(err error) {
 		return
 	}
 
-	// No fault is known, but after a rollback the previous binary must report this snapshot.
+	// This binary has not yet run on all members. No fault is known, but if it is rolled back, the previous binary must
+	// report this snapshot.
 	if m.damage == nil && m.unproven && !m.suspect {
 		version := m.c.Started.Identity.Version
 		m.suspect = m.write(&damage{
@@ -194,6 +196,7 @@ func (m *Monitor) Damaged() string {
 		return ""
 	}
 
+	// An operator clears the damage by removing its file, so the copy in memory is then dropped too.
 	_, err := os.Lstat(binfile.DamagePath(m.c.Started.Program))
 	removedByOperator := errors.Is(err, fs.ErrNotExist) && !known.unsaved
 	if removedByOperator {

@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// tick checks the log entries of the last second against other members and the baseline. It records any damage, and
-// reports the finding to canary analysis.
+// tick checks the log entries of the last second against the other members, and against the previous binary's baseline.
+// It records any damage, and reports the finding to canary analysis.
 func (m *Monitor) tick(ctx context.Context) {
 	m.checking.Lock()
 	defer m.checking.Unlock()
@@ -32,7 +32,7 @@ func (m *Monitor) tick(ctx context.Context) {
 
 	switch vsBaseline.Verdict {
 	case rule.Fine:
-		m.clean = m.settled
+		m.clean = m.settled // all rejections that were checked so far are harmless
 	case rule.Failed:
 		firstSuspect := m.clean + 1
 		m.recordDamage(vsBaseline.Text, firstSuspect)
@@ -47,13 +47,13 @@ func counts(succeeded, failed uint64) traffic.Counts {
 	return traffic.Counts{Begun: int64(succeeded + failed), Good: int64(succeeded), Failed: int64(failed)}
 }
 
-// checkRejections asks the other voters about the log entries that this member has newly rejected, and records a
-// failure if one of them has applied such an entry. It returns how many rejections they could neither confirm nor
-// contradict. The caller holds m.checking.
+// checkRejections asks the other voters (witnesses) about the log entries that this member has newly rejected, and
+// records a failure if one of them has applied such an entry. It returns how many rejections they could neither confirm
+// nor contradict. The caller holds m.checking.
 func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	_, failed := m.observer.Counts()
 	if failed == m.settled {
-		return 0
+		return 0 // every rejection has been checked already
 	}
 
 	m.mu.Lock()
@@ -72,6 +72,8 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 		caughtUp = slices.ContainsFunc(witnesses, func(w replica.Rejections) bool { return w.Last >= latest })
 	}
 
+	// Both results are log indexes, or 0: of a rejected entry that a witness has applied, and of one that a witness has
+	// rejected too.
 	diverged, shared := own.Compare(witnesses...)
 	switch {
 	case diverged > 0:
@@ -108,26 +110,29 @@ func rejectedEntry(index uint64, witnesses string) string {
 	return fmt.Sprintf("rejected log entry %d, which %s applied", index, witnesses)
 }
 
-// witnessesOfRejections asks the voters against which this member's rejections are checked in its present role.
+// witnessesOfRejections returns the replies of the voters with which this member's rejected log entries are compared.
+// It returns nil if the member's present role needs no such comparison.
 func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	m.mu.Lock()
 	following := m.following
 	working := m.working
 	restored := m.restored
-	mixed := m.mixed != ""
+	leftOnOldBinary := m.mixed != ""
 	m.mu.Unlock()
 
+	// Any witness counts for a new binary that is being judged, and for an old one that follows an upgraded leader.
 	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
 	underTest := working || m.c.Started.OnTrial()
 	judged := upgraded && underTest
 	if following || judged {
 		return m.askWitnesses(ctx, peer.Question{})
 	}
-	if !restored && !mixed {
+	if !restored && !leftOnOldBinary {
 		return nil
 	}
 
-	// Members with the same old binary reject the same entries, which excuses none of them.
+	// This binary is an old one, which a rollback has restored or an unfinished upgrade has left. Only newer members
+	// count, because members with the same old binary would reject the same entries.
 	newer := m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
 	newerLeads := slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Member.Leader })
 	if restored || newerLeads {

@@ -61,13 +61,13 @@ func (m *Monitor) observeLocalRollback(ctx context.Context, v *decide.View) {
 	})
 }
 
-// compareAfterRollback marks this replica as damaged if it differs from those of the newer version. The last member
-// compares itself with the restored ones.
+// compareAfterRollback marks this restored replica as damaged if it differs from the replicas that still run the newer
+// version. If no intact one is left, this member is the last, and is compared with the other restored replicas.
 func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 	voters := m.askVoters(ctx, peer.Question{Results: true})
 	newer := m.onOtherVersion(voters)
 	if slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Corrupts }) {
-		return "" // that version is no reference
+		return "" // the newer version damages replicas, so it is no reference
 	}
 	newer = slices.DeleteFunc(newer, isDamaged)
 	lastMember := len(newer) == 0
@@ -106,17 +106,18 @@ func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 	return ""
 }
 
-// decideByChecksums records the damage that result, a comparison after a rollback, shows. It reports whether that
-// settles the state of this replica. lastMember means that no intact voter runs the newer version.
+// decideByChecksums records any damage that result, a comparison of checksums after a rollback, shows. It returns false
+// if result neither clears this replica nor shows damage. lastMember means that no intact voter runs the newer version.
 func (m *Monitor) decideByChecksums(ctx context.Context, result comparison, voters []peer.Reply, lastMember bool) bool {
-	// The operator has accepted a difference from the newer version, but none among the restored replicas.
+	// The last member was compared with restored replicas. These must agree with each other, even if the operator has
+	// accepted that they differ from the newer version.
 	differing := slices.Concat(result.different, result.disputed)
 	if lastMember && len(differing) > 0 && m.differenceAccepted() {
 		m.markMinority(ctx, voters, result.equal, differing)
 		return true
 	}
 
-	// Agreement clears this replica, unless it is with one that the rollback has changed.
+	// An equal checksum clears this replica, unless the rollback has changed a replica with that checksum.
 	if len(result.equal) > 0 && !result.equalsDisputed {
 		return true
 	}

@@ -52,7 +52,8 @@ func risksAtStart(s *guard.Started) (unproven, unchecked bool) {
 // onTrial reports whether an upgrade has installed the running binary, and has not accepted it yet.
 func onTrial(s *guard.Started) bool { return s.OnTrial() && !s.Journal.Now().IsRollback() }
 
-// observeRun determines from v whether a snapshot could make a wrong state permanent.
+// observeRun updates, from v, the fields by which postponeSnapshots decides whether a snapshot could make a wrong state
+// permanent.
 func (m *Monitor) observeRun(v *decide.View) {
 	started := m.c.Started
 	unproven := m.isUnproven(v)
@@ -77,6 +78,8 @@ func (m *Monitor) observeRun(v *decide.View) {
 		m.unchecked = restoredByRun && v.Local.OnTrial
 	}
 
+	// Note the unfinished upgrade, if any, that has left this member on its old binary, and whether the member has
+	// followed an upgraded leader in it.
 	m.followed = ""
 	if mixed.Followed {
 		m.followed = mixed.Run
@@ -105,7 +108,8 @@ func (m *Monitor) isUnproven(v *decide.View) bool {
 	return upgraded && !decide.Proven(&v.Run, analysis.Run, v.Local.Version)
 }
 
-// updateMixed returns this member's role as an old voter, and keeps it in the journal for the next process.
+// updateMixed returns the unfinished upgrade that has left this member on its old binary, or the zero value if there is
+// none. It keeps that role in the journal for the next process.
 func (m *Monitor) updateMixed(v *decide.View) journal.Mixed {
 	store := m.c.Started.Journal
 	running := archive.Digest(v.Local.Digest)
@@ -118,7 +122,7 @@ func (m *Monitor) updateMixed(v *decide.View) journal.Mixed {
 		role = journal.Mixed{Run: v.Run.Chain(), Old: running, Followed: true}
 	case v.Run.Status == tracking.Finished:
 		role = journal.Mixed{}
-	case v.LeftOnOldVersion() && !hasFollowed:
+	case v.LeftOnOldVersion() && !hasFollowed: // do not forget that the member has followed an upgraded leader
 		role = journal.Mixed{Run: v.Run.Chain(), Old: running}
 	}
 
@@ -243,15 +247,16 @@ func (m *Monitor) takeSnapshotInTime(ctx context.Context, run string) decide.Sna
 	}
 }
 
-// takeSnapshot takes the snapshot of the trial of run.
+// takeSnapshot takes the one snapshot by which run tests this binary, and returns the outcome.
 func (m *Monitor) takeSnapshot(run string) decide.SnapshotOutcome {
-	// The journal records the attempt in advance, because a crash could not.
+	// Record the attempt in the journal first, so that a crash is attributed to it. If that fails, or raft is not
+	// observed, takeErr is set and no snapshot is taken.
 	takeErr := errors.ErrUnsupported
 	if m.SeesRaft() {
 		takeErr = m.noteSnapshotTrial(journal.SnapshotTrial{Run: run, Taking: true})
 	}
 
-	// An earlier failure of Persist says nothing about this snapshot.
+	// notePersisted stores the result of writing the snapshot in m.persistErr. Clear that of an earlier snapshot.
 	m.mu.Lock()
 	m.persistErr = nil
 	m.mu.Unlock()

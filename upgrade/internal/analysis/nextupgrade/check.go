@@ -83,9 +83,9 @@ func New(c Config) *Check {
 // skipped reports whether the settings of the running binary skip this check.
 func (k *Check) skipped() bool { return slices.Contains(k.c.Machine.Skip, precheck.NextUpgrade) }
 
-// Result records which preconditions for further upgrades the running binary meets, such as a usable release feed and
-// keys. The result is stored in the journal, and the binary of next is rolled back only if it breaks one of those. skip
-// lists the checks that the run skips.
+// Result returns which preconditions for further upgrades the running binary meets, such as a usable release feed and
+// keys. The result is stored in the journal. The binary of the release next is then rolled back only for a
+// precondition that the running binary has met. skip lists the checks that the run skips.
 func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
 	address, _ := k.c.Feed()
 	result := journal.Predecessor{
@@ -238,8 +238,8 @@ func (k *Check) checkAspect(ctx context.Context, aspect string) (fault, warning 
 	return "", ""
 }
 
-// checkFeed compares address, the feed of the running binary, with that of its predecessor. The results are those of
-// checkAspect.
+// checkFeed compares address, the feed of the running binary, with that of its predecessor. A fault may cause a
+// rollback, whereas a warning is only reported. At most one of them is set.
 func (k *Check) checkFeed(address string) (fault, warning string) {
 	previous := k.before.Feed
 	if address == "" && previous != "" {

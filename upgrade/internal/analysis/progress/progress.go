@@ -59,8 +59,8 @@ func (p *Checker) Stalled() bool {
 	return p.stalled
 }
 
-// Check tests whether this member can catch up with the log in time, and stores the result for Stalled. It returns an
-// error if the record cannot be read, since the fault may then lie elsewhere.
+// Check tests whether this member can catch up with the log in time, and stores the result for Stalled. If it returns
+// an error, the check was inconclusive, and the stored result is unchanged.
 func (p *Checker) Check(ctx context.Context) error {
 	syncCtx, cancelSync := wait.Within(ctx, limits.SyncTimeout)
 	defer cancelSync()
@@ -70,11 +70,12 @@ func (p *Checker) Check(ctx context.Context) error {
 	defer cancelRead()
 	_, err := p.c.Record.Revision(readCtx)
 
-	// Only a timeout of Sync, while the record is readable, is a sign of a stall.
+	// Only a timeout of Sync, while the record is readable, is a sign of a stall. After any other failure the fault may
+	// lie elsewhere, and err is set.
 	if err == nil && syncErr != nil {
 		timedOut := syncCtx.Err() != nil
 		if timedOut {
-			syncErr = p.c.Cluster.Sync(readCtx) // an election may have ended just now
+			syncErr = p.c.Cluster.Sync(readCtx) // try once more, since an election may have ended just now
 		} else {
 			err = syncErr
 		}
@@ -145,9 +146,8 @@ func (p *Checker) isDue(interval time.Duration) bool {
 	return time.Since(p.checked) >= interval
 }
 
-// Confirm sends q to witnesses, the members on which the next step relies. It lists in v.Local.Unconfirmed those that
-// do not respond, have stalled, or have an outdated report, and marks those as down that are shutting down. For an
-// older library version, it checks only that the report is current.
+// Confirm sends q to witnesses, the members on which the next step relies. It lists in v.Local.Unconfirmed those whose
+// replies do not confirm their progress, each with the reason. Those that are shutting down are marked down in v.
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
 	v.Local.Unconfirmed = map[string]string{}
 	v.Local.Restart.Replies = map[string]tracking.Report{}
@@ -168,7 +168,7 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 		case reply.Err != nil:
 			p.c.Log.Debug("a member has not confirmed its progress", "member", id, "error", reply.Err)
 			v.Local.Unconfirmed[id] = "does not confirm that it applies the log"
-		case reply.Standing.Stalled:
+		case reply.Standing.Stalled: // an older library version never reports this
 			v.Local.Unconfirmed[id] = decide.HasStalled
 		case needsCurrentReport && isOutdated(v.Reports[id], &reply):
 			v.Local.Unconfirmed[id] = "has yet to update its report"

@@ -114,18 +114,20 @@ func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	// The traffic of a release that has not reached all members proves nothing.
+	// If this member runs a release that has not reached all members, its traffic proves nothing. Send the baseline of
+	// the last leadership transfer instead.
 	unproven := m.trial != nil && !m.trial.finished
 	if unproven && m.unfinished.Baseline != nil {
 		current.Baseline = m.unfinished.Baseline
 		current.Before = m.unfinished.Before
 	}
 
-	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
-	// with nil.
+	// The question carries m.sent, which is refreshed periodically, and a last time at the transfer. A leader discards
+	// its traffic when it loses leadership, so there is no refresh after the transfer, and none with a nil baseline.
 	due := transfer || time.Since(m.sentAt) >= resendInterval
-	newer := due && current.Baseline != nil && !m.final
-	if newer || m.sent.Run != current.Run {
+	refresh := due && current.Baseline != nil && !m.final
+	newRun := m.sent.Run != current.Run
+	if refresh || newRun {
 		m.final = transfer
 		m.replaceSent(&v, current)
 	}

@@ -41,9 +41,9 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 	}
 }
 
-// guardOwnTrial makes this member step down if it is elected and hangs while its binary is still in the trial that
-// follows its restart. When that is over, it starts the leader's trial (a second test, of the binary as the leader) and
-// returns, since the control loop may not read the record again before an election.
+// guardOwnTrial covers the ordinary trial that follows a restart with a new binary: if this member is elected meanwhile
+// and hangs, it steps down. When the ordinary trial is over, guardOwnTrial starts the leader's trial and returns. The
+// control loop might start that too late, since it may not read the record again before an election.
 func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	started := m.c.Started
 	if m.c.InFleet || !started.OnTrial() || started.Journal.Now().IsRollback() {

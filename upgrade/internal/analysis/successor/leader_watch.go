@@ -15,7 +15,8 @@ import (
 // or a rollback has restored it. Both follow from journal and record, so a restart changes nothing. Such a watch is a
 // trial that has ended, and can only raise the alarm or return leadership.
 
-// updateWatch begins or ends the watch. The caller holds m.mu.
+// updateWatch begins or ends the watch, which checks a leader outside its trial for total failure. It also deletes the
+// old leader's baseline from the journal in due course. The caller holds m.mu.
 func (m *Monitor) updateWatch(v *decide.View) {
 	state := m.c.Started.Journal.Now()
 	lastTurn := state.Judged()
@@ -58,8 +59,8 @@ func (m *Monitor) needsWatch(v *decide.View, lastTurn *journal.Analysis, restore
 	return !v.Local.OnTrial && !decide.Proven(&v.Run, lastTurn.Run, v.Local.Version)
 }
 
-// beginWatch starts the watch of the binary that the run chain has installed. restored reports that this run was a
-// rollback. The caller holds m.mu.
+// beginWatch starts a watch: a trial as the leader that counts as ended, and so causes no rollback. chain is the ID of
+// the run that has installed the binary, and restored reports that this run was a rollback. The caller holds m.mu.
 func (m *Monitor) beginWatch(chain string, restored bool) {
 	m.trial = &trial{
 		run:       chain,

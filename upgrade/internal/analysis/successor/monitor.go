@@ -170,7 +170,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	// The leader of a rollback takes its baseline now, since an election may come before any question.
 	if v.Run.Kind == tracking.KindRollback && v.Leads() && electsLeaders(v) {
 		const transfer = false
-		m.Question(*v, transfer)
+		m.Question(*v, transfer) // building the question stores the baseline
 	}
 
 	m.mu.Lock()
@@ -238,7 +238,8 @@ func (m *Monitor) storeRollbackBar(run *tracking.Run) {
 	}
 }
 
-// followRun adapts the trial to the state of the run of v. The caller holds m.mu.
+// followRun adapts the leader's trial to the current run, which may no longer be the run that began the trial. The
+// caller holds m.mu.
 func (m *Monitor) followRun(v *decide.View) {
 	trial := m.trial
 	run := &v.Run
@@ -255,14 +256,15 @@ func (m *Monitor) followRun(v *decide.View) {
 		trial.applyRules(&run.Rules)
 
 	case decide.Continues(*run, trial.chain):
-		// The trial goes on, since this member may still be elected before its rollback. Exits of unknown cause may
-		// have been intended, so they bar no release.
+		// A retry or a rollback has followed. The trial goes on, since this member may still be elected before it
+		// rolls back. The binary is not blamed after exits of unknown cause, which may have been intended.
 		failedAsLeader := run.ID == decide.LeaderRollback(trial.run)
 		if failedAsLeader && !v.HadUnknownExits(trial.run) {
 			m.blame()
 		}
 
 	case trial.inRun():
+		// The run has ended, and the trial has not noticed yet.
 		m.noteEndOfRun()
 	}
 

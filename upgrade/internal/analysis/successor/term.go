@@ -32,39 +32,39 @@ type term struct {
 func (m *Monitor) observeTerm(ctx context.Context, trial *trial, members []cluster.Member, hangs bool) {
 	// Work on a copy, so that m.mu is not held while the application and the other members are asked.
 	m.mu.Lock()
-	next := trial.term
+	updated := trial.term
 	warmUpLimit := trial.limit / limits.LeaderWarmUpDivisor
 	finished := trial.finished
 	hasVerdict := trial.finding.Verdict >= rule.Degraded || trial.failure != ""
 	m.mu.Unlock()
 
-	wasWarming := next.warming
-	next.warming = !hasVerdict && m.warmsUp(ctx, &next, warmUpLimit)
+	wasWarming := updated.warming
+	updated.warming = !hasVerdict && m.warmsUp(ctx, &updated, warmUpLimit)
 
-	due := time.Since(next.asked) >= askInterval
+	mayAskAgain := time.Since(updated.asked) >= askInterval
 	switch {
-	case next.warming && due:
-		// No member is judged during the warm-up. The excuse lasts for longer than it takes until the next poll.
-		next.asked = time.Now()
-		next.followers = rule.Fine
+	case updated.warming && mayAskAgain:
+		// Suspend canary analysis on all members during the warm-up, each time until after the next poll.
+		updated.asked = time.Now()
+		updated.followers = rule.Fine
 		m.excuseAll(ctx, members, pollPeriod(members)+pollAfterRun+askTimeout)
-	case wasWarming && !next.warming:
-		// The warm-up is over, so the excuse ends at once.
+	case wasWarming && !updated.warming:
+		// The warm-up is over, so the suspension ends at once.
 		m.excuseAll(ctx, members, time.Nanosecond)
-	case due && !finished:
-		next.asked = time.Now()
-		next.followers = m.askFollowers(ctx, members)
+	case mayAskAgain && !finished:
+		updated.asked = time.Now()
+		updated.followers = m.askFollowers(ctx, members)
 	}
 
-	if next.followers < rule.Degraded {
-		next.failingSince = time.Time{}
-	} else if next.failingSince.IsZero() {
-		next.failingSince = time.Now()
+	if updated.followers < rule.Degraded {
+		updated.failingSince = time.Time{}
+	} else if updated.failingSince.IsZero() {
+		updated.failingSince = time.Now()
 	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	trial.setTerm(next)
+	trial.setTerm(updated)
 	trial.updateOutage(hangs)
 }
 
@@ -82,24 +82,25 @@ func (t *trial) setTerm(next term) {
 	t.term = next
 }
 
-// updateOutage notes a total failure for which the member gives leadership back, or its recovery from one. hangs
-// reports that it does not apply the log.
+// updateOutage sets t.outage to the total failure for which the leader must give leadership back, or clears it after a
+// recovery. Each failure restarts t.led, the time as the leader. hangs reports that the leader does not apply the log.
 func (t *trial) updateOutage(hangs bool) {
 	if t.warming {
 		return
 	}
 
-	own := t.ownOutage()
-	ownClientsFail := own == rule.Degraded && t.finding.Verdict == rule.Degraded
-	// If its own clients begin to fail too, their verdict gets some time to come first.
-	awaitsOwnVerdict := own == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
+	ownOutage := t.ownOutage()
+	ownClientsFail := ownOutage == rule.Degraded && t.finding.Verdict == rule.Degraded
+
+	// If the followers fail, and the leader's own clients begin to fail too, wait a while for its own verdict.
+	awaitsOwnVerdict := ownOutage == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
 
 	switch {
 	case hangs && t.alarmOnly && !t.finished:
 		t.outage = whyHangs
 		t.led = 0
 	case ownClientsFail && !t.finished:
-		// Keep the text, since the first success under the next leader may still reach the finding.
+		// Copy the text now, since the first success under the next leader may still change the finding.
 		t.outage = t.finding.Text
 		t.led = 0
 	case t.followers == rule.Degraded && !awaitsOwnVerdict:
@@ -111,7 +112,7 @@ func (t *trial) updateOutage(hangs bool) {
 }
 
 // warmsUp reports whether the leader declares that it is not serving yet, through its Ready hook or by calling
-// StillStarting. Neither counts for longer than limit.
+// StillStarting. Neither counts for longer than limit. warmsUp also notes in term that the hook has failed.
 func (m *Monitor) warmsUp(ctx context.Context, term *term, limit time.Duration) bool {
 	state := m.c.Started.Journal.Now()
 	age := time.Since(term.began)
@@ -130,7 +131,7 @@ func (m *Monitor) warmsUp(ctx context.Context, term *term, limit time.Duration) 
 		return stillStarting || age < limits.MaxTrafficWait
 	}
 
-	// Calls of StillStarting count until a failing hook has passed.
+	// If the Ready hook has failed in this term and passes now, the warm-up is over, in spite of StillStarting.
 	return stillStarting && !term.wasUnready
 }
 
@@ -150,7 +151,7 @@ func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) ru
 	var outages []rule.Verdict
 	for _, reply := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
 		outage := rule.Verdict(reply.Outage)
-		if reply.Version != m.c.Started.Identity.Version { // its own release may be the one that fails
+		if reply.Version != m.c.Started.Identity.Version { // that member's own release may be the cause
 			outage = rule.Fine
 		}
 		outages = append(outages, outage)

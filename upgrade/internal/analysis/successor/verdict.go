@@ -118,8 +118,8 @@ func (t *trial) findingKeys() []string {
 	return t.result.Findings // a doubt keeps the last verdict
 }
 
-// outranksAnalysis reports whether the member reports the result of the trial in place of v.Local.Analysis, that of
-// ordinary canary analysis.
+// outranksAnalysis reports whether the result of the leader's trial is reported in place of v.Local.Analysis, the
+// result of ordinary canary analysis.
 func (t *trial) outranksAnalysis(v *decide.View) bool {
 	asLeader := t.result
 	asMember := v.Local.Analysis

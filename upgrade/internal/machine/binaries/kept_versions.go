@@ -129,9 +129,9 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 		if len(r.Ran) == 0 {
 			return true // no version is known to have run on all members
 		}
-		lastOnAll := r.Ran[len(r.Ran)-1]
+		lastOnAll := r.Ran[len(r.Ran)-1] // the last version that has run on all members
 
-		// Until this member is on that version, any version that has run on all members may become its target.
+		// Until this member runs lastOnAll, any version that has run on all members may become its target.
 		mayBeTarget := lastOnAll != running && slices.Contains(r.Ran, v.Name)
 		return lastOnAll == "" || mayBeTarget || slices.Contains(needed, v.Name)
 	}
@@ -241,11 +241,13 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 	return s.whileIdle(func() error { return s.recall(ctx, kept, current, running) })
 }
 
-// recall makes kept the previous binary and the rollback target of the binary with the digest running. current is the
-// target so far, or nil. The caller must have exclusive access to the binaries.
+// recall makes the binary kept, which is stored under a versioned name, the previous binary and the rollback target.
+// running is the digest of the running binary, and current is its rollback target so far, or nil. The caller must have
+// exclusive access to the binaries.
 func (s *Set) recall(ctx context.Context, kept binfile.Version, current *journal.RollbackTarget,
 	running archive.Digest) error {
-	// This only removes a link, so the digest can wait until a rollback reads the file.
+	// If kept is the previous binary already, only its versioned name is removed. Its digest need not be verified until
+	// a rollback reads the file.
 	if current != nil && kept.Is(current.Old) && s.isPrevious(kept) {
 		return swap.RecallVersion(s.files, ctx, kept)
 	}

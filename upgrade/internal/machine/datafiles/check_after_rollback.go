@@ -25,8 +25,8 @@ func (s *Set) TakeBack() error {
 	return s.reclaim(l, n, "", afterTrial)
 }
 
-// reclaim checks data that the version other may have used since this version last ran, and records the outcome. If the
-// data is unreadable and other has just failed its trial (afterTrial), reclaim restores the copy.
+// reclaim checks data that another version, named by other, may have used since this version last ran, and records the
+// outcome. If the data is unreadable and that version has just failed its trial (afterTrial), the copy is restored.
 func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err error) {
 	if other == "" {
 		other = "another version"
@@ -34,7 +34,8 @@ func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err
 	l.releaseSpace()
 
 	if stored.Undo.By == s.Version {
-		// A rollback from this version restored an older copy. Undo that if the rollback failed, or nothing is lost.
+		// A rollback from this version has restored an older copy. Undo the restore if the rollback has failed, or if
+		// nothing was written since.
 		if afterTrial || l.untouched(stored.Undo) {
 			return s.undoRestore(l, stored)
 		}
@@ -90,36 +91,39 @@ func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (
 	return next, err
 }
 
-// checkWithoutCopy checks the data after a failed trial for which there is no copy, and returns the outcome. o is the
-// outcome recorded so far, and older is an earlier copy, if any. uncopied is set if the trial knowingly ran without a
-// copy.
-func (s *Set) checkWithoutCopy(l layout, o outcome, older keptCopy, other string, uncopied bool) (outcome, error) {
+// checkWithoutCopy checks the data after the version other has failed a trial for which there is no copy. It returns
+// the outcome that replaces recorded. older is an earlier copy, if any. uncopied is set if the trial knowingly ran
+// without a copy.
+func (s *Set) checkWithoutCopy(
+	l layout, recorded outcome, older keptCopy, other string, uncopied bool,
+) (outcome, error) {
 	result, err := s.judge(l, "")
-	if result.bad != nil && o.Unreadable { // an earlier start has decided to proceed
-		return o, nil
+	if result.bad != nil && recorded.Unreadable { // an earlier start has decided to proceed
+		return recorded, nil
 	}
 	if err == nil {
 		err = result.bad
 	}
 	if err != nil {
-		return o, s.refuseWithoutCopy(l, o, older, other, err)
+		return recorded, s.refuseWithoutCopy(l, recorded, older, other, err)
 	}
 
-	firstCheck := o == outcome{}
+	firstCheck := recorded == outcome{}
 	if firstCheck && !uncopied && !exists(l.path) {
 		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
 	}
 
-	// The other version may have opened the data without making a copy.
+	// The other version may have opened the data without making a copy. Only the Check hook can remove that doubt, or
+	// the doubt of an earlier outcome.
 	mayHaveChanged := uncopied || firstCheck
-	inDoubt := mayHaveChanged || o.State == tracking.DataUnchecked
+	inDoubt := mayHaveChanged || recorded.State == tracking.DataUnchecked
 	switch {
 	case inDoubt && result.checked:
 		return checked(s.Version, other), nil
 	case mayHaveChanged:
 		return l.unchecked(s.Version, other, ""), nil
 	}
-	return o, nil
+	return recorded, nil
 }
 
 // refuseWithoutCopy refuses to start on the data that the version other has used, because of why. The remedy depends on
@@ -187,8 +191,8 @@ func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool)
 	return note{Outcome: kept}, err
 }
 
-// keepData continues with the data that the version other has used, and returns the outcome. It removes the copy k if
-// the result of the check shows that it is redundant, and otherwise preserves it under a timestamped name.
+// keepData continues with the data that another version, named by other, has used, and returns the outcome. It removes
+// the copy k if result, the verdict on the data, shows that the copy is redundant.
 func (s *Set) keepData(l layout, k keptCopy, other string, result verdict) (outcome, error) {
 	if result.same { // restoring the copy would change nothing
 		report := l.unchanged(s.Version, l.path, result)
@@ -201,6 +205,7 @@ func (s *Set) keepData(l layout, k keptCopy, other string, result verdict) (outc
 		return checked(s.Version, other), remove(k.path)
 	}
 
+	// The data is unchecked, or is readable but in another format. Preserve the copy under a timestamped name.
 	dated, err := l.addDate(k)
 	report := l.unchecked(s.Version, other, dated)
 	if result.checked {
@@ -292,17 +297,17 @@ func (s *Set) judge(l layout, copy string) (verdict, error) {
 	if s.Format == nil || !hasCopy || result.same {
 		return result, nil
 	}
-	then, now, err := s.formats(l, copy)
+	copyFormat, dataFormat, err := s.formats(l, copy)
 	switch {
 	case err != nil: // the format then counts as unknown
 		s.Logger.Warn("cannot determine the format of the data", "error", err)
-	case now == then: // with shared files, an equal format proves nothing
+	case dataFormat == copyFormat: // with shared files, an equal format proves nothing
 		result.sameFormat = !linked
 	case result.checked: // Check has accepted the other format
 		result.otherFormat = true
 	default:
 		result.bad = fmt.Errorf("%w: they have format %s, but this version left them in format %s",
-			ErrUnreadable, now, then)
+			ErrUnreadable, dataFormat, copyFormat)
 	}
 	return result, nil
 }

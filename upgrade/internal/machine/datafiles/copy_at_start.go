@@ -186,9 +186,9 @@ func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
 	return n, l.copy(path, l.path)
 }
 
-// copyForLegacy copies the data for a previous binary with an older library version. That binary looks for its copy in
-// only one place and always removes it after a rollback, so a second copy is made under a timestamped name, which it
-// ignores.
+// copyForLegacy copies the data for a previous binary with an older library version, and returns the updated state.
+// That binary looks for its copy in only one place, and always removes the copy after a rollback. A second copy is
+// therefore made under a timestamped name, which that binary ignores.
 func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	if n.Trial == start.Run { // the data's state file shows that an earlier start has handled this trial
 		return n, nil
@@ -200,7 +200,8 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	legacyRestores := l.legacyCanRestore()
 	sharesPath := legacyRestores && legacyPath == l.copyPath(version) // both library versions use the same copy
 
-	// A copy at legacyPath may lack an SQLite log, and one at copyPath is outdated.
+	// Reuse no earlier copy: remove one at legacyPath, which may lack an SQLite log, and add a timestamp to one at
+	// l.copyPath, which is outdated.
 	if !sharesPath {
 		if err := errors.Join(remove(legacyPath), l.dateAll(only(version))); err != nil {
 			return n, err

@@ -161,10 +161,9 @@ func finishMovedDir(to, from string, dir entry) error {
 	return errors.Join(err, durable.SyncDir(from+dir.rest))
 }
 
-// moveOut moves one file out of the data to make way for a restored copy, and copies the file if a rename fails. A file
-// that cannot be removed, such as a mount point, is truncated, so that a stale log is never applied to the restored
-// copy.
+// moveOut moves one file out of the data, to make way for a restored copy. It can be repeated after an interruption.
 func moveOut(to, from string, info fs.FileInfo) error {
+	// Rename the file, or else copy it. If to exists, an earlier call has made the copy, and only the removal is left.
 	if !exists(to) {
 		if os.Rename(from, to) == nil {
 			return nil
@@ -179,6 +178,8 @@ func moveOut(to, from string, info fs.FileInfo) error {
 		return err
 	}
 
+	// The file cannot be removed, perhaps because it is a mount point. Truncate it, so that a stale log is never
+	// applied to the restored copy.
 	f, err := durable.OpenFile(from, os.O_WRONLY|os.O_TRUNC)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 // Restorable returns nil if member, whose data status is s, can restore its data from a copy in a rollback to the
 // version to. Otherwise it returns a refusal with the reason.
 func Restorable(member string, s *api.StatusData, to string) *api.Refusal {
-	no := &api.Refusal{
+	refusal := &api.Refusal{
 		Kind:   api.NotReady,
 		Reason: reasons.NoCopy,
 		Member: member,
@@ -19,15 +19,15 @@ func Restorable(member string, s *api.StatusData, to string) *api.Refusal {
 
 	switch {
 	case s == nil:
-		no.Message = member + " keeps no copies of its data, or has an earlier version of the library"
+		refusal.Message = member + " keeps no copies of its data, or has an earlier version of the library"
 	case s.Replicated:
-		no.Reason = reasons.DataReplicated
-		no.Message = member + " does not restore a copy: " + ErrReplicated.Error()
-		no.Remedy = "roll back without restoring the data, or restore a backup of the whole cluster"
+		refusal.Reason = reasons.DataReplicated
+		refusal.Message = member + " does not restore a copy: " + ErrReplicated.Error()
+		refusal.Remedy = "roll back without restoring the data, or restore a backup of the whole cluster"
 	case s.CopyFor(to) == nil:
-		no.Message = fmt.Sprintf("%s has no copy of its data for %s", member, to)
+		refusal.Message = fmt.Sprintf("%s has no copy of its data for %s", member, to)
 	default:
 		return nil
 	}
-	return no
+	return refusal
 }

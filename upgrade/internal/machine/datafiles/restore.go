@@ -32,6 +32,7 @@ func (l layout) untouched(u undo) bool {
 // Readable returns an error if the Format hook shows that the earlier version could not read the open data. It returns
 // nil if the hook is missing or blocks; StillReadable checks again once the data is closed.
 func (s *Set) Readable(ctx context.Context, version string) error {
+	// Vouches needs to know whether this call got as far as comparing the formats of the data and a copy.
 	compared := false
 	defer func() { s.compared.Store(compared) }()
 	if s.Format == nil {
@@ -43,7 +44,7 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 	})
 	switch {
 	case errors.Is(err, cutoff.ErrEarlierCall):
-		return nil
+		return nil // an earlier call of the hook is still blocked
 	case errors.Is(err, cutoff.ErrAbandoned) && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.Is(err, cutoff.ErrAbandoned):
@@ -92,9 +93,9 @@ func (l layout) source(n note, to string) (keptCopy, bool) {
 	return l.latest(to)
 }
 
-// PlanRestore records that the copy for the version to will replace the data of the outgoing version by. Restore
-// executes the plan or, in a hand-over, the new process does so at startup. If both versions are the same, there is no
-// trial and the restore is never undone.
+// PlanRestore records that a rollback will replace the data with a copy. by is the outgoing version, and to is the
+// version whose copy is restored. Restore executes the plan or, in a hand-over, the new process does so at startup. If
+// both versions are the same, there is no trial and the restore is never undone.
 func (s *Set) PlanRestore(by, to string) error {
 	l := s.layout()
 	state, err := l.readNote()
@@ -151,8 +152,8 @@ func (l layout) restore(n note) (note, error) {
 	return l.completeMove(n)
 }
 
-// undoRestore reverses the data restore of a failed rollback. It reinstates this version's data, and keeps the restored
-// data as the other version's copy.
+// undoRestore reverses the data restore of a failed rollback. That restore set this version's data aside, and put the
+// copy of the rollback's target in its place. undoRestore moves this version's data back, and keeps the restored data.
 func (s *Set) undoRestore(l layout, n note) error {
 	restore := n.Undo // the restore to reverse, as recorded in the data's state file
 	plan := note{
@@ -160,7 +161,7 @@ func (s *Set) undoRestore(l layout, n note) error {
 		Outcome: l.unchanged(s.Version, restore.Aside, verdict{}),
 	}
 
-	// If the other version wrote nothing, the restored data can simply become its copy again. Otherwise it is set aside.
+	// If the target wrote nothing, the restored data can simply become its copy again. Otherwise it is set aside.
 	becomesCopy := l.untouched(restore) && !exists(restore.Copy)
 	if !becomesCopy {
 		aside := l.asidePath()
@@ -173,7 +174,8 @@ func (s *Set) undoRestore(l layout, n note) error {
 		plan.Outcome.Text = fmt.Sprintf("%s; the data written by %s are in %s", text, restore.For, aside)
 	}
 
-	// The trial made this version's copy from the restored data. Give it to the other version, unless that has one.
+	// The target's trial has copied the restored data under this version's name. Rename that copy for the target, or
+	// remove it if the target has a copy or is about to get one.
 	err := l.eachUndated(only(s.Version), func(k keptCopy) error {
 		if becomesCopy || exists(restore.Copy) {
 			return remove(k.path)

@@ -35,8 +35,8 @@ func (w *bootWait) begin(p binfile.Program) {
 	time.AfterFunc(limit, func() { w.expire(p, limit) })
 }
 
-// expire records in the journal that the binary p has not reached Boot within limit, unless it has, or the next start
-// should not roll back.
+// expire is called when limit has passed since the start of the binary p. If p has not reached Boot by then, expire
+// records a failure in the journal, so that the next start rolls back.
 func (w *bootWait) expire(p binfile.Program, limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -53,7 +53,7 @@ func (w *bootWait) expire(p binfile.Program, limit time.Duration) {
 		return // the application may only be waiting for its quorum
 	}
 	if s.CheckRestorable(context.Background()) != nil {
-		return
+		return // the next start could not roll back
 	}
 
 	why := journal.CauseUnready.Failure(

@@ -66,10 +66,11 @@ func Begin(id Identity, back RestoreFunc) {
 		s.BeginAs(program)
 	}
 
-	// If BeginAs has not counted this start, it may be a second process beside the server.
+	// Ask again, since BeginAs may just have counted this start. If it has not, this may be a second process beside the
+	// server.
 	isServer := countedByProbe() || MonitoredExternally()
 	if isServer {
-		crashlog.ForgetStop(location, 0) // it concerned the preceding process
+		crashlog.ForgetStop(location, 0) // a recorded stop is that of the preceding process
 		crashlog.MarkStops(location)
 	}
 }
@@ -242,6 +243,7 @@ func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	// t.uncounted and t.tallied are set below, so they describe the previous call, if there was one.
 	first = !t.uncounted
 	if t.tallied.IsZero() {
 		t.tallied = start

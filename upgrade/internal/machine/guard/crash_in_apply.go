@@ -11,10 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// While journal.Escape is armed, one byte in a file shows whether the state machine is in Apply. It outlasts any kind
-// of exit, and needs no sync.
-
-// WatchApply begins or ends the use of that file. If it cannot be created, crashes in Apply are not counted.
+// WatchApply creates or removes the file in which NoteApply marks whether the state machine is in Apply. The file is
+// needed while journal.Escape is armed. Its single byte outlasts any kind of exit, and needs no sync. If the file
+// cannot be created, crashes in Apply are not counted.
 func (s *Started) WatchApply(on bool) {
 	path := binfile.ApplyingPath(s.Program)
 	file := s.applying.Load()
@@ -89,7 +88,8 @@ func (s *Started) countApplyCrash() error {
 		"install it manually", state.OldVersion, state.NewVersion, err)
 }
 
-// escape installs the prepared binary and execs it. It returns only on failure.
+// escape installs and execs the prepared binary, because the running one keeps crashing on a log entry. armed is the
+// journal in which that was allowed. escape returns only on failure.
 func (s *Started) escape(armed journal.Journal) error {
 	ctx := context.Background()
 

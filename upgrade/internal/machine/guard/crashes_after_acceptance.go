@@ -118,8 +118,8 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 	return s.StartOver()
 }
 
-// failBake begins a rollback of the accepted binary in the journal, and returns why. It returns the zero Failure if why
-// is zero or a rollback is impossible.
+// failBake begins a rollback of the accepted binary in the journal, with the argument why as its reason, and returns
+// that reason. It does not begin one, and returns the zero Failure, if why is zero or a rollback is impossible.
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
 	state := s.Journal.Now()
 	if why.Why == "" || !state.AcceptedReversal().Allows() {
@@ -171,9 +171,9 @@ func (s *Started) BackFromBake() bool {
 	return bake.Failed != "" && !bake.Over && bake.Version == s.PutBackFrom
 }
 
-// UndoBakeFailure reinstalls and starts the binary that failed its bake time, because this one cannot read its data.
-// Clients have been writing that data for a long time, so only an operator may replace it with a copy. UndoBakeFailure
-// returns only on failure.
+// UndoBakeFailure reinstalls and starts the binary that failed its bake time, because the running, restored binary
+// cannot read the data. Clients have been writing that data for a long time, so only an operator may replace it with a
+// copy. UndoBakeFailure returns only on failure.
 func (s *Started) UndoBakeFailure(cause error) error {
 	ctx := context.Background()
 	bake := s.Journal.Now().Bake

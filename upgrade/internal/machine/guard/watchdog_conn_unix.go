@@ -23,7 +23,8 @@ type WatchdogConn struct {
 }
 
 // releaseMissing makes the watchdog close the sockets that this process has not inherited, so that their addresses can
-// be bound again. It follows MsgBooted, and returns once they are closed. A watchdog that does not reply is dismissed.
+// be bound again, and returns once they are closed. Call it after sending MsgBooted, to which the watchdog replies with
+// the sockets that it holds. A watchdog that does not reply is dismissed.
 func (c *WatchdogConn) releaseMissing() {
 	link := c.Get()
 	if link == nil {

@@ -70,7 +70,8 @@ func (s *Started) reportBoot() {
 		return
 	}
 
-	// This is the watchdog of a restart or rollback. It must not start a server that is stopped before Run.
+	// The only case left is the watchdog of a restart or rollback. If the server is stopped before Run, that watchdog
+	// must not start it again, so intercept the stop signals, unless that is done already.
 	if s.stopCatching == nil {
 		handleStops := s.interceptStop()
 		handleStops()

@@ -48,16 +48,17 @@ type Fleet struct {
 }
 
 // Adopt assigns j to the machine identified by the Host, Name and Place of here. here.Member is an unused ID, or "" if
-// the application sets one. A value missing from j counts as a match.
+// the application sets one.
 //
-// A journal copied from another machine or fleet loses its member ID, its exemption from catching up (Pinned), its last
-// seen binary and its copy of the record. Everything about the binaries on disk stays: a trial, failures, Ran, and the
-// limits on downgrades. So does Shared, or the copy would announce another member's NoWayBack as its own.
+// A journal copied from another machine or fleet loses the state of the member that wrote it. Everything about the
+// binaries on disk stays: a trial, failures, Ran, and the limits on downgrades. So does Shared, or the copy would
+// announce another member's NoWayBack as its own.
 func (j *Journal) Adopt(here Fleet) {
-	was := j.Fleet
+	// A value that is missing from the journal counts as a match.
+	writer := j.Fleet
 	differs := func(stored, current string) bool { return stored != "" && stored != current }
-	otherFleet := differs(was.Name, here.Name)
-	otherMachine := differs(was.Host, here.Host) || differs(was.Place, here.Place)
+	otherFleet := differs(writer.Name, here.Name)
+	otherMachine := differs(writer.Host, here.Host) || differs(writer.Place, here.Place)
 
 	j.Fleet.Host = here.Host
 	j.Fleet.Name = here.Name
@@ -71,19 +72,19 @@ func (j *Journal) Adopt(here Fleet) {
 		j.Bake = Bake{}
 		j.Analysis = Analysis{}
 		if target := j.Target(); target != nil && target.Shut {
-			j.Fleet.Shared = target.New
+			j.Fleet.Shared = target.New // its NoWayBack is then not announced to this fleet
 		}
 
 	case otherMachine:
 		j.forgetMember()
 
-		// The machine may get another host name at each start. A turn has to find its member again, so a later start
-		// renews the ID.
-		generatedID := here.Member != "" && was.Member != ""
+		// The machine may merely get another host name at each start. During a turn the member must keep its ID, so
+		// keep the stored identity. A start after the turn then finds the difference again, and renews the ID.
+		generatedID := here.Member != "" && writer.Member != ""
 		if generatedID && !j.Idle() {
-			j.Fleet.Member = was.Member
-			j.Fleet.Host = was.Host
-			j.Fleet.Place = was.Place
+			j.Fleet.Member = writer.Member
+			j.Fleet.Host = writer.Host
+			j.Fleet.Place = writer.Place
 		}
 	}
 

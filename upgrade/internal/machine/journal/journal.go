@@ -309,8 +309,8 @@ func (j Journal) WithTarget(target *RollbackTarget) Journal {
 	return j
 }
 
-// RolledBack returns the journal after a local rollback has restored Old in place of New. It has no rollback target,
-// unless New was itself the target of a failed rollback and its file was kept.
+// RolledBack returns the journal after a local rollback has restored Old in place of New. kept reports that the file of
+// New was kept. The result has no rollback target, except after a failed rollback to New.
 func (j Journal) RolledBack(kept bool) Journal {
 	j.NoteReturn()
 
@@ -386,7 +386,8 @@ func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
 	next.NewVersion = target.NewVersion
 	next.Failed = j.failedExcept(target.Old)
 
-	if j.Bake.Restored { // a rollback has failed indeed, and an operator may retry it
+	// If a rollback had installed target.New, then a rollback has really failed. Keep its target for another attempt.
+	if j.Bake.Restored {
 		next.Kept = &RollbackTarget{
 			Old:        target.New,
 			OldVersion: target.NewVersion,

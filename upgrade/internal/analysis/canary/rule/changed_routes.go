@@ -72,8 +72,9 @@ func (j *Judge) mayStillFail() bool {
 	return false
 }
 
-// judgeRejections reports Degraded if r only rejects, for so long that the previous binary would have served it several
-// times. A client that adds rejections cannot shorten that time.
+// judgeRejections reports Degraded if the route r has only rejected requests, for so long that the previous binary
+// would have served it several times. A client that adds rejections cannot shorten that time. Less evidence may be a
+// Doubt.
 func (j *Judge) judgeRejections(r *route) Finding {
 	streak := &r.successes
 	if !streak.rejecting() || r.old.alreadyFailing() {
@@ -93,8 +94,8 @@ func (j *Judge) judgeRejections(r *route) Finding {
 		return Finding{Verdict: Degraded, Text: "rejects all requests"}
 	}
 
-	// A doubt prolongs the trial. That is not worthwhile for an ordinary rejection, for an old one, or on a route that
-	// is too rare for a verdict in the longest trial.
+	// What remains is at most a doubt, which prolongs the trial. That is not worthwhile for a single second of ordinary
+	// rejections, for rejections long ago, or on a route that is too rare for a verdict in the longest trial.
 	minorAndUnreliable := r.share < limits.BusyShare && r.old.FailedSeconds > 0
 	ordinary := streak.failedSeconds == 1 && (hasWorked || minorAndUnreliable)
 	stale := j.now-streak.last >= limits.DoubtSeconds

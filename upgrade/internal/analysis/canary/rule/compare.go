@@ -152,11 +152,10 @@ func (j *Judge) recentlyDegraded() bool {
 	return j.degradedAt > 0 && j.now-j.degradedAt <= limits.RecoverySeconds
 }
 
-// count adds one second of the new binary's traffic to the evidence: each route's consecutive failures and, unless the
-// application is starting, the batch of requests whose error rate and latency are scored next. It also notes when
-// requests and successes first occurred. It returns the sum over the judged routes.
+// count adds one second of the new binary's traffic to the evidence about each route and about the whole binary. It
+// returns the sum over the judged routes.
 func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
-	// A success on any route, judged or not, ends the failure streak of the whole binary.
+	// total feeds the failure streak of the whole binary. A success on any route, judged or not, ends that streak.
 	var total traffic.Counts
 	for _, counts := range s.Routes {
 		total.Good += counts.Good
@@ -175,7 +174,7 @@ func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 			total.Add(contributionToTotal(counts))
 		}
 		if !starting {
-			j.addToWindow(r, counts)
+			j.addToWindow(r, counts) // the batch of requests whose error rate and latency are scored next
 		}
 	}
 	j.total.add(j.now, total, limits.StreakExpiry)

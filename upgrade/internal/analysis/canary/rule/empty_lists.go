@@ -14,8 +14,8 @@ func (h *habitCheck) countEmptyLists(o *traffic.Outline) {
 	}
 }
 
-// lostOnlyOneList reports whether one empty list explains all that the route has lost. The keys of its entries are lost
-// with it. Their hashes do not show their parent, so they cannot be told from other lost keys.
+// lostOnlyOneList reports whether one empty list explains all the habits that the route has lost. Any lost key is
+// attributed to the entries of that list, because the hash of a key does not show its parent.
 func (h *habitCheck) lostOnlyOneList() bool {
 	if h.loss == "" {
 		return false

@@ -23,11 +23,13 @@ func levelOf(w window) int {
 	return level
 }
 
-// gradeErrors updates the level after w, the latest window, was scored.
+// gradeErrors updates j.level, the coarse error rate that a finding names, after w, the latest window, was scored. It
+// also raises the error score to the alarm if w confirms a known fault of the previous binary.
 func (j *Judge) gradeErrors(w window) {
 	level := &j.level
 
-	// If the previous binary is known to have had an error rate, a similar one in the first window confirms it.
+	// If the previous binary is known to have had a raised error rate, a similar rate in the first window suffices for
+	// the alarm. Later windows get no such shortcut.
 	similar := w.Failed >= limits.MinFailures && 2*levelOf(w) >= level.suspected
 	if level.suspected > 0 && j.errors.points > 0 && similar {
 		j.errors.points = limits.AlarmScore
@@ -39,7 +41,7 @@ func (j *Judge) gradeErrors(w window) {
 		return
 	}
 
-	// The first level is set when the score raises the alarm.
+	// The first level is set when the score raises the alarm, from all windows since the score was last zero.
 	if level.percent == 0 {
 		if j.errors.points >= limits.AlarmScore {
 			level.percent = levelOf(j.suspect)
@@ -47,7 +49,7 @@ func (j *Judge) gradeErrors(w window) {
 		return
 	}
 
-	// It rises only after enough consecutive windows with a much higher rate.
+	// The level rises only after enough consecutive windows with a much higher rate.
 	if levelOf(w) < limits.NewErrorFactor*level.percent {
 		level.higher = 0
 		return

@@ -112,6 +112,7 @@ func (j *Judge) scoreWindow() {
 
 // scoreErrors compares the error rate of the complete window w with the previous binary's.
 func (j *Judge) scoreErrors(w window) {
+	// j.suspect sums the windows since the error score was last zero, for the rates that a finding reports.
 	if j.errors.points == 0 {
 		j.suspect = window{}
 	}

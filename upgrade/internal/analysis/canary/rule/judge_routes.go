@@ -242,10 +242,11 @@ func (j *Judge) judgeSubscribers() Finding {
 		if streak.lastGood > 0 || r.share < limits.BusyShare || r.name == traffic.Other {
 			continue
 		}
+
+		// The clients are locked out once they were turned away, and have stopped trying. Later calls remember that.
 		if !r.lockedOut && !r.turnedSubscribersAway() {
 			continue
 		}
-
 		stoppedTrying := j.now-streak.last >= limits.LockoutSeconds
 		if stoppedTrying {
 			r.lockedOut = true

@@ -30,7 +30,8 @@ type tally struct {
 	points    int8
 }
 
-// with returns h after one more response.
+// with returns h after one more response, whose outline is o. A trait gains a point if the response has it, and
+// otherwise loses limits.AbsencePenalty points.
 func (h Habits) with(o *traffic.Outline) Habits {
 	next := Habits{
 		responses: h.responses*decay + 1,
@@ -38,18 +39,18 @@ func (h Habits) with(o *traffic.Outline) Habits {
 	}
 
 	// First count every known trait as absent. Forget those that run out of points, unless most responses had them.
-	for trait, was := range h.traits {
-		keepsPoints := was.points > limits.AbsencePenalty
-		common := was.responses > next.responses/2
+	for trait, old := range h.traits {
+		keepsPoints := old.points > limits.AbsencePenalty
+		common := old.responses > next.responses/2
 		if keepsPoints || common {
 			next.traits[trait] = tally{
-				responses: was.responses * decay,
-				points:    max(0, was.points-limits.AbsencePenalty),
+				responses: old.responses * decay,
+				points:    max(0, old.points-limits.AbsencePenalty),
 			}
 		}
 	}
 
-	// Then replace the tallies of the traits that this response has.
+	// Then count the traits that this response has as present. They start from h again, which undoes their penalty.
 	for _, trait := range o.Traits {
 		if trait.Kind() == traffic.HasType && o.Untyped {
 			continue // a release that declares a type only adds something
@@ -59,10 +60,10 @@ func (h Habits) with(o *traffic.Outline) Habits {
 			continue
 		}
 
-		was := h.traits[trait]
+		old := h.traits[trait]
 		next.traits[trait] = tally{
-			responses: was.responses*decay + 1,
-			points:    min(was.points+1, limits.MaxTraitPoints),
+			responses: old.responses*decay + 1,
+			points:    min(old.points+1, limits.MaxTraitPoints),
 		}
 	}
 	return next
@@ -142,21 +143,23 @@ func newHabitCheck(old Profile, revision int) habitCheck {
 	return h
 }
 
-// add adds the route's counts of the second now. While the application is starting, responses only show habits.
+// add checks the response that was inspected in the second now, if c has one, for the route's habits. While the
+// application is starting, a response can show a habit, but the evidence that one is lost does not accumulate.
 func (h *habitCheck) add(now int, c traffic.Counts, starting bool) {
 	if h.byContent && c.Content {
-		// The only habit has been shown, so nothing is left to check.
+		// A baseline of an older library version has a single habit, the body. It has been shown, so the check ends.
 		*h = newHabitCheck(Profile{}, asDelivered)
 	}
 	if c.Outline == nil {
 		return // no response was inspected in this second
 	}
 	if h.byContent && !c.Empty {
-		return // by the rules of that baseline, the response was not empty
+		return // by the rules of the older library version, the response was not empty
 	}
 	h.count(c.Outline)
 
-	// The evidence begins anew while nothing is lost: a key that appears late needs its own evidence of being empty.
+	// h.responses counts the responses that are evidence of a loss. The count restarts while nothing is lost, because a
+	// key that appears late needs its own evidence of being empty.
 	if starting || h.loss == "" || h.responses == 0 {
 		h.responses = 0
 		h.first = now
@@ -168,7 +171,7 @@ func (h *habitCheck) add(now int, c traffic.Counts, starting bool) {
 	h.oneEmptyList = h.lostOnlyOneList()
 }
 
-// count adds one inspected response.
+// count notes which habits one inspected response shows, and where the response may have hidden others.
 func (h *habitCheck) count(o *traffic.Outline) {
 	for _, t := range o.Traits {
 		if h.isHabit(t) {
@@ -176,6 +179,9 @@ func (h *habitCheck) count(o *traffic.Outline) {
 		}
 	}
 	h.countEmptyLists(o)
+
+	// A response that was cut in the value of a key hides that value. A baseline of an older library version has only
+	// guessed the value at its own cut, so that key counts as cut too.
 	h.countCut(o.CutKey)
 	if h.guessed && o.BaselineCutKey != o.CutKey {
 		h.countCut(o.BaselineCutKey)
