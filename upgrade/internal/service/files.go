@@ -26,7 +26,7 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 	dirErr := c.makeDir(dir)
 	opener.note(dirErr)
 
-	keys, removed, unreadable := c.keys(c.Keys)
+	keys, removed, unreadable := c.keys(c.Keys) // the errors for key files that are missing, and that cannot be read
 	u.Keys = keys
 	if removed != nil && c.meetsThreshold(keys) {
 		c.Upgrade.Logger.Warn("a release signing key is missing, so only the others are trusted", "error", removed)
@@ -34,8 +34,8 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 		missingKey := c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
 			"create one: %s upgrade keygen --out release", removed, filepath.Base(os.Args[0]))
 
-		// Even a member starts without the key if it has started before, because removing the file is how an operator
-		// revokes a key. So does a packaged server, which needs none.
+		// The server starts with upgrades disabled if it is standalone, or is packaged and so needs no key. So does a
+		// cluster member that has started before, because removing the file is how an operator revokes a key.
 		tolerated := opener.standalone || startedBefore(dir) || binfile.IsSet(c.Product, binfile.NoUpgrade)
 		if !tolerated {
 			return cmp.Or(opener.fatal, missingKey)

@@ -56,9 +56,8 @@ func (c *Config) healthDelay() time.Duration {
 	return max(0, cmp.Or(c.HealthDelay, defaultHealthDelay))
 }
 
-// warnBeforeDrain wraps u.Drain so that the health route fails for HealthDelay before the server stops accepting. The
-// library's own drain starts immediately instead, and spends that time asking clients to disconnect while it still
-// serves.
+// warnBeforeDrain wraps u.Drain so that the health route fails for HealthDelay before the server stops accepting, which
+// warns the load balancer.
 func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	delay := c.healthDelay()
 	drain := u.Drain
@@ -71,13 +70,15 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 			until = time.Now()
 		}
 
-		// The library's own drain starts at once, and lasts at least as long as the warning.
+		// The library's own drain starts at once, and spends the delay asking clients to disconnect while it still
+		// serves. It lasts at least as long as the warning.
 		if libraryDrains {
 			warning, cancel := context.WithDeadline(context.Background(), until)
 			defer cancel()
 			return drainWithCleanup(lameduck.Prolong(ctx, warning.Done()), drain, endWarning)
 		}
 
+		// Any other drain starts after the delay.
 		if err := wait.For(ctx, time.Until(until)); err != nil {
 			endWarning()
 			return nil, err

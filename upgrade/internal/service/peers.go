@@ -142,7 +142,7 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 
 		undo := func() {
 			endAccepting.Store(nil)
-			listener.AcceptMeanwhile() // after a failed restart; the application's own undo does not know this port
+			listener.AcceptMeanwhile() // a failed restart has paused the port, and undoDrain does not know it
 			if undoDrain != nil {
 				undoDrain()
 			}

@@ -141,7 +141,8 @@ func (r *running) wrapHooks(engine *upgrade.Config) {
 	c.addStartupChecks(engine, r.dir, r.app.Rereads)
 	if r.hasHealthRoute.Load() {
 		r.warnBeforeDrain(c, engine)
-		c.Started.Outdated() // mark it as used now, so that check does not warn before the route's first request
+		// Call Outdated once, or a check would warn that it is unused until the health route gets its first request.
+		c.Started.Outdated()
 	}
 	r.answerDuringStop(engine)
 	r.answerWhileDrained(engine)
@@ -204,8 +205,8 @@ func peersOnly(_ *http.Request, right httpapi.Right) error {
 	return nil
 }
 
-// serve runs the application's servers, the command socket and the engine until asked is done or one of the servers
-// returns, and then shuts them down.
+// serve runs the application's servers, the command socket and the engine, and then shuts them down. It does so when
+// asked is done, which means that a shutdown was requested, or when one of the servers returns.
 func (r *running) serve(asked context.Context) error {
 	ctx, cancel := context.WithCancelCause(asked)
 	var commands sync.WaitGroup
@@ -234,13 +235,14 @@ func (r *running) serve(asked context.Context) error {
 	}
 	awaitLoadBalancer()
 
+	// Report the cause of an unintended end as an error.
 	var errs []error
 	cause := context.Cause(ctx)
 	intentional := asked.Err() != nil || cause == errShutDown
 	if !intentional {
 		errs = append(errs, cause)
 	} else if !r.OnTrial(r.c) {
-		// In a bake time, an intentional shutdown is not a crash.
+		// Mark the shutdown as intended, so that a bake time does not count it as a crash.
 		r.c.Started.AskedToEnd()
 	}
 

@@ -101,8 +101,8 @@ func (s *Service) Boot(c *Config) error {
 	}
 	c.cleanEnv()
 
-	// The barrier in the upgrade directory keeps a binary from starting on data that it cannot use. The old process may
-	// have named that directory.
+	// The barrier in the upgrade directory keeps a binary from starting on data that it cannot use. Prefer the barrier
+	// that the old process has passed on, and pass it on in turn.
 	dataBarrier := cmp.Or(barrier.Take(), barrier.Barrier{Dir: Absolute(c.dir())})
 	dataBarrier.Pass()
 
@@ -132,7 +132,9 @@ func (s *Service) Boot(c *Config) error {
 		return c.errorf("%w", err)
 	}
 	s.meter.Store(c.Sockets.Exec().Traffic)
-	c.Started.LeavesBy(c.Sockets.Exec()) // the application may open its data now
+
+	// The application may open its data next, and hang. An automatic rollback in that time needs a restart method.
+	c.Started.LeavesBy(c.Sockets.Exec())
 
 	booted := c.bootSettings()
 	s.booted = &booted

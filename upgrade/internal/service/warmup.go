@@ -41,8 +41,9 @@ func (w *warmUp) attach(u *upgrade.Config) {
 	}
 }
 
-// begin starts accepting clients, unless the application has a Ready hook and the old process can keep serving. It
-// then returns at once, and polls healthy, which must call that hook, until ctx is done.
+// begin starts accepting clients. If the application has a Ready hook (hasHook) and the old process can keep serving,
+// it starts a warm-up instead, which polls healthy in the background until it ends or ctx is done. healthy must call
+// the Ready hook.
 func (w *warmUp) begin(ctx context.Context, hasHook bool, healthy func(context.Context) error) {
 	var mustAccept <-chan struct{}
 	if hasHook {
@@ -70,7 +71,7 @@ func (w *warmUp) begin(ctx context.Context, hasHook bool, healthy func(context.C
 	go func() {
 		tick := time.Tick(warmUpInterval)
 		for deferred.Err() == nil {
-			_ = healthy(deferred) // callReady acts on the result
+			_ = healthy(deferred) // the hook's wrapper, callReady, ends the warm-up if the hook passes
 			<-tick
 		}
 	}()

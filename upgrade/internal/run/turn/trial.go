@@ -125,7 +125,7 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	v.Local.Analysis = t.Canary.Result()
 	t.updateWatch(ctx, *v)
 	if v.Local.OnTrial && v.Local.CannotRollBack == "" {
-		v.Local.CannotRollBack = t.stuck
+		v.Local.CannotRollBack = t.stuck // the result of the check next-upgrade
 	}
 
 	rejoin := v.Local.Rejoin
@@ -139,12 +139,12 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 // observeRejoin checks the health of this newly restarted process, and returns the evidence on which the coordinator
 // accepts the binary (the health gate). It returns nil unless this member's turn is waiting for that evidence.
 func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rejoin, error) {
-	own := v.Run.Turn(t.Self)
-	if own == nil || own.State != tracking.Rejoining || own.NewBoot != t.Started.BootID {
+	ownTurn := v.Run.Turn(t.Self)
+	if ownTurn == nil || ownTurn.State != tracking.Rejoining || ownTurn.NewBoot != t.Started.BootID {
 		return nil, nil
 	}
 
-	reason, problem, err := t.checkRejoin(ctx, &v, own)
+	reason, problem, err := t.checkRejoin(ctx, &v, ownTurn)
 	if err != nil {
 		return nil, err
 	}
@@ -156,14 +156,14 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 
 	rejoin := &tracking.Rejoin{
 		Run:     v.Run.ID,
-		Attempt: own.Attempt,
+		Attempt: ownTurn.Attempt,
 		Boot:    t.Started.BootID,
 		Program: v.Local.Digest,
 		Reason:  reason,
 		Trouble: problem.Why,
 	}
 	if problem.Why == "" {
-		t.observeSoaking(ctx, &v, own, rejoin)
+		t.observeSoaking(ctx, &v, ownTurn, rejoin)
 	} else {
 		t.healthyAt = time.Time{} // MinHealthy begins again
 	}
@@ -171,13 +171,13 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	return rejoin, ctx.Err()
 }
 
-// checkRejoin records in the journal that the new binary has joined the cluster in its turn own, and returns why the
-// binary cannot be accepted. problem is zero if the binary is healthy. The error is that of checkHealth.
+// checkRejoin records in the journal that the new binary has joined the cluster in ownTurn, and checks its health. It
+// returns why the binary cannot be accepted, or a zero problem if it is healthy. The error is that of checkHealth.
 func (t *Trial) checkRejoin(ctx context.Context, v *decide.View,
-	own *tracking.Turn) (reason string, problem journal.Failure, err error) {
+	ownTurn *tracking.Turn) (reason string, problem journal.Failure, err error) {
 	limited, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
-	journalErr := t.recordProgress(limited, *own, v)
+	journalErr := t.recordProgress(limited, *ownTurn, v)
 	if errors.Is(journalErr, journal.ErrRollingBack) {
 		problem = journal.CauseOther.Failure("is rolling back to the previous binary: %s %s",
 			v.TargetVersion(t.Self), t.journal().Why)
@@ -189,8 +189,8 @@ func (t *Trial) checkRejoin(ctx context.Context, v *decide.View,
 		return reasons.JournalNotWritable, problem, nil
 	}
 
-	// If the run waived readiness and the old binary was not ready, the new one need not be either. Older library
-	// versions do not set WasReady.
+	// The new binary must be ready, unless the run waived readiness and the old binary was not ready either. Older
+	// library versions do not set WasReady.
 	saved := t.journal()
 	wasReady := saved.Run == v.Run.ID && saved.WasReady
 	return t.checkHealth(ctx, healthCriteria{inCluster: true, mustBeReady: wasReady || !health.Waives(v.Run)})
@@ -287,15 +287,15 @@ func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 // the value is unchanged when read back from the record.
 func (t *Trial) deadline() time.Time { return t.Started.RollbackDeadline().UTC().Truncate(time.Second) }
 
-// recordProgress records in the journal that the new binary has joined the cluster, or has been accepted, according to
-// its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts the observation.
-func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide.View) error {
+// recordProgress records in the journal that the new binary has joined the cluster or, if ownTurn shows that, has been
+// accepted. Acceptance ends the trial, raises the machine's downgrade protection, and starts the observation.
+func (t *Trial) recordProgress(ctx context.Context, ownTurn tracking.Turn, v *decide.View) error {
 	saved := t.journal()
 	if saved.Phase == journal.PhaseReturning {
 		return journal.ErrRollingBack
 	}
 
-	accepted := own.State == tracking.Accepted
+	accepted := ownTurn.State == tracking.Accepted
 	joinRecorded := saved.Phase == journal.PhaseRunning && saved.Run == v.Run.ID
 	acceptanceIsNew := accepted && !saved.Confirmed
 	if joinRecorded && !acceptanceIsNew {
@@ -307,8 +307,8 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide
 		j.Confirmed = accepted
 		j.Run = v.Run.ID
 		j.Origin = v.Run.Origin
-		j.Attempt = own.Attempt
-		j.New = archive.Digest(own.Digest)
+		j.Attempt = ownTurn.Attempt
+		j.New = archive.Digest(ownTurn.Digest)
 		j.NewVersion = t.Started.Identity.Version
 	}
 	if !accepted {

@@ -44,7 +44,8 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (d
 	}
 	t.Started.Trial.Judged(time.Now(), problem)
 
-	// Without saved rules there is no automatic rollback, and the trial still has to end. It gets the shortest limit.
+	// Without saved rules there is no automatic rollback, but the trial still has to end. It then gets the shortest
+	// timeout, which is that of a server that starts instantly.
 	rules := journal.Guard{Confirm: t.c.Limits.confirmTimeout(time.Nanosecond), MinHealthy: t.c.Limits.MinHealthy}
 	if saved.Guard != nil {
 		rules = *saved.Guard
@@ -53,6 +54,8 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (d
 	// Passed: healthy for MinHealthy. Stays: it has not passed by its deadline, but cannot be rolled back.
 	state := decide.Trial{RollbackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
+
+	// Canary analysis may prolong a trial that has otherwise passed.
 	if state.Passed {
 		const soaked = true
 		analyzedUntil, _ := t.extendForAnalysis(ctx, v, nil, soaked)

@@ -59,7 +59,7 @@ func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c, departure: depa
 func (t *Turn) Observe(v *decide.View) {
 	local := &v.Local
 	run := v.Run
-	own := run.Turn(t.Self)
+	ownTurn := run.Turn(t.Self)
 	running := archive.Digest(local.Digest)
 	saved := t.journal()
 
@@ -79,7 +79,7 @@ func (t *Turn) Observe(v *decide.View) {
 	// Failures in the journal count only for their own run.
 	if saved.Run == run.ID {
 		local.RollbackReason = saved.PutBack
-		local.InstalledManually = t.Binaries.InstalledManually(saved, running, own)
+		local.InstalledManually = t.Binaries.InstalledManually(saved, running, ownTurn)
 		if saved.Trouble != journal.ManualInstall { // that text is stored while nothing is wrong
 			local.RestartError = saved.Trouble
 		}
@@ -91,7 +91,7 @@ func (t *Turn) Observe(v *decide.View) {
 	local.NeedsRollbackArchive = t.fetchFor == run.ID || t.c.Checker.usesArchive(*v)
 	t.commit.observe(local, decide.CommitKey(&run))
 	local.NeedsCleanup = !t.cleanedUp || t.request.drained || hasOpenTurn(&saved, running)
-	t.observeRequest(local, run.ID, own)
+	t.observeRequest(local, run.ID, ownTurn)
 	t.transfer.observe(local)
 }
 

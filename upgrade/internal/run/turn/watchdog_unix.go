@@ -71,10 +71,11 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	started := t.Started
 	bake := t.journal().Bake
 	if t.journal().Escape.Armed {
-		t.watchEscape(ctx)
+		t.watchEscape(ctx) // this is the last voter, whose old binary may crash under an upgraded leader
 		return
 	}
 
+	// A watchdog is needed only while an exit would count as a crash of the observed binary.
 	observed := started.Observed() && t.journal().Idle()
 	exitMayCount := bake.CountsEveryExit() || bake.Running
 	if !observed || started.Ending() || !exitMayCount {
@@ -93,7 +94,7 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		started.Watchdog.LendOnce(t.c.Lend)
 	}
 	if started.Ending() { // a shutdown has begun meanwhile
-		started.Watchdog.Over()
+		started.Watchdog.Over() // dismiss the watchdog
 	}
 }
 
@@ -102,14 +103,14 @@ func (t *Trial) watchdogIsDue() bool {
 	return !t.Started.Watchdog.Watched() && time.Since(t.watchdogFailedAt) >= watchdogRetryDelay
 }
 
-// startBakeWatchdog starts a watchdog for the observation bake, and reports whether it did.
+// startBakeWatchdog starts a watchdog for bake, the observation of an accepted binary, and reports whether it did.
 func (t *Trial) startBakeWatchdog(ctx context.Context, bake *journal.Bake) (ok bool) {
 	// If something else restarts the server, the watchdog is only a witness, which tells a crash from a clean exit.
 	witness := !t.c.Watched()
-	if witness && !bake.IsWatch() { // a bake time needs none, since every exit counts there
+	if witness && !bake.IsWatch() { // a bake time needs no witness, since every exit counts there
 		return false
 	}
-	// No process outlives the first one of a container.
+	// A witness must outlive the server, which is impossible if the server is the first process of a container.
 	canWitness := t.Started.Booted && runtime.GOOS == "linux" && os.Getpid() != 1
 	if witness && !canWitness {
 		return false
@@ -123,10 +124,10 @@ func (t *Trial) startBakeWatchdog(ctx context.Context, bake *journal.Bake) (ok b
 		t.Log.Warn("cannot start the watchdog for the accepted binary, a crash may go unnoticed", "error", err)
 		return false
 	}
-	t.Started.Watchdog.Over()
+	t.Started.Watchdog.Over() // dismiss any earlier watchdog
 	t.Started.Watchdog.Set(process)
 
-	// A witness has a field of its own, because put-back relies on WatchdogPID.
+	// A witness has a field of its own, because the put-back command relies on WatchdogPID.
 	_ = t.editJournal(func(j *journal.Journal) {
 		if witness {
 			j.Bake.WatchdogPID = 0

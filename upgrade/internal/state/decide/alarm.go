@@ -69,27 +69,29 @@ func (v *View) updateAnalysis() Step {
 	return Step{}
 }
 
-// updateOwnAlarm is the part of updateAnalysis for the release of the current run.
+// updateOwnAlarm returns the step that raises, updates or ends the canary alarm for the release of the current run, or
+// the zero Step. The step also resumes a run that the alarm has paused, if the alarm no longer holds it.
 func (v *View) updateOwnAlarm() Step {
 	if v.Run.Started.IsZero() {
 		return Step{}
 	}
 
-	was := v.Run.Analyzed()
+	previous := v.Run.Analyzed()
 	runOver := v.Run.Status != tracking.Working
-	next, run := v.nextAlarm(was, v.analysisOf, v.alarmOverruled(), runOver)
+	updated, run := v.nextAlarm(previous, v.analysisOf, v.alarmOverruled(), runOver)
 	if run == nil {
 		return Step{}
 	}
 
 	// The alarm stops holding the run when it ends, or when its evidence shows that the release is no worse.
-	ended := was.Alarm != "" && next.Alarm == ""
-	noWorseThanBefore := next.Evidence != nil && next.Evidence.LastGood != ""
+	ended := previous.Alarm != "" && updated.Alarm == ""
+	noWorseThanBefore := updated.Evidence != nil && updated.Evidence.LastGood != ""
 	resumes := v.pausedForAlarm() && (ended || noWorseThanBefore)
 
-	// On a run that is not paused, Held means that an operator has overruled the alarm. Only that meaning stays.
+	// Held means "paused by the alarm" on a paused run, and "overruled by an operator" on any other. Keep only the
+	// second meaning, or the end of the pause would count as overruling the alarm.
 	if ended || resumes {
-		next.Held = was.Held && run.Wish != tracking.Pause
+		updated.Held = previous.Held && run.Wish != tracking.Pause
 	}
 	if resumes {
 		run.Wish = tracking.Go
@@ -98,7 +100,7 @@ func (v *View) updateOwnAlarm() Step {
 		run.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
 	}
 
-	run.Analysis = next
+	run.Analysis = updated
 	return writeRun(*run)
 }
 
@@ -114,9 +116,9 @@ func (v *View) updateEarlierAlarms() Step {
 	const runOver = true // these releases are from earlier runs
 
 	alarms := v.earlierAlarmCandidates()
-	for i, was := range alarms {
-		next, run := v.nextAlarm(was, v.verdictsOn(VersionOf(was)), was.Held, runOver)
-		neverRaised := was.Alarm == "" && next.Alarm == ""
+	for i, previous := range alarms {
+		next, run := v.nextAlarm(previous, v.verdictsOn(VersionOf(previous)), previous.Held, runOver)
+		neverRaised := previous.Alarm == "" && next.Alarm == ""
 		if run == nil || neverRaised {
 			continue
 		}
@@ -130,8 +132,8 @@ func (v *View) updateEarlierAlarms() Step {
 	return Step{}
 }
 
-// earlierAlarmCandidates returns Run.Alarms, followed by an entry without an alarm for each further release of an
-// earlier run that a member reports as degraded, up to maxEarlierAlarms in all.
+// earlierAlarmCandidates returns the analyses of earlier runs' releases whose alarms may have to be raised or updated:
+// Run.Alarms, plus a new entry for each other such release that a member reports as degraded, up to maxEarlierAlarms.
 func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
 	candidates := slices.Clip(v.Run.Alarms)
 	for _, member := range v.Members {
@@ -141,10 +143,10 @@ func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
 			continue
 		}
 
-		// The current run's analysis covers the version only while it has an alarm.
+		// Add no second entry for a version. The current run's analysis counts as an entry only while it has an alarm.
 		coversVersion := func(known tracking.RunAnalysis) bool {
-			ownWithoutAlarm := known.Of == v.Run.ID && known.Alarm == ""
-			return VersionOf(known) == result.Version && !ownWithoutAlarm
+			currentWithoutAlarm := known.Of == v.Run.ID && known.Alarm == ""
+			return VersionOf(known) == result.Version && !currentWithoutAlarm
 		}
 		if slices.ContainsFunc(candidates, coversVersion) || coversVersion(v.Run.Analyzed()) {
 			continue
@@ -154,48 +156,52 @@ func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
 	return candidates
 }
 
-// nextAlarm returns the next state of the alarm was, given each member's verdict, and a draft of the run with the
-// transcript line for it. The draft is nil if nothing has changed. runOver means that the release's run is not in
-// progress.
+// nextAlarm applies the members' verdicts to previous, the stored analysis of a release: it raises or ends the alarm,
+// or updates the evidence. It returns the new analysis, and a draft of the run with any transcript line, or nil if
+// nothing has changed. overruled means that an operator has overruled the alarm, and runOver that the release's run is
+// not in progress.
 func (v *View) nextAlarm(
-	was tracking.RunAnalysis, verdict verdicts, overruled, runOver bool,
+	previous tracking.RunAnalysis, verdict verdicts, overruled, runOver bool,
 ) (tracking.RunAnalysis, *tracking.Run) {
-	next := withAccepted(was, overruled)
-	count, hasNew := v.countForAlarm(next, verdict)
-	active := was.Alarm != ""
+	updated := withAccepted(previous, overruled)
+	count, hasNew := v.countForAlarm(updated, verdict)
+	active := previous.Alarm != ""
 
 	// Overruling an alarm accepts only its findings, so a new finding raises another.
 	firstAlarm := !active && count.warrantsAlarm()
 	anotherAlarm := overruled && hasNew
 	if firstAlarm || anotherAlarm {
-		// A finding without a key, from an older library version, stays accepted only during its run.
+		// Held keeps the alarm from pausing the run again, so clear it unless the finding is still accepted. A finding
+		// without a key, from an older library version, stays accepted only during its run.
 		acceptanceLapsed := runOver && MainFinding(count.first) == ""
-		next.Held = was.Held && !hasNew && !acceptanceLapsed
-		return v.raiseAlarm(next, count)
+		updated.Held = previous.Held && !hasNew && !acceptanceLapsed
+		return v.raiseAlarm(updated, count)
 	}
 
+	// No alarm is raised. An active one gains the newly degraded members, and may end.
 	if active {
-		next.Degraded = addDegraded(was.Degraded, count.degraded)
+		updated.Degraded = addDegraded(previous.Degraded, count.degraded)
 	}
-	endReason := v.whyAlarmEnds(was, count, verdict, overruled, runOver)
+	endReason := v.whyAlarmEnds(previous, count, verdict, overruled, runOver)
 	continues := active && endReason == ""
 
-	// The evidence must be what the status shows, since that is what an operator accepts.
-	evidence := newerEvidence(was.Evidence, count.first, verdict, continues)
-	if hasNew && replacesFindings(count.first, was.Evidence) {
+	// Update the evidence, which stays nil here if the stored one is still good. New findings replace it too, because
+	// an operator accepts the stored evidence, which must therefore match what the status shows.
+	evidence := newerEvidence(previous.Evidence, count.first, verdict, continues)
+	if hasNew && replacesFindings(count.first, previous.Evidence) {
 		evidence = count.first
 	}
 	if evidence != nil {
-		next.Evidence = withoutSeries(evidence)
+		updated.Evidence = withoutSeries(evidence)
 	}
 
 	if endReason != "" {
-		return v.endAlarm(next, endReason)
+		return v.endAlarm(updated, endReason)
 	}
-	if evidence == nil && len(next.Degraded) == len(was.Degraded) {
-		return was, nil
+	if evidence == nil && len(updated.Degraded) == len(previous.Degraded) {
+		return previous, nil // nothing has changed
 	}
-	return next, v.draftKeepingWait()
+	return updated, v.draftKeepingWait()
 }
 
 // raiseAlarm returns state with an alarm for the degraded members in count, and a draft of the run that reports it.
@@ -244,14 +250,15 @@ func addDegraded(listed, more []string) []string {
 	return listed
 }
 
-// newerEvidence returns the result that replaces the evidence shown, or nil. first is verdictCount.first.
-func newerEvidence(shown, first *tracking.Analysis, verdict verdicts, alarmContinues bool) *tracking.Analysis {
+// newerEvidence returns the canary result that replaces shown, the one that operators see now, or nil if shown stays.
+// candidate is the result that countVerdicts has picked among the current verdicts. Either may be nil.
+func newerEvidence(shown, candidate *tracking.Analysis, verdict verdicts, alarmContinues bool) *tracking.Analysis {
 	if shown == nil {
-		return first
+		return candidate
 	}
-	if first != nil {
-		if betterEvidence(first, shown) || first.Crashes > shown.Crashes {
-			return first
+	if candidate != nil {
+		if betterEvidence(candidate, shown) || candidate.Crashes > shown.Crashes {
+			return candidate
 		}
 	}
 
@@ -286,7 +293,8 @@ func replacesFindings(result, shown *tracking.Analysis) bool {
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
 
-// whyAlarmEnds returns the reason to end the canary alarm in state now, or "" if there is no alarm or it continues.
+// whyAlarmEnds returns the reason to end the canary alarm of state, or "" if there is no alarm or it continues. count
+// summarizes the members' current verdicts. runOver means that the release's run is not in progress.
 func (v *View) whyAlarmEnds(
 	state tracking.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
 ) string {
@@ -299,7 +307,7 @@ func (v *View) whyAlarmEnds(
 	case !v.Run.Committed.IsZero():
 		return version + " was committed"
 	case overruled && v.replacing(version):
-		// The alarm holds what was accepted, for a member that returns to the version.
+		// Keep the alarm, because it stores the accepted findings, and a member may still roll back to version.
 		return ""
 	case overruled && runOver:
 		return "an operator has overruled it"
@@ -321,13 +329,15 @@ func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount
 
 	// An alarm about a leader recovers only when a member has passed as the leader.
 	if evidence.Leader {
-		own := verdict(v.Self)
-		passedAsLeader := own != nil && own.Leader && own.Verdict == tracking.VerdictPassed
+		local := verdict(v.Self)
+		passedAsLeader := local != nil && local.Leader && local.Verdict == tracking.VerdictPassed
 		if !passedAsLeader {
 			return false
 		}
 	}
 
+	// count misses the members that were degraded during the alarm, and have since lost their verdict or rolled back.
+	// Add them as degraded, and then see whether the alarm is still warranted.
 	degraded := alarm.Degraded
 	if len(degraded) == 0 { // an older library version raised the alarm
 		degraded = []string{evidence.Member}
@@ -337,7 +347,7 @@ func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount
 			continue // count covers this member
 		}
 
-		// A member that crashed and no longer runs the release has recovered ObservationTime after its crash.
+		// After crashes, such a member has recovered if it no longer runs the release, and ObservationTime has passed.
 		if ofCrashes(alarm) {
 			_, listed := v.MemberOf(id)
 			runsRelease := listed && v.runningVersion(id) == evidence.Version
@@ -347,10 +357,10 @@ func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount
 			continue
 		}
 
-		// Any other member counts as degraded until it reports a better verdict, because the release may have killed
-		// it, and its replacement is not judged.
+		// In any other alarm, the member counts as degraded until it reports a better verdict, because the release may
+		// have killed it, and its replacement is not judged.
 		if len(degraded) == maxListed {
-			return false // more may be missing than are listed
+			return false // the list is full, so it may omit more such members
 		}
 		count.degraded = append(count.degraded, id)
 		count.judged++
@@ -386,26 +396,28 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 	}
 	next.Alarms = v.Run.Alarms
 
-	own := v.Run.Analyzed()
-	if own.Alarm == "" {
+	current := v.Run.Analyzed()
+	if current.Alarm == "" {
 		return
 	}
-	own.Deferred = nil
+	current.Deferred = nil
 
-	// A retry continues an alarm for worse service, which can pause it even if an operator had overruled it.
-	if next.RetryOf == v.Run.ID && !ofCrashes(own) {
-		own.Of = next.ID
-		own.Held = false
-		next.Analysis = own
+	// A retry takes the alarm over as its own, unless it is about crashes. Without Held, the alarm can pause the retry
+	// even if an operator had overruled it.
+	if next.RetryOf == v.Run.ID && !ofCrashes(current) {
+		current.Of = next.ID
+		current.Held = false
+		next.Analysis = current
 		return
 	}
 
-	// Otherwise the alarm becomes an earlier alarm. It displaces one for the same version, or else the oldest.
-	own.Held = v.alarmOverruled()
-	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(own) }
+	// Otherwise the alarm joins next.Alarms, where Held means overruled. It displaces an alarm for the same version, or
+	// the oldest one if the list is full.
+	current.Held = v.alarmOverruled()
+	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(current) }
 	others := slices.DeleteFunc(slices.Clone(next.Alarms), sameVersion)
 	excess := max(0, len(others)+1-maxEarlierAlarms)
-	next.Alarms = append(others[excess:], own)
+	next.Alarms = append(others[excess:], current)
 }
 
 // OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by. The
@@ -456,7 +468,7 @@ func (v *View) alarmHolds() bool {
 		return false
 	}
 
-	// If the old version can no longer read a fleet's shared data, the remaining members would stay out of service.
+	// Continue if the old version can no longer read a fleet's shared data, or its members would stay out of service.
 	if v.tooOld(v.Run.From) {
 		return false
 	}
@@ -464,12 +476,13 @@ func (v *View) alarmHolds() bool {
 		return false
 	}
 
-	// The release is no worse than its predecessor, so a dependency may be at fault.
+	// Continue if the release is no worse than its predecessor, because a dependency may be at fault.
 	if state.Evidence != nil && state.Evidence.LastGood != "" {
 		return false
 	}
 
-	// Crashes hold a run only if they affect a quarter of the upgraded members. A full list may omit any number.
+	// Crashes hold a run only if they affect a quarter of the upgraded members, or if so many members have crashed that
+	// the list is full, and their number is unknown.
 	if ofCrashes(state) {
 		crashed := len(state.Degraded)
 		return crashed == maxListed || limits.AlarmOneIn*crashed >= v.countUpgraded(v.Members)

@@ -86,15 +86,17 @@ func (all verdicts) where(counts func(*tracking.Analysis) bool) verdicts {
 	}
 }
 
-// countForAlarm counts the verdicts for an alarm. If the findings that are not accepted warrant one, it counts only
-// those, and reports true.
+// countForAlarm summarizes the members' verdicts for an alarm, given the findings that operators have accepted. If the
+// new (not accepted) findings warrant an alarm on their own, it counts only those, and hasNew is true. The field first
+// of the result becomes the alarm's evidence.
 func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_ verdictCount, hasNew bool) {
 	all := v.countVerdicts(verdict)
 	if !all.warrantsAlarm() {
 		return all, false
 	}
 
-	// Prefer the new findings that can hold the run: those on members that are worse than before.
+	// Prefer the new findings that can hold the run: those on members that do worse than with their previous binary.
+	// LastGood is set in the other results, which are degraded only in comparison with the last good version.
 	unaccepted := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
 	worseThanBefore := unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood == "" })
 	if count := v.countVerdicts(worseThanBefore); count.warrantsAlarm() {
@@ -108,7 +110,7 @@ func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_
 		return count, true
 	}
 
-	// A new finding on too few members must not become evidence, or it would count as accepted.
+	// The new findings affect too few members. None of them may become the evidence, or it would count as accepted.
 	onlyAccepted := verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })
 	all.first = v.countVerdicts(onlyAccepted).first
 	return all, false

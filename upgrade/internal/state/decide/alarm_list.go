@@ -90,7 +90,7 @@ func (v *View) Alarms(answers map[string]api.PeerReport) []api.Alarm {
 			continue
 		}
 
-		// The stored text has older counts.
+		// Refresh the text, whose member counts date from when the alarm was raised.
 		accepted := acceptedOf(&v.Run, alarm.Version)
 		count, _ := v.countForAlarm(accepted, v.verdictsOn(alarm.Version))
 		if count.warrantsAlarm() {

@@ -56,7 +56,7 @@ func (v *View) busyWait(id string) *tracking.Waiting {
 		return nil
 	}
 
-	// Between runs, the relevant run is the one whose release late fleet members install.
+	// Between runs, a fleet member can be busy only for the run that set the target version, which it installs late.
 	runID := v.Run.ID
 	if v.Run.Status != tracking.Working {
 		runID = v.Run.Fleet.SetBy
@@ -117,7 +117,8 @@ func (v *View) withoutBusy(due []string) (free []string, firstWait *tracking.Wai
 
 		// A member normally ends its wait itself. If its engine hangs, it eventually gets a turn, which times out.
 		patience := v.Reports[id].Busy.Limit + v.Plan.Rules.MemberTimeout
-		if v.Local.WaitedFor[""] >= patience {
+		runHasWaited := v.Local.WaitedFor[""]
+		if runHasWaited >= patience {
 			free = append(free, id)
 			continue
 		}

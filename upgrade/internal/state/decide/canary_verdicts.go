@@ -69,17 +69,17 @@ func (v *View) ReportAnalysis(report *tracking.Report) {
 		report.CrashesOf = v.Boot
 	}
 
-	own := v.Local.Analysis
-	if own == nil || v.Run.ID == "" {
+	result := v.Local.Analysis
+	if result == nil || v.Run.ID == "" {
 		report.Analysis = nil
 		report.AnalysisOf = ""
 		return
 	}
 
 	// The leader reads the reports of all members, so include the time series only if they may be needed.
-	report.Analysis = own
-	if !v.statusMayShow(own) {
-		report.Analysis = withoutSeries(own)
+	report.Analysis = result
+	if !v.statusMayShow(result) {
+		report.Analysis = withoutSeries(result)
 	}
 	report.AnalysisOf = v.Boot
 }
@@ -231,9 +231,9 @@ func restsOnRequests(result *tracking.Analysis) bool {
 	return result.Verdict == tracking.VerdictPassed
 }
 
-// nextCanary adds another canary to the first wave (batch of members) if that would end without testing the release on
-// client requests. It then moves a member with client traffic to the front of due, the members that await a turn, and
-// returns true.
+// nextCanary reports whether the first wave (batch of members) needs another canary, because it would otherwise end
+// without testing the release on client requests. due lists the members that await a turn. ordered is due, with the
+// additional canary, a follower that has client traffic, moved to the front.
 func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 	wave := v.wave()
 	inFirstWave := v.InWaves() && wave.Number == 1
@@ -362,21 +362,22 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 }
 
 // analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
-// verdicts on its release. ok is false if there is none.
+// verdicts on its release. ok is false if there is no such analysis.
 func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
+	// Find the canary alarm that is in effect, if any, and then the stored analysis that it belongs to.
 	var alarm api.Alarm
 	if alarms := v.Alarms(nil); len(alarms) > 0 && alarms[0].Source == situation.AlarmCanary {
 		alarm = alarms[0]
 	}
 
-	own := v.Run.Analyzed()
-	if own.Alarm != "" && VersionOf(own) == alarm.Version {
-		own.Alarm = alarm.Text
-		return own, v.analysisOf, true
+	current := v.Run.Analyzed()
+	if current.Alarm != "" && VersionOf(current) == alarm.Version {
+		current.Alarm = alarm.Text
+		return current, v.analysisOf, true
 	}
 
-	// At rest, an alarm of an earlier release takes precedence over a run without one, since older commands and the
-	// page read only this section.
+	// While no run is in progress, show the alarm of an earlier release rather than a run without an alarm, since older
+	// commands and the web page read only this section of the status.
 	if v.Run.Status != tracking.Working {
 		for _, earlier := range v.Run.Alarms {
 			if VersionOf(earlier) == alarm.Version {
@@ -389,8 +390,8 @@ func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
 	if v.Run.Started.IsZero() {
 		return tracking.RunAnalysis{}, nil, false
 	}
-	own.Alarm = ""
-	return own, v.analysisOf, true
+	current.Alarm = "" // any stored alarm is not in effect
+	return current, v.analysisOf, true
 }
 
 // evidenceToShow returns the one member's result that the status shows for state, or nil if there is none.

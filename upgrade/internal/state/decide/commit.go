@@ -20,6 +20,7 @@ func (v *View) Committable(own string) (kept string, err error) {
 		return "", err
 	}
 
+	// Check each member, and collect the distinct previous versions. kept is always their joined form.
 	var versions []string
 	for _, m := range v.Members {
 		id := string(m.ID)

@@ -21,8 +21,8 @@ func (v View) Coordinate() Step {
 		v = v.WithDown(v.Holder())
 	}
 
-	// Take over only a run that needs a coordinator. A takeover while nothing is staged would send members without this
-	// library log entries that they do not understand.
+	// Take over only a run that is staging or working. A takeover is a write to the record, and while nothing is
+	// staged, there may be members without this library, which would not understand its log entry.
 	if v.Run.Status != tracking.Staging && v.Run.Status != tracking.Working {
 		return v.coordinateAtRest()
 	}
@@ -109,11 +109,13 @@ func (v *View) coordinateWorking() Step {
 		return step
 	}
 
-	// An older library version has started this run during a rolling restart, which goes first.
+	// A rolling restart goes first, if an older library version has started this run during one. A drained member that
+	// is permitted to stop (the holder) does not delay the run.
 	if v.Run.Restart.InProgress() && v.Holder() == "" {
 		return Step{}
 	}
 
+	// Grant the next turn. Beside active turns, that needs room in the wave.
 	mayGrant := v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == ""
 	if mayGrant && noTurns {
 		return v.grant()

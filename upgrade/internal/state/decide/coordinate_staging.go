@@ -19,11 +19,11 @@ func (v *View) coordinateStaging() Step {
 	participants := v.Participants()
 	holds := func(id string) bool { return v.Holds(v.Reports[id]) }
 	holding := len(memberIDsWhere(participants, holds))
-	waited := v.Local.WaitedFor[""]
+	noProgressFor := v.Local.WaitedFor[""] // in a fleet, the time since the number of copies last changed
 
 	// Do not depend on a single member's copy while the fleet's store may still get one.
 	onlyCopy := holding == 1 && v.Local.ArchiveUnshared
-	if onlyCopy && waited < sharedStoreTimeout {
+	if onlyCopy && noProgressFor < sharedStoreTimeout {
 		return Step{}
 	}
 
@@ -32,13 +32,14 @@ func (v *View) coordinateStaging() Step {
 		return v.markStaged(onlyCopy)
 	}
 
+	// Staging is incomplete. It fails only if no member has the archive, and the uploader has lost it too.
 	uploader := v.Uploader()
 	if holding > 0 || !v.uploaderLostArchive(uploader) {
 		return Step{}
 	}
 
 	// In a fleet, wait before failing, because the shared store may have a copy.
-	if v.Fleet && waited < SkipTimeout {
+	if v.Fleet && noProgressFor < SkipTimeout {
 		return Step{}
 	}
 	return v.FailRun(v.Draft(), uploader, reasons.ArchiveLost,

@@ -28,6 +28,7 @@ const reasonGrace = 3 * time.Second
 // advances the turn according to its state.
 func (v View) coordinateTurn(turn tracking.Turn) Step {
 	if turn.State == tracking.TurnFailed {
+		// After a restart with the wrong binary, give the member a moment to be seen as healthy before the run fails.
 		if left := v.reasonGraceLeft(turn); left > 0 && !v.Healthy(turn.Member) {
 			return Step{Wait: left}
 		}
@@ -59,6 +60,8 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 	if wait := v.unreachableWait(turn); wait != nil {
 		return v.recordWait(wait)
 	}
+
+	// The last voter with the old binary waits until the new one has been tested as the leader.
 	if v.AwaitsLeader(turn) {
 		if step, handled := v.judgeLeader(turn); handled {
 			return step
@@ -220,14 +223,15 @@ func (v *View) nextTurnDeadline() time.Duration {
 
 	var next time.Duration
 	for _, turn := range v.Run.Turns {
-		// The turn times out, or its remaining time is due to be saved.
+		// The first deadline is when the turn times out, or its remaining time is due to be saved.
 		budgetLeft := min(turn.Budget, budgetRewrite) - v.Local.Spent[turn.Member]
 		next = Soonest(next, max(budgetLeft, overdue))
 		if turn.State != tracking.Rejoining {
 			continue
 		}
 
-		// The new binary has been healthy for MinHealthy. After that, the turn may wait only for the member's report.
+		// The second is when the new binary will have been healthy for MinHealthy. Once that has passed, it is no
+		// deadline if the turn waits for the member's report instead.
 		soakLeft := v.Plan.Rules.MinHealthy - v.Local.HealthyFor[turn.Member]
 		rejoin := v.Reports[turn.Member].Rejoin
 		prolonged := rejoin != nil && rejoin.Soaking

@@ -73,7 +73,8 @@ func (v *View) nextByRole() Step {
 			return Step{Do: ActReport}
 		}
 
-		// This also applies after a cancellation, for the rollback's warning.
+		// A member that rejects the new version's log entries turns automatic rollback off, and waits no longer. It
+		// does so even after a cancellation, so that a later rollback can warn about it.
 		if v.Local.Diverged && RollbackBar(&v.Run) == "" {
 			return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply")
 		}
@@ -97,6 +98,7 @@ func (v *View) nextByRole() Step {
 		return step
 	}
 
+	// The member has nothing to do now, so it acts as the coordinator if it leads. Its own wait still applies.
 	ownWait := step.Wait
 	if ownWait == 0 || v.Leads() {
 		step = v.Coordinate()

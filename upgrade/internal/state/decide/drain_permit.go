@@ -25,7 +25,8 @@ func (v *View) Drains(member string) bool {
 	return r.InProgress() && situation.DrainedMember(r) == member
 }
 
-// BeginDrain returns the run with drain in progress, or a refusal. follows is as in api.DrainOptions.
+// BeginDrain returns the run with drain in progress, or a refusal. follows is the ID of an earlier drain or restart
+// whose outcome the caller already knows: see api.DrainOptions.
 func (v View) BeginDrain(drain tracking.Restart, follows string) (*tracking.Run, error) {
 	// First the refusals that no wait can remove.
 	if err := v.failedPredecessor(follows); err != nil {
@@ -65,8 +66,9 @@ func (v View) BeginDrain(drain tracking.Restart, follows string) (*tracking.Run,
 	return next, nil
 }
 
-// failedPredecessor returns a refusal if a drain must not follow the last drain or restart. A patch that has broken one
-// machine then takes no other.
+// failedPredecessor returns a refusal if a new drain must not begin, because the last drain or restart has failed. This
+// keeps a patch that has broken one machine from reaching the next. follows is the ID of the drain or restart that had
+// already ended when the caller began to wait, or "".
 func (v *View) failedPredecessor(follows string) error {
 	// The drained member has left the cluster instead of returning.
 	holder := v.Holder()
@@ -89,7 +91,7 @@ func (v *View) failedPredecessor(follows string) error {
 		return nil // the caller knows of this failure
 	}
 	if follows == "" && v.Now.Sub(last.Ended).Abs() >= afterDrain {
-		return nil
+		return nil // for a caller that names no predecessor, the failure has expired
 	}
 
 	refusal := &api.Refusal{
@@ -262,16 +264,17 @@ func (v *View) MakeWayForRollback(by string) *tracking.Run {
 	case v.Holder() == "":
 		step = v.WithdrawDrain("a rollback was requested" + By(by))
 	default:
-		// A reservation stays, because its holder may stop at any time. It only keeps the rollback's place.
+		// The drained member is permitted to stop at any time, so its drain stays. Only copy it for the change below.
 		step = v.editRestart(func(*tracking.Restart) {})
 	}
 
+	// The rollback goes before the next drain.
 	step.Run.Restart.RollbackWaits = restart.Drain
 	return &step.Run
 }
 
-// LeaveOutHolder returns the view and the request with which the rollback launch begins beside a reservation. The
-// holder counts as down, and takes no part. The error names the holder if the others cannot roll back without it.
+// LeaveOutHolder adjusts the view and the rollback request launch for a drained member that is permitted to stop (the
+// holder). That member counts as down, and takes no part. The error names it if the others cannot roll back without it.
 func (v View) LeaveOutHolder(launch Launch) (View, Launch, error) {
 	holder := v.Holder()
 	if _, listed := v.MemberOf(holder); !listed {

@@ -45,7 +45,7 @@ func (v *View) versionExpectedOn(id, running string) string {
 		common = v.latestUsableTarget()
 	}
 
-	// It applies to every member if the last run finished or was committed, even after unstage.
+	// That version applies to every member if the last run finished or was committed, even if the run was removed.
 	if finished(run) || !run.Committed.IsZero() {
 		return common
 	}
@@ -94,7 +94,7 @@ func (v *View) Committed() bool {
 		return false
 	}
 
-	// A lost rollback to a newer version proves a later upgrade of a fleet.
+	// If a fleet remembers a rollback to a version newer than the committed one, it was upgraded after the commit.
 	if v.precedes(commonVersion(&v.Run), v.lostRollback().BackTo) {
 		return false
 	}
@@ -104,7 +104,8 @@ func (v *View) Committed() bool {
 		return true
 	}
 
-	// Some member has been upgraded since. That counts if all members run its version. In a fleet, one is enough.
+	// Some member has been upgraded since the commit. That voids the commit if all members run the same version, or if
+	// any member of a fleet runs a release beyond its target.
 	if v.sharedVersion(ids) != "" {
 		return false
 	}

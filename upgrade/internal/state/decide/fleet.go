@@ -126,7 +126,7 @@ func (v *View) grantInFleet() Step {
 	participants := v.Participants()
 	engaged := v.inTurnOrFailed()
 
-	// Sort the members by how far they are.
+	// Group the members by their progress.
 	var (
 		due       = make([]string, 0, len(participants)) // followers that have passed their checks
 		dueLeader *cluster.Member                        // the leader, if it has passed its checks
@@ -162,7 +162,7 @@ func (v *View) grantInFleet() Step {
 		return v.waitForAdmission(wait)
 	}
 
-	// The leader goes last, after a limited wait for the checks of all others. One that does not serve need not go
+	// The leader goes last, after a limited wait for the checks of all others. A leader that does not serve need not go
 	// last, because its outage may be blocking the other turns.
 	if dueLeader != nil {
 		isLast := len(due) == 0 && unchecked == 0
@@ -232,8 +232,8 @@ func (v View) endStuckFleetTurn(turn tracking.Turn) Step {
 	return Step{}
 }
 
-// skipStuckMember revokes a fleet member's turn that has no permission to restart, if it will not complete. Otherwise
-// it returns the zero Step.
+// skipStuckMember returns the step that revokes turn if it will not complete, and otherwise the zero Step. turn belongs
+// to a fleet member that has no permission to restart yet.
 func (v *View) skipStuckMember(turn tracking.Turn) Step {
 	id := turn.Member
 	_, listed := v.MemberOf(id)
@@ -266,6 +266,7 @@ func (v *View) skipStuckMember(turn tracking.Turn) Step {
 		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")
 	}
 
+	// Revoking a stalled turn adds its member to Run.Stalled, so that list must have room.
 	if stalledListFull {
 		return Step{} // let the turn time out
 	}

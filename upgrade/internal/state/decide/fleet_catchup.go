@@ -25,25 +25,25 @@ const slotPoll = 2 * time.Second
 // CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs
 // an older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
 func (v *View) CatchUpKind() (kind string) {
-	own := v.Local.Version
+	running := v.Local.Version
 	target := v.Run.Fleet.Target.Version
-	if target == "" || target == own {
+	if target == "" || target == running {
 		return ""
 	}
 	if v.isRejected(target) || v.tooOld(target) {
 		return "" // no member may install the target any more
 	}
 
-	if own == v.Run.Fleet.Undone {
+	if running == v.Run.Fleet.Undone {
 		return tracking.KindRollback
 	}
-	if v.precedes(own, target) {
+	if v.precedes(running, target) {
 		return tracking.KindUpgrade
 	}
 
 	// The member is not behind. It leaves a release that was rolled back, unless an operator has installed it again.
-	installedAgain := v.unfinished(own) && v.Local.Previous != "" && v.retraction(own) == nil
-	if !installedAgain && v.rejectedOnRecord(own) {
+	installedAgain := v.unfinished(running) && v.Local.Previous != "" && v.retraction(running) == nil
+	if !installedAgain && v.rejectedOnRecord(running) {
 		return tracking.KindRollback
 	}
 	return ""
@@ -122,7 +122,7 @@ func (v *View) MayCatchUp() bool {
 // CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an
 // estimate from heartbeats, because followers do not read the other reports. PermitCatchUp makes the exact check.
 func (v *View) CatchUpDelayReason() string {
-	// A new process would pass for the return from the drain.
+	// A drained member must not restart, because its new process would be mistaken for the return from the drain.
 	holder := v.Holder()
 	if holder == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot {
 		return "it is drained"
@@ -131,7 +131,7 @@ func (v *View) CatchUpDelayReason() string {
 		return "it waits until its Committed hook returns"
 	}
 
-	// A member that is out of service waits for no other.
+	// A member that is out of service (outdated or not ready) waits for no other member.
 	if v.Outdated() != "" {
 		return ""
 	}
@@ -143,7 +143,7 @@ func (v *View) CatchUpDelayReason() string {
 		return "it waits until it is ready"
 	}
 
-	// A reservation may last for hours, so only its holder waits for it.
+	// Wait for a rolling restart or drain, but not for another member that is permitted to stop, which may take hours.
 	reservedForOther := holder != "" && holder != v.Self
 	if v.Run.Restart.InProgress() && !reservedForOther {
 		return "it waits for the rolling restart"
@@ -194,7 +194,8 @@ func (v View) PermitCatchUp() error {
 	return nil
 }
 
-// catchUp returns the local member's next step toward the fleet's target version. The leader also frees expired slots.
+// catchUp returns the local member's next step toward the fleet's target version. A serving member needs a slot for
+// that, one of the few permissions to restart outside a run. The leader also frees expired slots.
 func (v *View) catchUp() Step {
 	slots := v.slots()
 	holdsSlot := slices.Contains(slots, v.Self)
@@ -301,8 +302,8 @@ func (v View) nextInFleet(next func() Step) Step {
 		}
 	}
 
-	// Forbid a local rollback if the previous binary cannot read the shared data. An outdated member does not, because
-	// the limit may be retracted.
+	// Forbid a local rollback if the previous binary cannot read the shared data. Skip that if the running binary
+	// cannot read them either, because the minimum version may be retracted.
 	if v.tooOld(v.Local.Fallback) && !v.tooOld(v.Local.Version) {
 		return Step{Do: ActForbidRollback}
 	}

@@ -157,27 +157,28 @@ func (v *View) admitFetches() Step {
 		return Step{}
 	}
 
-	// Fill the window with the next unchecked members. One that is narrowed to the first wave admits none beyond it.
+	// Fill the window with the next unchecked members. A window below the minimum was narrowed to the first wave, and
+	// admits no member beyond that wave.
 	firstWaveOnly := window < minFetchWindow
-	var next []string
+	var toAdmit []string
 	for i, id := range v.upcoming() {
 		beyondFirstWave := firstWaveOnly && i == window
-		if beyondFirstWave || len(next) == window {
+		if beyondFirstWave || len(toAdmit) == window {
 			break
 		}
 		if v.checkResult(id) == nil {
-			next = append(next, id)
+			toAdmit = append(toAdmit, id)
 		}
 	}
 
 	notYetAdmitted := func(id string) bool { return !slices.Contains(admitted, id) }
-	if !slices.ContainsFunc(next, notYetAdmitted) {
+	if !slices.ContainsFunc(toAdmit, notYetAdmitted) {
 		return Step{}
 	}
 
 	run := v.Draft()
 	run.Waiting = v.Run.Waiting
-	run.Fetch.Members = next
+	run.Fetch.Members = toAdmit
 	return writeRun(run)
 }
 
@@ -192,10 +193,12 @@ func (v *View) doneFetching(id string) bool {
 // it only shortly before their turns, it roughly preserves the planned order. done and all count the finished members
 // and all participants.
 func (v *View) grantFetched(due []string, done, all int) Step {
+	// The order needs no care if all members fetched up front, or if the leader, which is listed last, is due.
 	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
 	}
 
+	// Instead of due, take the checked followers in their planned order.
 	followers := slices.DeleteFunc(v.upcoming(), v.isLeader)
 	window := v.fetchWindow()
 
@@ -242,16 +245,18 @@ func (v *View) awaitsDownload(id string) bool {
 	return v.FetchesByWave() && v.Local.WaitedFor[id] < v.fetchLimit(id)
 }
 
-// observeFetches updates the timers of the members that are admitted to fetch the release.
+// observeFetches updates the timers of the members that are admitted to fetch the release. Each timer measures how long
+// the run has waited for its member without progress.
 func (t *Timers) observeFetches(now time.Time, v *View) {
+	// The downloads make progress whenever the number of unchecked members reaches a new low.
 	unchecked := len(memberIDsWhere(v.Members, v.AwaitsCheck))
 	if t.fewestOf != v.Run.ID || unchecked < t.fewest {
 		t.fewest = unchecked
 		t.fewestOf = v.Run.ID
 	}
 
-	// A timer restarts when its value changes. A download may be queued behind others, so its value changes whenever
-	// the number of unchecked members reaches a new low. It changes one last time when the download succeeds or fails.
+	// A timer restarts when its value changes. A download may be queued behind others, so the value during a download
+	// changes with any such progress. It changes one last time when the member's own download succeeds or fails.
 	duringDownload := fmt.Sprint(v.Run.ID, " ", t.fewest)
 	afterDownload := v.Run.ID
 
@@ -273,6 +278,7 @@ func (t *Timers) observeFetches(now time.Time, v *View) {
 		return !expired(id, timer) && !slices.Contains(admitted, id)
 	})
 
+	// Start or restart the timers of the admitted members. During a download, an expired timer stays expired.
 	for _, id := range admitted {
 		timer, timed := t.waits[id]
 		if !v.AwaitsCheck(id) || timer.value == afterDownload {

@@ -215,7 +215,7 @@ func (v View) repairRecord() Step {
 		run.Waiting = v.Run.Waiting
 	}
 
-	// Note each rollback that only the journal remembered.
+	// Note each rollback that only the journal remembered: one that is in merged, but not in recorded.
 	for _, outcome := range merged {
 		isRollback := outcome.BackTo != ""
 		if !isRollback || findOutcome(recorded, outcome.Version).At.Equal(outcome.At) {

@@ -14,31 +14,32 @@ import (
 // shared data. It returns the zero Step if that limit is already recorded, is covered by a permanent one, or was
 // retracted.
 func (v *View) ShareIrreversible() Step {
-	own := v.Local.Version
-	if !v.Fleet || v.retraction(own) != nil {
+	running := v.Local.Version
+	if !v.Fleet || v.retraction(running) != nil {
 		return Step{}
 	}
 
-	// Find the limit's place in the history. It goes below any higher ones, since it must survive their retraction.
+	// The history lists the minimum versions in ascending order, and its first entry is permanent. Insert the local
+	// version below any higher ones, since it must survive their retraction.
 	history := v.limitHistory()
 	place := len(history)
-	for place > 0 && v.precedes(own, history[place-1]) {
+	for place > 0 && v.precedes(running, history[place-1]) {
 		place--
 	}
 	if place == 0 {
 		return Step{} // the permanent limit is higher
 	}
-	if history[place-1] == own {
+	if history[place-1] == running {
 		return Step{} // recorded already
 	}
-	history = slices.Insert(history, place, own)
+	history = slices.Insert(history, place, running)
 
 	run := v.Draft()
 	run.Waiting = v.Run.Waiting
 	run.Fleet.Oldest = history[len(history)-1]
 	run.Fleet.Limits = history[max(0, len(history)-maxPast):]
-	run.Fleet.Retracted = withoutRetraction(run.Fleet.Retracted, own)
-	run.Add(v.Now, v.Self, "member.note", "binaries older than "+own+" cannot read the shared data any more")
+	run.Fleet.Retracted = withoutRetraction(run.Fleet.Retracted, running)
+	run.Add(v.Now, v.Self, "member.note", "binaries older than "+running+" cannot read the shared data any more")
 	return writeRun(run)
 }
 
@@ -74,7 +75,8 @@ func (v View) NoteCommit(run *tracking.Run, version string) {
 		return
 	}
 
-	// A newer release has raised the minimum. Its NoWayBack can still be retracted, but no further than to version.
+	// A newer release has raised the minimum above version. An operator can still retract that, but no further than to
+	// version, which therefore becomes the first, permanent entry of the history of minimums.
 	history := v.limitHistory()
 	if v.precedes(version, history[0]) {
 		return // the permanent limit is higher already
@@ -142,13 +144,13 @@ func (v *View) Abandon(by, why string) tracking.Run {
 // the schema. That lifts the version's ban on older binaries (NoWayBack), so that they may serve again, and cancels an
 // upgrade to it. The result is nil if the declaration is on record already.
 func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
-	// Older library versions do not record a commit in Limits.
+	// Apply any commit first, because older library versions do not record it in the history of minimum versions.
 	if !v.Run.Committed.IsZero() {
 		v.NoteCommit(&v.Run, commonVersion(&v.Run))
 	}
 
 	if version != v.Run.Fleet.Oldest && v.retraction(version) != nil {
-		return nil, nil
+		return nil, nil // declared already
 	}
 	if err := v.checkRetractable(version); err != nil {
 		return nil, err
@@ -161,7 +163,7 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 		run.SetNote(tracking.RunNote{Of: run.ID, By: by, Cancel: true, Note: note})
 	}
 
-	// The previous limit applies again.
+	// The previous minimum version applies again. checkRetractable has made sure that there is one.
 	fleet := &run.Fleet
 	history := v.limitHistory()
 	fleet.Limits = history[:len(history)-1]
@@ -249,7 +251,8 @@ func (v *View) MayMigrate() error {
 	version := v.Local.Version
 	run := &v.Run
 
-	// During a rollback, refuse only a migration that would set a new limit.
+	// During a rollback, refuse only a migration that would set a new minimum version. The step of ShareIrreversible
+	// shows that, and is not performed.
 	rollbackQueued := run.GoesBack() && run.Archive.Version == version
 	rollbackRunning := run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version
 	beingRolledBack := rollbackQueued || rollbackRunning

@@ -109,7 +109,7 @@ func (v *View) aheadOfTarget() (release, before string) {
 		return "", ""
 	}
 
-	settled := v.upgradeFinished()
+	upgradeFinished := v.upgradeFinished()
 	runByAll := v.sharedVersion(v.reportingIDs())
 	for _, member := range v.Members {
 		id := string(member.ID)
@@ -119,7 +119,7 @@ func (v *View) aheadOfTarget() (release, before string) {
 		}
 
 		// An unfinished upgrade counts even on a member that has missed its heartbeats since.
-		if !settled && v.unfinished(running) {
+		if !upgradeFinished && v.unfinished(running) {
 			return running, v.ranBefore(running)
 		}
 
@@ -145,8 +145,9 @@ func (v *View) upgradeFinished() bool {
 	return finished(&v.Run) && v.Run.Kind != tracking.KindRollback
 }
 
-// movedBeyondTarget reports whether member id, whose version is neither target nor older, runs a release that a
-// rollback should undo. runByAll is the version that all reporting members run, or "".
+// movedBeyondTarget reports whether member id runs a release that a rollback should undo. target is the fleet's target
+// version, and the member's version must be neither target nor older. runByAll is the version that all reporting
+// members run, or "".
 func (v *View) movedBeyondTarget(id, target, runByAll string) bool {
 	running := v.runningVersion(id)
 	if v.upgradeFinished() {
@@ -305,7 +306,8 @@ func (v *View) lostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bo
 func (v *View) endLostTurn(turn tracking.Turn) Step {
 	wave := v.wave()
 
-	// A second one counts as a failure unless the first serves again, because the rollback target may be crashing them.
+	// wave.Lost is the first member that vanished. Unless it serves again, a second loss counts as a failure, because
+	// the rollback target may be crashing the members.
 	if wave.Lost != "" && wave.Lost != turn.Member {
 		first, listed := v.MemberOf(wave.Lost)
 		if !listed || !v.serves(first) {

@@ -92,7 +92,7 @@ func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []ap
 		return checks
 	}
 
-	// The checks remain blockers if the upgrade cannot do without those members.
+	// The checks remain blockers if skipping those members would leave none to upgrade, or too few that are ready.
 	excuses := v.findExcuses(checks, settings)
 	answering := len(v.healthyIDs())
 	noneLeft := len(excuses.why) >= answering
@@ -155,6 +155,7 @@ func (v *View) findExcuses(checks []api.Check, settings tracking.Rollout) member
 			continue
 		}
 
+		// A member that is behind the fleet's target is skipped without counting as a failure.
 		if v.BehindTarget(member) {
 			excuses.why[member] = "it has not caught up with " + v.Run.Fleet.Target.Version + ", and fails " + check.ID
 			continue

@@ -141,14 +141,15 @@ func (v *View) setTarget(run *tracking.Run) {
 	fleet.Past = slices.DeleteFunc(slices.Clone(fleet.Past), isTarget)
 }
 
-// setTargetAfterUpgrade is the part of setTarget for an upgrade.
+// setTargetAfterUpgrade makes the release of the finished upgrade run the fleet's target version, and updates
+// Fleet.Before, the version that a rollback restores. run is a draft.
 func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
 	fleet := &run.Fleet
 	oldTarget := fleet.Target
 	fleet.Target = run.Archive
 	fleet.Past = withPast(fleet.Past, oldTarget.Version)
 
-	// Choose the version that a rollback of the release restores.
+	// Fleet.Before normally becomes the old target. It stays if that is rejected, or is the release itself.
 	release := run.Archive.Version
 	before := v.ranBefore(release)
 	switch {
@@ -164,7 +165,8 @@ func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
 	}
 }
 
-// setTargetAfterRollback is the part of setTarget for a rollback.
+// setTargetAfterRollback makes the version that the finished rollback run has restored the fleet's target version, and
+// marks the release that it has left as undone. run is a draft.
 func setTargetAfterRollback(run *tracking.Run) {
 	fleet := &run.Fleet
 	restored := run.Archive.Version
@@ -208,9 +210,9 @@ func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
 	return v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
 }
 
-// WithStored returns a copy of the run that records archive, which an operator has supplied, for the fleet's target
-// version or the version before it, so that members can download it to catch up or roll back. It returns nil if archive
-// has another version, or one that was rolled back or that a commit has ruled out.
+// WithStored returns a copy of the run that records archive, which an operator has supplied, so that members can
+// download it to catch up or roll back. The archive must have the fleet's target version, the version before it, or the
+// last good one. The result is nil for any other version, and for one that was rolled back or ruled out by a commit.
 func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
 	if archive.Version == "" {
 		return nil
@@ -220,7 +222,7 @@ func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
 	run.Waiting = v.Run.Waiting
 	fleet := &run.Fleet
 
-	// Find the archive's place. It takes the version that is on record, which is how its binary spells it.
+	// Find the archive's place. Use the recorded spelling of its version, because that is what its binary reports.
 	switch {
 	case version.Same(archive.Version, fleet.Target.Version):
 		archive.Version = fleet.Target.Version

@@ -24,8 +24,9 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 		return v.checkLimits(GateAdmission, member)
 	}
 
-	// A member that has stalled is up, whatever the membership reports. In a rollback, or if member has stalled too,
-	// it counts as down only for the quorum.
+	// A stalled member, which has stopped applying the log, is up even if the membership reports it as unhealthy. In a
+	// rollback, or if the member at this gate has stalled too, it does not block the turn here, and counts as down only
+	// for the quorum.
 	ignoresStalled := v.Run.Kind == tracking.KindRollback || v.stalled(member)
 	unhealthy := slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
 		if v.Run.Turn(id) != nil {
@@ -125,7 +126,7 @@ func (v *View) preRestartGate(turn tracking.Turn) Step {
 	// The leader transfers leadership before it restarts, if that is possible.
 	asLeader := v.isLeader(turn.Member) && !v.Standalone()
 	if asLeader {
-		// Keep the more specific reason of a failed transfer; two would overwrite each other forever.
+		// Keep the more specific wait reason of a failed transfer, or the two reasons would replace each other forever.
 		if wait := v.waitOf(turn.Member); wait != nil && wait.Reason == reasons.HandOverRefused {
 			return Step{Wait: v.nextTurnDeadline()}
 		}
@@ -226,14 +227,15 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tr
 	healthyFor := v.Local.HealthyFor[id]
 	healthyLongEnough := healthyFor >= minHealthy
 
-	// Canary analysis may prolong the trial. In an ordinary turn, it is named only once MinHealthy has passed.
+	// Canary analysis may prolong the trial. In an ordinary turn, the wait reason names it only after MinHealthy.
 	analyzing := !rejoin.AnalyzedUntil.IsZero()
 	namesAnalysis := turn.Canary || rejoin.Awaits != "" || healthyLongEnough
 	if analyzing && namesAnalysis {
 		return analysisWait(turn, rejoin)
 	}
 
-	// Both the coordinator and the member must have seen the binary healthy for long enough.
+	// Both the coordinator (healthyFor) and the member must have seen the binary healthy for long enough. Soaking is
+	// set until the member has.
 	if rejoin.Soaking && !v.Fleet && healthyFor >= minHealthy+reportOverdue {
 		return unconfirmedWait(id, "has not reported the end of its trial, and may be stuck")
 	}

@@ -170,9 +170,9 @@ func (v *View) tooFewWithout(gate, member string, servers, required int) *tracki
 	}
 }
 
-// quorumWithOtherTurns returns a wait reason if the voter member cannot restart alongside the other active turns, and
-// otherwise nil. quorumWithout does not cover this, because it sees those members as healthy, and caps MinAvailable at
-// a majority.
+// quorumWithOtherTurns returns a wait reason if member is a voter that cannot restart alongside the other active turns,
+// and otherwise nil. The ordinary quorum check (quorumWithout) misses this case, because it sees the members of those
+// turns as healthy, and caps MinAvailable at a majority.
 func (v *View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 	entry, _ := v.MemberOf(member)
 	if v.Fleet || !entry.Voter || len(v.competingTurns(gate, member)) == 0 {

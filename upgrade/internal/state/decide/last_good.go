@@ -30,8 +30,9 @@ func lastGoodArchive(r *tracking.Run) tracking.Archive {
 // ranLast returns the last version that ran on all members, or "" if none is known.
 func ranLast(r *tracking.Run) string { return Before(r.Ran, "") }
 
-// KeepLastGood notes the last good version in the upgrade run, if one of alarms is about the release that run replaces.
-// It reports whether that has changed run.
+// KeepLastGood handles an upgrade, run, that replaces a release with one of alarms. It records that release in
+// run.Unhealthy and the version before it in run.LastGood, so that members keep that binary. It reports whether run has
+// changed.
 func KeepLastGood(run *tracking.Run, alarms []api.Alarm) bool {
 	replaced := ranLast(run)
 	if run.Kind == tracking.KindRollback || !situation.AlarmOn(alarms, replaced) {
@@ -49,7 +50,7 @@ func KeepLastGood(run *tracking.Run, alarms []api.Alarm) bool {
 		return false
 	}
 
-	// After several unhealthy releases in a row, the version before the first one stays.
+	// If the version before was unhealthy too, LastGood keeps naming the one before the first unhealthy release.
 	if before != run.Unhealthy {
 		run.LastGood = before
 	}
@@ -72,7 +73,8 @@ func (v *View) carryLastGood(next *tracking.Run) {
 		return
 	}
 
-	// If the target of a rollback turns out to be bad, the release that it has replaced may be the last that worked.
+	// There is none so far. If an operator has rolled back from a release that had no trouble, and the restored version
+	// has raised an alarm, the release that was left is the last good one.
 	leftGoodRelease := finished(old) && OperatorLeaves(old, old.From) && old.Troubled != old.ID
 	if leftGoodRelease && Alarmed(old, old.Archive.Version) {
 		next.LastGood = old.From
@@ -131,7 +133,7 @@ func (v *View) provedHealthy() bool {
 		return false
 	}
 
-	// If its predecessor had clients, the release must also have served them.
+	// If the previous version had clients, the release must have been judged on at least one member.
 	return !hadClients || count.judged > 0
 }
 

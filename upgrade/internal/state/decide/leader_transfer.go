@@ -37,7 +37,10 @@ func (v *View) transferLeadership(turn tracking.Turn) Step {
 	if v.hasFatalFailure() || v.lateFailure() != nil {
 		return Step{} // Coordinate ends the run
 	}
-	if v.AwaitsLeader(turn) && !v.needsSuccessor(turn) {
+
+	// If this is the last voter with the old binary, the transfer also begins the successor's trial as the leader.
+	beginsTrial := v.AwaitsLeader(turn)
+	if beginsTrial && !v.needsSuccessor(turn) {
 		return Step{} // Coordinate records what the turn waits for, ends that wait, or holds the run
 	}
 
@@ -56,7 +59,7 @@ func (v *View) transferLeadership(turn tracking.Turn) Step {
 
 	// Each attempt tries the next candidate.
 	successor := candidates[v.Local.TransferAttempts%len(candidates)]
-	if v.AwaitsLeader(turn) {
+	if beginsTrial {
 		if wait := v.unsafeForLeaderTrial(successor); wait != nil {
 			wait.Member = v.Self // it is the local turn that waits
 			return v.recordWait(wait)

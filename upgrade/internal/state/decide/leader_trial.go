@@ -148,8 +148,9 @@ func (v *View) keepsReturning(t tracking.Turn) bool {
 	return t.Returns >= limits.MaxLeadershipReturns || v.heldBefore(asLeader)
 }
 
-// judgeLeader returns the coordinator's step for a turn that waits for the trials of the new binary. The step ends a
-// trial, skips it, or records the wait. handled is false if the turn should be treated as usual.
+// judgeLeader returns the coordinator's step for turn, that of the last voter with the old binary. The turn waits while
+// the new binary is tested, first as the leader and then in a snapshot. The step ends a trial, skips it, or records the
+// wait. handled is false if the turn should be treated as usual.
 func (v *View) judgeLeader(turn tracking.Turn) (step Step, handled bool) {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{}, false
@@ -209,7 +210,8 @@ func (v *View) passedOwnLeaderTrial() bool {
 	return false
 }
 
-// judgeReturns ends the leader's trial after leadership has kept coming back to the member of turn.
+// judgeReturns returns the coordinator's step if the new binary cannot be tested as the leader, because leadership
+// keeps coming back to the member of turn, which has the old binary. The step holds the run, waits, or skips the trial.
 func (v *View) judgeReturns(turn tracking.Turn) Step {
 	const asLeader = true
 
@@ -320,7 +322,7 @@ func (v *View) leaderFailure() *tracking.Failure {
 		hint = observation.IntendedExitHint("an exit had an unknown cause")
 	}
 
-	// It has failed if any member reports that.
+	// The new binary has failed if any member reports a failure. Meanwhile, add up the crashes.
 	var crashedOn []string
 	crashes := 0
 	for _, member := range v.Participants() {
@@ -343,7 +345,7 @@ func (v *View) leaderFailure() *tracking.Failure {
 		}
 	}
 
-	// It has also failed if upgraded leaders have crashed too often in total during this run.
+	// The new binary has also failed if upgraded leaders have crashed too often in total during this run.
 	if crashes < limits.MaxLeaderCrashesInRun {
 		return nil
 	}

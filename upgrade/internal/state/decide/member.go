@@ -131,20 +131,20 @@ func (v *View) needsRelease(turn *tracking.Turn) bool {
 	return turn.Digest != v.Local.Digest
 }
 
-// releaseUnreported reports whether own, the local member's report, is out of date about whether the member has the
-// release, or why it does not.
-func (v *View) releaseUnreported(own tracking.Report) bool {
+// releaseUnreported reports whether the local member's report is out of date about whether the member has the release,
+// or why it does not.
+func (v *View) releaseUnreported(report tracking.Report) bool {
 	hasRelease := v.Local.VerifiedSums != "" && v.Local.VerifiedSums == v.Run.Archive.Sums
 	if hasRelease {
-		return !v.Holds(own) || own.Lacks != nil
+		return !v.Holds(report) || report.Lacks != nil
 	}
-	if v.Local.ArchiveMissing && v.Holds(own) {
+	if v.Local.ArchiveMissing && v.Holds(report) {
 		return true
 	}
 
 	// The member lacks the release, so the report must have the current cause, if there is one.
 	current := v.Local.FetchFailure
-	reported := own.Lacks
+	reported := report.Lacks
 	if reported == nil || reported.Run != v.Run.ID {
 		return current != nil
 	}
@@ -187,6 +187,7 @@ func (v *View) reportOwnFailure(turn tracking.Turn) Step {
 		return Step{}
 	}
 
+	// With the new binary running, the only such failure is a rollback that is due but impossible.
 	runsTarget := turn.Digest == v.Local.Digest
 	if runsTarget {
 		if v.Local.CannotRollBack != "" && turn.State != tracking.Accepted {
@@ -196,6 +197,7 @@ func (v *View) reportOwnFailure(turn tracking.Turn) Step {
 		return Step{}
 	}
 
+	// Another binary is running, which is normal before the restart.
 	switch {
 	case rolledBack:
 		return v.failRolledBackTurn(turn)

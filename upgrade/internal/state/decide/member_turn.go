@@ -114,7 +114,7 @@ func (v *View) claimedStep(turn tracking.Turn) Step {
 // undoes the drain whenever the restart is delayed.
 func (v *View) preparedStep(turn tracking.Turn) Step {
 	if v.Local.MayCrashAgain {
-		// Preparing again would forget the crashes.
+		// The old binary has crashed in Apply, and has not caught up since. Preparing again would forget those crashes.
 		return Step{Wait: time.Second}
 	}
 	if turn.OldBoot != v.Boot {
@@ -139,8 +139,8 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 		return Step{Do: ActUndrain, Wait: retryIn}
 	}
 
-	// This member has given up leadership, but no successor has taken over in the record yet. If none does, leadership
-	// returns here.
+	// This member has given up leadership, but the record still names it as the coordinator. Wait until a successor has
+	// taken over, or leadership has returned here.
 	coordinatorOnRecord := v.Run.Boot == v.Boot
 	if coordinatorOnRecord && !v.Leads() && !v.Standalone() {
 		return Step{Wait: v.pollInterval()}
@@ -154,12 +154,13 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 		return Step{Wait: v.Local.GraceLeft}
 	}
 
-	// The restart is blocked. Once the obstacle is gone, the coordinator answers the old request, and this member
-	// drains and asks again.
+	// Serve clients while the restart is blocked. Once the obstacle is gone, the coordinator answers the old request,
+	// and this member drains and asks again.
 	if v.restartRefused(turn) || v.competingVoter(v.Self) != "" {
 		return v.serveWhileDelayed()
 	}
 
+	// Nothing is in the way, so drain, and make sure that a valid request is on record.
 	if !v.Local.Drained {
 		return v.drainAndRequestRestart(turn)
 	}

@@ -56,7 +56,8 @@ func (v *View) trackMembership() Step {
 		return step
 	}
 
-	// There may be too many members or changes to list. Granting turns does not depend on these lists.
+	// The rest only updates the lists Joined and Left, on which no turn depends. Skip it if the plan has too many
+	// members to list them, or the lists are full.
 	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed
 	if len(v.Plan.Members) == 0 || listsFull {
 		return Step{}
@@ -73,13 +74,14 @@ func (v *View) trackMembership() Step {
 // recordJoinOrLeave returns the step that records one member that has joined or left, or the zero Step if the run
 // already lists them all.
 func (v *View) recordJoinOrLeave() Step {
+	// unseen starts as all members that the run knows, and loses each one that is accounted for.
 	known := slices.Concat(v.Plan.Members, v.Run.Joined)
 	unseen := make(map[string]bool, len(known))
 	for _, id := range known {
 		unseen[id] = true
 	}
 
-	// A member that the run does not know has joined.
+	// A current member that is not in unseen is unknown to the run, so it has joined.
 	for _, m := range v.Members {
 		id := string(m.ID)
 		if !unseen[id] {
@@ -91,7 +93,7 @@ func (v *View) recordJoinOrLeave() Step {
 		delete(unseen, id)
 	}
 
-	// Those that remain unseen have left, which may already be on record.
+	// The members that remain unseen have left. Record the first whose absence is not on record yet.
 	for _, id := range slices.Concat(v.Run.Left, v.Plan.Forgotten) {
 		delete(unseen, id)
 	}

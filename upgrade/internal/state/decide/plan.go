@@ -36,8 +36,8 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 	})
 }
 
-// OrderReason explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed
-// means that leadership cannot be transferred.
+// OrderReason explains the position of m in the turn order, for the plan. If first is set, the explanation for a voter
+// includes the quorum figures. fixed means that leadership cannot be transferred.
 func (v *View) OrderReason(m cluster.Member, first, fixed bool) string {
 	switch {
 	case v.Standalone():

@@ -43,8 +43,8 @@ func (v *View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	return idleFor, pollInterval, debounce
 }
 
-// isIdle reports whether the local member, after step, only waits while others change the run, so that it need not
-// read those changes.
+// isIdle reports whether the local member, whose next step is step, only waits while others change the run. An idle
+// member need not read those changes.
 func (v *View) isIdle(step Step) bool {
 	if step.Do != ActNothing || v.Leads() || v.Local.OnTrial {
 		return false
@@ -57,7 +57,7 @@ func (v *View) isIdle(step Step) bool {
 
 	reported := v.Reports[v.Self].Boot == v.Boot
 	if v.Run.Status != tracking.Working {
-		// Without a run in progress, only catching up causes many changes: each late member swaps the run twice.
+		// Without a run in progress, only catching up causes many changes: each late member writes the run twice.
 		othersCatchUp := len(v.Run.Fleet.CatchingUp) > 0 && v.CatchUpKind() == ""
 		return othersCatchUp && reported
 	}
@@ -68,7 +68,7 @@ func (v *View) isIdle(step Step) bool {
 	if v.Fleet && reported {
 		return true
 	}
-	// The member waits for its grant, or has had its turn.
+	// A member is idle once it has run its checks and waits for its grant, or has had its turn.
 	return v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil
 }
 

@@ -95,17 +95,18 @@ func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
 	return false
 }
 
-// explicitTargets returns the kept versions that are rollback targets only if an operator names them: rejected
-// versions, the last good one, a version that machine images brought to a whole fleet without a run, and any version if
-// the fleet cannot obtain usual, the default target.
+// explicitTargets returns the versions that are rollback targets only if an operator names them. usual is the default
+// target, or "".
 func (v *View) explicitTargets(usual string) (all []string) {
 	if v.HeldRollback() {
-		return []string{v.Run.From}
+		return []string{v.Run.From} // an alarm has stopped the rollback, so the operator may undo it
 	}
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
 		return nil
 	}
 
+	// Collect the kept versions that may be named: rejected ones, the last good one, and one that machine images
+	// brought to a whole fleet without a run. If a fleet cannot obtain the default target, any kept version qualifies.
 	usualUnobtainable := v.Fleet && usual != "" && !v.anyHas(usual)
 	for _, id := range v.reportingIDs() {
 		for _, version := range v.versionsOn(id) {

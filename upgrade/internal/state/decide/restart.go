@@ -31,27 +31,28 @@ func (v *View) nextInRestart() Step {
 		return Step{Wait: slotPoll}
 	}
 
-	// An older library version may start a run despite the restart. A reservation outlasts that, and a rollback.
+	// A run, which an older library version may start despite the restart, or a halt of the fleet cancels the restart.
+	// A drain whose member is permitted to stop (the holder) outlasts both, and also a rollback.
 	overtaken := v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound
 	if overtaken && restart.Wish != tracking.Cancel && v.Holder() == "" {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
-	// An older library version only marks a drain as cancelled.
+	// End a drain that an older library version has only marked as cancelled.
 	if restart.Drain && restart.Wish == tracking.Cancel {
 		return v.CancelRestart(restart.CancelledBy)
 	}
 
-	var own Step
+	var ownStep Step
 	hasTurn := restart.Turn != nil && restart.Turn.Member == v.Self
 	if hasTurn && !v.Local.Restart.BeforeStart {
-		own = v.ownRestart(*restart.Turn)
+		ownStep = v.ownRestart(*restart.Turn)
 	}
-	if own.Do != ActNothing {
-		return own
+	if ownStep.Do != ActNothing {
+		return ownStep
 	}
 
 	step := v.coordinateRestart()
-	step.Wait = Soonest(own.Wait, v.healthPollInterval())
+	step.Wait = Soonest(ownStep.Wait, v.healthPollInterval())
 	if v.Fleet && v.Leads() && v.Holder() == "" {
 		step.Wait = min(step.Wait, 200*time.Millisecond) // a drained member may be waiting
 	}
@@ -126,7 +127,7 @@ func (v View) BeginRestart(restart tracking.Restart) (*tracking.Run, error) {
 
 	restart.Series = situation.NextSeries(v.Run.Restart, restart.ID)
 	if restart.Installed {
-		v.Run.Superseded = v.Run.ID
+		v.Run.Superseded = v.Run.ID // from now on, the installed files decide the version, rather than the last run
 	}
 	v.Run.Restart = &restart
 	return &v.Run, nil
@@ -335,7 +336,8 @@ func (v *View) markRestartFailed(restart *tracking.Restart, cause string) {
 	restart.Status = tracking.Failed
 	turn := restart.Turn
 
-	// The installed package may be at fault if a member was permitted to start it.
+	// The installed package may be at fault if a member was permitted to start it. That is not so if the old process
+	// itself ends the restart, unless the reason is that the restart has failed.
 	if restart.Installed && Permitted(turn) {
 		isOldProcess := turn.OldBoot == v.Boot
 		if !isOldProcess || restart.Reason == reasons.RestartFailed {
@@ -345,6 +347,7 @@ func (v *View) markRestartFailed(restart *tracking.Restart, cause string) {
 		}
 	}
 
+	// Name the members that have had no turn. Pending is bounded, and omits those whose IDs sort after restart.After.
 	untouched := slices.DeleteFunc(slices.Clone(restart.Pending), func(id string) bool {
 		return turn != nil && turn.Member == id
 	})

@@ -81,7 +81,7 @@ func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
 		return v.revokeRestart()
 	}
 
-	// A prepared member has drained, and waits at the pre-restart gate.
+	// The turn is now granted or prepared. A prepared member has asked to restart, and waits at the pre-restart gate.
 	if turn.State == tracking.Prepared {
 		if v.mustTransfer(turn.Member) {
 			return v.revokeRestart()
@@ -89,7 +89,8 @@ func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
 		if v.viewForRestartGates(turn.Member).checkLimits(GatePreRestart, turn.Member) != nil {
 			return v.revokeRestart() // the admission gate then reports the cause
 		}
-		if !v.Run.Restart.Drain { // in a drain, the caller's request passes this gate
+		// Permit the restart. If an operator is to stop the member instead (Drain), the operator's request does that.
+		if !v.Run.Restart.Drain {
 			return v.moveRestart(tracking.Restarting, func(next *tracking.Turn) { next.Answer = next.Asked })
 		}
 	}
@@ -145,9 +146,10 @@ func (v View) nextToRestart() (member string, wait *tracking.Waiting) {
 		due = append(due, v.Self)
 	}
 
-	v.outageCache = &outage{}
+	v.outageCache = &outage{} // the gates scan the members only once; v is a copy
 	for _, id := range due {
-		// The leader overtakes a refused member only if that member is waiting for it to become healthy.
+		// wait is set if an earlier member was refused. The leader overtakes that member only if it is the cause of the
+		// refusal, that is, the member is waiting for the leader to become healthy.
 		overtakes := id == v.Self && wait != nil
 		if overtakes && !slices.Contains(wait.Because, v.Self) {
 			break
@@ -168,6 +170,8 @@ func (v View) nextToRestart() (member string, wait *tracking.Waiting) {
 // grants the next turn, records a wait, or ends the restart.
 func (v *View) grantRestart() Step {
 	restart := v.Run.Restart
+
+	// Drop the pending members that have left, and list more if there is room. Write that only if the list changes.
 	refresh := v.editRestart(v.refreshPending)
 	if !slices.Equal(refresh.Run.Restart.Pending, restart.Pending) {
 		return refresh
@@ -335,6 +339,7 @@ func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
 		return nil
 	}
 
+	// Compare the turn before and after s, to see what the step does.
 	before := v.Run.Restart.Turn
 	after := before
 	if s.Run.Restart != nil {

@@ -50,14 +50,16 @@ func (v *View) mustUndrain() bool {
 	restart := v.Run.Restart
 	local := &v.Local.Restart
 
-	// A member in a drain keeps no client waiting, so it stays drained while it has the turn.
+	// A member that an operator has drained only fails its health route. That keeps no client waiting, so it lasts as
+	// long as the turn.
 	if local.DrainedFor != "" {
 		return !restart.InProgress() || restart.ID != local.DrainedFor || restart.Turn == nil
 	}
 	if local.Nonce == "" {
-		return false // the member has not drained
+		return false // the member has not drained its clients for a restart
 	}
 
+	// Clients are waiting, so serve them again if anything delays the restart.
 	if !restart.InProgress() || restart.Wish == tracking.Cancel {
 		return true
 	}
@@ -96,12 +98,12 @@ func (v *View) ownRestart(turn tracking.Turn) Step {
 		return v.ownDrain(turn)
 	}
 	if turn.State == tracking.Prepared {
-		// Even a request that was withdrawn stays on record until the leader answers it, so clients are not drained
-		// again while no leader listens.
+		// Wait for the leader's answer, even if this process has withdrawn its request. That keeps clients from being
+		// drained again while no leader listens.
 		return Step{Wait: 100 * time.Millisecond}
 	}
 
-	// The leader has permitted the restart.
+	// The leader has permitted the restart. Either this is the new process, or the old one has yet to restart.
 	if turn.OldBoot != v.Boot {
 		return v.afterRestart(turn)
 	}
@@ -269,7 +271,7 @@ func (v *View) afterRestart(turn tracking.Turn) Step {
 	local := &v.Local.Restart
 
 	// A wrong binary or repeated exits fail a restart, but not a drain: a patch may have installed a package, and a
-	// failure would free the reservation.
+	// failure would end the reservation of this member's absence, which keeps others from being drained.
 	mayFail := !restart.Drain
 
 	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
@@ -300,18 +302,21 @@ func (v *View) afterRestart(turn tracking.Turn) Step {
 	if turn.State == tracking.Accepted {
 		return Step{} // the leader ends the turn
 	}
+
+	// Accept this process once it has been ready for MinHealthy, and no old process stands by to take over.
 	if local.Confirmed && !local.Standby {
 		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
 	}
 
-	// A replay that still advances doubles the time limit when half of it is used, up to MemberTimeout.
+	// While the log replay still advances, double the time limit whenever half of it is used, up to MemberTimeout.
 	if 2*local.Replayed > turn.Confirm && turn.Confirm < restart.Rules.MemberTimeout {
 		return v.editRestart(func(r *tracking.Restart) {
 			r.Turn.Confirm = min(2*turn.Confirm, r.Rules.MemberTimeout)
 		})
 	}
 
-	// An old process on standby reports the failure itself, once it has taken over.
+	// A cancelled restart waits only briefly for this process to become ready. If an old process is on standby, the old
+	// one reports the failure, once it has taken over.
 	if v.GivesUpRestart() && !local.Standby {
 		return v.endRestart(reasons.Cancelled, local.Obstacle.Message, fixSettings(v.Self))
 	}

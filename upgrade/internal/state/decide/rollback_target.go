@@ -89,6 +89,7 @@ func (v *View) RollbackPlan() api.StatusRollback {
 		return plan
 	}
 
+	// List the members whose binary has to change. rebuilt means that the target is another build of their version.
 	rebuilt := v.Local.Rebuilt && v.sharedVersion(v.reportingIDs()) == plan.To
 	for _, m := range v.Members {
 		id := string(m.ID)
@@ -102,7 +103,8 @@ func (v *View) RollbackPlan() api.StatusRollback {
 		}
 	}
 
-	// A version that is left over from an unfinished release is no target if some members lack it.
+	// A version that is left over from an unfinished release is no target if some members lack it, unless it is a
+	// fleet's recorded rollback target, or an operator may name it.
 	if len(plan.Cannot) > 0 && v.neverRanOnAll(plan.To) {
 		chosen := plan.To == v.recordedTarget() || slices.Contains(plan.ByName, plan.To)
 		if !chosen {
@@ -186,8 +188,8 @@ func (v *View) irreversible(id string) bool {
 }
 
 // rollbackTarget returns the version that a rollback restores by default, or "" if there is none. The record may come
-// from a backup, so a recorded version counts only while a member runs or keeps it. A fleet detects an old record in
-// another way, and follows its recorded targets.
+// from a backup, so a recorded version counts only while a member runs or keeps it. A fleet is exempt from that rule,
+// because it detects a restored record in another way.
 func (v *View) rollbackTarget() string {
 	if v.Committed() {
 		return ""
@@ -219,7 +221,8 @@ func (v *View) rollbackTarget() string {
 			return further
 		}
 		if v.anyHas(run.Archive.Version) && !v.rollbackLost(run.Archive.Version) {
-			// Some members are not at the target yet.
+			// Some members are not at the target yet, so repeat the rollback. If members of a fleet have moved on to
+			// another release, undo that release instead.
 			_, before := v.aheadOfTarget()
 			return cmp.Or(before, run.Archive.Version)
 		}
@@ -354,7 +357,7 @@ func MissingTargetRemedy(id, to string) string {
 // unable to roll back, and without lists the members that the operator excludes. A reachable member may be excluded
 // only if it cannot roll back, and still counts toward the quorum.
 func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) error {
-	// A fleet automatically skips members that lack the target.
+	// excluded is the operator's list, plus the members that a fleet skips automatically because they lack the target.
 	excluded := without
 	var unable []string
 	for _, refusal := range cannot {
@@ -376,11 +379,11 @@ func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) 
 		return refuseBlockedRollback(blocking, excluded, anyRollsBack)
 	}
 	if len(cannot) > 0 && !anyRollsBack {
-		return cannot[0]
+		return cannot[0] // no member is left to roll back
 	}
 
-	// Fleet members without the target may be excluded too: whether they accept its archive shows only after they have
-	// fetched it.
+	// An exclusion is justified if the member is unable to roll back. In a fleet, it is enough that the member does not
+	// keep the target, because whether it accepts the target's archive shows only after the download.
 	justified := unable
 	if v.Fleet && len(excluded) > 0 {
 		to := v.RollbackPlan().To
@@ -388,19 +391,20 @@ func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) 
 		justified = slices.Concat(unable, lacking)
 	}
 
-	// All other exclusions follow the rules of an upgrade.
+	// All other exclusions follow the rules of an upgrade, which excludes only unreachable members.
 	others := slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
 	return v.CheckExcludable(others)
 }
 
-// refuseBlockedRollback combines blocking, the refusals of members that cannot roll back and are not excluded, into
-// one. If anyRollsBack is set, the remedy offers to exclude those that lack the target.
+// refuseBlockedRollback returns one refusal for blocking, the refusals of the members that cannot roll back and are not
+// in excluded. anyRollsBack means that some other member can roll back.
 func refuseBlockedRollback(blocking []*api.Refusal, excluded []string, anyRollsBack bool) *api.Refusal {
 	first := blocking[0]
 	if !LacksTarget(first.Reason) {
 		return first
 	}
 
+	// The first member lacks the target. Name all such members, and offer to exclude them if any member is left.
 	var lacking, messages []string
 	for _, refusal := range blocking {
 		if LacksTarget(refusal.Reason) {

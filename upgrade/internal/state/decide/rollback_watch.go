@@ -37,8 +37,9 @@ func goesForward(r *tracking.Run) bool {
 // have reached some of them since.
 func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r) != r.Archive.Version }
 
-// NoteTrouble records in a new rollback what is known against the release that it leaves. The alarms themselves end
-// while the members roll back.
+// NoteTrouble records in a new rollback what is known against the release that it leaves, because the alarms end while
+// the members roll back. It sets Troubled if that release has failed or has an alarm, and Damaged if the alarm is about
+// replicas.
 func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 	old := &v.Run
 
@@ -66,6 +67,7 @@ func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 		}
 	}
 
+	// Carry over a ban on automatic rollbacks of the upgrade that is being undone.
 	if old.NoRollback != "" && old.NoRollbackOf == rollback.RollbackOf {
 		rollback.NoRollback = old.NoRollback
 		rollback.NoRollbackOf = old.NoRollbackOf

@@ -82,6 +82,7 @@ func (v *View) describeMissingMembers() string {
 	// Name the members that became unreachable after their turns.
 	down := v.unhealthyExcept("")
 	if v.Fleet {
+		// A fleet's unreachable members that had no turn are named above.
 		down = slices.DeleteFunc(down, func(id string) bool { return !v.reachedTarget(id) })
 	}
 	if len(down) > 0 {

@@ -56,6 +56,7 @@ func (v *View) notServing(m cluster.Member) string {
 
 // MembersServing returns the check that counts the serving members of a fleet, and warns if too few serve.
 func (v *View) MembersServing() api.Check {
+	// Build just enough of a status for CountServing. NotServing alone decides, since it covers unhealthy members too.
 	status := api.Status{Fleet: v.StatusFleet()}
 	for _, m := range v.Members {
 		member := api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)}

@@ -157,8 +157,8 @@ func (v *View) judgeSnapshot(turn tracking.Turn) Step {
 		return v.waitForTrial(turn, follower+" takes a snapshot")
 	}
 
-	// A bad outcome holds the run once. If an operator resumes it, only a warning remains.
-	const asLeader = false
+	// A bad outcome pauses the run once. If an operator resumes it, the trial ends with only a warning.
+	const asLeader = false // this is the snapshot trial, not the leader's
 	if outcome == SnapshotFailed && !v.heldBefore(asLeader) {
 		return v.holdFinally(follower, asLeader, "could not write a snapshot; the member's log has the error")
 	}

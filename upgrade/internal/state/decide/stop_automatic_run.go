@@ -83,9 +83,10 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 	}
 	run.Turns = permitted
 
-	// Pause the run. An existing pause keeps its author, unless an alarm has caused it.
+	// Pause the run. An existing pause keeps its author, unless an alarm has caused it. Such a pause is replaced, so
+	// that it outlasts the alarm, and Held is cleared, so that a later resume does not count as overruling the alarm.
 	if v.pausedForAlarm() {
-		run.Analysis.Held = false // the new pause outlasts the alarm, and its end overrules nothing
+		run.Analysis.Held = false
 	}
 	if run.Wish != tracking.Pause || v.pausedForAlarm() {
 		run.Wish = tracking.Pause

@@ -69,7 +69,7 @@ func (v *View) tolerates(turn tracking.Turn, reason string) bool {
 	case reasons.NoWayBack, reasons.LeaderFailed:
 		return false // the member still runs the faulty release
 	case reasons.MemberTimeout, reasons.RemovedByTheCluster:
-		return v.Fleet // the member might still restart
+		return v.Fleet // the member might still restart, which only a fleet tolerates
 	}
 	return true
 }

@@ -83,7 +83,8 @@ func (v *View) settledVersion() string {
 			return ""
 		}
 
-		// A member that a partial upgrade has reached is recognized by still keeping the common version.
+		// The member runs an older version. If it still keeps common, it got that version from a partial upgrade,
+		// unless it has missed the upgrade to common.
 		if slices.Contains(versions, common) && !v.missedUpgrade(id, common) {
 			return ""
 		}
@@ -129,7 +130,8 @@ func (v *View) historyWith(version string) []string {
 		return history
 	}
 
-	// A fleet's rollback ignores versions that came with machine images.
+	// The new history is the predecessor of version, followed by version. In a fleet's rollback, keep the release that
+	// it undoes as the predecessor, and ignore versions that came with machine images.
 	fleetRollback := v.Fleet && v.Run.Kind == tracking.KindRollback
 	if fleetRollback && v.Run.From == Before(history, version) {
 		return []string{v.Run.From, version}
@@ -146,10 +148,10 @@ func (v *View) historyWith(version string) []string {
 	return []string{version}
 }
 
-// commonVersionBefore returns the version to roll back to from the version current: the last other one that ran on all
-// members, if some member still has it and it was not rolled back. Failing that, it returns the version that most
-// members run or keep, or "".
+// commonVersionBefore returns the version to roll back to from the version current, or "" if there is none. It prefers
+// the last other version that ran on all members, and otherwise takes the one that most members run or keep.
 func (v *View) commonVersionBefore(current string) string {
+	// The candidates are the versions that healthy members have, except those that are rejected or were never adopted.
 	holders := map[string]int{} // number of members that run or keep each version
 	var candidates []string     // in order of first appearance
 	for _, id := range v.healthyIDs() {

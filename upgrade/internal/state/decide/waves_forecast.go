@@ -102,7 +102,8 @@ func (v *View) forecast(rules tracking.Rules, wave tracking.Wave, due []string, 
 		waves.Notes = append(waves.Notes, subject+" no zone; members without a zone count as one zone")
 	}
 
-	// A round takes as long as one turn. Voters and the leader need one each, and a change of zone may split one.
+	// A round of concurrent turns takes as long as one turn. Each voter and the leader need a round of their own, and
+	// each change of zone may split a round in two.
 	rounds := coming.rounds + remaining.voters + remaining.leaders
 	if settings.ByZone && waves.AtOnce > 1 {
 		rounds += max(0, len(remaining.zones)-1)

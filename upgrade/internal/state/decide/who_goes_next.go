@@ -62,13 +62,14 @@ func (v *View) grant() Step {
 	done := 0
 
 	// Collect the members that await a turn: the non-voters in the first pass, and the voters in the second.
-	for _, voters := range []bool{false, true} {
+	for _, votersPass := range []bool{false, true} {
 		for _, member := range participants {
 			id := string(member.ID)
-			if member.Voter != voters || inTurnOrFailed[id] {
+			if member.Voter != votersPass || inTurnOrFailed[id] {
 				continue
 			}
 
+			// Fail a rollback that would leave the member on the wrong version. A failed check takes precedence.
 			report := v.Reports[id]
 			check := report.Checked
 			checkFailed := check != nil && check.Text != ""
@@ -144,7 +145,7 @@ func (v *View) waitForAdmission(wait *tracking.Waiting) Step {
 	timeout := v.Plan.Rules.MemberTimeout
 	left := timeout
 	if recorded := v.Run.Waiting; recorded != nil && recorded.Gate == wait.Gate {
-		left -= v.Local.WaitedFor[""]
+		left -= v.Local.WaitedFor[""] // the age of the run's own wait
 	}
 	if left <= 0 {
 		return v.FailRun(v.Draft(), blamed, wait.Reason, fmt.Sprintf("%s, for %v", wait.Message, timeout))
@@ -168,7 +169,7 @@ func (v *View) AwaitsCheck(member string) bool {
 // waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
 func (v *View) waitForCheck(m cluster.Member) Step {
 	if len(v.Run.Turns) > 0 {
-		return Step{}
+		return Step{} // neither fail the run nor record a wait while turns are active
 	}
 
 	id := string(m.ID)
