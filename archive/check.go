@@ -47,14 +47,14 @@ func headOf(c container, size int64) (Head, error) {
 		switch {
 		case e.name == SumsName:
 			h.Sums = content
-			continue
 		case isSignatureName(e.name):
 			h.Signatures[e.name] = content
-			continue
 		case e.name == ManifestName:
 			h.Manifest = content
+			h.Sizes[e.name] = e.size // unlike the two above, the manifest is listed in sha256sums
+		default:
+			h.Sizes[e.name] = e.size
 		}
-		h.Sizes[e.name] = e.size
 	}
 
 	if h.Sums == nil {

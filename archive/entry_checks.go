@@ -66,14 +66,16 @@ func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
 		return nil, refuse(NotAnArchive, "", "this is "+sniff(start)+", not a zip or gzip-compressed tar archive")
 	}
 
-	// The first scan takes the names as they are.
+	// The first scan takes the names as they are. Its result stands unless a folder turns out to enclose all files.
 	scanned, err := scanFormat(r, size, unpacked, folder{})
+
+	// Looking for that folder needs a list of the files.
 	listing := scanned
 	if refusal, ok := asError(err); ok && refusal.Reason == BadName {
 		// The bad name may be only the enclosing folder's, so list the files without checking their names.
 		listing, _ = scanFormat(r, size, unpacked, folder{loose: true})
 	}
-	if listing == nil {
+	if listing == nil { // every scan has failed
 		return scanned, err
 	}
 

@@ -143,8 +143,8 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 	return parseManifest(h.Manifest)
 }
 
-// copyWith copies the archive to dst without recompressing it, and includes the file add. That file replaces the entry
-// of the same name, or else follows the entry named after.
+// copyWith copies the archive to dst without recompressing it, and includes the new file add. If an entry has the same
+// name, the new file replaces it. Otherwise the new file is inserted behind the entry whose name is in after.
 func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
 	out := &zipCopier{buf: bufio.NewWriterSize(dst, writeBuffer)}
 	if slices.ContainsFunc(z.entries, func(e zipEntry) bool { return e.name == add.name }) {
@@ -237,8 +237,9 @@ func zipRecords(c entryContent) (central, local []byte) {
 	return central, local
 }
 
-// copyWith rewrites the archive to dst, with the modes, times and owners that Pack uses, and includes the file add.
-// That file replaces the entry of the same name, or else follows the entry named after.
+// copyWith rewrites the archive to dst, with the modes, times and owners that Pack uses, and includes the new file add.
+// If an entry has the same name, the new file replaces it. Otherwise the new file is inserted behind the entry whose
+// name is in after.
 func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
 	// Only an archive that was not compressed is larger than its content. Keep it uncompressed.
 	var contentSize int64

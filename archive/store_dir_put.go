@@ -74,8 +74,9 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 		}
 	}()
 
+	// Start flushing to disk during the copy, but only for an os.File: others may not support Sync during a Write.
 	var w durable.SyncWriter = f
-	if onDisk, ok := f.(*os.File); ok { // other files may not support Sync during a Write
+	if onDisk, ok := f.(*os.File); ok {
 		behind := durable.NewWriteBehind(onDisk)
 		defer behind.Wait()
 		w = behind
@@ -95,6 +96,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 	if err := w.Sync(); err != nil {
 		return "", err
 	}
+
 	// A locked file stays open until it is renamed, so that Sweep does not take it for abandoned.
 	if !locked {
 		if err := f.Close(); err != nil {
@@ -129,7 +131,8 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 			return nil, "", false, err
 		}
 
-		// Until the file is locked, a Sweep may take it for abandoned: it may hold the lock, or have removed the file.
+		// Until the file is locked, a Sweep may take it for abandoned. That Sweep either holds the lock now, or has
+		// already removed the file.
 		gotLock, heldBySweep := lock(f)
 		if !heldBySweep {
 			if _, err := d.fsys.Stat(temp); err == nil {
@@ -146,15 +149,15 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 	}
 }
 
-// publish renames the complete file temp to its final path, and syncs the directories. After a failure, the blob exists
-// only if it existed before.
+// publish renames the complete file temp to the path of the blob digest, and syncs the directories. After a failure,
+// the blob exists only if it existed before.
 func (d *Dir) publish(temp string, digest Digest) error {
 	dir, name := d.blobPath(digest)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	err := d.fsys.Mkdir(dir, 0o700)
-	if errors.Is(err, fs.ErrNotExist) { // as in create
+	if errors.Is(err, fs.ErrNotExist) { // a cleaner of old files may have removed the empty parent
 		err = d.fsys.MkdirAll(dir, 0o700)
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
@@ -173,7 +176,7 @@ func (d *Dir) publish(temp string, digest Digest) error {
 		err = d.syncDir(d.blobs())
 	}
 	if err != nil && !existed {
-		d.fsys.Remove(name)
+		d.fsys.Remove(name) // undo the rename, which may not survive a crash
 	}
 	return err
 }

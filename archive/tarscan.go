@@ -169,6 +169,8 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 			}
 			return entry{}, false, io.EOF
 		}
+
+		// Count every header against the limit on entries. The cases below take that back for extension headers.
 		if err := s.sum.addEntry(); err != nil {
 			return entry{}, false, err
 		}
@@ -194,16 +196,16 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 			if extended || name != "" {
 				return entry{}, false, refuse(Malformed, "", "a global pax header names a file, or precedes a name")
 			}
-			s.sum.entries--
+			s.sum.entries-- // a global header is not an entry
 
 		case tarKindFile, tarKindOldFile, tarKindDir:
 			e, dir = s.entryOf(header, longName)
-			isTop := e.name == "" || e.name == "."
-			if !dir || !isTop {
+			isRootDir := dir && (e.name == "" || e.name == ".")
+			if !isRootDir {
 				return e, dir, s.checkEntry(e, dir, header)
 			}
 
-			// Skip the directory that was packed.
+			// Skip the entry of the root directory, together with its extension header.
 			if header.size != 0 {
 				return entry{}, false, refuse(SpecialFile, ".", "is a directory with content")
 			}
@@ -227,7 +229,7 @@ func (s *tarStream) entryOf(h *tarHeader, longName string) (e entry, dir bool) {
 		fullName = longName
 	}
 
-	// The enclosing folder's own entry matches that folder only with a trailing slash.
+	// relativeName recognizes the enclosing folder's own entry only by a trailing slash, so add one for that call.
 	dir = h.kind == tarKindDir
 	if dir {
 		fullName = strings.TrimSuffix(fullName, "/") + "/"

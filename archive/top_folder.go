@@ -36,13 +36,13 @@ func folderOf(files []entry) folder {
 		}
 	}
 
-	// Only the files that desktops and archivers add may be outside it.
+	// Only the files that desktops and archivers add may be outside the candidate.
 	for _, e := range files {
 		if !strings.HasPrefix(e.name, top) && !litter.Archived(e.name) {
 			return folder{}
 		}
 	}
-	if !isSafePath(top) {
+	if !isSafePath(top) { // also if there is no candidate
 		return folder{}
 	}
 	return folder{top: top}

@@ -96,8 +96,8 @@ func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 	return batches
 }
 
-// run unpacks the batches with a few workers, and returns the first error once
-// all have stopped.
+// run unpacks the batches with a few workers, and waits until all have stopped. If a worker has refused the archive,
+// run returns a refusal, and otherwise the first error.
 func (u *unpacker) run(ctx context.Context, batches []map[string]File) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -120,16 +120,16 @@ func (u *unpacker) run(ctx context.Context, batches []map[string]File) error {
 		}()
 	}
 
-	var first error
+	var failure error
 	for range workers {
 		err := <-errs
 		if refusal, ok := asError(err); ok {
-			first = refusal // prefer the refusal to the cancellations that it caused
-		} else if first == nil {
-			first = err
+			failure = refusal // prefer the refusal to the cancellations that it caused
+		} else if failure == nil {
+			failure = err
 		}
 	}
-	return first
+	return failure
 }
 
 // work opens the archive, and unpacks batches from queue into the store until the queue is empty or one fails.

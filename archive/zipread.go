@@ -28,7 +28,7 @@ func (z *zipContainer) checkContiguous(r io.ReaderAt, directory int64) error {
 			return err
 		}
 		if e.dir && e.packed > 0 {
-			// No walk reads a directory, so verify here that its data decompresses to nothing.
+			// No later step reads the data of a directory entry, so verify here that it decompresses to nothing.
 			if _, err := io.Copy(io.Discard, e.open(r)); err != nil {
 				return err
 			}
@@ -201,6 +201,7 @@ func (c *zipContent) finish(err error) error {
 		return err
 	}
 
+	// The decompressor must have consumed all of its input, c.buf. An entry without compression has no c.buf.
 	if c.buf != nil {
 		if _, err := c.buf.ReadByte(); err != io.EOF {
 			return refuse(Corrupt, name, "has bytes after the end of its compressed data")

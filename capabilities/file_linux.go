@@ -86,8 +86,8 @@ func (f File) Check(ctx context.Context, dst, src string) error {
 	return nil
 }
 
-// check tests before an upgrade whether the file capabilities of src can be copied to dst, by trying that on a
-// temporary empty file. An existing dst is only compared with src.
+// check tests before an upgrade whether the file capabilities of src can be copied to dst. It creates dst as an empty
+// file, tries the copy, and removes the file again. If dst already exists, check only compares it with src.
 func (f File) check(ctx context.Context, dst, src string) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)

@@ -65,24 +65,25 @@ func SafeToStop(members []Member, id MemberID) error {
 		return fmt.Errorf("cluster: stop %s: no such member: %w", id, fs.ErrNotExist)
 	}
 
-	after := &QuorumError{ID: id, Quorum: Needed(members)}
+	// Count the voters as they would be after the stop, directly in the error that would report a shortage.
+	tally := &QuorumError{ID: id, Quorum: Needed(members)}
 	for _, member := range members {
 		if !member.Voter {
 			continue
 		}
-		after.Voters++
+		tally.Voters++
 		if member.ID == id {
 			continue
 		}
 		if member.Healthy {
-			after.Left++
+			tally.Left++
 		} else {
-			after.Down = append(after.Down, member.ID)
+			tally.Down = append(tally.Down, member.ID)
 		}
 	}
 
-	if after.Left < after.Quorum {
-		return after
+	if tally.Left < tally.Quorum {
+		return tally
 	}
 	return nil
 }

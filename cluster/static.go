@@ -61,7 +61,7 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("cluster: members: %w", context.Cause(ctx))
 	}
-	members, err := s.configured()
+	members, err := s.configured() // validated and sorted, with the configured leader marked
 	if err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
 	}
@@ -77,7 +77,7 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
 	}
-	resolveLeader(members, answered)
+	resolveLeader(members, answered) // one claim to lead overrides the configuration, and several leave no leader
 	return members, nil
 }
 

@@ -61,30 +61,33 @@ func byID(servers []raft.Server) {
 	stable.Sort(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
-// observe tracks whether latest, raft's newest list of members, is committed, which raft does not expose. It notes
-// last, the last log index, as an upper bound for the entry of that list, and marks the list as committed once commit
-// reaches that bound. The caller holds c.mu.
-func (c *configurations) observe(latest []raft.Server, leads bool, last, commit uint64, now time.Time) {
+// observe tracks whether latest, raft's newest configuration, is committed, which raft does not expose. The log entry
+// of that configuration is at or before lastIndex, so it is committed once commitIndex has reached that bound. leads
+// means that the local member is the leader. The caller holds c.mu.
+func (c *configurations) observe(latest []raft.Server, leads bool, lastIndex, commitIndex uint64, now time.Time) {
 	pending := len(c.unconfirmed)
 	if pending == 0 && slices.Equal(latest, c.committed) {
 		return
 	}
 
+	// A new configuration starts out unconfirmed, and without a bound (c.last). That includes a return to the committed
+	// configuration, since the one in between may have been committed.
 	isNew := pending == 0 || !slices.Equal(latest, c.unconfirmed[pending-1])
 	if isNew {
-		// A return to the committed configuration is unconfirmed too, since the one in between may have been committed.
-		forgotten := max(0, pending-maxUnconfirmed+1)
+		forgotten := max(0, pending-maxUnconfirmed+1) // makes room for latest
 		c.unconfirmed = append(c.unconfirmed[forgotten:], latest)
 		c.since = now
-		c.last = unknown
+		c.last = unknown // the largest index, which commitIndex never reaches
 	}
 
-	// On a follower, last may lag behind the configuration, so it is used only after storeDelay.
+	// Set the bound. On a follower, lastIndex may lag behind the configuration, so it is used only after storeDelay.
 	if leads || now.Sub(c.since) >= storeDelay {
-		// If the log was truncated and this configuration survived, its entry is at or before the new end.
-		c.last = min(last, c.last)
+		// The bound can only fall: if the log was truncated and this configuration survived, its entry is at or before
+		// the new end.
+		c.last = min(lastIndex, c.last)
 	}
-	if commit >= c.last {
+
+	if commitIndex >= c.last {
 		c.committed = latest
 		c.unconfirmed = nil
 	}
@@ -94,14 +97,14 @@ func (c *configurations) observe(latest []raft.Server, leads bool, last, commit 
 // It returns their servers sorted by ID, and marks as confirmed those that are the same in all. The caller holds c.mu.
 func (c *configurations) list(latest []raft.Server) []listedServer {
 	all := make([]listedServer, 0, len(latest))
-	if len(c.unconfirmed) == 0 {
+	if len(c.unconfirmed) == 0 { // latest, which the caller has sorted, is the committed configuration
 		for _, s := range latest {
 			all = append(all, listedServer{s, true})
 		}
 		return all
 	}
 
-	// Start with the newest configuration, whose entry for an ID wins.
+	// Go from the newest configuration to the oldest, so that each ID is listed with its newest entry.
 	possible := append([][]raft.Server{c.committed}, c.unconfirmed...)
 	slices.Reverse(possible)
 	for _, servers := range possible {

@@ -38,16 +38,16 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 			m.c.Local, errors.ErrUnsupported)
 	}
 	if to == m.Self() {
-		return nil // the caller only tests for support
+		return nil // a caller names the local member only to test whether transfers are supported
 	}
 
 	if slices.ContainsFunc(servers, func(s listedServer) bool { return !s.confirmed }) {
-		// After an election, the configuration is unconfirmed until the leader commits an entry. If that fails, no
-		// member is healthy below.
+		// After an election, the configuration is unconfirmed until the leader commits an entry, so commit one. If that
+		// fails, the unconfirmed members count as unhealthy below.
 		_, _ = m.syncAsLeader(ctx)
 		servers = m.servers()
 	}
-	healthy, err := m.healthy(ctx, servers, 0)
+	healthy, err := m.healthy(ctx, servers, 0) // reuses no finished probe
 	if err != nil {
 		return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, err)
 	}

@@ -100,6 +100,8 @@ func New(c Config) (*Member, error) {
 	if c.Logger == nil {
 		c.Logger = nopLogger{}
 	}
+
+	// Tell the observer of the state machine which entries predate this process, and give it access to snapshots.
 	if c.Replica != nil {
 		c.Replica.Replays(c.Raft.LastIndex())
 		c.Replica.Take = func() error { return c.Raft.Snapshot().Error() }
@@ -108,7 +110,7 @@ func New(c Config) (*Member, error) {
 
 	m := &Member{c: c}
 	m.leadership.observe(c.Raft, c.Local)
-	m.servers() // the first configuration starts out unconfirmed, so observe it early
+	m.servers() // called for its side effect: the sooner it sees the first configuration, the sooner that is confirmed
 	return m, nil
 }
 

@@ -60,7 +60,7 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 // startProbes returns a running or recent health probe for each of servers, or nil for a server that is not probed.
 // The probes run concurrently, and concurrent callers share them.
 func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge time.Duration) []*probeResult {
-	needsProbe := func(s listedServer) bool {
+	shouldProbe := func(s listedServer) bool {
 		return m.needsProbe(s) && !cluster.Ignored(ctx, cluster.MemberID(s.ID))
 	}
 	m.health.mu.Lock()
@@ -68,15 +68,16 @@ func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge
 
 	// If any result is too old, probe all members again, so that the results have a similar age.
 	for _, server := range servers {
-		if needsProbe(server) && !m.health.answers[server.ID].recent(server.Server, maxAge) {
-			maxAge = 0
+		if shouldProbe(server) && !m.health.answers[server.ID].recent(server.Server, maxAge) {
+			maxAge = 0 // only probes that are still running count as recent below
 		}
 	}
 
+	// Collect the probes twice: by position for the caller, and by ID as the new cache, which drops all other servers.
 	probes := make([]*probeResult, len(servers))
-	kept := map[raft.ServerID]*probeResult{}
+	cache := map[raft.ServerID]*probeResult{}
 	for i, server := range servers {
-		if !needsProbe(server) {
+		if !shouldProbe(server) {
 			continue
 		}
 		probe := m.health.answers[server.ID]
@@ -85,9 +86,9 @@ func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge
 			go m.runProbe(probe)
 		}
 		probes[i] = probe
-		kept[server.ID] = probe
+		cache[server.ID] = probe
 	}
-	m.health.answers = kept
+	m.health.answers = cache
 	return probes
 }
 

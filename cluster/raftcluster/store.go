@@ -199,13 +199,13 @@ func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tr
 		now := position{counter, leaderChanges}.String(s.boot)
 
 		// A result without keys means that any key may have changed.
-		var poll <-chan time.Time
+		var poll <-chan time.Time // nil, unless the select below must time out
 		switch {
 		case !known || from.counter > counter: // since is not a position of this Store
 			return nil, now, nil
 		case leaderChanges != from.leaderChanges:
 			return nil, now, nil
-		case machineErr != nil: // the Machine cannot detect changes
+		case machineErr != nil: // the Machine cannot detect changes, so report a possible one at intervals
 			if time.Since(began) >= blindPollInterval {
 				return nil, now, nil
 			}

@@ -94,9 +94,8 @@ func (f configured) StoreConfiguration(index uint64, c raft.Configuration) {
 
 type batching struct{ *wrapped }
 
-// ApplyBatch implements raft.BatchingFSM. It applies the entries of the upgrade record itself, and passes the others to
-// the application in batches. It splits the batch at a marker, an entry at which members compute a checksum to compare
-// their data.
+// ApplyBatch implements raft.BatchingFSM. It applies the entries of the upgrade record one by one, and collects the
+// others for the application's ApplyBatch.
 func (f batching) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	var pending []int // the indexes in logs of the application's entries that are not applied yet
@@ -105,11 +104,13 @@ func (f batching) ApplyBatch(logs []*raft.Log) []any {
 			pending = append(pending, i)
 			continue
 		}
+
+		// A marker is an entry at which all members compute a checksum, to compare their data. Members batch
+		// differently, so the application must first apply all earlier entries.
 		if f.replica.IsMarker(entry.Data) {
-			// Members batch differently, so apply all earlier entries before the checksum.
 			f.applyToApp(logs, pending, results)
 			pending = nil
-			f.replica.Marked(entry.Data)
+			f.replica.Marked(entry.Data) // computes the checksum
 		}
 		results[i] = f.record.Apply(entry.Index, entry.Data)
 	}

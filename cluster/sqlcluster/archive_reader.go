@@ -58,12 +58,16 @@ func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 func (r *reader) acquire() error {
 	began := time.Now()
 	for {
-		// Find the stored copy, and try to take a slot that is free, has expired, or already belongs to r.
 		var (
 			id      string
 			size    int64
 			gotSlot bool
 		)
+
+		// The statement has these steps:
+		//   - copy finds the stored copy: by its digest at first, and by r.id once that is set.
+		//   - free picks a slot that already belongs to r, or else a random one that is unused or has expired.
+		//   - taken leases that slot, unless another reader was faster.
 		err := r.db.run(r.ctx, r.db.work, &statement{
 			text: `,
 			copy AS (SELECT id, size FROM @archives WHERE fleet = $1 AND CASE $3::text WHEN '' THEN digest = $2 ELSE id = $3 END LIMIT 1),
@@ -133,8 +137,9 @@ func (r *reader) fetch() error {
 // queryChunks reads up to count chunks, beginning with the one numbered first, and reports whether r still holds its
 // download slot. It renews the lease if that is due, and discards r.data.
 func (r *reader) queryChunks(first, count int64) ([]byte, bool, error) {
+	// Reuse the buffer of r.data. r gives it up, because after an error the statement may still be writing to it.
 	data := r.data
-	r.data = nil // the statement reuses that buffer, and may outlive an error
+	r.data = nil
 	holdsSlot := false
 	scanChunks := func(rows *sql.Rows) error {
 		data = slices.Grow(data[:0], int(count*chunkSize))
@@ -150,7 +155,8 @@ func (r *reader) queryChunks(first, count int64) ([]byte, bool, error) {
 		}
 	}
 
-	// One row for each chunk: to concatenate them would cost the database more than to read and send them.
+	// The result has one row for each chunk, because concatenating them would cost the database more than reading and
+	// sending them. Without a lease, it has one row without data.
 	err := r.db.run(r.ctx, r.db.work, &statement{
 		text: `,
 			lease AS (SELECT archive FROM @readers WHERE fleet = $1 AND holder = $2),

@@ -65,8 +65,8 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 		return "", fmt.Errorf("have %s, want %s: %w", got, want, archive.ErrDigest)
 	}
 
-	// Verify the total size, since a failover may have lost chunks. The new copy replaces earlier ones, which may be
-	// corrupt.
+	// The step complete sets the digest only if the chunks add up to size, since a failover may have lost some. The
+	// step replaced then hides earlier copies with that digest, which may be corrupt.
 	return got, a.uploadStep(ctx, id, `,
 		complete AS (UPDATE @archives SET digest = $3, size = $4::bigint, expires = now()
 			WHERE id = $2 AND $4 = (SELECT coalesce(sum(length(data)), 0) FROM @chunks WHERE archive = $2) RETURNING id),
@@ -89,7 +89,7 @@ func (a archives) uploadContent(ctx context.Context, id string, r io.Reader) (ar
 		hash.Write(data)
 		ended := int64(len(data)) < batch*chunkSize
 
-		// This takes one statement, unless that fails and the data are sent again in smaller parts.
+		// Send the data. Normally one statement carries all of them; after a failure, they go in smaller parts.
 		for len(data) > 0 {
 			part := data[:min(int64(len(data)), batch*chunkSize)]
 			began := time.Now()
@@ -181,6 +181,7 @@ func (a archives) sweep(ctx context.Context) {
 	})
 }
 
+// List yields the digest and size of each complete archive of the fleet, in no particular order.
 func (a archives) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 	return func(yield func(archive.Info, error) bool) {
 		var (

@@ -85,7 +85,7 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 		return err
 	}
 
-	// Drivers cancel a statement by discarding its connection, so ctx does not cancel s.
+	// Drivers cancel a statement by discarding its connection, so only the time limit cancels s, and ctx does not.
 	limit, cancel := wait.Within(context.WithoutCancel(ctx), l.limit)
 
 	// Wait for the lane.
@@ -108,7 +108,7 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 		if err != nil && limit.Err() != nil {
 			err = d.limitError(limit)
 		}
-		<-l.taken
+		<-l.taken // frees the lane
 		done <- err
 	}()
 
@@ -119,7 +119,7 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 		return d.callerError(ctx)
 	case <-limit.Done():
 		if errors.Is(limit.Err(), context.Canceled) {
-			return <-done // not a timeout: the goroutine has finished
+			return <-done // not a timeout: the goroutine has called cancel, after sending its result
 		}
 		return d.limitError(limit)
 	}
@@ -150,7 +150,7 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	// Each connection that was idle or kept while the server restarted or failed over fails once.
 	reconnectsLeft := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
 	const maxSchemaChecks = 5
-	schemaChecks := 0
+	schemaChecks := 0 // once this is positive, every attempt first checks or creates the tables
 	for try := 0; ; try++ {
 		conn, err := d.pool.get(ctx)
 		if err != nil {
@@ -214,9 +214,10 @@ func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement, ch
 		d.expected.Store(true)
 		usable = true
 	case isNotPrimary(err):
-		// After a failover the pool may hold connections to the former primary.
+		// After a failover, conn may still lead to the former primary. End its session, so that no pool lends it again.
 		endSession(running, conn)
 	default:
+		// The statement has failed, but the connection is intact if the server itself has reported that.
 		serverAnswered := sqlState(err) != "" || errors.Is(err, sql.ErrNoRows)
 		usable = serverAnswered && !isBroken(err)
 	}

@@ -53,11 +53,12 @@ func (p *poller) round(m *membership) error {
 			continue
 		}
 
+		// Duty means that m must replace a lost leader or, as the leader, handle the missed heartbeats of others.
 		if result.Duty {
 			if m.reapMembers(m.ctx) != nil {
 				return nil // the heartbeat itself has succeeded, and the next poll sets Duty again
 			}
-			_, err := p.poll(ctx, m)
+			_, err := p.poll(ctx, m) // fetches what reapMembers has changed
 			return err
 		}
 
@@ -83,10 +84,13 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	members := p.view.at
 	promise := interval(p.config.Heartbeat, len(p.view.healthy))
 
+	// The statement has these steps:
+	//   - me is the heartbeat. The column since marks the start of uninterrupted heartbeats. A gap of more than two
+	//     intervals resets that column, and so does a restart of the server.
+	//   - known tells whether the change log has all changes of members since the last poll. If not, all are fetched.
+	//   - The SELECT builds a pollResult as JSON.
 	var answer []byte
 	err := p.db.run(ctx, p.db.beats, &statement{
-		// The column since marks the start of uninterrupted heartbeats. A gap of more than two intervals resets it, and
-		// so does a restart of the server.
 		text: `,
 		me AS (UPDATE @members SET seen = now(), silent_after = make_interval(secs => $3::float8),
 			since = CASE WHEN seen + silent_after / 2 < now() THEN now() ELSE greatest(since, pg_postmaster_start_time()) END
@@ -124,18 +128,21 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	return result, nil
 }
 
-// cache stores the result of a poll for Wait and Members. m is the member whose heartbeat the poll has sent, or nil,
-// and promise is the interval that it has announced.
+// cache stores the result of a poll for Wait and Members. m is the member whose heartbeat the poll has sent, or nil.
+// promise is the interval between heartbeats that the poll has announced.
 func (p *poller) cache(result pollResult, m *membership, promise time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.promised = promise
 
-	// Eviction deletes a member's keys without logging them.
+	// Extend the history of changed keys, or restart it if it may have a gap. There are three causes of a gap:
+	//   - The change log does not reach back to the last poll.
+	//   - m was evicted, which deletes its keys without logging them.
+	//   - The server has changed. After a failover, it may lack a commit that only a Load has seen.
+	keysUnknown := result.Keys == nil
 	evicted := m != nil && m.entered && result.Healthy == nil
-	// After a failover, the server may lack a commit that only a Load has seen.
 	serverChanged := result.Started != p.started
-	if result.Keys == nil || evicted || serverChanged {
+	if keysUnknown || evicted || serverChanged {
 		p.history.restart(result.Record)
 	} else {
 		p.history.advance(result.Record, result.Keys)

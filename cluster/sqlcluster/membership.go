@@ -83,6 +83,7 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
+	// Wait for the first poll that has sent m's heartbeat, and then for one more at a time until m is listed.
 	for round := m.firstRound; ; round = p.ended + 1 {
 		if err := m.check(ctx); err != nil {
 			return nil, err
@@ -90,7 +91,7 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 		if err := p.await(ctx, round); err != nil {
 			return nil, err
 		}
-		// If m is missing, it was evicted, and the current round joins again.
+		// If m is missing, it was evicted, and the poller makes it join again.
 		if _, listed := p.view.healthy[m.id]; listed {
 			break
 		}

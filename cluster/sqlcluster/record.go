@@ -37,13 +37,17 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, val
 		return "", err
 	}
 	if old != "" && tracking.Check(string(old), nil) != nil {
-		old = "foreign" // this store never issued it, and PostgreSQL may reject it as text
+		// This store never issued old, and PostgreSQL may reject it as text. Use a valid text that matches no revision.
+		old = "foreign"
 	}
 
 	var rev string // the key's revision after the statement, whichever swap wrote it
 	tag := newTag()
-	// The lock on the counter is held until the commit, so revisions become visible in order. The first comparison lets
-	// most conflicts fail without taking that lock. The decisive comparison is on the row itself.
+
+	// The statement has these steps:
+	//   - found reads the key's revision. Comparing that first lets most conflicts fail without a lock.
+	//   - head increments the fleet's counter. Its lock is held until the commit, so revisions become visible in order.
+	//   - replaced or added writes the value. Each checks the key's row again, which is the decisive comparison.
 	swap := &statement{
 		text: `,
 		found AS (SELECT coalesce((SELECT revision FROM @record WHERE fleet = $1 AND key = $2), '') AS revision FROM here),
@@ -65,7 +69,7 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, val
 		return tracking.Revision(rev), nil
 	}
 	if swap.repeated {
-		// The value that is there now may have replaced this one.
+		// The statement was retried. An earlier attempt may have succeeded, and another swap replaced its value since.
 		err := errors.New("the connection to the database broke, and it is not known whether the value was written")
 		return "", fmt.Errorf("sqlcluster: swap %s: %w", key, err)
 	}

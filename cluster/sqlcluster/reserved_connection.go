@@ -92,8 +92,8 @@ func (p *pool) closed() bool {
 	return !errors.Is(err, context.Canceled)
 }
 
-// get returns a database connection, which the caller passes to put. It prefers the one that p has reserved, and
-// otherwise waits for the application's *sql.DB.
+// get returns a database connection, which the caller passes to put. It prefers the connection that p has reserved
+// (p.kept), and otherwise waits for the application's *sql.DB. The caller is counted in p.busy until put.
 func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 	select {
 	case conn = <-p.kept:
@@ -101,18 +101,19 @@ func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 			p.busy.Add(1)
 			return p.renew(ctx, conn), nil
 		}
-		conn.Close()
+		conn.Close() // the application has closed its *sql.DB, which the request below reports
 	default:
 	}
 
-	// If the *sql.DB has capacity, give it dialTime before competing for the reserved connection.
-	var delay time.Duration
+	// Wait for the *sql.DB, or for another statement to release the reserved connection. If the *sql.DB has capacity,
+	// it gets a head start.
+	var headStart time.Duration
 	if !p.full() {
-		delay = dialTime
-		p.busy.Add(1)
+		headStart = dialTime
+		p.busy.Add(1) // dialing counts as busy too, but only until get returns
 		defer p.busy.Add(-1)
 	}
-	conn, err = p.await(ctx, delay)
+	conn, err = p.await(ctx, headStart)
 	if err == nil {
 		p.busy.Add(1)
 	}
@@ -178,7 +179,8 @@ func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error
 // result. Each statement still makes its own attempt, which may succeed while an earlier one hangs.
 func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
 	if p.db.Stats().Idle > 0 || p.full() {
-		// No new connection is opened now. A driver that pings an idle connection to a dead host has to be stopped.
+		// db.Conn will reuse a connection or wait for one, so there is no attempt to continue. It must obey ctx, since
+		// a driver may hang while it pings an idle connection to a dead host.
 		return p.db.Conn(ctx)
 	}
 
@@ -195,7 +197,7 @@ func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
 	case <-ctx.Done():
 	}
 
-	// The statement has given up. Let the attempt continue, unless too many already do.
+	// The statement has given up. Let the attempt continue if p.late has a free slot, and otherwise cancel it.
 	select {
 	case p.late <- struct{}{}:
 		p.busy.Add(1)
@@ -257,10 +259,11 @@ func (p *pool) put(conn *sql.Conn, usable bool) {
 }
 
 // extend returns a context for a statement that may outlast ctx by up to maxOverrun. Drivers close the connection of a
-// cancelled statement, so the cancellation is delayed while the application's pool is full and heartbeats could get no
-// other.
+// cancelled statement, so the cancellation is delayed for as long as heartbeats could get no other connection.
 func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc) {
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
+
+	// The statement's connection is irreplaceable if p should reserve one but has none, and the *sql.DB has none left.
 	irreplaceable := func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -272,7 +275,7 @@ func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc)
 		deadline := time.Now().Add(maxOverrun)
 		for irreplaceable() && time.Now().Before(deadline) {
 			if wait.For(extended, 100*time.Millisecond) != nil {
-				return
+				return // the statement has finished
 			}
 		}
 	})

@@ -57,14 +57,15 @@ func (t *Transport) reload() (*http.Transport, error) {
 	defer t.mu.Unlock()
 
 	text, err := os.ReadFile(t.File)
-	keepCurrent := err != nil || bytes.Equal(text, t.loadedPEM)
+	keepCurrent := err != nil || bytes.Equal(text, t.loadedPEM) // the file is unreadable, or unchanged
 	if t.current != nil && keepCurrent {
 		return t.current, nil
 	}
 
-	var pool *x509.CertPool // nil means the system's CAs
-	notYetThere := t.Optional && errors.Is(err, fs.ErrNotExist)
-	if !notYetThere {
+	// Load the CAs. While an optional file is missing, pool stays nil, which means the system's CAs.
+	var pool *x509.CertPool
+	mustLoad := !t.Optional || !errors.Is(err, fs.ErrNotExist)
+	if mustLoad {
 		pool, err = t.loadPool()
 		if err != nil && t.current != nil {
 			return t.current, nil // the file is probably being rewritten
@@ -74,19 +75,19 @@ func (t *Transport) reload() (*http.Transport, error) {
 		}
 	}
 
-	next := t.Base.Clone()
-	if next.TLSClientConfig == nil {
-		next.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
+	fresh := t.Base.Clone()
+	if fresh.TLSClientConfig == nil {
+		fresh.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
-	next.TLSClientConfig.RootCAs = pool
-	next.TLSClientConfig.NextProtos = nil // Clone lists HTTP/2 here even if the clone will not use it
+	fresh.TLSClientConfig.RootCAs = pool
+	fresh.TLSClientConfig.NextProtos = nil // Clone lists HTTP/2 here even if the clone will not use it
 
 	if t.current != nil {
 		t.current.CloseIdleConnections()
 	}
-	t.current = next
+	t.current = fresh
 	t.loadedPEM = text
-	return next, nil
+	return fresh, nil
 }
 
 // loadPool returns a pool with the CAs in File and ExtraCAs.

@@ -60,7 +60,8 @@ func Call(ctx context.Context, limit time.Duration, f func(context.Context) erro
 	return new(Hook).call(ctx, rule{limit: max(limit, 0), overdue: abandonLate}, f)
 }
 
-// call calls f by the rule r.
+// call calls f, and returns its error. The rule r sets the time limit, whether to abandon an overdue f, and what a
+// panic in f means.
 func (h *Hook) call(ctx context.Context, r rule, f func(context.Context) error) error {
 	began := time.Now()
 	if r.limit != unlimited {
@@ -74,15 +75,16 @@ func (h *Hook) call(ctx context.Context, r rule, f func(context.Context) error) 
 		return err
 	}
 
-	// The caller's own goroutine keeps the stack of a panic.
+	// A call that is never abandoned runs in the caller's goroutine, where a panic keeps its stack.
 	if r.overdue == waitForIt {
 		defer h.end(c)
 		return f(ctx)
 	}
 
+	// Any other call runs in its own goroutine, so that await can abandon it.
 	outcomes := make(chan outcome, 1)
 	go func() {
-		o := outcome{err: errors.New("the call exited its goroutine")}
+		o := outcome{err: errors.New("the call exited its goroutine")} // stays if f calls runtime.Goexit
 		defer func() {
 			o.panicked = recover()
 			if o.panicked != nil && r.onPanic == panicIsFatal {
@@ -115,16 +117,18 @@ type outcome struct {
 	stack    []byte
 }
 
-// await returns the result of c, or abandons it. began is the start of its time limit.
+// await waits for the outcome of the hook call c, or abandons the call if it is overdue. The time limit counts from
+// began.
 func (c *call) await(outcomes <-chan outcome, began time.Time) error {
 	limit := c.rule.limit
 
-	// A hook that is abandoned late may be closing data, so a cancellation does not shorten the wait.
+	// Only the rule abandonAtOnce gives up when the context is done. Other hooks may be closing data, so they get their
+	// whole limit and Grace, even after a cancellation.
 	var cancelled <-chan struct{}
 	if c.rule.overdue == abandonAtOnce {
 		cancelled = c.ctx.Done()
 	}
-	patience := max(limit, limit+Grace) // the sum may overflow
+	patience := max(limit, limit+Grace) // max guards against an overflow of the sum
 	late := time.NewTimer(patience - time.Since(began))
 	defer late.Stop()
 

@@ -76,7 +76,8 @@ const (
 	skipped            // it is left out, without waiting for any call
 )
 
-// rule returns the row of u in the table of hooks. docs/reference/settings.md has the same table for applications.
+// rule returns how the hook is called for the use u. The columns are its name, its time limit, and the treatment of an
+// overdue call, of a panic and of overlapping calls. docs/reference/settings.md has the same table for applications.
 //
 // A panic that propagates ends the process, except in an operator's request, where net/http recovers from it.
 func (u Use) rule() rule {
@@ -90,7 +91,8 @@ func (u Use) rule() rule {
 		// The caller may still have to request a rollback.
 		NotifyDirectly: {"Notify hook", 30 * time.Second, abandonLate, panicPropagates, concurrent},
 
-		// The caller can go on without an answer. Bad settings or data must not crash a server that is only asked.
+		// The caller can go on without an answer. These hooks only answer a question, so bad settings or data must not
+		// crash the server.
 		Startable: {"Startable hook", 10 * time.Second, abandonLate, panicIsError, concurrent},
 		Busy:      {"Busy hook", 2 * time.Second, abandonAtOnce, panicIsError, concurrent},
 		Checksum:  {"Checksum hook", limits.ChecksumTimeout / 2, abandonAtOnce, panicIsError, serial},
@@ -98,10 +100,10 @@ func (u Use) rule() rule {
 		// No answer counts as a refusal, or leaves the last answer in force.
 		Readable: {"Readable hook", 10 * time.Second, abandonLate, panicPropagates, concurrent},
 
-		// It may block on the server's own lock for as long as the data are open.
+		// This hook may block on the server's own lock for as long as the data are open.
 		FormatOfOpenData: {"Format hook", 3 * time.Second, abandonAtOnce, panicIsFatal, skipped},
 
-		// An upgrade waits, because it copies the data or starts a second process on them afterwards.
+		// An upgrade waits for these hooks, because it then copies the data or starts a second process on the data.
 		Drain:     {"Drain hook", configured, waitForIt, panicPropagates, concurrent},
 		UndoDrain: {"undo function", unlimited, waitForIt, panicPropagates, concurrent},
 		Stop:      {"Stop hook", configured, waitForIt, panicPropagates, concurrent},

@@ -16,9 +16,10 @@ type marker struct {
 	alwaysListed bool
 }
 
-// markerOf returns the marker of a feature. ok is false if it has none.
+// markerOf returns the marker of a feature: a string that every binary with the feature contains. ok is false if the
+// feature has no marker.
 //
-// This table is frozen. Released binaries search for the same strings, so the JSON tags that they come from must stay.
+// This table is frozen. Released binaries search for the same strings, so the JSON tags that contain them must stay.
 func markerOf(feature string) (m marker, ok bool) {
 	m, ok = map[string]marker{
 		Waves:         {text: `json:"by_zone,`, alwaysListed: true},
@@ -35,7 +36,8 @@ func markerOf(feature string) (m marker, ok bool) {
 
 		BuildSettings: {text: "\nbuild\t-compiler="},
 
-		// As a constant, this would also be in a binary that uses only package restart, and get it started as a probe.
+		// This string is computed. A constant would also end up in a binary that uses only package restart, which would
+		// then be mistaken for one that can be started as a probe.
 		Probe: {text: strings.ToUpper("leaderlast_probe")},
 	}[feature]
 	return m, ok

@@ -41,7 +41,7 @@ func (o owner) makeDir(parent string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if o.other == nil {
+	if o.other == nil { // o is the user of this process
 		return os.MkdirTemp(parent, "postgres")
 	}
 

@@ -45,6 +45,7 @@ func Unix(b []byte) []byte {
 // decodeBareUTF16 decodes b as UTF-16 without a byte-order mark, and reports whether that is plausible: most characters
 // must be Latin, and none NUL. Random bytes do not pass this test.
 func decodeBareUTF16(b []byte) ([]byte, bool) {
+	// Such a text has an even length, and a zero byte that is not just trailing padding.
 	if len(b)%2 != 0 || bytes.IndexByte(bytes.TrimRight(b, "\x00"), 0) < 0 {
 		return nil, false
 	}
@@ -56,7 +57,7 @@ func decodeBareUTF16(b []byte) ([]byte, bool) {
 			zeros[i%2]++
 		}
 	}
-	if max(zeros[0], zeros[1]) < len(b)/4 {
+	if max(zeros[0], zeros[1]) < len(b)/4 { // fewer than half of the two-byte characters are Latin
 		return nil, false
 	}
 	order := utf.LittleEndian
@@ -65,8 +66,8 @@ func decodeBareUTF16(b []byte) ([]byte, bool) {
 	}
 
 	text, err := utf.UTF16(order, utf.IgnoreBOM).NewDecoder().Bytes(b)
-	inside := bytes.TrimRight(text, "\x00")
-	return text, err == nil && bytes.IndexByte(inside, 0) < 0 && !bytes.ContainsRune(inside, utf8.RuneError)
+	unpadded := bytes.TrimRight(text, "\x00")
+	return text, err == nil && bytes.IndexByte(unpadded, 0) < 0 && !bytes.ContainsRune(unpadded, utf8.RuneError)
 }
 
 // Trimmed normalizes b with [Unix] and trims each line. It keeps blank lines, so that line numbers in errors match the

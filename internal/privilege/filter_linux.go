@@ -38,9 +38,10 @@ func filtered() bool {
 	return mode != unix.SECCOMP_MODE_DISABLED
 }
 
-// rehearse makes the calls in a child, and returns how that has ended. The caller must have locked its thread.
+// rehearse makes the given system calls in a child process, and returns the child's wait status. The caller must have
+// locked its thread.
 func rehearse(calls []uintptr) (status unix.WaitStatus, err error) {
-	// The child has no Go runtime, so no signal handler may run in it.
+	// The child has no Go runtime, so no signal handler may run in it. Block all signals during the fork.
 	var all, before unix.Sigset_t
 	for i := range all.Val {
 		all.Val[i] = ^all.Val[i]
@@ -62,23 +63,23 @@ func rehearse(calls []uintptr) (status unix.WaitStatus, err error) {
 	}
 }
 
-// forkAndCall forks a child that makes the calls, and exits with 1 if one is denied and otherwise with 0.
-//
-// The child sends no SIGCHLD, which also hides it from an application that reaps all its children. It does not share
-// memory, because before Linux 5.16 a fatal SIGSYS would kill all processes that do. Being a copy of one thread, it
-// must not grow its stack, allocate or enter the scheduler.
+// forkAndCall forks a child that makes the given system calls. The child exits with 1 if a call is denied, and
+// otherwise with 0. Being a copy of one thread, it must not grow its stack, allocate or enter the scheduler.
 //
 //go:nosplit
 //go:norace
 func forkAndCall(calls []uintptr) (pid uintptr, errno syscall.Errno) {
+	// Without flags, the child sends no SIGCHLD, which also hides it from an application that reaps all its children.
+	// Nor does it share memory: before Linux 5.16, a fatal SIGSYS would kill all processes that share it.
 	pid, _, errno = syscall.RawSyscall6(unix.SYS_CLONE, 0, 0, 0, 0, 0, 0)
 	if errno != 0 || pid != 0 {
 		return pid, errno
 	}
 
-	// A core dump would contain the server's memory.
+	// Only the child gets here. Forbid its core dump, which would contain the server's memory.
 	syscall.RawSyscall6(unix.SYS_PRCTL, unix.PR_SET_DUMPABLE, 0, 0, 0, 0, 0)
 
+	// Invalid arguments make each call harmless.
 	const invalid = ^uintptr(0)
 	var code uintptr
 	for _, call := range calls {

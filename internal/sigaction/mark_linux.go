@@ -54,7 +54,7 @@ func MarkStops(path string, mark byte) {
 		return
 	}
 	stops.mark = mark
-	stops.paths = append(stops.paths, name)
+	stops.paths = append(stops.paths, name) // keeps name alive, since a handler may read it after it is replaced
 	stops.path.Store(name)
 
 	wrapHandler(syscall.SIGTERM)

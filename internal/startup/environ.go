@@ -44,8 +44,8 @@ func Environ() []string {
 	return merge(process.env, os.Environ(), process.clean)
 }
 
-// merge returns the environment initial, extended and overridden by present unless clean is set. An empty value never
-// overrides.
+// merge returns the environment initial, with the variables of the environment present added or overriding. An empty
+// value never overrides. If clean is set, present is ignored.
 func merge(initial, present []string, clean bool) []string {
 	env := []string{}
 	position := map[string]int{} // in env, by name

@@ -16,23 +16,24 @@ import (
 // runtime of the next binary installs its handlers regardless.
 func stopTimers() (restart func()) {
 	type itimerval struct{ interval, value syscall.Timeval }
-	set := func(which int, to, was *itimerval) {
-		syscall.RawSyscall(syscall.SYS_SETITIMER, uintptr(which), uintptr(unsafe.Pointer(to)), uintptr(unsafe.Pointer(was)))
+	set := func(which int, value, old *itimerval) {
+		syscall.RawSyscall(syscall.SYS_SETITIMER, uintptr(which),
+			uintptr(unsafe.Pointer(value)), uintptr(unsafe.Pointer(old)))
 	}
 
 	// The index is the timer: ITIMER_REAL, ITIMER_VIRTUAL and ITIMER_PROF.
 	signals := [...]syscall.Signal{syscall.SIGALRM, syscall.SIGVTALRM, syscall.SIGPROF}
-	var timers [len(signals)]itimerval
+	var saved [len(signals)]itimerval
 	var restoreHandlers [len(signals)]func()
 	for which, sig := range signals {
-		set(which, &itimerval{}, &timers[which])
+		set(which, &itimerval{}, &saved[which]) // a zero value disarms the timer
 		restoreHandlers[which], _ = sigaction.Ignore(sig)
 	}
 
 	return func() {
 		for which := range signals {
 			restoreHandlers[which]()
-			set(which, &timers[which], nil)
+			set(which, &saved[which], nil)
 		}
 	}
 }

@@ -59,20 +59,23 @@ func (c *Clock) Correct(stamp time.Time) time.Time {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// The origin of a timestamp is the same moment on the monotonic clock. It is estimated once, at first sight.
 	origin, known := c.origins[stamp]
 	if !known {
-		// Estimate the age once. Forward steps do not add to it, and a timestamp in the future has none.
+		// Forward jumps of the wall clock do not add to the age, and a timestamp in the future has the age zero.
 		unsteppedNow := c.wall(now).Add(-max(0, c.stepped(now)))
 		age := max(0, unsteppedNow.Sub(stamp))
 		origin = now.Add(-age)
 		c.origins[stamp] = origin
-		c.ahead[stamp] = stamp.Sub(c.wall(now))
+		c.ahead[stamp] = stamp.Sub(c.wall(now)) // for Implausible
 	}
 
 	apparentAge := c.wall(now).Sub(stamp)
 	realAge := now.Sub(origin)
 	corrected := stamp.Add((apparentAge - realAge).Truncate(time.Second))
-	if _, known := c.origins[corrected]; !known { // the caller may store it in place of stamp
+
+	// The caller may store the result in place of stamp and pass it in again, so it gets the same origin.
+	if _, known := c.origins[corrected]; !known {
 		c.origins[corrected] = origin
 	}
 	return corrected

@@ -46,12 +46,12 @@ func scriptOf(pid int) (Restarter, bool) {
 
 // supervisorOf returns the nearest supervisor of process pid.
 func supervisorOf(ctx context.Context, pid int) (Restarter, bool) {
-	name, waits, _ := Of(pid)
+	name, supervisorPID, _ := Of(pid) // the parent, if Of finds no supervisor
 	switch {
 	case name == Supervisord:
-		return Restarter{Name: name, MayRestart: newRetries(waits).continues}, true
-	case name == OpenRC: // it exits when it gives up
-		return Restarter{Name: name, MayRestart: whileRunning(waits)}, true
+		return Restarter{Name: name, MayRestart: newRetries(supervisorPID).continues}, true
+	case name == OpenRC: // this supervisor exits when it gives up
+		return Restarter{Name: name, MayRestart: whileRunning(supervisorPID)}, true
 	case Restarts(name):
 		return Restarter{Name: name, MayRestart: always}, true
 	}
@@ -60,9 +60,10 @@ func supervisorOf(ctx context.Context, pid int) (Restarter, bool) {
 		return unit, true
 	}
 
-	// The restart policy of a container cannot be read. Process 1 of this process's own container restarts nothing.
-	parentHidden := waits == 0
-	underOtherInit := IsInit(name) && waits != 1
+	// Look for signs that pid runs in a container. Its restart policy cannot be read, so assume that it restarts. An
+	// init with PID 1 is no such sign: it belongs to the container of this process, and restarts nothing.
+	parentHidden := supervisorPID == 0
+	underOtherInit := IsInit(name) && supervisorPID != 1
 	if parentHidden || underOtherInit || inOtherNamespace(pid) {
 		return Restarter{Name: "a container runtime", MayRestart: always}, true
 	}
@@ -79,18 +80,22 @@ func systemdOf(ctx context.Context, pid int) (Restarter, bool) {
 	}
 	name := "systemd (" + unit.Name + ")"
 
-	wrappers := slices.DeleteFunc(wrappersOf(pid), waitsForThisProcess)
-	isChild := slices.ContainsFunc(wrappers, func(pid int) bool { return lookUp(lookUp(pid).parent).name == "systemd" })
+	// The unit's main process may be pid, or a script or init process that wraps it. Leave out the ancestors of this
+	// process, which restart nothing before this process exits.
+	candidates := slices.DeleteFunc(wrappersOf(pid), waitsForThisProcess)
+	hasSystemdParent := func(candidate int) bool { return lookUp(lookUp(candidate).parent).name == "systemd" }
+	childOfSystemd := slices.ContainsFunc(candidates, hasSystemdParent)
 
 	props, err := unit.Properties(ctx, "LoadState,MainPID")
-	if err != nil || props["LoadState"] != "loaded" { // for example, the unit of another user
-		return Restarter{Name: name, MayRestart: always}, isChild
+	if err != nil || props["LoadState"] != "loaded" {
+		// The unit cannot be inspected, for example because it is another user's. Judge by the parent alone.
+		return Restarter{Name: name, MayRestart: always}, childOfSystemd
 	}
 
-	main, _ := strconv.Atoi(props["MainPID"])
-	noMainProcess := main == 0 && isChild
-	isMain := slices.Contains(wrappers, main)
-	if !noMainProcess && !isMain {
+	// The unit runs pid if a candidate is its main process or, if it has no main process, a child of systemd.
+	mainPID, _ := strconv.Atoi(props["MainPID"])
+	runsPID := slices.Contains(candidates, mainPID) || (mainPID == 0 && childOfSystemd)
+	if !runsPID {
 		return Restarter{}, false
 	}
 	mayRestart := func(ctx context.Context) bool { return !unit.atRest(ctx) }

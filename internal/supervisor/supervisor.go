@@ -70,24 +70,26 @@ type process struct {
 // A table finds a process by its PID. It returns the zero process for one that is gone or hidden.
 type table func(pid int) process
 
-// of implements [Of]: it walks up from pid through scripts and init processes, looking for a supervisor. It returns the
-// supervisor's name and PID, or else the parent's; first reports that a container may stop when pid exits. label is the
-// value of launchd's XPC_SERVICE_NAME.
-func (t table) of(pid int, label string) (name string, waits int, first bool) {
+// of returns the name and PID of the process that waits for process pid. That is the nearest supervisor, if only
+// scripts and init processes are in between, and otherwise the parent. stopsContainer reports that a container may stop
+// when pid exits. label is the value of launchd's XPC_SERVICE_NAME.
+func (t table) of(pid int, label string) (name string, waiter int, stopsContainer bool) {
 	if pid == 1 {
 		return "", 0, true
 	}
 	self := t(pid)
 	parentName := t(self.parent).name
 
+	// Walk up from pid. In each step, ancestor is the parent of child.
 	child := pid
 	for {
 		ancestor := t(child).parent
 		ancestorName := t(ancestor).name
 
-		// An ancestor that has only adopted child would not restart it.
+		// An ancestor that has only adopted child would not restart it, so the search ends.
 		if t.adopted(child, ancestorName, label) {
-			if child == pid && ancestorName != "systemd" { // systemd can track an adopted process
+			// A parent that has adopted pid is reported without a name, except systemd, which can track such a process.
+			if child == pid && ancestorName != "systemd" {
 				return "", ancestor, false
 			}
 			return parentName, self.parent, false
@@ -96,12 +98,13 @@ func (t table) of(pid int, label string) (name string, waits int, first bool) {
 			return ancestorName, ancestor, false
 		}
 
-		// Look further only behind a wrapper. With a terminal, a shell may be an interactive one.
+		// Go on only past a wrapper: an init process or a script. With a terminal, a shell may be interactive instead.
 		isWrapperScript := isScript(ancestorName) && !self.terminal
-		if !IsInit(ancestorName) && !isWrapperScript {
+		isWrapper := IsInit(ancestorName) || isWrapperScript
+		if !isWrapper {
 			return parentName, self.parent, false
 		}
-		if ancestor == 1 {
+		if ancestor == 1 { // there are only wrappers up to process 1, and they may exit with pid
 			return parentName, self.parent, true
 		}
 		child = ancestor

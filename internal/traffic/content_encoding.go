@@ -93,20 +93,23 @@ func (c *call) flushCodingCheck() {
 
 // endCodingCheck returns undelivered if the body does not decode, and otherwise r, which is the result so far.
 func (c *call) endCodingCheck(r result) result {
-	k := c.coding
-	if k == nil || len(k.start) == 0 || !r.succeeded() {
+	check := c.coding
+	if check == nil || len(check.start) == 0 || !r.succeeded() {
 		return r
 	}
 
-	err := k.decode(k.start)
+	err := check.decode(check.start)
 	if err == nil {
 		return r
 	}
-	capturedWhole := int64(len(k.start)) == c.written && c.isComplete(r)
+
+	// Only the start of the body is captured. Running out of input is a fault only if that start is the whole body.
+	capturedWhole := int64(len(check.start)) == c.written && c.isComplete(r)
 	if endsEarly(err) && !capturedWhole {
 		return r
 	}
 
+	// The body does not decode, so check the next responses of its routes too.
 	for _, route := range c.routes {
 		if route != nil {
 			route.checksLeft.Store(checksAfterFailure)
@@ -154,7 +157,8 @@ func decodeGzip(body []byte) error {
 		}
 
 		unread := body[len(body)-rest.Len():]
-		if output.N == 0 || !bytes.HasPrefix(unread, []byte(magic)) {
+		decodedEnough := output.N == 0
+		if decodedEnough || !bytes.HasPrefix(unread, []byte(magic)) {
 			return nil
 		}
 	}

@@ -64,7 +64,9 @@ func (c *call) beginInspection() *inspection {
 		return nil
 	}
 
-	claimed := c.inspection != nil // a response begins again after an empty ReadFrom
+	// Each route claims at most one response per second for inspection. A response begins again after an empty
+	// ReadFrom, and then keeps its earlier claim.
+	claimed := c.inspection != nil
 	limit := baselineBytes
 	for table, r := range c.routes {
 		if r == nil {
@@ -85,6 +87,8 @@ func (c *call) beginInspection() *inspection {
 		mediaType: withoutParameters(firstValue(c.header, "Content-Type")),
 		encoding:  withoutParameters(firstValue(c.header, "Content-Encoding")),
 	}
+
+	// Decide how much of the body to capture. For other types, the limit stays 0.
 	switch {
 	case isFramed(i.mediaType) && i.encoding == "":
 		i.limit = frameBytes
@@ -166,6 +170,8 @@ func (i *inspection) reduce() *Outline {
 		return nil
 	}
 
+	// i.hasBody only says that bytes were written. Where the content is known, let that decide: an RPC message or a
+	// gzip stream may be empty.
 	o := new(Outline)
 	hasBody := i.hasBody
 	var keys []Trait
@@ -185,6 +191,7 @@ func (i *inspection) reduce() *Outline {
 		return o
 	}
 
+	// Without a declared media type, guess it from the body, as net/http does.
 	mediaType := i.mediaType
 	if mediaType == "" {
 		mediaType = withoutParameters(http.DetectContentType(body))

@@ -45,16 +45,16 @@ func scanJSON(text []byte) jsonScan {
 		text = text[1:]
 		switch c {
 		case ' ', '\t', '\r', '\n', ':':
-		case 'n', 'u', 'l': // the letters of null, which is no value
+		case 'n', 'u', 'l': // the letters of null, which does not count as a value
 		case '{':
-			s.enter(true)
+			s.enter(true) // an object
 		case '[':
 			s.noteEmptyList(text)
-			s.enter(false)
+			s.enter(false) // an array
 		case '}', ']':
 			s.leave()
 		case ',':
-			// The next element belongs to the container's key, until an object names another.
+			// The next element of an array belongs to the array's own key. In an object, a new key follows.
 			s.key = s.inner().key
 			s.keyNext = s.inner().object
 		case '"':

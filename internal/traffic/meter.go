@@ -58,16 +58,16 @@ func (m *Meter) Take() Sample {
 	m.reader.Lock()
 	defer m.reader.Unlock()
 
-	// Clear the signal first, so that a request during the rest of this call sets it again.
+	// m.active wakes the caller of Take. Clear it first, so that a request during the rest of this call sets it again.
 	select {
 	case <-m.active:
 	default:
 	}
 
-	own := m.tables[0].Load()
+	ownTable := m.tables[0].Load() // the other tables belong to the views
 	s := Sample{
-		Routes:      own.take(),
-		Full:        len(own.routes) >= MaxRoutes,
+		Routes:      ownTable.take(),
+		Full:        len(ownTable.routes) >= MaxRoutes,
 		Served:      Protocol(m.served.Load()),
 		Dropped:     Protocol(m.dropped.Swap(0)),
 		PortLost:    m.portLost.Load(),
@@ -80,7 +80,8 @@ func (m *Meter) Take() Sample {
 	}
 	s.Reached = m.unjudged.take().Begun > 0 || len(s.Routes) > 0
 
-	if own.withholds() {
+	// After an abort, a route holds back the count of its streams. The caller must come back for that count.
+	if ownTable.withholds() {
 		wait.Signal(m.active)
 	}
 	return s
@@ -139,22 +140,22 @@ func (m *Meter) Merge(into map[string]string) {
 
 	before := m.tables[0].Load()
 	m.edit(func(routes map[string]*route) {
-		for name := range into {
-			delete(routes, name)
+		for from := range into {
+			delete(routes, from)
 		}
-		for _, name := range into {
-			addRoute(routes, name)
+		for _, to := range into {
+			addRoute(routes, to)
 		}
 	})
 
-	// Move the open streams.
+	// Move the open streams, which are counted in cohorts, one for each second in which streams began.
 	after := m.tables[0].Load()
 	for from, to := range into {
-		old := before.routes[from]
-		next := after.routes[to]
-		if old != nil && next != nil {
-			next.cohorts = append(next.cohorts, old.cohorts...)
-			next.cohorts = append(next.cohorts, old.newest.Load())
+		source := before.routes[from]
+		target := after.routes[to]
+		if source != nil && target != nil {
+			target.cohorts = append(target.cohorts, source.cohorts...)
+			target.cohorts = append(target.cohorts, source.newest.Load())
 		}
 	}
 }
@@ -178,22 +179,24 @@ func (m *Meter) Watch(v View, watched Routes) {
 		addRoute(routes, name)
 	}
 
+	// Configure each route. Prefixes means names of an older library version, which also counted only by status.
 	old := m.tables[1+v].Load()
 	sameNaming := old != nil && old.prefixes == watched.Prefixes
-	for name, r := range routes {
-		r.byStatus = watched.Prefixes
-		r.mayExpire = slices.Contains(watched.MayExpire, name)
+	for name, route := range routes {
+		route.byStatus = watched.Prefixes
+		route.mayExpire = slices.Contains(watched.MayExpire, name)
 		if sameNaming && old.routes[name] != nil {
-			routes[name] = old.routes[name] // keep the route, with its open streams
+			// The view already has this route. Keep that one instead, with its open streams and the two settings above.
+			routes[name] = old.routes[name]
 		}
 		routes[name].ignoreDelivery.Store(watched.IgnoreDelivery)
 	}
 
-	other := newRoute()
-	other.byStatus = watched.Prefixes
-	other.ignoreDelivery.Store(watched.IgnoreDelivery)
+	unmatched := newRoute() // counts the requests that match no route
+	unmatched.byStatus = watched.Prefixes
+	unmatched.ignoreDelivery.Store(watched.IgnoreDelivery)
 
-	t := newTable(routes, other)
+	t := newTable(routes, unmatched)
 	t.prefixes = watched.Prefixes
 	m.tables[1+v].Store(t)
 }
@@ -267,7 +270,8 @@ func (m *Meter) Request(name string) (done func(error)) {
 	begun := m.begin("", cleanName(name))
 	m.jobs.Add(1)
 
-	// A flag for "done was called" would be a second allocation. The ticket is reused under its next number.
+	// A flag for "done was called" would cost a second allocation, so a pooled counter, the ticket, takes its place.
+	// The first call of done increments it. Later calls find another number, even if the ticket is in use again.
 	ticket := m.tickets.Get().(*atomic.Uint64)
 	number := ticket.Load()
 	return func(err error) {

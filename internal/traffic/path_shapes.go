@@ -86,6 +86,7 @@ func endpointOf(pattern, path string) string {
 		return ""
 	}
 
+	// Compare the pattern with path, segment by segment.
 	endpoint := strings.TrimSuffix(pattern[start:], "{$}")
 	for rest := endpoint; rest != "" || path != ""; {
 		isFirst := rest == endpoint
@@ -129,9 +130,8 @@ func appendEndpoint(name []byte, endpoint string) []byte {
 }
 
 // appendShape appends a generalized form of path to name, in printable ASCII: IDs become ":id", and an overlong tail
-// becomes "...". Similar requests are thus counted under one route name. known is the tree of the method's existing
-// routes, and may be nil. A segment becomes "*" where that tree has a variable and no exact match. In the path of an
-// RPC, the service and the method stay as they are.
+// becomes "...". Similar requests are thus counted under one route name. known is the tree of the existing routes with
+// the request's HTTP method, and may be nil. rpc means that path is that of an RPC.
 func appendShape(name []byte, known *node, path string, rpc bool) []byte {
 	if path == "" || path == "/" {
 		return append(name, '/')
@@ -143,9 +143,9 @@ func appendShape(name []byte, known *node, path string, rpc bool) []byte {
 		isLast := path == ""
 		switch {
 		case rpc && strings.Count(path, "/") < 2 && isIdentifier(segment):
-			// The last two segments are the service and the method.
+			// The last two segments of an RPC are the service and the method, which stay as they are.
 		case known.child(segment) == nil && known.child(Variable) != nil:
-			segment = Variable
+			segment = Variable // an existing route has a variable here, and none has this exact segment
 		case isID(segment, isLast) && !isLongName(segment):
 			segment = idSegment
 		}
@@ -154,7 +154,7 @@ func appendShape(name []byte, known *node, path string, rpc bool) []byte {
 			return append(name, "/"+restSegment...)
 		}
 		name = append(append(name, '/'), segment...)
-		known = known.child(segment)
+		known = known.child(segment) // nil once no existing route continues this way
 	}
 	return name
 }

@@ -67,8 +67,8 @@ func (p *pending) learn(r result, pattern string, framed bool) {
 		return // the request is already on the route of its pattern
 	}
 
-	own := p.meter.tables[0].Load()
-	unrouted := from == own.other
+	ownTable := p.meter.tables[0].Load()
+	unrouted := from == ownTable.other // no route has matched the request
 	endpoint := ""
 	if pattern != "" {
 		endpoint = endpointOf(pattern, p.path)
@@ -77,14 +77,15 @@ func (p *pending) learn(r result, pattern string, framed bool) {
 	rpc := p.isRPC(framed, unrouted, endpoint != "")
 	if rpc {
 		if _, method := cutLast(endpoint, '/'); !isIdentifier(method) {
-			endpoint = "" // the pattern covers several methods
+			endpoint = "" // the pattern covers several RPC methods, so the path names the route instead
 		}
 	}
 
+	// An unrouted request goes to move even if it has failed. In that case, move only remembers its name.
 	hasBetterName := endpoint != "" || rpc
 	refines := hasBetterName && r.succeeded()
 	if unrouted || refines {
-		p.move(r, own, pattern, endpoint, rpc)
+		p.move(r, ownTable, pattern, endpoint, rpc)
 	}
 }
 
@@ -104,8 +105,8 @@ func (p *pending) isRPC(framed, unrouted, hasEndpoint bool) bool {
 	return p.method == http.MethodPost && routeMayBeShared && IsRPC(p.path)
 }
 
-// move recounts a request under a route of its own, which it names after the router's endpoint or the path, and creates
-// if the table is not full.
+// move counts a successful request under another route of t, the Meter's own table. That route is named after endpoint,
+// the path in the router's pattern, or else after the request's path.
 func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	m := p.meter
 	var buf [maxName]byte
@@ -118,6 +119,7 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 		return
 	}
 
+	// Find the route, or create it.
 	to := t.routes[string(name)]
 	if to == nil && len(t.routes) < MaxRoutes && len(name) > 0 {
 		created := cleanName(string(name))
@@ -132,10 +134,12 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	}
 
 	if endpoint != "" {
-		// Patterns such as /{id:[0-9]+} and /{name} share a route, because the next binary cannot tell them apart.
+		// The next binary finds routes by method and path alone, so patterns such as /{id:[0-9]+} and /{name} have to
+		// share a route. Do not move the request if that lookup leads to another route.
 		if m.tables[0].Load().find(p.method, p.path) != to {
 			return
 		}
+		// Store the pattern, so that learn can skip later requests that have it.
 		if to.pattern.Load() == nil {
 			known := pattern // a copy, so that only this branch allocates
 			to.pattern.Store(&known)

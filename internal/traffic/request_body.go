@@ -41,15 +41,16 @@ func callWithBody(r *http.Request) (*call, *http.Request) {
 	return &both.c, &b.request
 }
 
-// Read reads from the request body, and notes whether the client has aborted it. If the read fills a shortened buffer,
-// it also notes the caller, by which enforceLimit recognizes an http.MaxBytesReader that has exceeded its limit.
+// Read reads from the request body. It notes whether the client has aborted the body, and whether an
+// http.MaxBytesReader may have exceeded its limit.
 func (b *body) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if n > 0 && b.observer != nil {
 		b.observer.Moved(n, 0)
 	}
 
-	// Remember who has filled a shortened buffer, and forget it at any other read.
+	// Near its limit, a MaxBytesReader shortens the buffer to one byte more than it allows. So remember the caller of a
+	// read that fills a shortened buffer, for enforceLimit to identify. Any other read resets the caller to 0.
 	var caller [1]uintptr
 	filledShortened := n > 0 && n == len(p) && n < cap(p)
 	if filledShortened {
@@ -60,6 +61,7 @@ func (b *body) Read(p []byte) (int, error) {
 		b.filledFor.Store(caller[0])
 	}
 
+	// A failure is the client's, unless the server has closed the body or the connection, or its deadline has expired.
 	readFailed := err != nil && err != io.EOF
 	if readFailed && !errors.Is(err, http.ErrBodyReadAfterClose) && !causedByServer(err) {
 		b.brokenOff.Store(true)

@@ -155,7 +155,7 @@ func (c *call) result(age time.Duration) result {
 		return byStatus
 	}
 
-	// An RPC has reached its deadline before any message.
+	// An RPC has reached its deadline before any message. Either a write has noticed that, or the client has given up.
 	if c.expired {
 		return expired
 	}
@@ -175,12 +175,13 @@ func (c *call) result(age time.Duration) result {
 
 	// The traffic of a hijacked connection is not visible, so only a panic counts against it.
 	if c.hijacked {
-		if !c.returned {
+		if !c.returned { // the handler has panicked
 			return failed
 		}
 		return byStatus
 	}
 
+	// The rest depends on whether the response was delivered. c.broken is a write error caused by the server.
 	if c.broken || c.missedWriteDeadline(clientLeft, age) {
 		return failed
 	}

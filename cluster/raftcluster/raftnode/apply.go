@@ -52,10 +52,12 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 			len(command), MaxCommand, fs.ErrInvalid)
 	}
 
-	// Every attempt carries the same ID, by which the state machine recognizes a duplicate.
+	// Every attempt carries the same ID, by which the state machine recognizes a duplicate. The state machine remembers
+	// only recent IDs, so the attempt also carries a log index up to which the command is known not to be applied.
 	var id commandID
 	rand.Read(id[:])
 	appliedBefore := n.fsm.applied.Load()
+
 	maybeApplied := false // by an attempt whose reply was lost
 	for {
 		result, unsure, err := n.applyOnce(ctx, wrapApp(id, appliedBefore, command))
@@ -71,12 +73,13 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 			return result.reply, nil
 		case result.status == outcomeError:
 			return nil, &FSMError{string(result.reply)}
-		case result.status != outcomeStale || len(result.reply) != 8:
+		case result.status != outcomeStale || len(result.reply) != 8: // a stale outcome carries a log index
 			return nil, fmt.Errorf("raftnode: apply: an answer of a kind that this binary does not know (%d)",
 				result.status)
 		}
 
-		// The command was refused as stale: the state machine can no longer rule out that it is a duplicate.
+		// The command was refused as stale: the state machine has forgotten some of the IDs after appliedBefore, so it
+		// cannot rule out a duplicate.
 		if maybeApplied {
 			return nil, fmt.Errorf("raftnode: apply: more than %d other commands came between two attempts: "+
 				"it is not known whether this one was applied", rememberCommands)

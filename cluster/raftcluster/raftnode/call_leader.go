@@ -116,7 +116,10 @@ func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error)
 		if pooled == nil {
 			break
 		}
-		pooled.SetReadDeadline(time.Unix(1, 0)) // ends the watch
+
+		// A goroutine reads from each idle connection, to notice if the peer closes it. Interrupt that read with an
+		// expired deadline, and wait until the goroutine has set pooled.alive.
+		pooled.SetReadDeadline(time.Unix(1, 0))
 		<-pooled.watchDone
 
 		usable := pooled.alive && !hasPendingInput(pooled.raw) && pooled.addr == to.Address
@@ -148,9 +151,10 @@ func (c *caller) takeIdle(id raft.ServerID) *callConn {
 	return newest
 }
 
-// keep returns conn to the pool, and watches for the peer closing it. Otherwise a member's restart would fail the next
-// call, with an unknown outcome.
+// keep returns conn to the pool, and starts a goroutine that drops conn if the peer closes it. Without that goroutine,
+// a member's restart would fail the next call, with an unknown outcome.
 func (c *caller) keep(conn *callConn) {
+	// Reset the state that the goroutine shares with getConn. The read deadline limits how long conn stays idle.
 	conn.watchDone = make(chan struct{})
 	conn.taken = false
 	conn.alive = false

@@ -63,10 +63,10 @@ func (n *Node) shutdown(ctx context.Context) error {
 
 	// Begin raft's shutdown before closing its connections, so that it neither dials again nor waits for an
 	// unresponsive member.
-	var raftStopped func() error
+	var waitForRaft func() error // nil if raft was never started
 	if n.raft != nil {
 		n.flushPending(ctx)
-		raftStopped = n.raft.Shutdown().Error
+		waitForRaft = n.raft.Shutdown().Error
 	}
 	n.port.closeConns()
 	n.caller.close()
@@ -77,9 +77,10 @@ func (n *Node) shutdown(ctx context.Context) error {
 		n.client.CloseIdleConnections()
 	}
 
+	// Wait for raft, and then for the goroutines that serve the connections.
 	raftRunning := false
-	if raftStopped != nil {
-		raftRunning = !await("raft", raftStopped)
+	if waitForRaft != nil {
+		raftRunning = !await("raft", waitForRaft)
 	}
 	if n.transport != nil {
 		n.transport.CloseStreams()

@@ -112,10 +112,13 @@ func (f *fsm) callApp(l *raft.Log) outcome {
 		return outcome{outcomeError, []byte("this program has no state machine")}
 	}
 
-	own := *l
-	own.Data = l.Data[appHeader:]
+	// The application gets the entry without this package's header.
+	entry := *l
+	entry.Data = l.Data[appHeader:]
+
+	// f.replica is told when the application's Apply begins and ends, and counts the entries that it rejects.
 	f.replica.Applying(true)
-	result := f.app.Apply(&own)
+	result := f.app.Apply(&entry)
 	f.replica.Applying(false)
 	f.replica.Applied(l.Index, result)
 

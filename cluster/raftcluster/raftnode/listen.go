@@ -14,8 +14,9 @@ import (
 // A listener from (*restart.Sockets).Listen also works, but stops accepting while clients are drained. Members that
 // connect then have to wait, and the drain waits for them. The listener from this function accepts until Close.
 func Listen(ctx context.Context, file func(name string, open func() (*os.File, error)) (*os.File, error), name, addr string) (net.Listener, error) {
+	// The loop runs a second time only to replace an inherited socket.
 	for replaced := false; ; replaced = true {
-		// file calls its function only if no socket was inherited.
+		// file calls the function that it is given only if no socket was inherited.
 		inherited := true
 		f, err := file(name, func() (*os.File, error) {
 			inherited = false
@@ -31,13 +32,14 @@ func Listen(ctx context.Context, file func(name string, open func() (*os.File, e
 			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
 		}
 
-		// The listener duplicates the descriptor. The next process inherits that of f.
+		// The listener gets a duplicate of the descriptor. f stays open, for the next process to inherit.
 		l, err := net.FileListener(f)
 		if err != nil {
 			f.Close()
 			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
 		}
-		if !inherited || replaced || !differs(l.Addr(), addr) {
+		mustReplace := inherited && !replaced && differs(l.Addr(), addr)
+		if !mustReplace {
 			return l, nil
 		}
 

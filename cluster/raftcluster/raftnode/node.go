@@ -120,9 +120,9 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	close(n.opened)
 
-	if own, ok := n.server(raft.ServerID(n.c.ID)); ok && string(own.Address) != n.c.Advertise {
+	if listed, ok := n.server(raft.ServerID(n.c.ID)); ok && string(listed.Address) != n.c.Advertise {
 		n.log.Warn("other members dial this member at a different address: correct Advertise, or Join it again",
-			"advertise", n.c.Advertise, "configured", own.Address)
+			"advertise", n.c.Advertise, "configured", listed.Address)
 	}
 	if err := n.openBackends(); err != nil {
 		return err

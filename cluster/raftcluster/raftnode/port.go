@@ -134,20 +134,21 @@ func (p *port) accept(config *tls.Config) {
 // handshakes are pending, it aborts the oldest, so that idle clients cannot lock members out.
 func (p *port) startHandshake(c net.Conn, config *tls.Config) {
 	p.mu.Lock()
-	if p.conns == nil {
+	if p.conns == nil { // the port is closed
 		p.mu.Unlock()
 		c.Close()
 		return
 	}
 	p.conns[c] = struct{}{}
 	if len(p.handshaking) >= maxHandshakes {
-		p.handshaking[0].Close() // its handshake fails
+		p.handshaking[0].Close() // makes the oldest handshake fail
 		p.handshaking = p.handshaking[1:]
 	}
 	p.handshaking = append(p.handshaking, c)
 	p.mu.Unlock()
 
-	if !p.tasks.run(func() { p.handshake(c, config) }) {
+	started := p.tasks.run(func() { p.handshake(c, config) })
+	if !started { // the port has been closed meanwhile
 		p.endHandshake(c)
 		p.forget(c)
 		c.Close()

@@ -28,9 +28,9 @@ type identity struct {
 	member func(id raft.ServerID) error
 }
 
-// newIdentity validates that c has a CA and that its certificates identify the member own, and derives the base TLS
-// configuration from it.
-func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) error) (*identity, error) {
+// newIdentity validates that c has a CA and that its certificates identify the member local, and derives the base TLS
+// configuration from c. checkMember is called in handshakes, and returns nil if the peer is a member.
+func newIdentity(local raft.ServerID, c *tls.Config, checkMember func(raft.ServerID) error) (*identity, error) {
 	roots := c.RootCAs
 	if roots == nil {
 		roots = c.ClientCAs
@@ -52,8 +52,8 @@ func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) er
 		if err != nil {
 			return nil, err
 		}
-		if id != own {
-			return nil, fmt.Errorf("Config.TLS: the certificate is that of member %q, not of %q", id, own)
+		if id != local {
+			return nil, fmt.Errorf("Config.TLS: the certificate is that of member %q, not of %q", id, local)
 		}
 	}
 
@@ -65,7 +65,7 @@ func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) er
 	// Connections are long-lived, so session resumption saves little, and it would skip the exchange of certificates.
 	base.SessionTicketsDisabled = true
 	base.ClientSessionCache = nil
-	return &identity{base: base, roots: roots, app: c.Clone(), member: member}, nil
+	return &identity{base: base, roots: roots, app: c.Clone(), member: checkMember}, nil
 }
 
 // server returns the TLS configuration for incoming connections, which admits only members.
