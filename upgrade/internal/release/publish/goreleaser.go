@@ -91,18 +91,21 @@ func ReadDist(dir string, servers ...string) (Dist, error) {
 // addBinaries locates binaries in dir, and adds them to d.Files under their names in the archive. The most portable
 // build of each platform becomes its plain build, and the others become variants in subdirectories.
 func (d *Dist) addBinaries(dir string, binaries []artifact) error {
+	// The most portable builds come first, so the first build that the loop sees for a platform is its plain build.
+	// Universal binaries come last, and only fill in for missing builds.
 	stable.Sort(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
 
-	plainVariant := map[string]string{} // by the folder of a platform
-	packedFile := map[string]string{}   // by name in the archive
+	plainVariant := map[string]string{} // the variant of the plain build, by the folder of its platform
+	packedFile := map[string]string{}   // the file on disk, by its name in the archive
 	for _, binary := range binaries {
 		file, err := locate(dir, binary.Path)
 		if err != nil {
 			return err
 		}
-		isUniversal := binary.Goarch == universal // it only fills in for missing builds
+		isUniversal := binary.Goarch == universal
 
 		for _, arch := range binary.architectures(file) {
+			// Choose the folder: that of the platform for a plain build, and a subdirectory for any other variant.
 			folder := path.Join("bin", binary.Goos, arch)
 			if plain, chosen := plainVariant[folder]; !chosen {
 				plainVariant[folder] = binary.variant()
@@ -110,14 +113,16 @@ func (d *Dist) addBinaries(dir string, binaries []artifact) error {
 				folder += "/" + binary.variant()
 			}
 
+			// Add the file unless its name is taken. It is no conflict if the same file has the name, since
+			// GoReleaser's format "binary" lists a file twice.
 			name := folder + "/" + binary.binary() + binary.Extra.Ext
-			other := packedFile[name]
-			if other == "" {
+			takenBy := packedFile[name]
+			if takenBy == "" {
 				packedFile[name] = file
 				d.Files = append(d.Files, archive.PackFile{Name: name, Path: file})
-			} else if other != file && !isUniversal { // with the format binary, a file is listed twice
+			} else if takenBy != file && !isUniversal {
 				return fmt.Errorf("%s and %s would both be %s: "+
-					"give the builds different names, or name the files as NAME=FILE", other, file, name)
+					"give the builds different names, or name the files as NAME=FILE", takenBy, file, name)
 			}
 		}
 
@@ -128,9 +133,10 @@ func (d *Dist) addBinaries(dir string, binaries []artifact) error {
 	return nil
 }
 
-// releasedBinaries returns the binaries that GoReleaser puts into an archive or uploads as they are. If it has made no
-// archives, as after "goreleaser build", those are all. A server that it ships only in packages or images is kept too.
+// releasedBinaries returns the binaries among all that belong in the release: in general, those that GoReleaser puts
+// into an archive or uploads as they are. servers are the names that the server binary may have.
 func (d *Dist) releasedBinaries(all []artifact, servers []string) (binaries []artifact) {
+	// An archive is an artifact that contains binaries, or is a binary that is uploaded as it is.
 	archives := slices.DeleteFunc(slices.Clone(all), func(a artifact) bool {
 		return len(a.Extra.Binaries) == 0 && a.Extra.Format != "binary"
 	})
@@ -146,6 +152,7 @@ func (d *Dist) releasedBinaries(all []artifact, servers []string) (binaries []ar
 		case a.Goos == "" || a.Goarch == "" || a.Goarch == "wasm":
 			d.leaveOut(a, "not built for a single platform")
 		case len(archives) == 0 || isArchived(a):
+			// Without any archives, as after "goreleaser build", every binary is released.
 			binaries = append(binaries, a)
 		case isServer(a) && !serverIsArchived:
 			// The server is shipped only in packages or images.

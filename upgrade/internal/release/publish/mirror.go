@@ -18,7 +18,7 @@ import (
 )
 
 // Mirror copies the feed of source and its archives, except withdrawn ones, into c.Dir. It signs nothing. fetching is
-// called with the path of each archive that is not there yet. The result is not locked.
+// called with the path of each archive that is not there yet. The folder is unlocked again when Mirror returns.
 //
 // An archive that the source lacks is a warning, unless it belongs to the newest release of the feed or of the stable
 // channel: then the upload is incomplete, or the token is wrong.

@@ -58,14 +58,17 @@ func (f *Folder) prune() string {
 	return ""
 }
 
-// pruneRelease removes what pass allows from the release with index i, or that whole release. It describes what it has
-// removed, or returns "".
+// pruneRelease removes one item of the release with index i, if pass allows that: its notes, its archives, or the whole
+// release. It describes what it has removed, or returns "".
 func (f *Folder) pruneRelease(i int, pass prunePass) string {
 	release := &f.Feed.Releases[i]
 	newer := f.Feed.Releases[:i]
+
+	// A release is current if servers on one of its channels still need it, or it has just been added.
 	stillNeeded := release.Withdrawn == "" && newestInChannel(*release, newer)
 	current := stillNeeded || release.Version == f.added
 
+	// Notes go first. A current release loses nothing else, and its notes only in the last pass.
 	mayDropNotes := !current || pass == pruneCurrentNotes
 	if release.Notes != "" && mayDropNotes {
 		release.Notes = ""
@@ -87,6 +90,7 @@ func (f *Folder) pruneRelease(i int, pass prunePass) string {
 		return ""
 	}
 
+	// A pre-release may go in any pass that gets here, and a stable release only in the pass for its kind.
 	isPrerelease := !release.In(feed.Stable)
 	isPatched := pass == prunePatched && superseded(*release, newer)
 	if isPrerelease || isPatched || pass == pruneOldReleases {

@@ -94,6 +94,7 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 		return r, true, nil
 	}
 
+	// The release was already published, so only its notes and URLs can change.
 	otherChannel := d.Channel != "" && !slices.Contains(published.Channels, d.Channel)
 	otherRollout := r.RolloutHours != 0 && r.RolloutHours != published.RolloutHours
 	if otherChannel || otherRollout {
@@ -179,7 +180,7 @@ func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Ar
 	dir := safe.Replace(d.Manifest.Version)
 	prefix := safe.Replace(d.Manifest.Product) + "-" + dir + "-"
 
-	// add has write create the archive name, and appends its feed entry to all.
+	// add calls write to create the archive with the given name, and appends the archive's feed entry to all.
 	add := func(name string, write func(path string) error) error {
 		file := filepath.Join(work, name)
 		if err := cmp.Or(context.Cause(ctx), write(file)); err != nil {

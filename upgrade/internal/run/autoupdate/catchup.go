@@ -9,9 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// Detours returns the feed's archives for platform that a fleet member may need to get from one version to another. The
-// archive of to comes first, then those of the releases in between that no server may skip, newest first. The caller
-// must still verify each archive. An error explains why the feed cannot be used.
+// Detours returns the feed's archives for platform that a fleet member may need to get from the version from to the
+// version to. The target's archive comes first, then those of the required releases in between, newest first. The
+// caller must still verify each archive. An error explains why the feed cannot be used.
 func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
 	shared, err := f.loadShared(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func (f *Follower) Detours(ctx context.Context, from, to, platform string) (arch
 		}
 	}
 	add(*target, to)
-	member := facts{feed: known, versions: []string{from}}
+	member := facts{feed: known, versions: []string{from}} // isUpgrade then compares a release with from
 	for _, release := range known.Releases {
 		if requiredBefore(release, *target) && member.isUpgrade(release) {
 			add(release, release.Version)

@@ -408,6 +408,8 @@ func (x *facts) whyNoStep() *tracking.Waiting {
 			return why
 		}
 	}
+
+	// In these cases, the reason why there is no latest release also explains why there is no step.
 	if mode == api.AutoNotify || len(x.newer()) == 0 || x.whyFeedUnusable() != nil {
 		return whyNoLatest
 	}

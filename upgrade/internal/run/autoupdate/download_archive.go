@@ -56,6 +56,7 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 		return f.download(ctx, d, func(int64, int64) {})
 	}
 
+	// The database has the archive too. A run uses the feed's host only if its release was downloaded from there.
 	beingInstalled := decide.UnderWay(&run) && run.Archive.Digest == string(d)
 	fromFeed := run.Kind != tracking.KindRollback && shared.Download != nil && shared.Download.Digest == string(d)
 	if beingInstalled && !fromFeed { // an upload or a rollback
@@ -71,8 +72,8 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 		return nil, errNotInFeed
 	}
 
-	// Cancel the download unless it advances by a step in each stepTime. A deadline would count as a failed poll, and
-	// block updates.
+	// Cancel the download unless it advances by a step in each stepTime. This uses cancellation, not a deadline: the
+	// download may poll the feed, and a poll that exceeds a deadline counts as failed, which blocks updates.
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timer := time.AfterFunc(stepTime, cancel)

@@ -206,8 +206,8 @@ func isTemporary(err error) bool {
 // skipsSpace reports whether skip, a list of skipped checks, includes the check of the store's free space.
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
 
-// prepareDownloadDir creates the download directory. It returns a refusal unless there is free space for the rest of a
-// at path, and for a second copy in the archive store.
+// prepareDownloadDir creates the download directory. It returns a refusal unless there is free space for the archive a
+// twice: for the download, of which a part may already be at path, and for the copy in the archive store.
 func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string) error {
 	err := errNoDir
 	if f.c.Dir != "" {

@@ -10,8 +10,7 @@ import (
 func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
 // firstSeen returns the time since which each release has been continuously offered, keyed by seenKey. The minimum age
-// for an automatic update counts from that time. stored is an earlier result. Its times are corrected for steps of the
-// wall clock, but never to before the feed was issued.
+// for an automatic update counts from that time. stored is an earlier result.
 func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 	seen := map[string]time.Time{}
 	for _, release := range x.feed.Releases {
@@ -23,14 +22,17 @@ func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 		key := seenKey(release)
 		at := stored[key]
 		earliest := x.feed.Issued
-		if at.IsZero() { // it is new
+		if at.IsZero() { // the release is new
 			at = x.now
-		} else if at.Before(earliest) { // an earlier feed offered it
+		} else if at.Before(earliest) { // an earlier feed offered the release
 			earliest = at
 		}
+
+		// Correct the time for steps of the wall clock, but never to before earliest or the release's publication.
 		seen[key] = latestOf(x.clock.Correct(at), earliest, release.Published)
 
-		// The clock remembers the result, so that its age runs from now, even if the clock steps before the next round.
+		// This call only makes the clock remember the result, so that its age runs from now, even if the wall clock
+		// steps before the next round.
 		x.clock.Correct(seen[key])
 	}
 	return seen
@@ -43,16 +45,17 @@ func (f *Follower) updateFirstSeen(ctx context.Context, s *survey) {
 		return
 	}
 	if s.view.Fleet {
-		known := s.fleet // a copy, to see whether a write is needed
+		known := s.fleet // update a copy first, to see whether the record needs a write
 		if s.view.Leads() && known.updateSeen(s) {
 			f.editFleetState(ctx, func(m *fleetState) bool { return m.updateSeen(s) })
 		}
 		return
 	}
 
+	// Outside a fleet, the times are in this machine's state file.
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.signed == nil || f.signed.Serial != s.feed.Serial { // the next round has the new feed
+	if f.signed == nil || f.signed.Serial != s.feed.Serial { // the feed has changed since s, so wait for the next round
 		return
 	}
 	seen := s.firstSeen(f.local.Seen)

@@ -37,9 +37,10 @@ func seenKey(r feed.Release) string {
 
 func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 
-// loadLocal reads this machine's state file, which holds the newest feed that it has seen, on the first call. Later
-// calls discard the cached feed if an operator has deleted the file. The caller holds f.mu.
+// loadLocal brings the cached feed in line with this machine's state file, which holds the newest feed seen here. Only
+// the first call reads the file. The caller holds f.mu.
 func (f *Follower) loadLocal() {
+	// If an operator has deleted the file since it was written or read, discard the cached feed too.
 	_, err := os.Stat(statePath(f.c.Dir))
 	deleted := f.stored && errors.Is(err, fs.ErrNotExist)
 	if deleted {
@@ -48,6 +49,7 @@ func (f *Follower) loadLocal() {
 		f.stored = false
 		f.etag = ""
 	}
+
 	if f.loaded || f.c.Dir == "" {
 		return
 	}
@@ -99,8 +101,8 @@ func (f *Follower) saveLocal() error {
 var errNoDir = errors.New("there is no directory for it: set FeedOptions.Dir")
 
 // accept verifies a feed from the source or from another member, and stores it unless it is older than the current one.
-// seen holds the times at which that member first saw each release; updateFirstSeen adds the other releases. The error
-// is an *api.Refusal.
+// For a feed from a member, seen holds the times at which that member first saw each release. updateFirstSeen later
+// adds the times of releases that seen lacks. The error is an *api.Refusal.
 func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 	incoming, err := feed.Open(file, f.c.Product, f.c.Keys)
 	if err != nil {

@@ -66,7 +66,7 @@ func (s *survey) updatesStopped(status api.StatusFeed) (version, text string, st
 		}
 	}
 
-	// This is sent in the notify mode too, in place of release.available.
+	// A required release that blocks the newer ones is reported in the notify mode too, in place of release.available.
 	withAdvice := why.Message + ". Next: " + why.Do
 	if why.Reason == reasons.RequiredFirst && len(s.newer()) > 0 {
 		return s.newer()[0].Version, withAdvice, true
@@ -79,6 +79,8 @@ func (s *survey) updatesStopped(status api.StatusFeed) (version, text string, st
 		excluded := s.newestAutoExcluded()
 		return excluded, withAdvice, excluded != ""
 	}
+
+	// The comparisons of pointers tell where the wait comes from.
 	downloadFailed := s.shared.Download != nil && why == s.shared.Download.Failed
 	if situation.FeedBlocked(status) != nil || why == s.answers[s.view.Self].Feed.Obstacle || downloadFailed {
 		return status.Latest, why.Message, true

@@ -68,7 +68,7 @@ func (f *Follower) poll(ctx context.Context) {
 	f.etag = etag
 	f.nextPoll = now.Add(jitter(f.c.Interval))
 	f.local.CheckedAt = now.UTC()
-	if f.stored {
+	if f.stored { // save the new CheckedAt too, if the state file holds the feed
 		f.stored = f.saveLocal() == nil
 	}
 }
@@ -164,17 +164,18 @@ func (f *Follower) pollWithin(ctx context.Context, limit time.Duration) {
 	f.poll(ctx)
 }
 
-// refresh has the leader poll the feed now, and returns a new snapshot of the cluster and the feed. In a fleet, or if
-// the leader fails, this member polls instead.
+// refresh has the feed polled now, and returns a new snapshot of the cluster and the feed.
 func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	s, err := f.survey(ctx)
 	if err != nil {
 		return nil, err
 	}
 
+	// Prefer a poll by the leader. A fleet cannot pass the feed between members.
 	askLeader := !s.view.Leads() && s.leaderFeed() != nil && !f.c.Peers.Relayed()
 	if askLeader {
-		fetched := f.fetchFromPeer(ctx, s, s.leaderID(), true)
+		const pollFirst = true
+		fetched := f.fetchFromPeer(ctx, s, s.leaderID(), pollFirst)
 		if s, err = f.survey(ctx); err != nil {
 			return nil, err
 		}
@@ -184,11 +185,14 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 		}
 	}
 
+	// The leader was not asked or has failed, so this member polls.
 	f.pollNow(ctx)
 	if s, err = f.survey(ctx); err != nil {
 		return nil, err
 	}
-	if s.problem == nil { // an earlier poll of the leader must not hide a failure of this one
+
+	// The survey prefers the leader's last poll, whose success must not hide a failure of this member's poll.
+	if s.problem == nil {
 		_, s.problem = s.sourceFor(f.c.Self, f.c.Interval)
 	}
 	return s, nil

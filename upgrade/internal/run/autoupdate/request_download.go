@@ -194,11 +194,11 @@ func (f *Follower) checkJob(ctx context.Context, s *survey, download job) error 
 	return f.c.Peers.RequireAnswer(ctx, s.view.Without(download.Forget), spaceNeeded)
 }
 
-// storeJob writes download to the record, after adapting it to an earlier job for the same archive. If the same
-// requester's job is still running, download becomes that job, and nothing is written.
+// storeJob writes download to the record. It may first change *download, if the record has an earlier job for the same
+// archive. s is the snapshot from which the download was chosen.
 func (f *Follower) storeJob(ctx context.Context, s *survey, download *job) error {
 	return f.updateShared(ctx, func(shared *sharedState) (bool, error) {
-		if download.By == autoBy && shared.rev != s.shared.rev {
+		if download.By == autoBy && shared.rev != s.shared.rev { // the policy chose this download from outdated state
 			return false, errChanged
 		}
 
@@ -206,6 +206,7 @@ func (f *Follower) storeJob(ctx context.Context, s *survey, download *job) error
 		alreadyRunning := last.running() && last.Digest == download.Digest
 		switch {
 		case alreadyRunning && last.By == download.By:
+			// The request is a repetition, so use the running job, and write nothing.
 			*download = *last
 			return false, nil
 		case alreadyRunning:

@@ -57,6 +57,7 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 func (x *facts) addRun(e tracking.Ending) {
 	if e.Kind == tracking.KindRollback {
 		x.addAttempt(e.From, rolledBack, e.Ended)
+		// An operator's intervention is a higher cause, which overrides the one just added.
 		if !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
 			x.addAttempt(e.From, byOperator, e.Ended)
 		}

@@ -80,6 +80,7 @@ func decodeShared(data []byte) (s sharedState) {
 
 // decode fills s from data, and validates its policy. After an error, s holds the fields that could be read.
 func (s *sharedState) decode(data []byte) error {
+	// s.fields keeps the raw fields, so that those unknown to this version are preserved.
 	if err := errors.Join(json.Unmarshal(data, &s.fields), json.Unmarshal(data, s)); err != nil {
 		return err
 	}
@@ -96,7 +97,8 @@ func (s *sharedState) decode(data []byte) error {
 		return err
 	}
 
-	// These options are stored beside the policy, each as a copy of the policy to which it belongs.
+	// Older library versions cannot read these two options, so they are stored outside the policy. An option is on if
+	// its field holds an exact copy of the current policy.
 	installs := s.policy.Mode == api.AutoInstall
 	s.policy.RetryRolledBack = installs && bytes.Equal(s.Policy, s.RetryPolicy)
 	s.policy.Rollout.FetchByWave = installs && bytes.Equal(s.Policy, s.FetchPolicy)

@@ -46,9 +46,11 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 		f.setObstacle(ctx, next, nil)
 		return nil
 	}
-	if own := s.answers[f.c.Self].Feed; next.blockedOn(own) {
-		retryDelay := own.Obstacle.Until.Sub(own.Obstacle.Since)
-		if s.clock.Since(own.Obstacle.Since) < retryDelay {
+
+	// If the last attempt for this release was blocked, wait for its retry delay.
+	if ownReport := s.answers[f.c.Self].Feed; next.blockedOn(ownReport) {
+		retryDelay := ownReport.Obstacle.Until.Sub(ownReport.Obstacle.Since)
+		if s.clock.Since(ownReport.Obstacle.Since) < retryDelay {
 			return nil
 		}
 	}
@@ -107,7 +109,8 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 	download := s.shared.Download
 	stagedByDownload := s.staged() && download != nil && download.Run == s.run.ID
 	if stagedByDownload && s.predatesRollback(download) {
-		// The lost rollback returned to the record after the download's last check, so the release was still staged.
+		// The database had lost a rollback of this release. The rollback returned to the record only after the
+		// download's last check, so the download went on to stage the release.
 		return true, f.unstage(ctx, s.run.ID, func(v *decide.View) tracking.Run {
 			return v.RemoveRestored(download.Version + " was rolled back")
 		})
@@ -119,6 +122,7 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 		return f.unstageWithdrawn(ctx, s)
 	}
 
+	// Reassign a download to s.downloader once its current member has not answered for takeoverAfter.
 	downloaderAbsent := download.running() && s.answers[download.Member].Feed == nil
 	canReassign := s.downloader != "" && s.run.Status != tracking.Working
 	switch {
@@ -164,19 +168,21 @@ func (f *Follower) storeAttempts(ctx context.Context, s *survey) (changed bool, 
 			tried[version] = outcome
 		}
 	}
-	kept := maps.Clone(s.attempts)
-	maps.DeleteFunc(kept, func(version string, a attempts) bool {
-		// An installed retry may still fail in its bake time.
-		installedRetry := a.Cause != 0 && slices.Contains(s.versions, version)
+
+	// Keep the attempts of the same releases, and those of an installed retry, which may still fail in its bake time.
+	keptAttempts := maps.Clone(s.attempts)
+	maps.DeleteFunc(keptAttempts, func(version string, a attempts) bool {
+		failedBefore := a.Cause != 0
+		installedRetry := failedBefore && slices.Contains(s.versions, version)
 		return tried[version] == "" && !installedRetry
 	})
 
-	if maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(kept, s.shared.Attempts, attempts.equal) {
+	if maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(keptAttempts, s.shared.Attempts, attempts.equal) {
 		return false, nil
 	}
 	return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) {
 		shared.Tried = tried
-		shared.Attempts = kept
+		shared.Attempts = keptAttempts
 	})
 }
 
@@ -214,13 +220,15 @@ func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, 
 		return report, err
 	}
 
-	// A fleet skips members that are unfit or do not answer. The start limits how many.
+	// A fleet skips members that are unfit or do not answer, so their warnings do not count. Starting the run limits
+	// how many members may be skipped.
 	skipped := decide.Excused(report.Checks)
 	var checks []api.Check
 	for _, check := range report.Checks {
 		if skipped[check.Member] && check.Severity != api.Blocker {
 			continue
 		}
+		// In a fleet, it is no obstacle that some members run their own checks only when the upgrade starts.
 		if check.ID == api.CheckOwn && f.c.Peers.Relayed() {
 			continue
 		}

@@ -97,14 +97,16 @@ func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 
 	defer f.c.Record.Wake()
 	return f.c.Record.Request(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		// Stop an automatic run to which the policy objects.
 		if why := f.objection(&v, shared); why != nil {
 			if stopped := v.Object(*why); stopped != nil {
 				return stopped, nil
 			}
 		}
 
+		// Otherwise the only possible change is to drop an earlier objection that the mode was not install.
 		next := v.Run
-		if shared.policy.Mode == api.AutoInstall { // the policy no longer objects
+		if shared.policy.Mode == api.AutoInstall {
 			next.Objections = v.WithoutObjection(reasons.PolicyTells)
 		}
 		unchanged := len(next.Objections) == len(v.Run.Objections)

@@ -199,7 +199,7 @@ func (s *survey) summarizeMembers() {
 	for _, member := range s.view.Members {
 		id := string(member.ID)
 		report, answered := s.answers[id]
-		if !answered && member.Healthy {
+		if !answered && member.Healthy { // fall back to the member's report in the record
 			observed := s.view.Reports[id]
 			report.Version = observed.Version
 			report.Platform = observed.Platform
@@ -211,7 +211,7 @@ func (s *survey) summarizeMembers() {
 		down := !member.Healthy && !answered
 		reportMissing := s.view.Reports != nil && versionUnknown
 		baking := report.Bake != nil && !report.Bake.Until.IsZero()
-		alreadyBlocked := s.unready != nil && s.unready.Reason != reasons.Baking
+		blockedByFault := s.unready != nil && s.unready.Reason != reasons.Baking // takes precedence over a bake time
 		switch {
 		case s.view.Fleet && versionUnknown:
 			// The member was skipped, or has only just joined.
@@ -223,7 +223,7 @@ func (s *survey) summarizeMembers() {
 				"the leader %s follows no feed", id)
 		case s.withdrawn(report.Version) || situation.AlarmOn(alarms, report.Version):
 			// The bake time of a faulty release must not hold up the fix.
-		case baking && !alreadyBlocked:
+		case baking && !blockedByFault:
 			why := waiting(reasons.Baking, "", "%s is in its bake time", report.Bake.Version)
 			s.unready = until(report.Bake.Until, why)
 		}
@@ -262,7 +262,7 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 	s.attempts = map[string]attempts{}
 	maps.Copy(s.attempts, s.shared.Attempts)
 
-	// A try has to count even if the history cannot be written.
+	// Include the run that has just ended if the history lacks it, because writing the history may have failed.
 	if current, ended := s.run.Ending(); ended && !(tracking.History{Runs: history}).Has(current.ID) {
 		history = append([]tracking.Ending{current}, history...)
 	}
@@ -286,12 +286,12 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 
 // addEnding adds a run of the history to s.tried, s.attempts and s.lastAuto. Runs must be added oldest first.
 func (s *survey) addEnding(run tracking.Ending) {
-	if run.CancelledBy == autoBy { // an objection has ended it before any member was changed
+	if run.CancelledBy == autoBy { // the update policy stopped the run before any member was changed
 		return
 	}
 	run.From = s.feedSpelling(run.From)
 	run.To = s.feedSpelling(run.To)
-	stillRuns := slices.Contains(s.versions, run.To)
+	stillInstalled := slices.Contains(s.versions, run.To) // a member runs the version that the run installed
 
 	if !run.Started.IsZero() {
 		s.addRun(run)
@@ -300,38 +300,43 @@ func (s *survey) addEnding(run tracking.Ending) {
 			s.tried[run.From] = "was rolled back" + decide.By(run.By)
 		case run.Result != tracking.EndFinished:
 			s.tried[run.To] = "did not succeed in run " + run.ID
-		case stillRuns:
+		case stillInstalled:
 			delete(s.tried, run.To)
 		default:
 			s.tried[run.To] = "has run here before"
 		}
 	}
 
-	countsForDailyLimit := run.By == autoBy && stillRuns && !s.withdrawn(run.To)
+	countsForDailyLimit := run.By == autoBy && stillInstalled && !s.withdrawn(run.To)
 	if countsForDailyLimit && !s.clock.Implausible(run.Started) {
 		s.lastAuto = latestOf(s.lastAuto, s.clock.Correct(run.Started))
 	}
 }
 
-// addUnstaged excludes a release that an operator has unstaged, either after its run failed or before its run started.
+// addUnstaged excludes a release that an operator has unstaged from automatic updates.
 func (s *survey) addUnstaged() {
 	run := &s.run
-	if run.Status != tracking.None {
+	if run.Status != tracking.None { // an unstaged run stays in the record with this status
 		return
 	}
+
+	// First case: the release was unstaged after its run had failed.
 	unstagedAfterFailure := run.Reason != "" && run.CancelledBy == "" && run.Kind != tracking.KindRollback
 	if unstagedAfterFailure {
 		s.addAttempt(run.Archive.Version, byOperator, time.Time{})
 	}
 
+	// Second case: the release was downloaded from the feed, and unstaged before its run started.
 	download := s.shared.Download
 	if download == nil || download.Version != run.Archive.Version {
 		return
 	}
-	if !run.Started.IsZero() || run.CancelledBy == decide.ByMemory {
+	removedByFleet := run.CancelledBy == decide.ByMemory // a restored backup had brought back a rolled-back release
+	if !run.Started.IsZero() || removedByFleet {
 		return
 	}
-	// A download fails if it is unstaged while the members fetch the archive.
+
+	// The download has either staged this run, or failed, as it does if it is unstaged while members fetch the archive.
 	interrupted := download.Failed != nil && download.Failed.Reason != reasons.StoreFull
 	if download.Run == run.ID || interrupted {
 		s.tried[download.Version] = "was unstaged by an operator"
@@ -370,6 +375,7 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 		Waiting:  next.why,
 		Download: s.downloadStatus(),
 	}
+	// If nothing here prevents the next step, show what has blocked the leader's last attempt at it.
 	if leader := s.leaderFeed(); next.why == nil && leader != nil && next.blockedOn(leader) {
 		status.Waiting = leader.Obstacle
 	}

@@ -29,8 +29,8 @@ type Delay struct {
 	Interval time.Duration
 }
 
-// Busy returns what delays the run or restart with the given ID. An error says why it goes on although something
-// should delay it.
+// Busy returns what delays the run or restart with the given ID: the application's Busy hook, or a long request. An
+// error is only a warning. It means that the hook has failed, or that BusyTimeout has ended a delay.
 func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
 	app := d.app
 	delay, hookErr := app.hookDelay(ctx)
@@ -45,14 +45,14 @@ func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
 		d.busyEnd = time.Now().Add(app.BusyTimeout)
 	}
 	usedUp := d.busyFor == id && time.Until(d.busyEnd) <= 0
-	app.canWait = !usedUp
+	app.canWait = !usedUp // tells the next drain whether a long request may still delay the departure
 
 	switch {
 	case delay.Reason == "":
 		return Delay{}, hookErr
 	case usedUp && byHook:
 		return Delay{}, fmt.Errorf("%w (%v): %s", ErrStillBusy, app.BusyTimeout, delay.Reason)
-	case usedUp: // nothing is cut: the drain fails unless the request ends
+	case usedUp: // the long request is not cut off: the drain will fail unless the request ends
 		return Delay{}, fmt.Errorf("BusyTimeout (%v) has passed, and %s", app.BusyTimeout, delay.Reason)
 	}
 	delay.Until = d.busyEnd

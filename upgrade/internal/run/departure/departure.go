@@ -198,7 +198,8 @@ func (a *App) DrainForExit(ctx context.Context, limit time.Duration) (cut string
 	return cut
 }
 
-// forceDrain calls the Drain hook, and abandons it if it hangs. undo also undoes a call that succeeds after that.
+// forceDrain calls the Drain hook, and abandons it if it hangs. cut describes the requests that the restart will cut
+// off, if any. undo resumes serving, even if the hook succeeds only after it was abandoned.
 func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(), cut string) {
 	ctx = cutoff.Rollback(ctx)
 	if cutoff.AfterHang(ctx) {
@@ -216,7 +217,7 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 		}
 		return err
 	})
-	if errors.Is(err, cutoff.ErrEarlierCall) { // the earlier call has its own undo
+	if errors.Is(err, cutoff.ErrEarlierCall) { // the hook was not called; the call that still runs has its own undo
 		noMoreResumes()
 	}
 

@@ -137,7 +137,8 @@ func (m *Member) syncArchives(ctx context.Context, opt syncOptions) (existing []
 		}
 	}
 
-	mayRemove := opt.remove && run.Fleet.Halted == "" // a lost run may be repeated
+	// A fleet is halted after its database has lost commits. A lost run may be repeated, and then needs its archive.
+	mayRemove := opt.remove && run.Fleet.Halted == ""
 	for _, digest := range existing {
 		if mayRemove && !slices.Contains(needed, digest) {
 			err = errors.Join(err, shared.Delete(ctx, archive.Digest(digest)))
@@ -168,7 +169,7 @@ func (m *Member) share(ctx context.Context, d archive.Digest) error {
 // Members can then use it to catch up or roll back. by names the operator. a must be verified and in the local store.
 // Supply starts no run. The error is an *api.Refusal.
 func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) error {
-	// Until the new archive is complete, the run keeps naming the one that it replaces.
+	// Store the archive before the run refers to it. Until then, the run keeps naming the archive that is replaced.
 	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {
 		return record.Unavailable(err)
 	}
@@ -187,7 +188,7 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 	}
 	m.NudgeAll()
 
-	// The leader may have removed the archive before the run named it.
+	// The leader may have removed the archive as unneeded before the run named it. If so, store it again.
 	if _, err := m.syncArchives(ctx, syncOptions{share: true}); err != nil {
 		return record.Unavailable(err)
 	}

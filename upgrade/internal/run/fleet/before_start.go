@@ -57,7 +57,7 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 // behind gets a single attempt, which is noted in the journal.
 func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	v, err := m.awaitRecord(ctx)
-	if err != nil || v.Self == "" {
+	if err != nil || v.Self == "" { // a zero view means that the application starts without the record
 		return false, err
 	}
 	m.updateJournal(&v)
@@ -67,15 +67,17 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	v.Local.Withheld = true // the application has not started, so this member serves no clients
 	wants, _ := m.shouldCatchUp(&v)
 	able := wants && stored.Idle() && v.MayCatchUp()
-	attempt := able && !outdated && !stored.Fleet.Waited
+	attemptedAtLastStart := stored.Fleet.Waited
+	singleAttempt := able && !outdated && !attemptedAtLastStart
 
-	// Note the attempt, or clear the note of the last start. Without the note, a failed attempt would repeat forever.
-	if attempt != stored.Fleet.Waited {
-		if err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = attempt }); err != nil {
+	// Note the single attempt, or clear the note of the last start. Without the note, a failed attempt would repeat
+	// forever, so the attempt is not made if the write fails.
+	if singleAttempt != attemptedAtLastStart {
+		if err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = singleAttempt }); err != nil {
 			return outdated, nil
 		}
 	}
-	return outdated || attempt, nil
+	return outdated || singleAttempt, nil
 }
 
 // awaitRecord retries until it can read the run from the fleet's database. A binary that is on trial or in its bake
@@ -131,9 +133,9 @@ func (m *Member) readRecordWithRetries(ctx context.Context) (decide.View, error)
 
 // awaitCatchUp waits while the engine tries to install the fleet's target version. On success, the process is replaced.
 // Otherwise awaitCatchUp returns nil if the application may use the data with the current binary, or the reason why it
-// may not. ctx limits the wait, and running is the engine's context.
-func (m *Member) awaitCatchUp(ctx, running context.Context) error {
-	for wait.For(running, presenceInterval/10) == nil {
+// may not. ctx limits the wait, and engineCtx is done once the engine stops.
+func (m *Member) awaitCatchUp(ctx, engineCtx context.Context) error {
+	for wait.For(engineCtx, presenceInterval/10) == nil {
 		view := m.lastView()
 		stored := m.started.Journal.Now()
 		m.mu.Lock()
@@ -141,9 +143,11 @@ func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 		m.mu.Unlock()
 		trying := view.MayCatchUp() && obstacle == ""
 
-		// From here on, the view is judged as if the application were about to start.
+		// From here on, judge the view as if the application were about to start. Only an intermediate release would
+		// then keep the member out of service.
 		view.Local.Withheld = m.runsIntermediate()
-		if errors.Is(ctx.Err(), context.Canceled) {
+
+		if errors.Is(ctx.Err(), context.Canceled) { // a shutdown, as opposed to the deadline
 			m.started.AskedToEnd()
 			return ctx.Err()
 		}
@@ -151,6 +155,7 @@ func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 			continue
 		}
 
+		// Until the deadline, wait while catching up may still succeed, or while the application cannot start anyway.
 		whyOutdated := view.Outdated()
 		recordRead := view.Self != ""
 		mayUseData := recordRead && whyOutdated == ""
@@ -159,6 +164,7 @@ func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 			continue
 		}
 
+		// The member has not caught up. Start with this binary if it may use the data, and otherwise give up.
 		whyBehind := cmp.Or(obstacle, pendingReason(&view))
 		if mayUseData {
 			m.log.Warn("restarting to start the application with this binary", "not_caught_up", whyBehind)

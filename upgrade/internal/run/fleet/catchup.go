@@ -50,11 +50,13 @@ func (m *Member) observeCatchUp(v *decide.View) {
 	local.CatchingUp = sameTarget && m.catchUp.stop != nil && m.catchUp.failures == 0
 	local.BelowFloor = m.belowFloor(*v)
 
+	// A member that stays out of service until it has caught up publishes that it is not ready.
 	outdatedAndWithheld := local.Withheld && v.Outdated() != ""
 	if m.beforeStart.Load() || outdatedAndWithheld {
 		local.Presence.Unready = true
 	}
 
+	// Publish why the member is behind. If it could install the release, what delays that replaces any earlier reason.
 	local.Presence.Behind = m.catchUp.why
 	if local.CanCatchUp && v.MayCatchUp() {
 		if delay := v.CatchUpDelayReason(); delay != "" {
@@ -65,6 +67,7 @@ func (m *Member) observeCatchUp(v *decide.View) {
 		}
 	}
 
+	// A member that is permitted to restart publishes how long its new binary has to become healthy.
 	if slices.Contains(v.Run.Fleet.CatchingUp, m.id) {
 		local.Presence.Confirm = m.Turn.ConfirmTimeout()
 	}
@@ -77,13 +80,15 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 		m.started.UsedRecord()
 	}
 	m.judgeSuspect(databaseReached)
-
 	m.updateJournal(v)
+
+	// Via marks an intermediate release in the journal, and is obsolete once the member runs the target.
 	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
 	if arrived && m.started.Journal.Now().Fleet.Via != "" {
 		_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // retried with the next write
 	}
-	wants, why := m.shouldCatchUp(v)
+
+	needsFetch, whyBlocked := m.shouldCatchUp(v)
 
 	// Pass the view to the background goroutines.
 	m.mu.Lock()
@@ -95,16 +100,16 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 	m.mu.Unlock()
 	wait.Signal(m.viewChanged)
 
-	if wants && fetchBegun && !newTarget {
+	if needsFetch && fetchBegun && !newTarget { // the right fetch has already begun
 		return
 	}
-	if newTarget || !wants {
+	if newTarget || !needsFetch { // any progress so far is of no use
 		m.stopFetching()
 		m.mu.Lock()
-		m.catchUp = catchUpState{target: targetKey(*v), why: why}
+		m.catchUp = catchUpState{target: targetKey(*v), why: whyBlocked}
 		m.mu.Unlock()
 	}
-	if wants {
+	if needsFetch {
 		m.beginFetch(ctx, *v, 0)
 	}
 }
@@ -136,7 +141,7 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	if why := m.whyNotRetried(&stored, target.Version); why != "" {
 		return false, why
 	}
-	if v.Run.Status == tracking.Working && !v.MayCatchUp() {
+	if v.Run.Status == tracking.Working && !v.MayCatchUp() { // during a run, a serving member gets a turn instead
 		return false, ""
 	}
 	if stored.Fleet.Pinned == v.Run.Fleet.SetBy {
@@ -160,7 +165,7 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 func (m *Member) whyNotRetried(stored *journal.Journal, version string) string {
 	failedIndex := slices.IndexFunc(stored.Failed, func(f journal.FailedBinary) bool { return f.Version == version })
 	markedFailed := failedIndex >= 0
-	setback := stored.Setback
+	setback := stored.Setback // the last automatic rollback on this machine
 
 	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
 	getsRetry := setback.Version == version && setback.Excused && setback.Repeats+1 < limits.MaxTries
@@ -169,10 +174,12 @@ func (m *Member) whyNotRetried(stored *journal.Journal, version string) string {
 			"without an upgrade with --skip-check %s: it %s",
 			version, precheck.FailedBefore, stored.Failed[failedIndex].Why)
 	}
-	if setback.Version == version && setback.Unexplained {
+	if setback.Version == version && setback.Unexplained { // the exits of that release may have been intended
 		return fmt.Sprintf("%s was rolled back here, and is not tried again without an upgrade: it %s",
 			version, setback.Why)
 	}
+
+	// A release that is marked as failed gets here only if it has a retry, which has to wait for RetryGap.
 	if markedFailed && m.started.Clock.Since(setback.At) < limits.RetryGap {
 		retryAt := m.started.Clock.Correct(setback.At).Add(limits.RetryGap)
 		return fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
@@ -200,7 +207,8 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 	}()
 }
 
-// fetchWithRetries is the goroutine of beginFetch. It retries with backoff, and wakes the control loop on success.
+// fetchWithRetries waits for pause, and fetches the release that this member needs to catch up with the target of v. It
+// retries with backoff, and wakes the control loop on success. pause is zero unless an earlier attempt has failed.
 func (m *Member) fetchWithRetries(ctx context.Context, v *decide.View, pause time.Duration) {
 	for {
 		isRetry := pause > 0
@@ -351,16 +359,17 @@ func (m *Member) CatchUp(ctx context.Context, v *decide.View) error {
 	return nil
 }
 
-// installNextStep installs the fetched release in a private run. permit is the run's permission to restart.
+// installNextStep installs the release that this member has fetched to catch up, in a run that is not stored in the
+// fleet's record. permit returns an error if the member may no longer restart.
 func (m *Member) installNextStep(ctx context.Context, v *decide.View, permit func(context.Context) error) error {
 	m.mu.Lock()
 	next := m.catchUp.step
 	m.mu.Unlock()
 
 	run := m.soloRun(v, next.archive)
-	if !next.release.IsZero() {
+	if !next.release.IsZero() { // zero for a rollback to the previous binary
 		run.Archive.Sums = string(next.release.Release().Sums)
-		run.Fleet.Target = run.Archive // a rollback looks for its archive there
+		run.Fleet.Target = run.Archive // a rollback looks for its archive in Fleet.Target
 	}
 
 	// The next process must know if it runs only an intermediate release.

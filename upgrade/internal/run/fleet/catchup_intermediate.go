@@ -30,8 +30,8 @@ func (m *Member) obtain(ctx context.Context, v *decide.View) (catchUpStep, error
 	return catchUpStep{archive: target, release: release}, err
 }
 
-// obtainFromFeed fetches the first archive in the feed that can replace the fleet's, or lead to it. cause is why this
-// member cannot use the fleet's archive.
+// obtainFromFeed fetches a release from the feed, for a member that cannot use the fleet's archive because of cause. It
+// takes the first that works: another archive of the target version, or an intermediate release on the way to it.
 func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error) (catchUpStep, error) {
 	target := v.Run.Fleet.Target
 	feedProblem := "the feed has no other archive or required release for this member, unless it is withdrawn"
@@ -41,7 +41,7 @@ func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error
 	}
 
 	for _, candidate := range candidates {
-		if candidate.Digest == target.Digest {
+		if candidate.Digest == target.Digest { // the fleet's archive, which has already failed
 			continue
 		}
 		run := m.soloRun(v, candidate)
@@ -57,7 +57,9 @@ func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error
 			return catchUpStep{archive: candidate, release: release}, nil
 		}
 		feedProblem = fmt.Sprintf("%s from the feed: %v", candidate.Version, err)
-		if isTarget && untrusted(err) { // the feed has a build for this machine, so the keys are the problem
+		if isTarget && untrusted(err) {
+			// The feed has a build for this machine, so the keys are the problem. The new cause lets the intermediate
+			// releases, which come later in candidates, be tried.
 			cause = err
 		}
 	}

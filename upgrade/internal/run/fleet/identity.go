@@ -29,6 +29,7 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 	current := started.Journal.Now()
 	before := current.Fleet
 
+	// Describe this machine. The random ID is used only if the journal has none that belongs to this machine.
 	here := journal.Fleet{Name: before.Name, Place: binfile.Place(started.Program, configured)}
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
@@ -38,7 +39,8 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 		here.Member = randomID(here.Host)
 	}
 
-	// An ordinary restart writes nothing, and neither does a server that cannot take a turn.
+	// Try the change on a copy of the journal first, so that an ordinary restart writes nothing. A server without a
+	// known path to its binary cannot take a turn, and writes nothing either.
 	current.Adopt(here)
 	changed := !reflect.DeepEqual(current.Fleet, before)
 	if changed && started.Program.Path != "" {
@@ -86,17 +88,18 @@ func (m *Member) updateJournal(v *decide.View) {
 	}
 }
 
-// nextJournalState returns the fleet state in stored, updated from v.
+// nextJournalState returns the fleet state of the journal stored, brought up to date with the running binary and the
+// record in v. It writes nothing.
 func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journal.Fleet {
-	state := v.Run.Fleet
+	inRecord := v.Run.Fleet
 	next := stored.Fleet
 
 	running := archive.Digest(v.Local.Digest)
 	binaryChanged := next.Program != "" && next.Program != running
 	upgraded := stored.New == running && !stored.Back && stored.Phase != journal.PhaseNone
 	if binaryChanged && !upgraded && m.started.PutBackFrom == "" {
-		// An operator or a rollback installed this binary, so do not replace it with the current target.
-		next.Pinned = state.SetBy
+		// An operator or a requested rollback installed this binary, so do not replace it with the current target.
+		next.Pinned = inRecord.SetBy
 	}
 	next.Program = running
 	if !slices.Contains(next.Ran, running) {
@@ -105,7 +108,8 @@ func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journ
 	}
 
 	// Remember how far the record has come, so that a restored database can be detected.
-	seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix(), " ", state.Requested, " ", v.Run.ID)
+	seen := fmt.Sprint(inRecord.SetBy, " ", inRecord.Oldest, " ", inRecord.HaltedAt.Unix(), " ", inRecord.Requested,
+		" ", v.Run.ID)
 	if seen != next.Seen && !v.Rewound {
 		next.Rev = v.Run.Rev
 		next.Seen = seen
@@ -113,12 +117,15 @@ func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journ
 	}
 	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(&v.Run))
 
-	if stored.Idle() { // the NoWayBack of a binary on trial may still be retracted
-		next.Oldest = raiseVersionLimit(next.Oldest, state.Oldest, v.Local.Version)
+	// Raise the oldest version that may run here to the fleet's limit, and to the last NoWayBack on this machine. That
+	// is permanent, so it waits for the end of a trial, during which a NoWayBack may still be retracted.
+	if stored.Idle() {
+		next.Oldest = raiseVersionLimit(next.Oldest, inRecord.Oldest, v.Local.Version)
 		next.Oldest = raiseVersionLimit(next.Oldest, next.Migrated, v.Local.Version)
 	}
+
 	if next.Member == m.id && m.Record.Contested() {
-		// A running clone has the same ID. This makes the next start choose a new one.
+		// A running clone has the same ID. A Place that matches no machine makes the next start choose a new ID.
 		next.Place = contested
 	}
 	return next

@@ -44,6 +44,7 @@ func publishIrreversible(ctx context.Context, backend Backend, started *guard.St
 		v.Now = time.Now().UTC()
 		v.Local.Version = started.Identity.Version
 		if refusal := v.MayMigrate(); refusal != nil {
+			// The migration is refused, so lift the journal's ban on a rollback, unless the fleet's record bans it too.
 			// The application may exit before it runs the engine, and its next start must be able to roll back.
 			if previous := started.Journal.Now().Barred(); previous != "" && v.Unshared(previous) {
 				return nil, errors.Join(refusal, started.Journal.Edit((*journal.Journal).Reopen))
@@ -76,28 +77,30 @@ func (m *Member) AllowRollback() error { return m.started.Journal.Edit((*journal
 
 // mustShareIrreversible reports whether this binary has forbidden rollback by calling NoWayBack, and that still has to
 // be written to the fleet's record. It is written only once, because an operator may retract it, and versions that
-// cannot be ordered would overwrite each other forever. Only the control loop calls this method.
+// cannot be ordered would overwrite each other forever. When the method finds the ban in the record, it therefore
+// remembers that, in memory and in the journal. Only the control loop calls it.
 func (m *Member) mustShareIrreversible(v decide.View) bool {
 	stored := m.started.Journal.Now()
 	running := archive.Digest(v.Local.Digest)
 	recorded := v.ShareIrreversible().Do == decide.ActNothing
 
-	// This process may have called NoWayBack.
-	pending := m.started.CalledNoWayBack() && !m.irreversibleShared
-	if pending && recorded {
+	// First case: this process has called NoWayBack.
+	pendingInProcess := m.started.CalledNoWayBack() && !m.irreversibleShared
+	if pendingInProcess && recorded {
 		m.irreversibleShared = true
 	}
 
-	// An earlier process may have called NoWayBack, and exited before it ran the engine.
+	// Second case: an earlier process called NoWayBack, and exited before it ran the engine. Only the journal shows it.
 	target := stored.Target()
 	forbiddenInJournal := target != nil && target.Shut && target.New == running
 	if !forbiddenInJournal || stored.Fleet.Shared == running {
-		return pending
+		return pendingInProcess
 	}
-	if !recorded && v.Unshared(target.OldVersion) {
+	if !recorded && v.Unshared(target.OldVersion) { // the record still allows the previous version
 		return true
 	}
-	// On error, the next process shares it again.
+
+	// The record needs no write for the journal's ban. If noting that fails, the next process shares the ban again.
 	_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Shared = running })
-	return pending
+	return pendingInProcess
 }

@@ -83,7 +83,7 @@ func keysToNudge(old, next tracking.Run) (keys []string) {
 		return []string{keyNudge}
 	}
 
-	// Nudge the members that get a turn, or that a turn newly names.
+	// Nudge the members that get a turn, or that a turn newly names as the target of a leadership transfer.
 	for _, turn := range next.Turns {
 		oldTurn := old.Turn(turn.Member)
 		if oldTurn == nil {
@@ -204,17 +204,19 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 
 		switch {
 		case finishesStaging && view.StagedInStore() != nil:
+			// The archive is in the store, so staging can end.
 			pause = leaderInterval
 			m.finishStaging(ctx, view.Run)
 		case view.Leads() && awaitsMembers:
 			pause = leaderInterval
 			_, _, _ = m.backend.Record().Wait(ctx, "") // makes the backend check for changes and wake the loop
 		case view.ComesNext():
+			// This member waits for its turn. A new revision of its nudge key means that it must reread the record.
 			pause = nextWaveInterval
-			_, nudge, err := m.backend.Record().Load(ctx, nudgeKey(m.id))
-			changed := lastNudge == nil || *lastNudge != nudge
+			_, revision, err := m.backend.Record().Load(ctx, nudgeKey(m.id))
+			changed := lastNudge == nil || *lastNudge != revision
 			if err == nil && changed {
-				lastNudge = &nudge
+				lastNudge = &revision
 				m.Reread()
 			}
 		default:

@@ -38,13 +38,16 @@ func readinessInterval(v *decide.View) time.Duration {
 func (m *Member) Observe(v *decide.View) {
 	local := &v.Local
 	stored := m.started.Journal.Now()
-	target := stored.Target()
+
+	// Find the version that this member could roll back to. NoWayBack and Shut both forbid the rollback.
+	rollback := stored.Target()
 	switch {
 	case local.OnTrial && !stored.NoWayBack:
 		local.Fallback = stored.OldVersion
-	case target != nil && !target.Shut && stored.Idle():
-		local.Fallback = target.OldVersion
+	case rollback != nil && !rollback.Shut && stored.Idle():
+		local.Fallback = rollback.OldVersion
 	}
+
 	local.IrreversibleUnshared = m.mustShareIrreversible(*v)
 	local.BarredVersion = stored.Barred()
 	local.Outcomes = stored.Fleet.Outcomes
@@ -236,7 +239,7 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 	report := m.Report(ctx)
 	m.reported = sources
 
-	// A report that changes without its sources expires at once.
+	// Some parts of a report can change although the sources above do not. A report with such a part expires at once.
 	changesWithTime := report.Bake != nil || report.Setback.Pending
 	dependsOnOtherFiles := len(report.Old) > 0 || report.Data != nil
 	if changesWithTime || dependsOnOtherFiles {
@@ -288,8 +291,10 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 	ids := m.healthyPeers(members)
 	found := map[string]api.PeerReport{}
 
+	// Read all reports at once only if several are needed, and otherwise one by one below. A follower that needs only
+	// the leader's report must not read them all.
 	var all decide.View
-	if len(ids) > 2 { // a follower that needs only the leader's report must not read them all
+	if len(ids) > 2 {
 		var err error
 		if all, err = m.Record.ReadAll(ctx); err != nil {
 			return found

@@ -143,7 +143,7 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 	// Publish the open work, and watch for a reason to exit.
 	h.standby = holds
 	h.resumed = make(chan struct{})
-	h.update(func() {})
+	h.update(func() {}) // without an edit, this only refreshes the status file
 	h.watching.Go(h.trackWork)
 	h.watching.Go(func() { h.watch(running) })
 	if h.Fleet != nil {
@@ -168,7 +168,8 @@ func (h *handOver) createStatusFile() (err error) {
 		h.entry.Order = older[len(older)-1].Order + 1
 	}
 
-	// Only a rolling restart uses the upgrade directory. The target of a rollback may have an older library version.
+	// The status file of a packaged server goes into the upgrade directory, but only in a rolling restart. Otherwise
+	// it stays next to the binary, because the target of a rollback may have an older library version.
 	if h.Packaged && h.entry.Restart != "" {
 		program = oldfile.In(upgradeDir, program)
 	}
@@ -186,16 +187,19 @@ func (h *handOver) resume() (err error) {
 	close(h.resumed)
 	h.watching.Wait()
 
+	// Remove the status file. If Ended is set, this process restarts, and the next one needs the file to report the
+	// aborted work.
 	if h.file != nil {
-		if !h.entry.Ended { // otherwise this process restarts, and the next one reports the aborted work
-			_ = os.Remove(h.file.Name()) // the next process would remove it too
+		if !h.entry.Ended {
+			_ = os.Remove(h.file.Name()) // on error, the next process removes it
 		}
 		h.file.Close()
 	}
 
+	// Take back the journal and the record.
 	_ = h.Started.Journal.Reload() // the turn repeats this, and reports the error
 	h.Started.ResumeMarks()
-	if h.File != nil {
+	if h.File != nil { // the record's file, which begin has closed
 		err = h.File.Reopen()
 	}
 	h.fenced.Store(false)
@@ -232,8 +236,8 @@ func (h *handOver) end(cut string) {
 	})
 }
 
-// update calls edit under the lock, refreshes the counts of open work, and rewrites this old process's status file,
-// which its successors read, if it has changed.
+// update calls edit under the lock, and refreshes the counts of open work in h.entry. If the entry has changed, update
+// writes it to this old process's status file, which its successors read.
 func (h *handOver) update(edit func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -261,7 +265,7 @@ func (h *handOver) update(edit func()) {
 	}
 
 	if h.file != nil && *entry != before {
-		_ = entry.Write(h.file) // the lock still shows that the process lives
+		_ = entry.Write(h.file) // on error, the lock on the file still shows that the process lives
 	}
 }
 
@@ -272,8 +276,8 @@ func (h *handOver) watch(running archive.Digest) {
 	installedBefore := h.Started.Journal.Now().New
 	wereTooMany := false
 	for wait.For(h.stopCtx, watchInterval) == nil {
-		// A rolling restart leaves the journal, which may predate a manual installation. It then counts only once a
-		// successor has installed another binary.
+		// A rolling restart does not update the journal, which may therefore predate a manual installation. After such
+		// a restart, trust the journal only once a successor has installed another binary.
 		current, err := journal.Load(h.Started.Program)
 		mayBeStale := h.entry.Restart != "" && current.New == installedBefore
 		if err == nil && !mayBeStale {
@@ -316,11 +320,11 @@ func (h *handOver) countNewer() (n int) {
 
 // whyObsolete returns why an old process with the given binary and version must exit, according to its successors'
 // journal j. It returns nil if the process may continue.
-func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
+func whyObsolete(j journal.Journal, running archive.Digest, ownVersion string) error {
 	// Another binary has made an irreversible change to the data.
-	t := j.Target()
+	target := j.Target()
 	migrated := j.Migrated() && j.New != running
-	rollbackForbidden := t != nil && t.Shut && t.New != running
+	rollbackForbidden := target != nil && target.Shut && target.New != running
 	if migrated || rollbackForbidden {
 		return errors.New("its version cannot use the data any more")
 	}
@@ -329,7 +333,10 @@ func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 	if !otherConfirmed {
 		return nil
 	}
-	order, ordered := version.Compare(own, j.NewVersion)
+
+	// Another binary was accepted. That was a rollback if its version is older. If the versions cannot be compared, the
+	// journal decides.
+	order, ordered := version.Compare(ownVersion, j.NewVersion)
 	rolledBack := order > 0
 	if !ordered {
 		rolledBack = j.IsRollback()

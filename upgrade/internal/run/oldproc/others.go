@@ -69,8 +69,8 @@ func (o *Others) StandsBy() bool {
 }
 
 // Report waits for the old processes to exit. For each, it reports any aborted work to the transcript and the
-// application, and removes the status file. It returns when none is left, or ctx is done. It pauses while self has a
-// successor, which reports instead.
+// application, and removes the status file. It returns when none is left, or ctx is done. self is this process. While
+// it has a successor of its own, Report pauses, and the successor reports instead.
 func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
 	recorded := map[int]bool{} // by PID, so that a failed notification does not repeat the transcript's line
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {

@@ -19,15 +19,14 @@ import (
 const bySupervisor = "restart the members through your supervisor, one at a time"
 
 // checkMembers returns a refusal if any member rules out the rolling restart. It queries them all, since any of them
-// may become the leader, or be about to roll back. It also moves members that are not ready to the front of
-// want.Pending, and then those that already run their installed file, so that a repeated attempt with a bad setting or
-// package harms no further member.
+// may become the leader, or be about to roll back. It also reorders want.Pending, the members to restart.
 func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *tracking.Restart) error {
 	others, err := r.c.Peers.RequireReports(ctx, v)
 	if err != nil {
 		return err
 	}
 
+	// Check the other members. Note for all members which are not ready, and which already run their installed file.
 	unready := map[string]bool{
 		v.Self: r.c.Health.Failing(ctx) || mayKeepExiting(v, v.Self, time.Since(r.c.Started.At)),
 	}
@@ -43,24 +42,27 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		}
 	}
 
-	var first, second []string
+	// Those two groups go first, so that a repeated attempt with a bad setting or package harms no further member.
+	var pendingUnready, pendingUpToDate []string
 	for _, id := range want.Pending {
 		if unready[id] {
-			first = append(first, id)
+			pendingUnready = append(pendingUnready, id)
 		} else if want.Installed && upToDate[id] {
-			second = append(second, id)
+			pendingUpToDate = append(pendingUpToDate, id)
 		}
 	}
-	want.Pending = decide.Union(decide.Union(first, second), want.Pending)
+	want.Pending = decide.Union(decide.Union(pendingUnready, pendingUpToDate), want.Pending)
 
-	// The gates of a cluster may not know of readiness.
-	stopsReadyMember := len(first) < len(want.Pending)
+	// Do not stop a ready member while one outside the restart is unready. The gates of a cluster, which permit each
+	// restart, may not know of readiness.
+	stopsReadyMember := len(pendingUnready) < len(want.Pending)
 	if stopsReadyMember && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady) {
 		if err := checkOthersReady(v, want, unready); err != nil {
 			return err
 		}
 	}
 
+	// Check this member. A refusal also names the members that have the same installed file.
 	var file decide.InstalledFile
 	err = r.checkSelf(ctx, includes(want, v.Self), want, &file)
 	var refusal *api.Refusal
@@ -101,7 +103,8 @@ func mayKeepExiting(v *decide.View, member string, uptime time.Duration) bool {
 }
 
 // checkSelf returns a refusal if this member rules out a rolling restart. If restarts is set, the member will be
-// restarted, and must also be able to start again. For want.Installed, it updates file.
+// restarted, and must also be able to start again. If want.Installed is set, checkSelf inspects the installed binary,
+// and replaces the earlier result in *file, which may be zero.
 func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking.Restart, file *decide.InstalledFile) error {
 	own, err := r.c.Report(ctx)
 	if err != nil {

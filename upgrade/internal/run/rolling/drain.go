@@ -19,8 +19,8 @@ import (
 
 // This file has the parts of a drain: a turn in which someone else stops the process.
 
-// Drain handles one request to drain a member. It begins the drain with the given ID, or reserves the member's absence,
-// or says what it waits for. It returns nil only if the member may be stopped, or after a withdrawal.
+// Drain handles one request to drain a member, which the caller repeats until the member may be stopped. It returns nil
+// only then, or after a withdrawal. Otherwise the error says what the drain waits for. id names a new drain.
 func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) error {
 	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), r.c.Life.AwaitRunning()); err != nil {
 		return err
@@ -40,13 +40,15 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
 		begins = !v.Drains(member)
 		if begins {
+			// The first request only begins the drain.
 			return r.beginDrain(ctx, v, want, opt.Follows)
 		}
 
+		// A later request reserves the member's absence, if the member is out of rotation and the cluster can spare it.
 		if witnesses := v.DrainWitnesses(member); len(witnesses) > 0 {
 			r.c.Confirm(ctx, &v, witnesses)
 		}
-		if err := r.c.Life.ShuttingDown(); err != nil { // the gate counts this member as up
+		if err := r.c.Life.ShuttingDown(); err != nil { // ReserveDrain would count this stopping server as up
 			return nil, err
 		}
 		return v.ReserveDrain(member)
@@ -133,8 +135,9 @@ type outOfRotation struct {
 // Drained reports whether this member must fail its health route because of a drain.
 func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
 
-// leaveRotation makes the health route fail. Once load balancers have noticed, it records that this member is drained.
-// The loop asks Busy again in between, since work may begin until then.
+// leaveRotation takes this member out of service for a drain, in two calls. The first makes the health route fail. The
+// second, once load balancers have noticed, records that the member is drained. In between, the loop asks the Busy hook
+// again, since new work may begin until then.
 func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 	if r.Drained() {
 		// This is the second call, after load balancers have noticed.
@@ -147,15 +150,16 @@ func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 		})
 	}
 
-	countAgain := func() {}
-	if r.wasReady { // otherwise a drain would shield a release that is already failing
-		countAgain = r.c.Started.ExcuseNextStart()
+	// In a bake time, failures after the next start must not count against the release, unless it is already failing.
+	undoExcuse := func() {}
+	if r.wasReady {
+		undoExcuse = r.c.Started.ExcuseNextStart()
 	}
 
 	noticedAt, endWarning := lameduck.Warn(ctx)
 	r.drained.Store(&outOfRotation{id: r.id, noticedAt: noticedAt, undo: func() {
 		endWarning()
-		countAgain()
+		undoExcuse()
 	}})
 	r.c.Log.Info("drain.member", "restart", r.id, "member", v.Self)
 	return nil

@@ -158,13 +158,15 @@ func (r *Restarter) checkUnchanged(ctx context.Context, probed string) error {
 		Remedy:  "let the installation finish; then run restart --installed again"}
 }
 
-// checkSkippable checks a member that already runs its file, so that a repeated command spreads no bad package. It sets
-// r.failure if the member is not ready, and returns a wait while its process is younger than MinHealthy.
+// checkSkippable checks the health of this member, which already runs its installed file and would be skipped. That
+// keeps a repeated command from spreading a bad package. It sets r.failure if the member is not ready, and returns a
+// wait while this process is younger than MinHealthy.
 func (r *Restarter) checkSkippable(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	if slices.Contains(current.Overrides, precheck.ServerReady) {
 		return nil
 	}
 
+	// A wait for MinHealthy that this process has not reported comes from an earlier process, which exited during it.
 	reported := current.Turn.Waiting
 	earlierProcessSoaked := reported != nil && reported.Reason == reasons.Soaking && !r.soaking
 	var err error
@@ -199,13 +201,16 @@ func (r *Restarter) recordReadable(ctx context.Context, v *decide.View, from str
 	}
 }
 
-// guardData returns ctx with the check that keeps this process from resuming on data that its successor has changed.
-// A successor may crash before it asks its own Readable hook, so this process asks too, if its hook knows its version.
+// guardData returns ctx with a check that keeps this process from resuming after a hand-over if its successor has made
+// the data unreadable for it. The check looks for a barrier file. Since the successor may crash before it writes one,
+// the check also asks this process's Readable hook.
 func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Context {
 	ownVersion := v.Local.Version
 	running := archive.Digest(v.Local.Digest)
 	marks := r.c.Started.Barrier()
-	marks.From = running // it may write a mark for its successor
+	marks.From = running // the check may write a barrier file on behalf of the successor
+
+	// A hook that objects even before the restart does not know this version, so its later answer would mean nothing.
 	objectionBefore, _ := r.c.Checker.AskReadable(ctx, ownVersion)
 
 	resumable := func(dataOpen bool) error {
@@ -226,8 +231,8 @@ func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Conte
 	return linger.With(ctx, func(h *linger.Hooks) { h.Resumable = resumable })
 }
 
-// describeHolders names the members whose installed file has that digest, as the end of a sentence. failed is the
-// member on which that file has failed. It is included even if it does not answer.
+// describeHolders returns the end of a sentence that names the members whose installed file has digest. failed is the
+// member on which that file has failed, and is named even if it does not answer.
 func (r *Restarter) describeHolders(ctx context.Context, v decide.View, digest, failed string) string {
 	if digest == "" || v.Standalone() {
 		return ""

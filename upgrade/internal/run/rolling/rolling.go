@@ -92,8 +92,7 @@ func New(c Config) *Restarter {
 
 // Observe adds this member's state in a rolling restart to v.Local.Restart, and calls the application's hooks if the
 // member has the turn. unproven reports that this is a new process that has not yet stayed ready long enough, so its
-// predecessor must keep standing by. If such a process runs out of time or loses its turn, Observe shuts it down in
-// favor of that predecessor.
+// predecessor must keep standing by. Observe may shut such a process down.
 func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool) {
 	current := cmp.Or(v.Run.Restart, &tracking.Restart{})
 	currentTurn := cmp.Or(current.Turn, &tracking.Turn{})
@@ -106,6 +105,7 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	local.Standby = r.c.Old.StandsBy()
 	local.BeforeStart = r.c.BeforeStart
 
+	// In this member's turn, this is either the old process, or the new one that the permitted restart has started.
 	hasTurn := currentTurn.Member == v.Self && current.InProgress() && !r.c.BeforeStart
 	isNewProcess := currentTurn.Member == v.Self && decide.Permitted(currentTurn) && currentTurn.OldBoot != v.Boot
 	if isNewProcess {
@@ -128,18 +128,21 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	local.Failure = r.failure
 	local.Confirmed = r.confirmed
 
+	// The rest decides whether this is a new process that is still unproven.
 	if r.confirmed || r.c.BeforeStart {
 		return false
 	}
 	if !local.Standby { // no predecessor could take over
 		return provesItself
 	}
+
+	// The predecessor stands by. It takes over if this process has lost its turn or run out of time.
 	mayGoOn := hasTurn && !v.GivesUpRestart() && time.Since(r.c.Started.At) < currentTurn.Confirm
 	if mayGoOn {
 		return true
 	}
 	if marks := r.c.Started.Barrier(); marks.From != "" && marks.Check(currentTurn.From, marks.From) != nil {
-		return false // the predecessor cannot use the data any more
+		return false // the predecessor cannot use the data any more, so this process has to stay
 	}
 	r.withdraw(inRestart)
 	return true
@@ -261,16 +264,16 @@ func (r *Restarter) fail(ctx context.Context, current *tracking.Restart, err err
 // askBusy returns why the restart must wait for the application or for a long request. It returns nil if nothing delays
 // the restart, the operator has overruled that, or BusyTimeout is used up.
 func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
-	overruled := slices.Contains(current.Overrides, api.CheckBusy)
+	skipsBusy := slices.Contains(current.Overrides, api.CheckBusy)
 	answerIsRecent := r.busy != nil && time.Since(r.busyAt) < r.delay.Interval
-	if answerIsRecent && !overruled {
+	if answerIsRecent && !skipsBusy {
 		return r.busy
 	}
 
 	r.busy = nil
 	r.busyAt = time.Now()
 	r.overruled = ""
-	if overruled {
+	if skipsBusy {
 		r.departure.SkipBusy()
 		return nil
 	}
@@ -283,7 +286,7 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 		r.busy.Until = r.delay.Until.UTC()
 		r.busy.Owner = "BusyTimeout"
 	case errors.Is(err, departure.ErrStillBusy):
-		r.overruled = err.Error()
+		r.overruled = err.Error() // reported later, as work that the restart cuts off
 	case err != nil:
 		r.c.Log.Warn("the restart does not wait any longer", "because", err)
 	}

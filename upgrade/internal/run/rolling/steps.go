@@ -77,7 +77,7 @@ func (r *Restarter) announce(ctx context.Context, v *decide.View, next *tracking
 	case !next.InProgress():
 		r.c.Log.Info("restart.ended", "restart", next.ID, "text", next.Result)
 	case next.Turn != nil && previous.Turn == nil && !v.Fleet:
-		// A turn was granted, and a stalled replica notices no change.
+		// A turn was granted. Nudge its member, whose replica may have stalled and would then notice no change.
 		self, _ := v.MemberOf(v.Self)
 		granted, _ := v.MemberOf(next.Turn.Member)
 		r.c.Peers.Nudge(ctx, []cluster.Member{self, granted})
@@ -93,17 +93,17 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	if r.failure != nil {
 		return nil
 	}
-	if r.file != v.Local.Restart.File { // it was just replaced, so decide again
+	if r.file != v.Local.Restart.File { // the check found that the installed file was replaced, so decide again
 		return nil
 	}
 	r.wasReady = !r.c.Health.Failing(ctx)
-	if v.Run.Restart.Drain {
+	if v.Run.Restart.Drain { // the operator has requested only a drain, and stops the server later
 		return r.leaveRotation(ctx, v)
 	}
 
 	err := r.drain(ctx)
 	if errors.Is(err, socketcontrol.ErrWaitFirst) {
-		return nil // askBusy reports the request
+		return nil // a long request must finish first, which askBusy reports
 	}
 	if err != nil {
 		r.failedDrains++
@@ -189,6 +189,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	r.c.Log.Info("restart.member", "restart", current.ID, "member", v.Self, "method", r.c.App.Restart.Name)
 	r.noteCut(ctx, r.overruled)
 	if current.Installed {
+		// Tell the new process which binary it replaces, through the environment. Take unsets the variable again.
 		barrier.Barrier{Dir: r.c.Started.Barrier().Dir, From: archive.Digest(v.Local.Digest)}.Pass()
 		defer barrier.Take()
 	}
@@ -197,11 +198,12 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	defer giveUp()
 	began := time.Now()
 	if r.c.App.Restart.ConfirmTimeout > 0 {
-		// This process stands by, and stops a successor that does not withdraw.
+		// This process stands by during the hand-over. If the successor has neither taken over nor exited in time,
+		// giveUp stops it.
 		patience := current.Turn.Confirm + current.Rules.RestartLease/2
 		timer := time.AfterFunc(patience, func() {
 			select {
-			case <-r.c.Retired:
+			case <-r.c.Retired: // the successor has taken over
 			default:
 				giveUp()
 			}
@@ -209,9 +211,10 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 		defer timer.Stop()
 	}
 
-	countAgain := func() {}
-	if r.wasReady { // otherwise a restart would shield a release that is already failing
-		countAgain = r.c.Started.ExcuseNextStart()
+	// In a bake time, failures after this restart must not count against the release, unless it is already failing.
+	undoExcuse := func() {}
+	if r.wasReady {
+		undoExcuse = r.c.Started.ExcuseNextStart()
 	}
 	err := r.c.Turn.Relaunch(ctx, standby, func() { r.stop(ctx) })
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
@@ -219,7 +222,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	}
 
 	// This process keeps serving.
-	countAgain()
+	undoExcuse()
 	r.Undrain()
 	r.c.Log.Error("the restart failed", "error", err)
 	r.failure = r.describeFailure(ctx, v, err, time.Since(began))
@@ -243,7 +246,7 @@ func (r *Restarter) describeFailure(ctx context.Context, v *decide.View, err err
 		latestTurn := cmp.Or(run.Restart.Turn, ownTurn)
 		if latestTurn.Waiting != nil {
 			lastReport = "; last report: " + latestTurn.Waiting.Message
-			if run.Restart.Wish == tracking.Cancel { // the new process has withdrawn
+			if run.Restart.Wish == tracking.Cancel { // the new process exited because of the cancellation, not a fault
 				cause = ""
 			}
 		}

@@ -80,8 +80,8 @@ func (s *Stager) awaitNoSpaceReport(ctx context.Context, run string) *api.Refusa
 
 		refusal := s.findNoSpaceReport(ctx, keys, run)
 		if first && refusal != nil {
-			// That report is from before this request. Space may have been freed since, and
-			// the member polls its disk soon.
+			// That report predates this request, and space may have been freed since. Give the member time to poll its
+			// disk, and then read all reports again.
 			wait.For(ctx, spaceInterval+time.Second)
 			refusal = s.findNoSpaceReport(ctx, nil, run)
 		}

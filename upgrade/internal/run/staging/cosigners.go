@@ -39,19 +39,19 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 func (t Trust) recordSignatures(head archive.Head) error {
 	binary := t.listedBinary(head)
 	stored := t.Journal.Now()
-	claimed := head.Signers()
-	known := stored.SignedBy(binary)
-	verified := t.signersOf(binary, &head)
+	claimed := head.Signers()              // the keys that head names, whether or not this binary trusts them
+	recorded := stored.SignedBy(binary)    // the keys in the journal; none unless the binary was installed here
+	verified := t.signersOf(binary, &head) // the keys in claimed whose signatures this binary can verify
 
-	isInstalled := len(known) > 0 && containsAll(claimed, known)
-	if !isInstalled || containsAll(known, claimed) {
+	isInstalled := len(recorded) > 0 && containsAll(claimed, recorded)
+	if !isInstalled || containsAll(recorded, claimed) { // head is not of an installed binary, or names no new key
 		return nil
 	}
-	if containsAll(known, verified) && stored.SignedHead(binary) != nil { // this binary can add nothing
+	if containsAll(recorded, verified) && stored.SignedHead(binary) != nil { // no new key verifies, and a head is saved
 		return nil
 	}
 
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, verified))))
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(recorded, verified))))
 	var pending *archive.Head
 	if !containsAll(all, claimed) {
 		pending = &head

@@ -58,7 +58,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.recordCosigners(ctx) // it needs archives that may be deleted below
+	s.recordCosigners(ctx) // first, because it reads archives that may be deleted below
 	key := s.sweepKey(run)
 	s.c.Prune(ctx, run)
 
@@ -88,16 +88,18 @@ func (s *Stager) sweep(ctx context.Context) error {
 func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Digest]bool, error) {
 	keep := map[archive.Digest]bool{}
 	if r.Archive.Digest == "" {
-		s.setVerified(archive.Verified{})
+		s.setVerified(archive.Verified{}) // forget the cached release, since the caller deletes all files
 		return keep, nil
 	}
 	digest := archive.Digest(r.Archive.Digest)
 	keep[digest] = true
 
-	// Only a verified release lists its unpacked files.
+	// Only a verified release lists its unpacked files, so use the cached one if it belongs to r.
 	release := s.Verified()
 	if !isReleaseOf(&r, release) {
-		s.setVerified(archive.Verified{}) // its blobs are about to be deleted, and it may be staged again
+		// Forget the cached release. The caller is about to delete its files, so if that release is staged again, it
+		// has to be unpacked again.
+		s.setVerified(archive.Verified{})
 
 		var err error
 		release, _, err = s.writerFor(&r).verify(ctx, digest)
@@ -105,9 +107,9 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 		switch {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
-		case err != nil && ended: // nothing will be installed from it any more
+		case err != nil && ended: // the run installs nothing any more, so only the archive is kept
 			return keep, nil
-		case err != nil:
+		case err != nil: // the unpacked files are unknown, and may still be needed
 			return nil, nil
 		}
 	}

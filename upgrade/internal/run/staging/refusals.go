@@ -20,10 +20,10 @@ const FreeDescriptors = "disconnect some clients, or raise the server's limit of
 
 // refuseUpload converts an error from reading or storing an archive into a user-facing error with a remedy.
 func refuseUpload(err error) *api.Refusal {
-	var no *api.Refusal
+	var refusal *api.Refusal
 	switch {
-	case errors.As(err, &no):
-		return no
+	case errors.As(err, &refusal):
+		return refusal
 	case errors.Is(err, errTooLong):
 		return &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Err: err,
 			Message: "the archive exceeds the size limit of this server", Remedy: raiseMaxArchive}

@@ -55,7 +55,7 @@ func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.L
 	}
 
 	s.mu.Lock()
-	s.sweptFor = "" // the record may have changed, and no longer reference the unpacked files
+	s.sweptFor = "" // sweep again: the record may have changed, and no longer reference the unpacked files
 	s.verified = release
 	state := s.progressOf(run.ID)
 	state.lacks = nil
@@ -66,18 +66,19 @@ func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.L
 	return nil, nil
 }
 
-// handleUnverified is the part of Hold for an archive of run whose verification has failed with cause. need is the
-// space that unpacking it takes, if known. The results are those of Hold.
+// handleUnverified reacts to an archive of run whose verification has failed with cause: it fetches the archive, waits
+// for free space, or rejects it. need is the space that unpacking takes, if known. rejected is set if this member can
+// never hold the release. An error may be temporary.
 func (s *Stager) handleUnverified(ctx context.Context, v *decide.View, run *tracking.Run, need archive.Unpacking,
 	cause error) (rejected *tracking.Lack, err error) {
 	digest := archive.Digest(run.Archive.Digest)
 	missing := errors.Is(cause, fs.ErrNotExist)
 	invalid := errors.As(cause, new(*archive.Error)) || errors.Is(cause, archive.ErrDigest)
 	fetchable := !v.Standalone() || v.Fleet
-	corrupt := invalid && fetchable && s.isCorrupt(ctx, digest) // then the disk is at fault, not the archive
+	corrupt := invalid && fetchable && s.isCorrupt(ctx, digest) // this member's copy is damaged, not the release
 
 	s.mu.Lock()
-	s.sweptFor = "" // the record may have changed, and no longer reference the unpacked files
+	s.sweptFor = "" // sweep again: the record may have changed, and no longer reference the unpacked files
 	state := s.progressOf(run.ID)
 	if missing {
 		state.lost = true

@@ -26,10 +26,10 @@ func (t *Turn) AnalysisLimit(rules *tracking.Rules) time.Duration {
 }
 
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
-// current traffic as the baseline. It is zero for catching up, and if the analysis is skipped.
+// current traffic as the baseline. The entry is zero if a fleet member catches up, or the analysis is skipped.
 func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 	run := &v.Run
-	catchesUp := t.c.permitted != nil
+	catchesUp := t.c.permitted != nil // only Solo sets this
 	if catchesUp || slices.Contains(run.Overrides, api.CheckCanary) {
 		return journal.Analysis{}
 	}
@@ -47,6 +47,8 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 		return t.Canary.Baseline(next)
 	}
 
+	// Wait limits the wait for traffic, and Limit the trial of a canary. A short MinHealthy, as in tests and demos,
+	// leaves Limit at zero, except in an automatic run.
 	next.Wait = t.AnalysisLimit(&run.Rules)
 	shortTrial := limits.ShortensTrials(t.c.Trial.c.Limits.MinHealthy)
 	if next.Automatic || !shortTrial {
@@ -61,7 +63,8 @@ func (t *Turn) nextRollback(v *decide.View, analysis journal.Analysis) journal.R
 	saved := t.journal()
 	running := archive.Digest(v.Local.Digest)
 
-	// Decide now whether the member may return to the running binary if the restored one fails.
+	// Decide now whether the member may return to the running binary if the restored one fails. Each fact that is true
+	// forbids the return. Only an operator's rollback that undoes no earlier rollback may be reversed at all.
 	failedBefore := slices.ContainsFunc(saved.Failed, func(f journal.FailedBinary) bool { return f.Program == running })
 	alarmedHere := saved.Bake.Alarm != "" || saved.Bake.Crashing
 	damaged := v.Local.Standing.Damaged != ""
@@ -99,12 +102,12 @@ func (t *Turn) updateBaseline(v *decide.View) {
 }
 
 // extendForAnalysis extends the trial of a healthy binary while canary analysis or the replica check still waits for
-// evidence. It returns the latest end of that wait, or zero if there is none, and its cause. own is this member's turn,
-// or nil for a trial without one. soaked means that the binary has been healthy for MinHealthy.
+// evidence. until is the latest end of that wait, or zero if there is none, and awaits names its cause. own is this
+// member's turn, or nil for a trial without one. soaked means that the binary has been healthy for MinHealthy.
 func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn,
 	soaked bool) (until time.Time, awaits string) {
 	if t.journal().IsRollback() {
-		// The comparison runs during MinHealthy, and so rarely takes any time of its own.
+		// A rollback waits only for the replica check, which runs during MinHealthy, and so rarely adds any time.
 		comparedUntil, warning := t.Integrity.VerifyRollback(ctx)
 		t.addWarning(ctx, v, warning)
 		return comparedUntil, ""

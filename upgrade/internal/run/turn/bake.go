@@ -33,8 +33,7 @@ func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 	return t.completeBake(ctx, bake)
 }
 
-// updateWatch notes in the journal that the run of an observed binary has ended. If an earlier run has upgraded this
-// member, and the present one installs the same binary on others, it observes the binary as part of that run.
+// updateWatch keeps the journal's observation of the accepted binary in step with the run in v.
 func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	saved := t.journal()
 	if !saved.Idle() || !t.Started.IsServer() || t.Started.Ending() {
@@ -45,8 +44,11 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	observedInRun := t.Started.Observed() && !saved.Bake.Observation().Late
 	switch {
 	case observedInRun && saved.Bake.IsWatch() && !decide.Continues(v.Run, saved.Bake.Run):
-		edit = func(j *journal.Journal) { j.Bake.Left = -1 } // negative once the run has ended
+		// The run in which the binary is observed has ended, which a negative Left records.
+		edit = func(j *journal.Journal) { j.Bake.Left = -1 }
 	case !observedInRun && t.upgradedBeforeRun(&v, saved.Target()):
+		// An earlier run upgraded this member, and the present run installs the same binary on others. Observe the
+		// binary again, as part of the present run.
 		bake := t.resumedBake(ctx, &v, saved.Bake)
 		edit = func(j *journal.Journal) { j.Bake = bake }
 	default:
@@ -85,7 +87,7 @@ func (t *Trial) resumedBake(ctx context.Context, v *decide.View, last journal.Ba
 	bake.Over = false
 	bake.WasReady = false // completeBake takes it from the journal
 
-	// Earlier crashes must not count toward a rollback in this run.
+	// Earlier crashes must not count toward a rollback in this run, unless they have raised an alarm that still holds.
 	if !bake.Crashing {
 		bake.Crashes = 0
 		bake.Panics = 0
@@ -94,8 +96,8 @@ func (t *Trial) resumedBake(ctx context.Context, v *decide.View, last journal.Ba
 	return t.completeBake(ctx, bake)
 }
 
-// detachedBake returns the journal entry for observing a binary that is accepted after its run. A fleet member that
-// catches up gets the rest of the fleet's bake time. The entry is zero if none is left, and the binary is not analyzed.
+// detachedBake returns the journal entry for observing a binary that is accepted after its run has ended. The entry is
+// zero if the binary needs neither a bake time nor canary analysis.
 func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
 	saved := t.journal()
 	analysis := saved.Judged()
@@ -105,6 +107,7 @@ func (t *Trial) detachedBake(ctx context.Context, v *decide.View) journal.Bake {
 		WasReady: !v.TargetWaivesReadiness(),
 	}
 
+	// A fleet member that catches up gets the rest of the fleet's bake time.
 	bake.Run, bake.Time, bake.Left = v.SharedBake()
 	if bake.Left > 0 {
 		return t.completeBake(ctx, bake)
@@ -138,12 +141,14 @@ func (t *Trial) completeBake(ctx context.Context, bake journal.Bake) journal.Bak
 	bake.Running = true
 	bake.Process = t.Started.ProcessID
 
+	// Without a bake time (a watch), an unreliable answer does not replace the stored one.
 	why, known := t.c.Checker.WhyNoRollback(ctx)
 	if known || !bake.IsWatch() {
 		bake.NoRollback = why
 	}
 
-	// Discard a panic from the trial. The mark of a requested exit must stay.
+	// Clear the file that shows how the last process exited, so that a panic from the trial does not count in the
+	// observation. If this process is stopping on request, the file says so, and must stay as it is.
 	isStopping := crashlog.PeekExit(t.Started.Program) == crashlog.ExitRequested
 	if t.Started.Booted && t.Started.OnTrial() && !isStopping {
 		crashlog.TakeExit(t.Started.Program)

@@ -61,8 +61,8 @@ func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	return true
 }
 
-// pollBusy rechecks delay periodically, and keeps t.busy up to date, whose value is current at first. It clears t.busy
-// when the cause of the delay has ended, or its time is up.
+// pollBusy rechecks delay periodically, and keeps t.busy up to date. current is the value that the caller has stored in
+// t.busy. pollBusy clears t.busy when the cause of the delay has ended, or the delay's time is up.
 func (t *Turn) pollBusy(ctx context.Context, current *tracking.Busy, delay departure.Delay) {
 	updatedAt := time.Now()
 	for {

@@ -86,14 +86,16 @@ func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check
 		return m.Run(ctx)
 	}
 
-	var takenForLegacy atomic.Bool // a check that times out continues in the background
+	// The check of the data asks whether the next binary has an older library version. Until that binary is probed, the
+	// answer comes from a search of its file for a marker, which compression can hide. Remember the answer given.
+	var takenForLegacy atomic.Bool // atomic because a check that times out continues in the background
 	m.NextIsLegacy = func() bool {
 		takenForLegacy.Store(isLegacy())
 		return takenForLegacy.Load()
 	}
 	checks := m.Run(ctx)
 
-	// The check of the data comes before the probe, which may show that compression had only hidden the marker.
+	// The probe is one of the later checks. If it has shown that the answer was wrong, repeat the checks.
 	if takenForLegacy.Load() && !isLegacy() {
 		return m.Run(ctx)
 	}
@@ -177,7 +179,7 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 		return result, checks
 	}
 
-	// The record spells a version as its binary does, since that is what members report.
+	// Members report a version as their binary spells it, so use that spelling if the manifest has another or none.
 	declared := rel.Release().Manifest.Version
 	respelled := declared != answer.Version && version.Same(declared, answer.Version)
 	if declared == "" || respelled {

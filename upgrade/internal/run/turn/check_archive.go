@@ -16,9 +16,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// checkRollbackFromArchive checks a fleet member for the rollback run when it lacks the target binary, and must install
-// it from the archive target. Until the archive is fetched, only some checks are possible, and the result is zero if
-// they pass.
+// checkRollbackFromArchive checks a fleet member that lacks the binary for the rollback run, and must install it from
+// an archive. target is the record's description of that archive. Until the archive is fetched, only some checks are
+// possible, and the result is zero if they pass.
 func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, run *tracking.Run,
 	target tracking.Archive, skip []string) (tracking.Checked, *api.Refusal) {
 	release := c.Release()

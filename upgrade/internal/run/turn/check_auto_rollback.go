@@ -24,19 +24,20 @@ func (c *Checker) Vouches() bool {
 // known is false if the Readable hook gave no usable answer.
 func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	saved := c.journal()
-	var to string // the previous version
+	var previous string // the version of the previous binary
 	if target := saved.Target(); target != nil {
-		to = target.OldVersion
+		previous = target.OldVersion
 	}
 
+	// Collect the possible obstacles. reversal.Decide picks the one that applies on this occasion.
 	revokedKeys := c.Trust.Revoked()
-	barrier := c.Started.Barrier().Check(to, "")
+	barrier := c.Started.Barrier().Check(previous, "")
 	facts := saved.TargetFacts()
 	facts[reversal.Disabled] = c.c.Machine.StartLimit < 0
 	facts[reversal.Barrier] = barrier != nil
 	facts[reversal.Revoked] = len(revokedKeys) > 0
 	facts[reversal.CopyAtRisk] = c.Data.Copies() && c.Data.previousHasOlderLibrary()
-	facts[reversal.Withdrawn] = c.withdrawn(to)
+	facts[reversal.Withdrawn] = c.withdrawn(previous)
 
 	occasion := reversal.AfterAcceptance
 	if c.restored() {
@@ -47,7 +48,7 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	var unreadable string
 	if occasion == reversal.AfterAcceptance && reversal.Decide(facts, occasion).Allows() {
 		var answered bool
-		unreadable, answered = c.AskReadable(ctx, to)
+		unreadable, answered = c.AskReadable(ctx, previous)
 		facts[reversal.Unreadable] = answered && unreadable != ""
 		facts[reversal.Unanswered] = !answered
 	}
@@ -59,16 +60,16 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	case reversal.NoTarget:
 		why = "no previous binary is kept"
 	case reversal.Migrated:
-		why = to + " cannot read the data any more"
+		why = previous + " cannot read the data any more"
 	case reversal.Barrier:
-		why = to + " cannot read the data: " + barrier.Error()
+		why = previous + " cannot read the data: " + barrier.Error()
 	case reversal.Revoked:
-		why = to + " was signed by " + strings.Join(revokedKeys, " and ") + ", which is not trusted any more"
+		why = previous + " was signed by " + strings.Join(revokedKeys, " and ") + ", which is not trusted any more"
 	case reversal.Withdrawn:
-		why = to + " was withdrawn"
+		why = previous + " was withdrawn"
 	case reversal.CopyAtRisk:
-		why = to + " has an earlier version of the library, and might overwrite the data with the copy"
-	default:
+		why = previous + " has an earlier version of the library, and might overwrite the data with the copy"
+	default: // the hook's objection, or "" if there is none
 		why = unreadable
 	}
 	return why, answer.Verdict != reversal.Unknown
@@ -103,10 +104,10 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 }
 
 // AskReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
-// "". known is false if the hook timed out, or the process is out of file descriptors.
+// "". known is false if there is no reliable answer now, for example because the hook timed out.
 func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
-	// This binary was installed because the previous one crashed on an entry of the log. That the previous binary is
-	// at fault is known only once this one has applied the entry.
+	// After an escape, the hook is not asked. The running binary was then installed because the previous one crashed on
+	// an entry of the log. That proves a fault of the previous binary only once the running one has applied the entry.
 	if c.journal().Escaped {
 		if !c.Health.CaughtUp(ctx, 0) {
 			return "", false

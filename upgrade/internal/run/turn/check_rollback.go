@@ -58,15 +58,16 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 	return report
 }
 
-// checkRollback makes the kept binary with the target version of run the one that a rollback restores, and checks that
-// this machine can roll back to it. A refusal is also copied into the result. The result is zero if a fleet member has
-// to fetch the archive first.
+// checkRollback checks that this machine can roll back to the target version of run. If a binary of that version is
+// kept, it becomes the previous binary, which is the one that a rollback restores. A refusal is also copied into the
+// result. The result is zero if a fleet member has to fetch the archive first.
 func (c *Checker) checkRollback(ctx context.Context, v *decide.View, run tracking.Run,
 	skip []string) (tracking.Checked, *api.Refusal) {
 	releaseTarget := c.Binaries.HoldTarget()
 	defer releaseTarget()
 
-	// A check of the last good release must not change the binary that an automatic rollback restores.
+	// A check of the last good release must not change the binary that an automatic rollback restores, so the deferred
+	// call selects the previous one again.
 	to := run.Archive.Version
 	previous := c.Binaries.PreviousVersion()
 	if to == decide.LastGood(&v.Run) && to != previous {
@@ -95,7 +96,7 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, run trackin
 }
 
 // checkRollbackToPrevious checks that the previous binary is the target of the rollback run, and that this machine can
-// roll back to it. A member that already runs the target version passes. The caller holds the target.
+// roll back to it. A member that already runs the target version passes. The caller has called Binaries.HoldTarget.
 func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, run *tracking.Run,
 	skip []string) (tracking.Checked, *api.Refusal) {
 	result := tracking.Checked{Run: run.ID, Target: v.Local.Digest, Waves: true}
@@ -134,9 +135,9 @@ func (c *Checker) selectTarget(ctx context.Context, v *decide.View, version stri
 	}
 }
 
-// rollbackTarget returns the previous binary that the rollback run would restore on a member with the journal saved.
-// running and version identify the member's current binary. If target is nil, why explains why the member cannot roll
-// back, or is "" if it already runs the target version.
+// rollbackTarget looks up in the journal saved which previous binary the rollback run would restore. running and
+// version identify the member's current binary. If target is nil, why explains why the member cannot roll back, or is
+// "" if it already runs the target version.
 func rollbackTarget(saved journal.Journal, run *tracking.Run, running archive.Digest,
 	version string) (target *journal.RollbackTarget, why string) {
 	to := run.Archive.Version
@@ -145,7 +146,8 @@ func rollbackTarget(saved journal.Journal, run *tracking.Run, running archive.Di
 	keepsTarget := hasPrevious && previous.OldVersion == to
 
 	if version == to {
-		// Two builds may have one version. The member then rolls back if the run to undo has installed its binary.
+		// Two builds may have the same version. The member still rolls back if the run that is being undone installed
+		// its running binary.
 		if keepsTarget && previous.Run == run.RollbackOf {
 			return previous, ""
 		}
@@ -261,8 +263,8 @@ func (c *Checker) refuseUnreadable(v *decide.View, to string, cause error) *api.
 	return refusal
 }
 
-// checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. waves reports
-// whether the binary supports upgrades in waves.
+// checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. restore is whether
+// the rollback restores the copy of the data. waves reports whether the binary supports upgrades in waves.
 func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string,
 	restore bool) (waves bool, refusal *api.Refusal) {
 	machine := c.machine(skip)
@@ -270,7 +272,7 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	if c.Data != nil {
 		machine.NextIsLegacy = c.Data.previousHasOlderLibrary // the binary to start next is the previous one
 	}
-	if restore { // an earlier failure of the target may have been caused by the data
+	if restore { // ignore earlier failures of the target, since the data may have caused them
 		machine.Failed = nil
 	}
 

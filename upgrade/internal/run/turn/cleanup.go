@@ -47,7 +47,7 @@ func (t *Turn) NoteEnded(r *tracking.Run) {
 	}
 
 	var ended []string
-	replaced := saved.Run != "" && r.ID != "" && saved.Run != r.ID // while this member was down
+	replaced := saved.Run != "" && r.ID != "" && saved.Run != r.ID // r replaced that run while this member was down
 	if replaced && !saved.HasEnded(saved.Run) {
 		ended = append(ended, saved.Run)
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// ObserveEscape arms journal.Escape before this member follows an upgraded leader with its binary prepared, and disarms
-// it if the turn ends or the run is cancelled. While it is armed, a member whose old binary crashes on an entry of that
-// leader's log can install the prepared binary at its next start.
+// ObserveEscape arms or disarms journal.Escape, and copies its state to v.Local. The escape is for a member whose old
+// binary crashes on a log entry from an upgraded leader: while it is armed, the member can install the prepared binary
+// at its next start.
 func (t *Turn) ObserveEscape(ctx context.Context, v *decide.View) {
 	saved := t.journal()
 	own := v.Run.Turn(t.Self)
@@ -23,14 +23,14 @@ func (t *Turn) ObserveEscape(ctx context.Context, v *decide.View) {
 
 	switch {
 	case saved.Escape.Armed:
-		if !inTurn {
+		if !inTurn { // the turn has ended, or the run is cancelled
 			t.noteInJournal(func(j *journal.Journal) { j.Escape = journal.Escape{} })
 		}
-	case prepared && possible && v.FollowsRelease():
+	case prepared && possible && v.FollowsRelease(): // the old binary follows an upgraded leader, or is about to
 		armed := journal.Escape{Armed: true, Analysis: t.nextAnalysis(v)}
 		t.noteInJournal(func(j *journal.Journal) { j.Escape = armed })
 	}
-	t.Started.WatchApply(t.journal().Escape.Armed)
+	t.Started.WatchApply(t.journal().Escape.Armed) // crashes in Apply are counted only while the escape is armed
 
 	// Only a member that has caught up is past the entry on which it crashed.
 	caughtUp := t.Health.CaughtUp(ctx, 0)

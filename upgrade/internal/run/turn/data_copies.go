@@ -69,8 +69,8 @@ func (d *Data) previousHasOlderLibrary() bool {
 	return !supported
 }
 
-// prepareCopies makes way for a fresh backup of the application's data, and records where the data are, before the
-// binary next is installed. For a rollback, it returns notes for the run's event log on what will happen to
+// prepareCopies makes way for a fresh backup of the application's data, and records where the data are. next is the
+// binary that is about to be installed. For a rollback, it returns notes for the run's event log on what will happen to
 // the data.
 func (d *Data) prepareCopies(v *decide.View, next features.Binary) (notes []string, err error) {
 	if d == nil {
@@ -220,7 +220,7 @@ func (d *Data) Describe(p *api.PlanReport, answers map[string]api.PeerReport) []
 	}
 	for _, step := range p.Steps {
 		report, answered := answers[step.Member]
-		if answered && report.Data == nil {
+		if answered && report.Data == nil { // a library that keeps copies of the data would report on them
 			lines = append(lines, report.Version+" on "+step.Member+" "+unchecked)
 		}
 	}

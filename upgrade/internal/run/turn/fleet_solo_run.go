@@ -32,6 +32,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		t.restarting.Store(solo.Restarting())
 	}()
 
+	// Write the run, and then take its steps. Each pass begins with the error of the write or step before it.
 	err := solo.Record.Swap(ctx, decide.View{}, s.Run)
 	for ctx.Err() == nil {
 		// A conflict only means that the record must be read again.

@@ -24,8 +24,9 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 		return
 	}
 
-	// Wait while the run may still report the rollback. Even a finished rollback fails if a member returns to the
-	// binary that it had left, unless the run tolerates that.
+	// Wait while the run in which the rollback happened may still report it. That is so while the run is working, and
+	// also for a finished rollback run that is about to fail: the restored binary has failed here, this member has
+	// returned to the binary that it had left, and the run does not tolerate that.
 	inRun := run.ID == local.Run
 	tolerated := slices.ContainsFunc(run.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
 	returned := saved.Bake.Restored && saved.Bake.Failed != ""
@@ -49,7 +50,8 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 
 // endingOf returns the entry of the history for a local rollback.
 func (t *Turn) endingOf(local journal.LocalRollback, inFleet bool) tracking.Ending {
-	// Members of a fleet that leave the same release share one entry, or they would displace all runs.
+	// The entry's ID is a hash of identity. Fleet members that roll back from the same release get the same ID and so
+	// share one entry, or their entries would displace all runs from the history.
 	identity := []string{local.Run, local.From, local.To}
 	if !inFleet {
 		identity = append(identity, t.Self, local.At.Format(time.RFC3339Nano))

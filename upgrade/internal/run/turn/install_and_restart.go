@@ -116,7 +116,7 @@ type restartProgress struct {
 // to install. The caller has started the watchdog, if one is needed.
 func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared durable.Info) error {
 	var progress restartProgress
-	rest, err := t.beginInstall(ctx)
+	rest, err := t.beginInstall(ctx) // rest is the final rename, or nil if nothing could be done in advance
 	if err != nil {
 		return t.failInstall(ctx, &v, progress, err)
 	}
@@ -156,7 +156,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 	progress.installed = true
 
 	// With a custom Replacer, the next process cannot tell from the files whether the binary was installed.
-	if prepared.Inode == 0 {
+	if prepared.Inode == 0 { // no prepared file was found next to the binary
 		if err := t.editJournal((*journal.Journal).NoteInstalled); err != nil {
 			t.Log.Warn("cannot record in the journal that the new binary is installed", "error", err)
 		}
@@ -189,8 +189,8 @@ func (t *Turn) drainAndRecheck(ctx context.Context, v *decide.View) (ok bool, er
 	return true, nil
 }
 
-// startInstalled starts the binary that was just installed, and recovers if that fails. rest is the result of
-// beginInstall.
+// startInstalled starts the binary that was just installed, and recovers if that fails. rest is nil unless the
+// installation was split in two, in which case its final rename is not yet durable.
 func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress restartProgress,
 	rest *swap.HalfCommit) error {
 	handOver := t.c.App.Restart.Overlaps
@@ -208,7 +208,8 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 		return nil
 	}
 
-	// A hand-over that has changed nothing fails like any other restart.
+	// A failed hand-over needs its own recovery, unless it has changed nothing: no new process was started, and this
+	// process has reacquired whatever it had released.
 	nothingChanged := errors.Is(err, linger.ErrNotStarted) && !errors.Is(err, restart.ErrNotReacquired)
 	if handOver && !nothingChanged {
 		return t.recoverFromHandOver(ctx, err)
@@ -217,7 +218,7 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 		return nil // shutting down; the next start continues
 	}
 
-	if rest != nil { // Restore requires a completed installation
+	if rest != nil { // complete the split installation, because abortRestart can undo only a completed one
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))
 	}
 	return t.abortRestart(ctx, v, progress, err)
@@ -301,7 +302,8 @@ func (t *Turn) renewStopWait(ctx context.Context, runID string, waiting *trackin
 // edit that records the failure, and cause joined with any further error.
 func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
 	cause error) (func(*journal.Journal), error) {
-	// Install may fail after its rename, so look at the file. A manually installed file is left in place.
+	// Install may fail after its rename, so look at the file. ErrChanged means that someone has installed a file
+	// manually, which is left in place.
 	mustRestore := installed
 	if !installed && !errors.Is(cause, swap.ErrChanged) {
 		mustRestore = t.Binaries.Installed(ctx, archive.Digest(v.Run.Turn(t.Self).Digest))
@@ -310,7 +312,7 @@ func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
 		return markAborted(cause), cause
 	}
 
-	// Without this, a crash would make the restored binary look manually installed.
+	// Record the cause first. Otherwise a crash would make the restored binary look manually installed.
 	_ = t.editJournal(func(j *journal.Journal) { j.Trouble = cause.Error() })
 
 	targetKept, err := t.Binaries.Restore(ctx, t.journal().Back)

@@ -63,8 +63,7 @@ func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Starte
 const lineTimeout = 2 * time.Second
 
 // addLine appends a line to the transcript (event log) of v.Run, and reports whether it succeeded. A failure is only
-// logged. If the run has ended, a decide.LineCut is added to its entry in the history, even after later runs. If the
-// run is not in the record at all, as with a Solo, such a line is sent to the Notify hook.
+// logged. If the run has ended, a decide.LineCut is added to its entry in the history, even after later runs.
 func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
 	limited, cancel := wait.Within(ctx, lineTimeout)
 	defer cancel()
@@ -77,6 +76,7 @@ func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) b
 		return false
 	}
 
+	// The run is not in the record at all, as with a Solo. A line about aborted work then goes to the Notify hook.
 	if !found && kind == decide.LineCut {
 		go p.Notices.Deliver(ctx, api.Notice{
 			ID:      events.NoticeID(p.Self, v.Run.ID, text),

@@ -38,6 +38,7 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 		usesPrevious: v.Run.Kind == tracking.KindRollback && !t.c.Checker.usesArchive(*v),
 	}
 
+	// Check that the release may be installed, unless the journal shows that it was valid when this run began.
 	saved := t.journal()
 	admitted := saved.Run == v.Run.ID && saved.Admitted
 	if !prep.usesPrevious && !admitted {
@@ -98,7 +99,8 @@ func (t *Turn) claimInJournal(v *decide.View, prep *preparation, rules *journal.
 		j.Run = v.Run.ID
 		j.Origin = v.Run.Origin
 		j.Attempt = prep.own.Attempt
-		j.Trouble = journal.ManualInstall // makes an older library version fail the turn if it is installed manually
+		// If a binary with an older library version is installed manually during the turn, this makes it fail the turn.
+		j.Trouble = journal.ManualInstall
 
 		// Describe the running binary.
 		j.Old = archive.Digest(v.Local.Digest)
@@ -127,8 +129,8 @@ func (t *Turn) claimInJournal(v *decide.View, prep *preparation, rules *journal.
 	})
 }
 
-// finishPrepare records in this member's turn how the preparation has ended. notes and err are the results of
-// prepareOnDisk.
+// finishPrepare records in this member's turn how the preparation has ended: prepared, failed, or to be retried. err is
+// the error from writing the files, and notes are lines for the run's event log.
 func (t *Turn) finishPrepare(ctx context.Context, v *decide.View, prep *preparation, notes []string, err error) error {
 	changedMeanwhile := errors.Is(err, swap.ErrChanged) // the installed binary was replaced during the preparation
 
@@ -147,7 +149,7 @@ func (t *Turn) finishPrepare(ctx context.Context, v *decide.View, prep *preparat
 		return err
 	case manualInstall:
 		return t.Apply(ctx, v, t.failForManualInstall(v, prep.own))
-	case changedMeanwhile && readErr == nil: // the file is a copy of the running binary, or the new one
+	case changedMeanwhile && readErr == nil: // replaced by a copy of the running or the new binary, which is harmless
 		const text = "its binary was replaced manually while the new one was being prepared"
 		return t.Apply(ctx, v, v.RetryTurn(prep.own, text))
 	case errors.Is(err, syscall.ENOSPC):
@@ -218,7 +220,7 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive
 		return nil, fmt.Errorf("prepared %s, but this run installs %s", prepared.Program, want)
 	}
 
-	// Older library versions need the arguments, not their hash.
+	// The rules contain only a hash of the server's arguments. Older library versions need the arguments themselves.
 	next := t.Started.Binary(prepared.Path, prepared.Program)
 	knowsHash, _ := next.Supports(features.ArgsSum)
 	if rules != nil && !knowsHash {

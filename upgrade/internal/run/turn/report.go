@@ -154,9 +154,10 @@ func (t *Turn) recordCheckedBinary(v *decide.View, last tracking.Report) {
 		return // the checks have not run yet
 	}
 
-	passed := result != nil && result.Text == ""
+	passed := result != nil && result.Text == "" // Text describes a failed check
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.ForRun(v.Run.ID, archive.Digest(checkedBinary))
+		// Passed checks show that the release was valid here, unless the member already runs it.
 		j.Admitted = passed && result.Target != v.Local.Digest
 	})
 	if err != nil { // the turn can proceed without the entry

@@ -17,8 +17,8 @@ func (t *Turn) Startable(ctx context.Context, skip []string) error {
 }
 
 // Relaunch starts the binary at the server's path, for a rolling restart. It calls stop when the drained application
-// has to stop, and the restart method with the context standby. It returns nil once ctx is done. After any error except
-// a *FatalError, this process can keep serving.
+// has to stop. standby is the context for the restart method. Unless the restart fails, Relaunch returns nil once ctx
+// is done. After any error except a *FatalError, this process can keep serving.
 func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	stopped := t.c.App.StopsFirst()
 	if stopped {
@@ -32,9 +32,9 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	if t.c.App.Restart.Overlaps {
 		endWait = t.announceWait()
 	}
-	t.Life.Idle()
-	t.Started.ExpectExit()
-	t.watchRestart(ctx)
+	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
+	t.Started.ExpectExit() // the exit of this process is no crash
+	t.watchRestart(ctx)    // may start a watchdog, which Watchdog.Over dismisses below
 	err := t.exec(standby) // in a hand-over, canceling standby gives up waiting for the new process
 	endWait()
 
