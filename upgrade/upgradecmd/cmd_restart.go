@@ -121,7 +121,8 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 	return s.followRestart(ctx, c, &from)
 }
 
-// followRestart does the work of watchRestart, and keeps *now up to date. On success that may describe a later restart.
+// followRestart prints the progress of the rolling restart in *now until it ends, and keeps *now up to date. It returns
+// nil only if that restart has succeeded. *now may then describe a later restart that has replaced it.
 func (s *session) followRestart(ctx context.Context, c client, now *api.Status) error {
 	kind := situation.RestartKind(now.RollingRestart)
 	s.reporter.Doing("watching the " + kind)
@@ -135,16 +136,16 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 		}
 	}
 
-	from := *now
+	initial := *now
 	lostAt := time.Now()
-	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &from}) {
+	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &initial}) {
 		if refusal := asRefusal(err); refusal != nil && refusal.Reason == httpapi.ReasonRunReplaced {
 			return s.replacedRestart(ctx, c, now, refusal)
 		}
 		if err != nil {
 			return err
 		}
-		if restart := event.Status.RollingRestart; restart != nil && restart.ID == from.RollingRestart.ID {
+		if restart := event.Status.RollingRestart; restart != nil && restart.ID == initial.RollingRestart.ID {
 			*now = *event.Status
 		}
 
@@ -175,7 +176,8 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 			refusal := explainRestartOutage(now, turn.Member, event.Err)
 			say("waiting", refusal.Message+"; "+refusal.Remedy)
 
-			// If a local server has exited, the liveness check decides when to give up.
+			// Give up once the member's time to become healthy is over. If a local server has exited, leave that
+			// decision to the liveness check, which is more exact.
 			overdue := time.Since(lostAt) >= cmp.Or(turn.Confirm, 2*time.Minute)
 			if overdue && !s.liveness.sawExit() {
 				return &advised{Refusal: refusal, next: s.tree.hint(s.cmd, "status")}

@@ -80,6 +80,8 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 
 	to := s.runOptions.To
 	preview := previewRollback(&before)
+
+	// A request that changes nothing is sent without a confirmation.
 	if !s.nothingToAsk(&before) {
 		if err := rollbackConflict(&before); err != nil {
 			return s.advise(err, &before)
@@ -107,8 +109,9 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	})
 }
 
-// describeRollback returns a description of the rollback that has just started. previous is the run in the status
-// before, but with the rollback's ID. previousID is its original ID, or nil.
+// describeRollback returns a description of the rollback that has just started. before is the status from before the
+// request. previous is a copy of the run in before, whose ID is already replaced by the rollback's. previousID is the
+// original ID of that run, or nil if there was no run.
 func describeRollback(previous *api.StatusRun, previousID *string, before *api.Status,
 	preview rollbackPreview) api.StatusRun {
 	rollback := api.StatusRun{ID: previous.ID, Kind: tracking.KindRollback, From: previous.To, To: previous.From}
@@ -117,14 +120,14 @@ func describeRollback(previous *api.StatusRun, previousID *string, before *api.S
 		rollback.To = preview.to
 	}
 
-	// Name the run that is rolled back only if it is known.
+	// Report that the rollback undoes the previous run only if that is certain.
 	switch {
 	case situation.Idle(*before):
-		// A removed run may never have started.
+		// The previous run was removed, and may never have started.
 	case previous.RetryOf != nil:
-		// Retries refer to the first run.
+		// The previous run is a retry, and a rollback refers to the first attempt instead.
 	case before.Rollback != nil && !situation.Undoes(before):
-		// The last run has not started, or no member runs its version.
+		// The previous run has not started, or no member runs its version.
 	default:
 		rollback.RollbackOf = previousID
 	}
@@ -173,9 +176,10 @@ func committedText(run *api.StatusRun) string {
 // confirmRollback describes what a rollback would do to the members and their data, and asks the operator to confirm
 // it. It refuses without asking if the status already shows that the rollback cannot succeed.
 func (s *session) confirmRollback(ctx context.Context, c client, before *api.Status) error {
-	// With --yes, leave these refusals to a server that supports them, since it runs all its checks first.
-	serverRefuses := s.yes && before.Rollback != nil
-	if !serverRefuses {
+	// With --yes, no question needs to be avoided, so leave the refusal to the server, which runs all its checks first.
+	// Older library versions, which report no before.Rollback, cannot be relied on for that.
+	leaveToServer := s.yes && before.Rollback != nil
+	if !leaveToServer {
 		if err := s.foreseenRefusal(before); err != nil {
 			return err
 		}

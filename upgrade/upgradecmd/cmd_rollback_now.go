@@ -42,7 +42,8 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		return s.reportNothingToRollBack(before)
 	}
 
-	// Add the pending rollback to a copy of the run, preferably as the server reports it.
+	// The output and the watch need the pending rollback in before, so add it to a copy of the run there. Prefer the
+	// server's own description of it.
 	rollback := &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
 	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(&now) != nil {
 		rollback = now.Run.GoesBack

@@ -76,11 +76,12 @@ func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, cl
 		before    api.Status
 		serverErr error
 	)
-	// Get the server's size limit before the file is read. An unreachable server does not stop the reading.
+	// openArchive calls admit before it reads the file, to apply the server's size limit. admit therefore also connects,
+	// and sets the variables above. It only records serverErr, so an unreachable server does not stop the reading.
 	admit := func(size int64) error {
 		if c == nil {
 			c, before, serverErr = s.begin(ctx, nil, "")
-		} else { // again after a download, without another login
+		} else { // the second call, after a download, reuses the client to avoid another login
 			before, serverErr = c.Status(ctx)
 		}
 		return checkSize(size, &before)
@@ -172,7 +173,8 @@ func (s *session) reportStaged(ctx context.Context, c client, file *archiveFile,
 		s.warnUnused("every member has fetched the archive; plan shows why", "fetch-by-wave")
 	}
 
-	// A fleet does not wait for every member, so ask which of them have the archive.
+	// A fleet does not wait for every member, so ask which of them have the archive. Only those stay in before.Members,
+	// which stagedText lists.
 	var lacking []api.StatusMember
 	if before.Fleet != nil && !staged.FetchByWave && !staged.Already {
 		now, err := c.Status(ctx)

@@ -163,7 +163,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		}
 	}
 
-	// Nothing is staged, or another operation is in progress. Let the server decide whether to start.
+	// No archive is ready to start, so let the server decide. A failed run also gets here, and repeats its request.
 	if err := s.requestStart(ctx, c, &before); err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 
 	case uploaded && status == tracking.Staging:
 		// Members are still fetching the archive, which would fail the check. Sending it again waits for them.
+		// Without a file, checkFirst then checks the staged archive.
 		if _, err := s.send(ctx, c, file, before); err != nil {
 			return err
 		}

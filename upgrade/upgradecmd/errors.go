@@ -191,6 +191,7 @@ func refusalLines(v term.View, code int, refusal *api.Refusal, state string) []s
 		}
 	}
 
+	// NothingToCommit needs no action, so its remedy is not shown.
 	hasRemedy := refusal.Remedy != "" && refusal.Reason != reasons.NothingToCommit
 	if hasRemedy && !remedyRepeatsFix(refusal.Checks, refusal.Remedy) {
 		remedy := screen.ServerText(v, remedyText(refusal))

@@ -31,8 +31,8 @@ func (t *tree) addWatchFlags(cmd *cobra.Command) {
 	addAll(cmd)
 }
 
-// startFollowUp starts the retry or rollback next, and with --watch waits for it to end. before is the status before
-// the request.
+// startFollowUp starts the retry or rollback that next describes, and with --watch waits for it to end. before is the
+// status from before the request.
 func (s *session) startFollowUp(ctx context.Context, c client, before api.Status, next followUp) error {
 	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
@@ -63,7 +63,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	next.describe(&run, previousID)
 
 	if !flagBool(s.cmd, "watch") {
-		// Only the record has the new run's author and plan.
+		// These fields were copied from the previous run. Only the server knows those of the new one.
 		run.StartedBy = ""
 		run.Plan = ""
 		s.reportRun(&run, next.moves, &before)
@@ -71,7 +71,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		return nil
 	}
 
-	// The record holds the new run by now. Nothing of it has been shown yet.
+	// Watch the new run from its first event, and report its start as soon as the watch is connected.
 	before.Run = &run
 	before.Status = string(tracking.Working)
 	w := &watch{s: s, c: c, last: before}

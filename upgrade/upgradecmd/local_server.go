@@ -97,10 +97,10 @@ func (c *livenessCheck) find(status *api.Status) localServer {
 	return nil
 }
 
-// awaitDown returns true once server has had neither a process nor a restart ahead for limits.ServerDownAfter. It
-// returns false if the command ends first.
+// awaitDown polls server, and returns true once it is down for good: for limits.ServerDownAfter, it has had no process,
+// and no supervisor or script (restarter) that may start one. It returns false if the command ends first.
 //
-// It counts polls rather than elapsed time, because a suspended command has seen nothing.
+// The durations add up polls rather than elapsed time, because a suspended command has observed nothing.
 func (c *livenessCheck) awaitDown(server localServer) bool {
 	var withoutProcess, withoutRestarter time.Duration
 	explained := false
@@ -130,6 +130,7 @@ func (c *livenessCheck) awaitDown(server localServer) bool {
 			return true
 		}
 
+		// If only the restarter keeps the command waiting, say so once.
 		if restarter != "" && withoutProcess > limits.ServerDownAfter && !explained {
 			c.explainWait(restarter, server.Output(c.ctx))
 			explained = true

@@ -22,16 +22,17 @@ var variableName = lazy.Regexp(`^[A-Z_][A-Z0-9_]*$`)
 // checkMisplacedSecrets returns a usage error if a secret was given as an argument, a flag or a setting. It runs before
 // anything reads these, so that no other message, file or request can repeat the secret.
 func (t *tree) checkMisplacedSecrets(cmd *cobra.Command, args []string) error {
-	// The shell splits an unquoted variable. Its first word may be the value of a flag, and the others are arguments.
-	rest := strings.Join(args, " ")
-	if secret.IsKey(rest) || slices.ContainsFunc(args, secret.IsKey) {
+	// The shell splits an unquoted variable that holds a key into words. The first may become the value of a flag, and
+	// the others arguments. So also check the arguments joined, both alone and after each flag's value.
+	joinedArgs := strings.Join(args, " ")
+	if secret.IsKey(joinedArgs) || slices.ContainsFunc(args, secret.IsKey) {
 		return misplacedKey("an argument")
 	}
 
 	var err error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		for _, value := range givenValues(f) {
-			err = cmp.Or(err, t.checkFlagValue(f.Name, value, rest))
+			err = cmp.Or(err, t.checkFlagValue(f.Name, value, joinedArgs))
 		}
 	})
 	if err != nil {

@@ -114,7 +114,8 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 	}
 
 	o.mode = t.setting(cmd, "progress", "PROGRESS")
-	stderr := t.Stream(cmd.ErrOrStderr(), true)
+	const noColour = true // nothing is written to this stream
+	stderr := t.Stream(cmd.ErrOrStderr(), noColour)
 	switch o.mode {
 	case modeAuto:
 		o.mode = modePlain

@@ -123,14 +123,15 @@ func (s *session) askSecret(ctx context.Context, question string) (string, error
 		return "", fmt.Errorf("ask: %w", err)
 	}
 
-	// An interrupted read stays blocked until the process exits, so restore the echo here.
+	// ReadPassword turns the echo off until it returns. After an interruption it stays blocked until the process exits,
+	// so this function restores the echo itself.
 	before, err := xterm.GetState(fd)
 	if err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
 	var readReturned atomic.Bool
 	defer func() {
-		// A read that is abandoned at once may still be about to turn the echo off.
+		// After an early interruption, ReadPassword may not have turned the echo off yet, and would undo the Restore.
 		awaitEchoOff(fd, before, &readReturned)
 		_ = xterm.Restore(fd, before)
 		_, _ = io.WriteString(s.err, "\n")

@@ -64,7 +64,9 @@ func (s *session) localPutBack(ctx context.Context) string {
 			continue
 		}
 
-		plan, err := putback.Look(ctx, path, "", false)
+		// Planning a rollback, which changes nothing, shows whether there is a previous binary.
+		const restoreData = false
+		plan, err := putback.Look(ctx, path, "", restoreData)
 		if err == nil {
 			plan.Close()
 			return s.putBackOf(path)

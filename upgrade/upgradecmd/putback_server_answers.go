@@ -47,8 +47,8 @@ func (r endpointReply) answers(path string) bool {
 // hangsLocally reports whether the request went to this machine, and hung there.
 func (r endpointReply) hangsLocally() bool { return r.local && r.silent }
 
-// mayReplaceAccepted returns an error unless a forced local rollback may replace a binary that has passed its
-// post-upgrade trial. That is meant only for a server that hangs or is down.
+// mayReplaceAccepted returns an error unless the forced local rollback in plan may replace a binary that has passed its
+// post-upgrade trial. Such a rollback is meant only for a server that hangs or is down.
 func (s *session) mayReplaceAccepted(ctx context.Context, plan *putback.Plan) error {
 	// If a standalone server is down, there is nobody to ask.
 	if !plan.Runs() && !s.inCluster(plan) {
@@ -68,13 +68,14 @@ func (s *session) mayReplaceAccepted(ctx context.Context, plan *putback.Plan) er
 				return &putback.Obstacle{Reason: putback.Committed, Why: committedText(run)}
 			}
 
-			answers := reply.answers(plan.Program)
+			localServerAnswers := reply.answers(plan.Program)
 			switch {
-			case answers && situation.EngineStalled(&reply.status): // no run could roll it back
-				hangs = true
-			case answers && plan.Runs():
+			case localServerAnswers && situation.EngineStalled(&reply.status):
+				hangs = true // without its control loop, the server cannot do a normal rollback
+			case localServerAnswers && plan.Runs():
 				return s.serverAnswersRefusal(plan)
 			case reply.hangsLocally():
+				hangs = true
 				hangs = true
 			case reply.err != nil:
 				// Keep an earlier error rather than one that the time limit has caused.
@@ -90,6 +91,7 @@ func (s *session) mayReplaceAccepted(ctx context.Context, plan *putback.Plan) er
 		}
 	}
 
+	// No working server has answered. Allow the rollback if the server hangs, is down, or has no listening socket.
 	if ctx.Err() != nil || hangs || !plan.Listens() {
 		return context.Cause(ctx) // nil unless the command was interrupted
 	}
@@ -179,8 +181,8 @@ func (s *session) askEndpoints(ctx context.Context) []endpointReply {
 		one := config
 		one.Servers = []string{server}
 		one.OnlyServers = true
-		one.Retries = -1
-		one.Silent = nil
+		one.Retries = -1 // no retries
+		one.Silent = nil // no notice about a slow server
 		all.Go(func() { replies[i] = askEndpoint(ctx, one) })
 	}
 	all.Wait()
@@ -208,7 +210,7 @@ func askEndpoint(ctx context.Context, config httpapi.ClientConfig) endpointReply
 	status, err := c.Status(httptrace.WithClientTrace(ctx, trace))
 	return endpointReply{
 		local:  local.Load(),
-		silent: err != nil && time.Since(began) > answerTime/5,
+		silent: err != nil && time.Since(began) > answerTime/5, // a quick failure is not a hang
 		status: status,
 		err:    err,
 	}

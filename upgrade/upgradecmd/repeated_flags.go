@@ -68,16 +68,16 @@ func (s *session) checkRepeated() (err error) {
 
 		// Fail for the flags that read like a list. Otherwise only warn, because wrapper scripts rely on the last
 		// value taking precedence.
-		twice := "--" + f.Name + " is given more than once"
+		problem := "--" + f.Name + " is given more than once"
 		switch {
 		case f.Name == "waves":
-			err = usagef("%s: write the sizes with commas, as in --waves 1,5%%,25%%", twice)
+			err = usagef("%s: write the sizes with commas, as in --waves 1,5%%,25%%", problem)
 		case f.Name == "window" && dropped[0] != "":
-			err = usagef("%s, and the restriction %s would be lost; give one value", twice, term.Quote(dropped[0]))
-		case strings.HasSuffix(f.Name, "-env"): // the value may be the secret itself, by mistake
-			s.warn(twice + "; using the last value")
+			err = usagef("%s, and the restriction %s would be lost; give one value", problem, term.Quote(dropped[0]))
+		case strings.HasSuffix(f.Name, "-env"): // show no value, which may be the secret itself by mistake
+			s.warn(problem + "; using the last value")
 		default:
-			s.warn(twice + "; using the last value, " + term.Quote(last) + ", and ignoring " + term.Quote(dropped[0]))
+			s.warn(problem + "; using the last value, " + term.Quote(last) + ", and ignoring " + term.Quote(dropped[0]))
 		}
 	})
 	return err

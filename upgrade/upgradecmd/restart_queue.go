@@ -19,15 +19,17 @@ import (
 // queueGrace is the head start of waiting restarts over a waiting upgrade, since either would refuse the other.
 const queueGrace = 3 * time.Second
 
-// requestRestart begins the restart opts as soon as no other is in progress, or joins one that does the same. *now is
-// the status from before the request. On success, it has the restart to watch.
+// requestRestart begins the rolling restart that opts describes as soon as no other is in progress, or joins one that
+// does the same. On entry, *now is the status from before the request. On success, *now has the restart to watch.
 func (s *session) requestRestart(ctx context.Context, c client, now *api.Status, opts api.RestartOptions) error {
 	firstSeen := lastRestart(now)
-	stale := now.Stale
+	beganStale := now.Stale
 	for {
 		other := now.RollingRestart
-		isNew := lastRestart(now) != firstSeen
-		if other.InProgress() && !stale && fulfills(other, &opts, isNew) {
+		isNew := lastRestart(now) != firstSeen // other has begun since this command did
+
+		// Join a restart that does the same, unless the first status was stale and so cannot be relied on.
+		if other.InProgress() && !beganStale && fulfills(other, &opts, isNew) {
 			return nil
 		}
 
@@ -40,6 +42,7 @@ func (s *session) requestRestart(ctx context.Context, c client, now *api.Status,
 			continue
 		}
 
+		// Send the request. Follows makes the server refuse it if another restart has begun meanwhile.
 		s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 		opts.Follows = lastRestart(now)
 		id, err := c.Restart(ctx, opts)
@@ -55,11 +58,11 @@ func (s *session) requestRestart(ctx context.Context, c client, now *api.Status,
 
 		// Another restart may have come first, and can cause any refusal. In that case, queue behind it.
 		later, statusErr := c.Status(ctx)
-		next := later.RollingRestart
-		if statusErr != nil || next == nil || next.ID == opts.Follows {
+		latest := later.RollingRestart
+		if statusErr != nil || latest == nil || latest.ID == opts.Follows { // no other restart is known
 			return err
 		}
-		if missedFailure(other, next) {
+		if missedFailure(other, latest) {
 			return err
 		}
 		*now = later
@@ -104,8 +107,8 @@ func lastRestart(s *api.Status) string {
 	return s.RollingRestart.ID
 }
 
-// fulfills reports whether restart, which is in progress, starts each member of opts after that was requested. isNew
-// means that restart began after the request.
+// fulfills reports whether restart, which is in progress, makes the request opts unnecessary: it has the same options,
+// and restarts each member after the request was made. isNew means that restart itself began after the request.
 func fulfills(restart *tracking.Restart, opts *api.RestartOptions, isNew bool) bool {
 	if restart.Drain || restart.Wish != tracking.Go {
 		return false
@@ -125,6 +128,8 @@ func fulfills(restart *tracking.Restart, opts *api.RestartOptions, isNew bool) b
 	if restart.Turn == nil {
 		return true
 	}
+	// The first member has its turn, and has not acted while that is only granted. With Installed, however, it may
+	// already have read the file at its path.
 	return restart.Turn.State == tracking.Granted && !restart.Installed
 }
 
@@ -137,7 +142,8 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 	s.onInterrupt("This command has changed nothing. Repeat it after the other " + kind + ".")
 
 	err := s.followRestart(ctx, c, now)
-	if err == nil && now.RollingRestart.Wish == tracking.Cancel { // during its last turn
+	// A restart that is cancelled during its last member's turn still finishes, but does not count as a success here.
+	if err == nil && now.RollingRestart.Wish == tracking.Cancel {
 		err = &ExitError{Code: CodeCancelled, Err: &api.Refusal{
 			Kind:    api.Conflict,
 			Reason:  reasons.Cancelled,
@@ -156,7 +162,8 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 // awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
 // every upgrade.
 func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (api.Status, error) {
-	// A reservation may last for hours, and these commands only report what would happen now.
+	// The check and plan commands only report what would happen now, so they do not wait for a drain, which may last
+	// for hours.
 	onlyReports := s.cmd.Name() == "check" || s.cmd.Name() == "plan"
 	if onlyReports && situation.DrainedMember(now.RollingRestart) != "" {
 		return now, nil
@@ -177,6 +184,8 @@ func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (a
 		if err != nil {
 			return now, err
 		}
+
+		// If the latest restart is in progress or has failed, the next waitForRestart waits for it or reports that.
 		if now.RollingRestart == nil || situation.RestartSucceeded(now.RollingRestart) {
 			return now, nil
 		}

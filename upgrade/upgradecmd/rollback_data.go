@@ -12,9 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// onlyData reports whether rollback --restore-data only has to restore the pre-upgrade copy of the data. That is so if
-// a member has already rolled back its binary but kept data that the newer version may have changed, and no further
-// version change is requested.
+// onlyData reports whether rollback --restore-data only has to restore the pre-upgrade copy of the data, because the
+// binary is already rolled back.
 func (s *session) onlyData(before *api.Status) bool {
 	if !s.runOptions.RestoreData {
 		return false
@@ -22,9 +21,12 @@ func (s *session) onlyData(before *api.Status) bool {
 
 	to := s.runOptions.To
 	for _, member := range before.Members {
+		// Look for a member that has rolled back its binary, but kept data that the newer version may have changed.
 		if !situation.CanRestoreCopy(member) {
 			continue
 		}
+
+		// The command must not request a further change of version, with --to or by default.
 		if to == member.Version {
 			return true
 		}

@@ -70,8 +70,9 @@ func previewRollback(s *api.Status) rollbackPreview {
 	return preview
 }
 
-// inferRollback works out what a rollback to target would do to member, for a status s that does not report it.
-// destination is the previous version that the member could restore, or "". onTarget means that it need not roll back.
+// inferRollback works out what a rollback would do to member, for a status s from an older library version that does
+// not report this. target is the rollback target, or "" if s lacks that too. destination is the previous version that
+// member could restore, or "". onTarget means that member need not roll back.
 func inferRollback(s *api.Status, member *api.StatusMember, target string) (destination string, onTarget bool) {
 	running := screen.VersionOf(member)
 	previous := term.Clean(deref(member.Previous))
@@ -82,21 +83,21 @@ func inferRollback(s *api.Status, member *api.StatusMember, target string) (dest
 		return previous, running == target
 	}
 
-	// Older library versions report no target either, so infer it from the last run, if that has started.
+	// Without a target, go by the last run, unless it never started, or was removed and no member runs its version.
 	if s.Run == nil || s.Run.StartedAt == nil {
 		return previous, running == previous
 	}
-	removed := situation.Idle(*s)
-	if removed && s.Versions[s.Run.To] <= 0 { // the run has left no trace
+	runRemoved := situation.Idle(*s)
+	if runRemoved && s.Versions[s.Run.To] <= 0 {
 		return previous, running == previous
 	}
 
-	// The members that a rollback has moved are on target. Any other run is undone, and so is a rollback whose record
-	// was removed.
 	movedByRun := running == term.Clean(s.Run.To)
-	if situation.IsRollback(s.Run) && !removed {
+	if situation.IsRollback(s.Run) && !runRemoved {
+		// The last run is the rollback itself, so the members that it has moved are on target.
 		return previous, movedByRun
 	}
+	// The rollback would undo the last run, so the members that the run has not moved are on target.
 	return previous, !movedByRun
 }
 

@@ -57,14 +57,16 @@ func (s *session) nothingToAsk(before *api.Status) bool {
 		return false
 	}
 
-	// An even older version is available, but is restored only if --to names it.
+	// The rollback has finished, and is not committed. If an even older version is available, the command goes there
+	// only if --to names it.
 	if situation.Further(before) {
 		return s.runOptions.To == "" || s.runOptions.To == run.To
 	}
-	if before.Rollback == nil {
+	if before.Rollback == nil { // older library versions do not report who would roll back
 		return true
 	}
-	return len(before.Rollback.Members) == 0 && before.Versions[run.To] > 0
+	noMemberWouldMove := len(before.Rollback.Members) == 0
+	return noMemberWouldMove && before.Versions[run.To] > 0
 }
 
 // nowFindsNothing reports whether --now is set, and the upgrade in before is undone already. The flag is about that
@@ -94,7 +96,8 @@ func (s *session) checkTarget(before *api.Status) error {
 		return nil
 	}
 
-	// There is no conflict if the server reports that it has no target, or if nothing would change.
+	// Only older library versions lack before.Rollback. With a newer one, there is no conflict if it has no target at
+	// all, or if the command would change nothing.
 	if before.Rollback != nil {
 		if target == "" || s.nothingToAsk(before) {
 			return nil

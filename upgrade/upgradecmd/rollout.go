@@ -16,7 +16,7 @@ func (s *session) checkRunning(now *api.Status) error {
 		return nil
 	}
 
-	// An omitted flag takes the value that the run has.
+	// An omitted flag takes the value that the run has. Resolve also puts both sides in canonical form.
 	asked := s.runOptions.Rollout
 	current := situation.Rollout(now)
 	if rollout.Resolve(asked, current) == rollout.Resolve(current, current) {

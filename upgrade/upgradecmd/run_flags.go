@@ -148,20 +148,23 @@ func readRunFlag(cmd *cobra.Command, option rollout.Option) error {
 // echoRunFlags appends to words, a command line to suggest next, the flags given to cmd that also apply there. For
 // example, the start command that "plan --waves 1,5" suggests keeps those waves.
 func (t *tree) echoRunFlags(cmd *cobra.Command, words []string) []string {
-	next := words[0]
-	from := scopeOf(cmd.Name())
-	to := scopeOf(next)
+	suggested := words[0]
+	cmdScope := scopeOf(cmd.Name())
+	suggestedScope := scopeOf(suggested)
 
 	// --reason is about one run. It applies to a repetition of cmd, and to another way to start the same upgrade.
 	const upgrades = rollout.Start | rollout.Latest
-	cmdUpgrades := cmd == t.root || from&upgrades != 0
-	bothUpgrade := cmdUpgrades && to&upgrades != 0
-	sameRun := next == cmd.Name() || bothUpgrade
+	cmdUpgrades := cmd == t.root || cmdScope&upgrades != 0
+	bothUpgrade := cmdUpgrades && suggestedScope&upgrades != 0
+	sameRun := suggested == cmd.Name() || bothUpgrade
 
 	for _, option := range t.runFlags(cmd, new(rollout.Options)) {
-		// The placeholder FILE stands for another release, which does not inherit the overrides of checks.
-		overrideForOtherRelease := next == "FILE" && option.Echo&rollout.Check != 0
-		inherited := option.Echo&to != 0 && from != rollout.Auto && !overrideForOtherRelease
+		// The flags that are copied to check, such as --skip-check, override checks. The placeholder FILE stands for
+		// another release, which does not inherit them.
+		overrideForOtherRelease := suggested == "FILE" && option.Echo&rollout.Check != 0
+
+		// Echo holds the commands that inherit the flag. None inherits from the auto command.
+		inherited := option.Echo&suggestedScope != 0 && cmdScope != rollout.Auto && !overrideForOtherRelease
 		keepsReason := option.Flag == "reason" && sameRun
 		if inherited || keepsReason {
 			words = withFlag(words, cmd.Flag(option.Flag))

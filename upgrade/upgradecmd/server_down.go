@@ -22,7 +22,8 @@ type serverDownError struct {
 
 func (e *serverDownError) Unwrap() error { return e.Refusal }
 
-// serverDown returns the error for the local server that has once reported status, and whose last lines were output.
+// serverDown returns the error for a local server that is down. status is one that the server reported earlier, and
+// output holds the last lines that it wrote.
 func (s *session) serverDown(ctx context.Context, status *api.Status, output []string) *serverDownError {
 	who := "the server"
 	next := "check the result:  " + s.tree.hint(s.cmd, "status")

@@ -26,13 +26,14 @@ func (s *session) showsStale() bool {
 	return s.cmd.Name() == "status" && !flagBool(s.cmd, "watch")
 }
 
-// currentStatus returns the server's status. It returns a stale one only to the status command, and then without an
-// error. Other commands report the outage, wait for its end for a while, and otherwise fail.
+// currentStatus returns the server's status. A status is stale if the cluster did not respond to the server. The status
+// command gets a stale one without an error. Other commands wait a while for a current one, and otherwise fail.
 func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 	began := time.Now()
 	patience := c.s.patience(stalePatience)
 	reported := false
 	for {
+		// The client returns a stale status together with a refusal that gives the cause.
 		status, err := c.client.Status(ctx)
 		refusal := asRefusal(err)
 		if !status.Stale || refusal == nil {

@@ -47,7 +47,7 @@ func (s *session) warnOfFlags() {
 	case s.cmd.Name() == "mirror":
 		s.warnUnused("feed mirror connects only to its SOURCE, and uses the system's CA certificates",
 			"endpoint", "ca-file")
-	case local([]string{name}) && name != "put-back":
+	case local([]string{name}) && name != "put-back": // put-back needs no server, but asks whether one responds
 		s.warnUnused(name+" does not contact a server", "endpoint", "token-file", "ca-file")
 	}
 
@@ -89,7 +89,7 @@ func (s *session) warnBegun(now *api.Status) {
 		return
 	}
 
-	stillApplies := func(option rollout.Option) bool {
+	needsNoWarning := func(option rollout.Option) bool {
 		switch option.Flag {
 		case "plan":
 			return s.runOptions.Plan == run.Plan
@@ -103,13 +103,13 @@ func (s *session) warnBegun(now *api.Status) {
 			return containsAll(run.Forgotten, s.runOptions.Forget) || s.forgetsLate(now)
 		}
 
-		// For a run in progress, checkRunning has compared the rollout.
-		compared := option.InRollout() && now.Status == string(tracking.Working)
-		return compared || selectsTarget(option)
+		// If the run is in progress, checkRunning has already refused waves and limits that differ from the run's.
+		knownToMatch := option.InRollout() && now.Status == string(tracking.Working)
+		return knownToMatch || selectsTarget(option)
 	}
 
 	why := "run " + term.ShortRun(run.ID) + " has already started, and keeps its original options"
-	s.warnUnusedRunFlags(why, stillApplies)
+	s.warnUnusedRunFlags(why, needsNoWarning)
 }
 
 // containsAll reports whether list contains each of items.

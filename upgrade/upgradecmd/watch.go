@@ -39,12 +39,12 @@ type watch struct {
 // patience is how long a watch tolerates an outage: the default time limit for a member, plus a minute.
 const patience = 61 * time.Minute
 
-// follow displays the progress of the upgrade or rollback in w.last until it ends, and returns its final status. over
-// is false if it was removed or replaced by another instead. Once connected, follow calls w.act, if set, to send a
-// request such as start or cancel, so that none of its effects is missed.
+// follow displays the progress of the run in w.last until that run ends, and returns the final status. over is false if
+// the run was removed or replaced instead. Once connected, follow calls w.act, if set, to send a request such as start
+// or cancel, so that none of the request's effects is missed.
 func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err error) {
 	opts := httpapi.WatchOptions{Run: w.runID(), After: w.seq, Patience: patience}
-	onlyWatches := w.act == nil
+	onlyWatches := w.act == nil // w.act is cleared later, once its request has succeeded
 	status = w.last
 
 	for event, watchErr := range w.c.Watch(ctx, opts) {
@@ -52,7 +52,7 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 			if err := w.explainError(ctx, watchErr); err != nil {
 				return status, false, err
 			}
-			// The run was replaced, and the current status shows by what.
+			// explainError returns nil only if another run has replaced the watched one. The current status shows which.
 			if now, err := w.c.Status(ctx); err == nil {
 				status = now
 			}
@@ -89,7 +89,8 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 	return status, false, nil
 }
 
-// advanceRequest calls w.acted and w.act, if they are due at event. status is the latest one.
+// advanceRequest sends the command's request (w.act) if event shows that the watch is connected, and reports a request
+// that has succeeded earlier (w.acted). It clears each callback once that is done. status is the latest status.
 func (w *watch) advanceRequest(ctx context.Context, event httpapi.Event, status api.Status) error {
 	if w.acted != nil {
 		w.acted(status)
@@ -131,7 +132,7 @@ func (w *watch) explainError(ctx context.Context, err error) error {
 func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 	reporter := w.s.reporter
 
-	// For a large cluster, a digest replaces the lines of the event log.
+	// For a large cluster, a digest replaces the lines of the event log. Record the size first, since brief uses it.
 	w.s.size.Store(int64(len(status.Members)))
 	brief := w.s.brief()
 

@@ -14,8 +14,8 @@ import (
 // maxVerdictWait limits awaitVerdict. With very few requests, a verdict may never come.
 const maxVerdictWait = 2 * time.Minute
 
-// awaitVerdict returns the status once the rollback that has finished in s is known to serve or to fail. It returns at
-// once unless requests have only failed.
+// awaitVerdict waits for the verdict on a finished rollback whose restored version has failed every request so far on
+// some member. It returns the latest status, after maxVerdictWait at most, or s itself if there is nothing to wait for.
 func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, error) {
 	if situation.AwaitsVerdict(&s) {
 		evidence := s.Analysis.Evidence
@@ -24,13 +24,13 @@ func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, err
 	}
 
 	began := time.Now()
-	pendingAt := began
+	lastPendingAt := began
 	for time.Since(began) < maxVerdictWait {
 		if situation.AwaitsVerdict(&s) {
-			pendingAt = time.Now()
+			lastPendingAt = time.Now()
 		} else {
 			// The verdict is in. After a bad one, give the leader a moment to raise its alarm.
-			awaitsAlarm := alarmMayFollow(&s) && time.Since(pendingAt) <= settleTime
+			awaitsAlarm := alarmMayFollow(&s) && time.Since(lastPendingAt) <= settleTime
 			if !awaitsAlarm {
 				break
 			}
@@ -94,8 +94,8 @@ func heldLines(v term.View, s *api.Status) []string {
 // to elect a leader first.
 const beginPatience = time.Minute
 
-// toRollback waits for rollback to replace the watched run, whose last status is given, and watches it to its end. It
-// returns nil only if this command requested the rollback, and that has succeeded.
+// toRollback waits for rollback to replace the watched run, and then watches rollback to its end. status is the latest
+// status. The error is nil only if this command requested the rollback, and the rollback has succeeded.
 func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status api.Status) error {
 	deadline := time.Now().Add(beginPatience)
 	for status.Run == nil || status.Run.ID != rollback.Run {

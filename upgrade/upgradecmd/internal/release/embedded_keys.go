@@ -73,8 +73,8 @@ type foundKeys struct {
 	outsideAssets bool // at least one is not part of such an asset
 }
 
-// keysIn scans a binary for embedded minisign public keys. It also records whether any match is outside a long base64
-// text, such as an embedded asset, where matches occur by chance.
+// keysIn scans a binary for embedded minisign public keys. A long run of base64 text, such as an embedded asset,
+// contains matches by chance, so keysIn also records whether any match is outside such a run.
 func keysIn(file io.Reader) (foundKeys, error) {
 	var keys foundKeys
 	reader := bufio.NewReaderSize(file, 64<<10)
@@ -87,13 +87,13 @@ func keysIn(file io.Reader) (foundKeys, error) {
 		c, err := reader.ReadByte() // on an error, c is 0 and ends the run
 		runLength++
 
-		if c == 'R' {
+		if c == 'R' { // the first letter of every key
 			if id, ok := peekKey(reader); ok {
 				keys.ids = append(keys.ids, id)
 				runHasKey = true
 			}
 		}
-		if !inBase64Text(c) {
+		if !inBase64Text(c) { // the run has ended
 			if runHasKey && runLength <= maxKeyRun {
 				keys.outsideAssets = true
 			}

@@ -131,7 +131,8 @@ func inspectText(s *Session, r inspectResult) []string {
 
 // inspectSummary describes an archive on one line: its release, counter, signers and expiry.
 func inspectSummary(r inspectResult) string {
-	const unsigned = false // an empty list of signers already says so
+	// Name the verified signers if the signatures were checked, and otherwise those that the archive claims.
+	const unsigned = false // SignedText also recognizes an unsigned archive by its empty list of signers
 	signed := screen.SignedText(r.Signatures, unsigned)
 	switch {
 	case r.Checked:
@@ -163,8 +164,8 @@ func (a *Archive) manifest() archive.Manifest {
 }
 
 // serverBinary returns the name of the server binary in the archive, and the platforms that it is built for. The name
-// is asked, from --program, if that is set. Otherwise it is detected with the help of the usual names in servers.
-func (a *Archive) serverBinary(asked string, servers []string) (string, []archive.Platform) {
+// is programFlag, the value of --program. If that is empty, the name is detected from the usual names in servers.
+func (a *Archive) serverBinary(programFlag string, servers []string) (string, []archive.Platform) {
 	platformsOf := map[string][]archive.Platform{}
 	for name := range a.Head.Sizes {
 		if platform, base, ok := platformIn(name); ok {
@@ -172,14 +173,14 @@ func (a *Archive) serverBinary(asked string, servers []string) (string, []archiv
 		}
 	}
 
-	binary := asked
+	binary := programFlag
 	if binary == "" {
 		binary = detectServer(platformsOf, servers)
 	}
 
 	platforms := platformsOf[binary]
 	if platforms == nil {
-		// Return all platforms, so that CheckHead reports those that lack the binary.
+		// The archive has no such binary. Return all its platforms, so that CheckHead reports the binary as missing.
 		for _, others := range platformsOf {
 			platforms = append(platforms, others...)
 		}

@@ -101,7 +101,7 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 		return archive.PrivateKey{}, err
 	}
 
-	// With several keys, the given password may be for another, and this one may need none.
+	// With several keys, the given password may be meant for another key, so accept this one if it is unencrypted.
 	s.Progress("reading the key")
 	if key, err := archive.ParsePrivateKey(text, ""); err == nil && several {
 		return key, nil
@@ -119,8 +119,8 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 	}
 
 	// The password is missing or wrong. A wrong one leads to a prompt only if it may belong to another key.
-	mayAskAgain := several && s.Interactive
-	if password != "" && !mayAskAgain {
+	mayPromptInstead := several && s.Interactive
+	if password != "" && !mayPromptInstead {
 		return key, wrongPassword(source, password)
 	}
 	if !s.Interactive {

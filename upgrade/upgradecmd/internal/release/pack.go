@@ -144,26 +144,26 @@ func refusePack(err error) error {
 		return err
 	}
 
-	no := api.RefuseArchive(bad)
+	refusal := api.RefuseArchive(bad)
 	switch {
 	case bad.Name == archive.ManifestName:
-		no.Remedy = "fix --product, --version, --counter or --expires"
+		refusal.Remedy = "fix --product, --version, --counter or --expires"
 	case errors.Is(bad, archive.ErrDigest):
-		no.Remedy = "make sure that nothing writes to that file, and pack again"
+		refusal.Remedy = "make sure that nothing writes to that file, and pack again"
 	case bad.Reason == archive.WrongMachine:
-		no.Remedy = "build the binary for that platform, or move it to the matching bin/<os>/<arch>/<name>"
+		refusal.Remedy = "build the binary for that platform, or move it to the matching bin/<os>/<arch>/<name>"
 	case bad.Reason == archive.BadName:
-		no.Remedy = "rename that file: letters, digits and . _ + - are allowed"
+		refusal.Remedy = "rename that file: letters, digits and . _ + - are allowed"
 	case bad.Reason == archive.DuplicateName:
-		no.Remedy = "remove one of the two files"
+		refusal.Remedy = "remove one of the two files"
 	case bad.Reason == archive.SpecialFile:
-		no.Remedy = "replace it with a regular file, or move it out of the packed directory"
+		refusal.Remedy = "replace it with a regular file, or move it out of the packed directory"
 	case bad.Reason == archive.TooManyFiles, bad.Reason == archive.TooLarge:
-		no.Remedy = "remove files that the servers do not need"
+		refusal.Remedy = "remove files that the servers do not need"
 	default:
-		no.Remedy = "put each binary at bin/<os>/<arch>/<name>, or specify its path: bin/<os>/<arch>/NAME=FILE"
+		refusal.Remedy = "put each binary at bin/<os>/<arch>/<name>, or specify its path: bin/<os>/<arch>/NAME=FILE"
 	}
-	return no
+	return refusal
 }
 
 // maxPackedNames limits the file listing: a release with web assets has hundreds of files.
@@ -226,7 +226,8 @@ func packedFileLines(r *packResult) []string {
 }
 
 // packConfig builds the configuration of the pack command from its flags and arguments. It also returns the output path
-// and the excluded files. In the short form, it reads only the flags, and requires none.
+// and the excluded files. short means that the arguments are bare binaries; it then reads only the flags, and requires
+// none.
 func packConfig(s *Session, args []string, short bool) (*archive.PackConfig, string, []publish.LeftOut, error) {
 	config := new(archive.PackConfig)
 	manifest := &config.Manifest
@@ -246,7 +247,8 @@ func packConfig(s *Session, args []string, short bool) (*archive.PackConfig, str
 	manifest.Product = cmp.Or(manifest.Product, collected.dist.Project)
 	manifest.Version = cmp.Or(manifest.Version, collected.dist.Version)
 
-	// Errors in flags come first, unless a flag may be missing only because an argument that would provide it is wrong.
+	// Report argErr last, after any error in the flags. The exception is a flag that may be missing only because the
+	// faulty argument was to provide its value.
 	reliesOnArgs := slices.ContainsFunc(args, publish.IsDist) || manifest.Version == ""
 	if argErr != nil && reliesOnArgs {
 		return config, out, nil, argErr

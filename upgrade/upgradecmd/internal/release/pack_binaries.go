@@ -42,8 +42,8 @@ func isShortForm(args []string) bool {
 	return true
 }
 
-// describeBinaries completes c from the files of the short form: their archive paths, and the product, version and
-// counter unless flags set them. It takes the place of [probeBinaries].
+// describeBinaries completes c from files, the bare binaries that pack was given. It sets their archive paths, and the
+// product, version and counter unless flags set them. For such arguments, it takes the place of [probeBinaries].
 func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, files []string) (*probe, error) {
 	manifest := &c.Manifest
 	defaultProduct := manifest.Product
@@ -76,6 +76,7 @@ func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, fi
 		return probed, needsLayout("the product "+manifest.Product+" is not a file name", builds[0].server)
 	}
 
+	// In the archive, each platform's server binary is named after the product.
 	probed.names = []string{manifest.Product}
 	for _, b := range builds {
 		b.platform.Variant = probed.variant
@@ -124,7 +125,8 @@ func groupByPlatform(files []string) (builds []*build, err error) {
 	return builds, nil
 }
 
-// detectPlatform returns the only platform on which servers would accept file. A script has several.
+// detectPlatform returns the platform on which servers would accept file. It fails unless there is exactly one, so it
+// fails for a script, which is accepted on several.
 func detectPlatform(file string) (archive.Platform, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -141,6 +143,7 @@ func detectPlatform(file string) (archive.Platform, error) {
 		}
 	}
 
+	// An ELF binary for another system can also pass as a Linux binary, so check its ABI too.
 	if len(matches) == 1 {
 		platform := matches[0]
 		if platform.OS != "linux" || hasLinuxABI(content) {
@@ -188,9 +191,10 @@ func needsLayout(why, file string) error {
 		term.Clean(why), term.Clean(filepath.Base(file)), term.Clean(file))
 }
 
-// checkBuild sets b.server, and probes it if it runs on this machine. Among several files it chooses by name, because a
-// companion could take a probe for an ordinary start.
+// checkBuild determines which file of b is the server binary, and stores it in b.server. If that binary can run on this
+// machine, checkBuild probes it for its version.
 func (t *probe) checkBuild(ctx context.Context, b *build) error {
+	// Among several files, choose by name. Probing them all is unsafe, because a companion binary might simply start.
 	var servers []string
 	for _, file := range b.files {
 		base := filepath.Base(file)

@@ -40,16 +40,16 @@ func (p *packer) addAll(args []string) error {
 // add adds the files that one command-line argument selects to the release: NAME=FILE, a directory, or a file whose
 // path contains bin/<os>/<arch>.
 func (p *packer) add(arg string) error {
-	info, err := os.Stat(arg)
+	info, statErr := os.Stat(arg)
 
-	// An argument with "=" may also be the name of an existing file.
+	// An argument with "=" is NAME=FILE if it starts with bin/, or if no file has the whole argument as its name.
 	if name, file, ok := strings.Cut(arg, "="); ok {
-		if strings.HasPrefix(name, "bin/") || errors.Is(err, fs.ErrNotExist) {
+		if strings.HasPrefix(name, "bin/") || errors.Is(statErr, fs.ErrNotExist) {
 			return p.addAs(name, file)
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("pack: %w", err)
+	if statErr != nil {
+		return fmt.Errorf("pack: %w", statErr)
 	}
 
 	full, err := filepath.Abs(arg)

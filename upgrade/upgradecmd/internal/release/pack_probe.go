@@ -185,7 +185,7 @@ func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 		return t.noteNotProbed(name, err)
 	}
 
-	// A binary without the probe is not run, because it could take that for an ordinary start.
+	// A binary that does not support the probe is not run, because it would start as an ordinary server.
 	if !hasProbe {
 		if isPlainGo(f) {
 			t.warn("%s was not probed: its main does not seem to call httpserver.New, daemon.New or upgrade.Probe. "+
@@ -235,9 +235,11 @@ func probeErrorText(err error) string {
 	return strings.TrimPrefix(err.Error(), "upgrade: probe: ")
 }
 
-// matchManifest returns an error if the binary name has reported, in a, another product or version than the release's
-// manifest has. If only a leading "v" differs, it corrects the manifest instead. It fills in what the manifest lacks.
+// matchManifest compares a, the answer of the binary name to the probe, with the release's manifest. It returns an
+// error if the product or version differs. It also records the binary's variant, and may complete or correct the
+// manifest.
 func (t *probe) matchManifest(name string, a api.Answer) error {
+	// The binary provides what the manifest lacks.
 	t.manifest.Product = cmp.Or(t.manifest.Product, a.Product)
 	t.manifest.Version = cmp.Or(t.manifest.Version, a.Version)
 	t.variant = a.Variant
@@ -255,6 +257,7 @@ func (t *probe) matchManifest(name string, a api.Answer) error {
 	if strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil // archive.Pack rejects an invalid version
 	}
+	// If only a leading "v" differs, the binary's spelling wins.
 	if strings.TrimPrefix(a.Version, "v") == strings.TrimPrefix(version, "v") {
 		t.manifest.Version = a.Version
 		t.note("the version is %s, as the binary reports; --version is %s", a.Version, version)

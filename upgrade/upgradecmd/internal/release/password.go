@@ -47,16 +47,16 @@ func wrongPassword(path, password string) error {
 		Err: archive.ErrPassword}
 }
 
-// passwordFault describes how an editor seems to have altered a password file, or returns "". Random bytes are a valid
-// password.
+// passwordFault describes how an editor seems to have altered text, the content of a password file, or returns "".
 func passwordFault(text string) string {
-	for _, whole := range []string{text, text + "\n"} { // trimming removed half of a UTF-16 newline
+	// The file's last "\n" was trimmed from text. In UTF-16 that is half of a character, so also try with it restored.
+	for _, whole := range []string{text, text + "\n"} {
 		if plaintext.DescribeEncoding([]byte(whole)) == plaintext.IsUTF16 {
 			return "is in UTF-16 without a byte-order mark: save it as UTF-8"
 		}
 	}
 
-	// Random bytes were not typed into an editor.
+	// Random bytes are a valid password. They do not come from an editor, so the checks below do not apply.
 	if strings.ContainsFunc(plaintext.Trim(text), isNotText) {
 		return ""
 	}

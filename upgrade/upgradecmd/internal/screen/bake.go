@@ -10,7 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// bakeLines describes until when the new version is monitored after the upgrade. It returns nil if it is not.
+// bakeLines describes until when the new version is monitored after the upgrade: the bake time, during which it is
+// rolled back automatically, or else its remaining observation. It returns nil if the version is not monitored.
 func bakeLines(v term.View, s *api.Status) []string {
 	// Find the bake time that ends last, and count the crashes of all members.
 	var last *api.StatusBake

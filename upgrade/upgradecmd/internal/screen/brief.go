@@ -11,18 +11,18 @@ import (
 )
 
 // briefScreen lays out the status of a large cluster in height lines: head, the upgrade's batches (waves) and member
-// counts, a table of members, and tail. The table gets the remaining space. If that is too little, blank lines are
-// dropped first, and then the lines about waves.
+// counts, a table of members, and tail. The table gets the remaining space.
 func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []string {
 	waves := wavesLines(v, s)
 	counts := countLines(v, s)
 
-	// Find the space for waves and tail. Until the run has ended, the smallest table comes first.
+	// Find the space for waves and tail. Until the run has ended, reserve the lines of the smallest possible table.
 	spare := height - len(head) - len(counts)
 	if !situation.Ended(s) {
 		spare -= len(rowLines(v, s, 0))
 	}
 
+	// If waves and tail do not fit, drop the blank lines of tail first, and then paragraphs about the waves.
 	if len(waves)+len(tail) > spare {
 		tail = slices.DeleteFunc(tail, func(line string) bool { return line == "" })
 	}
@@ -30,6 +30,7 @@ func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []
 		waves = withoutLastParagraph(waves)
 	}
 
+	// The table gets the rest, after a blank line if there is space for one.
 	lines := slices.Concat(head, waves, counts)
 	available := height - len(lines) - len(tail)
 	const minTable = minRows + 2 // with the head of the table, and the line that counts the others
@@ -39,7 +40,8 @@ func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []
 			lines = append(lines, "")
 			lines = append(lines, rows...)
 		}
-	case !situation.Ended(s): // afterwards, the result names the members that have failed
+	case !situation.Ended(s):
+		// Space is short. An ended run needs no table, because its result names the members that have failed.
 		lines = append(lines, rowLines(v, s, available)...)
 	}
 	return append(lines, tail...)

@@ -159,21 +159,21 @@ func ReadyText(r api.CheckReport) (text string, warned []string) {
 		warned = append(warned, warning+term.Clean(c.ID))
 	}
 
-	later := notAsked(r)
+	checkedAtStart := notAsked(r) // members that have not run their own checks yet
 	if len(r.Members) > situation.MaxListed {
-		return briefReadyText(r, later), warned
+		return briefReadyText(r, checkedAtStart), warned
 	}
 
 	var ready []string
 	for _, m := range r.Members {
-		if id := term.Clean(m.ID); !slices.Contains(later, id) {
+		if id := term.Clean(m.ID); !slices.Contains(checkedAtStart, id) {
 			ready = append(ready, id)
 		}
 	}
 
 	text = strings.Join(ready, " ") + " ready"
-	if len(later) > 0 {
-		text += ", " + strings.Join(later, " ") + " checked at start"
+	if len(checkedAtStart) > 0 {
+		text += ", " + strings.Join(checkedAtStart, " ") + " checked at start"
 	}
 	if len(warned) > 0 {
 		text += ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + strings.Join(warned, ", ") + ")"

@@ -106,21 +106,21 @@ func censusOf(s *api.Status) census {
 
 // statesText formats the number of members in each state, such as "3 done, 1 in flight, 5 pending".
 func (c census) statesText() string {
-	// The steps of a turn count as one state, and unresponsive members are reported at the end.
+	// All steps of a member's turn count as the one state "in flight". Unresponsive members are appended at the end.
 	remaining := maps.Clone(c.states)
 	maps.DeleteFunc(remaining, func(state string, _ int) bool {
 		return situation.InFlight(state) || state == preparing || state == "silent"
 	})
 	remaining["in flight"] = c.inFlight
 
-	// The usual states have a fixed order, and any others follow.
+	// The usual states come first, in a fixed order. keys lists them again, so each state is deleted once it is printed.
 	order := slices.Concat([]string{"done", "in flight", "pending", "skipped", "failed"}, remaining.keys())
 	var parts []string
 	for _, state := range order {
 		if remaining[state] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", remaining[state], state))
 		}
-		delete(remaining, state) // order may have it twice
+		delete(remaining, state)
 	}
 
 	text := strings.Join(parts, ", ")

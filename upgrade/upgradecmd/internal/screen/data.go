@@ -18,7 +18,7 @@ func onMember(s *api.Status, m *api.StatusMember) string {
 // dataLines describes what happened to the data of members that rolled back. Abridged output shows one member,
 // preferring one whose data was not simply kept.
 func dataLines(v term.View, s *api.Status) (lines []string) {
-	var first, last []string
+	var texts, harmless []string
 	for _, m := range s.Members {
 		if m.Data == nil || m.Data.Outcome == "" {
 			continue
@@ -31,13 +31,13 @@ func dataLines(v term.View, s *api.Status) (lines []string) {
 
 		// Abridged output shows only the first text, so the harmless outcome goes last.
 		if v.Brief && m.Data.Outcome == tracking.DataKept {
-			last = append(last, text)
+			harmless = append(harmless, text)
 		} else {
-			first = append(first, text)
+			texts = append(texts, text)
 		}
 	}
 
-	for _, text := range FirstOf(v, append(first, last...)) {
+	for _, text := range FirstOf(v, append(texts, harmless...)) {
 		lines = append(lines, Row(v, "data", text)...)
 	}
 	return lines

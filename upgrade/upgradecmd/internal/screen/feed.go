@@ -90,7 +90,7 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 	case waiting == nil:
 		return append(lines, labelled(v, "Updates", "an automatic download or update is about to start")...)
 	case waitsForProblem(f):
-		return lines // the head has the problem
+		return lines // feedHead has already described the problem
 	case situation.FeedBlocked(*f) != nil:
 		return append(lines, whyLines(v, "BLOCKED", waiting)...)
 	case waiting.Reason == reasons.TriedBefore:

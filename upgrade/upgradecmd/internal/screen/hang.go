@@ -31,29 +31,31 @@ func PutBackOn(v term.View, s *api.Status, id string, flags ...string) string {
 }
 
 // localCommand returns the command line with which the operator runs the subcommand name on the machine of the member
-// id. If that member's binary has the same file name as this one, the line starts with its path. Any other binary may
-// lack the upgrade commands, and is passed with --program.
+// id.
 func localCommand(v term.View, s *api.Status, id, name string, flags ...string) string {
-	file := ""
+	serverPath := "" // the path of that member's binary, if known
 	if id == s.ObservedBy || situation.Single(s) {
-		file = s.ProgramPath
+		serverPath = s.ProgramPath
 	}
 	for _, m := range s.Members {
 		if m.ID == id && m.ProgramPath != "" {
-			file = m.ProgramPath
+			serverPath = m.ProgramPath
 		}
 	}
 
 	line := v.Hint(append([]string{name}, flags...)...)
-	if file == "" {
+	if serverPath == "" {
 		return line
 	}
 
-	ownBinary, arguments, _ := strings.Cut(line, " ")
-	if path.Base(file) == path.Base(ownBinary) {
-		return shellquote.Join(term.Clean(file)) + " " + arguments
+	// A binary with the same file name as this command's has the upgrade commands too, so the line starts with its path.
+	thisBinary, arguments, _ := strings.Cut(line, " ")
+	if path.Base(serverPath) == path.Base(thisBinary) {
+		return shellquote.Join(term.Clean(serverPath)) + " " + arguments
 	}
-	programFlag := PutBackWords(file)[1:]
+
+	// Any other binary may lack the upgrade commands, and is passed with --program.
+	programFlag := PutBackWords(serverPath)[1:] // without the word "put-back"
 	return v.Hint(slices.Concat([]string{name}, programFlag, flags)...)
 }
 
@@ -70,10 +72,11 @@ func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
 	}
 
 	if w := last.Waiting; w != nil && w.Reason == reasons.LeaderOnTrial {
-		// The member with the turn has not restarted.
+		// The run was waiting for the new leader to prove itself, so the member that has the turn has not restarted.
 		return []string{"The new leader may hang. Make sure that " + term.Clean(w.Member) + " runs, and can lead."}
 	}
 
+	// In a cluster, name the member only if it is unambiguous, and some member was being upgraded.
 	id := SilentID(last)
 	who := "the server"
 	if !situation.Single(last) {

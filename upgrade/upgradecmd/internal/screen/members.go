@@ -115,14 +115,14 @@ func memberLines(v term.View, s *api.Status, limit int) []string {
 		return stagingLines(v, s)
 	}
 
-	// Divide the lines between the table and the messages below it.
+	// Divide the lines between the table and the members' messages below it. In an upgrade in waves, many members have
+	// a message, so those get only the lines that the table leaves, but at least maxParts.
 	tableLines := limit
 	messageLines := math.MaxInt
 	if limit > 0 && s.Waves != nil {
-		// Many members have messages, but the rows take priority.
-		spare := limit - 1 - len(s.Members)
-		messageLines = min(len(messages(v, s, s.Members)), max(spare, maxParts))
-		tableLines = max(limit-messageLines, minRows+2)
+		leftByTable := limit - 1 - len(s.Members)
+		messageLines = min(len(messages(v, s, s.Members)), max(leftByTable, maxParts))
+		tableLines = max(limit-messageLines, minRows+2) // with the heading, and the line that counts the others
 	}
 
 	shown, rest := fit(inUpgradeOrder(s.Members), tableLines-1, limit > 0) // one line is the heading

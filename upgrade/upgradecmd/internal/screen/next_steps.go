@@ -31,7 +31,7 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 		return v.Plain || len(indent)+commandWidth+len(commentMark)+term.Width(text) <= v.Width
 	}
 
-	// Comments are aligned after the longest command that has space for its own.
+	// Align the comments after the longest command that fits on one line together with its comment.
 	column := 0
 	for _, step := range steps {
 		command, text := stepText(v, s, step)
@@ -40,7 +40,7 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 		}
 	}
 
-	wrappedLocalStep := false // a step for one member's machine has taken several lines
+	wrappedLocalStep := false // an earlier step for one member's machine has taken several lines
 	for i, step := range steps {
 		label := stepLabel(s, steps, i, indent)
 		command, text := stepText(v, s, step)
@@ -54,7 +54,7 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 		case fitsOneLine(len(command), text):
 			lines = append(lines, label+command+commentMark+text)
 		case v.Brief && local && wrappedLocalStep:
-			// There is space for only one machine.
+			// Omit this step, since a brief screen has space for only one such step.
 		case v.Brief && !conditional(s, step) && !partial(s, step):
 			// The command is safe to run without its comment.
 			lines = append(lines, commandLines(v, label, command)...)
@@ -169,11 +169,10 @@ func rescueLines(v term.View, s *api.Status) (lines []string) {
 	return lines
 }
 
-// watchSteps formats the advice in the live progress display: required manual steps, recovery commands for a member
-// that hangs, or the options after canary analysis has paused the upgrade (Held). It replaces recovery commands that
-// the display would truncate with a pointer to their full text.
+// watchSteps formats the advice in the live progress display: a required manual step and the recovery commands for a
+// member that hangs, or else the operator's options after canary analysis has paused the upgrade.
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
-	s.ObservedAt = v.Now
+	s.ObservedAt = v.Now // NeedsIntervention measures how long a wait has lasted up to this time
 
 	var manual []situation.Step
 	if situation.NeedsIntervention(&s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
@@ -181,17 +180,18 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	}
 	rescue := rescueSteps(&s, sit)
 
-	// A line of the full width counts as cut, so wrap one column earlier.
+	// The display treats a line of the full width as truncated, so wrap one column earlier.
 	narrow := v
 	narrow.Width = max(v.Width-1, 0)
 
+	// A truncated recovery command cannot be pasted, so point to its full text instead.
 	var steps []situation.Step
 	switch {
 	case v.Brief && anyCut(v, StepLines(narrow, &s, rescue)):
 		steps = slices.Concat(manual, []situation.Step{{Text: "run status for the next steps"}})
-	case !v.Brief && anyCut(v, rescueLines(v, &s)): // keepWhole has printed them
+	case !v.Brief && anyCut(v, rescueLines(v, &s)): // keepWhole has printed the commands above the display
 		steps = slices.Concat(manual, []situation.Step{{Text: "see the command above"}})
-	case situation.Held(&s):
+	case situation.Held(&s): // paused by canary analysis
 		steps = sit.Next
 	default:
 		steps = slices.Concat(manual, rescue)

@@ -93,7 +93,7 @@ func (d *Digest) Status(s *api.Status) (tracking.Line, bool) {
 	}
 
 	line := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}
-	return line, advanced && complete < parts // the result reports the last part
+	return line, advanced && complete < parts // the end of the run is reported by its result instead
 }
 
 // progressSummary describes the progress of a large run on one line.

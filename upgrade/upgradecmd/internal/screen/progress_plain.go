@@ -153,8 +153,8 @@ func (r *plainReporter) Done(s Step) {
 	r.say(s.Word + gap + s.Text)
 }
 
-// Sending prints the progress of an upload to the server to: at its start, after each quarter, and periodically if it
-// is slow.
+// Sending prints the progress of an upload: at its start, after each quarter, and periodically if it is slow. to names
+// the receiving server.
 func (r *plainReporter) Sending(sent, total int64, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -255,6 +255,7 @@ func (r *plainReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	// o.Since identifies the outage. r.silence and r.noQuorum record it, so that each message is printed only once.
 	advice := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since))
 	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since
@@ -266,7 +267,7 @@ func (r *plainReporter) Lost(o Outage) {
 		r.noQuorum = o.Since
 		r.say("connection lost: " + noQuorumText(o))
 	case o.Tries > 0:
-		r.what = "trying " + o.Targets
+		r.what = "trying " + o.Targets // a retry only changes the heartbeat line
 	case o.Planned && o.Single:
 		r.say("watching " + o.Product + " is restarting; waiting for it")
 	case !o.Planned:

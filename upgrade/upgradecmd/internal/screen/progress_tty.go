@@ -226,8 +226,8 @@ func WatchLines(v term.View, s *api.Status) []string {
 		watchSteps(v, *s, sit), watchFooter(v, s, sit))
 
 	if v.Brief {
-		const forAbsentLines = 2
-		return briefScreen(v, s, head, tail, cmp.Or(v.Height, 24)-regionMargin-forAbsentLines)
+		const forOutageNotice = 2 // lines that stay free, in case the server stops responding
+		return briefScreen(v, s, head, tail, cmp.Or(v.Height, 24)-regionMargin-forOutageNotice)
 	}
 
 	// The members get the lines that remain.
@@ -316,6 +316,8 @@ func (r *ttyReporter) Line(l tracking.Line) {
 
 	v := r.outv(r.ahead)
 	var lines []string
+
+	// r.last is the time of the last line printed. An older restart line would now appear out of order.
 	restart, held := r.held[l.Member]
 	if held && isFailure(l) && !restart.At.Before(r.last) {
 		delete(r.held, l.Member)
@@ -353,6 +355,8 @@ func (r *ttyReporter) Lost(o Outage) {
 	defer r.mu.Unlock()
 
 	v := r.outv(r.ahead)
+
+	// o.Since identifies the outage. r.silence records it, so that the advice is printed only once.
 	advice := SilentLines(v, &r.latest, time.Since(o.Since))
 	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since

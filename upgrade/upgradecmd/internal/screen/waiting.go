@@ -20,7 +20,7 @@ func waitingLines(v term.View, s api.Status) []string {
 		return nil
 	}
 	if v.Brief && situation.Soaking(&s) {
-		return nil // a brief screen has that in the row of the member
+		return nil // a brief screen shows the wait for a new binary to stay healthy in that member's row
 	}
 
 	text := ServerText(v, wait.Message) + " (" + term.Clean(wait.Reason) + "). Since " + v.Clock(wait.Since)
@@ -36,11 +36,11 @@ func waitingLines(v term.View, s api.Status) []string {
 	case situation.Routine:
 		text += ". No action is required"
 	case situation.Manual:
-		s.ObservedAt = v.Now
+		s.ObservedAt = v.Now // NeedsIntervention measures how long the wait has lasted up to this time
 		if situation.NeedsIntervention(&s) {
 			text += ". This needs manual intervention"
 		}
-	case 0: // a reason of a newer server
+	case 0: // the reason is unknown here, and comes from a newer server
 		text += ". To do: " + ServerText(v, cmp.Or(wait.Do, "check the logs"))
 	}
 
