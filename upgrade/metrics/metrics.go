@@ -22,7 +22,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -147,7 +146,7 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		m.collectAnalysis(out, snapshot.Analysis)
 	}
 	if snapshot.Feed != nil {
-		m.collectFeed(out, snapshot.Feed)
+		m.collectFeed(out, &snapshot)
 	}
 	if m.Certificates != nil {
 		out.setTime(m.expiry, firstExpiry(m.Certificates()))
@@ -244,7 +243,9 @@ func (m *collector) collectAlarms(out exporter, s *upgrade.Snapshot) {
 }
 
 // collectFeed exports the state of automatic updates.
-func (m *collector) collectFeed(out exporter, feed *api.StatusFeed) {
+func (m *collector) collectFeed(out exporter, snapshot *upgrade.Snapshot) {
+	feed := snapshot.Feed
+
 	waitReason := ""
 	if feed.Waiting != nil {
 		waitReason = feed.Waiting.Reason
