@@ -38,7 +38,8 @@ func Find(ctx context.Context, path, command string) *Server {
 		return nil
 	}
 
-	// The others are watchdogs and the application's own subcommands. If the locks are hidden, any may be the server.
+	// A server holds a lock on its binary. Processes without one are watchdogs and the application's own subcommands.
+	// If no lock is visible at all, any of the processes may be the server.
 	if slices.ContainsFunc(pids, holdsLock) {
 		pids = slices.DeleteFunc(pids, func(pid int) bool { return !holdsLock(pid) })
 	}

@@ -39,10 +39,9 @@ func (p Machine) Unused() (text string, warns bool) {
 
 func inBin(name string) bool { return strings.HasPrefix(name, "bin/") }
 
-// unusedFiles returns the names of the files that are neither installed here nor part of another build. A custom
-// Replacer may install anything.
+// unusedFiles returns the names of the release's files that are neither installed here nor part of another build.
 func (p Machine) unusedFiles() (names []string) {
-	if p.Release == nil || p.CustomReplacer {
+	if p.Release == nil || p.CustomReplacer { // a custom Replacer may install anything
 		return nil
 	}
 	binary, ok := p.releaseBinary()
@@ -63,6 +62,7 @@ func (p Machine) unusedFiles() (names []string) {
 		case file == binary:
 			// The binary is always installed.
 		case forThisPlatform[base] == file:
+			// Any other file of this machine's build is installed only as a companion.
 			if !p.replacesCompanion(base) {
 				names = append(names, file.Name)
 			}

@@ -62,9 +62,9 @@ func (p Machine) withdrawn(context.Context) finding {
 // failedBefore checks that the binary to be installed has not already been rolled back on this machine.
 func (p Machine) failedBefore(context.Context) finding {
 	todo := "Build another release. If the binary did not cause the failure, skip this check."
-	next := p.RollbackDigest
+	candidate := p.RollbackDigest // the digest of the binary to be installed
 	switch {
-	case next != "":
+	case candidate != "": // a rollback
 		todo = "Install a release that works. If the binary did not cause the failure, skip this check."
 	case p.Release == nil:
 		return notRun("there is no archive yet")
@@ -73,17 +73,17 @@ func (p Machine) failedBefore(context.Context) finding {
 		if !ok {
 			return notRun("the archive has no binary for this machine")
 		}
-		next = f.Digest
+		candidate = f.Digest
 	}
 
 	if len(p.Failed) == 0 {
 		return passes("no binary was rolled back here")
 	}
-	for _, was := range slices.Backward(p.Failed) {
-		if was.Program == next {
-			return fails("The new binary was rolled back here before.", fmt.Sprintf("%s %s", was.Version, was.Why),
-				todo, "")
+	for _, failed := range slices.Backward(p.Failed) {
+		if failed.Program == candidate {
+			seen := fmt.Sprintf("%s %s", failed.Version, failed.Why)
+			return fails("The new binary was rolled back here before.", seen, todo, "")
 		}
 	}
-	return passes("%s", next)
+	return passes("%s", candidate)
 }

@@ -21,13 +21,13 @@ const Journal = "journal"
 // journal checks that the journal was readable at startup. An unreadable journal is never overwritten, so it blocks
 // upgrades.
 func (p Machine) journal(context.Context) finding {
-	if p.Journal == nil {
+	if p.Journal == nil { // reading the journal has returned no error
 		path := binfile.JournalPath(p.Program)
 		f := passes("%s", path)
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			return f.titled("There is no journal yet.")
 		}
-		if filepath.Dir(path) != p.Program.Dir() {
+		if filepath.Dir(path) != p.Program.Dir() { // the default title says "next to the binary"
 			return f.titled("The journal can be read.")
 		}
 		return f
@@ -122,7 +122,7 @@ func (p Machine) binaryMissing() finding {
 
 // movedTo returns the new path of the running binary, or "" if none is found.
 func (p Machine) movedTo() string {
-	// The kernel follows a rename, but also reports a path for a deleted file.
+	// Ask the kernel, which follows a rename. It also reports a path for a deleted file, so verify the answer.
 	moved := ""
 	if link, same := sysinfo.RunningFile(p.Program.Info); same {
 		if info, err := os.Lstat(link); err == nil && os.SameFile(info, p.Program.Info) {
@@ -157,19 +157,19 @@ func (p Machine) restartCommand() string {
 func (p Machine) dirWritable(context.Context) finding {
 	dir := p.writableDir()
 	const title = "The server cannot create files next to its own binary."
-	owned := p.describe(dir)
+	description := p.describe(dir)
 	if immutable, appendOnly := sysinfo.FileFlags(dir); immutable || appendOnly {
 		// Do not try: a test file could not be removed from an append-only directory.
-		return fails(title, owned+"; "+flagNames(immutable, appendOnly),
+		return fails(title, description+"; "+flagNames(immutable, appendOnly),
 			"Remove the attribute from the directory.", chattrCommand(dir, immutable, appendOnly))
 	}
 
 	err := tryWrite(dir, p.tryPrefix())
 	switch {
 	case err == nil && dir != p.Program.Dir():
-		return passes("%s", owned).titled("The server can create files where it keeps its journal.")
+		return passes("%s", description).titled("The server can create files where it keeps its journal.")
 	case err == nil:
-		return passes("%s", owned)
+		return passes("%s", description)
 	case errors.Is(err, fs.ErrNotExist):
 		return notRun("%s is missing, see binary-unchanged", dir)
 	case errors.Is(err, syscall.EROFS):
@@ -183,7 +183,7 @@ func (p Machine) dirWritable(context.Context) finding {
 	}
 
 	// What remains is a lack of permission.
-	seen := fmt.Sprintf("%s; the server runs as %s", owned, sysinfo.CurrentUser())
+	seen := fmt.Sprintf("%s; the server runs as %s", description, sysinfo.CurrentUser())
 	todo, command := p.permissionFix(dir)
 	return fails(title, seen, todo, command)
 }

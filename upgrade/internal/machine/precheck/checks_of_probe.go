@@ -18,10 +18,11 @@ func (p Machine) newBinaryStarts(ctx context.Context) finding {
 	}
 
 	err := p.Probe(ctx)
-	var other *MismatchError
+	var mismatch *MismatchError
 	switch {
-	case errors.As(err, &other):
-		return fails("The binary in the archive does not match what the archive declares.", err.Error(), other.fix(), "")
+	case errors.As(err, &mismatch):
+		return fails("The binary in the archive does not match what the archive declares.", err.Error(),
+			mismatch.fix(), "")
 	case err != nil && p.RollbackDigest != "":
 		return fails("The previous binary does not start on this machine any more.", err.Error(),
 			"Fix the error shown above, or install a release that starts.", "")

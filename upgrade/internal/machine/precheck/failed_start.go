@@ -19,13 +19,15 @@ type StartLimits struct {
 // that. It always passes, because the cost follows from the application's settings.
 func (p Machine) failedStart(ctx context.Context) finding {
 	control := p.Method.Control
+
+	// In a hand-over (Overlaps), clients are affected only if they are drained and have to wait for the new binary.
 	if p.Method.Overlaps && (control == nil || !control.Drains()) {
 		return passes("hand-over").titled("A failed start costs no outage: the old process keeps serving.")
 	}
 
 	cost := fmt.Sprintf("A release that fails to start takes this server out of service for up to %v.", p.Start.Confirm)
 	advice := "To lower that time, set ConfirmTimeout above the longest start plus MinHealthy"
-	if p.Start.Confirm == 0 {
+	if p.Start.Confirm == 0 { // there is no automatic rollback
 		cost = "A release that fails to start takes this server out of service until an operator rolls back."
 		advice = "To lower that time, leave StartLimit unset"
 	} else if p.Start.Took > 0 {
@@ -38,6 +40,8 @@ func (p Machine) failedStart(ctx context.Context) finding {
 
 	f := passes("%s", p.Method.Name).titled(cost)
 	f.Fix = api.Fix{Text: advice + "."}
+
+	// Suggest a hand-over, unless the method already is one, or has no control that could check for obstacles.
 	if p.Method.Overlaps || control == nil {
 		return f
 	}

@@ -69,8 +69,8 @@ func (p Machine) replaceRefused(path string, err error) finding {
 	return p.irreplaceable(path, err)
 }
 
-// fallbacks returns a message suffix for a file whose user or group the server cannot give to its replacement. The old
-// file may then also be kept as a copy. It returns "" if neither applies.
+// fallbacks returns a message suffix that explains what an upgrade cannot preserve of the file at path: its owner or
+// its group. It returns "" if both can be preserved, or the file cannot be inspected.
 func (p Machine) fallbacks(path string) string {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -85,7 +85,7 @@ func (p Machine) fallbacks(path string) string {
 		return lostGroup(path, gid)
 	}
 	if os.Geteuid() == 0 && privilege.CheckChown(uid, -1) == nil {
-		return ""
+		return "" // root can give the new file any owner
 	}
 
 	what := fmt.Sprintf("; %s can replace it, because the directory permits that, but cannot preserve its owner: "+

@@ -43,7 +43,8 @@ func (p Machine) KeepsCapabilities(ctx context.Context) error {
 	return Refuse([]api.Check{p.check(ctx, q)})
 }
 
-// keepsCapabilities checks that the binary still has the capabilities of p.Grant.
+// keepsCapabilities checks that the binary still has the file capabilities that it granted to this process at its start
+// (p.Grant).
 func (p Machine) keepsCapabilities(context.Context) finding {
 	path := p.Program.Path
 	if p.Grant.set == 0 {
@@ -54,13 +55,13 @@ func (p Machine) keepsCapabilities(context.Context) finding {
 		return notRun("%v", err)
 	}
 
-	text, _ := capabilities.Text(path)
+	currentText, _ := capabilities.Text(path)
 	lost := p.Grant.set &^ now
-	wanted := p.Grant.text
-	if isEffective(text) {
-		wanted = text + " " + wanted // setcap replaces all that the file has
-	} else if isEffective(wanted) {
-		lost = p.Grant.set
+	wanted := p.Grant.text // the argument of setcap that repairs the file
+	if isEffective(currentText) {
+		wanted = currentText + " " + wanted // setcap replaces all capabilities, so repeat the current ones
+	} else if isEffective(p.Grant.text) {
+		lost = p.Grant.set // the file has lost its effective flag, which applies to all of its capabilities
 	}
 	if lost == 0 {
 		return passes("%s still has %v", path, p.Grant.set)

@@ -33,7 +33,8 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 		return notRun("%s cannot be checked in advance", p.Method.Name)
 	}
 
-	err := p.checkMethod(ctx, func(err error) bool { return err == nil })
+	onlySuccess := func(err error) bool { return err == nil } // every error is retried
+	err := p.checkMethod(ctx, onlySuccess)
 	if err == nil {
 		return passes("%s", p.Method.Name)
 	}

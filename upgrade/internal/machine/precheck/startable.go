@@ -31,7 +31,7 @@ func (p Machine) Restartable(ctx context.Context) error {
 // nextStart checks, through the binary's capabilities and the Startable hook, that the server could start again. Without
 // that hook, it warns if the process has dropped privileges, which a start might need.
 func (p Machine) nextStart(ctx context.Context) finding {
-	// A rollback starts the previous binary, which has capabilities of its own.
+	// Lost capabilities do not block a rollback: it starts the previous binary, which has capabilities of its own.
 	if f := p.keepsCapabilities(ctx); f.Result == api.Fail && !p.rollsBack() {
 		return f
 	}
@@ -72,8 +72,9 @@ func (p Machine) askStartable(ctx context.Context) finding {
 		return passes("its Startable hook succeeded")
 	}
 
-	gaveUpInRollback := ctx.Err() != nil && p.rollsBack()
-	if gaveUpInRollback || errors.Is(err, cutoff.ErrAbandoned) {
+	// A hook that hangs is overdue. In a rollback, where that only warns, so is a hook that ctx has interrupted.
+	expiredInRollback := ctx.Err() != nil && p.rollsBack()
+	if expiredInRollback || errors.Is(err, cutoff.ErrAbandoned) {
 		return p.nextStartOverdue(err.Error())
 	}
 

@@ -84,6 +84,7 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 	// If a rollback has restored the files, proceed as if the journal already showed that.
 	st.journal = state
 	if f.Recovery() == journal.StartRolledBack {
+		// If the failed binary was itself the target of a rollback, it may have been kept for another attempt.
 		targetKept := state.Back && previous == state.New
 		st.version = state.OldVersion
 		st.journal = state.RolledBack(targetKept)
@@ -143,9 +144,7 @@ func (st *inventory) versions() (all []string) {
 	return all
 }
 
-// choose selects the binary to restore. If to is "", that is the rollback target, or else the only kept binary, but
-// never one that has failed here, so that a second put-back does not undo the first. Otherwise it is the binary with
-// version to.
+// choose returns the kept binary that has the version to, or the default choice if to is "". The error is an *Obstacle.
 func (st *inventory) choose(to string) (keptBinary, error) {
 	target := st.target
 	answer := reversal.Decide(reversal.Facts{
@@ -161,6 +160,7 @@ func (st *inventory) choose(to string) (keptBinary, error) {
 	}
 
 	if to == "" {
+		// The default is the rollback target, or else the only kept binary, but never one that has failed here.
 		return st.chooseDefault()
 	}
 	for _, kept := range st.kept {
@@ -199,16 +199,18 @@ func (st *inventory) nothingKept() error {
 	hasUsable := slices.ContainsFunc(st.kept, func(k keptBinary) bool { return !k.failed })
 
 	switch {
-	case st.target != nil:
+	case st.target != nil: // the journal has a rollback target for the installed binary
 		return &Obstacle{Reason: NoPrevious,
 			Why: fmt.Sprintf("%s was kept as %s, but that file is missing or was changed", st.target.OldVersion, previous)}
 	case st.journal.Target() != nil || hasUsable:
+		// The journal's target belongs to another binary, or the installed binary's version is unknown.
 		return &Obstacle{Reason: NoPrevious,
 			Why: "the binary was replaced manually, or is damaged; the version kept before that is " + previous}
-	case hasPrevious:
+	case hasPrevious: // the file exists, but is no usable rollback target
 		return &Obstacle{Reason: NoPrevious, Why: "no previous binary is kept"}
 	case st.journal.Floor > 0 || st.journal.Signed:
-		// A release was accepted here, and only a commit removes both the file and its entry.
+		// These fields show that a release was accepted here. Only a commit then removes both the previous binary and
+		// its entry in the journal.
 		return &Obstacle{Reason: Committed, Why: "the upgrade was committed, which removed the previous binary"}
 	}
 	return &Obstacle{Reason: NotOnTrial, Why: "no binary is on trial there, and no previous binary is kept"}
@@ -230,9 +232,9 @@ func (p *Plan) planAccepted(ctx context.Context, s *guard.Started, f journal.Fou
 // fromPrevious makes swap.KeepVersion preserve the previous binary rather than the installed one.
 const fromPrevious = true
 
-// replaceAccepted exchanges the accepted binary with the chosen kept one, on behalf of the operator by. It returns the
-// new path of the removed binary, if that is kept. The server must be suspended (SIGSTOP), so that it cannot write the
-// journal.
+// replaceAccepted exchanges the accepted binary with the kept binary of version p.To. by names the operator. It returns
+// the new path of the removed binary, or "" if that could not be kept. The server must be suspended (SIGSTOP), so that
+// it cannot write the journal.
 func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, err error) {
 	started, found, err := inspect(p.Program)
 	if err != nil {
@@ -242,8 +244,8 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 
 	// The server may have changed the files since the plan was made.
 	recovery := found.Recovery()
-	noTrial := recovery == journal.StartServes || recovery == journal.StartRolledBack
-	if !p.inPlace() || !noTrial {
+	accepted := recovery == journal.StartServes || recovery == journal.StartRolledBack
+	if !p.inPlace() || !accepted {
 		return "", errChanged
 	}
 
@@ -261,14 +263,14 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 		New:        st.digest,
 		NewVersion: st.version,
 	}
-	if chosen.named {
+	if chosen.named { // it is stored under a versioned name, but Exchange installs the previous binary
 		if err := st.makePrevious(ctx, target); err != nil {
 			return "", err
 		}
 	}
 
-	// A later put-back can learn the restored binary's version only from this name. A failure must not prevent the
-	// rollback.
+	// Give the chosen binary a versioned name too, because a later put-back can learn its version only from that name.
+	// A failure here must not prevent the rollback.
 	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(chosen.version, chosen.digest), fromPrevious)
 
 	// Write the journal first, so that the next start can finish an interrupted exchange.
@@ -279,7 +281,7 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 		return "", err
 	}
 	if err := swap.Exchange(st.files, ctx, revoked.Binaries()); err != nil {
-		if p.inPlace() { // restore the journal, so that the frozen server can resume
+		if p.inPlace() { // the binary was not replaced, so restore the journal too, and the frozen server can resume
 			return "", errors.Join(err, st.journal.Save(started.Program))
 		}
 		return "", err
@@ -290,8 +292,10 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	}
 	keptAt = started.Program.PreviousPath()
 
-	// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
-	_ = swap.DropVersions(st.files, func(v binfile.Version) bool { return !v.Is(st.digest) })
+	// A later run may have kept the failed binary under a versioned name too. Remove that name, so that it does not
+	// become a rollback target.
+	spare := func(v binfile.Version) bool { return !v.Is(st.digest) }
+	_ = swap.DropVersions(st.files, spare)
 	return keptAt, nil
 }
 

@@ -29,8 +29,8 @@ func (p *Plan) openData(restore bool) (err error) {
 	return err
 }
 
-// planDataOnly decides whether to restore only the data and keep the installed binary. It sets p.DataOnly if to names
-// that binary, a rollback has left its data unchecked, or it has a data copy but no rollback target.
+// planDataOnly decides whether to restore only the data and keep the installed binary, and if so sets p.DataOnly. to is
+// the version that the operator has asked for, or "".
 func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	state := s.Journal.Now()
 	switch f.Recovery() {
@@ -42,7 +42,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 			return err
 		}
 	default:
-		return nil
+		return nil // the data of a binary on trial is never restored alone
 	}
 
 	st, err := readInventory(ctx, s, f)
@@ -50,7 +50,8 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 		return err
 	}
 
-	// The outcome of the last rollback counts only if it concerns the installed version.
+	// Find the installed version, and the state in which the last rollback has left the data. The version to which that
+	// rollback returned counts as installed, unless the inventory shows another. Its outcome is then irrelevant.
 	installed, outcome := p.data.Returned()
 	if st.version != "" && st.version != installed {
 		installed = st.version
@@ -64,6 +65,8 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 		return &Obstacle{Reason: Restored, Why: "the data of " + installed + " were already restored from the copy"}
 	}
 
+	// The binary stays if the operator has named its version. By default it stays if a rollback has left its data
+	// unchecked, or if it has a copy of its data but no rollback target.
 	dataOnly := to == installed
 	if to == "" {
 		dataOnly = outcome == tracking.DataUnchecked || p.hasOnlyDataCopy(st, installed)

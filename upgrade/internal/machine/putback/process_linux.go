@@ -58,8 +58,8 @@ func find(path string, file binfile.Stamp, g *journal.Guard, known ...*process) 
 }
 
 // open identifies process pid, and captures its arguments, environment, working directory and output files. They are
-// needed to start the restored binary in the same way. g, if not nil, has the server's original directory and umask.
-// The error wraps ESRCH if the process is gone.
+// needed to start the restored binary in the same way. If g is not nil, it supplies the directory and umask with which
+// the server was originally started. The error wraps ESRCH if the process is gone.
 func open(pid int, g *journal.Guard) (*process, error) {
 	started := procstat.Of(pid).StartTime
 	if started == "" {
@@ -70,7 +70,7 @@ func open(pid int, g *journal.Guard) (*process, error) {
 		return nil, os.NewSyscallError("pidfd_open", err)
 	}
 	if err != nil {
-		fd = -1
+		fd = -1 // pidfds are unavailable, so the start time has to identify the process
 	}
 
 	p := &process{
@@ -86,7 +86,7 @@ func open(pid int, g *journal.Guard) (*process, error) {
 		p.umask = g.Umask
 	}
 
-	// Any user has capabilities in a new user namespace, so they count only in ours.
+	// Copy the ambient capabilities only within our own user namespace, because any user can gain them in a new one.
 	ours, _ := os.Readlink("/proc/self/ns/user")
 	theirs, _ := os.Readlink(proc(pid, "ns", "user"))
 	if theirs == ours {
@@ -94,7 +94,7 @@ func open(pid int, g *journal.Guard) (*process, error) {
 	}
 
 	const appendOutput = os.O_WRONLY | os.O_APPEND | unix.O_NOCTTY | unix.O_NONBLOCK
-	for i := range p.output {
+	for i := range p.output { // stdout and stderr, which are descriptors 1 and 2
 		p.output[i], _ = os.OpenFile(proc(pid, "fd", strconv.Itoa(i+1)), appendOutput, 0)
 	}
 	return p, nil
@@ -159,7 +159,8 @@ func servingPID(path string, g *journal.Guard, by int) int {
 // starter determines what will start the previous binary once p is dead. It also returns the supervisor's name, or the
 // PID of the watchdog or standby process.
 func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
-	// The old process of a hand-over stands by until its successor is confirmed.
+	// The old process of a hand-over stands by until its successor p is confirmed. The environment of p names that
+	// process by PID and boot ID, which must match the parent of p and the journal.
 	parent := p.parent()
 	waitingPID, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
 	handOverPending := j.Waits != "" && !j.Confirmed
@@ -222,11 +223,11 @@ func (p *process) supervisor() string {
 	return p.supervisorByEnv(supervisor.Detached(p.pid))
 }
 
-// supervisorByEnv returns the supervisor that the environment of p indicates, or "". A process started from a prompt
-// (typed) has merely inherited those variables. So has an orphan, except under systemd, which tracks orphans.
+// supervisorByEnv returns the supervisor that the environment of p indicates, or "". typed is set if p was started from
+// a prompt, and orphan if its parent has exited.
 func (p *process) supervisorByEnv(typed, orphan bool) string {
 	if typed {
-		return ""
+		return "" // p has merely inherited the variables
 	}
 
 	if p.getenv("INVOCATION_ID") != "" || p.getenv("NOTIFY_SOCKET") != "" {
@@ -237,7 +238,7 @@ func (p *process) supervisorByEnv(typed, orphan bool) string {
 
 	switch {
 	case orphan:
-		return ""
+		return "" // the variables are merely inherited too; only systemd, above, tracks orphans
 	case p.getenv("KUBERNETES_SERVICE_HOST") != "":
 		return "Kubernetes"
 	case p.getenv("SUPERVISOR_ENABLED") != "":
@@ -430,13 +431,14 @@ func (p *process) listens() bool {
 	if err != nil {
 		return true
 	}
-	own := map[string]bool{}
+	descriptors := map[string]bool{} // the targets of the process's descriptors, such as "socket:[INODE]"
 	for _, fd := range fds {
 		link, _ := os.Readlink(proc(p.pid, "fd", fd.Name()))
-		own[link] = true
+		descriptors[link] = true
 	}
 
-	// The columns of proc_net(5): the state is TCP_LISTEN, or the flags are __SO_ACCEPTCON.
+	// The tables in proc_net(5) list the sockets of all processes. The state column shows a listening socket by
+	// TCP_LISTEN or, for Unix sockets, by the flag __SO_ACCEPTCON.
 	const stateColumn = 3
 	tables := []struct {
 		name        string
@@ -455,7 +457,7 @@ func (p *process) listens() bool {
 			if len(columns) <= table.inodeColumn || columns[stateColumn] != table.listening {
 				continue
 			}
-			if own["socket:["+columns[table.inodeColumn]+"]"] {
+			if descriptors["socket:["+columns[table.inodeColumn]+"]"] {
 				return true
 			}
 		}
@@ -496,7 +498,7 @@ var inheritedVars = []string{
 }
 
 // startAgain starts the binary at path in a new session, with the directory, environment, output and ambient
-// capabilities of p. It returns the PID once the binary is locked, or the wait for that has ended.
+// capabilities of p. It returns the new PID once the server has locked its binary, or the wait for that has timed out.
 func (p *process) startAgain(ctx context.Context, path string, args []string) (pid int, err error) {
 	if len(args) == 0 {
 		return 0, fmt.Errorf("its arguments are not known: %w", fs.ErrInvalid)

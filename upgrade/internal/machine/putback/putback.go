@@ -123,8 +123,8 @@ func Server(path string) (string, error) {
 }
 
 // Look plans a local rollback of the server whose binary is at path, without changing anything. to is the version to
-// restore, or "" for the previous one. With restore, that version's copy also replaces the data. The error is an
-// *Obstacle if no rollback is possible.
+// restore, or "" for the previous one. If restore is set, the data is also replaced by the copy that was made for that
+// version. The error is an *Obstacle if no rollback is possible.
 func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	started, found, err := inspect(path)
 	if err != nil {
@@ -185,9 +185,8 @@ func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found
 	return p.planTrial(ctx, s, f, to)
 }
 
-// inspect reads the journal and the binary at path, and returns the facts that decide on a rollback. It pretends that a
-// binary on trial has used up its allowed starts, so that the startup rules call for a rollback wherever one is
-// possible. The caller must close the result's Program.
+// inspect reads the journal and the binary at path, and returns the facts that decide on a rollback. The caller must
+// close the result's Program.
 func inspect(path string) (*guard.Started, journal.Found, error) {
 	started := guard.Complete(&guard.Started{})
 	program, err := binfile.At(path)
@@ -196,17 +195,21 @@ func inspect(path string) (*guard.Started, journal.Found, error) {
 	}
 	started.Program = program
 
-	spent, err := started.Journal.Open(program)
+	pretended, err := started.Journal.Open(program)
 	if err != nil {
 		program.Close()
 		return nil, journal.Found{}, err
 	}
-	spent.Guard = &journal.Guard{Limit: 1}
-	spent.Starts = 1
-	spent.NoteReadable("") // the operator overrules the hook, which may be what is broken
+
+	// Pretend that a binary on trial has used up its allowed starts, so that the startup rules call for a rollback
+	// wherever one is possible. Also clear any veto of the Readable hook: the operator overrules the hook, which may be
+	// what is broken.
+	pretended.Guard = &journal.Guard{Limit: 1}
+	pretended.Starts = 1
+	pretended.NoteReadable("")
 
 	const unfit = false // the self-check does not apply to this command
-	found, err := started.Look(spent, unfit)
+	found, err := started.Look(pretended, unfit)
 	if err != nil {
 		program.Close()
 		return nil, found, err
@@ -281,12 +284,13 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 		p.server.close()
 		p.server = nil
 		if p.Starter == Command {
-			p.Starter = Operator // an undetected restart loop could otherwise lead to two servers
+			// Do not start the server from here: an undetected restart loop may start it too.
+			p.Starter = Operator
 		}
 	}
 
 	out := Outcome{Starter: p.Starter}
-	p.root = seesAll()
+	p.root = seesAll() // for asRoot; it must be determined before switchUser drops the privileges
 	if err := switchUser(p.server, binfile.JournalPath(binfile.Program{Path: p.Program})); err != nil {
 		return out, err
 	}
@@ -350,13 +354,15 @@ func (p *Plan) Acknowledged() bool {
 }
 
 // whileFrozen calls change while the server is suspended by SIGSTOP and no other can start, and then kills the server.
-// If change fails, the server resumes instead, unless its data has already been moved.
+// If change fails, the server resumes instead, unless a restore of its data has already begun (p.moved).
 func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 	unlock, err := sysinfo.LockStarts(binfile.Program{Path: p.Program})
 	switch {
 	case err == nil:
 		defer unlock()
-	case !durable.IsNoSpace(err): // a put-back has to work on a full disk
+	case durable.IsNoSpace(err):
+		// Continue without the lock, because a put-back has to work on a full disk.
+	default:
 		return err
 	}
 
@@ -376,7 +382,7 @@ func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 
 	// The server is killed rather than asked to stop, because a requested stop would not be followed by a restart, and
 	// a hung server would ignore the request.
-	err = errors.Join(err, p.freeze(ctx)) // those that a supervisor has started meanwhile
+	err = errors.Join(err, p.freeze(ctx)) // adds to p.frozen any servers that a supervisor has started meanwhile
 	for _, server := range p.frozen {
 		err = errors.Join(err, server.kill(ctx))
 	}
@@ -427,24 +433,25 @@ func (p *Plan) freezeNext(ctx context.Context) (found bool, err error) {
 	return true, next.stop(ctx)
 }
 
-// start waits for another process to start the restored binary, or starts it itself if the plan calls for that. pid is
-// 0 if no server was started.
+// start makes sure that the restored binary runs, and returns what has started it. It first waits for another process
+// to do so. pid is 0 if no server was started.
 func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
-	unseen := p.Starter == Command || p.Starter == Operator
+	seemsUnsupervised := p.Starter == Command || p.Starter == Operator
 	patience := startTime
-	if unseen {
+	if seemsUnsupervised {
 		patience = unsupervisedTime
 	}
 
 	pid = p.await(ctx, patience)
 	switch {
-	case pid != 0 && unseen:
+	case pid != 0 && seemsUnsupervised:
 		// An undetected supervisor has restarted the server.
 		return Supervisor, pid, nil
 	case pid != 0 || p.Starter != Command:
 		return p.Starter, pid, nil
 	}
 
+	// Nothing has started the server, and the plan leaves that to this command.
 	pid, err = p.server.startAgain(ctx, p.Program, p.Args())
 	if err != nil {
 		err = fmt.Errorf("%s is installed, but could not be started: %w", p.To, err)

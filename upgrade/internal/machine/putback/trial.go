@@ -28,7 +28,10 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 
 	p.From = j.NewVersion
 	p.To = j.OldVersion
+
+	// p.file identifies the server to stop. Take it from the journal, which knows the file of the binary on trial.
 	if f.Recovery() == journal.StartRolledBack {
+		// A rollback has already installed p.To, so the file at p.Program must not serve as a fallback.
 		p.RolledBack = true
 		p.file = j.NewFile
 		if st, err := readInventory(ctx, s, f); err == nil {
@@ -59,7 +62,7 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 var errChanged = errors.New("the binary was accepted or replaced a moment ago, and nothing was changed; run the command again")
 
 // replaceOnTrial restores the previous binary in place of one on trial, while the server is suspended. by names the
-// operator. If the old process of a hand-over is standing by, it only records the reason, and that process rolls back.
+// operator.
 func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 	s, f, err := inspect(p.Program)
 	if err != nil {
@@ -73,6 +76,7 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 		return err
 	}
 
+	// The old process of a hand-over is standing by, and does the rollback itself. It only needs the reason.
 	if p.Starter == Parent {
 		return s.Journal.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
 	}
@@ -81,7 +85,7 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 	}
 
 	if err := s.RestoreFiles(ctx, why); err != nil {
-		// Restore the journal, so that the frozen server can resume.
+		// Write back j, the journal from before this attempt, so that the frozen server can resume.
 		return errors.Join(err, j.Save(s.Program))
 	}
 	return nil

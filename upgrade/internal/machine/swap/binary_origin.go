@@ -25,7 +25,8 @@ const (
 // Origin determines whether the file described by info is the old binary, the new binary or neither. It calls digest
 // only if inode, size and time do not decide, because hashing takes longer than starting a server.
 func (p Pair) Origin(info durable.Info, digest func() (archive.Digest, error)) (Origin, error) {
-	// Identical binaries always count as the new one, which only the digest ensures.
+	// If the two binaries are identical, any file with their content counts as the new one. The stamps could answer
+	// OldBinary, so skip them in that case.
 	if p.Old != p.New {
 		if p.NewFile.File(info) {
 			return NewBinary, nil

@@ -55,8 +55,8 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	}
 	if j.want != "" && digest != j.want {
 		return durable.Info{}, fmt.Errorf("%s instead of %s: %w", digest, j.want, archive.ErrDigest)
-
 	}
+
 	if err = s.copyMetadata(f, like, j.like); err != nil {
 		return durable.Info{}, err
 	}
@@ -77,7 +77,7 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	if err = f.Close(); err != nil {
 		return durable.Info{}, err
 	}
-	AwaitForks()
+	AwaitForks() // the file cannot be started while a forked child still holds a copy of f
 	return info, nil
 }
 
@@ -111,7 +111,8 @@ const (
 func copyAndHash(ctx context.Context, dst io.Writer, src io.Reader, size int64) (archive.Digest, error) {
 	src = sched.Yielding(src)
 
-	// The buffers circulate between this goroutine and the one that hashes. They are allocated on first use.
+	// The buffers circulate: copyChunks takes one from free and sends it to filled, and the goroutine that hashes
+	// returns it to free. A nil buffer is allocated on first use.
 	free := make(chan []byte, chunks)
 	for range chunks {
 		free <- nil
@@ -128,12 +129,12 @@ func copyAndHash(ctx context.Context, dst io.Writer, src io.Reader, size int64) 
 		sum <- hash.Digest()
 	}()
 
-	err := copyChunks(ctx, dst, src, size, free, filled)
+	err := copyChunks(ctx, dst, src, size, free, filled) // closes filled, which ends the goroutine
 	return <-sum, err
 }
 
-// copyChunks copies src, which must have exactly size bytes, to dst. It takes each buffer from free, and sends it to
-// filled once it has been read into. It closes filled when it returns.
+// copyChunks copies src, which must have exactly size bytes, to dst. It reads each chunk into a buffer from free, and
+// also sends the chunk to filled, for hashing. It closes filled when it returns.
 func copyChunks(ctx context.Context, dst io.Writer, src io.Reader, size int64,
 	free <-chan []byte, filled chan<- []byte) error {
 	defer close(filled)

@@ -37,8 +37,7 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 }
 
 // restamp refreshes the stamp (inode, size and times) of the prepared file f, so that Replace can trust the file
-// without rereading it. before is the stamp taken before the file was last verified, and must still match. If the ctime
-// is too recent, restamp waits once for it to settle.
+// without rereading it. before is the stamp taken before the file was last verified, and must still match.
 func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) error {
 	path := s.sibling(f.Name).NextPath()
 	for try := 0; ; try++ {
@@ -50,6 +49,7 @@ func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) e
 			return fmt.Errorf("%s: %w", path, ErrChanged)
 		}
 
+		// Settled clears a ctime that is too recent to reveal a further change. In that case, wait and try once more.
 		now := time.Now()
 		f.Next = binfile.StampOf(next).Settled(now)
 		settled := !f.Next.Changed.IsZero()

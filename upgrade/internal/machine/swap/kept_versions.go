@@ -19,7 +19,7 @@ func KeepVersion(e *Executable, ctx context.Context, v binfile.Version, previous
 
 // keepVersion links or copies the binary and its companions to the versioned names of v, which keeps them for a
 // rollback beyond the next upgrade. previous selects the previous files instead of the installed ones. On error it
-// removes them all, since companions are useless without their binary.
+// removes the names that it has created, since companions are useless without their binary.
 func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool) (err error) {
 	var made []string
 	defer func() {
@@ -35,7 +35,7 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 		return err
 	}
 
-	// The binary comes last, so that its name implies those of its companions.
+	// The binary comes last, so that its versioned name, which is tested above, proves that the companions are kept.
 	for _, file := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
 		to := binfile.VersionPath(file, v)
 		from := file.Path

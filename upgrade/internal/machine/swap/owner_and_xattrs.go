@@ -92,8 +92,8 @@ const (
 	attrSELinux    = "security.selinux"    // set by the SELinux policy
 )
 
-// copyXattrs makes the extended attributes of f match those of like, except for the security attributes above. It also
-// removes extra attributes.
+// copyXattrs makes the extended attributes of f match those of like, except for capabilities and the attributes of IMA,
+// EVM and SELinux. name is the path of like, for messages.
 func (s *swap) copyXattrs(f, like durable.File, name string) error {
 	want, err := like.Xattrs()
 	if err != nil {
@@ -115,7 +115,8 @@ func (s *swap) copyXattrs(f, like durable.File, name string) error {
 		delete(have, skip)
 	}
 
-	// An inherited ACL could grant permissions that the old file did not. Setting an attribute to nil removes it.
+	// Remove the attributes that only f has, by setting them to nil. An ACL that f has inherited from its directory
+	// could otherwise grant permissions that the old file did not.
 	for attr := range have {
 		if _, ok := want[attr]; !ok {
 			want[attr] = nil

@@ -131,12 +131,16 @@ func (s *swap) companionTarget(companion binfile.Program, platform archive.Platf
 	return target{}, false, nil
 }
 
-// hasContent reports whether path has the content of file.
+// hasContent reports whether the file at path, which info describes, has the same content as the release's file. open
+// opens the files of the release.
 func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, file archive.File, open openFunc) (bool, error) {
 	if info.Size != file.Size {
 		return false, nil
 	}
-	if binfile.StampOf(binfile.Info(s.binary)).File(info) { // the running binary, whose digest is cached
+
+	// The digest of the running binary is cached, so it can rule out a match without reading either file.
+	isRunningBinary := binfile.StampOf(binfile.Info(s.binary)).File(info)
+	if isRunningBinary {
 		if running, err := s.binary.Digest(ctx); err == nil && running != file.Digest {
 			return false, nil
 		}
@@ -184,7 +188,7 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 		return err
 	}
 
-	// Preserve the old files first, because a copy passes through the path of the new file.
+	// Preserve the old files before the new ones exist: if keep has to copy a file, it creates the copy at NextPath.
 	for i, t := range targets {
 		if !t.keep {
 			continue

@@ -40,7 +40,7 @@ func (s *swap) previousPath() (string, error) {
 		return path, nil
 	}
 
-	waiting, err := s.renamePending(l)
+	stillPrepared, err := s.renamePending(l)
 	if err != nil {
 		return "", err
 	}
@@ -48,8 +48,9 @@ func (s *swap) previousPath() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if hasKept && !waiting {
-		// A Commit was interrupted before its rotation, which Restore would complete first.
+	if hasKept && !stillPrepared {
+		// The rollback's Commit has installed its binary, but has not renamed the replaced one from KeptPath to
+		// PreviousPath. Restore would complete that rename first.
 		return binfile.KeptPath(s.binary), nil
 	}
 	return path, nil
@@ -143,7 +144,7 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 }
 
 // linkPrevious hard-links the previous file of t to t.NextPath, for Commit to install. It makes a copy if a link is
-// refused or unsuitable.
+// refused or unsuitable, and returns the metadata of the link or copy.
 func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error) {
 	previous, err := s.fs.Lstat(t.PreviousPath())
 	if err != nil {
@@ -152,9 +153,9 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 
 	switch {
 	case previous.Same(t.old):
-		// A rename between two names of one file does nothing, so a copy is needed.
+		// The previous file is the installed one. Renaming a link over it would do nothing, so a copy is needed.
 	case !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()):
-		// The next process would share its binary with another server.
+		// Another server has locked the previous file. With a link, the next process would run from that same file.
 		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
 	default:
 		err = s.fs.Link(t.PreviousPath(), t.NextPath())
@@ -168,6 +169,7 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 			"a copy of it is put in place.", t.Base(), ErrnoOf(err))
 	}
 
+	// No link was made, so fall back to a copy.
 	f, err := s.fs.Open(t.PreviousPath())
 	if err != nil {
 		return durable.Info{}, err

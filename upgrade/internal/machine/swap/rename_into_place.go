@@ -50,8 +50,8 @@ func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 		return pendingCommit{}, err
 	}
 
-	// An upgrade makes the old files the previous ones now. A rollback does so last, so that its target survives a
-	// Commit that is interrupted and discarded.
+	// An upgrade turns the old files into the previous ones now. A rollback does so only after all renames, because
+	// the previous files are its target, which must survive if the Commit is interrupted and discarded.
 	if !list.Back {
 		if err := s.rotate(list); err != nil {
 			return pendingCommit{}, err
@@ -128,8 +128,8 @@ func (s *swap) install(f listFile) error {
 	return s.fs.Rename(p.NextPath(), p.Path)
 }
 
-// inspect reports whether the prepared file f is already installed. If it is not, inspect returns an error unless both
-// f and the file to be replaced are unchanged since Prepare.
+// inspect reports whether the prepared file f is already installed. For a file that has yet to be installed, it
+// returns an error if either f or the file to be replaced has changed since Prepare.
 func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 	p := s.sibling(f.Name)
 	next, exists, err := s.lstat(p.NextPath())
@@ -342,9 +342,9 @@ func (s *swap) abandonCommit(ctx context.Context, list *List) error {
 }
 
 // finishRotation completes an interrupted rotate, the step that makes the replaced files the previous ones. Once some
-// previous files have been overwritten, the others must follow, or Restore would mix files of two releases. A rollback
-// rotates last, so its rotation is due once the server's binary is installed.
+// previous files have been overwritten, the others must follow, or Restore would mix files of two releases.
 func (s *swap) finishRotation(l *List) error {
+	// A rollback rotates last, so its rotation is due once the server's binary is installed.
 	if l.Back {
 		if waiting, err := s.renamePending(l); err != nil || waiting {
 			return err
@@ -352,7 +352,7 @@ func (s *swap) finishRotation(l *List) error {
 		return s.rotate(l)
 	}
 
-	// The rotation has begun if a file that it renames or removes is gone.
+	// An upgrade's rotation has begun if a file that it renames (l.Files) or removes (l.Drop) is gone.
 	begun := false
 	for _, f := range l.Files {
 		_, exists, err := s.lstat(binfile.KeptPath(s.sibling(f.Name)))
@@ -411,7 +411,7 @@ func (s *swap) undoCompanion(ctx context.Context, l *List, f listFile) (restored
 	if err != nil {
 		return false, err
 	}
-	if !exists || f.Old.File(now) {
+	if !exists || f.Old.File(now) { // the companion is gone, or is still the old file
 		return false, nil
 	}
 
@@ -424,7 +424,7 @@ func (s *swap) undoCompanion(ctx context.Context, l *List, f listFile) (restored
 	}
 
 	from := companion.PreviousPath()
-	if l.Back && f.Keep { // a rollback rotates last, so the old file still has its temporary name
+	if l.Back && f.Keep { // a rollback renames the old file to PreviousPath only at its end
 		from = binfile.KeptPath(companion)
 	}
 	restored, err = s.restoreFile(ctx, companion, from)

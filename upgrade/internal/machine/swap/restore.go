@@ -11,8 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// restore discards any prepared files and reinstalls the previous ones. Unless the disk is full, they also remain the
-// previous files, so the call can be repeated. Without syncDir, a crash may undo the rename of the server's binary.
+// restore discards any prepared files and reinstalls the previous ones. Unless the disk is full, the previous files
+// also stay at their paths, so the call can be repeated. Without syncDir, a crash may undo the rename of the server's
+// binary.
 func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -137,14 +138,16 @@ func (s *swap) sweep(ctx context.Context) error {
 		return s.clear(s.listedFiles(l))
 	}
 
-	// Keep the listed files, and remove the leftovers of the others.
+	// The preparation is pending, so its files (l.Files) stay. Remove only a half-written list, and the leftovers of
+	// the configured companions that are not part of the preparation.
 	if err := s.remove(binfile.RetiredPath(s.binary)); err != nil {
 		return err
 	}
 	listed := func(p binfile.Program) bool {
 		return slices.ContainsFunc(l.Files, func(f listFile) bool { return f.Name == p.Base() })
 	}
-	unlisted := slices.DeleteFunc(s.listedFiles(nil), listed)
+	configured := s.listedFiles(nil) // the binary and all companions
+	unlisted := slices.DeleteFunc(configured, listed)
 	return s.removePrepared(unlisted)
 }
 
@@ -166,6 +169,7 @@ func (s *swap) clear(ps []binfile.Program) error {
 		return err
 	}
 
+	// The list may be at its temporary or its final path.
 	paths := []string{binfile.RetiredPath(s.binary), binfile.ListPath(s.binary)}
 	found := false
 	for _, path := range paths {

@@ -15,15 +15,16 @@ func Exchange(e *Executable, ctx context.Context, p Pair) error {
 	return e.do("restore", func(s *swap) error { return s.exchange(ctx, p) })
 }
 
-// exchange undoes a rollback by swapping the installed and previous binaries; see [Exchange].
+// exchange undoes a rollback from p.Old to p.New. It reinstalls p.Old and, if possible, keeps p.New as the previous
+// binary.
 func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 
-	installed, err := s.origin(ctx, s.binary.Path, p)
-	if err == nil && installed == OldBinary { // an interrupted call has already restored it
-		_, err = s.keepTarget(ctx, p)
+	installed, originErr := s.origin(ctx, s.binary.Path, p)
+	if originErr == nil && installed == OldBinary { // an interrupted call has already restored it
+		_, err := s.keepTarget(ctx, p)
 		return err
 	}
 
@@ -33,12 +34,10 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 		return s.restore(ctx, syncDir) // reports the missing binary
 	}
 
-	if err == nil {
-		err = s.SetAside(ctx)
-	}
-	if err != nil {
-		// Serving again matters more than keeping the target. Remove the binary's link first, because it signals that
-		// all files were set aside.
+	isSetAside := originErr == nil && s.SetAside(ctx) == nil
+	if !isSetAside {
+		// Serving again matters more than keeping p.New, so just restore p.Old. First remove the binary's temporary
+		// link, which would signal that all files were set aside.
 		if err := s.remove(binfile.KeptPath(s.binary)); err != nil {
 			return err
 		}
@@ -48,14 +47,13 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if err := s.RestoreAll(ctx, syncDir); err != nil {
 		return err
 	}
-	// The binary is restored. If the rotation fails, the next start completes it.
+	// Make the files that were set aside the previous ones. If that fails, the next start completes it.
 	_ = s.rotateAside()
 	return nil
 }
 
 // SetAside preserves each installed file under a temporary name (KeptPath) before a failed rollback is undone, so that
-// the rollback's target remains available for another attempt. The server's binary comes last: once it is set aside,
-// all files are, even those that have since been replaced.
+// the rollback's target remains available for another attempt.
 func (s *swap) SetAside(ctx context.Context) error {
 	done, err := s.alreadyAside(ctx)
 	if err != nil || done {
@@ -75,7 +73,7 @@ func (s *swap) SetAside(ctx context.Context) error {
 			return err
 		}
 		if !exists || !hasPrevious {
-			continue // it stays as it is
+			continue // undoing the rollback does not replace this companion
 		}
 		if _, err := s.keep(ctx, companion, now); err != nil {
 			return err
@@ -85,6 +83,8 @@ func (s *swap) SetAside(ctx context.Context) error {
 		return err
 	}
 
+	// The server's binary comes last. Its temporary name thus proves to a repeated call that all companions were set
+	// aside, even those that have since been replaced.
 	now, err := s.fs.Lstat(s.binary.Path)
 	if err != nil {
 		return err
@@ -155,18 +155,19 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if l != nil && l.Complete && l.Back { // a Commit that ended before its last step
+	if l != nil && l.Complete && l.Back { // the rollback's Commit was interrupted before its last step
 		if err := s.discard(ctx); err != nil {
 			return false, err
 		}
 	}
 
+	// If p.New is still set aside under its temporary name, rotate the files to their previous paths.
 	aside, err := s.origin(ctx, binfile.KeptPath(s.binary), p)
 	if err != nil {
 		return false, err
 	}
 	if aside == NewBinary {
-		// The restored files must be durable before the rotation overwrites their other names.
+		// The restored files must be durable in place before the rotation overwrites their previous paths.
 		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 			return false, err
 		}

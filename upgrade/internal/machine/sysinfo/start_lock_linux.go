@@ -21,6 +21,9 @@ func LockStarts(p binfile.Program) (unlock func(), err error) {
 	}
 
 	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+
+	// unlock removes the file. If that has happened since the open above, the new lock is on a file without a name,
+	// and blocks nobody.
 	held, _ := f.Stat()
 	named, _ := os.Lstat(path)
 	removedByLastHolder := err == nil && !os.SameFile(held, named)

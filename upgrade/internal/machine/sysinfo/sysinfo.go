@@ -93,24 +93,25 @@ func mountIDOf(all []mountLine, path string) (id uint64) {
 		listed[m.id] = true
 	}
 
-	// Each round descends to the child mount that path enters first. The count bounds the loop.
+	// id is the mount reached so far, and starts at 0, above the top of the tree. Each round descends to the child
+	// mount that path enters first. No descent has more steps than there are mounts.
 	for range all {
-		var next *mountLine
+		var child *mountLine
 		for _, m := range all {
 			parent := m.parent
 			if parent == m.id || !listed[parent] {
-				parent = 0 // it is at the top of the tree
+				parent = 0 // m is at the top of the tree
 			}
 			contains := m.point == "/" || path == m.point || strings.HasPrefix(path, m.point+"/")
-			comesFirst := next == nil || len(m.point) <= len(next.point)
+			comesFirst := child == nil || len(m.point) <= len(child.point)
 			if parent == id && contains && comesFirst {
-				next = &m
+				child = &m
 			}
 		}
-		if next == nil {
+		if child == nil {
 			break
 		}
-		id = next.id
+		id = child.id
 	}
 	return id
 }

@@ -70,9 +70,9 @@ func classify(s unix.WaitStatus) crashlog.Exit {
 	return crashlog.ExitCrash
 }
 
-// restart handles the death of an observed server. If that was a crash, it counts it, rolls back at the limit, and
-// execs the installed binary. If the observation continues, it first starts a new watchdog. If it returns, the result is
-// the watchdog's exit status.
+// restart handles the death of a server in its observation, by exec'ing the installed binary after a crash. A binary
+// that has crashed too often is rolled back first. how describes the death, and killed is set if the watchdog caused
+// it. If restart returns, the result is the watchdog's exit status.
 func (w *watchdog) restart(how string, killed bool) int {
 	outliveTerminal()
 	ctx := context.Background()
@@ -80,18 +80,21 @@ func (w *watchdog) restart(how string, killed bool) int {
 	if err != nil {
 		return w.logError(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
 	}
-	state := started.Journal.Now()
+	state := started.Journal.Now() // a snapshot, which does not count this exit
 
 	if started.CrashedInApply() && !w.stoppedOnRequest() {
 		return w.escape(started)
 	}
+
+	// The watchdog must restart a server that it has killed, even if the observation is over.
 	responsible := state.Bake.Active() || killed
 	if !responsible || w.stoppedOnRequest() {
 		return 0
 	}
 
-	// Count the exit, unless a turn or put-back has changed the files. The next start handles that.
-	var why journal.Failure
+	// Count the exit, and learn whether the crashes call for a rollback. If a turn or put-back has changed the files,
+	// Bakes is false, and the next start handles the exit.
+	var why journal.Failure // the reason for a rollback, if one is due
 	if state.Bakes() {
 		var crashed bool
 		crashed, err = w.countExit(started)
@@ -164,28 +167,29 @@ func (w *watchdog) pause(binary binfile.Program, state journal.Journal) journal.
 	return state
 }
 
-// execInstalled replaces this process with the installed binary, unless a stop was requested. If that binary is still
-// observed, it first starts a new watchdog. If it returns, the result is the watchdog's exit status.
+// execInstalled replaces this process with the installed binary, unless a stop was requested. observed is set if that
+// binary still needs a watchdog. If execInstalled returns, the result is this watchdog's exit status.
 func (w *watchdog) execInstalled(ctx context.Context, started *guard.Started, observed bool) int {
 	w.awaitFreePID()
 
 	env := w.env
 	if observed {
-		next, err := Start(ctx, started, w.Config)
+		successor, err := Start(ctx, started, w.Config)
 		if err != nil {
 			w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {
-			// put-back reads this PID.
-			_ = started.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = next.PID })
-			env = append(env, linkEntry(started, next))
+			// put-back finds the watchdog by this PID.
+			_ = started.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = successor.PID })
+			env = append(env, linkEntry(started, successor))
 		}
 	}
 
+	// If no exec takes place, Over dismisses the new watchdog.
 	if w.stoppedOnRequest() {
 		started.Watchdog.Over()
 		return 0
 	}
-	err := started.ExecAgain(append(env, w.lent.passOnExec()...))
+	err := started.ExecAgain(append(env, w.lent.passOnExec()...)) // returns only if it fails
 	started.Watchdog.Over()
 	return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
 }

@@ -20,11 +20,12 @@ func (w *watchdog) run(messages <-chan message) int {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 
-	w.allow(w.Stop + w.Confirm + w.margin())
+	w.allow(w.Stop + w.Confirm + w.margin()) // the first deadline covers the shutdown and the new binary's start
 	for {
 		select {
 		case msg, ok := <-messages:
-			if !ok { // the server has died, or another binary has closed the unknown descriptor
+			if !ok {
+				// The server has died, or has exec'ed a binary that does not know the link and has closed it.
 				messages = nil
 				w.beats = false
 				continue
@@ -46,7 +47,9 @@ func (w *watchdog) run(messages <-chan message) int {
 			if !w.overdue(interval) {
 				continue
 			}
-			if w.awaitPutBack() { // put-back has killed or resumed the server
+			// The server seems to hang, but a put-back command may merely have suspended it. Once the command has
+			// killed or resumed the server, the clock starts again.
+			if w.awaitPutBack() {
 				w.left = w.frozenLimit()
 				continue
 			}
@@ -80,16 +83,16 @@ func (w *watchdog) handleSignal(sig os.Signal) (over bool) {
 	return false
 }
 
-// handleDeath recovers from the server's exit, unless that was intended or something else restarts the server. If it
-// returns, the result is the watchdog's exit status.
+// handleDeath recovers from the server's exit, unless the exit was intended. If handleDeath returns, the result is the
+// watchdog's exit status.
 func (w *watchdog) handleDeath(messages <-chan message) int {
 	w.noteDeath()
-	if w.Witness {
+	if w.Witness { // something else restarts the server, and the next start only needs to know how it has exited
 		w.noteExit(classify(w.exitStatus))
 		return 0
 	}
 
-	// The server may have dismissed the watchdog in a message that is still unread.
+	// The server may have dismissed the watchdog in a message that is still unread. drainMessages then returns false.
 	intended := w.stoppedOnRequest() || !w.drainMessages(messages)
 	if intended {
 		w.noteExit(crashlog.ExitClean)
@@ -137,7 +140,9 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		w.lent.release()
 		w.lent = m.lent
 
-	case guard.MsgExec: // no margin is needed, since the new binary does not guard itself before Boot
+	case guard.MsgExec:
+		// Forget what the old binary has announced. The deadline needs no margin for the new binary to roll itself
+		// back, because it cannot do so before Boot.
 		w.execed = true
 		w.booted = false
 		w.reportsClosed = false
@@ -149,7 +154,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 
 	case guard.MsgBooted:
 		w.booted = true
-		if w.reportsClosed {
+		if w.reportsClosed { // the server needs to know which sockets to report
 			w.lent.sendInodes(w.link)
 		}
 		w.allow(w.Confirm + w.margin())
@@ -161,7 +166,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		w.allow(guard.RollbackTimeout)
 
 	case guard.MsgHeartbeatsOn, guard.MsgHeartbeat:
-		if !w.Bake || w.Witness {
+		if !w.Bake || w.Witness { // heartbeats matter only to a watchdog that restarts an observed server
 			return false
 		}
 		if m.Message == guard.MsgHeartbeatsOn {
@@ -174,7 +179,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		return true
 
 	default:
-		// The values from MsgClosed on carry the number of a socket that the server has closed.
+		// The message MsgClosed+n reports that the server has closed socket number n.
 		if m.Message >= guard.MsgClosed {
 			w.lent.close(int(m.Message - guard.MsgClosed))
 		}

@@ -83,8 +83,8 @@ func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 }
 
 // recoverServer handles the server's death during a trial: it rolls back if possible, and then execs the installed
-// binary. It does not restart a server that was stopped on request, or one that was already confirmed unless the
-// watchdog killed it. If it returns, the result is the watchdog's exit status.
+// binary. why describes the failure, and killed is set if the watchdog has killed the server. If recoverServer returns,
+// the result is the watchdog's exit status.
 func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	outliveTerminal()
 	started, found, err := w.inspect()
@@ -92,7 +92,8 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 		return w.logError(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why.Why, err))
 	}
 
-	// A server that has died after it was confirmed is no longer the watchdog's concern.
+	// A server that has died after it was confirmed is no longer the watchdog's concern, unless the watchdog has killed
+	// it or monitors a restart. StartServes also covers an old binary that has died before it was replaced.
 	recovery := found.Recovery()
 	diedBeforeRename := found.Phase == journal.PhaseReplacing && found.Runs == swap.OldBinary
 	confirmed := recovery == journal.StartServes && !diedBeforeRename
@@ -101,7 +102,7 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	}
 
 	w.awaitFreePID()
-	if w.stoppedOnRequest() { // a terminal's signal may come a moment later than the death
+	if w.stoppedOnRequest() { // checked this late, because a terminal's signal may come a moment after the death
 		return 0
 	}
 
@@ -112,6 +113,7 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 		why = w.explainExit(why)
 		w.rollBack(started, why)
 	} else {
+		// The files stay as they are: a rollback is unnecessary, impossible, or has already restored them.
 		if recovery == journal.StartRolledBack && !killed {
 			why = why.Reword("died during its rollback (%s)", w.describeExit())
 		}

@@ -34,15 +34,15 @@ func (w *watchdog) deservesSecondStart(s *guard.Started) bool {
 	return false
 }
 
-// startAgain execs the binary on trial once more, under a new watchdog, without counting the start that has ended with
-// why. If it returns, the result is the watchdog's exit status.
+// startAgain gives the binary on trial a second start, under a new watchdog. why describes how the first start has
+// ended, which does not count toward the start limit. If startAgain returns, the result is this watchdog's exit status.
 func (w *watchdog) startAgain(s *guard.Started, why journal.Failure) int {
-	c := w.Config
-	c.Second = true
-	next, err := Start(context.Background(), s, c)
+	config := w.Config
+	config.Second = true
+	successor, err := Start(context.Background(), s, config)
 	if err != nil {
 		w.logError(fmt.Errorf("it gets no second start, for lack of a watchdog: %w", err))
-		w.Second = true
+		w.Second = true // makes recoverServer roll back, rather than call startAgain once more
 		const killed = false
 		return w.recoverServer(why, killed)
 	}
@@ -50,15 +50,17 @@ func (w *watchdog) startAgain(s *guard.Started, why journal.Failure) int {
 	w.log("it " + why.Why + "; the watchdog starts it once more, and rolls back if it exits again")
 	_ = s.Journal.Edit(func(j *journal.Journal) { j.Starts = max(0, j.Starts-1) }) // at worst, it stays counted
 
-	next.Lend = w.lent.lendOn
-	env := append(w.env, linkEntry(s, next))
-	w.lent.reportClosed(next)
+	// Pass the sockets to the new watchdog: linkEntry calls Lend.
+	successor.Lend = w.lent.lendOn
+	env := append(w.env, linkEntry(s, successor))
+	w.lent.reportClosed(successor)
+
 	if w.stoppedOnRequest() {
-		s.Watchdog.Over()
+		s.Watchdog.Over() // dismisses the new watchdog
 		return 0
 	}
 
-	// The new watchdog rolls back when this process exits.
+	// If the exec fails, this process exits, and the new watchdog rolls back.
 	err = s.ExecAgain(append(env, w.lent.passOnExec()...))
 	return w.logError(fmt.Errorf("%s could not be started again: %w", w.binary, err))
 }

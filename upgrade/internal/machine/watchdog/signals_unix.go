@@ -78,19 +78,22 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	sig := exitStatus.Signal()
 	code := exitStatus.ExitStatus()
 
-	stoppedBySignal := sig == unix.SIGHUP || isStopSignal(sig)
+	stoppedBySignal := signaled && (sig == unix.SIGHUP || isStopSignal(sig))
 	killed := signaled && sig == unix.SIGKILL
 	fatalSignal := signaled && !killed
-	hangUpAge := died.Sub(l.hangUp())
+	hangUpAge := died.Sub(l.hangUp()) // negative if the SIGHUP came after the exit
 
 	switch {
-	case signaled && stoppedBySignal:
+	case stoppedBySignal:
 		return true
 	case fatalSignal || code == panicked:
 		// A crash counts as requested only right after a stop signal.
 		return l.stopAge(died) < reactionTime
 	case l.stopAge(died) < shutdownTime:
+		// Any other exit may be the end of the shutdown that a stop signal began.
 		return true
+
+	// No stop signal explains the exit, which leaves SIGHUP.
 	case killed || hangUpAge < -reactionTime:
 		// SIGHUP explains neither a SIGKILL, nor an exit that came well before it.
 		return false

@@ -142,14 +142,14 @@ func (s *heldSockets) passOnExec() []string {
 	return []string{s.variable}
 }
 
-// lendOn is a guard.Link.Lend, with which the next watchdog, the process pid, gets the sockets too. They keep their
-// numbers, so another descriptor takes the place of a closed one until reportClosed.
+// lendOn passes the held sockets to the next watchdog, the process pid, by calling give. It implements guard.Link.Lend.
 func (s *heldSockets) lendOn(pid, _ int, give func(variable string, descriptors []int) error) error {
 	if s == nil {
 		return nil
 	}
 
-	// The description is a JSON object of package restart, which names the process that may use the sockets.
+	// The environment entry holds a JSON object of package restart, which names the one process that may use the
+	// sockets. Make it name the next watchdog.
 	name, value, _ := strings.Cut(s.variable, "=")
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(value), &fields); err != nil {
@@ -162,6 +162,8 @@ func (s *heldSockets) lendOn(pid, _ int, give func(variable string, descriptors 
 		return err
 	}
 
+	// Sockets are identified by their position, so stderr stands in for a closed one (fd -1). The next watchdog closes
+	// that placeholder when reportClosed tells it to.
 	var descriptors []int
 	for _, lent := range s.sockets {
 		descriptors = append(descriptors, max(lent.fd, unix.Stderr))

@@ -61,6 +61,8 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		return nil, err
 	}
 
+	// WatchEnv turns the child into a watchdog. It names the link's descriptor, which is 3 in Files below, and the PID
+	// to monitor.
 	serverPID := strconv.Itoa(os.Getpid())
 	env = append(env, WatchEnv+"=3:"+serverPID)
 	if !c.Witness && hasReplacer.Load() {

@@ -87,11 +87,10 @@ func (i *Installation) name(ctx context.Context) string {
 	return cmp.Or(i.Name, i.shared, i.last, deriveName(host, string(machine), i.BinaryPath))
 }
 
-// loadSharedName reads the name of the cluster or fleet from the record, and stores a new one if there is none. A
-// cluster stores it only after its first run, because until then it may have members without this library, which could
-// not read the write.
+// loadSharedName reads the name of the cluster or fleet from the record into i.shared. If the record has none, it
+// stores a new one.
 func (i *Installation) loadSharedName(ctx context.Context) {
-	name := deriveName(i.Fleet, rand.Text())
+	name := deriveName(i.Fleet, rand.Text()) // for a fleet; a cluster is named after its members instead
 	mayWrite := true
 	if i.Fleet == "" {
 		members, err := i.Cluster.Members(ctx)
@@ -99,8 +98,10 @@ func (i *Installation) loadSharedName(ctx context.Context) {
 			return
 		}
 		name = clusterName(members)
-		i.last = name
+		i.last = name // the fallback until a name is stored
 
+		// A cluster stores its name only after its first run. Until then it may have members without this library,
+		// which could not read the write.
 		run, _, _ := i.Store.Load(ctx, tracking.KeyRun)
 		mayWrite = len(run) > 0
 	}

@@ -83,10 +83,11 @@ func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Durati
 		leads:    v.Leads(),
 		poll:     pollPerMember * time.Duration(max(10, len(v.Members))),
 	}
-	was := n.seen.Swap(&now)
-	changed := was == nil || *was != now
+	previous := n.seen.Swap(&now)
+	changed := previous == nil || *previous != now
 
-	// A start that is refused adds a message on any member, and changes nothing in the run.
+	// Wake the goroutine that delivers if anything has changed. While a run can be started, the coordinator also wakes
+	// it every time: any member may refuse a start, which adds a message to the outbox but leaves the run unchanged.
 	startable := now.status == tracking.Staged || now.status == tracking.Failed
 	mustLookForRefusals := now.leads && startable
 	if changed || mustLookForRefusals {
@@ -98,7 +99,7 @@ func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Durati
 		n.enqueue(ctx, messages...)
 	}
 	if n.c.Notify == nil {
-		due = 0
+		due = 0 // only notices become due later, and no hook receives them
 	}
 
 	// While a message is undelivered, poll whether this member has become the coordinator.
@@ -158,15 +159,15 @@ func (n *Notifier) Run(ctx context.Context) {
 	}
 
 	var (
-		retry    <-chan time.Time
-		failures int    // consecutive rounds that have failed
-		refused  string // ID of the newest message of the last round, if that has failed
+		retry       <-chan time.Time
+		failures    int    // consecutive rounds that have failed
+		newestTried string // during the backoff after a failed round, the ID of that round's newest message
 	)
 	for {
 		select {
 		case <-n.wakeup:
 		case <-retry:
-			refused = ""
+			newestTried = "" // the backoff is over
 		case <-ctx.Done():
 			return
 		}
@@ -176,7 +177,7 @@ func (n *Notifier) Run(ctx context.Context) {
 			continue // the first observation wakes this loop again
 		}
 		if seen.leads && seen.notified != "" {
-			// That result was already delivered, perhaps by an older library version.
+			// The run records that its result was already delivered, perhaps by an older library version.
 			n.outbox.remove(seen.notified)
 		}
 
@@ -185,14 +186,14 @@ func (n *Notifier) Run(ctx context.Context) {
 		newest := ""
 		if seen.leads && len(pending) > 0 {
 			newest = pending[len(pending)-1].ID
-			if newest == refused {
+			if newest == newestTried {
 				continue // only a newer message ends the backoff early
 			}
 			err = errors.Join(err, n.deliverAll(ctx, pending))
 		}
 
 		if err != nil {
-			refused = newest
+			newestTried = newest
 			retry = time.After(backoff.Delay(failures, minBackoff, maxBackoff))
 			failures++
 			// Not even a newer message ends a delay that the receiver has asked for.
@@ -200,7 +201,7 @@ func (n *Notifier) Run(ctx context.Context) {
 			continue
 		}
 
-		refused = ""
+		newestTried = ""
 		failures = 0
 		retry = nil
 		if n.pending.Load() {
@@ -248,8 +249,8 @@ func (n *Notifier) sync(ctx context.Context) ([]message, error) {
 	return pending, err
 }
 
-// deliver passes m to the matching hook, and records the delivery of a run's result in that run. It returns nil if m
-// needs no retry.
+// deliver passes m to its hook: Notify for a notice, or Ended for the result of a run. It returns nil if m needs no
+// retry.
 func (n *Notifier) deliver(ctx context.Context, m message) error {
 	if m.End == nil {
 		err := n.c.NotifyCalls.Call(ctx, cutoff.NotifyFromOutbox, func(ctx context.Context) error {
@@ -258,6 +259,8 @@ func (n *Notifier) deliver(ctx context.Context, m message) error {
 		return n.logDelivery(ctx, m.Notice.Type, m.Notice.Run, err)
 	}
 
+	// A result is delivered, and then acknowledged in its run. If only the second step has failed, a retry must not
+	// call the hook again.
 	if !slices.Contains(n.delivered, m.ID) {
 		err := n.endedCalls.Call(ctx, cutoff.Ended, func(ctx context.Context) error {
 			return n.c.Ended(ctx, *m.End)

@@ -33,13 +33,12 @@ func (s *State) Overdue() time.Duration {
 }
 
 // Stalled returns a refusal if the control loop is long overdue, because it hangs, has returned or has never started.
-// No run can then roll this member back. since is the missed deadline. Stalled first waits a second for progress, in
-// case the whole process was suspended.
+// No run can then roll this member back. since is the missed deadline. If the loop is overdue, Stalled takes a second.
 func (s *State) Stalled() (no *api.Refusal, since time.Time) {
 	due := s.due.Load()
 	limit := stallLimit
 	select {
-	case <-s.ended:
+	case <-s.ended: // the loop has returned
 		limit = exitLimit
 	default:
 	}
@@ -49,7 +48,7 @@ func (s *State) Stalled() (no *api.Refusal, since time.Time) {
 
 	// The whole process may have been suspended, so give the loop a moment to continue.
 	time.Sleep(time.Second)
-	if s.due.Load() != due {
+	if s.due.Load() != due { // every step stores a new pointer
 		return nil, time.Time{}
 	}
 

@@ -11,12 +11,11 @@ import (
 )
 
 // Outputs returns, by member ID, the last output of the binaries that failed on the given members in the run of v.
-// known holds the reports that were already fetched, and other healthy members get a second to respond. In a fleet, the
-// output is read from the reports in the record.
+// known holds the reports that were already fetched. The other healthy members are asked, and get a second to respond.
 func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Member, known map[string]api.PeerReport) map[string][]string {
 	found := map[string][]string{}
-	take := func(id, run string, lines []string) {
-		if run == v.Run.ID {
+	take := func(id, ofRun string, lines []string) {
+		if ofRun == v.Run.ID { // ignore the output from an earlier run
 			found[id] = crashlog.Bounded(lines)
 		}
 	}
@@ -26,7 +25,7 @@ func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Me
 		id := string(m.ID)
 		report, answered := known[id]
 		switch {
-		case o.Relayed():
+		case o.Relayed(): // in a fleet, the output is in the member's report in the record
 			presence := v.Reports[id].Presence
 			take(id, presence.OutputOf, strings.Split(presence.Output, "\n"))
 		case answered:

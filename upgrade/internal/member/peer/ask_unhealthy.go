@@ -17,9 +17,9 @@ import (
 // ProbeUnhealthy directly queries the members that the cluster considers unhealthy, because it may not have noticed
 // their recovery yet. own returns this member's report.
 //
-// A member is marked healthy in v if counts returns true for its report. The others that respond are returned as
-// unseen. The result is for status messages, and for deciding whether a run may start. The gates of a run use only the
-// cluster's view.
+// If counts returns true for a member's answer, that member is marked healthy in v. unseen lists the members that
+// answer, but do not count. The result is for status messages, and for deciding whether a run may start. The gates of a
+// run use only the cluster's view.
 func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(context.Context) (api.PeerReport, error),
 	counts func(api.PeerReport) bool) (unseen []string) {
 	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return !m.Healthy }) {
@@ -34,13 +34,13 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 	v.Reports = maps.Clone(v.Reports)
 
 	for i, answer := range answers {
-		if answer.Member == "" || answer.Stopping {
+		if answer.Member == "" || answer.Stopping { // there is no answer, or the member is about to go down
 			continue
 		}
 
 		report := v.Reports[answer.Member]
 		if answer.OnTrial {
-			// A member that is cut off cannot write that to the record.
+			// A member that is cut off from the cluster cannot write to the record that it is on trial.
 			report.Boot = answer.Boot
 			report.OnTrial = answer.Boot
 			v.Reports[answer.Member] = report
@@ -61,17 +61,17 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 }
 
 // askUnhealthy fetches the reports of the unhealthy members of v concurrently. The result is in the order of v.Members,
-// with a zero report for each member that was not asked or has not answered. own returns this member's report.
+// with a zero report for each member that was not asked or has not answered. askSelf returns this member's report.
 func (o *Others) askUnhealthy(ctx context.Context, v *decide.View,
-	own func(context.Context) (api.PeerReport, error)) []api.PeerReport {
+	askSelf func(context.Context) (api.PeerReport, error)) []api.PeerReport {
 	reports := make([]api.PeerReport, len(v.Members))
 	var all sync.WaitGroup
 	for i, m := range v.Members {
-		if m.Healthy || restarting(v.Run.Turn(string(m.ID))) {
+		if m.Healthy || restarting(v.Run.Turn(string(m.ID))) { // a request to a restarting member could block
 			continue
 		}
 
-		ask := own
+		ask := askSelf
 		if string(m.ID) != o.self {
 			if !o.HasClient() {
 				continue

@@ -94,7 +94,7 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 		return cached.Certificate, cached.err
 	}
 
-	// Inspect both ports at the same time.
+	// Inspect both ports at the same time: m.Addr by a direct handshake, and the other through p.HTTP.
 	fresh := cachedCertificate{at: time.Now()}
 	var direct sync.WaitGroup
 	if https {
@@ -103,8 +103,8 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 	inUse, resumed := p.certificateInUse(ctx, m)
 	direct.Wait()
 
-	// A resumed session shows the certificate of its first handshake, which may have been renewed since.
-	// The direct handshake is then the better source.
+	// fresh now holds the result of the direct handshake. Let inUse compete with it, unless inUse comes from a resumed
+	// session. Such a session shows the certificate of its first handshake, which may have been renewed since.
 	superseded := resumed && !fresh.Until.IsZero()
 	if !inUse.Until.IsZero() && !superseded {
 		fresh.Certificate = slices.MinFunc([]Certificate{inUse, fresh.Certificate}, byUrgency)
@@ -124,10 +124,11 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 // maxPooled limits how many pooled connections certificateInUse closes to get a new one.
 const maxPooled = 16
 
-// certificateInUse returns the most urgent certificate of a connection that p.HTTP makes to m, including the CA's, and
-// whether the TLS session was resumed. It returns zero if there is no connection, or none with a TLS state.
+// certificateInUse makes a connection to m through p.HTTP, and returns the most urgent certificate of its chain,
+// including the CA's. resumed reports whether the TLS session was resumed. c is zero if there is no TLS connection.
 func (p Client) certificateInUse(ctx context.Context, m cluster.Member) (c Certificate, resumed bool) {
-	// A pooled connection may be older than the certificate, so use them up until a new one is made.
+	// A pooled connection may be older than the certificate. Each request closes the connection that it uses, so repeat
+	// the request until it gets a new connection.
 	var state tls.ConnectionState
 	for range maxPooled {
 		conn, err := p.useUpConnection(ctx, m)

@@ -66,8 +66,9 @@ func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member
 	return slices.DeleteFunc(checks, func(k api.Check) bool { return k.ID == "" })
 }
 
-// certificateCheck checks the certificate c of member for a run that may take as long as run.
-func (o *Others) certificateCheck(member string, c Certificate, run time.Duration, now time.Time) api.Check {
+// certificateCheck checks that the certificate c of member is trusted, is not overdue for renewal, and lasts through a
+// run that may take as long as runTime.
+func (o *Others) certificateCheck(member string, c Certificate, runTime time.Duration, now time.Time) api.Check {
 	end := c.Until.UTC().Format(minuteLayout)
 	check := api.Check{
 		ID:        api.CheckCertificate,
@@ -82,7 +83,9 @@ func (o *Others) certificateCheck(member string, c Certificate, run time.Duratio
 
 	left := c.Until.Sub(now)
 	overdue := left < renewBefore(c)
-	expiryBlocksRun := overdue && left < run
+	expiryBlocksRun := overdue && left < runTime
+
+	// Report a rejected certificate, unless its expiry blocks the run anyway, which is reported below.
 	if c.rejected != nil && !expiryBlocksRun {
 		check.Result = api.Fail
 		check.Title = "The certificate of " + member + " is not trusted by " + o.self + "."
@@ -113,10 +116,10 @@ func (o *Others) certificateCheck(member string, c Certificate, run time.Duratio
 	case left <= 0:
 		check.Severity = api.Blocker
 		check.Title = "The certificate of " + member + " has expired."
-	case left < run:
+	case left < runTime:
 		check.Severity = api.Blocker
 		check.Title = "The certificate of " + member + " may expire before the upgrade is over."
-		check.Seen += "; the upgrade may take up to " + formatDuration(run)
+		check.Seen += "; the upgrade may take up to " + formatDuration(runTime)
 	default:
 		check.Title = "The certificate of " + member + " expires soon."
 	}

@@ -47,7 +47,7 @@ func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions
 
 		report, err := check(m)
 		if err != nil {
-			// Every library version reports at least its readiness.
+			// Fall back to the member's readiness, which every library version reports.
 			results[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip)
 			whyUnchecked[i] = describeCheckFailure(err)
 			return
@@ -97,6 +97,7 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 
 	byMember := make([][]api.Check, len(members))
 	o.each(members, func(i int, m cluster.Member) {
+		// Describe the member as a Machine, so that its report yields the same results as the local checks would.
 		machine := precheck.Machine{Member: string(m.ID), Skip: skip}
 		report, err := o.awaitReadiness(ctx, m)
 		if err == nil {

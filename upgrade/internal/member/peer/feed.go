@@ -37,9 +37,11 @@ func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.
 // RequireFeed checks the other members before the update policy p is stored. It returns a refusal if one does not
 // respond or cannot read the record, or has a library version that would ignore p as the leader.
 func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolicy) error {
-	if err := o.RequireAnswer(ctx, v, 0); err != nil {
-		if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.MemberUnhealthy {
-			no.Remedy = "bring it back, or remove it from the cluster" // a policy cannot leave a member out
+	const needBytes = 0 // a policy needs no space for an archive
+	if err := o.RequireAnswer(ctx, v, needBytes); err != nil {
+		if refusal := new(api.Refusal); errors.As(err, &refusal) && refusal.Reason == reasons.MemberUnhealthy {
+			// The usual remedy offers to exclude the member, which a policy cannot do.
+			refusal.Remedy = "bring it back, or remove it from the cluster"
 		}
 		return err
 	}

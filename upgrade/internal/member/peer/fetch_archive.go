@@ -168,7 +168,8 @@ func (p *archiveReader) backOff(id string, err error) bool {
 func (p *archiveReader) open() error {
 	var lastErr error
 	for {
-		// Note the position first, so that pause misses no member that reports the archive from now on.
+		// Note the record's position before listing the holders, so that pause, below, ends if another member reports
+		// the archive from now on. With "", Wait returns at once.
 		_, position, err := p.Record.Wait(p.ctx, "")
 		var holders []cluster.Member
 		if err == nil {
@@ -200,7 +201,7 @@ func (p *archiveReader) open() error {
 			if failed := p.backOff(id, err); failed {
 				lastErr = err
 			}
-			nextRound = earlier(nextRound, retry.after)
+			nextRound = earlier(nextRound, retry.after) // backOff has just updated retry
 		}
 		if p.ctx.Err() != nil {
 			return context.Cause(p.ctx)
@@ -259,10 +260,10 @@ func (p *archiveReader) holders() ([]cluster.Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.members = len(members)
+	p.members = len(members) // pause waits longer in a larger cluster
 
 	v := decide.View{Run: p.run}
-	uploader := v.Uploader() // it holds the archive before its report shows that
+	uploader := v.Uploader() // the uploader holds the archive even before its report shows that
 	var found []cluster.Member
 	for _, m := range members {
 		if string(m.ID) == p.Self {
@@ -348,6 +349,7 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 		note(refusal.Reason, "cannot store the archive: "+err.Error())
 
 		delay := maxRetryDelay/2 + reader.jitter(maxRetryDelay/2)
+		// If the disk is full although the archive seemed to fit, every attempt fills it again, so wait much longer.
 		if seemedToFit && refusal.Kind == api.NoSpace {
 			delay = DiskFullDelay(timesDiskFull)
 			timesDiskFull++

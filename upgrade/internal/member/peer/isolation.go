@@ -23,8 +23,7 @@ type Isolation struct {
 }
 
 // Diagnose queries the other members to find out why this one has failed to read the record with the error cause.
-// admittedBefore reports whether this process has read the record before. If the others reject such a process, its
-// member was removed. If they reject a new process, its credentials may be wrong instead.
+// admittedBefore reports whether this process has read the record before.
 func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause error, admittedBefore func() bool) Isolation {
 	self, listed := (&decide.View{Members: members}).MemberOf(o.self)
 	if !listed {
@@ -38,8 +37,8 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 	defer cancel()
 	answers := make([]answer, len(members))
 	o.each(members, func(i int, m cluster.Member) {
-		// A member reports the leader only if it has just read the record, and between runs it
-		// has no reason to.
+		// A member reports the leader only if it has just read the record, which it has no reason to do between runs.
+		// So make it reread the record first.
 		if o.client.Nudge(ctx, m) == nil {
 			wait.For(ctx, rereadTime)
 		}
@@ -57,7 +56,8 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 		ownVote = 1
 	}
 
-	// Enough voters are running to form a quorum, but they reject this process.
+	// If enough voters for a quorum are running and reject a process that they admitted before, its member was removed.
+	// If they reject a new process, its credentials may be wrong instead.
 	onlyRejections := len(found.answering) == 0 && len(found.rejecting) > 0
 	if onlyRejections && ownVote+len(found.rejecting) >= quorum {
 		if admittedBefore() {

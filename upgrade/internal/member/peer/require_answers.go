@@ -79,8 +79,8 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 	return requireSpace(answers, need)
 }
 
-// RequireReports returns the reports of the other members, for a rolling restart. A member that does not answer causes
-// a refusal, except in a fleet, or if it is still in the cluster with an expired certificate, which a restart may fix.
+// RequireReports returns the reports of the other members, for a rolling restart. It returns a refusal if a member does
+// not answer. In a fleet, a member without a report is merely omitted.
 func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []api.PeerReport, err error) {
 	if !v.Standalone() && !v.Fleet && !o.HasClient() {
 		return nil, noClient()
@@ -92,10 +92,11 @@ func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []
 		switch {
 		case a.err == nil:
 			reports = append(reports, a.report)
-		case refusedAs(a.err, api.NotFound): // it lacks the library, and so every feature
+		case refusedAs(a.err, api.NotFound): // the member lacks the library, so its report lists no features
 			reports = append(reports, api.PeerReport{Member: id, Version: "an earlier version"})
 		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
-			// A restart may load a renewed certificate.
+			// The member is still in the cluster, and only its certificate has expired. Do not refuse the restart,
+			// which may load a renewed one.
 		default:
 			return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id, Err: a.err,
 				Message: id + " does not answer; a restart or drain begins only when all members do",

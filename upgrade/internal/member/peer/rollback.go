@@ -38,36 +38,43 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 			return
 		}
 
-		// The member has given no verdict, and runs its checks once the run has begun. Until then, rely on its report.
+		// The member has given no verdict, and will run its checks only once the run has begun. Until then, rely on its
+		// report in the record. A check that it has failed in an earlier rollback counts only if it is to be excluded.
 		changesVersion := v.Reports[id].Version != to
-		cannot[i] = v.KnownObstacle(id, to, slices.Contains(l.Forget, id))
+		excluded := slices.Contains(l.Forget, id)
+		cannot[i] = v.KnownObstacle(id, to, excluded)
 		if cannot[i] == nil && l.RestoreData && changesVersion {
-			// It would roll back without restoring its data.
+			// The member would roll back without restoring its data. Without a data status, Restorable always refuses.
 			cannot[i] = datafiles.Restorable(id, nil, to)
 		}
+
+		// The only voter that rolls back must transfer leadership to an excluded member. A library version that lacks
+		// the rollback check cannot do that either.
 		if id == onlyVoter && changesVersion && lacksRollbackCheck(report, err) {
 			stuck = cannotTransferLeadership(id, to)
 		}
 	})
 
-	return slices.DeleteFunc(cannot, func(no *api.Refusal) bool { return no == nil }), stuck
+	return slices.DeleteFunc(cannot, func(refusal *api.Refusal) bool { return refusal == nil }), stuck
 }
 
 // CheckRollbackNow returns a refusal if the members cannot carry out the rollback b, which is to follow an upgrade that
-// is still in progress. Their files are still changing, so it relies on the reports in the record. The members in
-// excluded may be left out.
+// is still in progress. The members' files are still changing, so it relies on their reports in the record. excluded
+// lists the members that the operator leaves out of the rollback.
 func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b tracking.Back, excluded []string) error {
 	var cannot []*api.Refusal
 	for _, id := range v.PossibleRollback().Cannot {
-		if no := v.KnownObstacle(id, b.To, false); no != nil {
-			cannot = append(cannot, no)
+		const countFailedCheck = false
+		if refusal := v.KnownObstacle(id, b.To, countFailedCheck); refusal != nil {
+			cannot = append(cannot, refusal)
 		}
 	}
 	if err := v.CheckRollbackExclusions(cannot, excluded); err != nil {
 		return err
 	}
 
-	// If only one voter rolls back, it must be able to transfer leadership to an excluded member.
+	// If only one voter rolls back, it must be able to transfer leadership to an excluded member. Its library version
+	// can do that if it supports the rollback check.
 	voter, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
 	if !found || len(cannot) == 0 {
 		return nil
@@ -81,7 +88,7 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b trackin
 		return nil
 	}
 
-	// A check for the member's running version touches no file, and shows whether it supports the request.
+	// Ask the voter itself. A check for its running version touches no file, and shows whether it supports the request.
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	report, err := o.checkOne(ctx, voter, api.CheckOptions{Here: true, Rollback: running})

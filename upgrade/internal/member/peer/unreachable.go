@@ -62,11 +62,11 @@ func describeFailure(m cluster.Member, err error) string {
 		unknownCA x509.UnknownAuthorityError
 		name      x509.HostnameError
 		dns       *net.DNSError
-		other     *wrongMemberError
+		wrong     *wrongMemberError
 	)
 	switch {
-	case errors.As(err, &other):
-		return fmt.Sprintf("%s answers at %s, which should be the address of %s", other.answers, where, m.ID)
+	case errors.As(err, &wrong):
+		return fmt.Sprintf("%s answers at %s, which should be the address of %s", wrong.answers, where, m.ID)
 
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil:
 		// x509.Expired also covers a certificate that is not valid yet.

@@ -73,18 +73,18 @@ func updatedReport(report tracking.Report, answer *api.PeerReport) tracking.Repo
 }
 
 // Unready returns the IDs of the healthy members whose Ready hook fails. A hook that is merely slow does not count.
-// answers is the result of Versions, and own checks this member. Unready returns nil while a run is making progress,
-// because the run tracks readiness.
+// answers holds the other members' reports, as returned by Versions, and own checks this member.
 func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
 	own *health.Monitor) (ids []string) {
 	pausedBetweenTurns := decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0
 	if v.Run.Status == tracking.Staged || pausedBetweenTurns {
-		// The run is idle. Hide it, so that Versions queries every healthy member.
+		// The run is idle, but answers may omit the members that have a report in the record. Ask again with the run
+		// hidden, so that Versions queries every healthy member.
 		v.Run.Status = tracking.None
 		v.Reports = maps.Clone(v.Reports)
 		answers = o.Versions(ctx, &v)
 	} else if decide.UnderWay(&v.Run) {
-		return nil
+		return nil // a run that makes progress tracks readiness itself
 	}
 
 	if own.Failing(ctx) {

@@ -43,6 +43,7 @@ func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 // A negative timeout is for use after a step: Await then returns at once, and marks the run and this member's report as
 // stale.
 func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
+	// The control loop does not count as stalled while it waits here.
 	c.record.c.Life.Idle()
 	defer c.record.c.Life.Expect(0)
 
@@ -50,12 +51,12 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 		c.InvalidateOwn()
 		return
 	}
-	if c.idleFor > 0 {
+	if c.idleFor > 0 { // poll instead of watching the record
 		c.idle(ctx)
 		return
 	}
 
-	// Otherwise each member of a wave would read every write of the others.
+	// In a wave, a follower pauses first, so that it does not read every single write of the other members.
 	if turns := len(c.run.Turns); turns > 1 && !c.leads {
 		wait.For(ctx, time.Duration(turns)*readShare)
 	}
@@ -83,7 +84,7 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 }
 
 // awaitAnyChange waits until the record changes, Wake is called or ctx is done, and marks what has changed as stale. It
-// reports whether Wake was called, in which case it has called cancel, which must end ctx.
+// reports whether Wake was called. cancel must cancel ctx, and is called on Wake to interrupt the store.
 func (c *Reader) awaitAnyChange(ctx context.Context, cancel context.CancelFunc) (woken bool) {
 	type change struct {
 		keys     []string

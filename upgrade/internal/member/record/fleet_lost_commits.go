@@ -92,8 +92,8 @@ func extendTrail(v *decide.View, next *tracking.Run) {
 	next.Fleet.Trail = append(slices.Clone(kept), rand.Text()[:6])
 }
 
-// readShared implements ReadAll in a fleet, with one cache for all requests. Without it, each status request would read
-// every member's report.
+// readShared reads the run, the members, the plan and all reports in a fleet. All requests take turns using one Reader,
+// because without its cache each status request would read every member's report.
 func (r *Record) readShared(ctx context.Context) (decide.View, error) {
 	var c *Reader
 	select {
@@ -106,7 +106,8 @@ func (r *Record) readShared(ctx context.Context) (decide.View, error) {
 	if err := c.refresh(ctx); err != nil {
 		return decide.View{}, err
 	}
-	v, err := c.read(ctx, true)
+	const allReports = true
+	v, err := c.read(ctx, allReports)
 	if err != nil {
 		c.Invalidate()
 	}

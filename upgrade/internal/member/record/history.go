@@ -30,10 +30,12 @@ func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
 	return all, nil
 }
 
-// AddToHistory adds the result of run, if that has ended and is not there yet or has changed. No upgrade waits
-// for the history: a failure is logged, and the next call tries again.
+// AddToHistory adds the result of run to the history, or updates its entry. It does nothing until run has ended. No
+// upgrade waits for the history: a failure is logged, and the next call tries again.
 func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 	e, ended := run.Ending()
+
+	// r.inHistory identifies the last result that was handled, so that a repeated call need not read the history.
 	key := fmt.Sprint(run.ID, " ", e.Result, " ", cutLines(e))
 	r.mu.Lock()
 	done := r.inHistory == key
@@ -47,7 +49,7 @@ func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 		r.c.Log.Warn("cannot add a run to the history", "run", run.ID, "error", err)
 	}
 
-	// A history in a newer format, or a damaged one, is left alone.
+	// Mark the result as handled. That includes a history in a newer format or a damaged one, which is left alone.
 	if err == nil || errors.Is(err, tracking.ErrFormat) || errors.Is(err, tracking.ErrDamaged) {
 		r.mu.Lock()
 		r.inHistory = key

@@ -14,13 +14,13 @@ import (
 const excludedInterval = 10 * time.Second
 
 // Members returns the members of the cluster. While run is in progress, the health of the members that it excludes is
-// checked only rarely, because a hanging member would delay every step. Once they recover, they count toward the quorum
-// like any other.
+// checked only rarely, because a hanging member would delay every step. Once the excluded members recover, they count
+// toward the quorum like any other.
 func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Member, error) {
-	excludes := run.Status == tracking.Working && len(run.Forgotten) > 0
-	askExcluded := excludes && r.excludedDue()
-	if excludes && !askExcluded {
-		for _, id := range run.Forgotten {
+	hasExcluded := run.Status == tracking.Working && len(run.Forgotten) > 0
+	askExcluded := hasExcluded && r.excludedDue()
+	if hasExcluded && !askExcluded {
+		for _, id := range run.Forgotten { // the excluded members
 			if id != r.c.Self {
 				ctx = cluster.Ignore(ctx, cluster.MemberID(id))
 			}
@@ -32,6 +32,7 @@ func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Memb
 		return members, fmt.Errorf("upgrade: members: %w", err)
 	}
 
+	// Remember whether all excluded members are healthy. If so, excludedDue permits a check on every call.
 	if askExcluded {
 		r.mu.Lock()
 		defer r.mu.Unlock()

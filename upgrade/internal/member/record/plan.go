@@ -27,9 +27,9 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 		return fmt.Errorf("upgrade: read the plan: %w", err)
 	}
 
-	// Another leader may have begun another run since v. If the run is still ours after the
-	// plan was read, a swap from rev cannot overwrite a later plan.
-	now, err := r.Run(ctx)
+	// Another leader may have begun another run since v was read, so read the run again, after the plan. If it is still
+	// ours, the plan at rev is not that of a later run, and the swap below cannot overwrite one.
+	current, err := r.Run(ctx)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 	if err != nil {
 		return err
 	}
-	if stored.Run == v.Run.ID || now.ID != v.Run.ID {
+	if stored.Run == v.Run.ID || current.ID != v.Run.ID {
 		return nil
 	}
 

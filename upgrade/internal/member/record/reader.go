@@ -124,7 +124,7 @@ func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error)
 // readRun returns a view with only the run, which it reloads if the cached one is stale. In a fleet, it also detects
 // whether the database has lost writes.
 func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
-	if c.allStale {
+	if c.allStale { // apply a pending invalidation of the whole cache
 		clear(c.stale)
 		clear(c.reports)
 		c.members = nil
@@ -149,7 +149,7 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 
 // reloadRun loads the run from the store into the cache.
 func (c *Reader) reloadRun(ctx context.Context) error {
-	seen := c.record.lastSeen()
+	seen := c.record.lastSeen() // taken before the load, so that a write during the load is not mistaken for a lost one
 	data, rev, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
 	if err != nil {
 		return fmt.Errorf("upgrade: read the run: %w", err)
@@ -187,10 +187,10 @@ func (c *Reader) reloadRun(ctx context.Context) error {
 func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allReports bool) error {
 	c.leads = v.Leads()
 	changed := c.evictStaleReports()
-	v.Reports = c.reports
+	v.Reports = c.reports // v shares the cache, which the calls below fill
 
 	if !c.leads && !allReports {
-		// Drop the rest from the cache: it would be out of date by the time this member leads again.
+		// A follower does not keep the plan and the other reports up to date, so drop them from the cache.
 		c.plan = tracking.Plan{}
 		c.members = nil
 		if len(c.reports) > 1 {
@@ -210,12 +210,13 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		}
 	}
 
+	// The cache has the reports of c.members. If the membership has changed, the reports of new members are missing.
 	sameMembers := slices.EqualFunc(c.members, v.Members, func(a, b cluster.Member) bool { return a.ID == b.ID })
 	if !sameMembers {
 		return c.adoptMembers(ctx, v)
 	}
 
-	// Once a plan has matched these members, it need not be compared again.
+	// v.AsPlanned is set if the plan lists exactly these members. matchingPlan caches a successful comparison.
 	if c.matchingPlan != v.Plan.ID && v.PlannedMembers() {
 		c.matchingPlan = v.Plan.ID
 	}

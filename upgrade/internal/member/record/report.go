@@ -76,34 +76,37 @@ const (
 	rivalPause = time.Minute
 )
 
-// yieldsToRival counts a write of this member's report, at rev, by the process with the ID boot. It reports whether
-// this process should stop writing for now, because that process keeps using the same member ID.
+// yieldsToRival is called after this member's stored report was read. boot is the ID of the process that wrote the
+// report, and rev is its revision. yieldsToRival reports whether this process should stop writing for now, because
+// another process, a rival, keeps writing under the same member ID.
 func (r *Record) yieldsToRival(boot string, rev tracking.Revision) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	// Until this process has written the report, another author is merely its predecessor.
 	byOtherProcess := boot != "" && boot != r.c.Boot
 	hasWrittenBefore := r.report.Boot == r.c.Boot
 	if !byOtherProcess || !hasWrittenBefore {
 		return false
 	}
 
+	// Count the rival's write, once per revision.
 	r.forgetRivals()
-	other := r.rivals[boot]
+	writer := r.rivals[boot]
 	now := time.Now()
-	if rev != other.rev {
-		other.rev = rev
-		other.times++
-		other.seen = now
+	if rev != writer.rev {
+		writer.rev = rev
+		writer.times++
+		writer.seen = now
 	}
 
-	// The write that starts a pause still goes ahead, so that the rival finds out too.
-	yields := now.Before(other.yieldUntil)
-	if !yields && other.times >= rivalTimes {
-		other.yieldUntil = now.Add(rivalPause)
+	// After enough writes, begin a pause. The current write still goes ahead, so that the rival detects this process.
+	paused := now.Before(writer.yieldUntil)
+	if !paused && writer.times >= rivalTimes {
+		writer.yieldUntil = now.Add(rivalPause)
 	}
-	r.rivals[boot] = other
-	return yields
+	r.rivals[boot] = writer
+	return paused
 }
 
 // Contested reports whether another running process has the ID of this member. Both find that out before either pauses.

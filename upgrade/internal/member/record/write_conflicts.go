@@ -71,8 +71,8 @@ func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error)
 const maxEditRetries = 10
 
 // retryEdit retries an Update after a conflict during a wave, rereading only the run. Reading all reports can take
-// longer than the interval between a wave's writes, so a request such as pause would never succeed. If edit fails or
-// changes nothing, retryEdit returns tracking.ErrConflict, so that no request is refused because of stale reports.
+// longer than the interval between a wave's writes, so a request such as pause would never succeed. retryEdit returns
+// tracking.ErrConflict if the Update has to start over with a full view.
 func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
 	for range maxEditRetries {
 		now, err := r.ReadRun(ctx)
@@ -88,6 +88,7 @@ func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.
 		v.Codec = now.Codec
 		next, err := edit(v)
 		if err != nil || next == nil {
+			// The reports in v are stale, and no request may be refused or ignored because of them.
 			break
 		}
 

@@ -218,6 +218,7 @@ func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*respon
 		return got, nil
 
 	case http.StatusNotModified:
+		// This status is valid only for a conditional request. Otherwise it is reported as an error below.
 		if r.Header.Get("If-None-Match") != "" {
 			got.unchanged = true
 			return got, nil

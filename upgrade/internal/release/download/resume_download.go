@@ -189,7 +189,7 @@ func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64,
 		return have, err
 	}
 
-	if resp.offset != have {
+	if resp.offset != have { // the source sends the whole file, so discard the part that f has
 		if err := startOver(f); err != nil {
 			return 0, err
 		}

@@ -149,7 +149,7 @@ func (f *Feed) normalize() error {
 		}
 
 		plain := strings.TrimPrefix(r.Version, "v")
-		sameCounter := i > 0 && f.Releases[i-1].Counter == r.Counter
+		sameCounter := i > 0 && f.Releases[i-1].Counter == r.Counter // the sort has made equal counters adjacent
 		if versions[plain] || sameCounter {
 			return fmt.Errorf("release %s: another one has the same version or counter", r.Version)
 		}

@@ -14,7 +14,8 @@ import (
 func (f *Folder) Compare(r feed.Release, d Draft) {
 	// accounted holds the platforms that need no warning, or have had one.
 	accounted := platforms(r)
-	for _, name := range d.Unused { // older publishers listed a directory of assets as a variant
+	// Older publishers listed a directory of assets as a variant. Such a directory is not a lost platform.
+	for _, name := range d.Unused {
 		accounted = append(accounted, strings.TrimPrefix(path.Dir(name), "bin/"))
 	}
 	for _, old := range predecessors(f.Feed.Releases, r) {
@@ -33,12 +34,12 @@ func (f *Folder) Compare(r feed.Release, d Draft) {
 	f.compareNewer(r)
 }
 
-// compareKeys warns the publisher if servers that install r might be unable to verify later releases: its binary no
-// longer embeds the public key that signs it, or lacks a new signing key. It compares r with the last releases whose
-// embedded keys are known. d is the draft of r.
+// compareKeys warns the publisher if servers that install r might be unable to verify later releases. d is the draft
+// of r.
 func (f *Folder) compareKeys(r feed.Release, d Draft) {
+	// Report a signing key that the binary no longer embeds. Only releases with known embedded keys can show that.
 	examined := slices.DeleteFunc(slices.Clone(f.Feed.Releases), func(old feed.Release) bool { return old.Keys == nil })
-	var knownKeys []string // the signing keys of the oldest predecessor
+	var knownKeys []string // after the loop, the signing keys of the oldest predecessor; all others are new
 	for _, old := range predecessors(examined, r) {
 		if f.losesKey(old, r, d) {
 			f.warn("the binary of %s does not have the key that signs it, although %s has the key %s built in: unless "+
@@ -62,7 +63,7 @@ func (f *Folder) compareKeys(r feed.Release, d Draft) {
 		if embedsKeys {
 			f.warn("the binary does not have the key %s, which signs this release: servers trust that key only if "+
 				"they get it from elsewhere. If that is not intended, do not upload this feed", id)
-		} else if d.Embedded != nil {
+		} else if d.Embedded != nil { // the binary was examined
 			f.note("the binary has no public key built in: servers must get the key %s from their configuration", id)
 		}
 	}
@@ -103,13 +104,14 @@ func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) 
 func (f *Folder) compareNewer(r feed.Release) {
 	releases := f.Feed.Releases // the highest counter first
 
-	// Find the oldest release after r, and the oldest in the channel of r.
-	var next, nextInChannel *feed.Release
+	// Among the releases after r that are not withdrawn, find the oldest, and the oldest in the channel of r.
+	var oldest, oldestInChannel *feed.Release
 	for i, newer := range slices.Backward(releases) {
 		if newer.Counter <= r.Counter {
 			continue
 		}
 
+		// Servers on a withdrawn release need a fix that is newer still, which would be in releases[:i].
 		if newer.Withdrawn != "" {
 			fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widestChannel(newer)) }
 			if !slices.ContainsFunc(releases[:i], fixes) {
@@ -119,21 +121,21 @@ func (f *Folder) compareNewer(r feed.Release) {
 			continue
 		}
 
-		if next == nil {
-			next = &releases[i]
+		if oldest == nil {
+			oldest = &releases[i]
 		}
-		if nextInChannel == nil && newer.In(widestChannel(r)) {
-			nextInChannel = &releases[i]
+		if oldestInChannel == nil && newer.In(widestChannel(r)) {
+			oldestInChannel = &releases[i]
 		}
 	}
 
 	const backport = "%s is a backport. Servers that have installed %s or later never install it. " +
 		"Servers that install it still accept %[2]s, which may lack its fix: " +
 		"publish the fix for the later versions too, and withdraw the affected ones"
-	if nextInChannel != nil {
-		f.warn(backport, r.Version, nextInChannel.Version)
-	} else if next != nil {
-		f.note(backport, r.Version, next.Version) // a newer pre-release is normal
+	if oldestInChannel != nil {
+		f.warn(backport, r.Version, oldestInChannel.Version)
+	} else if oldest != nil {
+		f.note(backport, r.Version, oldest.Version) // a newer pre-release is normal
 	}
 }
 
