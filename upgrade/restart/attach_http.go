@@ -68,7 +68,7 @@ func (s *Sockets) Attach(srv *http.Server) error {
 	if next == nil {
 		next = http.DefaultServeMux
 	}
-	_, internal := next.(traffic.Internal)
+	_, internal := next.(traffic.Internal) // the server has no clients of the application
 	srv.Handler = &handler{s: s, next: next}
 	if packageOf(next) == h2cPackage {
 		s.h2c.Store(true)
@@ -195,12 +195,13 @@ type handler struct {
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Register the request, so that a drain waits for it.
 	t, _ := r.Context().Value(trackerKey{}).(*tracker)
-	next := h.next
+	next := h.next // for a tracked connection, wrapped below in a classifier that watches the response
 	if t != nil {
 		c := t.classify(next, w, r)
 		next = c.asHandler()
 		if c.cancel != nil {
-			defer c.cancel(nil) // only after the meter, which takes a cancelled context for a client that has left
+			// Cancel only after meter.Serve, which takes a cancelled context to mean that the client has left.
+			defer c.cancel(nil)
 		}
 		t.addRequest(&c.request, r.ProtoMajor)
 		defer t.removeRequest(&c.request)
@@ -217,8 +218,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 
-	if closed := h.s.meter.Serve(next, w, r); closed != nil {
-		t.afterClose(closed)
+	// Serve the request. If the handler has hijacked the connection, the meter must be notified when that closes.
+	if onClose := h.s.meter.Serve(next, w, r); onClose != nil {
+		t.afterClose(onClose) // t may be nil
 	}
 	if r.Method == "PRI" && t != nil && !t.h2c.Load() { // the client speaks HTTP/2, and the server does not
 		h.s.meter.Drop(traffic.Plain)

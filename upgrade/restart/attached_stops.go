@@ -68,7 +68,9 @@ func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(co
 // order, and closes the connections that outlast their grace period.
 func (s *Sockets) runStops(ctx context.Context) error {
 	s.stops.once.Do(func() {
-		s.hasWaiter.Store(s.stops.linger == nil)
+		// Outside a hand-over, awaitClients must be woken when a connection changes. In a hand-over it polls.
+		inHandOver := s.stops.linger != nil
+		s.hasWaiter.Store(!inHandOver)
 		defer s.hasWaiter.Store(false)
 
 		// Pause accepting, unless a drain has done so.
@@ -83,7 +85,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 			s.stops.err = errors.Join(s.stops.err, s.runStop(ctx, stop))
 		}
 
-		// Opaque connections are those whose requests the library cannot see, such as hijacked or non-HTTP ones.
+		// Give the opaque connections (hijacked or non-HTTP) the rest of the grace period, and then close them.
 		if !s.awaitClients(ctx, begun, nil, (*tracker).opaque) {
 			s.closeAll((*tracker).opaque)
 		}

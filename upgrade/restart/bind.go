@@ -62,12 +62,14 @@ func openWhenReleased[T any](ctx context.Context, open func() (T, error)) (T, er
 	}
 }
 
-// closeBlocking closes the inherited sockets that keep want from being bound, and reports
-// whether there were any. It closes none if the application uses one of them.
+// closeBlocking closes the inherited sockets that keep want from being bound, and reports whether there were any. It
+// closes none if the application uses one of them, and fails if the previous process of a hand-over still listens.
 func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	// s.received lists every socket from the previous binary. Those that the application has requested are also in
+	// s.held, and the others in s.inherited, unless they are closed already or lent to the watchdog.
 	blocks := func(h *inheritedFile) bool { return h.blocks(network, want) }
 	blocker := slices.IndexFunc(s.received, blocks)
 	if blocker < 0 {

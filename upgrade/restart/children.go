@@ -112,18 +112,21 @@ func (s *Sockets) reapChildren(p predecessor) {
 	}
 }
 
-// cutChildren implements socketcontrol.Control.CutChildren. Call it soon after the start.
+// cutChildren implements socketcontrol.Control.CutChildren: it describes the child processes that the exec of this
+// binary has cut off, or returns "". Call it soon after the start.
 func (s *Sockets) cutChildren() string {
 	s.mu.Lock()
-	p := s.last
+	previous := s.last
 	s.mu.Unlock()
 
 	var parts []string
-	if p.ClosedPipes != "" {
-		parts = append(parts, p.ClosedPipes)
+	if previous.ClosedPipes != "" {
+		parts = append(parts, previous.ClosedPipes)
 	}
-	if len(p.Running) > 0 {
-		time.Sleep(minLifetime - time.Since(s.epoch)) // a child needs a moment to act on its signal
+
+	// reapChildren adds children to s.killed as they exit, and a child needs a moment to act on its signal.
+	if len(previous.Running) > 0 {
+		time.Sleep(minLifetime - time.Since(s.epoch))
 	}
 
 	s.killed.mu.Lock()

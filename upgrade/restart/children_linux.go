@@ -11,13 +11,14 @@ import (
 	"github.com/leaderlast/leaderlast/internal/children"
 )
 
-// withPipes returns the members of list that share a pipe with this process, if a restart closes this end of it.
+// withPipes returns the children in list that share a pipe with this process, of which a restart closes our end.
 func (s *Sockets) withPipes(list []children.Child) (piped []children.Child) {
 	if len(list) == 0 {
 		return nil
 	}
 
-	// A pipe that stays open, such as the server's own standard output, may have further descriptors that are closed.
+	// staysOpen gets an entry for each of our pipes. A pipe may have several descriptors, and stays open if any of them
+	// lacks close-on-exec, as the server's own standard output does.
 	staysOpen := map[fileID]bool{}
 	for _, fd := range s.unpassedFDs(unix.S_IFIFO) {
 		id, _ := statOf(fd)
@@ -27,8 +28,8 @@ func (s *Sockets) withPipes(list []children.Child) (piped []children.Child) {
 		}
 	}
 	willClose := func(id fileID) bool {
-		stays, shared := staysOpen[id]
-		return shared && !stays
+		stays, isOurs := staysOpen[id]
+		return isOurs && !stays
 	}
 
 	for _, c := range list {

@@ -104,12 +104,11 @@ const (
 // could still start one because reading from it is not suspended yet.
 func (v verdict) blocks() bool { return v == serving || v == partial || v == recent || v == quiet }
 
-// judge classifies the connection for a drain, at the time now: busy with a request, recently active, quiet (idle for
-// long enough), frozen (no longer read), or managed by the application. It also returns the value of the activity
-// counter t.seq for which that holds and, for a recently active connection, the time at which it may become quiet.
+// judge classifies the connection for a drain, at the time now. It also returns the value of the activity counter t.seq
+// for which the verdict holds and, for a recently active connection, the time at which it may become quiet.
 func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
 	if hold := t.currentHold(); hold != nil && hold.parked.Load() {
-		return frozen, hold.seq, 0
+		return frozen, hold.seq, 0 // a drain has stopped the server from reading
 	}
 
 	// Load the counter first, so that any later activity invalidates the verdict.
@@ -123,7 +122,7 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
 	switch {
 	case t.h2c.Load():
 		if state != http.StateIdle {
-			return unlisted, seq, 0
+			return unlisted, seq, 0 // an h2c request may be in flight, but no handler of ours sees it
 		}
 	case state == http.StateHijacked:
 		return appOwned, seq, 0
@@ -136,11 +135,11 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
 		}
 		return appOwned, seq, 0
 	case state == http.StateActive, state == http.StateClosed:
-		return partial, seq, 0
+		return partial, seq, 0 // no handler runs, but a request is partly received, or a response partly sent
 	}
 
-	// The connection is new or idle, but a request may have begun to arrive. In HTTP/2 and in a TLS handshake, not
-	// every byte belongs to a request.
+	// The connection is new or idle. If bytes have been read since (dirty), a request has begun to arrive, except in
+	// HTTP/2 and in a TLS handshake, where not every byte belongs to a request.
 	proto := t.proto.Load()
 	bytesAreRequests := proto != http2Proto && proto != tlsProto
 	if t.dirty.Load() && bytesAreRequests {
@@ -236,8 +235,8 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, next in
 	return busy, unsettled, appManaged, next
 }
 
-// countKeepAlive counts the connections in list that have not yet been sent Connection: close. The first phase of a
-// drain waits for that to reach zero. It skips those for which waiting would not help.
+// countKeepAlive counts the connections in list that have not yet been sent Connection: close, except those for which
+// waiting would not help. The first phase of a drain waits until the count is zero.
 func (s *Sockets) countKeepAlive(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
@@ -249,7 +248,7 @@ func (s *Sockets) countKeepAlive(list []*tracker) (n int) {
 			continue
 		}
 
-		// HTTP/2 connections are asked later.
+		// HTTP/2 connections are asked only after accepting has paused.
 		if t.proto.Load() == http2Proto {
 			continue
 		}

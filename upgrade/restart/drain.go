@@ -225,10 +225,11 @@ func (s *Sockets) drainConnections(d *drain) (done bool, next int64) {
 // errBound is returned by await if its deadline passes.
 var errBound = errors.New("bound")
 
-// await waits until done returns true. It calls done whenever a connection changes, and at the time that done last
-// returned (a value of s.now, or 0 for none). It returns errBound if bound passes first, and another error if ctx ends.
+// await waits until done reports that it has finished. It calls done whenever a connection changes, and at the time of
+// the next scan, which is done's second result (a value of s.now, or 0 for none). It returns errBound if bound passes
+// first, and another error if ctx ends.
 func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool, int64)) error {
-	var rest time.Duration // accumulated sleep time; a timer for less than a millisecond may take a whole one
+	var rest time.Duration // the sleep that is owed for earlier scans
 	for {
 		begun := time.Now()
 		finished, nextScan := done()
@@ -248,7 +249,7 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 		select {
 		case <-s.changed:
 			// Connections may change constantly. Rest in proportion to the scan, so that scanning leaves the CPU to
-			// the requests.
+			// the requests. Short rests are saved up, because a timer for less than a millisecond may take a whole one.
 			rest = max(0, rest+scanRestFactor*scanTime-time.Since(begun))
 			if rest >= time.Millisecond {
 				if err := sleepContext(ctx, rest); err != nil {

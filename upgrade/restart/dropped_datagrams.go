@@ -20,11 +20,13 @@ const minClientTimeout = time.Second
 // A connection does not count as dropped if its client disconnects without sending, is silent until a timeout, or gets
 // an error response from net/http.
 func (t *tracker) dropped(c net.Conn) traffic.Protocol {
-	if http.ConnState(t.state.Load()) != http.StateNew && t.proto.Load() != tlsProto {
-		return 0 // it has got as far as a request
+	stillNew := http.ConnState(t.state.Load()) == http.StateNew
+	if !stillNew && t.proto.Load() != tlsProto { // tlsProto means that no HTTP version has been negotiated yet
+		return 0 // the connection has got as far as a request
 	}
 
-	spoken := traffic.Plain | traffic.TLS // as long as nothing shows which
+	// Find out what the client has spoken. Without evidence, it may be either protocol.
+	spoken := traffic.Plain | traffic.TLS
 	switch t.proto.Load() {
 	case tlsProto:
 		spoken = traffic.TLS
@@ -38,13 +40,14 @@ func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 		if state.HandshakeComplete {
 			return 0
 		}
-		// On a listener of the application, the only evidence of bytes is a negotiated version.
+		// The handshake has failed, if the client has sent anything. On a listener of the application, reads are not
+		// tracked (dirty), and the only evidence is a negotiated version.
 		if t.dirty.Load() || state.Version != 0 {
 			return spoken
 		}
 	case interface{ tracked() *tracker }: // the server does not speak TLS
 		if spoken == traffic.TLS {
-			return spoken
+			return spoken // but the client does
 		}
 	}
 

@@ -113,13 +113,14 @@ func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // headers and whether it was flushed. A drain waits for an ordinary response, closes a stream after CloseAfter, and
 // cancels an event stream at once.
 func (c *classifier) Observe(status int, h http.Header, flushed bool) {
-	if c.flushed { // only the handler's goroutine changes this field
+	// The first flush makes the classification final. Only the handler's goroutine changes this field.
+	if c.flushed {
 		return
 	}
 
 	contentType := mediaType(h)
 	if contentType == "" && c.asked && flushed {
-		contentType = eventStreamType // assume that the client gets the events that it has asked for
+		contentType = eventStreamType // the client has asked for server-sent events, so assume that it gets them
 	}
 
 	kind := ordinary

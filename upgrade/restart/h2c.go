@@ -38,9 +38,8 @@ func (s *Sockets) hijackedTracker(c net.Conn) *tracker {
 	return nil
 }
 
-// detectH2C marks the connection as served by package h2c if it is hijacked after the HTTP/2 preface, or becomes active
-// or idle after being hijacked. A drain then waits for its cleartext HTTP/2 requests, unlike for other hijacked
-// connections. It must be called before the state of t changes to next.
+// detectH2C marks the connection if package h2c has hijacked it to serve cleartext HTTP/2. A drain then waits for its
+// requests, unlike for other hijacked connections. detectH2C must be called before the state of t changes to next.
 func (t *tracker) detectH2C(next http.ConnState) {
 	wasHijacked := http.ConnState(t.state.Load()) == http.StateHijacked
 	if t.raw == nil {
@@ -49,11 +48,13 @@ func (t *tracker) detectH2C(next http.ConnState) {
 
 	switch next {
 	case http.StateHijacked:
+		// Package h2c reports later states for its own wrapper, which hijackedTracker recognizes by this address.
 		t.s.hijacked.Store(t.raw.LocalAddr(), t)
 		if t.proto.Load() != http2Proto { // it did not begin with the preface of HTTP/2
 			return
 		}
 	case http.StateActive, http.StateIdle:
+		// A hijacked connection reports these states only if package h2c serves it.
 		if !wasHijacked {
 			return
 		}
@@ -61,7 +62,8 @@ func (t *tracker) detectH2C(next http.ConnState) {
 		return
 	}
 
-	t.proto.Store(http2Proto) // also after Upgrade: h2c
+	// The connection is h2c. Its protocol is not yet HTTP/2 if it began as HTTP/1, with the header Upgrade: h2c.
+	t.proto.Store(http2Proto)
 	t.h2c.Store(true)
 	t.s.h2c.Store(true)
 	t.s.meter.Reach()

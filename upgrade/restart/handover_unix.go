@@ -128,14 +128,15 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 }
 
 // attempt performs the reversible part of a hand-over. It drains and frees exclusive resources if the Release hook is
-// set, starts the new process, stops accepting, and, if so configured, waits until the new binary is accepted. abort
-// undoes these steps.
+// set, starts the new process, stops accepting, and, if so configured, waits until the new binary is confirmed. If
+// attempt fails, the caller undoes these steps with abort.
 func (h *handOver) attempt(ctx context.Context, path string) error {
 	stats, err := h.prepare(ctx)
 	if err != nil {
 		return err
 	}
 
+	// Set up the contexts that make this process stop early (stopEarly), and shorten its grace period (urgent).
 	stopEarly := context.Background()
 	if h.hooks.Begin != nil {
 		// standbyWork counts the work that this process still has while it stands by to replace a failed successor.
@@ -262,7 +263,8 @@ type phase struct {
 	last    bool   // the message is "confirmed"
 }
 
-// await waits for the end of p. It fails if the successor exits or closes the link, or if ctx ends.
+// await waits for the successor's message that ends the phase p. It fails if the successor exits or closes the link, if
+// the limit of p passes, or if ctx ends.
 //
 // Once the successor has sent "confirmed", every phase succeeds even if it has exited since, because others may have
 // acted on the confirmation.
@@ -281,7 +283,7 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 		h.stopServing(ctx)
 		return h.await(ctx, p)
 	case <-p.done:
-		if p.last || !isClosed(child.exited) {
+		if p.last || !isClosed(child.exited) { // the message is the confirmation, or the successor still runs
 			return nil
 		}
 		closedWithin(child.linkClosed, exitTimeout) // the confirmation may still be unread
@@ -328,25 +330,28 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 		}
 	}
 
-	// After a successor has run, the Resumable hook may forbid this process to continue.
+	// After a successor has run, the Resumable hook may forbid this process to continue. stopServing then sets
+	// h.retirement, so that the next branch applies.
 	if h.child != nil && h.retirement == nil && h.hooks.Resumable != nil {
-		if why := h.hooks.Resumable(!h.released); why != nil {
+		dataOpen := !h.released
+		if why := h.hooks.Resumable(dataOpen); why != nil {
 			h.requestStop(why)
 			h.stopServing(context.WithoutCancel(ctx))
 		}
 	}
 
-	// This process was asked to stop while it stood by, and so cannot resume serving.
+	// If this process has stopped serving, just now or while it stood by, it cannot resume.
+	const restoreSocketFiles = true
 	if h.retirement != nil {
 		h.awaitRetirement()
-		h.s.long.begin(false) // so that the next binary does not report the closed connections again
-		h.unshare(true)
+		h.s.long.begin(false) // resets the counts, so that the next binary does not report the closed connections again
+		h.unshare(restoreSocketFiles)
 		why := context.Cause(h.stopEarly)
 		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, why)
 	}
 
 	// Take back the files and resources, and only then the clients.
-	h.unshare(true)
+	h.unshare(restoreSocketFiles)
 	if h.released {
 		failure := h.s.reacquireCalls.Call(context.WithoutCancel(ctx), cutoff.Reacquire, h.c.Reacquire)
 		if failure != nil {
@@ -368,7 +373,7 @@ func (h *handOver) finishAndExit(ctx context.Context) {
 	if cutoff.InRollback(ctx) {
 		h.requestStop(errors.New("its version was rolled back"))
 	}
-	h.unshare(false)
+	h.unshare(false) // leave the files of Unix sockets to the successor
 	h.s.restoreOOMScore(h.child.process.Pid, h.child.oomFile, h.child.oomScore)
 
 	h.yieldMainProcess()

@@ -145,7 +145,8 @@ func (s *Sockets) inheritFromPredecessor() {
 	s.last.known = true
 
 	for _, described := range state.Sockets {
-		// If it is not inherited, it was closed just before the exec, and its number may be reused.
+		// A descriptor that was not inherited was closed just before the exec, and its number may have been reused, so
+		// it is taken only if it is a socket. Check that before adopt, which sets the flag that isInheritedFD reads.
 		inherited := isInheritedFD(described.FD)
 		file := adopt(described.FD)
 		if file == nil {
@@ -175,7 +176,7 @@ func (s *Sockets) inheritFromManager() {
 	pid := startup.Getenv(listenPID)
 	fds := startup.Getenv(listenFDs)
 	names := startup.Getenv(listenNames)
-	removedByApp := os.Getenv(listenFDs) == ""
+	removedByApp := os.Getenv(listenFDs) == "" // the application has unset it since the start
 	for _, variable := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
 		startup.Unsetenv(variable)
 	}
@@ -196,7 +197,7 @@ func (s *Sockets) inheritFromManager() {
 		}
 	}
 
-	// Some of the sockets are missing.
+	// Some of the sockets are missing. If the application has taken them itself, the checks of an upgrade warn of that.
 	if removedByApp {
 		s.activationLost = true
 		return

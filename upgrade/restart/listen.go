@@ -267,7 +267,8 @@ func (s *Sockets) claim(ctx context.Context, k key) (*inheritedFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// Look among the previous binary's files. Prefer the same spelling, since sockets may share an address.
+	// Look among the previous binary's files. Sockets may share an address, so the first pass considers only those that
+	// were requested with the same spelling as k, and the second pass the others.
 	for _, sameSpelling := range []bool{true, false} {
 		for i, h := range s.inherited {
 			if h.sameSpelling(k) == sameSpelling && h.matches(ctx, k) {

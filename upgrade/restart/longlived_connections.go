@@ -69,18 +69,19 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 	return v, seq, at
 }
 
-// graceEnd returns until when a drain waits for the long-lived connection t, whose state is v, and whether the drain
-// then closes t. With leftToStop, hijacked and non-HTTP ("opaque") connections are left for the application's stop
-// functions to close. end is 0 if neither that nor CloseAfter applies to t, unless it has only event streams.
+// graceEnd returns until when a drain waits for the long-lived connection t, whose verdict is v, and whether the drain
+// then closes t. end is 0 if t has no grace period. leftToStop is true if the application's stop functions run after
+// the drain.
 func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, closes bool) {
 	grace := s.c.CloseAfter
 	quietPeriod := int64(s.c.Quiet)
 	end = s.long.notifiedAt.Load() + int64(grace)
 	// Allow time for the first request, because a graceful stop would mistake a new connection for an idle one.
 	firstRequestDue := t.accepted + quietPeriod
-	closable := t.raw != nil && v == serving && !t.opaque()
+	closable := t.raw != nil && v == serving && !t.opaque() // from a listener of s, and with a request in a handler
 
-	// The stop functions close it, unless CloseAfter is Never.
+	// An opaque (hijacked or non-HTTP) connection is left for the stop functions to close, unless CloseAfter is Never,
+	// which is negative.
 	if t.opaque() && grace >= 0 && leftToStop {
 		return firstRequestDue, false
 	}

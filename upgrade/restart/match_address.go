@@ -47,7 +47,8 @@ func (h *inheritedFile) isOnNetwork(network string) bool {
 	return strings.TrimRight(network, "46") == h.network
 }
 
-// isAtHostPort implements matches for a TCP or UDP socket.
+// isAtHostPort reports whether the inherited TCP or UDP socket h is bound to the address that k requests. Where the
+// addresses cannot be compared, it compares the spelling of the keys.
 func (h *inheritedFile) isAtHostPort(ctx context.Context, k key) bool {
 	have, err := netip.ParseAddrPort(h.addr)
 	if err != nil {
@@ -85,6 +86,8 @@ func (h *inheritedFile) isAtHostPort(ctx context.Context, k key) bool {
 		}
 		return ip.Equal(have.Addr().AsSlice())
 	}
+
+	// An unchanged request may keep any address of its host. A changed one needs the one that package net would bind.
 	if h.sameSpelling(k) {
 		return slices.ContainsFunc(candidates, isBoundTo)
 	}
@@ -173,7 +176,8 @@ func (h *inheritedFile) matchesActivated(ctx context.Context, k key) bool {
 	return k.Addr == h.addr
 }
 
-// isActivatedAtHostPort implements matchesActivated for a TCP or UDP socket.
+// isActivatedAtHostPort reports whether h, a TCP or UDP socket from the service manager, is bound to the address that k
+// requests.
 func (h *inheritedFile) isActivatedAtHostPort(ctx context.Context, k key) bool {
 	have, err := net.ResolveTCPAddr("tcp", h.addr)
 	if err != nil {

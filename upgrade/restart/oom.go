@@ -43,7 +43,8 @@ func (s *Sockets) restoreOOMScore(pid int, raised *os.File, score string) {
 		return
 	}
 
-	// Use the file that is still open, if there is one. Leave the score alone if the process has changed it.
+	// Write through the file that is still open if possible, and otherwise by path. Either way, write only if the score
+	// still has the raised value: the process may have changed it.
 	var err error
 	current := make([]byte, len(maxOOMScore))
 	_, _ = raised.ReadAt(current, 0) // fails harmlessly if raised is nil

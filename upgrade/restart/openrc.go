@@ -46,11 +46,13 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 	remaining := limit
 	period, err := option("respawn_period")
 	if err == nil && period > 0 {
+		// The limit applies to each period anew.
 		if limit >= startsForRollback {
 			return nil
 		}
 		seen += fmt.Sprintf(" in respawn_period=%d", period)
 	} else {
+		// The limit is a total, of which earlier restarts have used a part.
 		used, _ := option("start_count")
 		seen += fmt.Sprintf(", and counts for as long as the service runs: %d so far", used)
 		remaining -= used

@@ -15,7 +15,7 @@ import (
 // maxAliases is how many earlier spellings of a socket are remembered.
 const maxAliases = 3
 
-// passFiles lists in state the descriptors that the binary next will inherit, and returns the names of the service
+// passFiles lists in state the descriptors that the new binary, next, will inherit. It returns the names of the service
 // manager's sockets, which come first. give passes one descriptor on, and returns its number in the new binary. s.mu
 // must be held.
 func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
@@ -38,12 +38,13 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 	}
 
 	// Older library versions match a socket only by the spelling of its address, and do not close an inherited socket
-	// that blocks a bind. Finding out may read the whole binary while clients wait, so ask only if the answer matters.
+	// that blocks a bind. Detecting such a version may read the whole binary while clients wait, so it is done lazily.
 	nextIsOlder := sync.OnceValue(func() bool {
 		knowsAliases, _ := next.Supports(features.SocketAliases)
 		return !knowsAliases
 	})
 
+	// Pass what the application holds, except the service manager's sockets, which were passed above.
 	for _, h := range s.held {
 		raw, closedErr := h.conn.SyscallConn()
 		if closedErr != nil || h.managed() {
@@ -67,7 +68,8 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 		})
 	}
 
-	for _, h := range s.inherited { // Ready was not called yet
+	// Before Ready, there may also be inherited descriptors that the application has not requested yet.
+	for _, h := range s.inherited {
 		pass(h.handoffFile)
 	}
 	state.Counts.Passed = len(names) + len(state.Sockets)

@@ -40,15 +40,16 @@ type parentProcess struct {
 // send writes msg to the old process. It ignores errors, which occur only if that process has exited.
 func (e *parentProcess) send(msg byte) { e.link.Write([]byte{msg}) }
 
-// awaitParent reads from the old process of a hand-over until it exits, and stores its final Report if it sends one. It
-// calls forgetParent as soon as that process no longer stands by.
+// awaitParent reads from the old process of a hand-over until that process exits, and stores its final Report if it
+// sends one.
 func (s *Sockets) awaitParent(parent *parentProcess) {
 	defer parent.link.Close()
 	link := bufio.NewReader(parent.link)
 	parent.readWarmUpMessages(link)
 
-	next, _ := link.Peek(1)
-	if len(next) == 1 && next[0] == msgReleased {
+	// With msgReleased, the old process announces that it no longer stands by to take over again.
+	nextMessage, _ := link.Peek(1)
+	if len(nextMessage) == 1 && nextMessage[0] == msgReleased {
 		s.forgetParent()
 	}
 
@@ -56,11 +57,11 @@ func (s *Sockets) awaitParent(parent *parentProcess) {
 	rest, _ := io.ReadAll(link) // an error also means that the process has exited
 	var report Report
 	reported := json.Unmarshal(rest, &report) == nil
-	if parent.child {
+	if parent.child { // this process was the child of the old one, and now gets a new parent
 		reannounceMainPID(parent.pid)
 	}
 
-	defer s.forgetParent() // after the unlock
+	defer s.forgetParent() // in case msgReleased never came; it locks s.mu, so it must run after the unlock
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if reported {

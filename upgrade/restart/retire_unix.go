@@ -102,9 +102,11 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 		cancel()
 	}
 
+	// If a drain came before the successor's start, the successor has reported the closed connections already, and the
+	// time that counts is the drain's.
 	closedConns := cut + owned
 	if h.released {
-		closedConns = 0 // the successor has reported the connections
+		closedConns = 0
 		s.mu.Lock()
 		retirement.report.Waited = s.drain.waited
 		s.mu.Unlock()
@@ -189,9 +191,7 @@ func (h *handOver) remainingWork() linger.Work {
 }
 
 // awaitLingering waits, in the old process of a hand-over, until ctx ends or all clients have disconnected, except
-// those that only the application's stop functions can disconnect. With closeIdle it closes idle HTTP connections. When
-// ctx ends, it closes busy connections and stops reading from idle ones, so that no request begins that this process
-// will not answer.
+// those that only the application's stop functions can disconnect. With closeIdle it closes idle HTTP connections.
 func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 	hasStops := s.stops.attached()
 	allGone := poll(ctx, func() bool {
@@ -214,7 +214,7 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 		return
 	}
 
-	// The time is up. Freeze the idle connections.
+	// The time is up. Stop reading from the idle connections, so that no request begins that would get no answer.
 	freezeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+freezeTimeout)
 	defer cancel()
 	poll(freezeCtx, func() bool {

@@ -41,9 +41,9 @@ func (e evidence) String() string {
 // gatherEvidence inspects the environment, parent and control group of this process for signs of a supervisor.
 func gatherEvidence() evidence { return evidenceOf(supervisor.Detached(os.Getpid())) }
 
-// evidenceOf collects the signs of a supervisor from this process's environment, parent and control group. It ignores
-// supervisor variables that were merely inherited, by a process started from a shell prompt (interactive) or by an
-// orphan. An orphan keeps its systemd unit, whose main process it may be.
+// evidenceOf collects the signs of a supervisor from this process's environment, parent and control group. interactive
+// is true if the process was started from a shell prompt, and orphan if its parent has exited. Such a process may have
+// merely inherited the variables of a supervisor.
 func evidenceOf(interactive, orphan bool) evidence {
 	e := evidence{
 		self:       fmt.Sprintf("process %d", os.Getpid()),
@@ -57,17 +57,18 @@ func evidenceOf(interactive, orphan bool) evidence {
 	}
 
 	if supervisor.Restarts(e.parent) || interactive {
-		// These describe the unit in which the supervisor or terminal runs.
+		// The variables of systemd describe the unit in which the supervisor or terminal runs, not this server.
 		e.invocation = false
 		e.notify = false
 	} else if cgroups, err := os.ReadFile("/proc/self/cgroup"); err == nil {
+		// Even an orphan keeps its systemd unit, whose main process it may be.
 		unit := supervisor.UnitOf(string(cgroups))
 		e.unit = unit.Name
 		e.user = unit.User
 	}
 
 	if interactive || orphan {
-		return e
+		return e // the variables below may be merely inherited
 	}
 	if startup.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		e.hints = append(e.hints, "in a Kubernetes pod, whose new container would hold the old binary")

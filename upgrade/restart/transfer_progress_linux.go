@@ -20,10 +20,10 @@ func sendStateOf(c net.Conn) (state sendState, ok bool) {
 	}
 
 	var info *unix.TCPInfo
-	closed := raw.Control(func(fd uintptr) {
+	controlErr := raw.Control(func(fd uintptr) {
 		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 	})
-	if closed != nil || err != nil {
+	if controlErr != nil || err != nil {
 		return sendState{}, false
 	}
 	return sendState{

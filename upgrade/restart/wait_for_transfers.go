@@ -116,8 +116,11 @@ func (t *tracker) isTransfer(q *request, now int64) bool {
 	return !q.poll && q.kind != eventStream && t.advances(q, now)
 }
 
-// awaitedTransfers returns the transfers for which the engine should wait, oldest first.
+// awaitedTransfers returns the transfers for which the engine should wait, oldest first. These are the ones that began
+// before a point in time, the horizon, which this function also maintains: otherwise new transfers could prolong the
+// wait forever.
 func (s *Sockets) awaitedTransfers() []transfer {
+	// Leave out the transfers that the application may end when a drain begins.
 	list := slices.DeleteFunc(s.listTransfers(), func(t transfer) bool { return t.mayEnd })
 	if len(list) == 0 {
 		return nil
@@ -127,22 +130,23 @@ func (s *Sockets) awaitedTransfers() []transfer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	// While one transfer is too long for a drain, those beside it may turn out to be as long.
+	// The first transfer sets the horizon. It keeps moving while any transfer is too long for a drain, because those
+	// beside that one may turn out to be as long.
 	tooLong := slices.ContainsFunc(list, func(t transfer) bool { return t.outlasts(s.c.DrainBound) })
 	if tooLong || w.horizon.IsZero() {
 		w.horizon = time.Now()
 		return list
 	}
 
-	waited := time.Since(w.horizon)
-	isNewer := func(t transfer) bool { return t.Age < waited }
+	sinceHorizon := time.Since(w.horizon)
+	beganAfterHorizon := func(t transfer) bool { return t.Age < sinceHorizon }
 
-	// Overlapping transfers leave no gap for the drain. An application that has raised DrainBound accepts that pause,
-	// and the wait could take as long again.
-	if s.c.DrainBound > DefaultDrainBound && slices.ContainsFunc(list, isNewer) {
+	// If transfers overlap, the drain has to wait for one in any case. An application that has raised DrainBound
+	// accepts that pause, so do not wait beforehand too, which could take as long again.
+	if s.c.DrainBound > DefaultDrainBound && slices.ContainsFunc(list, beganAfterHorizon) {
 		return nil
 	}
-	return slices.DeleteFunc(list, isNewer)
+	return slices.DeleteFunc(list, beganAfterHorizon)
 }
 
 // describeTransfers names the transfers in list, or returns "" if there are none. The text has no times, because each
@@ -197,21 +201,22 @@ func (s *Sockets) hopelessTransfers() error {
 // the drain's time is up.
 func (s *Sockets) noteReactions(overdue bool) {
 	notifiedAt := s.long.notifiedAt.Load()
-	hadTime := s.now()-notifiedAt >= int64(reactionTime)
+	hadTimeToReact := s.now()-notifiedAt >= int64(reactionTime)
 
 	for _, t := range s.connections() {
 		t.mu.Lock()
 		for q := t.reqs; q != nil; q = q.next {
-			// The handler of an endless stream may look at Draining only between two writes, and would miss it after
-			// an early undo. So only further writes prove that it does not look.
+			// The handler of an endless stream may check Draining only between two writes, and would miss it if the
+			// drain were undone early. So it ignores the drain only if it still moves data reactionTime after its first
+			// move in this drain.
 			movedAt := q.movedAt.Load()
-			if q.firstMoveInDrain < notifiedAt {
+			if q.firstMoveInDrain < notifiedAt { // no move has been seen in this drain yet
 				q.firstMoveInDrain = movedAt
 			}
 			keepsMoving := movedAt-q.firstMoveInDrain >= int64(reactionTime)
 
-			// A download may be one long write, and waiting for it by mistake ends by itself.
-			downloadContinues := q.finite() && hadTime
+			// A download needs no such proof. It may be one long write, and a mistaken wait for it ends when it does.
+			downloadContinues := q.finite() && hadTimeToReact
 
 			if overdue || keepsMoving || downloadContinues {
 				q.ignoresDrain = true

@@ -19,7 +19,9 @@ import (
 // parentSilence is how long the old process may fail to send msgServing, as on an overloaded machine.
 const parentSilence = 5 * time.Second
 
-// deferAccepting implements socketcontrol.Control.DeferAccepting.
+// deferAccepting implements socketcontrol.Control.DeferAccepting: it asks the old process of a hand-over to keep
+// serving until Ready. It returns a channel that is closed once that process is unfit to serve, or nil if no process
+// has offered to serve.
 func (s *Sockets) deferAccepting() (mustAccept <-chan struct{}) {
 	s.mu.Lock()
 	parent := s.parent
@@ -30,6 +32,7 @@ func (s *Sockets) deferAccepting() (mustAccept <-chan struct{}) {
 		return nil
 	}
 
+	// The listeners for the operator's commands do not wait for Ready.
 	for _, g := range s.gates() {
 		if g.commands.Load() {
 			g.open()

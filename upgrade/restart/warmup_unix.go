@@ -85,7 +85,8 @@ func (h *handOver) yieldCommands(ctx context.Context) {
 	})
 }
 
-// awaitSelfConnection implements socketcontrol.Control.AwaitSelfConnection.
+// awaitSelfConnection implements socketcontrol.Control.AwaitSelfConnection: it waits until this process has a
+// connection to one of its own listeners, other than those for commands. It returns false if ctx ends first.
 func (s *Sockets) awaitSelfConnection(ctx context.Context) bool {
 	var listeners []net.Addr
 	for _, g := range s.gates() {
@@ -102,6 +103,7 @@ func (s *Sockets) awaitSelfConnection(ctx context.Context) bool {
 			}
 		}
 
+		// Scan without pauses at first, so that a brief connection is seen too.
 		if time.Since(began) < spinTime {
 			runtime.Gosched()
 		} else {

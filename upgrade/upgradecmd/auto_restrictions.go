@@ -98,9 +98,9 @@ func (s *session) loosens(flag, from, to string) bool {
 	after := magnitude(to)
 	tightens := false // an Exact flag may permit more after any change
 	switch restriction {
-	case rollout.Ceiling:
+	case rollout.Ceiling: // an upper limit
 		tightens = after <= before
-	case rollout.Floor:
+	case rollout.Floor: // a lower limit, which forbids nothing if it is 0
 		tightens = after >= before || before == 0
 	}
 	return !tightens

@@ -154,10 +154,11 @@ func policyFlags(cmd *cobra.Command, run rollout.Options) (api.FeedPolicy, error
 	return policy, err
 }
 
-// confirmPolicy warns about the restrictions that next loosens or drops, and asks for confirmation on a terminal.
+// confirmPolicy warns about the restrictions that the new policy, next, loosens or drops, and asks for confirmation on
+// a terminal.
 func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPolicy) error {
 	status, err := c.Status(ctx)
-	if isConnection(err) && downloadsReleases(next) {
+	if isConnection(err) && downloadsReleases(next) { // turning automatic updates off is attempted even so
 		return err
 	}
 	if err != nil {
@@ -165,7 +166,7 @@ func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPoli
 		s.warn("cannot read the current policy; its restrictions are replaced")
 	}
 	if status.Feed == nil || !downloadsReleases(status.Feed.Policy) {
-		return nil
+		return nil // the current policy is unknown, or downloads nothing and so has no restrictions to lose
 	}
 
 	changes := s.loosenedRestrictions(status.Feed.Policy, next)

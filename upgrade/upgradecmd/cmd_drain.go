@@ -33,6 +33,7 @@ A standalone server, or one of two voters, requires --allow-outage.`)
 	return cmd
 }
 
+// runDrain implements the drain command. It waits until the member may be stopped, and its absence is reserved.
 func runDrain(ctx context.Context, s *session, args []string) error {
 	switch {
 	case len(args) > 1:
@@ -54,6 +55,7 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 	if len(args) == 1 {
 		opt.Member = args[0]
 	}
+	// Follows names the restart that had ended before this command. The failure of any other one refuses the request.
 	if last := before.RollingRestart; last != nil && !last.InProgress() {
 		opt.Follows = last.ID
 	}
@@ -95,7 +97,8 @@ type drain struct {
 	unsure  bool   // a request got no answer, and so may have made the reservation
 }
 
-// request asks once whether the member may be stopped.
+// request asks once whether the member may be stopped. It records in d whether the request went unanswered, and why the
+// drain is still pending.
 func (d *drain) request(ctx context.Context) error {
 	err := d.c.Drain(ctx, d.opt)
 	unanswered := isConnection(err) || ctx.Err() != nil
@@ -103,13 +106,14 @@ func (d *drain) request(ctx context.Context) error {
 		d.unsure = true
 	}
 
+	// The rest applies only if the drain is pending for a new reason.
 	refusal := asRefusal(err)
 	if refusal == nil || refusal.Reason != reasons.DrainPending || refusal.Message == d.waitFor {
 		return err
 	}
 	d.waitFor = refusal.Message
 
-	// A run may have ended while the command waited, and its release is then observed.
+	// Repeat the warnings: a run may have ended while the command waited, and its release is then under observation.
 	if refusal.Member == d.opt.Member {
 		if now, err := d.c.Status(ctx); err == nil {
 			d.warn(&now)
@@ -152,7 +156,7 @@ func drainWarnings(s *api.Status, member string) (texts []string) {
 	return texts
 }
 
-// abandon undoes the drain of a command that has not succeeded, and sets the message about that.
+// abandon withdraws the drain of a command that has not succeeded, and sets the message that describes what remains.
 func (d *drain) abandon(ctx context.Context) {
 	if ctx.Err() == nil && !d.unsure { // the server has refused, so it has no drain of this command
 		return

@@ -116,9 +116,11 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 // downloadPoll is how often the status is read during a download, whose progress does not change the record.
 const downloadPoll = time.Second / 2
 
-// awaitDownload shows the progress of the download wanted, and returns the status once its archive is staged.
+// awaitDownload shows the progress of wanted, a download from the feed, and returns the status once its archive is
+// staged.
 func (s *session) awaitDownload(ctx context.Context, c client, wanted api.FeedDownload) (api.Status, error) {
 	shown := ""
+	namedRunBefore := wanted.Run != "" // the last report of the download has named its run
 	for {
 		now, err := c.Status(ctx)
 		if err != nil {
@@ -143,12 +145,13 @@ func (s *session) awaitDownload(ctx context.Context, c client, wanted api.FeedDo
 				return now, nil
 			}
 
-			// The download may name its run before the rest of the status shows it. If that run is missing at the
-			// next poll too, it has been removed.
-			if current.Run != "" && wanted.Run != "" {
+			// The download may name its run before the rest of the status shows that run. If the run is missing for the
+			// second time in a row, it has been removed.
+			namesRun := current.Run != ""
+			if namesRun && namedRunBefore {
 				return now, downloadSuperseded(wanted.Version)
 			}
-			wanted.Run = current.Run
+			namedRunBefore = namesRun
 
 			if text := downloadProgress(current); text != shown {
 				shown = text

@@ -51,17 +51,19 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 		return nil, false
 	}
 
-	// Find out what the step does to the turns.
+	// Compare each turn before and after the step, to find a leadership transfer, a voter's restart, or an acceptance.
 	transfer = s.Do == ActTransferLeadership
 	restartsVoter := false
 	var accepted []string
 	for _, turn := range s.Run.Turns {
 		before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
-		if turn.To != "" && turn.To != before.To {
+		if turn.To != "" && turn.To != before.To { // To is the member that is to receive the leadership
 			transfer = true
 		}
+		// A step that skips the leader's trial, because leadership keeps coming back, counts as a voter's restart: the
+		// last leader may have crashed, and not have reported that yet.
 		if v.skipsForReturns(*before, turn) {
-			restartsVoter = true // the last leader may have crashed, and not have reported that yet
+			restartsVoter = true
 			continue
 		}
 		if turn.State == before.State || v.Run.Kind == tracking.KindRollback {
@@ -97,8 +99,8 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 	return members, transfer
 }
 
-// ReliedOn returns the other voters that must stay up for the step s, if that grants a turn or permits a restart. Where
-// Witnesses names nobody, as in a rollback, the loop still asks these whether they are shutting down.
+// ReliedOn returns the other voters that must stay up if the step s grants a turn or permits a restart. The control
+// loop asks them whether they are shutting down, even if the step needs no witnesses, as in a rollback.
 func (v *View) ReliedOn(s Step) (members []cluster.Member) {
 	if v.Fleet || s.Do != ActSwap || s.Run.ID != v.Run.ID {
 		return nil
@@ -111,7 +113,7 @@ func (v *View) ReliedOn(s Step) (members []cluster.Member) {
 		if before := v.Run.Turn(turn.Member); before != nil && before.State == turn.State {
 			return false // the turn has passed its gate in an earlier step
 		}
-		// Without a quorum there may be hundreds of voters, which are too many to ask at every step.
+		// A cluster that needs no quorum may have hundreds of voters, which are too many to ask at every step.
 		return v.holdsQuorum(turn.Member) || len(v.Members) <= LargeCluster
 	})
 	if !takesVoterDown {
@@ -147,7 +149,7 @@ func (v *View) laggingVoterWait(gate, member string) *tracking.Waiting {
 		return nil
 	}
 	if v.stalled(member) {
-		return nil // it may restart, since it is of no use as it is
+		return nil // a stalled member is of no use to the cluster, so it may restart
 	}
 
 	for _, voter := range v.Members {
@@ -189,7 +191,8 @@ func restartOrRollBack(id string) string {
 	return "look at the log of " + id + "; restart it, and the upgrade continues; or roll back"
 }
 
-// byFitness sorts due, the members that await a turn, by the condition of their replicas.
+// byFitness sorts due, the members that await a turn, by the condition of their replicas. It keeps the order of those
+// with the same rank.
 func (v *View) byFitness(due []string) []string {
 	if v.Fleet {
 		return due

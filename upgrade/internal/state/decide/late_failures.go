@@ -98,12 +98,13 @@ func (v *View) LostBinary() *tracking.LastWord {
 	return &failed
 }
 
-// watchedResult returns the result with which the local member was done with the run. ok is false if it is not done,
-// has already failed, or the run no longer watches it.
+// watchedResult returns the turn result of the local member, if the run still watches that member for the loss of its
+// new binary. ok is false if the member is not done with the run, has already failed, or is no longer watched.
 func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
 	reported := v.TurnResult(v.Self)
 
-	// An upgrade watches its members until it ends. A rollback, even a finished one, only watches for their return.
+	// An upgrade watches its members until it ends. A rollback, even a finished one, watches only for a member that has
+	// returned to the newer binary.
 	watched := v.Run.Status == tracking.Working
 	if v.Run.Kind == tracking.KindRollback {
 		watched = v.Local.Returned && reported != nil
@@ -123,7 +124,8 @@ func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
 		return *reported, true
 	}
 
-	// A member that has rolled back without a turn in this run was upgraded by an earlier one.
+	// The member has no result in this run. If it has rolled back nevertheless, an earlier run had upgraded it, and its
+	// checks supply the binary that it has lost.
 	check := v.checkResult(v.Self)
 	if check != nil && v.Local.RollbackReason != "" && !v.deferred(v.Self) {
 		return tracking.LastWord{Run: v.Run.ID, Version: v.TargetVersion(v.Self), Program: check.Target}, true
@@ -145,8 +147,8 @@ func (v *View) reverted(id string) *tracking.Failure {
 		return nil
 	}
 
-	// The member runs another binary than its turn installed. Only older library versions report no cause for that, so
-	// the cause is inferred from the version.
+	// The upgrade's turn succeeded, but the member no longer runs the binary that the turn installed. Older library
+	// versions do not report that as a failed turn, so for them the cause is inferred from the running version.
 	if v.Fleet || v.Supports(id, features.Watch) {
 		return nil
 	}
@@ -194,8 +196,8 @@ func (v View) noteLateFailure() Step {
 		return v.tolerate(*failure)
 	}
 
-	// The failure becomes a failed turn, so that leaders of every library version revoke the turns that have not
-	// restarted, and end the run.
+	// Record the failure as a failed turn, so that leaders of every library version revoke the turns that have not
+	// restarted, and end the run. If the member's turn has been removed already, recreate it for that purpose.
 	member := failure.Member
 	if v.Run.Turn(member) == nil {
 		result := cmp.Or(v.TurnResult(member), &tracking.LastWord{})

@@ -98,6 +98,8 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
 	status := v.memberCondition(m)
 
+	// Take the wait that concerns this member, or else the run's. If this unhealthy member is a cause of that wait,
+	// the wait's start serves as the time since which it has been unhealthy (Ill).
 	wait := v.waitOf(id)
 	if wait == nil {
 		wait = v.Run.Waiting
@@ -126,7 +128,7 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 		v.showMemberWithoutTurn(&status, m)
 	}
 
-	// A busy application replaces any other reason. Other waits only fill a gap.
+	// A busy application replaces any other reason. The wait from above is shown only if there is no reason yet.
 	if busy := v.busyWait(id); busy != nil {
 		setMemberReason(&status, busy.Reason, v.Reports[id].Busy.Reason)
 		status.Until = someTime(busy.Until)
@@ -311,8 +313,8 @@ func roleOf(m cluster.Member, clusterSize int) string {
 	return "non-voter"
 }
 
-// Actions returns the commands that an operator can use in the state of r. kept means that a commit would delete a
-// binary, and moves that a new rollback would change a member.
+// Actions returns the commands that an operator can use in the state of r. kept is true if a commit would delete a
+// previous binary, and moves is true if a new rollback would change a member's binary.
 func Actions(r *tracking.Run, kept, moves bool) []string {
 	actions := []string{}
 	cancelling := r.Wish == tracking.Cancel && r.Status != tracking.None
@@ -321,7 +323,7 @@ func Actions(r *tracking.Run, kept, moves bool) []string {
 	}
 
 	paused := r.Wish == tracking.Pause
-	if r.Fleet.Halted != "" && !paused {
+	if r.Fleet.Halted != "" && !paused { // a paused run gets its resume below
 		actions = append(actions, "resume")
 	}
 

@@ -73,7 +73,8 @@ func (v *View) loggedTurn(id string) *api.StatusTurn {
 			if times.Back.IsZero() { // only the first return counts
 				times.Back = line.At
 				if times.Left.IsZero() {
-					times.Left = times.Ended // a standalone server logs no permission
+					// A standalone server logs no member.restarting, so its last earlier progress stands in.
+					times.Left = times.Ended
 				}
 			}
 			times.Ended = line.At
@@ -112,7 +113,8 @@ func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 		left += v.Run.Rules.MinHealthy // a lower bound: like a canary's trial, it takes longer under traffic
 	}
 
-	// Correct that for the active turns: part of their time is spent, and canary analysis may outlast the rest.
+	// The active turns were counted in full, so subtract the time that they have spent. Then add the overrun: the time
+	// by which their canary analysis outlasts the rest of a turn.
 	var spent, analysisLeft time.Duration
 	for _, turn := range v.Run.Turns {
 		if turn.State != tracking.Accepted && turn.State != tracking.TurnFailed {

@@ -113,6 +113,7 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 		}
 	}
 
+	// Every turn has a timer in t.spent, so its keys cover those of the other maps.
 	for id := range t.spent {
 		if v.Run.Turn(id) == nil {
 			delete(t.spent, id)
@@ -124,8 +125,8 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 	}
 }
 
-// observeWaits updates the coordinator's timers for staging, gates and outstanding checks. A pause resets them. The key
-// "" times the run's own wait, and each member ID the wait for that member's checks.
+// observeWaits updates the coordinator's timers for staging, gates and outstanding checks. In t.waits, the key "" times
+// the run's own wait, and each member ID the wait for that member's checks.
 func (t *Timers) observeWaits(now time.Time, v *View) {
 	// A fleet's staging makes progress whenever the number of members with the release changes.
 	if v.Fleet && v.Leads() && v.Run.Status == tracking.Staging {
@@ -134,6 +135,7 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 		return
 	}
 
+	// The other timers run only while this member coordinates. A pause or a halt resets them.
 	coordinates := v.Leads() && v.Run.Status == tracking.Working
 	suspended := v.Run.Fleet.Halted != "" || v.Run.Wish == tracking.Pause
 	if !coordinates || suspended {
@@ -141,7 +143,7 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 		clear(t.led)
 		return
 	}
-	t.led.track(now, "", v.Run.ID)
+	t.led.track(now, "", v.Run.ID) // for how long this member has coordinated the run
 
 	// Time the run's own wait.
 	if wait := v.Run.Waiting; wait != nil {

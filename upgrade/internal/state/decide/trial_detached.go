@@ -79,8 +79,8 @@ func (v *View) Withholds(run string) bool {
 	return run == v.Run.ID && grantsTurns && v.Run.Turn(v.Self) == nil
 }
 
-// withholdCheck returns the step of a member that is still on trial from an earlier run, in place of reporting its
-// checks. It makes the new run wait, unless that run is a rollback that replaces the binary on trial.
+// withholdCheck returns the step that a member takes in place of reporting its checks, while it is still on trial from
+// an earlier run. The new run must wait for that trial, unless it is a rollback that replaces the binary on trial.
 func (v *View) withholdCheck(trial Trial) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{}
@@ -91,13 +91,14 @@ func (v *View) withholdCheck(trial Trial) Step {
 		switch {
 		case trial.Checked == nil:
 			return Step{Do: ActCheck}
-		case trial.Checked.Text != "": // the run fails, and the trial goes on
+		case trial.Checked.Text != "": // a check has failed: reporting that fails the run, and the trial goes on
 			return Step{Do: ActReport}
 		case trial.Checked.Target != v.Local.Digest:
 			return Step{Do: ActEndTrial}
 		}
 	}
 
+	// The trial goes on, so this member is not ready for the run.
 	if v.Fleet {
 		return Step{} // a fleet continues without this member
 	}

@@ -28,7 +28,8 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 	// and a member could miss that its restart was refused.
 	storeInTurn := turn != nil && len(run.Turns) > 1
 
-	// A turn that is now the only one may still hold the reason that it stored earlier.
+	// Find the reason that is on record. A turn that is now the only one may still hold the reason that it stored
+	// while there were several.
 	recorded := v.Run.Waiting
 	mayBeInTurn := turn != nil && recorded == nil
 	if storeInTurn || mayBeInTurn {
@@ -38,6 +39,7 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 		return Step{Wait: v.nextTurnDeadline()}
 	}
 
+	// The reason is new or has changed. Give it a start time and a deadline.
 	wait.Since = v.Now
 	if continuesWait(recorded, wait) {
 		wait.Since = recorded.Since
@@ -52,7 +54,7 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 		return writeRun(run)
 	}
 	if turn != nil {
-		turn.Waiting = nil
+		turn.Waiting = nil // the reason moves to the run
 	}
 	run.Waiting = wait
 	return writeRun(run)

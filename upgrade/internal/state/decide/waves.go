@@ -153,12 +153,13 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 		maxTurns = 1
 	}
 
-	// Put the members that are not busy in their final order.
+	// Put the members that are not busy in their final order. If no canary has been judged on client traffic yet,
+	// nextCanary may move a member with traffic to the front, as a further canary of the first wave.
 	free, busyWait := v.withoutBusy(due)
 	ordered := v.byFitness(v.byZone(v.deferredLast(free)))
 	candidates, extendsCanary := v.nextCanary(ordered)
 	busyCount := len(due) - len(free)
-	remaining := len(candidates) + busyCount + later
+	remaining := len(candidates) + busyCount + later // for the transcript's line about a new wave
 
 	// Each grant replaces v.Run, so that the gate for the next candidate sees it.
 	var refusal *tracking.Waiting // the first one
@@ -166,6 +167,7 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	granted := false
 	linesBefore := v.Run.Lines
 	for i, id := range candidates {
+		// Stop when no further turn fits beside the active ones.
 		active := len(v.Run.Turns)
 		if active > 0 {
 			writeFull := v.Run.Lines-linesBefore >= maxLinesPerSwap
@@ -185,18 +187,21 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 			continue
 		}
 
+		// The candidate has passed the gate. Place it in a wave, and grant its turn.
 		run := v.Draft()
-		if !granted {
+		firstGrant := !granted
+		if firstGrant {
 			v.noteSharedVersion(&run)
 		}
-		if extendsCanary && !granted {
+		if firstGrant && extendsCanary {
 			run.Wave.Size++
 			run.Add(v.Now, "", "wave.extended",
 				"wave 1 goes on, since no member with client traffic has been judged yet")
 		} else {
-			v.beginWave(&run, id, remaining, all, whySerial)
+			v.beginWave(&run, id, remaining, all, whySerial) // does nothing while the current wave lasts
 		}
-		v.grantTo(&run, id, done+active+len(v.wave().Failed), all)
+		wentEarlier := done + active + len(v.wave().Failed)
+		v.grantTo(&run, id, wentEarlier, all)
 
 		v.Run = run
 		granted = true
@@ -235,8 +240,8 @@ func (v *View) noteSharedVersion(run *tracking.Run) {
 	run.Ran = v.historyWith(v.sharedVersion(v.participantIDs()))
 }
 
-// beginWave starts the next wave in run with the member first, if the previous wave has ended. due is the number of
-// remaining members, all the total, and whySerial the result of serialReason.
+// beginWave starts the next wave in run if the previous wave has ended. first is the member about to get a turn, due
+// the number of remaining members, and all the total. whySerial is why turns must be taken one at a time, or "".
 func (v *View) beginWave(run *tracking.Run, first string, due, all int, whySerial string) {
 	if v.rollout() == (tracking.Rollout{}) || len(run.Turns) > 0 {
 		return

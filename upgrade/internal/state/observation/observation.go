@@ -29,25 +29,26 @@ type State struct {
 }
 
 // Of returns the state of the observation period that follows a binary's acceptance.
-func Of(a Facts) State {
-	length := a.BakeTime
-	if a.Analyzed {
+func Of(facts Facts) State {
+	length := facts.BakeTime
+	if facts.Analyzed {
 		length = max(length, limits.ObservationTime)
 	}
-	left := max(0, length-a.SinceRun)
-	late := a.BakeTime == 0 && a.SinceRun > 0
-	if !late {
+	left := max(0, length-facts.SinceRun)
+
+	duringRunOrBakeTime := facts.SinceRun <= 0 || facts.BakeTime != 0
+	if duringRunOrBakeTime {
 		return State{Observed: true, Left: left, CrashesRollBack: true}
 	}
 
 	// An alarm prolongs the period, since only an observed binary can be seen to recover.
-	alarmed := a.Crashing || a.Alarmed
+	alarmed := facts.Crashing || facts.Alarmed
 	return State{
 		Observed: left > 0 || alarmed,
 		Left:     left,
 		Late:     true,
-		// The application may have changed its data by now, so a rollback needs its word that this is safe.
-		CrashesRollBack: a.Crashing && a.Vouched,
+		// The application may have changed its data by now, so it must confirm that a rollback is safe.
+		CrashesRollBack: facts.Crashing && facts.Vouched,
 	}
 }
 

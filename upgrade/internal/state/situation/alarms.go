@@ -19,6 +19,7 @@ func MemberAlarms(report *api.PeerReport) []api.Alarm {
 	var alarms []api.Alarm
 
 	if bake := report.Bake; bake != nil && bake.Alarm != "" {
+		// Returned means that the version failed after a rollback to it, and that the member runs the newer one again.
 		stillApplies := bake.Version == report.Version || bake.Returned
 		if stillApplies {
 			alarms = append(alarms, api.Alarm{

@@ -42,10 +42,11 @@ func (p *plan) whileRollbackHeld() {
 	to := p.Run.To
 	p.rollBackTo(from, "undo the rollback, and return to "+from)
 
-	// Resuming may cost data, so it is never the first command.
+	// Resuming may cost data, so it is never the first command. If no step has a command yet (rollBackTo may have added
+	// nothing), cancel therefore goes before resume, and otherwise after it.
 	const stopHere = "stop here, to install a fixed release; changes no member"
-	hasCommand := slices.ContainsFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 })
-	if !hasCommand {
+	cancelGoesLast := slices.ContainsFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 })
+	if !cancelGoesLast {
 		p.add(stopHere, "cancel")
 	}
 
@@ -55,7 +56,7 @@ func (p *plan) whileRollbackHeld() {
 		p.add("roll the others back too, if "+to+" is not at fault", "resume")
 	}
 
-	if hasCommand {
+	if cancelGoesLast {
 		p.add(stopHere, "cancel")
 	}
 }

@@ -70,7 +70,7 @@ func needsOutage(s *api.Status, excluded []string) bool {
 		return false
 	}
 
-	var voters, remaining int
+	var voters, available int
 	for _, member := range s.Members {
 		if member.Role != "voter" && member.Role != "leader" {
 			continue
@@ -78,12 +78,13 @@ func needsOutage(s *api.Status, excluded []string) bool {
 		voters++
 		// An excluded member still votes while it responds.
 		if member.Healthy || !slices.Contains(excluded, member.ID) {
-			remaining++
+			available++
 		}
 	}
 
 	quorum := voters/2 + 1
-	return voters > 0 && remaining-1 < quorum
+	availableDuringRestart := available - 1
+	return voters > 0 && availableDuringRestart < quorum
 }
 
 // forgetFlags returns the --forget flags that exclude members. In a large cluster, a long list becomes the placeholder

@@ -141,8 +141,8 @@ func (p *plan) whileReserved() {
 		p.add("check the log of " + names(othersDown) + "; if it has exited, fix the cause and start it")
 	}
 
-	// These steps mention cancel only in words. A command is meant to follow the manual steps, and a cancellation
-	// after a reboot would let a second member stop.
+	// The steps below mention cancel only in their text, not as a command. Operators run a command after the manual
+	// steps, and a cancellation after a reboot would let a second member stop.
 	waitsForReboot := slices.ContainsFunc(p.Members, func(m api.StatusMember) bool {
 		return m.ID == holder && m.NotServing == reasons.Drained
 	})

@@ -72,7 +72,7 @@ func failedForData(s *api.Status) bool {
 		alreadyRestored = s.Run.RestoreData
 		unreadable = reason == reasons.RestartFailed || reason == reasons.PrepareFailed
 	} else {
-		// An older server sets no Run.Message, and reports both only in the final state.
+		// An older server sets no Run.Message, so both facts must be read from the text of the final state.
 		finalState := value(s.FinalState)
 		alreadyRestored = strings.Contains(finalState, "that was restored")
 		unreadable = strings.Contains(finalState, "cannot read the data")
@@ -137,7 +137,8 @@ func MayRestoreRejected(s *api.Status) bool {
 		return true
 	}
 
-	// Older servers do not report Forward, so the rest derives it. These rollbacks go back for certain.
+	// Older servers do not report Forward, so the rest of this function derives it. First, the cases in which the
+	// target is certainly not a rejected release.
 	target := Target(s)
 	if target == "" || lostRollback(s) != "" {
 		return false
@@ -149,11 +150,12 @@ func MayRestoreRejected(s *api.Status) bool {
 		return false
 	}
 
+	// Then compare the target with the running versions.
 	targetIsNewer := false
 	for running := range s.Versions {
 		order, ordered := version.Compare(target, running)
 		if ordered && order < 0 {
-			// An older version was rejected only if the last rollback has left it.
+			// The target is older, so it was rejected only if the last run was a rollback away from it.
 			return afterRollback && target == s.Run.From
 		}
 		if ordered && order > 0 {
@@ -161,7 +163,7 @@ func MayRestoreRejected(s *api.Status) bool {
 		}
 	}
 
-	// If the versions have no order, a rollback on record is the only sign.
+	// A newer target may have been rejected. Without an order, the only sign is that the last run was a rollback.
 	return targetIsNewer || afterRollback
 }
 

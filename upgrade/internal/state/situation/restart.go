@@ -159,11 +159,11 @@ func endedRestartFinding(s *api.Status, name string) Finding {
 	finished := restart.Status == tracking.Finished
 	cancelled := restart.Reason == reasons.Cancelled
 
-	outcome := string(restart.Status)
+	outcome := string(restart.Status) // "finished" or "failed"
 	switch {
 	case cancelled:
 		outcome = "was cancelled"
-	case finished && restart.Drain && restart.Done == 0:
+	case finished && restart.Drain && restart.Done == 0: // a drain in which no member has restarted
 		outcome = "ended"
 	}
 

@@ -217,7 +217,8 @@ func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) 
 		slices.Sort(unable)
 		unable = slices.Compact(unable)
 
-		// Further makes the command name its target.
+		// Build the command from a copy of the status in which these members cannot roll back. Setting Further makes
+		// RollbackCommand name the target with --to.
 		without := *s
 		without.Rollback = &api.StatusRollback{To: rollback.To, Members: rollback.Members, Cannot: unable, Further: true}
 		return step("roll back without "+names(unable), RollbackCommand(&without)...)

@@ -141,7 +141,7 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 		return m.whileCutOff()
 	}
 
-	// The next steps and an outage depend on the problems of all members.
+	// The next steps and an outage depend on the problems of all members, so they come before the filter below.
 	result := Situation{
 		Serving: CountServing(s),
 		Left:    m.timeLeft(),
@@ -150,7 +150,7 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 	}
 	outage := m.unavailable(result.Serving)
 
-	// The findings and the state depend only on those of the member id.
+	// The findings and the state depend only on the problems of the member id.
 	if id != "" {
 		m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return t.Member.ID != id })
 	}
@@ -163,7 +163,7 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 	result.Findings = append(result.Findings, m.findings()...)
 	stable.Sort(result.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
 
-	worst := result.Findings[0]
+	worst := result.Findings[0] // there is always a finding about the run
 	result.Severity = worst.Severity
 	result.Headline = worst.Headline
 
@@ -298,12 +298,13 @@ func Result(s *api.Status) State {
 		if !incomplete {
 			return StateOK
 		}
-		// In a fleet, only members that serve are left behind, so those that are down are not the cause.
+		// In a fleet, leftBehind counts only the members that serve, so a member that is down is not the cause.
 		if s.Fleet != nil {
 			return StateFailed
 		}
 	}
 
+	// The run has failed, or is an incomplete rollback outside a fleet.
 	if len(Down(s)) > 0 {
 		return StateMemberDown
 	}

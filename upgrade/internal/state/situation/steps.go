@@ -145,9 +145,9 @@ func (p *plan) repair(damaged []string) {
 	rebuild := Step{Text: "stop " + id + ", move its replicated data away, and let it rejoin the cluster"}
 	declare := Step{Text: "declare it repaired", Command: []string{"repaired"}, Member: id}
 
-	// The repair goes first, unless a rollback or the rest of an upgrade may still heal the member.
-	lacksRelease := cannotFollow(status) && !Finished(status)
-	mayHeal := Working(status) || analysis(status).Alarm != "" || lacksRelease
+	// A rollback or the rest of an upgrade may still heal the member. The repair then goes last, and otherwise first.
+	restOfUpgradeMayHeal := cannotFollow(status) && !Finished(status) // the old version mishandles the new log entries
+	mayHeal := Working(status) || analysis(status).Alarm != "" || restOfUpgradeMayHeal
 	if mayHeal {
 		rebuild.Text = "if the damage stays, " + rebuild.Text
 		p.steps = append(p.steps, rebuild, declare)

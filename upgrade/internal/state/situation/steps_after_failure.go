@@ -19,7 +19,7 @@ func (p *plan) afterFailure() {
 		// A retry would spread that release.
 		advice = ReasonOf(reasons.NoWayBack)
 	}
-	ways := advice.Then
+	ways := advice.Then // the set of recoveries that suit this failure
 	canRetry := Allows(status, "retry") && p.whyArchiveUnusable() == ""
 	retry := retryCommand(status, ways)
 
@@ -37,6 +37,7 @@ func (p *plan) afterFailure() {
 	}
 	p.completeRollback(retry)
 
+	// Offer a rollback, unless a step above has done so, or the failure has no recovery at all.
 	suggestsRollback := slices.ContainsFunc(p.steps, func(s Step) bool { return slices.Contains(s.Command, "rollback") })
 	if ways != 0 && !suggestsRollback {
 		p.rollback()
@@ -130,8 +131,8 @@ func (p *plan) retryWithoutDownMembers(retry []string) {
 	p.add("continue without "+names(down)+", if permanently lost", command...)
 }
 
-// completeRollback adds the ways past the member on which a rollback has failed, if the run is a rollback. The command
-// retry repeats that run.
+// completeRollback adds the steps that get a failed rollback past the member on which it has failed. It does nothing
+// after an upgrade. retry holds the words of the command that repeats the failed run.
 func (p *plan) completeRollback(retry []string) {
 	status := &p.Status
 	run := p.Run

@@ -76,7 +76,8 @@ func (p *plan) recoverFleetMembers() {
 		p.add(SeparateDuplicates)
 	}
 
-	// While some members catch up, the other late ones mostly wait for them.
+	// A healthy member that stays behind is stuck. But while others are catching up, one that still serves is probably
+	// only queued behind them.
 	othersCatchUp := len(p.Fleet.CatchingUp) > 0
 	stuck := ids(status, func(m api.StatusMember) bool {
 		onlyQueued := othersCatchUp && m.NotServing == ""
@@ -132,7 +133,7 @@ func (p *plan) atRest() {
 	case mixedVersions, p.anyMemberWith(Drifted), len(p.notServing(reasons.Outdated)) > 0:
 		p.add("install the release that should run everywhere", p.installCommand()...)
 	default:
-		// Decide first, since a blocked feed is no reason against a commit.
+		// Ask first: any step makes commitAdvisable false, but that of unblockFeed is no reason against a commit.
 		suggestCommit := p.commitAdvisable()
 		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
 		if suggestCommit {

@@ -13,11 +13,13 @@ func (p *plan) whileWorking() {
 	paused := p.Paused != nil
 	cancelling := Cancelling(status)
 
-	// First the manual steps. This advice is generic, so it is given only if there is no other.
+	// First the manual steps. The advice to bring members back is generic, so it is given only if there is no other.
 	membersDown := p.Fleet == nil && p.anyMemberWith(Unresponsive)
 	if paused && membersDown && len(p.steps) == 0 {
 		p.add(bringBack)
 	}
+
+	// A late member has not become healthy in time after its restart. Some can still roll back on their own machines.
 	late := p.membersWith(Overdue, Unready)
 	reversible := ids(status, func(m api.StatusMember) bool {
 		return slices.Contains(late, m.ID) && Reversible(status, m)
@@ -45,14 +47,14 @@ func (p *plan) whileWorking() {
 		}
 	}
 
-	// Last, the commands that end it.
+	// Last, the commands that end the run.
 	if cancelling {
 		return
 	}
 	if someIrreversible && !p.anyMemberWith(Overdue) {
 		p.add(cancelFirst, "cancel")
 	}
-	// The remaining commands would wait for a late member.
+	// The commands of replaceOrStopRun would have to wait for a late member.
 	if Working(status) && len(late) == 0 {
 		p.replaceOrStopRun()
 	}
@@ -68,6 +70,7 @@ func (p *plan) replaceOrStopRun() {
 	if len(down) > 0 && p.Fleet == nil {
 		p.add("continue without "+names(down)+", if permanently lost", retry...)
 	}
+	// retry also repeats the exclusion of members that are still down, so it may exclude some although down is empty.
 	// Only a retry that excludes a member can replace a run in progress.
 	excludesMember := slices.Contains(retry, "--forget")
 	if len(down) == 0 && waitsFor(status, reasons.QuorumAtRisk) && excludesMember {
