@@ -55,9 +55,9 @@
 //
 // Each operator's command is in cmd_VERB.go (resume in cmd_pause.go, unstage in cmd_cancel.go, available in
 // cmd_latest.go), and the release commands are in internal/release. cmd_upgrade_file.go has "upgrade FILE", group.go
-// the parent command, options.go the common flags, exit_codes.go the exit codes, and brief_client.go the rule for large
-// clusters. watch.go follows a run, and watch_end.go reports its result. Package situation decides what a status means,
-// and internal/screen renders it and the progress of a watch. run_flags.go derives the run options from
+// the parent command, options.go the common flags, exit_codes.go the exit codes, and abridge_output.go the rule for
+// large clusters. watch.go follows a run, and watch_end.go reports its result. Package situation decides what a status
+// means, and internal/screen renders it and the progress of a watch. run_flags.go derives the run options from
 // rollout.Options.Table. repeated_flags.go and unused_flags.go report flags that are repeated or have no effect, and
 // auto_restrictions.go an update policy that is loosened. local_server.go detects that a local server is down, and
 // server_down.go reports it.

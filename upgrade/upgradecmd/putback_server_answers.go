@@ -76,7 +76,6 @@ func (s *session) mayReplaceAccepted(ctx context.Context, plan *putback.Plan) er
 				return s.serverAnswersRefusal(plan)
 			case reply.hangsLocally():
 				hangs = true
-				hangs = true
 			case reply.err != nil:
 				// Keep an earlier error rather than one that the time limit has caused.
 				if requestErr == nil || askCtx.Err() == nil {

@@ -1,7 +1,7 @@
 // Package staging gets the archive of a release onto this member, verifies it, and manages the local archive store.
 //
 //	upload.go                     an operator's upload, and its size limit
-//	keys_in_force.go              which releases this machine accepts: keys, floor, latch, expiry
+//	admit_release.go              which releases this machine accepts: keys, floor, latch, expiry
 //	cosigners.go                  signatures of an installed release that its installer could not verify
 //	verify_or_fetch.go, fetch.go  verifying the release of a run, and fetching it from other members
 //	admit_older.go                which archives below the floor a fleet member accepts

@@ -21,7 +21,7 @@ import (
 //	Rejoining   by the new process
 //	Accepted    by that process, after MinHealthy; the leader then counts the member if it is healthy
 //
-// A drain is such a turn in which someone else stops the process. drain_turn.go has its differences.
+// A drain is such a turn in which someone else stops the process. drain_steps.go has its differences.
 
 // nextInRestart returns the local member's next step in the rolling restart: first for its own turn, then as the
 // coordinator.
